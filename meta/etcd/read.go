@@ -95,6 +95,9 @@ func (s *Store) listOnce(ctx context.Context, prefixes []string) (kvs []KV, rev 
 
 func (s *Store) get(ctx context.Context, key string, opts ...clientv3.OpOption) (resp *clientv3.GetResponse, err error) {
 	err = s.Retry(ctx, func(ctx context.Context) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		if s.closing.Err() != nil {
 			return ErrClosed
 		}

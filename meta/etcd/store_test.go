@@ -314,8 +314,10 @@ func TestCancelled(t *testing.T) {
 	cancel()
 	_, err := s.Txn(ctx, Txn{Then: []Op{Put("/x", nil)}})
 	require.ErrorIs(t, err, context.Canceled)
-	_, _, _, err = s.Get(ctx, "/x")
-	require.ErrorIs(t, err, context.Canceled)
+	for range 100_000 { // etcd itself answers now and then before it looks at the context
+		_, _, _, err = s.Get(ctx, "/x")
+		require.ErrorIs(t, err, context.Canceled)
+	}
 	_, ok, _, err := s.Get(t.Context(), "/x")
 	require.NoError(t, err)
 	require.False(t, ok)
