@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
@@ -41,6 +42,8 @@ type Codec struct {
 	// fixedAt and varsAt give the bytes of the fixed columns and the number of
 	// variable ones of a value with so many stored columns.
 	fixedAt, varsAt []int
+
+	encoders sync.Pool // that were released
 }
 
 // keyColumn is one column of the row key.

@@ -408,9 +408,9 @@ type Parts struct {
 
 	versions *store.Iterator // nil for who only uses Find, Seek and Next
 	// What is known of versions: the first at or behind the bound looked is the one under the
-	// iterator, or there is none.
-	looked []byte
-	more   bool
+	// iterator, or there is none before the bound until.
+	looked, until []byte
+	more          bool
 }
 
 // NewParts returns a reader of parts over r. The caller closes it before r.
@@ -443,9 +443,19 @@ func (p *Parts) Close() error {
 	return err
 }
 
+// Ahead says that Alone and Changed will be asked of ranges up to a bound of row keys, so that one look may
+// serve many of them. They look no further: that would be a walk over all that was removed there lately.
+func (p *Parts) Ahead(to []byte) {
+	p.looked, p.until = nil, append(p.until[:0], to...)
+	p.versions.SetBounds(nil, to)
+}
+
 // Alone reports whether no row has a version in the half-open range [from, to) of row keys:
 // then parts have all of them. It is cheap for ranges in order.
 func (p *Parts) Alone(from, to []byte) (bool, error) {
+	if bytes.Compare(to, p.until) > 0 {
+		p.Ahead(to)
+	}
 	if p.looked == nil || bytes.Compare(from, p.looked) < 0 || p.more && bytes.Compare(p.versions.Key(), from) < 0 {
 		p.looked = append(p.looked[:0], from...)
 		p.more = p.versions.SeekGE(from)

@@ -102,8 +102,7 @@ func (s *Seeker) Packed(w *Write) (bool, error) {
 
 // NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts.
 func (s *Seeker) NewestOf(g schema.GroupID, w *Write, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	s.key = AppendVersionKey(s.key[:0], g, w.Shard, w.Key, at)
-	s.key[kindOffset] = byte(w.StoreKind())
+	s.key = w.AppendKey(s.key[:0], g, at)
 	return s.seek()
 }
 

@@ -319,6 +319,12 @@ func (w *Write) StoreKind() keys.Kind {
 	return keys.KindRow
 }
 
+// AppendKey appends the store key of the write's version at ts.
+func (w *Write) AppendKey(dst []byte, g schema.GroupID, ts schema.Timestamp) []byte {
+	dst = keys.AppendShard(keys.AppendPrefix(dst, g, w.StoreKind()), w.Shard)
+	return keys.AppendVersion(append(dst, w.Key...), ts)
+}
+
 // ApplyWrites puts the versions and parts of an encoded write set at ts into b. Locks put
 // nothing. On an error b holds a part of them and must not be applied.
 func ApplyWrites(b *store.Batch, g schema.GroupID, ws []byte, ts schema.Timestamp) error {
@@ -344,8 +350,7 @@ func (w *Write) Put(b *store.Batch, g schema.GroupID, ts schema.Timestamp) (key 
 		return op.Key, op.Finish()
 	}
 	op := b.SetDeferred(keys.RowOffset+len(w.Key)+keys.VersionLen, len(w.Value))
-	AppendVersionKey(op.Key[:0], g, w.Shard, w.Key, ts)
-	op.Key[kindOffset] = byte(w.StoreKind())
+	w.AppendKey(op.Key[:0], g, ts)
 	copy(op.Value, w.Value)
 	return op.Key, op.Finish()
 }

@@ -285,10 +285,18 @@ func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
 // Shards returns the figures of the shards of a table in the group, in order of
 // their ids; table 0 stands for all.
 func (g *Group) Shards(table schema.TableID) []ShardStat {
+	return g.shards(func(s *shard) bool { return table == 0 || s.id.Table == table })
+}
+
+// Written is Shards for those of all tables that have a commit above a timestamp.
+func (g *Group) Written(since schema.Timestamp) []ShardStat {
+	return g.shards(func(s *shard) bool { return s.lastTS > since })
+}
+
+func (g *Group) shards(want func(*shard) bool) (out []ShardStat) {
 	g.m.mu.Lock()
-	out := make([]ShardStat, 0, len(g.m.shards))
-	for id, s := range g.m.shards {
-		if table == 0 || id.Table == table {
+	for _, s := range g.m.shards {
+		if want(s) {
 			out = append(out, s.stat())
 		}
 	}

@@ -56,6 +56,7 @@ type machine struct {
 	// The applier's own.
 	batch   *store.Batch
 	key     []byte
+	taken   versions
 	touched []*shard   // with a delta not yet published
 	over    superseded // keys not yet in collector.list
 

@@ -97,7 +97,7 @@ func (s *shard) room() int64 {
 func (s *shard) stat() ShardStat {
 	st := ShardStat{
 		ID: s.id, State: schema.ShardOpen, Rows: s.rows, Reserved: s.reserved, MaxRows: s.maxRows,
-		Bytes: s.bytes, LastTS: s.lastTS, OpenRev: s.openRev,
+		Bytes: s.bytes, LastTS: s.lastTS, Changed: s.supersededTS != 0, OpenRev: s.openRev,
 	}
 	if s.full {
 		st.State = schema.ShardFull
@@ -308,74 +308,4 @@ func (s *shard) follow(epoch uint32) {
 			s.ends = 0
 		}
 	}
-}
-
-// putVersions adds the versions of a write set at ts to the batch, and applies the
-// batch in parts as it grows: a version is invisible to readers until the entry is
-// published, and writing it again after a crash changes nothing (I2). Writes to
-// shards that are gone vanish.
-func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
-	if len(ws) == 0 {
-		return nil
-	}
-	var prefix [keys.RowOffset]byte
-	var version [keys.VersionLen]byte
-	keys.AppendVersion(version[:0], ts)
-	var s *shard
-	var id schema.ShardID
-	first := true
-	it := mvcc.ReadWrites(ws)
-	for it.Next() {
-		w := &it.Write
-		if first || w.Shard != id {
-			id, first = w.Shard, false
-			s = m.shards[id]
-			keys.AppendRowPrefix(prefix[:0], m.gid, id)
-		}
-		if m.batch.Len() >= partBytes {
-			if err := m.applyBatch(); err != nil {
-				return err
-			}
-		}
-		if s == nil || w.Kind == mvcc.Lock {
-			continue
-		}
-		if w.Kind == mvcc.Pack {
-			key, err := w.Put(m.batch, m.gid, ts)
-			if err != nil {
-				return err
-			}
-			m.touch(s, w, len(key)+len(w.Value), ts)
-			s.addUntold, s.addUnnoted = max(s.addUntold, ts), true
-			continue
-		}
-		n := keys.RowOffset + len(w.Key) + keys.VersionLen
-		op := m.batch.SetDeferred(n, len(w.Value))
-		copy(op.Key, prefix[:])
-		op.Key[4] = byte(w.StoreKind())
-		copy(op.Key[keys.RowOffset:], w.Key)
-		copy(op.Key[keys.RowOffset+len(w.Key):], version[:])
-		copy(op.Value, w.Value)
-		m.gaps.Cut(op.Key)
-		if err := op.Finish(); err != nil {
-			return err
-		}
-		m.touch(s, w, n+len(w.Value), ts)
-		if !w.Index {
-			m.ends.note(s, op.Key[:n-keys.VersionLen])
-		}
-		switch {
-		case len(ws) > smallSet:
-			s.addUntold = max(s.addUntold, ts)
-		case !w.Index:
-			m.rows.note(s, w, ts, op.Key[:n-keys.VersionLen])
-		}
-		if w.Kind != mvcc.Insert && !m.over.add(ts, op.Key[:n-keys.VersionLen]) {
-			m.mu.Lock()
-			m.collector.take(&m.over)
-			m.mu.Unlock()
-			m.over.add(ts, op.Key[:n-keys.VersionLen])
-		}
-	}
-	return it.Err()
 }

@@ -36,19 +36,22 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 			continue
 		}
 		res.commits[i].ts = c.ts
-		if err := m.putTxn(c.txn, c.staged, c.ws, c.ts); err != nil {
-			return nil, err
+		var err error
+		if c.staged == 0 {
+			err = m.takeVersions(c.ws, c.ts)
+		} else if err = m.putTxn(c.txn, c.staged, c.ws, c.ts); err == nil {
+			staged, err = append(staged, c.txn), m.deleteChunks(c.txn)
 		}
-		if c.staged > 0 {
-			if err := m.deleteChunks(c.txn); err != nil {
-				return nil, err
-			}
-			staged = append(staged, c.txn)
+		if err != nil {
+			return nil, err
 		}
 		p.txns, tss = append(p.txns, c.txn), append(tss, c.ts)
 		p.newest = max(p.newest, c.ts)
 	}
 	if err := r.done(); err != nil || len(p.txns) == 0 {
+		return nil, err
+	}
+	if err := m.putTaken(); err != nil {
 		return nil, err
 	}
 	if err := m.putPack(&p, tss); err != nil {

@@ -115,6 +115,8 @@ type ShardStat struct {
 	Bytes int64
 	// LastTS is the newest commit timestamp of the shard, 0 before the first.
 	LastTS schema.Timestamp
+	// Changed: something in it has been replaced or removed.
+	Changed bool
 	// OpenRev is the metadata revision of the first OpenShards.
 	OpenRev int64
 }

@@ -120,6 +120,8 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		}
 	case RaftLog:
 		p.WALBytesPerSync = writeAhead
+		// Entries are seldom read, and most are truncated a moment after they were flushed.
+		p.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	default:
 		return nil, fmt.Errorf("store: kind %d", o.Kind)
 	}

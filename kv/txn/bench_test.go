@@ -274,8 +274,7 @@ func (e *env) changeOne(tbl *schema.Table, of int) {
 	require.NoError(e.t, tx.Commit(bg))
 }
 
-// What small transactions cost, those of 100 rows in processor time too: most of that is the commit,
-// which those of several clients share.
+// What transactions of one row cost.
 func BenchmarkSmall(b *testing.B) {
 	e := newEnv(b, nil)
 	plain, keyed := e.table(nil), e.table(func(t *schema.Table) { t.Key = []int{0, 1} })
@@ -287,13 +286,6 @@ func BenchmarkSmall(b *testing.B) {
 				e.insert(tbl, row{i % 1000, i, "host", i})
 			}
 		})
-	}
-	keyless := func(*schema.Table) {}
-	byTime, byHost := func(t *schema.Table) { t.Key = []int{0, 1} }, func(t *schema.Table) { t.Key = []int{1, 0} }
-	for name, change := range map[string]func(*schema.Table){"": keyless, " by time and host": byTime, " by host and time": byHost} {
-		for _, clients := range []int{1, 16} {
-			b.Run(fmt.Sprintf("insert 100 readings%s, clients=%d", name, clients), func(b *testing.B) { e.insertReadings(b, e.metrics(change), clients) })
-		}
 	}
 	accounts := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
 	const rows = 100_000
@@ -318,18 +310,40 @@ func BenchmarkSmall(b *testing.B) {
 	}
 }
 
-// insertReadings commits b.N times the next readings of 100 hosts, by so many clients.
-func (e *env) insertReadings(b *testing.B, tbl *schema.Table, clients int) {
+// What three days of readings cost that come in transactions of 100 rows, in rows for each second of one
+// core, until all of them are in segments on disk. Several clients share the cost of commits.
+func BenchmarkBatches(b *testing.B) {
+	const commits = 3 * 24 * 360
 	batches := metricBatches(100_000, 0)
+	for _, key := range []struct {
+		name    string
+		columns []int
+	}{{"none", nil}, {"time,host", []int{0, 1}}, {"host,time", []int{1, 0}}} {
+		for _, clients := range []int{1, 16} {
+			b.Run(fmt.Sprintf("key=%s/clients=%d", key.name, clients), func(b *testing.B) {
+				e := newEnv(b, nil)
+				began := cpu(b)
+				for b.Loop() {
+					tbl := e.metrics(func(t *schema.Table) { t.Key = key.columns })
+					e.insertReadings(b, tbl, batches, commits, clients)
+					require.NoError(b, e.db.Seal(bg, tbl.ID))
+					require.NoError(b, e.data.Flush())
+				}
+				b.ReportMetric(float64(b.N)*commits*100/(cpu(b)-began).Seconds()/1e6, "Mrows/core-s")
+			})
+		}
+	}
+}
+
+// insertReadings commits so many times the next readings of 100 hosts, by so many clients.
+func (e *env) insertReadings(b *testing.B, tbl *schema.Table, batches []*vector.Batch, commits, clients int) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	b.ResetTimer()
-	began := cpu(b)
 	for range clients {
 		wg.Go(func() {
 			var w vector.Window
 			now := &vector.Vector{Kind: vector.Int64, Len: 100, I64: make([]int64, 100)}
-			for i := int(next.Add(1)) - 1; i < b.N; i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < commits; i = int(next.Add(1)) - 1 {
 				tx, at := e.db.Begin(ReadCommitted), i%1000*100
 				batch := w.Slice(batches[at/4000].Cols, at%4000, at%4000+100)
 				for j := range now.I64 {
@@ -347,5 +361,4 @@ func (e *env) insertReadings(b *testing.B, tbl *schema.Table, clients int) {
 		})
 	}
 	wg.Wait()
-	b.ReportMetric(float64(b.N)*100/(cpu(b)-began).Seconds()/1e6, "Mrows/core-s")
 }

@@ -162,6 +162,9 @@ func (c *columnar) close() error {
 // segments, and those that have versions beside parts, which come last.
 func (c *columnar) sources(u *unit, dst []source) ([]source, error) {
 	var err error
+	if c.parts != nil {
+		c.parts.Ahead(u.to)
+	}
 	if len(c.scan.spec.Key) > 0 {
 		dst = append(dst, source{kind: fromParts, from: u.from, to: u.to})
 	} else {

@@ -37,6 +37,7 @@ type env struct {
 	tune    func(*Options)
 	dir     string             // of meta
 	disk    *store.CrashableFS // nil: the real one
+	cache   *store.Cache // nil: each store has a small one
 	meta    *etcd.Store
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
@@ -64,6 +65,8 @@ func newEnvOf(t testing.TB, groups int, tune func(*Options)) *env {
 	e.disk, e.tune = store.NewCrashableMem(), tune
 	if _, ok := t.(*testing.B); ok { // files in memory are copied whenever they grow
 		e.disk = nil
+		e.cache = store.NewCache(4 << 30) // as a server with 16 GiB has
+		t.Cleanup(e.cache.Close)
 	}
 	e.start()
 	t.Cleanup(e.close)
@@ -88,9 +91,9 @@ func (e *env) start() {
 	if e.disk != nil {
 		dir, fs = "", store.HoldSyncs(e.disk, &e.syncs)
 	}
-	e.log, err = store.Open(store.Options{Dir: filepath.Join(dir, "log"), FS: fs, Kind: store.RaftLog})
+	e.log, err = store.Open(store.Options{Dir: filepath.Join(dir, "log"), FS: fs, Kind: store.RaftLog, Cache: e.cache})
 	require.NoError(e.t, err)
-	e.data, err = store.Open(store.Options{Dir: filepath.Join(dir, "data"), FS: fs, Kind: store.Data})
+	e.data, err = store.Open(store.Options{Dir: filepath.Join(dir, "data"), FS: fs, Kind: store.Data, Cache: e.cache})
 	require.NoError(e.t, err)
 	var groups []schema.GroupID
 	for _, g := range e.cluster.View().Groups() {

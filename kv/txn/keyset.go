@@ -80,7 +80,7 @@ func (s *keySet) has(key []byte) bool {
 
 // reserve makes room for so many more keys.
 func (s *keySet) reserve(n int) {
-	size := max(64, len(s.slots))
+	size := max(8, len(s.slots))
 	for 4*(s.n+n) > 3*size {
 		size *= 2
 	}

@@ -33,7 +33,7 @@ const (
 )
 
 // sealer writes segments of shards that have come to rest, in the background. It
-// works at most half of the time.
+// works on them at most half of the time.
 type sealer struct {
 	db     *DB
 	cancel context.CancelFunc
@@ -62,22 +62,36 @@ func (s *sealer) start(db *DB) {
 	if db.opts.SealQuiet < 0 {
 		return
 	}
-	s.wg.Go(func() {
-		tick := time.NewTicker(min(sealInterval, max(db.opts.SealQuiet, time.Millisecond)))
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
+	s.wg.Go(func() { s.run(ctx, db.opts.SealQuiet) })
+}
+
+// run makes a pass over all groups now and then, and follows loads in between.
+func (s *sealer) run(ctx context.Context, quiet time.Duration) {
+	interval := min(sealInterval, max(quiet, time.Millisecond))
+	for pause, last := interval, time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, interval)
+		due := time.Since(last) >= interval
+		if due {
+			last = time.Now()
+		}
+		for _, g := range s.db.opts.Host.Groups() {
+			found, err := s.follow(ctx, g, quiet)
+			if found && err == nil {
+				pause = min(followInterval, interval)
 			}
-			for _, g := range db.opts.Host.Groups() {
-				if err := s.pass(ctx, g, db.opts.SealQuiet, 0); err != nil && ctx.Err() == nil {
-					db.opts.Logger.Warn("segments are not written", "group", g.ID(), "error", err)
-				}
+			if due {
+				err = errors.Join(err, s.pass(ctx, g, quiet, 0))
+			}
+			if err != nil && ctx.Err() == nil {
+				s.db.opts.Logger.Warn("segments are not written", "group", g.ID(), "error", err)
 			}
 		}
-	})
+	}
 }
 
 func (s *sealer) close() {
@@ -126,12 +140,7 @@ func (db *DB) Compact(ctx context.Context, id schema.TableID) error {
 func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration, only schema.TableID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if state := g.Local(); s.state[g.ID()] != state { // a snapshot has brought other segments
-		s.state[g.ID()] = state
-		clear(s.headers)
-		clear(s.packed)
-		clear(s.released)
-	}
+	s.renew(g)
 	applied := g.Info().Applied
 	if quiet >= 0 && s.settled[g.ID()] == applied {
 		return nil
@@ -190,6 +199,16 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	return failures
 }
 
+// renew forgets what is known of an earlier term of a group: a snapshot may have brought other segments.
+func (s *sealer) renew(g *replica.Group) {
+	if state := g.Local(); s.state[g.ID()] != state {
+		s.state[g.ID()] = state
+		clear(s.headers)
+		clear(s.packed)
+		clear(s.released)
+	}
+}
+
 // clear removes the segments of a table that have no shard any more.
 func (s *sealer) clear(ctx context.Context, table schema.TableID) error {
 	for !s.mu.TryLock() { // a pass may take minutes
@@ -243,7 +262,7 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			sealed[h.Shards[i].ID] = &h.Shards[i]
 		}
 	}
-	limit := schema.Timestamp(time.Now().Add(-quiet).UnixMilli()) << schema.LogicalBits
+	limit := ago(quiet)
 	var all []sealShard
 	packs := c.Packs() && s.db.opts.packRows > 0
 	homes, view := newSpread(t, c), s.db.opts.Cluster.View()

@@ -561,5 +561,8 @@ func (t *Txn) end() {
 	t.db.tables.release(&t.locks, 0)
 	t.unlock(0)
 	t.db.disuse(t.indexes)
+	for _, w := range t.tables {
+		w.enc.Release()
+	}
 	t.lists, t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil, nil
 }

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// versions are those of one entry, or of one chunk, on their way into the batch. They go there in the order
+// of their keys: a memtable finds the place behind the last key at once, and any other by some thirty comparisons.
+type versions struct {
+	keys   []byte
+	values [][]byte // in the order of their coming; they alias write sets
+	order  []version
+}
+
+// version has its store key at [from, to) of versions.keys.
+type version struct{ from, to, value uint32 }
+
+// add returns the store key, valid until the next call.
+func (v *versions) add(g schema.GroupID, w *mvcc.Write, ts schema.Timestamp) (key []byte) {
+	from := len(v.keys)
+	v.keys = w.AppendKey(v.keys, g, ts)
+	v.order = append(v.order, version{uint32(from), uint32(len(v.keys)), uint32(len(v.values))})
+	v.values = append(v.values, w.Value)
+	return v.keys[from:]
+}
+
+// sort keeps the order of the writes of one key: the last one counts.
+func (v *versions) sort() {
+	slices.SortFunc(v.order, func(a, b version) int {
+		if c := bytes.Compare(v.keys[a.from:a.to], v.keys[b.from:b.to]); c != 0 {
+			return c
+		}
+		return int(a.value) - int(b.value)
+	})
+}
+
+func (v *versions) reset() {
+	clear(v.values)
+	v.keys, v.values, v.order = v.keys[:0], v.values[:0], v.order[:0]
+}
+
+// putVersions adds the versions of a write set at ts to the batch.
+func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
+	if err := m.takeVersions(ws, ts); err != nil {
+		return err
+	}
+	return m.putTaken()
+}
+
+// takeVersions takes in a write set at ts, which stays as it is until putTaken. Writes to shards that are
+// gone vanish.
+func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
+	var s *shard
+	it := mvcc.ReadWrites(ws)
+	for it.Next() {
+		w := &it.Write
+		if s == nil || s.id != w.Shard {
+			s = m.shards[w.Shard]
+		}
+		if s == nil || w.Kind == mvcc.Lock {
+			continue
+		}
+		if w.Kind == mvcc.Pack {
+			if err := m.putPart(s, w, ts); err != nil {
+				return err
+			}
+			continue
+		}
+		key := m.taken.add(m.gid, w, ts)
+		locator := key[:len(key)-keys.VersionLen]
+		m.gaps.Cut(key)
+		m.touch(s, w, len(key)+len(w.Value), ts)
+		if !w.Index {
+			m.ends.note(s, locator)
+		}
+		switch {
+		case len(ws) > smallSet:
+			s.addUntold = max(s.addUntold, ts)
+		case !w.Index:
+			m.rows.note(s, w, ts, locator)
+		}
+		if w.Kind != mvcc.Insert && !m.over.add(ts, locator) {
+			m.mu.Lock()
+			m.collector.take(&m.over)
+			m.mu.Unlock()
+			m.over.add(ts, locator)
+		}
+	}
+	return it.Err()
+}
+
+func (m *machine) putPart(s *shard, w *mvcc.Write, ts schema.Timestamp) error {
+	if err := m.makeRoom(); err != nil {
+		return err
+	}
+	key, err := w.Put(m.batch, m.gid, ts)
+	m.touch(s, w, len(key)+len(w.Value), ts)
+	s.addUntold, s.addUnnoted = max(s.addUntold, ts), true
+	return err
+}
+
+// putTaken adds the versions that were taken in to the batch.
+func (m *machine) putTaken() error {
+	v := &m.taken
+	defer v.reset()
+	v.sort()
+	for _, x := range v.order {
+		if err := m.makeRoom(); err != nil {
+			return err
+		}
+		if err := m.batch.Set(v.keys[x.from:x.to], v.values[x.value], nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeRoom applies the batch if it is full: a version is invisible to readers until the entry is
+// published, and writing it again after a crash changes nothing (I2).
+func (m *machine) makeRoom() error {
+	if m.batch.Len() < partBytes {
+		return nil
+	}
+	return m.applyBatch()
+}
