@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/invariants"
@@ -119,9 +120,7 @@ func (s *Scanner) stretch() (more bool, err error) {
 			return next < len(p.changed) && bytes.Equal(p.changed[next], r.Key)
 		})
 	}
-	if own := p.own.Within(from, to); own != nil {
-		o = own.over(o)
-	}
+	o = p.own.Within(from, to).Over(o)
 	if again {
 		s.seek(from, to, o)
 	} else {
@@ -176,8 +175,11 @@ func (s *Scanner) seekPacked(key []byte) {
 	s.overlay = &Overlay{rows}
 }
 
-// over returns the entries of both overlays; those of o hide those below.
-func (o *Overlay) over(below *Overlay) *Overlay {
+// Over returns the entries of both overlays, either of which may be nil; those of o hide those below.
+func (o *Overlay) Over(below *Overlay) *Overlay {
+	if o == nil || below == nil {
+		return cmp.Or(o, below)
+	}
 	all := make([]OverlayEntry, 0, len(o.entries)+len(below.entries))
 	a, b := o.entries, below.entries
 	for len(a) > 0 && len(b) > 0 {

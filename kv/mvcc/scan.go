@@ -434,6 +434,14 @@ func NewOverlay(entries []OverlayEntry) *Overlay {
 	return &Overlay{entries}
 }
 
+// Entries returns those of an overlay, which may be nil. The caller must not change them.
+func (o *Overlay) Entries() []OverlayEntry {
+	if o == nil {
+		return nil
+	}
+	return o.entries
+}
+
 // Within returns the part of the overlay, which may be nil, in [from, to), bounds of
 // store keys; nil when there is none.
 func (o *Overlay) Within(from, to []byte) *Overlay {

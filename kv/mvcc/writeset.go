@@ -319,10 +319,14 @@ func (w *Write) StoreKind() keys.Kind {
 	return keys.KindRow
 }
 
+// AppendLocator appends the store key that the write goes to, without a version.
+func (w *Write) AppendLocator(dst []byte, g schema.GroupID) []byte {
+	return append(keys.AppendShard(keys.AppendPrefix(dst, g, w.StoreKind()), w.Shard), w.Key...)
+}
+
 // AppendKey appends the store key of the write's version at ts.
 func (w *Write) AppendKey(dst []byte, g schema.GroupID, ts schema.Timestamp) []byte {
-	dst = keys.AppendShard(keys.AppendPrefix(dst, g, w.StoreKind()), w.Shard)
-	return keys.AppendVersion(append(dst, w.Key...), ts)
+	return keys.AppendVersion(w.AppendLocator(dst, g), ts)
 }
 
 // ApplyWrites puts the versions and parts of an encoded write set at ts into b. Locks put

@@ -128,9 +128,17 @@ func (t *lockTable) take(o *owner, w *waiter) (blocked uint64, ok bool) {
 func (o *owner) passes(x *owner) bool { return x.lasting && x.txn == o.txn }
 
 // any reports whether f holds for one of those who hold a key.
-func (t *lockTable) any(h uint64, f func(*owner) bool) bool {
-	first := t.holders[h]
-	return first != nil && (f(first) || slices.ContainsFunc(t.sharers[h], f))
+func (t *lockTable) any(h uint64, f func(*owner) bool) bool { return t.find(h, f) != nil }
+
+// find returns the first of those who hold a key for whom f holds, nil for none.
+func (t *lockTable) find(h uint64, f func(*owner) bool) *owner {
+	if first := t.holders[h]; first == nil || f(first) {
+		return first
+	}
+	if i := slices.IndexFunc(t.sharers[h], f); i >= 0 {
+		return t.sharers[h][i]
+	}
+	return nil
 }
 
 // free reports whether o may have a key now; w is its place in the line.
@@ -168,7 +176,7 @@ func (t *lockTable) turn(o *owner, h uint64, w *waiter) bool {
 // hold gives a free key to o. A request takes the place of its transaction.
 func (t *lockTable) hold(o *owner, h uint64) {
 	if !o.lasting {
-		for _, x := range t.lasting[o.txn] {
+		for x := t.find(h, o.passes); x != nil; x = t.find(h, o.passes) {
 			t.drop(x, h)
 		}
 	}

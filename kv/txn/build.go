@@ -64,27 +64,19 @@ func (b *builder) findOwn() error {
 		return err
 	}
 	b.own = newKeySet()
-	var cache pieceCache
-	var locator []byte
 	for group, w := range all {
-		for i := range w.parts {
-			p := &w.parts[i]
-			ws, err := cache.bytes(w.list, p, b.t.db.opts.Data.Reader())
-			if err != nil {
-				return err
+		for _, run := range w.runs {
+			for _, e := range run.Within(keys.KindBounds(group, keys.KindRow)).Entries() {
+				b.own.set(e.Key, true)
 			}
-			for _, x := range p.blocks {
-				it := mvcc.ReadWritesAt(ws, x.offset).Unpack(w.codec)
-				for it.Next() && it.Write.Shard == x.shard {
-					if k := &it.Write; !k.Index && k.Kind != mvcc.Lock {
-						locator = append(keys.AppendRowPrefix(locator[:0], group, x.shard), k.Key...)
-						b.own.set(locator, true)
-					}
-				}
-				if err := it.Err(); err != nil {
-					return err
-				}
+		}
+		err := w.each(func(key []byte, k *mvcc.Write) {
+			if !k.Index {
+				b.own.set(key, true)
 			}
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -55,7 +55,12 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
 		}
-		if err := t.barrier(ctx, first[0].Group); err != nil {
+		if len(rows) == 1 && at < 0 {
+			err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
+		} else {
+			err = t.barrier(ctx, first[0].Group)
+		}
+		if err != nil {
 			return err
 		}
 		locators[i] = keys.AppendRowPrefix(nil, first[0].Group, first[0].ID)

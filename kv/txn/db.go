@@ -82,6 +82,9 @@ type Options struct {
 	// to make and apply such a part costs about as much as their versions, and it is smaller
 	// (BenchmarkLoad); scans read it as fast from about 64 rows on. Below 0 there are no parts.
 	packRows int
+	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
+	// Default 16: most transactions have fewer statements.
+	sortWalks int
 	// searchRows is from how many rows of a shard on those with Spec.Lead are searched for:
 	// below, several shards are read as one. Default 1024.
 	searchRows int
@@ -115,6 +118,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.lookupRows == 0 {
 		o.lookupRows = 50
+	}
+	if o.sortWalks == 0 {
+		o.sortWalks = 16
 	}
 	if o.searchRows == 0 {
 		o.searchRows = 1 << 10
@@ -166,7 +172,8 @@ type DB struct {
 	unused     unused
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
-	morsels  sync.Pool // of *Morsel, with the memory they have grown to
+	sorted   atomic.Int64 // bytes of the sortedWrites of all transactions
+	morsels  sync.Pool    // of *Morsel, with the memory they have grown to
 	resolver resolver
 	states   stateKeeper
 	sealer   sealer

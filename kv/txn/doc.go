@@ -55,7 +55,9 @@
 // piece is a mvcc.WriteSet of at most 1 MiB. When the pieces of a group that lie in
 // memory exceed Options.StageBytes, the oldest are staged in the group's log, a few
 // at a time. A savepoint is a length of each list, and so is what a statement sees
-// of the transaction itself: the pieces before its beginning, laid over the scan.
+// of the transaction itself: the pieces before its beginning, laid over the scan. When scans have
+// walked through them a few times they are sorted (sortedWrites), as far as a sixteenth of the
+// cache's size has room for those of all transactions.
 //
 // # Locks
 //
@@ -152,7 +154,7 @@
 //   - X7: at every timestamp from schema.Index.Since on, an index has an entry for each
 //     row of its table and no other.
 //   - X5: memory: a transaction holds at most StageBytes + 2 + StageCalls pieces per
-//     group, and in all at most MaxBytes in memory and logs together.
+//     group, and in all at most MaxBytes in memory and logs together; sorted writes come on top.
 //   - X6: a table that is being dropped or emptied has no transaction that writes it:
 //     both hold the table's lock, shared or alone. What was committed before is carried
 //     out before, and a statement that began before scans all of it or ErrTableGone.

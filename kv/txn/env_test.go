@@ -37,7 +37,7 @@ type env struct {
 	tune    func(*Options)
 	dir     string             // of meta
 	disk    *store.CrashableFS // nil: the real one
-	cache   *store.Cache // nil: each store has a small one
+	cache   *store.Cache       // nil: each store has a small one
 	meta    *etcd.Store
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
@@ -108,7 +108,7 @@ func (e *env) start() {
 	o.Settle = e.catalog.Settle
 	if _, ok := e.t.(*testing.B); !ok { // benchmarks run as servers do
 		o.SealQuiet, o.SealRows = time.Millisecond, 1 // segments of all that rests for a moment
-		o.lookupRows, o.packRows, o.sealAdded, o.searchRows = -1, 2, 1, 2
+		o.lookupRows, o.packRows, o.sealAdded, o.searchRows, o.sortWalks = -1, 2, 1, 2, 3
 	}
 	if e.tune != nil {
 		e.tune(&o)

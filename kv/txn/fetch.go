@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -30,11 +29,16 @@ func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	own := &ownVersions{}
 	for i, row := range sel {
 		l := locators.Bytes(int(row))
-		g, _, _, err := mvcc.SplitLocator(l)
+		g, shard, key, err := mvcc.SplitLocator(l)
 		if err != nil {
 			return err
 		}
-		if err := t.barrier(ctx, g); err != nil {
+		if len(sel) == 1 {
+			err = t.keyBarrier(ctx, g, shard, key)
+		} else {
+			err = t.barrier(ctx, g)
+		}
+		if err != nil {
 			return err
 		}
 		own.want(l, i)
@@ -140,35 +144,19 @@ func (t *Txn) seen(id schema.TableID, o *ownVersions) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	var cache pieceCache
-	var locator []byte
-	for group, w := range all {
-		for i := range w.parts {
-			p := &w.parts[i]
-			ws, err := cache.bytes(w.list, p, t.db.opts.Data.Reader())
-			if err != nil {
-				return err
+	for _, w := range all {
+		for key, at := range o.places {
+			if value, ok := w.older([]byte(key)); ok {
+				o.values[at] = ownVersion{value, true}
 			}
-			for _, b := range p.blocks {
-				it := mvcc.ReadWritesAt(ws, b.offset).Unpack(w.codec)
-				for it.Next() && it.Write.Shard == b.shard {
-					k := &it.Write
-					if k.Kind == mvcc.Lock {
-						continue
-					}
-					locator = keys.AppendRowPrefix(locator[:0], group, b.shard)
-					if k.Index {
-						locator = keys.AppendIndexPrefix(locator[:0], group, b.shard)
-					}
-					locator = append(locator, k.Key...)
-					if at, ok := o.places[string(locator)]; ok {
-						o.values[at] = ownVersion{k.Value, true}
-					}
-				}
-				if err := it.Err(); err != nil {
-					return err
-				}
+		}
+		err := w.each(func(key []byte, k *mvcc.Write) {
+			if at, ok := o.places[string(key)]; ok {
+				o.values[at] = ownVersion{k.Value, true}
 			}
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

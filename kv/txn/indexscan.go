@@ -204,7 +204,7 @@ func (k *indexKey) bound(prefix []byte, b *IndexBound, upper bool) []byte {
 type indexReader struct {
 	entries *mvcc.Scanner
 	cover   []covered                        // the scan's
-	own     map[schema.GroupID]*mvcc.Overlay // rows
+	own     map[schema.GroupID]*mvcc.Overlay // rows, by written.newer
 	// Locators of the entries read last: rows are fetched in the order of their keys.
 	arena    []byte
 	locators [][]byte
@@ -228,13 +228,9 @@ func (r *Reader) fillByIndex() (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		own, err := r.ownRows(g)
+		o, err := r.ownRow(g, l)
 		if err != nil {
 			return false, err
-		}
-		var o *mvcc.Overlay
-		if v, ok := own.Get(l); ok {
-			o = mvcc.NewOverlay([]mvcc.OverlayEntry{{Key: l, Value: v}})
 		}
 		r.rows.SeekKey(l, o)
 		if _, err := r.rows.Fill(&r.m.rows); err != nil {
@@ -287,25 +283,28 @@ func (r *Reader) readEntries() error {
 	return nil
 }
 
-// ownRows returns all that the transaction wrote to the table's rows in a group.
-func (r *Reader) ownRows(g schema.GroupID) (*mvcc.Overlay, error) {
+// ownRow returns what the transaction wrote last to a row in a group, nil for nothing.
+func (r *Reader) ownRow(g schema.GroupID, locator []byte) (_ *mvcc.Overlay, err error) {
 	w := r.scan.own[g]
 	if w == nil {
 		return nil, nil
 	}
-	if o, ok := r.index.own[g]; ok {
-		return o, nil
+	newer, ok := r.index.own[g]
+	if !ok {
+		from, to := keys.KindBounds(g, keys.KindRow)
+		if newer, err = w.newer(&r.scan.cache, r.scan.snap, leastShard, greatestShard, from, to); err != nil {
+			return nil, err
+		}
+		if r.index.own == nil {
+			r.index.own = make(map[schema.GroupID]*mvcc.Overlay)
+		}
+		r.index.own[g] = newer
 	}
-	first := schema.ShardID{Table: r.scan.spec.Table.Storage(), Start: math.MinInt64}
-	last := schema.ShardID{Table: first.Table, Start: math.MaxInt64, Partition: math.MaxUint16, Sequence: math.MaxUint16}
-	from, to := keys.TableBounds(g, keys.KindRow, first.Table)
-	o, err := w.overlay(&r.scan.cache, r.scan.snap, first, last, from, to)
-	if err != nil {
-		return nil, err
+	value, ok := newer.Get(locator)
+	if !ok {
+		if value, ok = w.older(locator); !ok {
+			return nil, nil
+		}
 	}
-	if r.index.own == nil {
-		r.index.own = make(map[schema.GroupID]*mvcc.Overlay)
-	}
-	r.index.own[g] = o
-	return o, nil
+	return mvcc.NewOverlay([]mvcc.OverlayEntry{{Key: locator, Value: value}}), nil
 }

@@ -304,7 +304,7 @@ func (t *Txn) Restart() error {
 	}
 	t.broken, t.outdated = nil, false
 	for _, l := range t.lists {
-		if err := l.cut(l.seen, l.seenBytes); err != nil && t.broken == nil {
+		if err := l.cut(l.seen); err != nil && t.broken == nil {
 			t.broken = err
 		}
 	}

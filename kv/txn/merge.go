@@ -252,12 +252,9 @@ func (r *Reader) openMerge(from, to int) error {
 	for i := from; i < to; i++ {
 		u := &r.units[i]
 		s.begun.Add(int64(u.count))
-		var o *mvcc.Overlay
-		if w := own[u.group]; w != nil && w.touches(u.first, u.last) {
-			var err error
-			if o, err = w.overlay(&s.cache, s.snap, u.first, u.last, u.from, u.to); err != nil {
-				return err
-			}
+		o, err := own[u.group].overlay(&s.cache, s.snap, u.first, u.last, u.from, u.to)
+		if err != nil {
+			return err
 		}
 		if err := r.merge.add(u.from, u.to, u.skip, o); err != nil {
 			return err

@@ -20,15 +20,17 @@ type written struct {
 	list *list
 	// codec is of the table as the transaction has written it last.
 	codec *mvcc.Codec
-	// index: the entries of indexes count, instead of rows.
+	// index: nobody asks for rows, only for entries of indexes.
 	index bool
-	parts []part
+	runs  []sortedRun // the older writes
+	parts []part      // the newer ones
 }
 
 // part is the seen piece of a list, or what is seen of it.
 type part struct {
 	piece *piece
 	chunk int
+	from  int    // bytes that runs have
 	end   int    // bytes seen; 0: all
 	ws    []byte // the seen bytes, when they were in memory as the scan began
 
@@ -43,30 +45,11 @@ func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
 	}
 	var all map[schema.GroupID]*written
 	for _, l := range t.lists {
-		w := &written{list: l, codec: t.tables[id].codec}
-		for i := 0; i < len(l.pieces) && i <= l.seen; i++ {
-			p := part{piece: l.pieces[i], chunk: i}
-			if i == l.seen {
-				if p.end = l.seenBytes; p.end == 0 {
-					break
-				}
-			}
-			l.mu.Lock()
-			if !p.piece.off {
-				p.ws = p.piece.ws.Bytes()
-				if p.end > 0 {
-					p.ws = p.ws[:p.end:p.end]
-				}
-			}
-			l.mu.Unlock()
-			if err := p.find(id); err != nil {
-				return nil, err
-			}
-			if len(p.blocks) > 0 {
-				w.parts = append(w.parts, p)
-			}
+		w, err := l.written(id, t.tables[id].codec)
+		if err != nil {
+			return nil, err
 		}
-		if len(w.parts) > 0 {
+		if len(w.runs)+len(w.parts) > 0 {
 			if all == nil {
 				all = make(map[schema.GroupID]*written)
 			}
@@ -76,18 +59,54 @@ func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
 	return all, nil
 }
 
+// written is Txn.written for one group.
+func (l *list) written(id schema.TableID, codec *mvcc.Codec) (*written, error) {
+	s := l.sorted[id]
+	if s == nil {
+		if s = new(sortedWrites); l.sorted == nil {
+			l.sorted = make(map[schema.TableID]*sortedWrites)
+		}
+		l.sorted[id] = s
+	}
+	w := &written{list: l, codec: codec, runs: s.runs}
+	for at := s.end(); l.seen.after(at); at = (position{piece: at.piece + 1}) {
+		p := part{piece: l.pieces[at.piece], chunk: at.piece, from: at.offset}
+		if at.piece == l.seen.piece {
+			p.end = l.seen.offset
+		}
+		l.mu.Lock()
+		if !p.piece.off {
+			p.ws = p.piece.ws.Bytes()
+			if p.end > 0 {
+				p.ws = p.ws[:p.end:p.end]
+			}
+		}
+		l.mu.Unlock()
+		if err := p.find(id); err != nil {
+			return nil, err
+		}
+		if len(p.blocks) > 0 {
+			w.parts = append(w.parts, p)
+		}
+	}
+	if s.walks++; s.walks < l.txn.db.opts.sortWalks {
+		return w, nil
+	}
+	return w, s.take(w)
+}
+
 // find lists the blocks of a table.
 func (p *part) find(id schema.TableID) error {
-	if p.piece.blocks != nil {
-		for _, b := range p.piece.blocks {
-			if b.shard.Table == id && (p.end == 0 || b.offset < p.end) {
-				p.blocks = append(p.blocks, b)
+	if all := p.piece.blocks; all != nil {
+		for i, b := range all {
+			if b.shard.Table == id && (p.end == 0 || b.offset < p.end) && (i+1 == len(all) || all[i+1].offset > p.from) {
+				p.blocks = append(p.blocks, block{b.shard, max(b.offset, p.from)})
 			}
 		}
 		return nil
 	}
 	var last schema.ShardID
-	for off := 0; off < len(p.ws); {
+	for off := p.from; off < len(p.ws); {
 		at := max(off, 1)
 		b, next, err := mvcc.NextBlock(p.ws, off)
 		if err != nil {
@@ -138,70 +157,111 @@ func (c *pieceCache) bytes(l *list, p *part, r store.Reader) ([]byte, error) {
 	return ws, nil
 }
 
-// touches reports whether there are writes to shards in [first, last].
-func (w *written) touches(first, last schema.ShardID) bool {
-	for i := range w.parts {
-		for _, b := range w.parts[i].blocks {
-			if b.shard.Compare(first) >= 0 && b.shard.Compare(last) <= 0 {
-				return true
-			}
-		}
+// overlay returns the newest writes of each key of [from, to), bounds of store keys in
+// the shards first … last; nil if there are none, or w is.
+func (w *written) overlay(c *pieceCache, r store.Reader, first, last schema.ShardID, from, to []byte) (*mvcc.Overlay, error) {
+	if w == nil {
+		return nil, nil
 	}
-	return false
+	o, err := w.newer(c, r, first, last, from, to)
+	for _, run := range slices.Backward(w.runs) {
+		o = o.Over(run.Within(from, to))
+	}
+	return o, err
 }
 
-// overlay returns the newest writes of each key of [from, to), bounds of store keys in
-// the shards first … last; nil if there are none.
-func (w *written) overlay(c *pieceCache, r store.Reader, first, last schema.ShardID, from, to []byte) (*mvcc.Overlay, error) {
+// older returns the newest write of a key that the runs have.
+func (w *written) older(key []byte) (value []byte, ok bool) {
+	for i := len(w.runs) - 1; i >= 0 && !ok; i-- {
+		value, ok = w.runs[i].Get(key)
+	}
+	return value, ok
+}
+
+// newer is overlay without the runs.
+func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardID, from, to []byte) (*mvcc.Overlay, error) {
 	from, to = from[:len(from)-1], to[:len(to)-1] // as locators are: without an end
-	var entries []mvcc.OverlayEntry
-	var arena []byte
-	var prefix []byte
+	var all gathered
 	for i := range w.parts {
-		p := &w.parts[i]
-		var ws []byte
-		for _, b := range p.blocks {
-			if b.shard.Compare(first) < 0 || b.shard.Compare(last) > 0 {
-				continue
+		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, k *mvcc.Write) {
+			if bytes.Compare(key, from) >= 0 && bytes.Compare(key, to) < 0 {
+				all.add(key, k.Value)
 			}
-			if ws == nil {
-				var err error
-				if ws, err = c.bytes(w.list, p, r); err != nil {
-					return nil, err
-				}
-			}
-			prefix = keys.AppendRowPrefix(prefix[:0], w.list.group.ID(), b.shard)
-			if w.index {
-				prefix = keys.AppendIndexPrefix(prefix[:0], w.list.group.ID(), b.shard)
-			}
-			it := mvcc.ReadWritesAt(ws, b.offset)
-			if !w.index {
-				it.Unpack(w.codec)
-			}
-			for it.Next() && it.Write.Shard == b.shard {
-				k := &it.Write
-				if k.Kind == mvcc.Lock || k.Index != w.index {
-					continue
-				}
-				if cap(arena)-len(arena) < len(prefix)+len(k.Key) {
-					arena = make([]byte, 0, max(512, min(32<<10, 2*cap(arena)), len(prefix)+len(k.Key)))
-				}
-				n := len(arena)
-				arena = append(append(arena, prefix...), k.Key...)
-				key := arena[n:len(arena):len(arena)]
-				if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
-					arena = arena[:n]
-					continue
-				}
-				entries = append(entries, mvcc.OverlayEntry{Key: key, Value: k.Value})
-			}
-			if err := it.Err(); err != nil {
-				return nil, err
-			}
+		})
+		if err != nil {
+			return nil, err
 		}
 	}
+	return all.overlay(), nil
+}
+
+// each calls f with all writes that the runs do not have, as walk does.
+func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
+	for i := 0; i < len(w.parts) && err == nil; i++ {
+		err = w.walk(&w.parts[i], new(pieceCache), w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, f)
+	}
+	return err
+}
+
+// walk calls f with the writes of a part to the shards first … last, oldest first, and with their store keys without
+// a version, which are valid until f returns.
+func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schema.ShardID, f func(key []byte, k *mvcc.Write)) (err error) {
+	var ws, key []byte
+	for _, b := range p.blocks {
+		if b.shard.Compare(first) < 0 || b.shard.Compare(last) > 0 {
+			continue
+		}
+		if ws == nil {
+			if ws, err = c.bytes(w.list, p, r); err != nil {
+				return err
+			}
+			key = make([]byte, 0, keys.RowOffset+32) // and the keys of most tables
+		}
+		it := mvcc.ReadWritesAt(ws, b.offset)
+		if !w.index {
+			it.Unpack(w.codec)
+		}
+		for it.Next() && it.Write.Shard == b.shard {
+			if k := &it.Write; k.Kind != mvcc.Lock && (k.Index || !w.index) {
+				key = k.AppendLocator(key[:0], w.list.group.ID())
+				f(key, k)
+			}
+		}
+		if err := it.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// gathered are writes, oldest first, that become an overlay.
+type gathered struct {
+	entries []mvcc.OverlayEntry
+	arena   []byte
+	bytes   int // of all arenas
+}
+
+// add copies the key, not the value.
+func (g *gathered) add(key, value []byte) {
+	g.entries = append(g.entries, mvcc.OverlayEntry{Key: g.keep(key), Value: value})
+}
+
+// keep returns a copy.
+func (g *gathered) keep(b []byte) []byte {
+	if cap(g.arena)-len(g.arena) < len(b) {
+		g.arena = make([]byte, 0, max(128, min(32<<10, 2*cap(g.arena)), len(b)))
+		g.bytes += cap(g.arena)
+	}
+	n := len(g.arena)
+	g.arena = append(g.arena, b...)
+	return slices.Clip(g.arena[n:])
+}
+
+// overlay returns the newest write of each key, nil if there is none.
+func (g *gathered) overlay() *mvcc.Overlay {
+	entries := g.entries
 	if len(entries) == 0 {
-		return nil, nil
+		return nil
 	}
 	slices.SortStableFunc(entries, func(a, b mvcc.OverlayEntry) int { return bytes.Compare(a.Key, b.Key) })
 	n := 0
@@ -212,5 +272,5 @@ func (w *written) overlay(c *pieceCache, r store.Reader, first, last schema.Shar
 		entries[n] = entries[i]
 		n++
 	}
-	return mvcc.NewOverlay(entries[:n]), nil
+	return mvcc.NewOverlay(entries[:n])
 }

@@ -47,9 +47,9 @@ type list struct {
 	// high is how many chunks the group may hold: numbers below it were staged.
 	high int
 
-	// The current statement sees the pieces before seen and, of the piece seen, the
-	// first seenBytes bytes, which end between two blocks.
-	seen, seenBytes int
+	// seen is up to where the current statement sees the writes.
+	seen   position
+	sorted map[schema.TableID]*sortedWrites
 	// reserved: the group may have promised rows to the transaction.
 	reserved bool
 
@@ -63,8 +63,10 @@ type list struct {
 // room returns the piece that takes the next writes, with space for at least need
 // bytes of them.
 func (l *list) room(need int) (*piece, error) {
+	filled := false
 	if l.open {
 		p := l.pieces[len(l.pieces)-1]
+		filled = p.ws.Len() >= replica.MaxInline/2
 		if p.ws.Len()+blockRoom+need <= replica.MaxInline {
 			return p, nil
 		}
@@ -76,7 +78,7 @@ func (l *list) room(need int) (*piece, error) {
 		return nil, &TooLargeError{Limit: l.txn.db.opts.MaxTxnBytes}
 	}
 	p := &piece{}
-	if len(l.pieces) > 0 { // more is likely to follow what filled a piece
+	if filled { // more is likely to follow what filled a piece
 		p.ws.Grow(replica.MaxInline)
 	}
 	l.pieces = append(l.pieces, p)
@@ -155,13 +157,15 @@ func (l *list) stage(end int) error {
 	return nil
 }
 
-// see makes all that was written so far visible to the statement that begins.
-func (l *list) see() {
-	l.seen, l.seenBytes = len(l.pieces), 0
-	if l.open {
-		l.seen--
-		l.seenBytes = l.pieces[l.seen].ws.Len()
+// end returns the position behind all writes. It ends the open block, so that readers meet only such as do not
+// change any more.
+func (l *list) end() position {
+	if !l.open {
+		return position{piece: len(l.pieces)}
 	}
+	ws := &l.pieces[len(l.pieces)-1].ws
+	ws.EndBlock()
+	return position{len(l.pieces) - 1, ws.Len()}
 }
 
 // wait waits for the calls of Stage and returns the first failure.
@@ -176,11 +180,14 @@ func (l *list) failed() error {
 	return l.err
 }
 
-// cut drops the pieces from n on, but for the first size bytes of piece n, which end
-// between two blocks.
-func (l *list) cut(n, size int) error {
+// cut drops the writes behind a position.
+func (l *list) cut(at position) error {
 	// The dropped chunks' numbers are used again: their calls must be over.
 	err := l.wait()
+	if !l.end().after(at) {
+		return err
+	}
+	n, size := at.piece, at.offset
 	var rest *piece
 	if size > 0 && err == nil {
 		var ws []byte
@@ -196,18 +203,19 @@ func (l *list) cut(n, size int) error {
 	clear(l.pieces[n:])
 	l.pieces = l.pieces[:n]
 	l.first = min(l.first, n)
-	if l.seen >= n {
-		l.seen, l.seenBytes = n, 0
-	}
 	l.held = 0
 	for _, p := range l.pieces[l.first:] {
 		l.held += p.size
 	}
 	if rest != nil {
-		l.pieces, l.open, l.seenBytes = append(l.pieces, rest), true, size
+		l.pieces, l.open = append(l.pieces, rest), true
 		l.held += size
 		l.txn.bytes += int64(size)
 	}
+	if at = l.end(); l.seen.after(at) {
+		l.seen = at
+	}
+	l.unsort(at)
 	return err
 }
 

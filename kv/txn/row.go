@@ -27,7 +27,7 @@ func (r *oneRow) key() []byte { return r.locator[keys.RowOffset:] }
 // written in the group, nil for nothing. Of a row that lies in a part the value is a byte that is none.
 func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 	data := t.db.opts.Data.Reader()
-	if own != nil && own.touches(sh.ID, sh.ID) {
+	if own != nil {
 		from, to := keys.Bounds(r.locator)
 		var cache pieceCache
 		o, err := own.overlay(&cache, data, sh.ID, sh.ID, from, to)

@@ -289,11 +289,7 @@ func (t *Txn) keepHome(ctx context.Context, sc *Scan, sp *spread, at place) ([]s
 	if err := t.keyBarrier(ctx, h.Group, h.ID, r.key()); err != nil {
 		return nil, err
 	}
-	own, err := t.written(sc.spec.Table.Storage())
-	if err != nil {
-		return nil, err
-	}
-	if err := t.look(&r, own[h.Group], &h); err != nil {
+	if err := t.look(&r, sc.own[h.Group], &h); err != nil {
 		return nil, err
 	}
 	if len(r.value) == 0 {
@@ -631,24 +627,20 @@ func (r *Reader) seek(n int) (err error) {
 	u := &r.units[n]
 	r.unit, r.part, r.more, r.sources = n, 0, true, r.sources[:0]
 	r.scan.begun.Add(int64(u.count))
-	var o *mvcc.Overlay
 	own := r.scan.own
 	if r.index != nil {
 		own = r.scan.index.own
 	}
-	touched := false
-	if w := own[u.group]; w != nil && w.touches(u.first, u.last) {
-		touched = true
-		if o, err = w.overlay(&r.scan.cache, r.scan.snap, u.first, u.last, u.from, u.to); err != nil {
-			return err
-		}
+	o, err := own[u.group].overlay(&r.scan.cache, r.scan.snap, u.first, u.last, u.from, u.to)
+	if err != nil {
+		return err
 	}
 	switch {
 	case r.index != nil:
 		r.index.entries.Seek(u.from, u.to, o)
 	case u.point:
 		r.rows.SeekKey(u.from[:len(u.from)-1], o)
-	case touched || r.columnar == nil:
+	case o != nil || r.columnar == nil:
 		r.rows.Seek(u.from, u.to, o)
 	default:
 		r.more = false

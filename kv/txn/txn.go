@@ -110,12 +110,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		return ErrConflict // nobody has begun the last one again
 	}
 	for _, l := range t.lists {
-		if l.open {
-			// What is seen ends between two blocks, so that readers meet only such
-			// as do not change any more.
-			l.pieces[len(l.pieces)-1].ws.EndBlock()
-		}
-		l.see()
+		l.seen = l.end()
 	}
 	for _, w := range t.tables {
 		clear(w.arbiters)
@@ -470,19 +465,19 @@ func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
 
 // Mark is a point in a transaction's writes: a savepoint.
 type Mark struct {
-	pieces []int // by list
-	level  uint32
+	ends  []position // by list
+	level uint32
 }
 
 // Savepoint returns the present point of the transaction.
 func (t *Txn) Savepoint() Mark {
 	t.level++
-	m := Mark{pieces: make([]int, len(t.lists)), level: t.level}
+	m := Mark{ends: make([]position, len(t.lists)), level: t.level}
 	for i, l := range t.lists {
-		if err := l.seal(); err != nil && t.broken == nil {
-			t.broken = err
+		if l.held > t.db.opts.StageBytes { // nobody waits for a full piece to give back memory
+			_ = t.fail(l.seal())
 		}
-		m.pieces[i] = len(l.pieces)
+		m.ends[i] = l.end()
 	}
 	return m
 }
@@ -496,11 +491,11 @@ func (t *Txn) RollbackTo(m Mark) error {
 	}
 	t.broken, t.outdated = nil, false
 	for i, l := range t.lists {
-		n := 0
-		if i < len(m.pieces) {
-			n = m.pieces[i]
+		var at position
+		if i < len(m.ends) {
+			at = m.ends[i]
 		}
-		if err := l.cut(n, 0); err != nil && t.broken == nil {
+		if err := l.cut(at); err != nil && t.broken == nil {
 			t.broken = err
 		}
 	}
@@ -563,6 +558,9 @@ func (t *Txn) end() {
 	t.db.disuse(t.indexes)
 	for _, w := range t.tables {
 		w.enc.Release()
+	}
+	for _, l := range t.lists {
+		l.unsort(position{})
 	}
 	t.lists, t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil, nil
 }

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A statement of a long transaction has few writes to walk through and few runs to search, whether there is a
+// savepoint before each or not, and finds what was not rolled back. Without memory for runs it finds the same.
+func TestLongTransaction(t *testing.T) {
+	e := newEnv(t, nil)
+	for _, others := range []int64{0, e.data.CacheBytes()} {
+		e.db.sorted.Store(others)
+		tbl := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
+		tx := e.begin(ReadCommitted)
+		find := func(id int64) []found {
+			require.NoError(t, tx.Statement(bg))
+			return scan(t, tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(id)}})
+		}
+		var want []row
+		for i := range int64(300) {
+			want = append(want, row{0, i, "new", i})
+			require.NoError(t, tx.Insert(bg, tbl, batchOf(want[i:])))
+			mark, changed := tx.Savepoint(), row{0, i / 2, "changed", i}
+			require.NoError(t, tx.Update(bg, tbl, locatorsOf(find(i/2)), batchOf([]row{changed}), nil))
+			require.Equal(t, []row{changed}, rowsOf(find(i/2)))
+			if i%5 == 0 {
+				require.NoError(t, tx.RollbackTo(mark))
+			} else {
+				want[i/2] = changed
+			}
+			require.Equal(t, want[i/2:i/2+1], rowsOf(find(i/2)))
+			require.Equal(t, want[i/3:i/3+1], rowsOf(find(i/3)))
+		}
+		require.Equal(t, want, rowsOf(scan(t, tx, Spec{Table: tbl})))
+		l := tx.lists[0]
+		require.Len(t, l.pieces, 1)
+		if s := l.sorted[tbl.Storage()]; others == 0 {
+			require.Less(t, len(s.runs), 10)
+			require.Less(t, l.seen.offset-s.end().offset, 200)
+		} else {
+			require.Empty(t, s.runs)
+		}
+		require.NoError(t, tx.Commit(bg))
+		require.Equal(t, want, e.all(tbl))
+		require.Equal(t, others, e.db.sorted.Load(), "memory is given back")
+	}
+}
