@@ -266,31 +266,38 @@ func (h *Host) Groups() []*Group { return slices.Clone(h.list) }
 // that it shares with others count whole, and what is in memory alone does not count.
 func (h *Host) Size(t schema.TableID) (size int64, err error) {
 	for _, g := range h.list {
-		from, to := keys.GroupBounds(g.id)
-		ranges := [][2][]byte{{from, to}}
-		if t != 0 {
-			ranges = ranges[:0]
-			for _, k := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindColumn} {
-				from, to := keys.TableBounds(g.id, k, t)
-				ranges = append(ranges, [2][]byte{from, to})
-			}
+		all, err := h.size(keys.GroupBounds(g.id))
+		if err != nil {
+			return 0, err
 		}
-		for _, r := range ranges {
-			it, err := h.opts.Data.NewIter(&store.IterOptions{LowerBound: r[0], UpperBound: r[1]})
+		if t == 0 {
+			size += all
+			continue
+		}
+		var sum int64
+		for _, k := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindColumn} {
+			n, err := h.size(keys.TableBounds(g.id, k, t))
 			if err != nil {
 				return 0, err
 			}
-			var n uint64
-			if it.First() {
-				n, err = h.opts.Data.DiskUsage(r[0], r[1])
-			}
-			if err := errors.Join(err, it.Close()); err != nil {
-				return 0, err
-			}
-			size += int64(n)
+			sum += n
 		}
+		size += min(sum, all) // its kinds may share a block
 	}
 	return size, nil
+}
+
+// size is Size of a range of keys.
+func (h *Host) size(from, to []byte) (int64, error) {
+	it, err := h.opts.Data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return 0, err
+	}
+	var n uint64
+	if it.First() {
+		n, err = h.opts.Data.DiskUsage(from, to)
+	}
+	return int64(n), errors.Join(err, it.Close())
 }
 
 // SetOracle sets where commit timestamps come from. Commit and Decide wait for it.
