@@ -31,7 +31,7 @@ type conn struct {
 
 	pid, secret uint32
 
-	running  atomic.Pointer[running] // nil while no statement runs
+	running  running
 	draining atomic.Bool
 	ended    atomic.Bool // by signal: nothing is waited for any more
 	idle     atomic.Bool // waiting for the next message
@@ -75,6 +75,7 @@ func (c *conn) serve() {
 	defer c.server.registry.remove(c)
 	defer c.server.sessions.Add(-1)
 	defer c.handler.Close()
+	defer c.running.close()
 	c.end(c.loop())
 }
 
@@ -346,12 +347,8 @@ func (c *conn) sync() {
 // run calls f, which may take long, with a context that a cancel request, a shutdown or
 // the end of the server ends.
 func (c *conn) run(f func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(c.server.ctx)
-	c.running.Store(&running{cancel})
-	defer func() {
-		c.running.Store(nil)
-		cancel(nil)
-	}()
+	ctx := c.running.begin(c.server.ctx)
+	defer c.running.end()
 	if c.ended.Load() {
 		c.signal(true) // it may have come before running was set
 	}
@@ -359,11 +356,7 @@ func (c *conn) run(f func(context.Context) error) error {
 }
 
 // interrupt cancels the running statement, if there is one.
-func (c *conn) interrupt(cause error) {
-	if r := c.running.Load(); r != nil {
-		r.cancel(cause)
-	}
-}
+func (c *conn) interrupt(cause error) { c.running.interrupt(cause) }
 
 // signal is Startup.Interrupt. Who waits for the client is woken: at once when it is
 // silent, after a second when it does not read.

@@ -326,16 +326,29 @@ func TestCancel(t *testing.T) {
 	c, _ := dial()
 	target := s.registry.all()[0]
 	send(t, c, query("wait"))
-	require.Eventually(t, func() bool { return target.running.Load() != nil }, time.Second, time.Millisecond)
+	runs := func() bool {
+		r := &target.running
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.active && r.ctx.Err() == nil
+	}
+	require.Eventually(t, runs, time.Second, time.Millisecond)
 	for _, secret := range []uint32{target.secret + 1, target.secret} {
 		k := connect(t, s)
 		body := binary.BigEndian.AppendUint32(nil, target.pid)
 		send(t, k, startupBytes(string(binary.BigEndian.AppendUint32(body, secret)), codeCancel))
 		require.Equal(t, ".", kinds(read(t, k)))
 		if secret != target.secret {
-			require.NotNil(t, target.running.Load(), "a wrong secret cancels nothing")
+			require.True(t, runs(), "a wrong secret cancels nothing")
 		}
 	}
+	require.Equal(t, "E(ERROR 57014) Z", kinds(read(t, c)))
+
+	// Neither that one nor one between two statements reaches the next.
+	target.signal(false)
+	send(t, c, query("wait"))
+	require.Eventually(t, runs, time.Second, time.Millisecond)
+	target.signal(false)
 	require.Equal(t, "E(ERROR 57014) Z", kinds(read(t, c)))
 }
 

@@ -71,5 +71,46 @@ func (r *registry) cancel(pid, secret uint32) {
 	}
 }
 
-// running is the statement that a connection executes now.
-type running struct{ cancel context.CancelCauseFunc }
+// running has the context of what a connection executes. One serves message after message until it is
+// cancelled: to make each its own would take the lock of the server's twice.
+type running struct {
+	mu     sync.Mutex // guards all
+	active bool
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+// begin returns the context of a message, which interrupt may cancel until end.
+func (r *running) begin(server context.Context) context.Context {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ctx == nil || r.ctx.Err() != nil {
+		r.ctx, r.cancel = context.WithCancelCause(server)
+	}
+	r.active = true
+	return r.ctx
+}
+
+func (r *running) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.active = false
+}
+
+// interrupt cancels what runs, if anything does.
+func (r *running) interrupt(cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.active {
+		r.cancel(cause)
+	}
+}
+
+// close lets the server's context forget this one.
+func (r *running) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cancel != nil {
+		r.cancel(nil)
+	}
+}

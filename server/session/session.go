@@ -81,6 +81,7 @@ type Session struct {
 	// made anew.
 	epoch  uint64
 	values *value.Settings // of vars, nil when a setting has changed
+	dated  *value.Settings // what valuesNow has made of them last
 	limits *bounds         // the same
 	// told has the reported settings as the client knows them; untold says that
 	// some may have changed.
@@ -203,6 +204,9 @@ func (s *Session) settings() (*value.Settings, error) {
 // valuesNow returns the settings with the transaction's time, for the words now
 // and today in dates, by which long values are read and written until the statement is interrupted.
 func (s *Session) valuesNow() (*value.Settings, error) {
+	if s.dated != nil && s.dated.Now.Equal(s.tx.now()) {
+		return s.dated, nil
+	}
 	v, err := s.settings()
 	if err != nil {
 		return nil, err
@@ -210,12 +214,13 @@ func (s *Session) valuesNow() (*value.Settings, error) {
 	c := *v
 	c.Now = s.tx.now()
 	c.Progress = func(int) error { return s.check() }
-	return &c, nil
+	s.dated = &c
+	return s.dated, nil
 }
 
 // changed must follow every change of a setting.
 func (s *Session) changed() {
-	s.values, s.limits = nil, nil
+	s.values, s.dated, s.limits = nil, nil, nil
 	s.epoch++
 	s.untold = true
 	s.backend.SetApplication(s.vars.must("application_name"))

@@ -118,8 +118,10 @@ func (v *variables) save() layers { return layers{v.session, v.local}.clone() }
 func (v *variables) restore(l layers) { v.session, v.local = l.session, l.local }
 
 // get returns the value of a parameter; ok is false when there is none.
-func (v *variables) get(name string) (value string, ok bool) {
-	name = strings.ToLower(name)
+func (v *variables) get(name string) (value string, ok bool) { return v.find(strings.ToLower(name)) }
+
+// find is get for a name in lower case.
+func (v *variables) find(name string) (value string, ok bool) {
 	for _, layer := range []map[string]string{v.local, v.session, v.start} {
 		if value, ok := layer[name]; ok {
 			return value, true
@@ -131,9 +133,9 @@ func (v *variables) get(name string) (value string, ok bool) {
 	return "", false
 }
 
-// must returns the value of a parameter that exists.
+// must returns the value of a parameter that exists, by its name in lower case.
 func (v *variables) must(name string) string {
-	value, _ := v.get(name)
+	value, _ := v.find(name)
 	return value
 }
 

@@ -69,7 +69,7 @@ func TestSettings(t *testing.T) {
 			require.ErrorAs(t, err, &e, tc.name)
 			got = e.Code + " " + e.Message
 		} else {
-			got = v.must(tc.name)
+			got, _ = v.get(tc.name)
 		}
 		require.Equal(t, tc.want, got, "set %s = %q", tc.name, tc.text)
 	}

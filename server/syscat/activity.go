@@ -35,10 +35,12 @@ type Backend struct {
 	Interrupt func(end bool)
 	// Application returns application_name now; other goroutines call it.
 	application atomic.Pointer[string]
-	state       atomic.Pointer[BackendState]
+
+	mu    sync.Mutex // guards state
+	state BackendState
 }
 
-// BackendState is what a session does now. It is not changed after Set.
+// BackendState is what a session does now.
 type BackendState struct {
 	// State is "idle", "active", "idle in transaction" or "idle in transaction
 	// (aborted)"; Changed is when it began.
@@ -55,7 +57,7 @@ type BackendState struct {
 
 // Add registers a session.
 func (a *Activity) Add(b *Backend) {
-	b.state.Store(&BackendState{State: "idle", Changed: b.Start})
+	b.Set(BackendState{State: "idle", Changed: b.Start})
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.backends[b.PID] = b
@@ -82,13 +84,21 @@ func (a *Activity) Sessions(user string) int {
 }
 
 // Set says what the session does now.
-func (b *Backend) Set(s BackendState) { b.state.Store(&s) }
+func (b *Backend) Set(s BackendState) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.state = s
+}
 
 // SetApplication says how the session's client calls itself.
 func (b *Backend) SetApplication(name string) { b.application.Store(&name) }
 
 // State returns what the session does.
-func (b *Backend) State() BackendState { return *b.state.Load() }
+func (b *Backend) State() BackendState {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state
+}
 
 // list returns the sessions in order of their process numbers.
 func (a *Activity) list() []*Backend {
