@@ -132,7 +132,7 @@
 // is published with the entry. Loads are not taken in: their timestamp makes what is there of the shard old.
 //
 // Most new rows need no look for others with their keys: those behind the greatest key of the shard, and behind
-// or between the greatest with all but the last eight bytes of their own (ends). Both are known of shards that
+// or between the greatest with all but the last bytes of their own (ends). Both are known of shards that
 // were empty when the node started.
 //
 // # Old versions

@@ -16,7 +16,8 @@ const (
 	endsKept = 8
 	// endsNoted bounds the keys of one entry: a load of more is not followed.
 	endsNoted = 1 << 13
-	// endLen is how many bytes of a key are its end: a time, or a number that counts up.
+	// endLen is how many bytes of a key are its end: a time, or a number that counts up. Of a short key
+	// it is half: both may be an int4.
 	endLen = 8
 	// endsInVain is how many more entries than not had all their keys behind the top of a shard when
 	// its ends are given up: the top is enough.
@@ -64,10 +65,9 @@ func newEnds() ends {
 
 // split returns the series and the end of a row's locator.
 func (e *ends) split(locator []byte) (series, end uint64) {
-	if n := len(locator) - endLen; n >= keys.RowOffset {
-		locator, end = locator[:n], binary.BigEndian.Uint64(locator[n:])
-	}
-	return maphash.Bytes(e.seed, locator), end
+	n := min(endLen, (len(locator)-keys.RowOffset+1)/2)
+	// What the last bytes have of the series is the same in all of it.
+	return maphash.Bytes(e.seed, locator[:len(locator)-n]), binary.BigEndian.Uint64(locator[len(locator)-endLen:])
 }
 
 // note takes in what an entry writes.

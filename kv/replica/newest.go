@@ -155,6 +155,14 @@ func (g *Group) Newest(id schema.ShardID, locator []byte, at schema.Timestamp, d
 	return append(dst, r.value...), true
 }
 
+// Free reports whether a shard is known to have never had the row with a locator, as of what is published.
+func (g *Group) Free(id schema.ShardID, locator []byte) bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	s := g.m.shards[id]
+	return s != nil && s.topped && bytes.Compare(locator[keys.RowOffset:], s.top) > 0 || g.m.ends.free(s, locator)
+}
+
 // Found tells of a version that was the newest of a row at a timestamp, in the data store behind a
 // barrier, or with ts 0 that there was none: the next Newest may have it. A version that is newer than
 // the shard is of another one, which was dropped since.

@@ -388,12 +388,16 @@ func (w *table) committed(ctx context.Context, seek *mvcc.Seeker, tg *target, ke
 		}
 		shard, l = h.shard.ID, h.list
 	}
-	ts, value, ok, err := seek.Newest(l.group.ID(), shard, key, mvcc.MaxTimestamp)
+	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.group.ID(), shard), key...)
+	if l.group.Free(shard, w.locator) {
+		return false, nil
+	}
+	ts, value, ok, err := seek.NewestAt(w.locator, mvcc.MaxTimestamp)
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
 	if err == nil && !ok && single {
-		l.group.Found(shard, append(keys.AppendRowPrefix(nil, l.group.ID(), shard), key...), 0, nil, w.t.readTS)
+		l.group.Found(shard, w.locator, 0, nil, w.t.readTS)
 	}
 	return ok && len(value) > 0, err
 }

@@ -322,6 +322,7 @@ type table struct {
 	stale   bool
 	ids     []uint64 // memory for row ids of a batch, by row
 	part    []byte   // memory for a part
+	locator []byte   // memory for one
 	sorter  sorter
 	sorted  []uint16 // rows in the order of the table
 	entries entries
