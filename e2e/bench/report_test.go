@@ -85,7 +85,7 @@ func report(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func median(d []time.Duration) time.Duration {
+func median[T time.Duration | float64](d []T) T {
 	d = slices.Clone(d)
 	slices.Sort(d)
 	return d[len(d)/2]

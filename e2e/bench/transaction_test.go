@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,13 +59,13 @@ var transactions = []struct {
 }
 
 // TestTransactions runs small transactions from many connections at once on both systems,
-// and counts afterwards what they have left. With -bench-report it runs them for seconds
-// and prints how many are committed in one, and what a commit costs a single connection.
+// and counts afterwards what they have left. With -bench-report the systems take turns,
+// and it prints the median of how many are committed in a second, and what a commit costs a single connection.
 func TestTransactions(t *testing.T) {
 	_, _, systems := start(t)
-	counts, span := []int{1, 8}, 100*time.Millisecond
+	counts, span, rounds := []int{1, 8}, 100*time.Millisecond, 1
 	if *reportFlag {
-		counts, span = []int{1, 8, 32, 128}, 3*time.Second
+		counts, span, rounds = []int{1, 8, 32, 128}, time.Second, 7
 	}
 	for _, s := range systems {
 		s.exec(t, "CREATE TABLE account (id int PRIMARY KEY, v int8)")
@@ -79,19 +78,35 @@ func TestTransactions(t *testing.T) {
 	for _, x := range transactions {
 		t.Run(x.name, func(t *testing.T) {
 			for _, clients := range counts {
-				var rate [2]float64
-				for i, s := range systems {
-					s.exec(t, "TRUNCATE entry")
-					done, took := s.commits(t, clients, span, x.run)
-					rate[i] = float64(done) / took.Seconds()
-					if x.name != transactions[1].name {
-						require.Equal(t, fmt.Sprint(done), s.rows(t, "SELECT count(*) FROM entry")[1], "%s: %s", s.name, x.name)
+				var rates [2][]float64
+				for range rounds {
+					for i, s := range systems {
+						s.exec(t, "TRUNCATE entry")
+						done, took := s.commits(t, clients, span, x.run)
+						rates[i] = append(rates[i], float64(done)/took.Seconds())
+						if x.name != transactions[1].name {
+							require.Equal(t, fmt.Sprint(done), s.rows(t, "SELECT count(*) FROM entry")[1], "%s: %s", s.name, x.name)
+						}
 					}
 				}
+				rate := [2]float64{median(rates[0]), median(rates[1])}
 				fmt.Fprintf(&b, "| %s, %d connections | %s | %s | %.2g |\n", x.name, clients, number(rate[0]), number(rate[1]), rate[0]/rate[1])
 			}
 			if *reportFlag && x.statement {
-				fmt.Fprintf(&b, "| … a commit in syncs of the disk | %.2f | %.2f | |\n", systems[0].commitCost(t, x.run), systems[1].commitCost(t, x.run))
+				ours, theirs := systems[0].latencies(t, x.run), systems[1].latencies(t, x.run)
+				for _, row := range []struct {
+					name string
+					of   func(latencies) float64
+				}{
+					{"alone with its commit, µs", func(l latencies) float64 { return l.committed }},
+					{"without, µs", func(l latencies) float64 { return l.inside }},
+					{"fsync of 4 KiB appended, µs", func(l latencies) float64 { return l.appended }},
+					{"fdatasync in place, µs", func(l latencies) float64 { return l.inPlace }},
+					{"the commit in such fsyncs", func(l latencies) float64 { return (l.committed - l.inside) / l.appended }},
+					{"the commit in such fdatasyncs", func(l latencies) float64 { return (l.committed - l.inside) / l.inPlace }},
+				} {
+					fmt.Fprintf(&b, "| … %s | %.3g | %.3g | |\n", row.name, row.of(ours), row.of(theirs))
+				}
 			}
 		})
 	}
@@ -126,9 +141,12 @@ func TestTPCB(t *testing.T) {
 	}
 }
 
-// commitCost returns what a statement takes longer when it commits than inside of a transaction, in syncs of
-// the disk: the median of rounds that measure all three, since a disk is not always as fast.
-func (s *system) commitCost(t *testing.T, f func(ctx context.Context, c *pgx.Conn, client, n int) error) float64 {
+// latencies are medians in µs: of a statement that commits and of one inside of a transaction; of an fsync of 4 KiB
+// at the end of a file, and of the shortest sync there is, of a few bytes in a file that has its length already.
+type latencies struct{ committed, inside, appended, inPlace float64 }
+
+// latencies measures all of them in turns, since a disk is not always as fast.
+func (s *system) latencies(t *testing.T, f func(ctx context.Context, c *pgx.Conn, client, n int) error) latencies {
 	t.Helper()
 	s.exec(t, "TRUNCATE entry")
 	c, err := pgx.Connect(t.Context(), s.dsn)
@@ -137,35 +155,39 @@ func (s *system) commitCost(t *testing.T, f func(ctx context.Context, c *pgx.Con
 	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, file.Close()) }()
-	log := make([]byte, 16<<20) // a file that has its length already takes the shortest sync
+	log := make([]byte, 16<<20)
 	_, err = file.Write(log)
 	require.NoError(t, err)
 	require.NoError(t, file.Sync())
 
 	n := 0
-	each := func(f func() error) float64 {
-		start, from := time.Now(), n
-		for ; time.Since(start) < 100*time.Millisecond; n++ {
-			require.NoError(t, f())
+	measure := func(all *[]float64, f func() error) {
+		for range 200 {
+			n++
+			start := time.Now()
+			err := f()
+			*all = append(*all, time.Since(start).Seconds()*1e6)
+			require.NoError(t, err)
 		}
-		return time.Since(start).Seconds() / float64(n-from)
 	}
 	run := func() error { return f(t.Context(), c, 1, n) }
-	var costs []float64
-	for range 15 {
-		raw := each(func() error {
+	var committed, inside, appended, inPlace []float64
+	for range 25 {
+		measure(&appended, func() error {
+			_, err := file.Write(log[:4<<10])
+			return errors.Join(err, file.Sync())
+		})
+		measure(&inPlace, func() error {
 			_, err := file.WriteAt(log[:300], int64(n*300%(len(log)-300)))
 			return errors.Join(err, syscall.Fdatasync(int(file.Fd())))
 		})
-		committed := each(run)
+		measure(&committed, run)
 		tx, err := c.Begin(t.Context())
 		require.NoError(t, err)
-		inside := each(run)
+		measure(&inside, run)
 		require.NoError(t, tx.Rollback(t.Context()))
-		costs = append(costs, (committed-inside)/raw)
 	}
-	slices.Sort(costs)
-	return costs[len(costs)/2]
+	return latencies{median(committed), median(inside), median(appended), median(inPlace)}
 }
 
 // commits runs f on so many connections for a time. It returns how many calls have
