@@ -265,18 +265,14 @@ func TestRepackDeciding(t *testing.T) {
 		require.NoError(t, err)
 		return ok
 	}
-	for range commitEntries {
-		g.inflight <- struct{}{} // as if the disk stood still
-	}
+	g.committing <- struct{}{} // as if the disk stood still
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	_, err := g.Commit(ctx, CommitRequest{n.write(n.ids.Next(), blind("a", "1"))})
 	require.ErrorIs(t, err, ErrUnknown)
 	require.False(t, repack(0, last))
 	require.True(t, repack(1, 0))
-	for range commitEntries {
-		<-g.inflight
-	}
+	<-g.committing
 	eventually(t, "the commit arrives", func() bool {
 		s, _ := g.Shard(sh(1, 0))
 		return s.LastTS > last && repack(0, s.LastTS)

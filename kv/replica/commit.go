@@ -12,8 +12,7 @@ const (
 	// commitsPerEntry and MaxInline bound the transactions of one entry.
 	commitsPerEntry = 256
 	// commitEntries bounds the commit entries of a group that are not applied yet:
-	// behind a slow disk the more transactions share an entry. 1, 4 and 16 differed by
-	// less than the noise with 8 and 64 callers (BenchmarkCommit).
+	// behind a slow disk the more transactions share an entry.
 	commitEntries = 4
 )
 
@@ -66,8 +65,11 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	}
 	l.deciding[c.d] = struct{}{}
 	g.commits = append(g.commits, c)
+	due := g.commitsDue()
 	g.m.mu.Unlock()
-	g.driveCommits(ctx)
+	if due {
+		g.driveCommits(ctx)
+	}
 	select {
 	case res := <-c.done:
 		return res.ts, res.err
@@ -93,6 +95,25 @@ func (g *Group) leave(leave func()) {
 	leave()
 }
 
+// commitsDue reports whether commits wait that may have an entry now; mu is held. Without other voters many small ones wait
+// for the entry before them, which takes one sync: they would wait for that anyway, and one entry for all costs less than one for each.
+func (g *Group) commitsDue() bool {
+	n := len(g.commits)
+	if n == 0 || g.inflight == commitEntries {
+		return false
+	}
+	last := g.commits[n-1]
+	gather := g.sole.Load() && len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= smallSet
+	return g.inflight == 0 || !gather || n >= commitsPerEntry
+}
+
+// landed frees a place in flight; mu is held.
+func (g *Group) landed() {
+	if g.inflight--; g.commitsDue() {
+		g.wakeCommitter()
+	}
+}
+
 func (g *Group) wakeCommitter() {
 	select {
 	case g.commitWake <- struct{}{}:
@@ -115,14 +136,7 @@ func (g *Group) driveCommits(ctx context.Context) {
 		return
 	}
 	defer func() { <-g.committing }()
-	select {
-	case g.inflight <- struct{}{}:
-		if g.commitSome(ctx) {
-			g.wakeCommitter() // for those that did not fit into the entry
-		}
-	default:
-		g.wakeCommitter()
-	}
+	g.commitSome(ctx)
 }
 
 // runCommitter is the goroutine that turns waiting commits into entries.
@@ -134,34 +148,29 @@ func (g *Group) runCommitter() {
 			return
 		}
 		g.committing <- struct{}{}
-		for more := true; more; {
-			select {
-			case g.inflight <- struct{}{}:
-				more = g.commitSome(g.h.ctx)
-			case <-g.h.ctx.Done():
-				more = false
-			}
-		}
+		g.commitSome(g.h.ctx)
 		<-g.committing
 	}
 }
 
-// commitSome proposes an entry with commits that wait, and reports whether others wait. The caller has
-// g.committing, so that entries have their timestamps in order, and a place in flight, which is free again when the
-// entry is applied. When ctx ends first, all wait again.
-func (g *Group) commitSome(ctx context.Context) (more bool) {
-	batch, more := g.takeCommits()
-	if len(batch) == 0 || !g.commitBatch(ctx, batch) {
-		<-g.inflight
+// commitSome proposes an entry with commits that are due. The caller has g.committing, so that entries
+// have their timestamps in order. When ctx ends first, all wait again.
+func (g *Group) commitSome(ctx context.Context) {
+	if batch := g.takeCommits(); len(batch) > 0 && !g.commitBatch(ctx, batch) {
+		g.m.mu.Lock()
+		defer g.m.mu.Unlock()
+		g.landed()
 	}
-	return more
 }
 
-// takeCommits returns the waiting commits that fit into one entry. One with staged
-// chunks, which takes long to apply, gets an entry of its own. More says that others wait.
-func (g *Group) takeCommits() (batch []*commitRequest, more bool) {
+// takeCommits returns the commits that are due and fit into one entry, which has a place in flight then. One with
+// staged chunks, which takes long to apply, gets an entry of its own.
+func (g *Group) takeCommits() (batch []*commitRequest) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
+	if !g.commitsDue() {
+		return nil
+	}
 	n, size := 0, 0
 	for n < len(g.commits) && n < commitsPerEntry {
 		c := g.commits[n]
@@ -177,7 +186,10 @@ func (g *Group) takeCommits() (batch []*commitRequest, more bool) {
 	rest := copy(g.commits, g.commits[n:])
 	clear(g.commits[rest:])
 	g.commits = g.commits[:rest]
-	return batch, rest > 0
+	if g.inflight++; g.commitsDue() {
+		g.wakeCommitter()
+	}
+	return batch
 }
 
 // commitBatch takes timestamps for a batch and proposes its entry. It reports
@@ -192,7 +204,6 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 		g.m.mu.Lock()
 		g.commits = append(batch, g.commits...)
 		g.m.mu.Unlock()
-		g.wakeCommitter()
 		return false
 	default:
 		l.endCommits(batch, func(int) commitResult { return commitResult{err: err} })
@@ -219,7 +230,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 		}
 		return b
 	}, func(r *result) {
-		<-g.inflight
+		g.landed()
 		l.finishCommits(batch, func(i int) commitResult {
 			if r.err != nil {
 				return commitResult{err: r.err}

@@ -69,14 +69,14 @@ type Group struct {
 	commits    []*commitRequest // each of a caller that waits
 	commitWake chan struct{}
 	committing chan struct{} // holds a token while somebody turns commits into entries
-	inflight   chan struct{} // one for each commit entry not applied yet
+	inflight   int           // commit entries not applied yet; under the machine's mu, as commits are
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.
 func openGroup(h *Host, id schema.GroupID, boot *store.Batch) (*Group, error) {
 	g := &Group{
 		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes),
-		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), inflight: make(chan struct{}, commitEntries),
+		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1),
 	}
 	g.applyq.init()
 	var err error
