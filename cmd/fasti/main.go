@@ -26,6 +26,9 @@ const usage = `fasti is a distributed SQL time-series store that speaks the Post
 
 `
 
+// spareProcessors is how many more goroutines may run at once than there are cores (DECISIONS.md, 36).
+const spareProcessors = 2
+
 func main() { os.Exit(run(os.Args[1:])) }
 
 // run returns the exit code: 0 after an orderly end, 1 when the node cannot start
@@ -84,6 +87,12 @@ func start(args []string) int {
 	// touched makes it wait longer, and takes no memory itself.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
+	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
+	// get one from a scan. With spare ones no core idles during syncs, and small statements pass large ones.
+	cores := runtime.GOMAXPROCS(0)
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(cores + spareProcessors)
+	}
 
 	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	ctx, cancel := context.WithCancel(context.Background())
@@ -105,7 +114,7 @@ func start(args []string) int {
 		<-signals
 		os.Exit(1)
 	}()
-	n, err := node.Start(ctx, node.Options{Config: c, Logger: logger, OnFatal: func(err error) {
+	n, err := node.Start(ctx, node.Options{Config: c, Workers: cores, Logger: logger, OnFatal: func(err error) {
 		logger.Error("cannot go on", slog.Any("error", err))
 		os.Exit(1)
 	}, OnStop: func(err error) { full <- err }})

@@ -35,6 +35,8 @@ const Version = "0.1.0"
 type Options struct {
 	// Config says how the node runs. Its addresses may have port 0.
 	Config config.Config
+	// Workers is the most goroutines that share a scan. Default GOMAXPROCS.
+	Workers int
 	// Logger gets what an operator should know. Default: nothing is logged.
 	Logger *slog.Logger
 	// OnFatal is called when the node can no longer keep its promises, after a

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,7 +125,7 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, n.began), Activity: activity,
 		Settings: session.NewSettings(Version), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool,
-		Workers: runtime.GOMAXPROCS(0), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
+		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
 	// Also where no address is public: other nodes pass on who comes to theirs.
 	s.wire = pgwire.NewServer(engine.Open, pgwire.Options{Secret: engine.Secret, TLS: n.tls, Guard: !c.Insecure, Logger: n.log.With("component", "pgwire")})
