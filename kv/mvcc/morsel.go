@@ -16,8 +16,8 @@ const (
 	RowID   = -2
 )
 
-// morselBytes bounds the row values of a morsel, but for the last one.
-const morselBytes = 4 << 20
+// MorselBytes bounds the row values of a morsel, but for the last one.
+const MorselBytes = 4 << 20
 
 // Morsel is a run of rows whose columns are decoded when asked for. Its memory is
 // used again after Reset.
@@ -70,7 +70,7 @@ func (m *Morsel) Rows() int { return m.rows }
 
 // Full reports whether the morsel takes no more rows: it has vector.MaxRows, or very
 // long ones.
-func (m *Morsel) Full() bool { return m.rows == vector.MaxRows || len(m.values) >= morselBytes }
+func (m *Morsel) Full() bool { return m.rows == vector.MaxRows || len(m.values) >= MorselBytes }
 
 // scan prepares for rows of a codec.
 func (m *Morsel) scan(c *Codec, withKeys bool) { m.codec, m.hasKeys = c, withKeys }

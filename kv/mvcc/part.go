@@ -188,6 +188,21 @@ func (p *Part) checkIDs() error {
 // Rows returns the number of rows, 1 … PartRows.
 func (p *Part) Rows() int { return p.rows }
 
+// Weight returns how much of MorselBytes the part takes: its bytes or, since nobody knows those
+// of a sealed one, as much as it has of a row group, whose bytes are bounded.
+func (p *Part) Weight() int {
+	r := &p.sealed
+	if r.segments == nil {
+		return len(p.buf)
+	}
+	row := r.first
+	if len(r.rows) > 0 {
+		row = int(r.rows[0])
+	}
+	group, _ := r.segments.groupOf(r.header, row)
+	return MorselBytes / int(r.header.Groups[group].Rows) * p.rows
+}
+
 // column returns the chunk of a column, nil if the part has none.
 func (p *Part) column(id schema.ColumnID) (*encoding.Chunk, error) {
 	for i := range p.cols[:p.n] {

@@ -53,7 +53,7 @@ const headerSize = 18
 const entryFormat = 1
 
 // maxEntry bounds an entry: a write set or chunk and what is around it.
-const maxEntry = MaxInline + 64<<10
+const maxEntry = MaxChunk + 64<<10
 
 func appendHeader(dst []byte, c command, term, number uint64) []byte {
 	dst = append(dst, entryFormat, byte(c))

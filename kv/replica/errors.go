@@ -50,7 +50,7 @@ var (
 	// ErrSchemaChanged is returned by Commit and Decide when a table of the
 	// transaction changed before its commit timestamp; see Schema.
 	ErrSchemaChanged = errors.New("replica: schema changed")
-	// ErrTooLarge is returned for a write set or chunk above MaxInline; larger
+	// ErrTooLarge is returned for a write set above MaxInline or a chunk above MaxChunk; larger
 	// ones are staged in chunks.
 	ErrTooLarge = errors.New("replica: write set too large for one entry")
 	// ErrTooOld is returned for a read below the horizon: versions that it would have

@@ -191,13 +191,13 @@ func (g *Group) Reserve(txn TxnID, shard schema.ShardID, n int64) (int64, error)
 }
 
 // Stage stores chunk number chunk of the transaction's writes: a mvcc.WriteSet of
-// at most MaxInline bytes. Chunks are numbered from 0 without a gap, below 65536;
+// at most MaxChunk bytes. Chunks are numbered from 0 without a gap, below 65536;
 // staging one again replaces it. Calls for several chunks may run at once. Who
 // stages must end with Commit, Prepare or Resolve. When a key is written more than
 // once, the write of the higher chunk counts, and that of a request's WriteSet over
 // all chunks.
 func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) error {
-	if len(ws) > MaxInline || chunk >= maxChunks {
+	if len(ws) > MaxChunk || chunk >= maxChunks {
 		return ErrTooLarge
 	}
 	l, err := g.current(ctx)

@@ -7,9 +7,13 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// MaxInline is the most bytes of a write set or chunk in one request: an entry of
-// the log is this plus a small header.
-const MaxInline = 1 << 20
+const (
+	// MaxInline is the most bytes of a write set in one request, and of a chunk with several writes.
+	MaxInline = 1 << 20
+	// MaxChunk is the most bytes of a chunk, for a row that is longer: an entry of the log is this
+	// plus a small header. All commits of the group wait behind it.
+	MaxChunk = 16<<20 + 64<<10
+)
 
 // Oracle hands out timestamps; kv/tso implements it.
 type Oracle interface {

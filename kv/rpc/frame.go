@@ -17,8 +17,8 @@ import (
 
 const (
 	// frameMax bounds a frame in bytes; gRPC checks it before it reads one. The largest
-	// message has one entry of little more than replica.MaxInline.
-	frameMax = 4 << 20
+	// message has one entry of little more than replica.MaxChunk.
+	frameMax = replica.MaxChunk + 2*frameTarget
 	// frameTarget is when a frame takes no more messages.
 	frameTarget = 1 << 20
 )

@@ -17,8 +17,9 @@ import (
 // that no tiny one is left.
 const groupRows = 16 << 10
 
-// groupBytes bounds the values of a row group, in memory: one of wide rows has fewer.
-const groupBytes = 64 << 20
+// groupBytes bounds the values of a row group, in memory: one of wide rows has fewer. The store copies
+// a chunk many times while it flushes and compacts.
+const groupBytes = 16 << 20
 
 // ErrTooLarge is returned for more rows than row groups can be numbered.
 var ErrTooLarge = errors.New("segment: too many rows")

@@ -374,13 +374,13 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 		c.slots[i].ready = false
 	}
 	c.packs, c.gone, c.goneEnd = c.packs[:0], c.gone[:0], c.goneEnd[:0]
-	for ; ; c.ahead = false {
+	for weight := 0; ; c.ahead = false {
 		next, err := c.parts.Next(c.ahead)
 		if next == nil || err != nil {
 			c.ahead = false
 			return rows, err
 		}
-		if rows > 0 && rows+next.Rows() > vector.MaxRows {
+		if rows > 0 && (rows+next.Rows() > vector.MaxRows || weight+next.Weight() > mvcc.MorselBytes) {
 			c.ahead = true
 			return rows, nil
 		}
@@ -415,7 +415,7 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 		c.parts.Take(&p.Part)
 		p.from, p.to = from, to
 		c.goneEnd = append(c.goneEnd, len(c.gone))
-		rows += left
+		rows, weight = rows+left, weight+p.Weight()
 	}
 }
 

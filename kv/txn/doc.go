@@ -52,7 +52,7 @@
 // # What a transaction holds
 //
 // Its writes, in the order of their making, are one list of pieces per group; a
-// piece is a mvcc.WriteSet of at most 1 MiB. When the pieces of a group that lie in
+// piece is a mvcc.WriteSet of at most 1 MiB, or of one longer row. When the pieces of a group that lie in
 // memory exceed Options.StageBytes, the oldest are staged in the group's log, a few
 // at a time. A savepoint is a length of each list, and so is what a statement sees
 // of the transaction itself: the pieces before its beginning, laid over the scan. When scans have

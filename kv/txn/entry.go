@@ -403,6 +403,9 @@ func (w *table) appendRowKey(dst []byte, row int, ids []uint64) []byte {
 }
 
 func (w *table) putEntry(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
+	if len(key) > maxKey {
+		return &TooLargeError{What: "key", Size: len(key), Limit: maxKey}
+	}
 	p, err := l.room(len(key) + len(value))
 	if err != nil {
 		return err

@@ -114,9 +114,16 @@ func (e *DuplicateKeyError) Error() string {
 func (e *DuplicateKeyError) Unwrap() error { return ErrDuplicateKey }
 
 // TooLargeError says that the transaction writes more than it may.
-type TooLargeError struct{ Limit int64 } // bytes
+type TooLargeError struct {
+	What  string // "row" or "key"; empty for all writes together
+	Size  int    // of the row or key, in bytes
+	Limit int64  // bytes
+}
 
 func (e *TooLargeError) Error() string {
+	if e.What != "" {
+		return fmt.Sprintf("txn: %s of %d bytes, more than %d", e.What, e.Size, e.Limit)
+	}
 	return fmt.Sprintf("txn: transaction writes more than %d bytes", e.Limit)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -194,18 +195,18 @@ func (w *table) seenAt() schema.Timestamp {
 // put appends writes of loaded rows to a shard.
 func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, rows []uint16, ids []uint64) error {
 	for len(rows) > 0 {
-		_, need := w.enc.Fit(rows[:1], replica.MaxInline)
-		if need == 0 {
-			return &TooLargeError{Limit: replica.MaxInline}
+		_, need := w.enc.Fit(rows[:1], math.MaxInt)
+		switch {
+		case need > maxRow:
+			return &TooLargeError{What: "row", Size: need, Limit: maxRow}
+		case need > maxKey && len(w.tbl.Key) > 0 && len(w.enc.Key(int(rows[0]))) > maxKey:
+			return &TooLargeError{What: "key", Size: len(w.enc.Key(int(rows[0]))), Limit: maxKey}
 		}
 		p, err := l.room(need)
 		if err != nil {
 			return err
 		}
-		n, size := w.enc.Fit(rows, replica.MaxInline-blockRoom-p.ws.Len())
-		if n == 0 {
-			return &TooLargeError{Limit: replica.MaxInline}
-		}
+		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-blockRoom-p.ws.Len()))
 		before := p.ws.Len()
 		p.ws.Begin(shard, w.seenAt())
 		w.enc.AppendWrites(&p.ws, kind, check, rows[:n], size, ids)

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -118,4 +120,22 @@ func TestPackWithoutRoom(t *testing.T) {
 	full = nil
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	require.Equal(t, 1, e.count(keys.KindSegment))
+}
+
+// Long rows come a few megabytes at a time from parts, and those that a segment has got are as many parts as before.
+func TestLongRows(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.SealRows = -1, 1000 })
+	tbl := e.table(nil)
+	const rows, size = 16, mvcc.MorselBytes / 4
+	for i := range int64(rows) {
+		e.insert(tbl, row{1, i, strings.Repeat(string(rune('a'+i)), size), 0})
+	}
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.Equal(t, rows/4, e.count(keys.KindPart))
+	require.Equal(t, rows, e.read(tbl, []int{2}, func(m *Morsel) { require.Equal(t, 4, m.Rows()) }))
+
+	e.db.opts.SealRows = 1
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NotZero(t, e.count(keys.KindSegment))
+	require.Equal(t, rows/4, e.count(keys.KindPart))
 }

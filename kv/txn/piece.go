@@ -14,8 +14,15 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// maxPieces bounds the pieces of one group: what replica takes as chunks.
-const maxPieces = 1<<16 - 1
+const (
+	// maxPieces bounds the pieces of one group: what replica takes as chunks.
+	maxPieces = 1<<16 - 1
+	// maxRow bounds the bytes of a row as it is written: a value of 16 MiB and what usually stands beside
+	// it. One that does not fit into a piece with others has its own, which is always staged.
+	maxRow = replica.MaxChunk - blockRoom
+	// maxKey bounds the bytes of a row key or an entry of an index.
+	maxKey = replica.MaxInline
+)
 
 // piece is a part of a transaction's writes in one group. Once sealed it changes no
 // more, but for giving up its memory after it was staged.

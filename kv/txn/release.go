@@ -168,7 +168,7 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 			x.In = append(x.In, replica.Repacked{RowKey: first, Part: next.Append(nil)})
 		}
 	}
-	rows := uint32(0)
+	rows, weight := uint32(0), 0
 	r.parts.Seek(keys.ShardBounds(r.id.Group, sh.ID))
 	for {
 		p, err := r.parts.Next(false)
@@ -183,8 +183,9 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 			return nil, nil
 		}
 		n, last := p.Rows(), bytes.Clone(p.LastKey())
-		if next.Rows+n > mvcc.PartRows || next.Column != column || next.Rows == 0 {
+		if weight += p.Weight(); next.Rows+n > mvcc.PartRows || weight > mvcc.MorselBytes || next.Column != column || next.Rows == 0 {
 			add()
+			weight = p.Weight()
 			next = mvcc.Sealed{Block: r.id.Block, First: rows, Scattered: scattered, Column: column}
 			first = bytes.Clone(p.Locator[keys.RowOffset:])
 		}

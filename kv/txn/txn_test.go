@@ -324,7 +324,7 @@ func TestLarge(t *testing.T) {
 	require.ErrorIs(t, err, ErrTooLarge)
 	require.ErrorIs(t, tx.Commit(bg), ErrTooLarge)
 	tx = e.begin(ReadCommitted)
-	require.ErrorIs(t, tx.Insert(bg, tbl, batchOf([]row{{0, 1, strings.Repeat("y", 1<<20), 1}})), ErrTooLarge)
+	require.ErrorIs(t, tx.Insert(bg, tbl, batchOf([]row{{0, 1, strings.Repeat("y", maxRow), 1}})), ErrTooLarge)
 	require.NoError(t, tx.Rollback(bg))
 	require.Len(t, e.all(tbl), 8000)
 }

@@ -59,6 +59,8 @@ func (s *Session) translate(err error) error {
 			WithHint("Option gc_ttl of a table says for how long it keeps what its rows were.")
 	case errors.Is(err, replica.ErrTooOld):
 		e = sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old")
+	case errors.As(err, &large) && large.What != "":
+		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "%s is too big: size %d, maximum size %d", large.What, large.Size, large.Limit)
 	case errors.As(err, &large):
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction exceeds the limit of %d bytes", large.Limit)
 	case errors.Is(err, etcd.ErrTooLarge):
