@@ -294,6 +294,7 @@ func TestWideRows(t *testing.T) {
 	h, err := w.Finish()
 	require.NoError(t, errors.Join(err, w.Close()))
 	require.Greater(t, len(h.Groups), 2)
+	require.Less(t, len(h.Groups), 8, "each is at least half full")
 	all := read(t, s.Reader(), id, h, 2)
 	require.Len(t, all, rows)
 	for _, row := range all {

@@ -30,7 +30,8 @@ type Writer struct {
 	apply  Apply
 	id     ID
 	header Header
-	number uint16 // of the next row group that it writes
+	kinds  []vector.Kind // of its columns
+	number uint16        // of the next row group that it writes
 	old    *Header
 	// Of old: where it has the columns of the header, -1 for nowhere, and whether both have the same.
 	places []int
@@ -86,6 +87,7 @@ func NewWriter(s *store.Store, apply Apply, id ID, t *schema.Table) (*Writer, er
 	for _, o := range order {
 		w.header.Order = append(w.header.Order, t.Columns[o].ID)
 	}
+	w.kinds = kinds
 	w.rows, w.spare = vector.NewBuilder(kinds...), vector.NewBuilder(kinds...)
 	if w.old != nil {
 		w.same = len(w.old.Columns) == len(w.header.Columns)
@@ -242,7 +244,11 @@ func (w *Writer) flush(n int) error {
 	}
 	w.rows, w.spare = w.spare, w.rows
 	w.rows.Reset()
-	return w.rows.AppendRows(w.spare.Columns(), rest)
+	full := w.spare
+	if full.Bytes() >= groupBytes { // its memory would end every later row group at once
+		w.spare = vector.NewBuilder(w.kinds...)
+	}
+	return w.rows.AppendRows(full.Columns(), rest)
 }
 
 // scale returns the numerics of v in Form Scaled when they all have one scale, as those of a
