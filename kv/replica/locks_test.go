@@ -52,3 +52,22 @@ func TestLockTable(t *testing.T) {
 	require.Empty(t, lt.holders)
 	require.Empty(t, lt.queues)
 }
+
+// Who gives back most of all locks leaves others theirs, also those that they share, and wakes who can go on.
+func TestReleaseMany(t *testing.T) {
+	lt := newLockTable()
+	early, late, large := &owner{hashes: []uint64{1}}, &owner{hashes: []uint64{2, 1 << 40}}, &owner{}
+	for h := range uint64(manyLocks) {
+		large.hashes = append(large.hashes, h)
+	}
+	for _, o := range []*owner{early, large, late} {
+		_, ok := lt.take(o, nil)
+		require.True(t, ok)
+	}
+	shared, alone := lt.enqueue(&owner{strength: Update}, 2), lt.enqueue(&owner{strength: Update}, 3)
+	lt.release(large)
+	require.Equal(t, map[uint64]*owner{1: early, 2: late, 1 << 40: late}, lt.holders)
+	require.Empty(t, lt.sharers)
+	require.False(t, shared.woken)
+	require.True(t, alone.woken)
+}
