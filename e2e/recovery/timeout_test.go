@@ -47,6 +47,7 @@ func TestStatementTimeout(t *testing.T) {
 		"long divisions":      "SELECT sum(repeat('9', 10000)::numeric / id) FROM big",
 		"regular expression":  `SELECT regexp_replace(repeat('ab', 5000000), '(a)(b)', '\2\1', 'g') FROM big`,
 		"path in a path":      "SELECT jsonb_path_exists(('[' || repeat('1,', 100000) || '1]')::jsonb, '$[*] ? (@ == $[*])') FROM big",
+		"long jsonb":          "SELECT jsonb_typeof(to_jsonb(array_fill(id, ARRAY[3000000]))) FROM big",
 		"arrays of a window":  "SELECT array_agg(id) OVER (ORDER BY id) FROM big",
 		"endless recursion":   "WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT (n * 7 + 1) % 100000007 FROM r) SELECT count(*) FROM r",
 		"sort of random keys": "SELECT id FROM big, generate_series(1, 100) ORDER BY random()",

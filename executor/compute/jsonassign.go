@@ -22,7 +22,8 @@ func jsonbSetMember(Site) Kernel {
 	object := constant(func(b *json.Builder) { b.BeginObject(); b.End() })
 	var b json.Builder
 	var path []json.PathElem
-	return func(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		b.Progress = e.Values.Progress
 		for _, r := range rows.Selection() {
 			i := int(r)
 			p, err := nested.OpenArray(args[2].Bytes(i))

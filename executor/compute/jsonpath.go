@@ -11,11 +11,12 @@ import (
 // jsonPaths runs paths over the rows of one step. It remembers the last path,
 // which is constant nearly always, and the regular expressions.
 type jsonPaths struct {
-	text  string
-	path  *path.Path
-	regex map[regexKey]*regex
-	env   path.Env
-	e     *Env
+	progress json.Progress
+	text     string
+	path     *path.Path
+	regex    map[regexKey]*regex
+	env      path.Env
+	e        *Env
 }
 
 type regexKey struct {
@@ -84,7 +85,7 @@ func (p *jsonPaths) prepare(e *Env, text []byte, vars json.Value, silent bool) e
 	p.e, p.env.Vars, p.env.Silent = e, vars, silent
 	p.env.UTC = func(local int64) int64 { return e.sessionZone().ToUTC(local) }
 	if e.Q != nil {
-		p.env.Check = e.Q.Check
+		p.env.Check, p.progress = e.Q.Check, e.Values.Progress
 	}
 	return nil
 }
@@ -151,10 +152,10 @@ func jsonPathQueryArray(p *jsonPaths, v json.Value, out *vector.Vector, i, _ int
 	if err != nil {
 		return err
 	}
-	var b json.Builder
+	b := json.Builder{Progress: p.progress}
 	b.BeginArray()
-	for _, item := range all {
-		b.Value(item)
+	for i := 0; i < len(all) && b.Err() == nil; i++ {
+		b.Value(all[i])
 	}
 	b.End()
 	return putJSONB(out, i, &b)

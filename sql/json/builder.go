@@ -2,6 +2,7 @@ package json
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/decimal"
@@ -17,10 +18,11 @@ type Builder struct {
 
 	work    int    // values since it was asked
 	arena   []byte // keys, and scalars and values in their binary form
-	pending []node // members of the open containers, outermost first
-	done    []node // members of the closed ones
+	pending nodes  // members of the open containers, outermost first
+	done    nodes  // members of the closed ones
 	open    []frame
-	key     span // of the next value, in an object
+	order   []int32 // of distinct
+	key     span    // of the next value, in an object
 	err     error
 }
 
@@ -49,7 +51,7 @@ type frame struct {
 
 // Reset forgets what has been built.
 func (b *Builder) Reset() {
-	b.arena, b.pending, b.done, b.open = b.arena[:0], b.pending[:0], b.done[:0], b.open[:0]
+	b.arena, b.pending.len, b.done.len, b.open = b.arena[:0], 0, 0, b.open[:0]
 	b.err = nil
 }
 
@@ -61,19 +63,30 @@ const nodeSize = 40
 
 // Size returns the bytes of what has been added, about.
 func (b *Builder) Size() int {
-	return len(b.arena) + nodeSize*(len(b.pending)+len(b.done))
+	return len(b.arena) + nodeSize*(b.pending.len+b.done.len)
 }
 
-// step counts values and asks Progress; false when there has been an error. The memory
-// is what there is and, since it grows by copying, as much again.
+// step counts values and asks Progress; false when there has been an error. The arena
+// counts twice, since it grows by copying.
 func (b *Builder) step(values int) bool {
 	if b.work += values; b.work >= progressNodes && b.Progress != nil {
 		b.work = 0
-		if err := b.Progress(2 * (cap(b.arena) + nodeSize*(cap(b.pending)+cap(b.done)))); err != nil {
+		if err := b.Progress(2*cap(b.arena) + b.pending.bytes() + b.done.bytes() + 4*cap(b.order)); err != nil {
 			b.fail(err)
 		}
 	}
 	return b.err == nil
+}
+
+// Err returns the first error, after which nothing that is added counts: who adds much may stop.
+func (b *Builder) Err() error { return b.err }
+
+// upTo counts from 0 to n-1, or until there is an error.
+func (b *Builder) upTo(n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := 0; i < n && b.err == nil && yield(i); i++ {
+		}
+	}
 }
 
 // fail keeps the first error for Append.
@@ -85,12 +98,15 @@ func (b *Builder) fail(err error) {
 
 // put adds the bytes that fill appends as one value.
 func (b *Builder) put(from int) {
-	b.step(1)
+	if !b.step(1) {
+		b.arena = b.arena[:0]
+		return
+	}
 	if len(b.arena)-from > MaxSize {
 		b.fail(stringTooLong())
 	}
 	s := span{uint32(from), uint32(len(b.arena))}
-	b.pending = append(b.pending, node{key: b.key, bytes: s, size: s.size()})
+	b.pending.push(node{key: b.key, bytes: s, size: s.size()})
 	b.key = span{}
 	if len(b.arena) > 1<<31 {
 		b.fail(sqlerr.New(sqlerr.OutOfMemory, "out of memory"))
@@ -159,7 +175,7 @@ func (b *Builder) begin(tag byte) {
 	if len(b.open) >= MaxDepth {
 		b.fail(TooDeep())
 	}
-	b.open = append(b.open, frame{tag: tag, key: b.key, first: len(b.pending)})
+	b.open = append(b.open, frame{tag: tag, key: b.key, first: b.pending.len})
 	b.key = span{}
 }
 
@@ -167,19 +183,29 @@ func (b *Builder) begin(tag byte) {
 func (b *Builder) End() {
 	f := b.open[len(b.open)-1]
 	b.open = b.open[:len(b.open)-1]
-	members := b.pending[f.first:]
-	b.step(len(members))
+	first, count := b.done.len, b.pending.len-f.first
+	var order []int32
 	if f.tag == tagObject {
-		members = b.distinct(members)
+		if order = b.distinct(f.first); order != nil {
+			count = len(order)
+		}
 	}
 	var keys, values uint64
-	for _, m := range members {
+	for i := 0; i < count && b.step(1); i++ {
+		m := b.pending.at(f.first + i)
+		if order != nil {
+			m = b.pending.at(int(order[i]))
+		}
 		keys += uint64(m.key.size())
 		values += uint64(m.size)
+		b.done.push(*m)
 	}
-	words := 1 + len(members)
+	if b.err != nil {
+		return
+	}
+	words := 1 + count
 	if f.tag == tagObject {
-		words += len(members)
+		words += count
 		if keys+values > MaxSize {
 			b.fail(tooLarge("jsonb object"))
 		}
@@ -187,44 +213,48 @@ func (b *Builder) End() {
 		b.fail(tooLarge("jsonb array"))
 	}
 	width := byte(0)
-	switch most := max(keys, values, uint64(len(members))); {
+	switch most := max(keys, values, uint64(count)); {
 	case most > 0xffff:
 		width = 2
 	case most > 0xff:
 		width = 1
 	}
 	n := node{
-		key: f.key, tag: f.tag | width<<4, first: int32(len(b.done)), n: int32(len(members)),
+		key: f.key, tag: f.tag | width<<4, first: int32(first), n: int32(count),
 		size: uint32(min(uint64(1+words<<width)+keys+values, 1<<31)), keys: uint32(keys),
 	}
-	b.done = append(b.done, members...)
-	b.pending = append(b.pending[:f.first], n)
+	b.pending.len = f.first
+	b.pending.push(n)
 }
 
-// distinct sorts members by key and keeps the last of equal ones.
-func (b *Builder) distinct(members []node) []node {
-	sorted := true
-	for i := 1; i < len(members) && sorted; i++ {
-		sorted = compareKeys(b.bytes(members[i-1].key), b.bytes(members[i].key)) < 0
-	}
-	if sorted {
-		return members
-	}
-	slices.SortStableFunc(members, func(x, y node) int {
+// distinct returns the places of the pending members from first on in the order of their keys, of equal
+// ones the last; nil if they stand so already.
+func (b *Builder) distinct(first int) []int32 {
+	compare := func(x, y int32) int {
 		if !b.step(1) {
 			return 0 // the order does not matter any more
 		}
-		return compareKeys(b.bytes(x.key), b.bytes(y.key))
-	})
-	n := 0
-	for i := range members {
-		if i+1 < len(members) && compareKeys(b.bytes(members[i].key), b.bytes(members[i+1].key)) == 0 {
-			continue
-		}
-		members[n] = members[i]
-		n++
+		return compareKeys(b.bytes(b.pending.at(int(x)).key), b.bytes(b.pending.at(int(y)).key))
 	}
-	return members[:n]
+	from, to := int32(first), int32(b.pending.len)
+	sorted := true
+	for i := from + 1; i < to && sorted; i++ {
+		sorted = compare(i-1, i) < 0
+	}
+	if sorted || b.err != nil {
+		return nil
+	}
+	b.order = slices.Grow(b.order[:0], int(to-from))
+	for i := from; i < to; i++ {
+		b.order = append(b.order, i)
+	}
+	slices.SortFunc(b.order, func(x, y int32) int {
+		if c := compare(x, y); c != 0 || b.err != nil {
+			return c
+		}
+		return int(y - x)
+	})
+	return slices.CompactFunc(b.order, func(x, y int32) bool { return compare(x, y) == 0 })
 }
 
 func (b *Builder) bytes(s span) []byte { return b.arena[s.from:s.to] }
@@ -239,7 +269,7 @@ func (b *Builder) Append(dst []byte) ([]byte, error) {
 	if b.err != nil {
 		return dst, b.err
 	}
-	root := b.pending[0]
+	root := b.pending.at(0)
 	at := len(dst)
 	dst = slices.Grow(dst, int(root.size))[:at+int(root.size)]
 	b.write(dst[at:], root)
@@ -247,7 +277,7 @@ func (b *Builder) Append(dst []byte) ([]byte, error) {
 }
 
 // write fills dst, which has the node's size.
-func (b *Builder) write(dst []byte, n node) {
+func (b *Builder) write(dst []byte, n *node) {
 	if n.tag == 0 {
 		copy(dst, b.bytes(n.bytes))
 		return
@@ -263,8 +293,7 @@ func (b *Builder) write(dst []byte, n node) {
 			binary.LittleEndian.PutUint32(dst[1+4*i:], x)
 		}
 	}
-	members := b.done[n.first : n.first+n.n]
-	count := len(members)
+	count := int(n.n)
 	setWord(0, uint32(count))
 	words := 1 + count
 	if n.tag&0x0f == tagObject {
@@ -273,10 +302,11 @@ func (b *Builder) write(dst []byte, n node) {
 	keys := dst[1+words<<(n.tag>>4):]
 	values := keys[n.keys:]
 	keyEnd, end := uint32(0), uint32(0)
-	for i, m := range members {
+	for i := range count {
 		if !b.step(1) {
 			return
 		}
+		m := b.done.at(int(n.first) + i)
 		if n.tag&0x0f == tagObject {
 			copy(keys[keyEnd:], b.bytes(m.key))
 			keyEnd += m.key.size()

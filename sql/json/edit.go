@@ -25,7 +25,7 @@ func Concat(b *Builder, v, other Value) {
 
 // members adds the members of an object to the open one.
 func (b *Builder) members(v Value) {
-	for i := range v.Len() {
+	for i := range b.upTo(v.Len()) {
 		b.Key(v.KeyAt(i))
 		b.Value(v.Elem(i))
 	}
@@ -37,7 +37,7 @@ func (b *Builder) elems(v Value) {
 		b.Value(v)
 		return
 	}
-	for i := range v.Len() {
+	for i := range b.upTo(v.Len()) {
 		b.Value(v.Elem(i))
 	}
 }
@@ -61,7 +61,7 @@ func DeleteKeys(b *Builder, v Value, keys []PathElem) error {
 	}
 	if v.Kind() == Object {
 		b.BeginObject()
-		for i := range v.Len() {
+		for i := range b.upTo(v.Len()) {
 			if k := v.KeyAt(i); !gone(k) {
 				b.Key(k)
 				b.Value(v.Elem(i))
@@ -69,7 +69,7 @@ func DeleteKeys(b *Builder, v Value, keys []PathElem) error {
 		}
 	} else {
 		b.BeginArray()
-		for i := range v.Len() {
+		for i := range b.upTo(v.Len()) {
 			if e := v.Elem(i); e.Kind() != String || !gone(e.Bytes()) {
 				b.Value(e)
 			}
@@ -93,7 +93,7 @@ func DeleteIndex(b *Builder, v Value, i int) error {
 		i += v.Len()
 	}
 	b.BeginArray()
-	for k := range v.Len() {
+	for k := range b.upTo(v.Len()) {
 		if k != i {
 			b.Value(v.Elem(k))
 		}
@@ -107,7 +107,7 @@ func StripNulls(b *Builder, v Value) {
 	switch v.Kind() {
 	case Object:
 		b.BeginObject()
-		for i := range v.Len() {
+		for i := range b.upTo(v.Len()) {
 			if e := v.Elem(i); e.Kind() != Null {
 				b.Key(v.KeyAt(i))
 				StripNulls(b, e)
@@ -116,7 +116,7 @@ func StripNulls(b *Builder, v Value) {
 		b.End()
 	case Array:
 		b.BeginArray()
-		for i := range v.Len() {
+		for i := range b.upTo(v.Len()) {
 			StripNulls(b, v.Elem(i))
 		}
 		b.End()
@@ -188,7 +188,7 @@ func (s *setter) object(v Value, level int) error {
 	b, key, last := s.b, s.path[level].Text, level == len(s.path)-1
 	b.BeginObject()
 	at, found := v.find(key)
-	for i := range v.Len() {
+	for i := range b.upTo(v.Len()) {
 		if !found || i != at {
 			b.Key(v.KeyAt(i))
 			b.Value(v.Elem(i))
@@ -247,7 +247,7 @@ func (s *setter) array(v Value, level int) error {
 		b.Value(s.x)
 		done = true
 	}
-	for k := range n {
+	for k := range b.upTo(n) {
 		e := v.Elem(k)
 		switch {
 		case k != i:

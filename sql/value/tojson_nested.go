@@ -57,6 +57,9 @@ func (w *jsonArray) add(b *json.Builder, dim int) error {
 	dims := w.a.Dims()
 	b.BeginArray()
 	for range dims[dim].Len {
+		if err := b.Err(); err != nil {
+			return err
+		}
 		if dim+1 < len(dims) {
 			if err := w.add(b, dim+1); err != nil {
 				return err

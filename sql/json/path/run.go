@@ -3,6 +3,7 @@ package path
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/sql/json"
@@ -145,6 +146,9 @@ func (p *Path) Query(env *Env, v json.Value) ([]json.Value, error) {
 	}
 	values := make([]json.Value, len(all))
 	for i, it := range all {
+		if err := r.step(); err != nil {
+			return nil, err
+		}
 		values[i] = it.plain()
 	}
 	return values, nil
@@ -446,7 +450,13 @@ func (r *run) any(x *Item, v json.Value, found *list, a anyLevels) outcome {
 	if a.level > a.last {
 		return out
 	}
+	if x == nil && found != nil && a.level >= a.first {
+		*found = slices.Grow(*found, v.Len())
+	}
 	for i := range v.Len() {
+		if err := r.step(); err != nil {
+			return r.raise(err)
+		}
 		e := v.Elem(i)
 		if a.level >= a.first || a.first == toLast && a.last == toLast && e.IsScalar() {
 			switch {
