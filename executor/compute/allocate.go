@@ -7,7 +7,7 @@ import (
 )
 
 // finish gives every value a register and returns the program.
-func (c *compiler) finish() *Program {
+func (c *compiler) finish() (*Program, error) {
 	p := &Program{columns: len(c.in), effects: c.effects, apart: c.apart(), outs: make([]int, len(c.outs)), outv: make([]*vector.Vector, len(c.outs))}
 	fixed := c.regs
 	c.allocate()
@@ -18,11 +18,17 @@ func (c *compiler) finish() *Program {
 	}
 	p.sets = make([]rowSet, c.sets)
 	for _, v := range c.consts {
+		if err := c.tick(); err != nil {
+			return nil, err
+		}
 		p.regs[v.reg].cur = vector.ConstOf(v.kind, *v.konst, 1)
 		p.consts = append(p.consts, v.reg)
 	}
 	p.steps = make([]step, len(c.steps))
 	for i, st := range c.steps {
+		if err := c.tick(); err != nil {
+			return nil, err
+		}
 		s := st.step
 		s.args = make([]int, len(st.args))
 		for k, a := range st.args {
@@ -37,7 +43,7 @@ func (c *compiler) finish() *Program {
 	for i, v := range c.outs {
 		p.outs[i] = v.reg
 	}
-	return p
+	return p, nil
 }
 
 // apart reports whether the results of bytes are columns, each once, and what calls

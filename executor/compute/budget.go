@@ -208,6 +208,9 @@ func (p *Program) Next(q *op.Context) (part *vector.Batch, cols []*vector.Vector
 
 // some runs the program on the first n rows of b that count.
 func (p *Program) some(q *op.Context, b *vector.Batch) (n int, err error) {
+	if err := p.ready(q); err != nil {
+		return 0, err
+	}
 	all := b.Count()
 	for {
 		part := b

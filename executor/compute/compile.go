@@ -2,8 +2,10 @@ package compute
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -18,15 +20,7 @@ import (
 // folds calls of immutable functions over constants; one that fails is left to
 // fail when a row asks for it. It returns XX000 for an ID without a kernel.
 func Compile(exprs []expr.Expr, in []types.Type) (*Program, error) {
-	c := newCompiler(in)
-	for _, e := range exprs {
-		v, err := c.compile(e, c.root)
-		if err != nil {
-			return nil, err
-		}
-		c.outs = append(c.outs, v)
-	}
-	return c.finish(), nil
+	return compile(source{exprs: exprs, in: in})
 }
 
 // CompileFilter returns the program whose Filter keeps the rows on which every
@@ -34,16 +28,68 @@ func Compile(exprs []expr.Expr, in []types.Type) (*Program, error) {
 // others run in the given order, each on the rows that those before have kept. Without
 // conditions it keeps all.
 func CompileFilter(conds []expr.Expr, in []types.Type) (*Program, error) {
-	c := newCompiler(in)
 	if len(conds) == 0 {
 		conds = []expr.Expr{expr.Const{Value: vector.BoolDatum(true), T: expr.Bool}}
 	}
-	v, err := c.and(flatten(conds), c.root, isTrue)
+	return compile(source{exprs: conds, in: in, filter: true})
+}
+
+// source is what a program is compiled from.
+type source struct {
+	exprs  []expr.Expr
+	in     []types.Type
+	filter bool // they are the conditions of CompileFilter
+}
+
+// checkNodes is after how many nodes a compiler asks whether to go on: some milliseconds.
+const checkNodes = 2048
+
+var errLong = errors.New("compute: long program")
+
+// compile leaves a long program to its first run, which has a statement that can be cancelled.
+func compile(s source) (*Program, error) {
+	p, err := s.compile(func() error { return errLong })
+	if errors.Is(err, errLong) {
+		return &Program{source: &source{slices.Clone(s.exprs), slices.Clone(s.in), s.filter}}, nil
+	}
+	return p, err
+}
+
+// compileNow is Compile for kernels, which may run without a statement.
+func compileNow(exprs []expr.Expr, in []types.Type) (*Program, error) {
+	s := source{exprs: exprs, in: in}
+	return s.compile(func() error { return nil })
+}
+
+// ready compiles what has been left to the first run.
+func (p *Program) ready(q *op.Context) error {
+	if p.source == nil {
+		return nil
+	}
+	made, err := p.source.compile(q.Check)
+	if err == nil {
+		made.fed = p.fed
+		*p = *made
+	}
+	return err
+}
+
+// compile returns the program, or the first error of check.
+func (s *source) compile(check func() error) (_ *Program, err error) {
+	c := newCompiler(s.in)
+	if c.check = check; s.filter {
+		c.outs = make([]*val, 1)
+		c.outs[0], err = c.and(flatten(s.exprs), c.root, isTrue)
+	} else {
+		c.outs = make([]*val, len(s.exprs))
+		for i := 0; i < len(s.exprs) && err == nil; i++ {
+			c.outs[i], err = c.compile(s.exprs[i], c.root)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	c.outs = append(c.outs, v)
-	return c.finish(), nil
+	return c.finish()
 }
 
 // flatten takes the operands of conjunctions out of them.
@@ -107,6 +153,7 @@ type cstep struct {
 type scope struct {
 	parent *scope
 	set    int
+	far    *scope         // the root; nil in that
 	known  map[string]any // value numbering: *val of calls, *scope of narrows
 }
 
@@ -123,6 +170,8 @@ type compiler struct {
 	ids     int  // given so far
 	defs    map[*types.Def]int
 	folder  *Env // nil before fold
+	check   func() error
+	nodes   int // counted by tick
 }
 
 func newCompiler(in []types.Type) *compiler {
@@ -135,11 +184,31 @@ func newCompiler(in []types.Type) *compiler {
 	return c
 }
 
-// find looks a key up in s and the scopes around it, where values are valid too.
+// tick counts a node, and asks now and then whether to go on.
+func (c *compiler) tick() error {
+	if c.nodes++; c.nodes%checkNodes != 0 {
+		return nil
+	}
+	return c.check()
+}
+
+// nearScopes is how far find looks. Each WHEN of a CASE lies in the scope of the one before: to ask all would take
+// time by the square of their number. What is not found is computed again.
+const nearScopes = 32
+
+// find looks a key up in s and the scopes around it, where values are valid too: the nearest ones, and the root.
 func (s *scope) find(key string) any {
-	for ; s != nil; s = s.parent {
-		if x := s.known[key]; x != nil {
+	for at, n := s, 0; at != nil; n++ {
+		if x := at.known[key]; x != nil {
+			if n > nearScopes/2 {
+				s.known[key] = x // near for those to come
+			}
 			return x
+		}
+		if n < nearScopes {
+			at = at.parent
+		} else {
+			at = at.far
 		}
 	}
 	return nil
@@ -204,6 +273,9 @@ func (c *compiler) constant(d vector.Datum, t types.Type) *val {
 
 // compile returns the value of e for the rows of s.
 func (c *compiler) compile(e expr.Expr, s *scope) (*val, error) {
+	if err := c.tick(); err != nil {
+		return nil, err
+	}
 	switch e := e.(type) {
 	case expr.Column:
 		if e.Index < 0 || e.Index >= len(c.cols) {
@@ -340,7 +412,7 @@ func (c *compiler) applyAs(sig *function.Signature, entry Entry, t types.Type, a
 			args[i] = c.convert(conv, args[i])
 		}
 	}
-	site := Site{Sig: sig, Type: t, Compile: Compile, Args: make([]types.Type, len(args))}
+	site := Site{Sig: sig, Type: t, Compile: compileNow, Args: make([]types.Type, len(args))}
 	constant := true
 	for i, a := range args {
 		site.Args[i] = a.typ
@@ -513,7 +585,7 @@ func (c *compiler) narrow(s *scope, v *val, t truth) *scope {
 	if n, ok := s.known[key].(*scope); ok {
 		return n
 	}
-	n := &scope{parent: s, set: c.sets, known: map[string]any{}}
+	n := &scope{parent: s, far: c.root, set: c.sets, known: map[string]any{}}
 	c.sets++
 	st := &cstep{args: []*val{v}}
 	st.kind, st.name, st.set, st.truth = stepNarrow, "narrow "+truthNames[t], s.set, t

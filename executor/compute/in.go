@@ -18,13 +18,21 @@ func (c *compiler) inList(e expr.In, s *scope) (*val, error) {
 		return nil, err
 	}
 	var acc *val
-	var consts []vector.Datum
+	if len(e.List) > checkNodes { // before there is memory for it
+		if err := c.check(); err != nil {
+			return nil, err
+		}
+	}
+	consts := make([]vector.Datum, 0, len(e.List))
 	var rest []expr.Expr
 	null := false
 	// A cast that leaves the bytes as they are leaves the type of x, too: text as char(n)
 	// is not compared by its bytes.
 	sets := setKind(e.X.Type()) != setNone && setKind(x.typ) != setNone
 	for _, item := range e.List {
+		if err := c.tick(); err != nil {
+			return nil, err
+		}
 		k, ok := item.(expr.Const)
 		switch {
 		case ok && k.Value.Null:

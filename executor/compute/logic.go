@@ -38,20 +38,21 @@ func free(e expr.Expr) bool {
 	return true
 }
 
-// freeFirst returns the operands with the free ones in front.
-func freeFirst(all []expr.Expr) []expr.Expr {
-	sorted := make([]expr.Expr, 0, len(all))
+// freeFirst returns the operands with the free ones in front, and how many these are.
+func (c *compiler) freeFirst(all []expr.Expr) (sorted []expr.Expr, n int, err error) {
+	sorted = make([]expr.Expr, 0, len(all))
+	var others []expr.Expr
 	for _, e := range all {
+		if err := c.tick(); err != nil {
+			return nil, 0, err
+		}
 		if free(e) {
 			sorted = append(sorted, e)
+		} else {
+			others = append(others, e)
 		}
 	}
-	for _, e := range all {
-		if !free(e) {
-			sorted = append(sorted, e)
-		}
-	}
-	return sorted
+	return append(sorted, others...), len(sorted), nil
 }
 
 // and compiles a conjunction; more says on which rows of the operands before it
@@ -66,9 +67,13 @@ func (c *compiler) or(args []expr.Expr, s *scope) (*val, error) {
 
 func (c *compiler) chain(args []expr.Expr, s *scope, more truth, name string, k Kernel) (*val, error) {
 	var acc *val
-	for _, e := range freeFirst(args) {
+	args, n, err := c.freeFirst(args)
+	if err != nil {
+		return nil, err
+	}
+	for i, e := range args {
 		at := s
-		if acc != nil && !free(e) {
+		if acc != nil && i >= n {
 			at = c.narrow(s, acc, more)
 		}
 		v, err := c.compile(e, at)

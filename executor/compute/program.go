@@ -11,7 +11,8 @@ import (
 // Program is a compiled list of expressions over one kind of input. See the
 // package comment.
 type Program struct {
-	columns int // of the input: the first registers
+	source  *source // not nil before a long one is compiled
+	columns int     // of the input: the first registers
 	steps   []step
 	regs    []register
 	sets    []rowSet
@@ -98,6 +99,9 @@ const (
 // It evaluates all rows at once, however much text they make: Feed and Next are for
 // those who can do with fewer.
 func (p *Program) Run(q *op.Context, b *vector.Batch) ([]*vector.Vector, error) {
+	if err := p.ready(q); err != nil {
+		return nil, err
+	}
 	if err := p.run(q, b, false); err != nil {
 		return nil, err
 	}

@@ -41,9 +41,9 @@ func reference(q *op.Context, e expr.Expr, row []vector.Datum) (vector.Datum, er
 		e.Args = args
 		return Eval(q, e)
 	case expr.And:
-		return referenceChain(freeFirst(e.Args), ref, 0)
+		return referenceChain(e.Args, ref, 0)
 	case expr.Or:
-		return referenceChain(freeFirst(e.Args), ref, 1)
+		return referenceChain(e.Args, ref, 1)
 	case expr.Not:
 		d, err := ref(e.X)
 		if !d.Null {
@@ -123,6 +123,7 @@ func reference(q *op.Context, e expr.Expr, row []vector.Datum) (vector.Datum, er
 
 // referenceChain is AND for stop 0, OR for stop 1.
 func referenceChain(args []expr.Expr, ref func(expr.Expr) (vector.Datum, error), stop int64) (vector.Datum, error) {
+	args, _, _ = new(compiler).freeFirst(args) // too few to be asked
 	null := false
 	for _, x := range args {
 		d, err := ref(x)

@@ -92,6 +92,13 @@ func Walk(e Expr, visit func(Expr) bool) {
 	if !visit(e) {
 		return
 	}
+	if in, ok := e.(In); ok { // Children would copy its list
+		Walk(in.X, visit)
+		for _, c := range in.List {
+			Walk(c, visit)
+		}
+		return
+	}
 	for _, c := range Children(e) {
 		Walk(c, visit)
 	}
