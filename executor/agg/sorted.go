@@ -151,7 +151,7 @@ func (s *sorted) update(gids []uint32, args []*vector.Vector, sel []uint16) erro
 	for rest := sel; len(rest) > 0; {
 		part := rest[:min(step, len(rest))]
 		rest = rest[len(part):]
-		if err := s.rows.Append(&vector.Batch{Len: n, Sel: part, Cols: s.cols}); err != nil {
+		if err := s.rows.AppendChecked(&vector.Batch{Len: n, Sel: part, Cols: s.cols}, s.q.Check); err != nil {
 			return err
 		}
 		if len(rest) > 0 && s.grown != nil {

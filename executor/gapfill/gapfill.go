@@ -112,7 +112,7 @@ func (g *GapFill) build() error {
 		if b == nil {
 			break
 		}
-		if err := g.rows.Append(b); err != nil {
+		if err := g.rows.AppendChecked(b, g.q.Check); err != nil {
 			return err
 		}
 		if err := g.account.Set(g.rows.Bytes()); err != nil {

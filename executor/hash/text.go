@@ -109,6 +109,11 @@ func (t *longTable) insert(key []byte, id uint32) error {
 	if len(t.spans)*2 >= len(t.slots) {
 		t.grow(grown(len(t.slots)))
 	}
+	if len(t.arena)+len(key) > cap(t.arena) {
+		if err := vector.GrowLong(&t.arena, len(key), t.watch.ask); err != nil {
+			return err
+		}
+	}
 	t.spans = append(t.spans, vector.Span{Off: uint32(len(t.arena)), Len: uint32(len(key))})
 	t.arena = append(t.arena, key...)
 	t.ids = append(t.ids, id)

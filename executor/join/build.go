@@ -161,7 +161,7 @@ func (b *Build) read(q *op.Context) error {
 			}
 		}
 		if b.keep {
-			if err := b.rows.Append(&vector.Batch{Len: in.Len, Sel: rows.Sel, Cols: in.Cols}); err != nil {
+			if err := b.rows.AppendChecked(&vector.Batch{Len: in.Len, Sel: rows.Sel, Cols: in.Cols}, q.Check); err != nil {
 				return err
 			}
 		}

@@ -229,7 +229,7 @@ func (m *Merge) load() (*vector.Batch, error) {
 	}
 	some := notNull(keys, b.Rows(), &m.buf)
 	if len(some) > 0 {
-		if err := m.window.rows.Append(&vector.Batch{Len: b.Len, Sel: some, Cols: b.Cols}); err != nil {
+		if err := m.window.rows.AppendChecked(&vector.Batch{Len: b.Len, Sel: some, Cols: b.Cols}, m.q.Check); err != nil {
 			return nil, err
 		}
 		if err := m.window.keys.Append(keys, b.Len, some); err != nil {

@@ -205,7 +205,7 @@ func (s *Sort) build() error {
 
 // keep appends the rows of b and their keys.
 func (s *Sort) keep(b *vector.Batch, values []*vector.Vector, rows vector.Rows) error {
-	if err := s.rows.Append(&vector.Batch{Len: b.Len, Sel: rows.Sel, Cols: b.Cols}); err != nil {
+	if err := s.rows.AppendChecked(&vector.Batch{Len: b.Len, Sel: rows.Sel, Cols: b.Cols}, s.q.Check); err != nil {
 		return err
 	}
 	for i := range s.keys {
@@ -220,7 +220,7 @@ func (s *Sort) keep(b *vector.Batch, values []*vector.Vector, rows vector.Rows) 
 			}
 			continue
 		}
-		if err := extra.Append(&vector.Batch{Len: b.Len, Sel: rows.Sel, Cols: values[i : i+1]}); err != nil {
+		if err := extra.AppendChecked(&vector.Batch{Len: b.Len, Sel: rows.Sel, Cols: values[i : i+1]}, s.q.Check); err != nil {
 			return err
 		}
 	}

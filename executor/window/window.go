@@ -186,7 +186,7 @@ func (w *Window) read() error {
 		return nil
 	}
 	from := w.rows.Len()
-	if err := w.rows.Append(b); err != nil {
+	if err := w.rows.AppendChecked(b, w.q.Check); err != nil {
 		return err
 	}
 	w.findPartitions(from)

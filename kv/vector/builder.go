@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/dejaq/fasti/kv/invariants"
 )
@@ -525,23 +524,6 @@ func textFits(v *Vector) error {
 		return ErrTooLarge
 	}
 	return nil
-}
-
-// reserve makes room for k more elements: by doubling up to 64 MiB, by half
-// beyond, so that a large column wastes little.
-func reserve[T any](s []T, k int) []T {
-	need := len(s) + k
-	if need <= cap(s) {
-		return s
-	}
-	var z T
-	grown := 2 * cap(s)
-	if grown*int(unsafe.Sizeof(z)) > 64<<20 {
-		grown = cap(s) + cap(s)/2
-	}
-	out := make([]T, max(need, grown))
-	copy(out, s) // right behind make, which then zeroes the rest only
-	return out[:len(s)]
 }
 
 func appendFill[T any](s []T, x T, k int) []T {

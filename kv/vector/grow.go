@@ -1,0 +1,65 @@
+package vector
+
+import (
+	"cmp"
+	"unsafe"
+)
+
+// growStep is how many bytes of a growing column are copied between two looks at whether to go on: fresh
+// memory may take milliseconds for that.
+const growStep = 2 << 20
+
+// AppendChecked is Append for a Builder that may get large: to copy a long column into more memory takes
+// longer than a cancel may wait, so it asks check meanwhile. After an error of that the Builder has the rows of before.
+func (b *Builder) AppendChecked(src *Batch, check func() error) error {
+	n := src.Count()
+	for i, v := range b.cols {
+		err := cmp.Or(
+			GrowLong(&v.I32, n, check), GrowLong(&v.I64, n, check), GrowLong(&v.F64, n, check), GrowLong(&v.W128, n, check),
+			GrowLong(&v.Codes, n, check), GrowLong(&v.Spans, n, check), GrowLong(&v.Arena, min(len(src.Cols[i].Arena), growStep), check),
+		)
+		if err != nil {
+			return err
+		}
+	}
+	return b.Append(src)
+}
+
+// GrowLong makes room for k more elements in a slice of 8 MiB or more, and asks check while it copies. Shorter
+// ones it leaves to append.
+func GrowLong[T any](s *[]T, k int, check func() error) error {
+	old := *s
+	step := growStep / int(unsafe.Sizeof(old[0]))
+	if len(old) < 4*step || len(old)+k <= cap(old) {
+		return nil
+	}
+	grown := make([]T, len(old), nextCap(old, k))
+	for at := 0; at < len(old); at += step {
+		if err := check(); err != nil {
+			return err
+		}
+		copy(grown[at:], old[at:min(at+step, len(old))])
+	}
+	*s = grown
+	return nil
+}
+
+// reserve makes room for k more elements.
+func reserve[T any](s []T, k int) []T {
+	if len(s)+k <= cap(s) {
+		return s
+	}
+	out := make([]T, nextCap(s, k))
+	copy(out, s) // right behind make, which then zeroes the rest only
+	return out[:len(s)]
+}
+
+// nextCap returns the capacity for k more elements: it doubles up to 64 MiB and grows by half
+// beyond, so that a large column wastes little.
+func nextCap[T any](s []T, k int) int {
+	grown := 2 * cap(s)
+	if grown*int(unsafe.Sizeof(s[0])) > 64<<20 {
+		grown = cap(s) + cap(s)/2
+	}
+	return max(len(s)+k, grown)
+}
