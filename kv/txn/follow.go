@@ -20,7 +20,9 @@ const followInterval = 50 * time.Millisecond
 func (s *sealer) follow(ctx context.Context, g *replica.Group, quiet time.Duration) (found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.renew(g)
+	if s.renew(g); g.Serving() == 0 {
+		return false, nil
+	}
 	for shards := g.Written(ago(quiet)); len(shards) > 0 && err == nil; {
 		n := 1
 		for n < len(shards) && shards[n].ID.Table == shards[0].ID.Table {
@@ -50,7 +52,7 @@ func (s *sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
 	front := slices.MaxFunc(shards, func(a, b replica.ShardStat) int {
 		return cmp.Or(cmp.Compare(a.LastTS, b.LastTS), cmp.Compare(a.ID.Start, b.ID.Start))
 	})
-	limit := ago(followInterval)
+	limit := min(ago(followInterval), s.db.readers.horizon())
 	for _, sh := range shards {
 		filled := sh.Rows >= s.db.opts.SealRows && !sh.Changed && s.packed[sh.ID] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start

@@ -18,7 +18,7 @@ const cacheBytes = 32 << 20
 // group. It does not change while the scan lives.
 type written struct {
 	list *list
-	// codec is of the table as the transaction has written it last.
+	// codec is the unpacker of the table as the transaction has written it last.
 	codec *mvcc.Codec
 	// index: nobody asks for rows, only for entries of indexes.
 	index bool
@@ -43,9 +43,13 @@ func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
 	if t.tables[id] == nil {
 		return nil, nil
 	}
+	codec, err := t.tables[id].unpacker()
+	if err != nil {
+		return nil, err
+	}
 	var all map[schema.GroupID]*written
 	for _, l := range t.lists {
-		w, err := l.written(id, t.tables[id].codec)
+		w, err := l.written(id, codec)
 		if err != nil {
 			return nil, err
 		}
@@ -57,6 +61,18 @@ func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
 		}
 	}
 	return all, nil
+}
+
+// unpacker returns the codec that makes rows of the transaction's own parts. It has the columns that were dropped
+// too: RollbackTo may bring them back.
+func (w *table) unpacker() (_ *mvcc.Codec, err error) {
+	if len(w.tbl.Dropped) == 0 || !w.codec.Packs() {
+		return w.codec, nil
+	}
+	if w.whole == nil {
+		w.whole, err = mvcc.NewCodec(undropped(w.tbl))
+	}
+	return w.whole, err
 }
 
 // written is Txn.written for one group.
@@ -183,10 +199,11 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 	from, to = from[:len(from)-1], to[:len(to)-1] // as locators are: without an end
 	var all gathered
 	for i := range w.parts {
-		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, k *mvcc.Write) {
+		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, k *mvcc.Write) bool {
 			if bytes.Compare(key, from) >= 0 && bytes.Compare(key, to) < 0 {
 				all.add(key, k.Value)
 			}
+			return true
 		})
 		if err != nil {
 			return nil, err
@@ -198,14 +215,17 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 // each calls f with all writes that the runs do not have, as walk does.
 func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
 	for i := 0; i < len(w.parts) && err == nil; i++ {
-		err = w.walk(&w.parts[i], new(pieceCache), w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, f)
+		err = w.walk(&w.parts[i], new(pieceCache), w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
+			f(key, k)
+			return true
+		})
 	}
 	return err
 }
 
 // walk calls f with the writes of a part to the shards first … last, oldest first, and with their store keys without
-// a version, which are valid until f returns.
-func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schema.ShardID, f func(key []byte, k *mvcc.Write)) (err error) {
+// a version, which are valid until f returns; false ends it.
+func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schema.ShardID, f func(key []byte, k *mvcc.Write) bool) (err error) {
 	var ws, key []byte
 	for _, b := range p.blocks {
 		if b.shard.Compare(first) < 0 || b.shard.Compare(last) > 0 {
@@ -223,8 +243,9 @@ func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schem
 		}
 		for it.Next() && it.Write.Shard == b.shard {
 			if k := &it.Write; k.Kind != mvcc.Lock && (k.Index || !w.index) {
-				key = k.AppendLocator(key[:0], w.list.group.ID())
-				f(key, k)
+				if key = k.AppendLocator(key[:0], w.list.group.ID()); !f(key, k) {
+					return nil
+				}
 			}
 		}
 		if err := it.Err(); err != nil {

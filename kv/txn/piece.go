@@ -195,6 +195,9 @@ func (l *list) cut(at position) error {
 		return err
 	}
 	n, size := at.piece, at.offset
+	if size > 0 && size == l.pieces[n].size { // sealed as it was
+		n, size = n+1, 0
+	}
 	var rest *piece
 	if size > 0 && err == nil {
 		var ws []byte
@@ -257,7 +260,7 @@ func (l *list) finish() (staged uint32, rest []byte, err error) {
 	if len(l.pieces) == 0 && l.high == 0 {
 		return 0, nil, l.wait()
 	}
-	// Savepoints leave small pieces: what is not staged and fits is put together.
+	// What is not staged and fits is put together.
 	var tail mvcc.WriteSet
 	n, size := len(l.pieces), 0
 	for n > l.first && size+l.pieces[n-1].size <= replica.MaxInline {

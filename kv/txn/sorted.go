@@ -10,10 +10,15 @@ import (
 )
 
 const (
-	// sortedPart is which part of the size of the cache the sorted writes of all transactions may take.
+	// sortedPart is which part of the size of the cache the sorted writes of all transactions may take, and
+	// a piece more.
 	sortedPart = 16
 	// entryBytes is what a write takes there beside its key and its value.
 	entryBytes = 48
+	// sortWrites and sortBytes bound what one piece may be when its parts are unpacked; a scan begins no other
+	// when it has sorted a quarter of that. It takes some ten milliseconds.
+	sortWrites = 128 << 10
+	sortBytes  = 2 * maxRow
 )
 
 // sortedWrites has the older writes of a list to one table in the order of their keys. Statements search them
@@ -23,6 +28,7 @@ const (
 type sortedWrites struct {
 	runs  []sortedRun // oldest first; scans keep the slice, so it is replaced when it changes
 	walks int         // through the newer writes, since some were sorted
+	stuck bool        // at a piece that is too large: it and all behind it are walked through
 }
 
 // sortedRun has the newest write of each row and entry from the end of the run before it.
@@ -53,15 +59,25 @@ func (s *sortedWrites) end() position {
 func (s *sortedWrites) take(w *written) error {
 	db := w.list.txn.db
 	most := db.opts.Data.CacheBytes() / sortedPart
-	for s.walks = 0; len(w.parts) > 0 && db.sorted.Load() < most; w.parts = w.parts[1:] {
+	writes, bytes := 0, 0
+	for ; len(w.parts) > 0 && !s.stuck && db.sorted.Load() < most; w.parts = w.parts[1:] {
+		if writes > sortWrites/4 || bytes > sortBytes/4 {
+			break // the next scan goes on
+		}
 		p := &w.parts[0]
 		var all gathered
-		err := w.walk(p, new(pieceCache), db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) {
+		err := w.walk(p, new(pieceCache), db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
 			all.add(key, all.keep(k.Value))
+			s.stuck = len(all.entries) > sortWrites || all.bytes > sortBytes
+			return !s.stuck
 		})
 		if err != nil {
 			return err
 		}
+		if s.stuck {
+			break
+		}
+		writes, bytes = writes+len(all.entries), bytes+all.bytes
 		r := sortedRun{end: position{p.chunk, p.end}, writes: len(all.entries), bytes: int64(all.bytes + entryBytes*cap(all.entries))}
 		if r.Overlay = all.overlay(); p.end == 0 {
 			r.end.piece++
@@ -69,8 +85,10 @@ func (s *sortedWrites) take(w *written) error {
 		db.sorted.Add(r.bytes)
 		s.push(r)
 	}
-	if len(w.parts) == 0 && w.list.seen.after(s.end()) { // the rest is of other tables
-		s.push(sortedRun{end: w.list.seen})
+	if len(w.parts) == 0 {
+		if s.walks = 0; w.list.seen.after(s.end()) { // the rest is of other tables
+			s.push(sortedRun{end: w.list.seen})
+		}
 	}
 	w.runs = s.runs
 	return nil

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,4 +50,53 @@ func TestLongTransaction(t *testing.T) {
 		require.Equal(t, want, e.all(tbl))
 		require.Equal(t, others, e.db.sorted.Load(), "memory is given back")
 	}
+}
+
+// Rows that a transaction has packed keep a column that it drops and gets back, whether they were sorted meanwhile
+// or not.
+func TestOwnPartsKeepColumns(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.StageBytes = 1 })
+	for _, scans := range []int{0, 5} {
+		tbl, tx := e.table(nil), e.begin(ReadCommitted)
+		var want []row
+		for i := range int64(10) {
+			want = append(want, row{1, i, "a", 7})
+		}
+		require.NoError(t, tx.Insert(bg, tbl, batchOf(want)))
+		mark := tx.Savepoint()
+		require.NoError(t, tx.ChangeTable(bg, tbl.Storage()))
+		less := *tbl
+		less.Columns = slices.Clone(tbl.Columns)
+		less.DropColumn(3)
+		less.Version++
+		b := batchOf(want[:1])
+		b.Cols = b.Cols[:3]
+		require.NoError(t, tx.Insert(bg, &less, b))
+		for range scans {
+			require.NoError(t, tx.Statement(bg))
+			_, err := tx.written(tbl.Storage())
+			require.NoError(t, err)
+		}
+		require.NoError(t, tx.RollbackTo(mark))
+		require.NoError(t, tx.Statement(bg))
+		got := rowsOf(scan(t, tx, Spec{Table: tbl}))
+		require.NoError(t, tx.Rollback(bg))
+		require.Equal(t, want, got)
+	}
+}
+
+// A load that is small only as long as it is packed is not sorted.
+func TestLoadStaysPacked(t *testing.T) {
+	e := newEnv(t, nil)
+	tbl, tx := e.table(nil), e.begin(ReadCommitted)
+	defer func() { require.NoError(t, tx.Rollback(bg)) }()
+	b := batchOf(slices.Repeat([]row{{1, 1, "a", 1}}, vector.MaxRows))
+	for range 40 {
+		require.NoError(t, tx.Insert(bg, tbl, b))
+	}
+	for range 2 * e.db.opts.sortWalks {
+		require.NoError(t, tx.Statement(bg))
+		require.Empty(t, scan(t, tx, Spec{Table: tbl, Lo: 5e6, Hi: 6e6}))
+	}
+	require.Zero(t, e.db.sorted.Load())
 }

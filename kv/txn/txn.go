@@ -314,6 +314,7 @@ type table struct {
 	// version is that of the descriptor of the first write: the one that others know.
 	version uint32
 	codec   *mvcc.Codec
+	whole   *mvcc.Codec // of unpacker; nil before it is needed
 	enc     *mvcc.Encoder
 	route   router
 	// keys tells which primary keys the transaction has made and removed; nil for a
