@@ -140,7 +140,7 @@ func (s *sorted) pickOutside(from, to int, out *column) error {
 			if b == nil {
 				break
 			}
-			if err := one.rows.Append(b); err != nil {
+			if err := one.rows.AppendChecked(b, one.q.Check); err != nil {
 				return err
 			}
 			for range b.Len {

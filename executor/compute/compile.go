@@ -18,7 +18,8 @@ import (
 
 // Compile returns the program of expressions over columns of the types in. It
 // folds calls of immutable functions over constants; one that fails is left to
-// fail when a row asks for it. It returns XX000 for an ID without a kernel.
+// fail when a row asks for it. It returns XX000 for an ID without a kernel. A program of
+// thousands of nodes is compiled by its first run, which returns that error then.
 func Compile(exprs []expr.Expr, in []types.Type) (*Program, error) {
 	return compile(source{exprs: exprs, in: in})
 }

@@ -13,7 +13,8 @@
 //	narrow  set of rows, condition register → smaller set of rows
 //	merge   (set of rows, register)… → register
 //
-// Equal sub-expressions share a register (value numbering in the compiler), a
+// Equal sub-expressions share a register (value numbering in the compiler, over
+// nearScopes nested conditions at most), a
 // register is used again after its last reader, calls of immutable functions
 // over constants are folded. A call over registers that are all Const runs on
 // one row and gives a Const.

@@ -8,7 +8,7 @@
 //	   │
 //	committer   takes timestamps for all that wait, packs them into one entry     per group
 //	   ▼
-//	worker      lets raft run in all groups that have something, writes their     per 2 cores
+//	worker      lets raft run in all groups that have something, writes their     GOMAXPROCS/2
 //	   │        logs as one batch
 //	syncer      waits for the fsync, brings raft the answers                      per worker
 //	   ▼

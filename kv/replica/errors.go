@@ -50,8 +50,8 @@ var (
 	// ErrSchemaChanged is returned by Commit and Decide when a table of the
 	// transaction changed before its commit timestamp; see Schema.
 	ErrSchemaChanged = errors.New("replica: schema changed")
-	// ErrTooLarge is returned for a write set above MaxInline or a chunk above MaxChunk; larger
-	// ones are staged in chunks.
+	// ErrTooLarge is returned for a write set above MaxInline, which has to be staged in
+	// chunks, and for a chunk above MaxChunk.
 	ErrTooLarge = errors.New("replica: write set too large for one entry")
 	// ErrTooOld is returned for a read below the horizon: versions that it would have
 	// to see may be gone.

@@ -6,7 +6,7 @@ import (
 )
 
 // budgetBytes bounds the proposals of a group that are not applied yet. Who
-// proposes waits for room.
+// proposes waits for room; a longer one has all of it.
 const budgetBytes = 8 << 20
 
 // cost is what a proposal takes of the budget.

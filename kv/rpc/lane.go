@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// laneBytes bounds what waits for a stream: raft has 8 MiB of a group's log on the way at
-	// most, and a node has 8 groups by default.
+	// laneBytes bounds what waits for a stream: raft has 8 MiB of a group's log on the way,
+	// and a node has 8 groups by default. What long rows make more of it is refused, and sent again.
 	laneBytes = 64 << 20
 	// letterCost is what a message and each of its entries count besides their data.
 	letterCost = 128

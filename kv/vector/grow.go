@@ -6,8 +6,11 @@ import (
 )
 
 // growStep is how many bytes of a growing column are copied between two looks at whether to go on: fresh
-// memory may take milliseconds for that.
-const growStep = 2 << 20
+// memory may take milliseconds for that. Columns below growFrom are copied at once.
+const (
+	growStep = 2 << 20
+	growFrom = 4 * growStep
+)
 
 // AppendChecked is Append for a Builder that may get large: to copy a long column into more memory takes
 // longer than a cancel may wait, so it asks check meanwhile. After an error of that the Builder has the rows of before.
@@ -16,8 +19,11 @@ func (b *Builder) AppendChecked(src *Batch, check func() error) error {
 	for i, v := range b.cols {
 		err := cmp.Or(
 			GrowLong(&v.I32, n, check), GrowLong(&v.I64, n, check), GrowLong(&v.F64, n, check), GrowLong(&v.W128, n, check),
-			GrowLong(&v.Codes, n, check), GrowLong(&v.Spans, n, check), GrowLong(&v.Arena, min(len(src.Cols[i].Arena), growStep), check),
+			GrowLong(&v.Codes, n, check), GrowLong(&v.Spans, n, check),
 		)
+		if err == nil && len(v.Arena) >= growFrom {
+			err = GrowLong(&v.Arena, b.more[i].text(src.Cols[i], src.Rows()), check)
+		}
 		if err != nil {
 			return err
 		}
@@ -25,12 +31,25 @@ func (b *Builder) AppendChecked(src *Batch, check func() error) error {
 	return b.Append(src)
 }
 
+// text returns about how many bytes rows of src add to the arena of the column.
+func (c *columnState) text(src *Vector, rows Rows) (n int) {
+	switch {
+	case src.Form == Dict && src.Dict != c.dict:
+		return len(src.Dict.Values.Arena)
+	case src.Form == Flat:
+		for _, r := range rows.Selection() {
+			n += int(src.Spans[r].Len)
+		}
+	}
+	return n
+}
+
 // GrowLong makes room for k more elements in a slice of 8 MiB or more, and asks check while it copies. Shorter
 // ones it leaves to append.
 func GrowLong[T any](s *[]T, k int, check func() error) error {
 	old := *s
 	step := growStep / int(unsafe.Sizeof(old[0]))
-	if len(old) < 4*step || len(old)+k <= cap(old) {
+	if len(old) < growFrom/growStep*step || len(old)+k <= cap(old) {
 		return nil
 	}
 	grown := make([]T, len(old), nextCap(old, k))

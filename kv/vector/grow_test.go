@@ -12,7 +12,7 @@ func TestAppendChecked(t *testing.T) {
 	b, stop := NewBuilder(Int64), errors.New("stop")
 	v := &Vector{Kind: Int64, Len: MaxRows, I64: make([]int64, MaxRows)}
 	asked, stopped := 0, 0
-	for b.Len()*8 <= 4*growStep {
+	for b.Len()*8 <= growFrom {
 		for i := range v.I64 {
 			v.I64[i] = int64(b.Len() + i)
 		}

@@ -12,7 +12,8 @@ import (
 // connection's goroutine, one at a time. ctx ends at cancel, hang-up or shutdown
 // and its cause is a *sqlerr.Error. A returned error is sent as ErrorResponse;
 // in the extended protocol the connection then drops messages up to Sync by
-// itself. A *sqlerr.Error's Pos is in characters by then.
+// itself. A *sqlerr.Error's Pos is in characters by then. ctx outlives the call, and
+// may be cancelled during a later one.
 type Handler interface {
 	// Query runs a simple query string of zero or more statements and writes
 	// their results to w.

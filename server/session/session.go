@@ -82,7 +82,7 @@ type Session struct {
 	epoch  uint64
 	values *value.Settings // of vars, nil when a setting has changed
 	dated  *value.Settings // what valuesNow has made of them last
-	limits *bounds         // the same
+	limits *bounds         // of vars, as values
 	// told has the reported settings as the client knows them; untold says that
 	// some may have changed.
 	told   map[string]string
@@ -203,6 +203,7 @@ func (s *Session) settings() (*value.Settings, error) {
 
 // valuesNow returns the settings with the transaction's time, for the words now
 // and today in dates, by which long values are read and written until the statement is interrupted.
+// They are shared, and must not be changed.
 func (s *Session) valuesNow() (*value.Settings, error) {
 	if s.dated != nil && s.dated.Now.Equal(s.tx.now()) {
 		return s.dated, nil

@@ -263,7 +263,7 @@ func (b *Builder) bytes(s span) []byte { return b.arena[s.from:s.to] }
 // Errors: 54000 for parts that are too large, 54001 for a value nested too deep.
 func (b *Builder) Append(dst []byte) ([]byte, error) {
 	defer b.Reset()
-	if b.Size() > progressStep { // so much memory is not kept
+	if b.Size() > progressStep || b.err != nil { // so much memory is not kept
 		defer func() { *b = Builder{Progress: b.Progress} }()
 	}
 	if b.err != nil {
