@@ -154,7 +154,7 @@ type cstep struct {
 type scope struct {
 	parent *scope
 	set    int
-	far    *scope         // the root; nil in that
+	root   *scope         // nil in the root itself
 	known  map[string]any // value numbering: *val of calls, *scope of narrows
 }
 
@@ -209,7 +209,7 @@ func (s *scope) find(key string) any {
 		if n < nearScopes {
 			at = at.parent
 		} else {
-			at = at.far
+			at = at.root
 		}
 	}
 	return nil
@@ -586,7 +586,7 @@ func (c *compiler) narrow(s *scope, v *val, t truth) *scope {
 	if n, ok := s.known[key].(*scope); ok {
 		return n
 	}
-	n := &scope{parent: s, far: c.root, set: c.sets, known: map[string]any{}}
+	n := &scope{parent: s, root: c.root, set: c.sets, known: map[string]any{}}
 	c.sets++
 	st := &cstep{args: []*val{v}}
 	st.kind, st.name, st.set, st.truth = stepNarrow, "narrow "+truthNames[t], s.set, t

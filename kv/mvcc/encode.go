@@ -58,7 +58,7 @@ func NewEncoder(c *Codec) *Encoder {
 }
 
 // Release leaves the Encoder, and all that it has returned, to the next NewEncoder of its codec.
-// Nobody has to: it spares small transactions a third of the memory that they ask for.
+// Nobody has to: it spares small transactions a sixth of the memory that they ask for.
 func (e *Encoder) Release() {
 	clear(e.cols)
 	clear(e.stored)

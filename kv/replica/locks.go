@@ -227,7 +227,7 @@ func (t *lockTable) release(o *owner) {
 }
 
 // releaseMost is release for who has most of the locks. All of the group waits for it, and a walk through a
-// large map takes a twentieth of the time of a look at each key. The map gives back its memory too.
+// large map takes much less time than a look at each key. The map gives back its memory too.
 func (t *lockTable) releaseMost(o *owner) {
 	for h := range t.sharers {
 		t.drop(o, h)

@@ -79,7 +79,8 @@
 // leader looks at none of the rows. They are sorted first by the columns that the table is
 // ordered by. Smaller writes, updates and removals are versions. When a shard has come to rest
 // the sealer puts all that is left of both into new parts, as soon as nobody reads below its
-// newest commit, and sooner when a load of rows with a primary key has gone on to the next slice (follow). In one that never rests the collector removes the parts of which every row was
+// newest commit, and sooner when a load of rows with a primary key has gone on to the next slice (follow).
+// In a shard that never rests the collector removes the parts of which every row was
 // changed or removed, unless their rows are in a segment. Rows with a primary key come into parts by the sealer alone, and only in sliced
 // tables: others are changed all the time. Shards with stubs of rows that lie elsewhere, as those of
 // homes and full ones, stay as they were when the first came: in versions, or below them in a segment.

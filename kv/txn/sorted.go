@@ -16,7 +16,7 @@ const (
 	// entryBytes is what a write takes there beside its key and its value.
 	entryBytes = 48
 	// sortWrites and sortBytes bound what one piece may be when its parts are unpacked; a scan begins no other
-	// when it has sorted a quarter of that. It takes some ten milliseconds.
+	// when it has sorted a quarter of that.
 	sortWrites = 128 << 10
 	sortBytes  = 2 * maxRow
 )

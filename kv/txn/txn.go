@@ -476,7 +476,7 @@ func (t *Txn) Savepoint() Mark {
 	t.level++
 	m := Mark{ends: make([]position, len(t.lists)), level: t.level}
 	for i, l := range t.lists {
-		if l.held > t.db.opts.StageBytes { // nobody waits for a full piece to give back memory
+		if l.held > t.db.opts.StageBytes { // too much lies in memory: sealing stages it
 			_ = t.fail(l.seal())
 		}
 		m.ends[i] = l.end()
