@@ -42,8 +42,8 @@ fuzz: ## each fuzz target for FUZZTIME
 crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
 
-sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks
-	$(GO) test ./kv/sim -run TestSim -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
+sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays exactly
+	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
 
 mutants: ## the simulation catches each broken rule within SEEDS clusters
 	$(GO) test ./kv/sim -run TestMutants -count 1 -v -timeout 24h -mutants $(SEEDS)

@@ -14,8 +14,8 @@
 // phases of a commit; what they have asked for may arrive once more, long after; timestamps reach
 // who asked for them late, and groups may have forgotten what they decided when somebody asks.
 //
-// In half of the worlds the clients themselves coordinate what groups do (TestSim). In the others
-// they speak to package txn, which runs where all groups are led and moves with them (TestSimTxn):
+// In the worlds of even seeds the clients themselves coordinate what groups do. In the others
+// they speak to package txn, which runs where all groups are led and moves with them:
 // statements with and without locks, of both isolation levels, staged writes, segments. In most of
 // these old versions are collected, so that less is known in the end of when each was written; in half the
 // table has no key, and its rows are packed and left to segments whenever the clients pause. Only the
@@ -36,6 +36,13 @@
 //     was asked for (I1).
 //   - S5: all replicas of a group hold the same (I9), segments included, and nothing is left prepared.
 //
-// A seed brings back the same faults at the same times. The order in which goroutines run
-// between them is the scheduler's, so a rare failure may need some runs of its seed.
+// # Replay
+//
+// A seed decides all that happens in its world, so a failure comes back with it, message for message. For that
+// make sim compiles the tests with an overlay on Go's runtime (testdata/turns.go): goroutines take turns, and the seed says
+// whose is next, also before any lock; it orders timers, the cases of a select and maps too. Each world has a process of
+// its own. Two seeds of fifty run twice, and must send the same messages at the same times. What is left to chance is the
+// order of a map of more than eight pointers.
+//
+// The overlay is for one release of Go (turnsOf). A few worlds run without it among the other tests, on all cores.
 package sim

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,7 +39,7 @@ func newMetadata(t *testing.T) *metadata {
 	m := &metadata{calls: make(chan func()), done: make(chan struct{})}
 	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
-	m.catalog, err = catalog.Open(t.Context(), store, catalog.Options{})
+	m.catalog, err = catalog.Open(t.Context(), store, catalog.Options{Now: func() time.Time { return time.Unix(1e9, 0) }})
 	require.NoError(t, err)
 	m.Cluster, err = cluster.Open(t.Context(), store, cluster.Options{Groups: groups})
 	require.NoError(t, err)

@@ -1,29 +1,22 @@
 package sim
 
 import (
-	"encoding/json"
+	"errors"
 	"flag"
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-var mutants = flag.Int("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they can be made")
-
-// edit replaces a piece of a source file, which is there once.
-type edit struct{ file, old, new string }
+var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they can be made")
 
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
 // clients hardly meet has a test of its own.
 var allMutants = []struct {
 	name string
-	// by is that test and its package; empty: TestSim and TestSimTxn.
+	// by is that test and its package; empty: the simulation.
 	by    [2]string
 	edits []edit
 }{
@@ -96,43 +89,24 @@ var allMutants = []struct {
 func TestMutants(t *testing.T) {
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
-			changed := map[string]string{}
-			for _, e := range m.edits {
-				path, err := filepath.Abs(filepath.Join("../..", e.file))
-				require.NoError(t, err)
-				src, ok := changed[path]
-				if !ok {
-					b, err := os.ReadFile(path)
-					require.NoError(t, err)
-					src = string(b)
-				}
-				require.Equal(t, 1, strings.Count(src, e.old), "%s: %q", e.file, e.old)
-				changed[path] = strings.Replace(src, e.old, e.new, 1)
-			}
+			changed := apply(t, "../..", m.edits)
 			if *mutants == 0 {
 				return
 			}
-			dir := t.TempDir()
-			replace := map[string]string{}
-			for path, src := range changed {
-				replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
-				require.NoError(t, os.WriteFile(replace[path], []byte(src), 0o600))
+			var err error
+			if pkg, test := m.by[0], m.by[1]; pkg == "" {
+				_, err = runSeeds(t, build(t, ".", withTurns(t, changed)), 1, *mutants)
+			} else {
+				cmd := exec.Command(build(t, "../../"+pkg, changed), "-test.run", test+"$", "-test.timeout", worldTimeout.String())
+				cmd.Dir = "../../" + pkg
+				if out, failure := cmd.CombinedOutput(); failure != nil {
+					err = errors.New(string(out))
+				}
 			}
-			overlay, err := json.Marshal(map[string]any{"Replace": replace})
-			require.NoError(t, err)
-			file := filepath.Join(dir, "overlay.json")
-			require.NoError(t, os.WriteFile(file, overlay, 0o600))
-			by := []string{".", "-run", "TestSim", "-seeds", fmt.Sprint(*mutants)}
-			if m.by[0] != "" {
-				by = []string{"../../" + m.by[0], "-run", m.by[1] + "$"}
-			}
-			c := exec.Command("go", append([]string{"test", "-vet=off", "-count", "1", "-timeout", "24h", "-overlay", file}, by...)...)
-			out, err := c.CombinedOutput()
 			require.Error(t, err, "not caught")
-			require.NotContains(t, string(out), "[build failed]", "%s", out)
-			lines := strings.Split(string(out), "\n")
-			at := max(0, slices.IndexFunc(lines, func(l string) bool { return !strings.Contains(l, "make sim") && !strings.HasPrefix(l, "---") })-1)
-			t.Log(strings.Join(lines[at:min(len(lines), at+25)], "\n")) // the seed and what it found
+			require.NotContains(t, err.Error(), "does not replay")
+			lines := strings.Split(err.Error(), "\n")
+			t.Log(strings.Join(lines[:min(len(lines), 12)], "\n")) // the seed and what it found
 		})
 	}
 }

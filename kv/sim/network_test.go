@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -51,6 +52,21 @@ func (n *network) pick(below int) int {
 	return n.rng.IntN(below)
 }
 
+// trace takes a message into counts.Trace.
+func (n *network) trace(g schema.GroupID, m *replica.Message) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	mix := func(words ...uint64) {
+		for _, w := range words {
+			n.n.Trace = 31*n.n.Trace + int(w)
+		}
+	}
+	mix(uint64(time.Now().UnixNano()), uint64(g), uint64(m.GetType()), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetIndex(), m.GetCommit())
+	for _, e := range m.GetEntries() {
+		mix(xxhash.Sum64(e.GetData()))
+	}
+}
+
 var errLost = errors.New("sim: lost")
 
 // delays returns when copies of a message arrive: none if it is lost.
@@ -91,6 +107,7 @@ func (w wire) Send(g schema.GroupID, m *replica.Message) bool {
 	if w.from.dead.Load() {
 		return false
 	}
+	w.trace(g, m)
 	for _, d := range w.delays(w.from.id, to) {
 		m := proto.Clone(m).(*replica.Message)
 		time.AfterFunc(d, func() {

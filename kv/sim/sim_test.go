@@ -2,9 +2,7 @@ package sim
 
 import (
 	"context"
-	"flag"
 	"math/rand/v2"
-	"runtime/debug"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,16 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var (
-	seeds = flag.Int("seeds", 4, "how many seeds TestSim runs")
-	seed  = flag.Uint64("seed", 1, "the first seed of TestSim")
-)
-
-// TestSim has clients speak to the groups: they coordinate their transactions.
-func TestSim(t *testing.T) { runWorlds(t, nil) }
-
-// TestSimTxn has them speak to package txn on the node that leads the system group.
-func TestSimTxn(t *testing.T) { runWorlds(t, newMetadata(t)) }
+// TestSim runs a few worlds of both kinds with Go's own scheduler: there goroutines run at once, and the race detector
+// has something to look at.
+func TestSim(t *testing.T) {
+	m := newMetadata(t)
+	synctest.Test(t, func(t *testing.T) {
+		for s := uint64(1); s <= 8 && !t.Failed(); s++ {
+			t.Logf("seed %d", s) // first: a world may end with the process
+			if withTxn(s) {
+				newWorld(t, s, m).run()
+			} else {
+				newWorld(t, s, nil).run()
+			}
+		}
+	})
+}
 
 // TestTakeover lets rows rest, and then loses the node that has put them into a segment: the next has it.
 func TestTakeover(t *testing.T) {
@@ -45,22 +48,6 @@ func takeover(t *testing.T, m *metadata, keyed bool) {
 	}
 	w.crash(w.serving(func(ctx context.Context, s *service) { w.all(ctx, s) }))
 	require.True(t, w.sealed(w.serving(func(ctx context.Context, s *service) { w.all(ctx, s) })))
-}
-
-// runWorlds runs one world after the other.
-func runWorlds(t *testing.T, m *metadata) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // worlds are small and short
-	synctest.Test(t, func(t *testing.T) {
-		var sum counts
-		for s := *seed; s < *seed+uint64(*seeds) && !t.Failed(); s++ {
-			// First: a world may end with the process. Without -v only failures show it.
-			t.Logf("make sim SEEDS=1 SEED=%d", s)
-			w := newWorld(t, s, m)
-			w.run()
-			sum.add(&w.counts)
-		}
-		t.Logf("%+v", sum)
-	})
 }
 
 // run lets clients work in a world where things go wrong, heals it and holds it against

@@ -31,6 +31,8 @@ type counts struct {
 	Lost, Snapshots, Crashes         int
 	Services                         int // that clients were served by, with metadata
 	Sealed                           int // faults that met a node with rows that a segment alone has
+	// Trace is a hash of all messages between nodes and of when they were sent: equal in two runs that were.
+	Trace int
 }
 
 func (c *counts) add(o *counts) {
@@ -248,7 +250,7 @@ func (w *world) stop() {
 		}
 	}
 	w.net.mu.Lock()
-	w.Lost, w.Snapshots = w.net.n.Lost, w.net.n.Snapshots
+	w.Lost, w.Snapshots, w.Trace = w.net.n.Lost, w.net.n.Snapshots, w.net.n.Trace
 	w.net.mu.Unlock()
 }
 

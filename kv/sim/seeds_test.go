@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 0, "how many worlds TestSeeds runs")
+	seed  = flag.Uint64("seed", 1, "the first of their seeds")
+)
+
+const (
+	// replayEvery says which seeds run twice, to see that they replay.
+	replayEvery = 50
+	// worldTimeout is the real time after which a world, which takes half a second, counts as hung.
+	worldTimeout = 3 * time.Minute
+	// outcome stands before the counts in what a world prints.
+	outcome = "outcome: "
+)
+
+// TestSeeds runs worlds in which the seed decides everything, each in a process of its own, on all cores.
+func TestSeeds(t *testing.T) {
+	if *seeds == 0 {
+		return
+	}
+	sum, err := runSeeds(t, build(t, ".", withTurns(t, map[string]string{})), *seed, *seeds)
+	require.NoError(t, err)
+	sum.Trace = 0
+	t.Logf("%d worlds: %+v", *seeds, sum)
+}
+
+// runSeeds has a program of this package run n worlds, or until one fails.
+func runSeeds(t *testing.T, program string, first, n uint64) (sum counts, err error) {
+	var mu sync.Mutex
+	g, ctx := errgroup.WithContext(t.Context())
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	for s := first; s < first+n && ctx.Err() == nil; s++ {
+		g.Go(func() error {
+			c, err := runSeed(program, s)
+			if err == nil && s%replayEvery < 2 { // one of each kind
+				var again counts
+				if again, err = runSeed(program, s); err == nil && again != c {
+					err = fmt.Errorf("does not replay: %+v, then %+v", c, again)
+				}
+			}
+			if err != nil {
+				return fmt.Errorf("make sim SEEDS=1 SEED=%d\n%w", s, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			sum.add(&c)
+			if s%1000 == 0 {
+				t.Logf("at seed %d", s)
+			}
+			return nil
+		})
+	}
+	err = g.Wait()
+	return sum, err
+}
+
+// runSeed has it run one.
+func runSeed(program string, seed uint64) (c counts, err error) {
+	cmd := exec.Command(program, "-test.run", "^TestWorld$", "-test.timeout", worldTimeout.String())
+	// The number of processors decides on that of raft's workers.
+	cmd.Env = append(os.Environ(), fmt.Sprint("SIM_SEED=", seed), "GOMAXPROCS=1")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return c, fmt.Errorf("%w\n%s", err, out)
+	}
+	_, line, _ := strings.Cut(string(out), outcome)
+	err = json.NewDecoder(strings.NewReader(line)).Decode(&c)
+	return c, err
+}
+
+// TestWorld is such a process.
+func TestWorld(t *testing.T) {
+	text, ok := os.LookupEnv("SIM_SEED")
+	if !ok {
+		return
+	}
+	s, err := strconv.ParseUint(text, 10, 64)
+	require.NoError(t, err)
+	debug.SetGCPercent(400) // worlds are small and short
+	var m *metadata
+	if withTxn(s) {
+		m = newMetadata(t)
+	}
+	cryptotest.SetGlobalRandom(t, s) // raft draws its timeouts from there
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, s, m)
+		w.run()
+		fmt.Print(outcome)
+		require.NoError(t, json.NewEncoder(os.Stdout).Encode(w.counts))
+	})
+}
+
+// withTxn reports whether the clients of a seed's world speak to package txn.
+func withTxn(seed uint64) bool { return seed%2 == 1 }

@@ -1,0 +1,104 @@
+// This file joins package runtime in the builds that replay exactly; turns_test.go has the
+// places that call it. The goroutines of a synctest bubble take turns: one of them runs, the
+// others that could are kept from the scheduler, and a seed says whose turn is next.
+//
+// A turn ends when its goroutine waits for another one of the bubble or for time, yields, or
+// ends. It goes on through all that depends on the machine: preemption, the collector, system
+// calls, and waiting for a channel that is not the bubble's.
+
+package runtime
+
+import _ "unsafe" // for go:linkname
+
+// turns is the state of the one bubble that a process has at a time.
+var turns struct {
+	seed, state uint64 // of the goroutine whose turn it is
+
+	mu    mutex
+	taken bool
+	n     int
+	ready [1 << 14]guintptr // the first n wait for their turn
+}
+
+// beginTurns gives the first turn to the caller, who makes the bubble.
+func beginTurns() {
+	turns.seed, turns.taken = 0, true
+	for _, c := range []byte(gogetenv("SIM_SEED")) {
+		turns.seed = scramble(turns.seed + uint64(c))
+	}
+	turns.state = turns.seed
+}
+
+// scramble is the output function of SplitMix64.
+//
+//go:nosplit
+func scramble(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// draw returns the next number of the seed to a goroutine of the bubble, any number to others.
+func draw(inBubble bool) uint32 {
+	if !inBubble {
+		return cheaprand()
+	}
+	turns.state += 0x9e3779b97f4a7c15
+	return uint32(scramble(turns.state))
+}
+
+// endsTurn reports whether a goroutine gives up its turn for what it waits for.
+func endsTurn(gp *g) bool {
+	why := gp.waitreason
+	return gp.bubble != nil && (why.isIdleInSynctest() || why.isMutexWait() || why == waitReasonSelect)
+}
+
+// awaitTurn is runqput for a runnable goroutine; one that needs a turn gets it when that has come.
+func awaitTurn(gp *g, needs, next bool) {
+	if needs {
+		lock(&turns.mu)
+		wait := turns.taken
+		if turns.taken = true; wait {
+			turns.ready[turns.n].set(gp)
+			turns.n++
+		}
+		unlock(&turns.mu)
+		if wait {
+			return
+		}
+	}
+	runqput(getg().m.p.ptr(), gp, next)
+}
+
+// passTurn ends a turn.
+func passTurn() {
+	var gp *g
+	lock(&turns.mu)
+	if turns.taken = turns.n > 0; turns.taken {
+		i := draw(true) % uint32(turns.n)
+		turns.n--
+		gp, turns.ready[i] = turns.ready[i].ptr(), turns.ready[turns.n]
+	}
+	unlock(&turns.mu)
+	if gp != nil {
+		runqput(getg().m.p.ptr(), gp, true)
+	}
+}
+
+// yieldTurn is what Gosched does in a bubble.
+func yieldTurn(gp *g) {
+	casgstatus(gp, _Grunning, _Grunnable)
+	dropg()
+	awaitTurn(gp, true, true)
+	passTurn()
+	schedule()
+}
+
+// sync_beforeLock lets others come between two critical sections now and then, as cores would.
+//
+//go:linkname sync_beforeLock sync.beforeLock
+func sync_beforeLock() {
+	if getg().bubble != nil && draw(true)%16 == 0 {
+		Gosched()
+	}
+}

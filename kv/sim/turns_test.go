@@ -1,0 +1,105 @@
+package sim
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// edit replaces a piece of a source file, which is there once. Files are the project's, or
+// below GOROOT/src.
+type edit struct{ file, old, new string }
+
+// turnsOf is the release of Go that turnEdits are for.
+const turnsOf = "go1.26"
+
+// turnEdits leave to a seed all that Go leaves to chance in a bubble; see testdata/turns.go.
+var turnEdits = []edit{
+	// Who runs.
+	{"runtime/synctest.go", "gp.bubble = bubble\n", "gp.bubble = bubble\nbeginTurns()\n"},
+	{"runtime/synctest.go", "runqput(pp, bubble.main, true)", "_ = pp\nawaitTurn(bubble.main, true, true)"},
+	{"runtime/proc.go", "runqput(pp, newg, true)", "_ = pp\nawaitTurn(newg, newg.bubble != nil, true)"},
+	{"runtime/proc.go", "runqput(mp.p.ptr(), gp, next)", "awaitTurn(gp, endsTurn(gp), next)"},
+	{"runtime/proc.go", "func park_m(gp *g) {", "func park_m(gp *g) {\nends := endsTurn(gp)"},
+	{"runtime/proc.go", "schedule()\n}\n\nfunc goschedImpl(", "if ends {\npassTurn()\n}\nschedule()\n}\n\nfunc goschedImpl("},
+	{"runtime/proc.go", "func gosched_m(gp *g) {", "func gosched_m(gp *g) {\nif gp.bubble != nil {\nyieldTurn(gp)\n}"},
+	{"runtime/proc.go", "gdestroy(gp)\n\tschedule()", "ends := gp.bubble != nil\ngdestroy(gp)\nif ends {\npassTurn()\n}\nschedule()"},
+	{"sync/mutex.go", "func (m *Mutex) Lock() {", "func beforeLock()\n\nfunc (m *Mutex) Lock() {\nbeforeLock()"},
+	{"sync/pool.go", "allPoolsMu.Lock()", "allPoolsMu.mu.Lock()"}, // after a collection, whenever that is
+	// Which case of a select, which timer of an instant, who of those that wait for a mutex.
+	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "draw(getg().bubble != nil) % uint32(norder+1)"},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = draw(true)"},
+	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "func internal_sync_nanotime() int64 {\nif b := getg().bubble; b != nil {\nreturn b.now\n}"},
+	// The order of maps, and math/rand: by the time, since how often they ask depends on what pools have kept.
+	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif b := getg().bubble; b != nil {\nreturn scramble(turns.seed + uint64(b.now))\n}"},
+	{"runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(scramble(uint64(i + 1)))"},
+	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+}
+
+// The edits fit the release of Go that they are for.
+func TestTurnEdits(t *testing.T) {
+	if strings.HasPrefix(runtime.Version(), turnsOf) {
+		apply(t, goSource(t), turnEdits)
+	}
+}
+
+// goSource returns GOROOT/src.
+func goSource(t *testing.T) string {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	require.NoError(t, err)
+	return filepath.Join(strings.TrimSpace(string(root)), "src")
+}
+
+// apply returns the files below root as edits leave them, by their paths.
+func apply(t *testing.T, root string, edits []edit) map[string]string {
+	changed := map[string]string{}
+	for _, e := range edits {
+		path, err := filepath.Abs(filepath.Join(root, e.file))
+		require.NoError(t, err)
+		src, ok := changed[path]
+		if !ok {
+			b, err := os.ReadFile(path)
+			require.NoError(t, err)
+			src = string(b)
+		}
+		require.Equal(t, 1, strings.Count(src, e.old), "%s: %q", e.file, e.old)
+		changed[path] = strings.Replace(src, e.old, e.new, 1)
+	}
+	return changed
+}
+
+// withTurns adds to changed files those of a runtime whose goroutines take turns.
+func withTurns(t *testing.T, changed map[string]string) map[string]string {
+	src := goSource(t)
+	for path, text := range apply(t, src, turnEdits) {
+		changed[path] = text
+	}
+	turns, err := os.ReadFile("testdata/turns.go")
+	require.NoError(t, err)
+	changed[filepath.Join(src, "runtime/turns.go")] = string(turns)
+	return changed
+}
+
+// build returns the program of the tests of a package, compiled with changed files in the place of theirs.
+func build(t *testing.T, pkg string, changed map[string]string) string {
+	dir := t.TempDir()
+	replace := map[string]string{}
+	for path, src := range changed {
+		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
+		require.NoError(t, os.WriteFile(replace[path], []byte(src), 0o600))
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	require.NoError(t, err)
+	file, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "test")
+	require.NoError(t, os.WriteFile(file, overlay, 0o600))
+	out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", file, "-o", program, pkg).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return program
+}
