@@ -14,7 +14,8 @@ import (
 )
 
 // CreateIndex returns the operator of CREATE INDEX: first the entries, then the
-// descriptor, so that an index which can be seen is complete.
+// descriptor, so that an index which can be seen is complete. With CONCURRENTLY it makes the
+// descriptor alone, and CompleteIndex follows its commit.
 func CreateIndex(c Catalog, db DB, n *physical.CreateIndex) op.Operator {
 	return &statement{do: func(q *op.Context) (*vector.Batch, error) {
 		return nil, buildIndex(q, c, db, n.Table, n.Derived)
@@ -31,6 +32,8 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	}
 	if nt.Implies(x) {
 		x.State = schema.IndexImplied
+	}
+	if x.State != schema.IndexReady {
 		return change(q, c, nt)
 	}
 	before := nt.Clone()
@@ -43,8 +46,18 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	if x.Since, err = db.BuildIndex(q.Go, before, *x, derive); err != nil {
 		return duplicate(err, q)
 	}
-	x.State = schema.IndexReady
 	return change(q, c, nt)
+}
+
+// CompleteIndex makes the missing entries of the only index of t, whose expressions are derived, as
+// txn.Txn.CompleteIndex does.
+func CompleteIndex(q *op.Context, tx *txn.Txn, t *schema.Table, derived []expr.Expr) error {
+	d, err := write.NewDeriver(t, derived)
+	if err != nil {
+		return err
+	}
+	err = tx.CompleteIndex(q.Go, t, func(b *vector.Batch) (*vector.Batch, error) { return d.Derive(q, b) })
+	return q.Explain(duplicate(err, q))
 }
 
 // duplicate maps the error of an index that cannot be unique; others it returns as they

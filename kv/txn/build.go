@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -28,6 +32,7 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 	b := builder{t: t, tbl: tbl.Clone(), derive: derive}
 	x.State = schema.IndexReady
 	b.tbl.Indexes = []schema.Index{x}
+	defer b.announce()()
 	if err := b.findOwn(); err != nil {
 		return 0, err
 	}
@@ -55,6 +60,54 @@ type builder struct {
 	derive Derive
 	own    *keySet // locators of the rows that the transaction has written; nil for none
 	sel    []uint16
+
+	// beside: others write the table meanwhile (CompleteIndex). Then missing counts the rows of a pass over it
+	// that had no entry, and made those that were to get one.
+	beside        bool
+	missing, made int
+	// read counts the rows of the pass; validating: it is not the first.
+	read       atomic.Int64
+	validating atomic.Bool
+}
+
+// builds are the builders at work.
+type builds struct {
+	mu   sync.Mutex
+	list []*builder
+}
+
+// Build says how far the making of an index has come.
+type Build struct {
+	Session replica.SessionID // 0 for none
+	// Table has that index alone. The caller does not change it.
+	Table *schema.Table
+	// Concurrent: by CompleteIndex. Validating: that goes over the rows again, for those that lack an entry.
+	Concurrent, Validating bool
+	// Rows counts those that this pass has read.
+	Rows int64
+}
+
+// Builds returns the indexes that are being made, the oldest first.
+func (db *DB) Builds() (all []Build) {
+	db.builds.mu.Lock()
+	defer db.builds.mu.Unlock()
+	for _, b := range db.builds.list {
+		all = append(all, Build{b.t.Session, b.tbl, b.beside, b.validating.Load(), b.read.Load()})
+	}
+	return all
+}
+
+// announce makes b one of Builds until the function that it returns is called.
+func (b *builder) announce() (over func()) {
+	all := &b.t.db.builds
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.list = append(all.list, b)
+	return func() {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		all.list = slices.DeleteFunc(all.list, func(o *builder) bool { return o == b })
+	}
 }
 
 // findOwn looks through the writes of the transaction.
@@ -85,6 +138,7 @@ func (b *builder) findOwn() error {
 // entries makes the entries of the rows that the transaction has written, or of the
 // others.
 func (b *builder) entries(ctx context.Context, own bool) (err error) {
+	b.read.Store(0)
 	spec := Spec{Table: b.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 	for c := range b.tbl.Columns {
 		spec.Columns = append(spec.Columns, c)
@@ -122,18 +176,28 @@ func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (m
 	tx.guarded = true
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
 	w, err := tx.writes(ctx, b.tbl)
-	if err == nil {
-		more, err = b.some(ctx, w, r, cols, false)
-	}
 	if err != nil {
 		return false, err
 	}
-	return more, tx.Commit(ctx)
+	if b.beside { // it locks rows as the scan has them, and waits for nobody while it has the locks
+		tx.readTS, tx.Again = b.t.readTS, true
+	}
+	if more, err = b.some(ctx, w, r, cols, false); err != nil {
+		return false, err
+	}
+	if err = tx.Commit(ctx); b.beside && errors.Is(err, ErrConflict) {
+		err = nil // the next pass finds these rows again
+	}
+	return more, err
 }
 
 // some makes the entries of the next rows of a reader, in w; of own rows of all.
 func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.Vector, own bool) (more bool, err error) {
-	for done := 0; own || done < buildRows; {
+	most := buildRows
+	if b.beside {
+		most = 1 // one morsel: writers may be waiting for its rows
+	}
+	for done := 0; own || done < most; {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
@@ -141,6 +205,7 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 		if m == nil || err != nil {
 			return false, err
 		}
+		b.read.Add(int64(m.Rows()))
 		batch := &vector.Batch{Len: m.Rows()}
 		for c := range cols {
 			if err := m.Decode(c, 0, m.Rows(), &cols[c]); err != nil {
@@ -160,7 +225,7 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 			}
 			batch.Sel = b.sel
 		}
-		if err := w.build(ctx, b.derive, batch); err != nil {
+		if err := b.build(ctx, w, batch); err != nil {
 			return false, err
 		}
 		done += m.Rows()
@@ -169,35 +234,38 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 }
 
 // build makes the entries of stored rows: the columns of the table, then the locators.
-func (w *table) build(ctx context.Context, derive Derive, b *vector.Batch) error {
+func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err error) {
 	if err := w.t.db.opts.Room(); err != nil {
 		return err
 	}
 	n := len(w.tbl.Columns)
-	rows, locators := b.Rows().Selection(), b.Cols[n]
-	full := &vector.Batch{Len: b.Len, Cols: b.Cols[:n:n]}
-	if derive != nil {
-		var err error
-		if full, err = derive(full); err != nil {
+	rows, locators := batch.Rows().Selection(), batch.Cols[n]
+	full := &vector.Batch{Len: batch.Len, Cols: batch.Cols[:n:n]}
+	if b.derive != nil {
+		if full, err = b.derive(full); err != nil {
 			return err
 		}
 	}
 	w.load(full, rows)
 	var ids []uint64
 	if w.codec.RowID() {
-		ids = make([]uint64, b.Len)
+		ids = make([]uint64, batch.Len)
+		for _, r := range rows {
+			ids[r] = rowIDOf(locators.Bytes(int(r))) // which end with the row key
+		}
+	}
+	if b.beside {
+		if rows, err = b.lacking(ctx, w, locators, rows, ids); len(rows) == 0 || err != nil {
+			return err
+		}
 	}
 	var runs []run
 	var at located
-	var err error
 	from := 0
 	for i, r := range rows {
 		last := at
 		if at, err = w.locate(locators.Bytes(int(r)), &at); err != nil {
 			return err
-		}
-		if ids != nil {
-			ids[r] = rowIDOf(at.rowKey)
 		}
 		if i > from && (at.shard != last.shard || at.list != last.list) {
 			runs = append(runs, runAt(&last, rows[from:i]))

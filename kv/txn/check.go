@@ -187,8 +187,8 @@ func (c *checker) ids(i uint16, at *located) []uint64 {
 func (c *checker) entriesOf(i uint16, at *located, f func(id schema.TableID)) {
 	w := c.w
 	if w.route.homing != homeNone && !w.route.isHome(at.shard) {
-		home := w.route.home(at.place(), at.rowKey)
-		c.key = append(keys.AppendRowPrefix(c.key[:0], c.at(home), c.first(home)), at.rowKey...)
+		group, home := w.firstAt(w.route.home(at.place(), at.rowKey))
+		c.key = append(keys.AppendRowPrefix(c.key[:0], group, home), at.rowKey...)
 		c.value = mvcc.AppendStub(c.value[:0], at.shard)
 		f(0)
 	}
@@ -197,26 +197,10 @@ func (c *checker) entriesOf(i uint16, at *located, f func(id schema.TableID)) {
 		if !e.todo[i] || x.State != schema.IndexReady {
 			continue
 		}
-		group, in := at.list.group.ID(), at.shard
-		if x.homing != entryLocal {
-			home := x.place(&w.route.spread, at.place(), w.entryKey(k, i))
-			group, in = c.at(home), c.first(home)
-		}
-		w.makeEntry(k, i, at.list.group.ID(), at.shard, c.ids(i, at), x.homing == entryLocal)
-		c.key = append(keys.AppendIndexPrefix(c.key[:0], group, in), w.entries.key...)
+		c.key = w.appendStoredEntry(c.key[:0], k, i, at, c.ids(i, at))
 		c.value = append(c.value[:0], w.entries.value...)
 		f(x.ID)
 	}
-}
-
-// first returns the first shard of a place, at the group that has it.
-func (c *checker) first(p place) schema.ShardID {
-	return schema.ShardID{Table: c.w.tbl.Storage(), Start: p.start, Partition: p.partition}
-}
-
-func (c *checker) at(p place) schema.GroupID {
-	s, _ := c.t.view.Shard(c.first(p))
-	return s.Group
 }
 
 // entryHash hashes c.key and c.value.

@@ -32,7 +32,7 @@ type lane struct {
 }
 
 // TestCrash writes two tables in transactions over all groups, while shards are sealed, old
-// versions collected, slices dropped and an index made, cuts the power at any moment and looks
+// versions collected, slices dropped and indexes made in both ways, cuts the power at any moment and looks
 // what a node finds then: of every writer all that was acknowledged, nothing in halves, and
 // nothing that Check complains about. Metadata end first, as nothing is written that they do
 // not know of.
@@ -94,6 +94,10 @@ func crash(t *testing.T, rng *rand.Rand, crashes int) {
 		run(func(r *rand.Rand) error {
 			time.Sleep(time.Duration(r.IntN(20)) * time.Millisecond)
 			return e.changeIndex(ids[0], schema.Index{ID: schema.TableID(1000 + r.Uint32N(1<<30)), Name: "made", Keys: []schema.IndexKey{{Column: 2}, {Column: 0}}})
+		})
+		run(func(r *rand.Rand) error {
+			time.Sleep(time.Duration(r.IntN(20)) * time.Millisecond)
+			return e.nextOfIndex(ids[1], schema.Index{ID: schema.TableID(1000 + r.Uint32N(1<<30)), Name: "beside", Unique: r.IntN(2) == 0, Keys: []schema.IndexKey{{Column: 1}}})
 		})
 		time.Sleep(time.Duration(rng.IntN(60_000)) * time.Microsecond)
 
@@ -233,6 +237,26 @@ func (e *env) changeIndex(id schema.TableID, x schema.Index) error {
 		return err
 	}
 	x.State, x.Since = schema.IndexReady, since
+	next.Indexes = append(next.Indexes, x)
+	return e.update(next)
+}
+
+// nextOfIndex takes an index that is made concurrently a step further: into the table, to being ready, or out again.
+func (e *env) nextOfIndex(id schema.TableID, x schema.Index) error {
+	switch has := e.catalog.Table(id).IndexNamed(x.Name); {
+	case has == nil:
+	case has.State == schema.IndexBuilding:
+		return e.completeIndex(id, x.Name, nil)
+	default:
+		return e.changeIndex(id, x)
+	}
+	tx := e.db.Begin(ReadCommitted)
+	defer func() { _ = tx.Rollback(bg) }()
+	if err := tx.ChangeTableAside(bg, id); err != nil {
+		return err
+	}
+	next := e.catalog.Table(id).Clone()
+	x.State = schema.IndexBuilding
 	next.Indexes = append(next.Indexes, x)
 	return e.update(next)
 }

@@ -170,6 +170,7 @@ type DB struct {
 	publishing sync.RWMutex
 	gone       gone // indexes too, whose ids are no table's
 	unused     unused
+	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
 	sorted   atomic.Int64 // bytes of the sortedWrites of all transactions

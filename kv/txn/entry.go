@@ -436,8 +436,8 @@ func (w *table) dropEntry(ctx context.Context, own *keySet, x *index, r *located
 	} else {
 		key = append(key, r.rowKey...)
 	}
-	check := mvcc.None // the row has one
-	if judged {
+	check := mvcc.None                             // the row has one
+	if judged && x.State != schema.IndexBuilding { // whose entry may be newer than its row
 		check = mvcc.Unchanged
 	}
 	return w.putEntry(l, shard, mvcc.Retract, check, key, nil)
@@ -461,7 +461,7 @@ func (w *table) dropEntries(ctx context.Context, own *keySet, r *located, old []
 
 // changeEntries compares the entries of a stored row that stays with those of its new
 // version, row i of both batches: what goes is removed, what does not change is not
-// to be written.
+// to be written, unless the index is being built and may lack it.
 func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old []*vector.Vector, i int) error {
 	for k := range w.entries.list {
 		x, e := &w.entries.list[k], &w.entries.state[k]
@@ -470,7 +470,7 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 		}
 		var null bool
 		w.entries.key, null = x.appendKeys(w.entries.key[:0], old, i)
-		if e.todo[i] && bytes.Equal(w.entries.key, w.entryKey(k, uint16(i))) {
+		if e.todo[i] && x.State != schema.IndexBuilding && bytes.Equal(w.entries.key, w.entryKey(k, uint16(i))) {
 			e.todo[i] = false
 			continue
 		}

@@ -261,7 +261,7 @@ func (t *Tx) complete(since schema.Timestamp) *schema.Change {
 			x.Since = since
 		}
 		for k := range x.Indexes {
-			if old.Index(x.Indexes[k].ID) == nil {
+			if was := old.Index(x.Indexes[k].ID); was == nil || was.State != x.Indexes[k].State {
 				x.Indexes[k].Since = since
 			}
 		}

@@ -29,7 +29,7 @@ type Index struct {
 	Predicate string
 	State     IndexState
 	// Since is the commit timestamp from which on the entries are complete: who reads at
-	// an older one must not use the index. 0 while it is built.
+	// an older one must not use the index. It says nothing while the index is built.
 	Since   Timestamp
 	Comment string
 }

@@ -48,6 +48,9 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*Statement, error) {
 		st.Plan = &physical.Change{Change: &schema.Change{}}
 		return st, nil
 	}
+	if s.Concurrently && t.Temporary == 0 { // nobody else writes a temporary table
+		x.State = schema.IndexBuilding
+	}
 	nt := t.Clone()
 	nt.Indexes = append(nt.Indexes, x)
 	if err := canExpire(nt); err != nil {

@@ -1,5 +1,7 @@
 package physical
 
+import "github.com/dejaq/fasti/meta/schema"
+
 // Fields and Inputs of every node.
 
 func (n *Scan) Fields() []Field             { return n.Out }
@@ -67,3 +69,6 @@ func (n *Truncate) Inputs() []Node         { return nil }
 func (n *Change) Inputs() []Node           { return nil }
 func (n *CreateIndex) Inputs() []Node      { return nil }
 func (n *CreateHypertable) Inputs() []Node { return n.Migrate }
+
+// Index returns the index that n makes.
+func (n *CreateIndex) Index() *schema.Index { return &n.Table.Indexes[len(n.Table.Indexes)-1] }

@@ -417,7 +417,7 @@ type (
 	// RowError is what is wrong with the rows of a table.
 	RowError struct{ Code, Message, Schema, Table, Column, Constraint string }
 	// CreateIndex makes the last of Table's indexes, which the catalog does not have
-	// yet. Table.Version is the version that the catalog has.
+	// yet; without entries if its State is IndexBuilding. Table.Version is the version that the catalog has.
 	CreateIndex struct {
 		Table   *schema.Table
 		Derived []expr.Expr // of that index, over ordinals

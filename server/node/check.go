@@ -20,9 +20,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/sql/ast"
 )
 
 // inspector looks into a node instead of letting it serve. The node works on the data
@@ -159,23 +157,14 @@ func deriveOf(ctx context.Context, view *catalog.View, t *schema.Table) (derive 
 	if len(t.Derived()) == 0 {
 		return nil, func() {}, nil
 	}
-	// A statement that would change the index has them bound.
-	p, err := planner.Plan(&ast.Delete{Table: &ast.TableRef{Name: ast.Name{Parts: []string{t.Namespace, t.Name}}}}, planner.Options{Catalog: stored{view}, View: view})
+	derived, err := planner.Derived(view, t)
 	if err != nil {
 		return nil, nil, err
 	}
-	d, err := write.NewDeriver(t, p.Plan.(*physical.Delete).Derived)
+	d, err := write.NewDeriver(t, derived)
 	if err != nil {
 		return nil, nil, err
 	}
 	q := op.NewContext(ctx, op.Options{})
 	return func(b *vector.Batch) (*vector.Batch, error) { return d.Derive(q, b) }, q.Close, nil
-}
-
-// stored is the catalog without the system's tables.
-type stored struct{ *catalog.View }
-
-// Table implements planner.Catalog.
-func (s stored) Table(namespace, name string) (*schema.Table, bool) {
-	return s.View.Table(namespace, name), false
 }

@@ -122,11 +122,13 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 
 	activity := syscat.NewActivity()
 	engine := &session.Engine{
-		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, n.began), Activity: activity,
+		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, s.db.Builds, n.began), Activity: activity,
 		Settings: session.NewSettings(Version), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
+	engine.FindIndexes()
+	s.onClose(every(indexesEvery, engine.FinishIndexes))
 	// Also where no address is public: other nodes pass on who comes to theirs.
 	s.wire = pgwire.NewServer(engine.Open, pgwire.Options{Secret: engine.Secret, TLS: n.tls, Guard: !c.Insecure, Logger: n.log.With("component", "pgwire")})
 	s.onClose(func(ctx context.Context) error { s.wire.Close(ctx); return nil })
@@ -183,6 +185,9 @@ func (n *Node) committed(ctx context.Context, id replica.TxnID) (bool, error) {
 	}
 	return id == i.decided, nil
 }
+
+// indexesEvery is how often the service looks for indexes that a statement has left half built.
+const indexesEvery = 2 * time.Second
 
 // skeletonBytes bounds the cache of parsed statement shapes.
 const skeletonBytes = 16 << 20

@@ -56,9 +56,13 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
+		change := t.ChangeTable
+		if concurrent(plan.Plan) != nil {
+			change = t.ChangeTableAside
+		}
 		for _, id := range changes(plan.Plan, view) {
 			// Who has changed the table meanwhile has changed the catalog too.
-			if err := t.ChangeTable(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
+			if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return nil, s.translate(err)
 			}
 		}
@@ -196,8 +200,12 @@ func (s *Session) alone(stmt ast.Stmt) error {
 			what = "REINDEX " + stmt.Kind
 		}
 	}
-	if what == "" || s.tx.status != txBlock && !s.several {
-		return nil
+	switch {
+	case what == "":
+	case s.tx.status == txBlock || s.several:
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
+	case s.tx.statements > 1:
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot be executed within a pipeline", what)
 	}
-	return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
+	return nil
 }

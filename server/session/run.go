@@ -310,10 +310,13 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			return err
 		}
 	}
-	if last && s.tx.status == txImplicit {
-		if err := s.commit(ctx); err != nil {
-			return err
-		}
+	if n := concurrent(plan.Plan); n != nil {
+		err = s.buildConcurrently(ctx, n)
+	} else if last && s.tx.status == txImplicit {
+		err = s.commit(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	switch plan.Tag {
 	case "INSERT", "SELECT", "UPDATE", "DELETE", "MERGE":

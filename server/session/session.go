@@ -62,6 +62,7 @@ type Engine struct {
 	Logger  *slog.Logger
 
 	counters counters
+	indexes  leftIndexes
 }
 
 // Session is the state behind one connection.

@@ -18,6 +18,9 @@ func statisticSources() map[string]source {
 			columns: "datid datname pid usesysid usename application_name client_addr client_port backend_start xact_start query_start state_change state query backend_type",
 			rows:    (*Reader).activityRows, live: true,
 		},
+		"pg_stat_progress_create_index": {
+			columns: "pid datid datname relid index_relid command phase tuples_total tuples_done", rows: (*Reader).buildRows, live: true,
+		},
 		"pg_stat_database": {columns: "datid datname numbackends", rows: (*Reader).databaseStatisticRows, live: true},
 		"pg_stat_ssl":      {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
 		"pg_stat_gssapi":   {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
@@ -70,6 +73,30 @@ func (r *Reader) indexStatisticRows(e *emitter) error {
 			e.add(table.oid("oid"), w.oid("indexrelid"), ns, table.text("relname"), r.byOID("pg_class", w.oid("indexrelid")).text("relname"))
 		}
 	})
+	return nil
+}
+
+// buildRows are the indexes that are being made; one that the server goes on with after a crash has no pid.
+func (r *Reader) buildRows(e *emitter) error {
+	for _, b := range r.builds() {
+		var pid any
+		if b.Session != 0 {
+			pid = uint32(b.Session)
+		}
+		index, command, phase := uint32(0), "CREATE INDEX", "building index: scanning table"
+		if b.Concurrent { // else the catalog does not have it yet
+			index, command = uint32(b.Table.Indexes[0].ID), "CREATE INDEX CONCURRENTLY"
+		}
+		if b.Validating {
+			phase = "index validation: scanning table"
+		}
+		var rows int64
+		for _, s := range r.stats(b.Table.Storage()) {
+			rows += s.Rows
+		}
+		database := r.q.Session.Database
+		e.add(pid, r.databaseOID(database), database, tableOID(b.Table), index, command, phase, max(rows, b.Rows), b.Rows)
+	}
 	return nil
 }
 

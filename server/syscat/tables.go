@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -27,7 +28,9 @@ type Tables struct {
 	zones   *value.Zones
 	// activity is what the sessions of the node do.
 	activity *Activity
-	started  time.Time
+	// builds returns the indexes that are being made.
+	builds  func() []txn.Build
+	started time.Time
 
 	relations map[name]*relation          // immutable
 	settings  func() map[string][]*string // knownSettings, read once
@@ -57,8 +60,8 @@ type source struct {
 
 // New returns the system tables over the given sources; started is when the node
 // began to serve.
-func New(c *catalog.Catalog, cl *cluster.Cluster, h *replica.Host, o replica.Oracle, a *Activity, started time.Time) *Tables {
-	t := &Tables{catalog: c, cluster: cl, host: h, oracle: o, zones: value.NewZones(), activity: a, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
+func New(c *catalog.Catalog, cl *cluster.Cluster, h *replica.Host, o replica.Oracle, a *Activity, builds func() []txn.Build, started time.Time) *Tables {
+	t := &Tables{catalog: c, cluster: cl, host: h, oracle: o, zones: value.NewZones(), activity: a, builds: builds, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
 	for i, d := range slices.Concat(fastiTables(), timescaleViews()) {
 		rel := &relation{kind: 'v', def: define(d.namespace, d.name.name, d.columns), source: d.source()}
 		rel.def.ID = schema.TableID(fastiOID + i)

@@ -1,0 +1,34 @@
+package planner
+
+import (
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// Derived returns what t.Derived lists as expressions over the ordinals of t, which is a table of the
+// view or one with fewer indexes.
+func Derived(view *catalog.View, t *schema.Table) ([]expr.Expr, error) {
+	if len(t.Derived()) == 0 {
+		return nil, nil
+	}
+	// A statement that would change the indexes has them bound.
+	stmt := &ast.Delete{Table: &ast.TableRef{Name: ast.Name{Parts: []string{t.Namespace, t.Name}}}}
+	p, err := Plan(stmt, Options{Catalog: oneTable{t}, View: view})
+	if err != nil {
+		return nil, err
+	}
+	return p.Plan.(*physical.Delete).Derived, nil
+}
+
+// oneTable is a Catalog that has no other.
+type oneTable struct{ table *schema.Table }
+
+func (o oneTable) Table(namespace, name string) (*schema.Table, bool) {
+	if namespace != o.table.Namespace || name != o.table.Name {
+		return nil, false
+	}
+	return o.table, false
+}

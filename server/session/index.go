@@ -1,0 +1,179 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/executor/ddl"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// dropPatience is how long a CREATE INDEX CONCURRENTLY that has failed waits for writers, to take its index back.
+const dropPatience = time.Second
+
+// indexWork is an index that is being built, and that no statement looks after.
+type indexWork struct {
+	table, index schema.TableID
+	drop         bool // else it is to be completed
+}
+
+// leftIndexes has that work for Engine.FinishIndexes: at most one for each index.
+type leftIndexes struct {
+	mu   sync.Mutex
+	list []indexWork
+}
+
+func (l *leftIndexes) add(w indexWork) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = append(l.list, w)
+}
+
+func (l *leftIndexes) take() (list []indexWork) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list, l.list = l.list, nil
+	return list
+}
+
+// concurrent returns the plan of CREATE INDEX CONCURRENTLY, nil for another.
+func concurrent(p physical.Node) *physical.CreateIndex {
+	if n, ok := p.(*physical.CreateIndex); ok && n.Index().State == schema.IndexBuilding {
+		return n
+	}
+	return nil
+}
+
+// buildConcurrently is the rest of CREATE INDEX CONCURRENTLY, whose transaction has given the table an index without
+// entries. Where PostgreSQL leaves an invalid index after a failure, it leaves none.
+func (s *Session) buildConcurrently(ctx context.Context, n *physical.CreateIndex) error {
+	work := indexWork{table: n.Table.ID, index: s.view().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
+	locking := s.tx.txn.Locking
+	q, err := s.opContext(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer q.Close()
+	if err = s.commit(ctx); err == nil {
+		err = s.engine.finishIndex(q, locking, work)
+	}
+	if err == nil {
+		return nil
+	}
+	work.drop, locking.Timeout = true, 0
+	ctx, cancel := s.aside(dropPatience)
+	defer cancel()
+	if s.engine.finishAside(ctx, locking, work) != nil {
+		s.engine.indexes.add(work)
+	}
+	return err
+}
+
+// FindIndexes leaves the indexes that an earlier service was building to FinishIndexes. It comes before the first session.
+func (e *Engine) FindIndexes() {
+	for _, t := range e.Catalog.View().Tables() {
+		for i := range t.Indexes {
+			if x := &t.Indexes[i]; x.State == schema.IndexBuilding {
+				e.indexes.add(indexWork{table: t.ID, index: x.ID})
+			}
+		}
+	}
+}
+
+// FinishIndexes completes the indexes whose statement has gone, and drops those that have failed or that
+// the rows do not allow. What it cannot do now it leaves to the next call.
+func (e *Engine) FinishIndexes(ctx context.Context) {
+	for _, work := range e.indexes.take() {
+		err := e.finishAside(ctx, txn.Locking{}, work)
+		if err == nil || errors.Is(err, errIndexGone) || ctx.Err() != nil {
+			continue
+		}
+		// Bad data, a duplicate, a key too long.
+		work.drop = work.drop || slices.ContainsFunc([]string{"22", "23", "54"}, func(class string) bool { return strings.HasPrefix(sqlerr.Code(err), class) })
+		e.Logger.Warn("an index is not finished", "table", uint32(work.table), "index", uint32(work.index), "drop", work.drop, "error", err)
+		e.indexes.add(work)
+	}
+}
+
+// finishAside is finishIndex outside of a statement.
+func (e *Engine) finishAside(ctx context.Context, locking txn.Locking, work indexWork) error {
+	q := op.NewContext(ctx, op.Options{Memory: e.Memory})
+	defer q.Close()
+	return e.finishIndex(q, locking, work)
+}
+
+var errIndexGone = errors.New("the index was dropped while it was being built")
+
+// finishIndex makes an index that is being built ready, or drops it. Writers wait only while the descriptor changes.
+func (e *Engine) finishIndex(q *op.Context, locking txn.Locking, work indexWork) error {
+	ctx, t := q.Go, e.DB.Begin(txn.ReadCommitted)
+	t.Locking = locking
+	defer func() { _ = t.Rollback(context.WithoutCancel(ctx)) }() // it writes no rows
+	tbl, err := e.keepTable(ctx, t, work.table)
+	switch {
+	case err != nil:
+		return err
+	case tbl == nil || tbl.Index(work.index) == nil:
+		if work.drop {
+			return nil
+		}
+		gone := sqlerr.New(sqlerr.UndefinedObject, "%v", errIndexGone)
+		gone.Cause = errIndexGone
+		return gone
+	case tbl.Index(work.index).State != schema.IndexBuilding:
+		return nil // the rows were written anew, with all entries
+	}
+	if !work.drop {
+		only := tbl.Clone()
+		only.Indexes = []schema.Index{*tbl.Index(work.index)}
+		derived, err := planner.Derived(e.Catalog.View(), only)
+		if err != nil {
+			return err
+		}
+		if err := ddl.CompleteIndex(q, t, only, derived); err != nil {
+			return err
+		}
+	}
+	if err := t.ChangeTableAside(ctx, tbl.Storage()); err != nil {
+		return err
+	}
+	c := e.Catalog.Begin()
+	tbl = c.View().TableByID(work.table).Clone()
+	if tbl.Index(work.index).State = schema.IndexReady; work.drop {
+		tbl.Indexes = slices.DeleteFunc(tbl.Indexes, func(x schema.Index) bool { return x.ID == work.index })
+	}
+	if _, err := c.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{tbl}}); err != nil {
+		return ddl.Error(err, tbl)
+	}
+	return t.CommitWith(ctx, func(ctx context.Context, with txn.With) error {
+		_, err := c.Commit(ctx, catalog.Rows(with))
+		return err
+	})
+}
+
+// keepTable returns a table, which nobody changes until t ends, nil when it is gone. Others may write it.
+func (e *Engine) keepTable(ctx context.Context, t *txn.Txn, id schema.TableID) (*schema.Table, error) {
+	for {
+		tbl := e.Catalog.Table(id)
+		if tbl == nil {
+			return nil, nil
+		}
+		err := t.LockTable(ctx, tbl.Storage(), txn.ShareUpdateExclusive, true)
+		if err != nil && !errors.Is(err, txn.ErrTableGone) {
+			return nil, err
+		}
+		if now := e.Catalog.Table(id); now != nil && now.Storage() == tbl.Storage() {
+			return now, err
+		}
+	}
+}
