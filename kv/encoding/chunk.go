@@ -60,6 +60,7 @@ type Encoder struct {
 	encoding    byte
 	exponent    byte
 	least, step int64
+	exceptions  []uint16 // rows of floats that are no decimals
 
 	vals   []int64  // what is packed
 	bounds []bounds // of each block of them
@@ -70,7 +71,7 @@ type Encoder struct {
 
 // Append appends the chunk of v, a vector of 1 to RowsMax rows in any Form but Const, and Padding.
 func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
-	e.v, e.nulls, e.exponent, e.least, e.step = v, false, 0, 0, 0
+	e.v, e.nulls, e.exponent, e.least, e.step, e.exceptions = v, false, 0, 0, 0, e.exceptions[:0]
 	start, notNull := len(dst), v.Len
 	dst = append(dst, make([]byte, headerLen)...)
 	if v.Nulls != nil {
@@ -98,6 +99,7 @@ func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
 	binary.LittleEndian.PutUint32(h[8:], uint32(v.Len))
 	binary.LittleEndian.PutUint32(h[12:], uint32(notNull))
 	binary.LittleEndian.PutUint32(h[16:], uint32(len(dst)-payload))
+	binary.LittleEndian.PutUint32(h[20:], uint32(len(e.exceptions)))
 	binary.LittleEndian.PutUint64(h[24:], uint64(e.least))
 	binary.LittleEndian.PutUint64(h[32:], uint64(e.step))
 	binary.LittleEndian.PutUint32(h[40:], checksum(h))
@@ -246,7 +248,7 @@ func (e *Encoder) fill() {
 	}
 }
 
-// floats appends floats as decimals when that is exact for all of them.
+// floats appends floats as decimals when that is exact for all of them, or all but a few.
 func (e *Encoder) floats(dst []byte) []byte {
 	vals := e.v.F64[:e.v.Len]
 	for exponent := range vector.FloatScale + 1 {
@@ -254,6 +256,13 @@ func (e *Encoder) floats(dst []byte) []byte {
 			e.exponent = byte(exponent)
 			return e.integers(dst, decimal)
 		}
+	}
+	if e.except(vals) {
+		for _, row := range e.exceptions {
+			dst = binary.LittleEndian.AppendUint16(dst, row)
+			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(vals[row]))
+		}
+		return e.integers(dst, decimal)
 	}
 	e.encoding = raw
 	for _, f := range vals {

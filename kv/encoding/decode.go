@@ -21,6 +21,8 @@ type Chunk struct {
 	nulls    []byte
 	payload  []byte
 	ints     packed // integers, decimals, lengths or codes
+	// exceptions are the floats among decimals that are none.
+	exceptions exceptions
 
 	arena []byte
 	ends  []uint32           // of text: where each value ends in arena
@@ -65,8 +67,12 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 	if b[5]&1 != 0 {
 		c.nulls = b[headerLen:at]
 	}
-	c.payload = b[at:end:len(b)]
-	if !c.open() {
+	size := exceptionLen * int64(binary.LittleEndian.Uint32(b[20:]))
+	if size > int64(payload) || size > 0 && c.encoding != decimal {
+		return ErrCorrupt
+	}
+	c.exceptions, c.payload = b[at:at+int(size)], b[at+int(size):end:len(b)]
+	if !c.exceptions.valid(c.rows) || !c.open() {
 		return ErrCorrupt
 	}
 	return nil
@@ -237,6 +243,7 @@ func (c *Chunk) Decode(from, to int, out *vector.Vector) {
 	case decimal:
 		out.F64 = grown(out.F64, n)
 		c.decodeDecimals(out.F64, from)
+		c.exceptions.patch(out.F64, from)
 	case scaled:
 		out.Form, out.Exp = vector.Scaled, c.exponent
 		out.I64 = grown(out.I64, n)
@@ -296,6 +303,9 @@ func (c *Chunk) DecodeRows(from int, rows []uint16, out *vector.Vector) (ok bool
 		c.temp, v.F64 = grown(c.temp, n), grown(v.F64, n)
 		pick(&c.ints, c.temp, from, rows, c.least, c.step, 0)
 		vector.Unscale(v.F64, c.temp, c.exponent)
+		for i := 0; i < n && len(c.exceptions) > 0; i++ {
+			c.exceptions.patch(v.F64[i:i+1], from+int(rows[i]))
+		}
 	case scaled:
 		v.Form, v.Exp = vector.Scaled, c.exponent
 		v.I64 = grown(v.I64, n)
@@ -313,13 +323,18 @@ func (c *Chunk) DecodeRows(from int, rows []uint16, out *vector.Vector) (ok bool
 
 // DecodeDecimals is Decode, but that floats may come in Form Scaled.
 func (c *Chunk) DecodeDecimals(from, to int, out *vector.Vector) {
-	if c.encoding != decimal {
+	if !c.allDecimals(from, to) {
 		c.Decode(from, to, out)
 		return
 	}
 	c.encoding = scaled
 	c.Decode(from, to, out)
 	c.encoding = decimal
+}
+
+// allDecimals reports whether rows [from, to) are floats that integers stand for.
+func (c *Chunk) allDecimals(from, to int) bool {
+	return c.encoding == decimal && len(c.exceptions.within(from, to)) == 0
 }
 
 // decodeDecimals sets dst to the floats of rows from on, a few blocks at a time, which stay in the

@@ -17,7 +17,7 @@
 //	8       4      rows
 //	12      4      rows that are not NULL
 //	16      4      bytes of the payload
-//	20      4      0
+//	20      4      exceptions of a decimal
 //	24      8      least integer, i64
 //	32      8      step: an integer is least + step · packed
 //	40      4      crc32c of all but this field, NULLs and payload included
@@ -28,7 +28,7 @@
 //	0 raw       Float64, Word128     the values, 8 or 16 bytes each
 //	1 constant  Int32, Int64         none: every value is the least integer
 //	2 packed    Int32, Int64         packed integers
-//	3 decimal   Float64              packed integers
+//	3 decimal   Float64              exceptions, by their rows: row u16, the float's bits u64; then packed integers
 //	4 bitmap    Bool                 ⌈rows/64⌉ × u64
 //	5 text      Bytes                lengths as packed integers, then the bytes
 //	6 dict      Bytes                u32 values in the dictionary, u32 bytes of its lengths, lengths as
@@ -45,7 +45,11 @@
 //	nb · that    bases: the least packed value of a block
 //	8 · widths   blocks, one behind the other: 64 values, least significant bit first
 //
-// A slot under NULL repeats the value before it, so that it costs no width.
+// A slot under NULL or under an exception repeats the value before it, so that it costs no width. Exceptions
+// are floats that no integer stands for, as NaN, an infinity, -0 or a third: a sixteenth of the rows at most.
+//
+// There are no encodings of runs and of differences, which could not be read from any row on. A run is blocks
+// without a width, and so are values that rise evenly, in a ramp. Text is compressed with the blocks of the store.
 //
 // # Invariants
 //

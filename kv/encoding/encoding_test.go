@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
 	numeric "github.com/dejaq/fasti/kv/decimal"
@@ -36,6 +37,12 @@ var shapes = map[string]struct {
 	}},
 	"two words": {vector.Int64, func(r *rand.Rand, i int) vector.Datum { return vector.IntDatum(int64(r.Uint64() >> 5)) }},
 	"decimal":   {vector.Float64, func(r *rand.Rand, i int) vector.Datum { return vector.FloatDatum(float64(r.IntN(100000)-50000) / 100) }},
+	"exceptions": {vector.Float64, func(r *rand.Rand, i int) vector.Datum {
+		if i < 2 || r.IntN(100) == 0 {
+			return vector.FloatDatum([]float64{math.NaN(), math.Inf(-1), math.Copysign(0, -1), 1.0 / 3, 1e300, 0.125}[r.IntN(6)])
+		}
+		return vector.FloatDatum(float64(r.IntN(100000)-50000) / 100)
+	}},
 	"float": {vector.Float64, func(r *rand.Rand, i int) vector.Datum {
 		return vector.FloatDatum([]float64{r.NormFloat64(), math.Inf(1), math.Copysign(0, -1)}[r.IntN(3)])
 	}},
@@ -166,7 +173,7 @@ func TestDecodeRows(t *testing.T) {
 				require.Equal(t, vectortest.Text(vectortest.Rows(want)), vectortest.Text(vectortest.Rows(got)), "%s most=%d", shape, most)
 			}
 			switch shape {
-			case "small", "rising32", "ids", "decimal", "dict", "scaled":
+			case "small", "rising32", "ids", "decimal", "exceptions", "dict", "scaled":
 				require.Equal(t, nulls == 0, found == 2, shape)
 			}
 		}
@@ -250,11 +257,46 @@ func TestBounds(t *testing.T) {
 	require.Greater(t, known, 200)
 }
 
+// Floats come in another form than Flat only where there is no exception among them, and are the same in all.
+func TestExceptions(t *testing.T) {
+	r := rand.New(rand.NewPCG(11, 11))
+	v, rows := column(r, "exceptions", 3000, 0)
+	var c Chunk
+	var out vector.Vector
+	require.NoError(t, c.Open(Append(nil, v), true))
+	forms := map[vector.Form]bool{}
+	for from := range 2900 {
+		to := from + 1 + r.IntN(100)
+		c.DecodeSums(from, to, &out)
+		forms[out.Form] = true
+		if out.Unpack(); out.Form == vector.Scaled {
+			out.F64 = make([]float64, out.Len)
+			vector.Unscale(out.F64, out.I64, out.Exp)
+		}
+		for i, row := range rows[from:to] {
+			require.Equal(t, math.Float64bits(row[0].F), math.Float64bits(out.F64[i]), "row %d", from+i)
+		}
+	}
+	require.Equal(t, map[vector.Form]bool{vector.Flat: true, vector.Packed: true}, forms)
+}
+
+// Chunks of every encoding keep their bytes; doc.go explains them. What is written so has to stay readable.
+func TestGolden(t *testing.T) {
+	datadriven.RunTest(t, "testdata/golden", func(t *testing.T, d *datadriven.TestData) string {
+		var n, nulls int
+		d.ScanArgs(t, "rows", &n)
+		d.MaybeScanArgs(t, "nulls", &nulls)
+		v, _ := column(rand.New(rand.NewPCG(1, 1)), d.Cmd, n, nulls)
+		b := Append(nil, v)
+		return fmt.Sprintf("%x\n%x\n", b[:headerLen], b[headerLen:len(b)-Padding])
+	})
+}
+
 // Sizes are what the encodings promise: bits, not bytes.
 func TestSizes(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	const n = 8192
-	for shape, most := range map[string]float64{"constant": 0.02, "small": 1.1, "rising": 0.1, "ids": 0.7, "decimal": 2.3, "scaled": 2.3, "dict": 0.4, "bool": 0.15} {
+	for shape, most := range map[string]float64{"constant": 0.02, "small": 1.1, "rising": 0.1, "ids": 0.7, "decimal": 2.3, "exceptions": 2.8, "scaled": 2.3, "dict": 0.4, "bool": 0.15} {
 		v, _ := column(r, shape, n, 0)
 		require.LessOrEqual(t, float64(len(Append(nil, v)))/n, most, shape)
 	}
@@ -298,6 +340,9 @@ func FuzzOpen(f *testing.F) {
 		var out vector.Vector
 		c.Decode(0, c.Rows(), &out)
 		c.Decode(c.Rows()/2, c.Rows(), &out)
+		c.DecodeDecimals(0, c.Rows(), &out)
+		c.DecodeRows(0, []uint16{0, uint16(c.Rows() - 1)}, &out)
+		c.Bounds(0, c.Rows())
 	})
 }
 

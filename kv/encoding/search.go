@@ -70,6 +70,9 @@ func (p *packed) at(i int) uint64 {
 // Bounds returns values between which those of rows [from, to) lie that are not NULL; ok is false
 // where they are neither integers nor floats that are decimals.
 func (c *Chunk) Bounds(from, to int) (lo, hi vector.Datum, ok bool) {
+	if len(c.exceptions.within(from, to)) > 0 {
+		return lo, hi, false
+	}
 	least, most := c.least, c.least
 	switch c.encoding {
 	case constant:

@@ -9,7 +9,7 @@ import (
 
 // DecodeSums is DecodeDecimals, but that floats may come in Form Packed, valid until the next call.
 func (c *Chunk) DecodeSums(from, to int, out *vector.Vector) {
-	if c.encoding != decimal || c.nulls != nil {
+	if !c.allDecimals(from, to) || c.nulls != nil {
 		c.DecodeDecimals(from, to, out)
 		return
 	}

@@ -1,9 +1,13 @@
 package segment
 
 import (
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -240,12 +244,48 @@ func TestNumerics(t *testing.T) {
 	}
 }
 
-// A header cut anywhere or with a byte changed is refused.
-func TestHeaderDamage(t *testing.T) {
-	h := &Header{
+func someHeader() *Header {
+	return &Header{
 		Generation: 3, Shards: []Shard{{schema.ShardID{Table: 7, Start: -1, Partition: 2, Sequence: 1}, 99, 5, true}}, Order: []schema.ColumnID{2, 1},
 		Columns: []Column{{1, types.Int4}, {2, types.Text}}, Groups: []RowGroup{{5, 2, 1}},
 	}
+}
+
+// A header keeps its bytes; doc.go explains them.
+func TestGolden(t *testing.T) {
+	const want = "5453" + "03" + "00" + "03000000" + "01000000" + "0200" + "0100" + // magic, version, generation, counts
+		"000000077fffffffffffffff00020001" + "6300000000000000" + "05000080" + // a shard, its newest commit, its rows, sorted
+		"0100" + "0300" + "0200" + "0800" + // columns
+		"05000000" + "02000000" + "0100" + // a row group
+		"0200" + "0200" + "0100" + // the order
+		"092332ec"
+	require.Equal(t, want, hex.EncodeToString(someHeader().encode()))
+}
+
+// Any bytes with a right checksum are refused, or a header that is read back from its own bytes and has a row group for each row.
+func FuzzHeader(f *testing.F) {
+	b := someHeader().encode()
+	f.Add(b[:len(b)-4])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		h, err := decodeHeader(binary.LittleEndian.AppendUint32(slices.Clip(b), crc32.Checksum(b, castagnoli)))
+		if err != nil {
+			return
+		}
+		again, err := decodeHeader(h.encode())
+		require.NoError(t, err)
+		require.Equal(t, h, again)
+		rows := 0
+		for _, s := range h.Shards {
+			if rows += int(s.Rows); rows > 0 {
+				h.Group(rows - 1)
+			}
+		}
+	})
+}
+
+// A header cut anywhere or with a byte changed is refused.
+func TestHeaderDamage(t *testing.T) {
+	h := someHeader()
 	b := h.encode()
 	got, err := decodeHeader(b)
 	require.NoError(t, err)
