@@ -91,6 +91,9 @@ type Options struct {
 	// sealAdded is how many rows of shards that a segment does not have are added to it
 	// whatever else has changed. Default 65536, some row groups.
 	sealAdded int64
+	// freedRows is from how many rows on that were left to segments the store is compacted for them. Default 524288, some
+	// megabytes.
+	freedRows int64
 	Logger    *slog.Logger // default: nothing
 }
 
@@ -127,6 +130,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.packRows == 0 {
 		o.packRows = 16
+	}
+	if o.freedRows == 0 {
+		o.freedRows = 512 << 10
 	}
 	if o.sealAdded == 0 {
 		o.sealAdded = 64 << 10

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -53,6 +54,7 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	}
 	done = true
 	var out []replica.Exchange
+	var rows []uint32 // of each
 	for i, sh := range due {
 		sealed := r.find(sh)
 		if sealed == nil || sealed.LastTS != last[i] {
@@ -81,7 +83,7 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 			return worked, false, err
 		}
 		if x != nil {
-			out = append(out, *x)
+			out, rows = append(out, *x), append(rows, sealed.Rows)
 		} else {
 			s.released[sh] = last[i]
 		}
@@ -95,6 +97,8 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	for i := range out {
 		if out[i].Done {
 			s.released[out[i].ID] = out[i].Last
+			s.freed[id.Table] += int64(rows[i])
+			s.freedAt = time.Now()
 		}
 		done = done && out[i].Done
 	}

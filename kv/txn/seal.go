@@ -46,6 +46,10 @@ type sealer struct {
 	failed  map[segment.ID]failure    // blocks that could not be sealed
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[schema.ShardID]schema.Timestamp
+	// freed counts by storage the rows that were left to segments since it was compacted, and
+	// freedAt is when the last were.
+	freed   map[schema.TableID]int64
+	freedAt time.Time
 }
 
 // failure says when a block that could not be sealed is tried again.
@@ -59,6 +63,7 @@ func (s *sealer) start(db *DB) {
 	s.db, s.cancel, s.state = db, cancel, map[schema.GroupID]replica.Local{}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
+	s.freed = map[schema.TableID]int64{}
 	if db.opts.SealQuiet < 0 {
 		return
 	}
@@ -91,7 +96,33 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 				s.db.opts.Logger.Warn("segments are not written", "group", g.ID(), "error", err)
 			}
 		}
+		for _, id := range s.worthCompacting(quiet) {
+			if err := s.db.compact(ctx, id, keys.KindRow, keys.KindPart); err != nil && ctx.Err() == nil {
+				s.db.opts.Logger.Warn("the room of sealed rows is not given back", "storage", uint32(id), "error", err)
+			}
+		}
 	}
+}
+
+// worthCompacting returns the storages of which the store has many rows twice: as they were written, and in segments. By
+// itself it drops the former when enough new ones have come, which after a load may be never.
+func (s *sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.freedAt) < quiet {
+		return nil
+	}
+	for id, freed := range s.freed {
+		all, _, _ := s.db.opts.Cluster.View().TableRows(id)
+		due := freed >= s.db.opts.freedRows && freed*sealGrowth >= all
+		if due {
+			storages = append(storages, id)
+		}
+		if due || s.db.gone.has(id) {
+			delete(s.freed, id)
+		}
+	}
+	return storages
 }
 
 func (s *sealer) close() {
@@ -106,6 +137,9 @@ func (db *DB) Seal(ctx context.Context, id schema.TableID) error {
 	if db.closed.Load() {
 		return ErrClosed
 	}
+	if err := db.settle(ctx, db.opts.Host.Groups()); err != nil { // a load that was just acknowledged
+		return err
+	}
 	var failures error
 	for _, g := range db.opts.Host.Groups() {
 		if ctx.Err() != nil {
@@ -119,8 +153,12 @@ func (db *DB) Seal(ctx context.Context, id schema.TableID) error {
 // Compact makes the store rewrite all that it has of a table, without what was removed; 0 stands for
 // every table.
 func (db *DB) Compact(ctx context.Context, id schema.TableID) error {
+	return db.compact(ctx, id, keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindSegment, keys.KindColumn)
+}
+
+func (db *DB) compact(ctx context.Context, id schema.TableID, kinds ...keys.Kind) error {
 	for _, g := range db.opts.Host.Groups() {
-		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindSegment, keys.KindColumn} {
+		for _, kind := range kinds {
 			from, to := keys.KindBounds(g.ID(), kind)
 			if id != 0 {
 				from, to = keys.TableBounds(g.ID(), kind, id)

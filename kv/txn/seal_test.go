@@ -3,6 +3,7 @@ package txn
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -274,6 +275,25 @@ func TestSize(t *testing.T) {
 	require.Greater(t, size(tbl.Storage()), rows/4)
 	require.Zero(t, size(other.Storage()))
 	require.Greater(t, size(0), size(tbl.Storage()))
+}
+
+// What the rows of a load took before they were in segments is given back by itself, also when nothing is written afterwards.
+func TestRoomOfSealedRows(t *testing.T) {
+	const rows = 100_000
+	e := newEnv(t, func(o *Options) { o.packRows, o.freedRows, o.SealQuiet = 0, rows/2, 200*time.Millisecond })
+	tbl := e.flights(nil)
+	tx := e.begin(ReadCommitted)
+	for at := 0; at < rows; at += 4000 {
+		require.NoError(t, tx.Insert(bg, tbl, flightBatch(at, 4000)))
+	}
+	require.NoError(t, tx.Commit(bg))
+	require.NoError(t, errors.Join(e.db.settle(bg, e.host.Groups()), e.data.Flush()))
+	loaded, err := e.host.Size(tbl.Storage())
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		size, err := e.host.Size(tbl.Storage())
+		return err == nil && size < loaded*3/4
+	}, time.Minute, 50*time.Millisecond, "%d bytes as loaded", loaded)
 }
 
 // A table that is dropped while its segment is being written leaves nothing behind.
