@@ -41,6 +41,12 @@ func TestExplainAnalyze(t *testing.T) {
 	require.NotContains(t, text, "time=")
 	require.NotContains(t, text, "Execution Time")
 
+	// Segments have 96 slices from the table's origin on, which is now.
+	exec(`CREATE TABLE days (ts timestamptz NOT NULL, v int)`)
+	exec(`INSERT INTO days SELECT origin + i * interval '10 seconds', i FROM fasti.tables, generate_series(0, 3 * 8640 - 1) i WHERE table_name = 'days'`)
+	exec(`VACUUM days`)
+	require.Regexp(t, `Rows Skipped in Segments: 2\d{4}\s+Segments Read: 1\s+Segments Skipped: 2`, plan(`EXPLAIN ANALYZE SELECT * FROM days WHERE v <= 100`))
+
 	exec(`SET work_mem = '64kB'`)
 	text = plan(`EXPLAIN ANALYZE SELECT * FROM t ORDER BY host, v`)
 	require.Regexp(t, `Sort \(actual time=[\d.]+\.\.[\d.]+ rows=20000 loops=1\)`, text)

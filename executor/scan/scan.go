@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/filter"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
@@ -28,6 +29,8 @@ type Source struct {
 	lo, hi int64   // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
 	sample *sample // nil for all rows; it does not change
 	err    error
+	// segments are those that the readers have come to: true if one has read rows there.
+	segments map[segment.ID]bool
 }
 
 // NewSource returns the scan of node from store.
@@ -63,6 +66,7 @@ func (s *Source) Renew() {
 	defer s.mu.Unlock()
 	if s.rows == nil && s.opened {
 		s.opened, s.err = false, nil
+		clear(s.segments)
 	}
 }
 
@@ -129,6 +133,7 @@ type Scan struct {
 	read, given int64 // rows
 	unwanted    int64 // rows that pass the filter
 	widest      int   // rows of the largest batch since New
+	segments    segmentCounts
 }
 
 // reading is a filter, and the order in which columns are decoded for it.
@@ -277,7 +282,7 @@ func gateOf(filter []expr.Expr, sampled bool) (gate, others []expr.Expr) {
 
 // Open opens the source and a reader of it.
 func (s *Scan) Open(q *op.Context) (err error) {
-	s.q, s.read, s.given, s.unwanted = q, 0, 0, 0
+	s.q, s.read, s.given, s.unwanted, s.segments = q, 0, 0, 0, segmentCounts{}
 	if s.owned {
 		s.source.Renew()
 	}
@@ -314,7 +319,7 @@ func (s *Scan) Next() (*vector.Batch, error) {
 			if err != nil {
 				return nil, s.q.Explain(err)
 			}
-			if out {
+			if s.segments.count(s.source, m, out); out {
 				s.at = m.Rows()
 				s.read += int64(s.at)
 				continue
@@ -504,7 +509,7 @@ func (s *Scan) end() error {
 	return s.q.Explain(r.Close())
 }
 
-// Figures returns how many rows the filter has kept out and, of an ordered scan,
+// Figures returns how many rows the filter has kept out, what became of segments and, of an ordered scan,
 // which may have been left before its end, how many shards were read.
 func (s *Scan) Figures() (f []op.Figure) {
 	if len(s.source.node.Filter) > 0 {
@@ -517,6 +522,7 @@ func (s *Scan) Figures() (f []op.Figure) {
 	if s.firsts != nil {
 		f = append(f, op.Figure{Name: "Rows of Known Keys", Value: s.firsts.removed})
 	}
+	f = s.segments.appendFigures(f)
 	if rows := s.source.rows; rows != nil && s.owned && s.source.node.Order.By != physical.NoOrder {
 		kept, _ := rows.Shards()
 		begun := rows.Begun()

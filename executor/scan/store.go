@@ -3,6 +3,7 @@ package scan
 import (
 	"context"
 
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -79,6 +80,8 @@ type Morsel interface {
 	// Bounds returns values between which those of column col lie in all rows where it is not
 	// NULL; ok is false when none are known. It is for integers and floats.
 	Bounds(col int) (lo, hi vector.Datum, ok bool, err error)
+	// Segment returns the segment that has the rows; ok is false if they lie elsewhere.
+	Segment() (id segment.ID, ok bool)
 	// Sorted reports whether the rows are of one shard and come sorted by the table's OrderBy.
 	Sorted() bool
 	// Dictionary returns one that has the values of column col in all rows; nil when that is

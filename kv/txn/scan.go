@@ -719,6 +719,11 @@ func (m *Morsel) Times() (lo, hi int64, ok bool) {
 // Sorted reports whether the rows are of one shard and come sorted by Table.OrderBy.
 func (m *Morsel) Sorted() bool { return m.window.columnar != nil && m.window.sorted }
 
+// Segment returns the segment that has the rows; ok is false if they lie elsewhere.
+func (m *Morsel) Segment() (id segment.ID, ok bool) {
+	return m.window.source.id, m.window.columnar != nil && m.window.source.kind == fromSegment
+}
+
 // Bounds returns values between which those of column col lie in all rows where it is not NULL; ok
 // is false when none are known. It is for integers and floats.
 func (m *Morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {

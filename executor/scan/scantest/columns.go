@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/scan"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -68,6 +69,7 @@ func (r *columnsReader) Times() (lo, hi int64, ok bool) { return 0, 0, false }
 func (r *columnsReader) Bounds(int) (lo, hi vector.Datum, ok bool, err error) {
 	return lo, hi, false, nil
 }
+func (r *columnsReader) Segment() (id segment.ID, ok bool)          { return id, false }
 func (r *columnsReader) Sorted() bool                               { return false }
 func (r *columnsReader) Dictionary(int) (*vector.Dictionary, error) { return nil, nil }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/vector/vectortest"
@@ -366,6 +367,9 @@ func (m *memMorsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 	}
 	return lo, hi, ok && lo.F == lo.F && hi.F == hi.F, nil
 }
+
+// Segment knows none.
+func (m *memMorsel) Segment() (id segment.ID, ok bool) { return id, false }
 
 // Sorted is false: rows come as they were inserted.
 func (m *memMorsel) Sorted() bool { return false }
