@@ -40,7 +40,8 @@ func TestIndexBesideWriters(t *testing.T) {
 						"UPDATE %[1]s SET ts = ts + interval '2 hours' WHERE id = %[2]d",
 						"BEGIN; UPDATE %[1]s SET n = n WHERE id = %[2]d; UPDATE %[1]s SET code = %[3]d WHERE id = %[2]d; ROLLBACK",
 						"BEGIN; DELETE FROM %[1]s WHERE id = %[2]d; INSERT INTO %[1]s VALUES (%[2]d, '2026-01-01', %[3]d, 7); COMMIT",
-					}[rand.IntN(5)] + " -- %[1]s %[2]d %[3]d"
+						"SELECT FROM %[1]s WHERE id = %[2]d FOR UPDATE NOWAIT",
+					}[rand.IntN(6)] + " -- %[1]s %[2]d %[3]d"
 					if _, err := c.Exec(t.Context(), fmt.Sprintf(sql, name, id, codes.Add(1)), pgx.QueryExecModeSimpleProtocol); err != nil {
 						t.Errorf("%s: %v", sql, err)
 						return

@@ -48,6 +48,9 @@ type LockRequest struct {
 	// Apart: the lock counts beside others that the transaction has on the key with another
 	// strength or level, which may be unlocked before it.
 	Apart bool
+	// Brief: the transaction waits for nobody until it ends, which is soon. Others who would skip its
+	// locks or fail for them wait instead, so that they do not notice it. It is so in all its requests or in none.
+	Brief bool
 	// Keys is a mvcc.WriteSet of at most MaxInline bytes whose writes name the keys;
 	// only those of the kind Lock are looked up.
 	Keys []byte
@@ -79,6 +82,9 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	}
 	from := len(dst)
 	o := &owner{txn: r.Txn, session: r.Session.Or(r.Txn), strength: r.Strength, lasting: true, level: r.Level}
+	if r.Brief {
+		o.brief = make(chan struct{})
+	}
 	for it := mvcc.ReadWrites(r.Keys); ; {
 		if !it.Next() {
 			if err := it.Err(); err != nil {
@@ -125,6 +131,15 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 				t.leave(w)
 			}
 			return true, nil
+		}
+		if x := t.find(h, o.outlasts); x != nil && r.Wait != WaitForLock {
+			mu.Unlock()
+			err := l.waitFor(ctx, x.brief)
+			mu.Lock()
+			if err != nil {
+				return false, err
+			}
+			continue
 		}
 		switch {
 		case r.Wait == SkipLocked:
@@ -249,7 +264,7 @@ func (t *lockTable) keep(o *owner, h uint64) {
 	i := slices.IndexFunc(all, func(x *owner) bool { return x.strength == o.strength && x.level == o.level })
 	if i < 0 {
 		i = len(all)
-		all = append(all, &owner{txn: o.txn, session: o.session, strength: o.strength, hashes: o.hashes, lasting: o.lasting, level: o.level})
+		all = append(all, &owner{txn: o.txn, session: o.session, strength: o.strength, hashes: o.hashes, lasting: o.lasting, level: o.level, brief: o.brief})
 		t.lasting[o.txn] = all
 	}
 	all[i].hashes = append(all[i].hashes, h)
@@ -264,6 +279,9 @@ func (t *lockTable) unlock(txn TxnID, from uint32) {
 		}
 		t.taken -= len(o.hashes)
 		t.release(o)
+		if o.brief != nil {
+			close(o.brief)
+		}
 		return true
 	})
 	if len(left) == 0 {

@@ -65,7 +65,12 @@ type owner struct {
 	// lasting: the locks were taken by Lock, at this level.
 	lasting bool
 	level   uint32
+	// brief is closed when the locks of LockRequest.Brief are given back; nil for others.
+	brief chan struct{}
 }
+
+// outlasts reports whether o can wait for x, who is brief, whatever it does about others.
+func (o *owner) outlasts(x *owner) bool { return o.brief == nil && x.brief != nil }
 
 // writes reports whether a request may write the key of a shard with a hash.
 func (o *owner) writes(shard schema.ShardID, h uint64) bool {

@@ -61,10 +61,11 @@ type builder struct {
 	own    *keySet // locators of the rows that the transaction has written; nil for none
 	sel    []uint16
 
-	// beside: others write the table meanwhile (CompleteIndex). Then missing counts the rows of a pass over it
-	// that had no entry, and made those that were to get one.
-	beside        bool
-	missing, made int
+	// concurrent: others write the table meanwhile (CompleteIndex). Then missing counts the rows of a pass over it
+	// that had no entry, and inTheWay is the first lock that it did not get.
+	concurrent bool
+	missing    int
+	inTheWay   *wantedKey
 	// read counts the rows of the pass; validating: it is not the first.
 	read       atomic.Int64
 	validating atomic.Bool
@@ -92,7 +93,7 @@ func (db *DB) Builds() (all []Build) {
 	db.builds.mu.Lock()
 	defer db.builds.mu.Unlock()
 	for _, b := range db.builds.list {
-		all = append(all, Build{b.t.Session, b.tbl, b.beside, b.validating.Load(), b.read.Load()})
+		all = append(all, Build{Session: b.t.Session, Table: b.tbl, Concurrent: b.concurrent, Validating: b.validating.Load(), Rows: b.read.Load()})
 	}
 	return all
 }
@@ -179,13 +180,13 @@ func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (m
 	if err != nil {
 		return false, err
 	}
-	if b.beside { // it locks rows as the scan has them, and waits for nobody while it has the locks
+	if b.concurrent { // it locks rows as the scan has them, and waits for nobody while it has the locks
 		tx.readTS, tx.Again = b.t.readTS, true
 	}
 	if more, err = b.some(ctx, w, r, cols, false); err != nil {
 		return false, err
 	}
-	if err = tx.Commit(ctx); b.beside && errors.Is(err, ErrConflict) {
+	if err = tx.Commit(ctx); b.concurrent && errors.Is(err, ErrConflict) {
 		err = nil // the next pass finds these rows again
 	}
 	return more, err
@@ -194,7 +195,7 @@ func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (m
 // some makes the entries of the next rows of a reader, in w; of own rows of all.
 func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.Vector, own bool) (more bool, err error) {
 	most := buildRows
-	if b.beside {
+	if b.concurrent {
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
 	for done := 0; own || done < most; {
@@ -254,8 +255,11 @@ func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err
 			ids[r] = rowIDOf(locators.Bytes(int(r))) // which end with the row key
 		}
 	}
-	if b.beside {
-		if rows, err = b.lacking(ctx, w, locators, rows, ids); len(rows) == 0 || err != nil {
+	if b.concurrent {
+		if rows, err = b.lacking(w, locators, rows, ids); err == nil {
+			rows, err = b.lock(ctx, w, locators, rows)
+		}
+		if len(rows) == 0 || err != nil {
 			return err
 		}
 	}

@@ -2,8 +2,10 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -19,47 +21,45 @@ import (
 // has written nothing, and holds the table in ShareUpdateExclusive.
 //
 // When it returns nil, each row has its entry from then on. It goes on from wherever an earlier
-// call has come to, and waits for those who have locked a row without an entry. Errors are those of BuildIndex.
+// call has come to, and waits for those who have locked a row without an entry. Errors are those of BuildIndex and Lock.
 func (t *Txn) CompleteIndex(ctx context.Context, tbl *schema.Table, derive Derive) error {
-	b := builder{t: t, tbl: tbl, derive: derive, beside: true}
+	b := builder{t: t, tbl: tbl, derive: derive, concurrent: true}
 	defer b.announce()()
-	for pause := passPause; ; b.validating.Store(true) {
-		if err := t.Statement(ctx); err != nil {
+	for ; ; b.validating.Store(true) {
+		b.missing, b.inTheWay = 0, nil
+		err := b.pass(ctx)
+		t.db.readers.leave(t) // it may wait long from here on
+		if err != nil || b.missing == 0 {
 			return err
 		}
-		for _, g := range t.db.groupsOf(tbl.Storage()) { // entries may be where no row is
-			if err := t.barrier(ctx, g.ID()); err != nil {
+		if b.inTheWay != nil {
+			if err := b.inTheWay.await(ctx, t); err != nil {
 				return err
 			}
-		}
-		b.missing, b.made = 0, 0
-		if err := b.entries(ctx, false); err != nil || b.missing == 0 {
-			return err
-		}
-		if b.made == 0 { // all of them are locked
-			if err := sleep(ctx, pause); err != nil {
-				return err
-			}
-			pause = min(2*pause, passPauseMost)
 		}
 	}
 }
 
-// How long CompleteIndex waits after a pass over the table in which it could do nothing: at first, and at most.
-const (
-	passPause     = 10 * time.Millisecond
-	passPauseMost = 2 * time.Second
-)
+// pass goes over the rows as they are now.
+func (b *builder) pass(ctx context.Context) error {
+	if err := b.t.Statement(ctx); err != nil {
+		return err
+	}
+	for _, g := range b.t.db.groupsOf(b.tbl.Storage()) { // entries may be where no row is
+		if err := b.t.barrier(ctx, g.ID()); err != nil {
+			return err
+		}
+	}
+	return b.entries(ctx, false)
+}
 
-// lacking returns those of the loaded rows that have no entry at the builder's snapshot, and which
-// it could lock as they were there. A row that has changed since has its entry from who changed it.
-func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector, rows []uint16, ids []uint64) (_ []uint16, err error) {
+// lacking returns those of the loaded rows that have no entry at the builder's snapshot.
+func (b *builder) lacking(w *table, locators *vector.Vector, rows []uint16, ids []uint64) (missing []uint16, err error) {
 	seek, err := mvcc.NewSeeker(b.t.db.opts.Data.Reader())
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, seek.Close()) }()
-	var missing []uint16
 	var at located
 	var key []byte
 	for _, r := range rows {
@@ -78,12 +78,72 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 			missing = append(missing, r)
 		}
 	}
-	if b.missing += len(missing); len(missing) == 0 {
-		return nil, nil
+	b.missing += len(missing)
+	return missing, nil
+}
+
+// lock locks loaded rows as the builder's snapshot has them, and the keys of their entries where these must be theirs
+// alone. It returns those for which it could without waiting. A row that has changed since has its entry from who changed it.
+func (b *builder) lock(ctx context.Context, w *table, locators *vector.Vector, rows []uint16) (_ []uint16, err error) {
+	var at located
+	var wanted []wantedKey
+	for _, r := range rows {
+		if at, err = w.locate(locators.Bytes(int(r)), &at); err != nil {
+			return nil, err
+		}
+		wanted = append(wanted, wantedKey{r, at.list, at.shard, false, at.rowKey})
+		if w.entries.state[0].judged[r] {
+			home, err := w.entryHome(ctx, &w.entries.list[0], at.place(), w.entryKey(0, r))
+			if err != nil {
+				return nil, err
+			}
+			wanted = append(wanted, wantedKey{r, home.home, home.first(), true, w.entryKey(0, r)})
+		}
 	}
-	held, err := w.t.Lock(ctx, w.tbl, locators, vector.Rows{N: locators.Len, Sel: missing}, replica.Share, replica.SkipLocked, nil)
-	b.made += len(held)
-	return held, err
+	// A request for each group.
+	slices.SortStableFunc(wanted, func(a, b wantedKey) int { return cmp.Compare(a.list.group.ID(), b.list.group.ID()) })
+	k := locker{w: w, strength: replica.Share, wait: replica.SkipLocked, brief: true}
+	for _, x := range wanted {
+		kind := mvcc.Lock
+		if x.index {
+			kind = mvcc.Retract
+		}
+		if err := k.add(ctx, x.list, x.shard, kind, x.index, x.key); err != nil {
+			return nil, err
+		}
+	}
+	if err := k.flush(ctx); err != nil {
+		return nil, err
+	}
+	left := map[uint16]bool{}
+	for i, x := range wanted {
+		if k.got[i] != replica.Held {
+			left[x.row] = true
+		}
+		if k.got[i] == replica.Skipped && b.inTheWay == nil {
+			x.key = bytes.Clone(x.key)
+			b.inTheWay = &x
+		}
+	}
+	return slices.DeleteFunc(rows, func(r uint16) bool { return left[r] }), nil
+}
+
+// wantedKey is what has to be locked for the entry of a row: its own key, or that of the entry.
+type wantedKey struct {
+	row   uint16
+	list  *list
+	shard schema.ShardID
+	index bool
+	key   []byte
+}
+
+// await waits, for the session of t, until who has the key now has ended: so a circle of waits is found.
+func (x *wantedKey) await(ctx context.Context, t *Txn) error {
+	once := t.db.Begin(ReadCommitted)
+	once.Locking = Locking{Session: t.locks.session, Timeout: t.Timeout}
+	defer once.end()
+	k := locker{w: &table{t: once}, strength: replica.Share}
+	return errors.Join(k.add(ctx, x.list, x.shard, mvcc.Retract, x.index, x.key), k.flush(ctx))
 }
 
 // appendStoredEntry appends the key in the store, without a version, of the entry that loaded row r has in
@@ -105,37 +165,36 @@ func (w *table) firstAt(p place) (schema.GroupID, schema.ShardID) {
 	return s.Group, id
 }
 
-// ChangeTableAside is ChangeTable for who must not hold writers up for long. They stand in line behind who
-// waits for a table, so it waits a moment at a time, a fifth of all, and longer ones only when those never do.
-func (t *Txn) ChangeTableAside(ctx context.Context, storage schema.TableID) error {
+// How long ChangeTableYielding stands in line at a time, at first and at most, and how many times that it stays away then.
+const (
+	yieldWait     = 10 * time.Millisecond
+	yieldWaitMost = lockPatience / 4
+	yieldAway     = 4
+)
+
+// ChangeTableYielding is ChangeTable for who must not hold writers up for long. New ones stand in line behind who waits
+// for a table, so it leaves the line again and again, and stays a little longer each time.
+func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) error {
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
 		defer cancel()
 	}
 	errLater := errors.New("txn: later")
-	for wait := 10 * time.Millisecond; ; wait = min(wait+wait/4, lockPatience/4) {
+	for wait := yieldWait; ; wait = min(wait+wait/4, yieldWaitMost) {
 		moment, cancel := context.WithTimeoutCause(ctx, wait, errLater)
 		err := t.LockTable(moment, storage, AccessExclusive, true)
 		cancel()
-		if !errors.Is(err, errLater) {
-			if err != nil {
-				return err
-			}
+		if err == nil {
 			return t.ChangeTable(ctx, storage)
 		}
-		if err := sleep(ctx, 4*wait); err != nil {
+		if !errors.Is(err, errLater) {
 			return err
 		}
-	}
-}
-
-// sleep waits for d, or returns why ctx has ended.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+		select {
+		case <-time.After(yieldAway * wait):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 }

@@ -2,8 +2,11 @@ package txn
 
 import (
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -27,6 +30,14 @@ func TestCompleteIndex(t *testing.T) {
 		}
 		return tx
 	}
+	var wait sync.WaitGroup
+	defer wait.Wait()
+	endWhenAwaited := func(tx *Txn) {
+		wait.Go(func() {
+			assert.Eventually(t, func() bool { return len(e.db.Blockers(builderSession)) > 0 }, time.Minute, time.Millisecond)
+			assert.NoError(t, tx.Rollback(bg))
+		})
+	}
 	var open *Txn
 	for name, c := range map[string]struct {
 		passes    []func(tbl *schema.Table) // each comes behind the snapshot of a pass
@@ -42,9 +53,15 @@ func TestCompleteIndex(t *testing.T) {
 			e.must(change(tbl, 1, 0).Commit(bg))
 		}}},
 		"locked, and rolled back": {passes: []func(*schema.Table){
-			func(tbl *schema.Table) { open = change(tbl, 1, 11) },
-			func(*schema.Table) {},
-			func(*schema.Table) { e.must(open.Rollback(bg)) },
+			func(tbl *schema.Table) { endWhenAwaited(change(tbl, 1, 11)) },
+		}},
+		"key locked, and rolled back": {passes: []func(*schema.Table){
+			func(tbl *schema.Table) {
+				tx := e.begin(ReadCommitted)
+				tx.Early = true
+				e.must(tx.Insert(bg, tbl, batchOf([]row{{id: 3, v: 10}})))
+				endWhenAwaited(tx)
+			},
 		}},
 		"entry made after the writer began": {passes: []func(*schema.Table){
 			func(*schema.Table) { open = e.begin(RepeatableRead) },
@@ -85,9 +102,13 @@ func TestCompleteIndex(t *testing.T) {
 	}
 }
 
+// builderSession is that of completeIndex.
+const builderSession = 77
+
 // completeIndex makes an index ready that is being built.
 func (e *env) completeIndex(id schema.TableID, name string, derive Derive) error {
 	tx := e.db.Begin(ReadCommitted)
+	tx.Session = builderSession
 	defer func() { _ = tx.Rollback(bg) }()
 	if err := tx.LockTable(bg, id, ShareUpdateExclusive, true); err != nil {
 		return err
@@ -98,7 +119,7 @@ func (e *env) completeIndex(id schema.TableID, name string, derive Derive) error
 	if err := tx.CompleteIndex(bg, only, derive); err != nil {
 		return err
 	}
-	if err := tx.ChangeTableAside(bg, id); err != nil {
+	if err := tx.ChangeTableYielding(bg, id); err != nil {
 		return err
 	}
 	x.State = schema.IndexReady

@@ -252,7 +252,7 @@ func (e *env) nextOfIndex(id schema.TableID, x schema.Index) error {
 	}
 	tx := e.db.Begin(ReadCommitted)
 	defer func() { _ = tx.Rollback(bg) }()
-	if err := tx.ChangeTableAside(bg, id); err != nil {
+	if err := tx.ChangeTableYielding(bg, id); err != nil {
 		return err
 	}
 	next := e.catalog.Table(id).Clone()

@@ -54,8 +54,8 @@
 // An index may come into the descriptor without entries (schema.IndexBuilding). From then on who writes
 // a row writes its entry, also if the keys stay, and nobody reads the index. CompleteIndex goes over
 // the rows at a snapshot and looks for their entries. Rows without one it locks, a morsel at a time, and makes
-// the entries; it leaves out those that have changed since, and those that others have locked. It repeats
-// that until a pass finds nothing missing: then no later commit can take an entry from its row.
+// the entries; it leaves out those that have changed since, and those that others have locked, for the first of which it waits
+// behind the pass, when it holds no row. It repeats that until a pass finds nothing missing: then no later commit can take an entry from its row.
 //
 // Before, one can: two rows may have the key of a unique index while one of them has no entry yet, and who
 // removes that one removes the other's entry. The next pass makes it again, or finds both rows. Nothing

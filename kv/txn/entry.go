@@ -436,8 +436,8 @@ func (w *table) dropEntry(ctx context.Context, own *keySet, x *index, r *located
 	} else {
 		key = append(key, r.rowKey...)
 	}
-	check := mvcc.None                             // the row has one
-	if judged && x.State != schema.IndexBuilding { // whose entry may be newer than its row
+	check := mvcc.None                                                   // the row has one
+	if judged && x.State == schema.IndexReady && x.Since <= w.t.readTS { // else the entry may be newer than its row
 		check = mvcc.Unchanged
 	}
 	return w.putEntry(l, shard, mvcc.Retract, check, key, nil)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -43,6 +44,9 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	t := current(id)
 	if len(which(t)) == 0 {
 		return nil, nil
+	}
+	if slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
+		return nil, ErrBusy // to wait would only hold writers up
 	}
 	locks := &holder{session: replica.SessionID(0).Or(db.ids.Next())}
 	patient, cancel := context.WithTimeout(ctx, lockPatience)

@@ -87,6 +87,7 @@ type locker struct {
 	strength replica.Strength
 	wait     replica.Wait
 	only     bool // nothing is changed: then a row that is gone is told as a changed one
+	brief    bool // as replica.LockRequest has it
 	list     *list
 	keys     mvcc.WriteSet
 	got      []replica.Locked
@@ -117,7 +118,7 @@ func (k *locker) flush(ctx context.Context) error {
 	}
 	t, from := k.w.t, len(k.got)
 	r := replica.LockRequest{
-		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Timeout: t.Timeout, Level: t.level, Keys: k.keys.Bytes(),
+		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
 	at := t.lockedIn(k.list.group)
 	var term uint64

@@ -352,6 +352,8 @@ func (b *binder) constraintUsing(c *change, st *Statement, t *schema.Table, k as
 	switch {
 	case x.Constraint:
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "index \"%s\" is already associated with a constraint", k.Using).At(k.Pos)
+	case x.State == schema.IndexBuilding:
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "index \"%s\" is not valid", k.Using).At(k.Pos)
 	case !x.Unique:
 		return unfit(sqlerr.WrongObjectType, "\"%s\" is not a unique index")
 	case slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 }):

@@ -58,7 +58,7 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		}
 		change := t.ChangeTable
 		if concurrent(plan.Plan) != nil {
-			change = t.ChangeTableAside
+			change = t.ChangeTableYielding
 		}
 		for _, id := range changes(plan.Plan, view) {
 			// Who has changed the table meanwhile has changed the catalog too.

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +18,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// dropPatience is how long a CREATE INDEX CONCURRENTLY that has failed waits for writers, to take its index back.
+// dropPatience is how long one try to drop an index that has failed waits for writers.
 const dropPatience = time.Second
 
 // indexWork is an index that is being built, and that no statement looks after.
@@ -56,7 +56,7 @@ func concurrent(p physical.Node) *physical.CreateIndex {
 
 // buildConcurrently is the rest of CREATE INDEX CONCURRENTLY, whose transaction has given the table an index without
 // entries. Where PostgreSQL leaves an invalid index after a failure, it leaves none.
-func (s *Session) buildConcurrently(ctx context.Context, n *physical.CreateIndex) error {
+func (s *Session) buildConcurrently(ctx context.Context, p *portal, n *physical.CreateIndex) error {
 	work := indexWork{table: n.Table.ID, index: s.view().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
 	locking := s.tx.txn.Locking
 	q, err := s.opContext(ctx, nil)
@@ -65,15 +65,16 @@ func (s *Session) buildConcurrently(ctx context.Context, n *physical.CreateIndex
 	}
 	defer q.Close()
 	if err = s.commit(ctx); err == nil {
+		p.committed = true
 		err = s.engine.finishIndex(q, locking, work)
 	}
 	if err == nil {
 		return nil
 	}
-	work.drop, locking.Timeout = true, 0
-	ctx, cancel := s.aside(dropPatience)
+	work.drop = true
+	ctx, cancel := s.aside(endTimeout)
 	defer cancel()
-	if s.engine.finishAside(ctx, locking, work) != nil {
+	if s.engine.finishLeft(ctx, locking, work) != nil {
 		s.engine.indexes.add(work)
 	}
 	return err
@@ -94,21 +95,36 @@ func (e *Engine) FindIndexes() {
 // the rows do not allow. What it cannot do now it leaves to the next call.
 func (e *Engine) FinishIndexes(ctx context.Context) {
 	for _, work := range e.indexes.take() {
-		err := e.finishAside(ctx, txn.Locking{}, work)
+		err := e.finishLeft(ctx, txn.Locking{}, work)
 		if err == nil || errors.Is(err, errIndexGone) || ctx.Err() != nil {
 			continue
 		}
-		// Bad data, a duplicate, a key too long.
-		work.drop = work.drop || slices.ContainsFunc([]string{"22", "23", "54"}, func(class string) bool { return strings.HasPrefix(sqlerr.Code(err), class) })
+		work.drop = work.drop || hopeless(err)
 		e.Logger.Warn("an index is not finished", "table", uint32(work.table), "index", uint32(work.index), "drop", work.drop, "error", err)
 		e.indexes.add(work)
 	}
 }
 
-// finishAside is finishIndex outside of a statement.
-func (e *Engine) finishAside(ctx context.Context, locking txn.Locking, work indexWork) error {
+// hopeless reports whether a build has failed for the rows, and would again: bad data, a duplicate, a key too long.
+func hopeless(err error) bool {
+	class := sqlerr.Code(err)[:2]
+	return class == "22" || class == "23" || class == "54" || errors.As(err, new(*txn.TooLargeError)) || errors.Is(err, errPanic)
+}
+
+var errPanic = errors.New("internal error")
+
+// finishLeft is finishIndex outside of a statement. A panic in an expression of the index must not end the node at each start.
+func (e *Engine) finishLeft(ctx context.Context, locking txn.Locking, work indexWork) (err error) {
+	if work.drop {
+		locking.Timeout = dropPatience
+	}
 	q := op.NewContext(ctx, op.Options{Memory: e.Memory})
 	defer q.Close()
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: %v", errPanic, p)
+		}
+	}()
 	return e.finishIndex(q, locking, work)
 }
 
@@ -131,7 +147,7 @@ func (e *Engine) finishIndex(q *op.Context, locking txn.Locking, work indexWork)
 		gone.Cause = errIndexGone
 		return gone
 	case tbl.Index(work.index).State != schema.IndexBuilding:
-		return nil // the rows were written anew, with all entries
+		return nil // it needs no entries, or the rows were written anew with them
 	}
 	if !work.drop {
 		only := tbl.Clone()
@@ -144,13 +160,15 @@ func (e *Engine) finishIndex(q *op.Context, locking txn.Locking, work indexWork)
 			return err
 		}
 	}
-	if err := t.ChangeTableAside(ctx, tbl.Storage()); err != nil {
+	if err := t.ChangeTableYielding(ctx, tbl.Storage()); err != nil {
 		return err
 	}
 	c := e.Catalog.Begin()
 	tbl = c.View().TableByID(work.table).Clone()
-	if tbl.Index(work.index).State = schema.IndexReady; work.drop {
+	if work.drop {
 		tbl.Indexes = slices.DeleteFunc(tbl.Indexes, func(x schema.Index) bool { return x.ID == work.index })
+	} else {
+		tbl.Index(work.index).State = schema.IndexReady
 	}
 	if _, err := c.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{tbl}}); err != nil {
 		return ddl.Error(err, tbl)

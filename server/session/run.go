@@ -210,7 +210,7 @@ func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool,
 				err = s.attempt(ctx, p, limit, last, w)
 			}
 		}
-		if err == nil || !alone || attempt == retriesMax || !s.retryable(err) || !w.Rewind(mark) {
+		if err == nil || !alone || p.committed || attempt == retriesMax || !s.retryable(err) || !w.Rewind(mark) {
 			return err
 		}
 		p.close()
@@ -311,7 +311,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		}
 	}
 	if n := concurrent(plan.Plan); n != nil {
-		err = s.buildConcurrently(ctx, n)
+		err = s.buildConcurrently(ctx, p, n)
 	} else if last && s.tx.status == txImplicit {
 		err = s.commit(ctx)
 	}

@@ -53,6 +53,7 @@ type portal struct {
 	declared  *declared // of DECLARE, else nil
 	at        time.Time // when it was made
 	done      bool
+	committed bool   // a part of its statement is, so that it cannot be run again
 	tag       string // of a portal that is done and gives rows, else ""
 }
 
