@@ -43,8 +43,13 @@ func draw(inBubble bool) uint32 {
 	if !inBubble {
 		return cheaprand()
 	}
+	return uint32(nextOfSeed())
+}
+
+//go:nosplit
+func nextOfSeed() uint64 {
 	turns.state += 0x9e3779b97f4a7c15
-	return uint32(scramble(turns.state))
+	return scramble(turns.state)
 }
 
 // endsTurn reports whether a goroutine gives up its turn for what it waits for.
