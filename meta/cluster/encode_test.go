@@ -93,3 +93,10 @@ func again[ID, T any](b []byte, id ID, decode func(ID, []byte) (*T, error), enco
 	}
 	return v, encode(nil, v), nil
 }
+
+// Counts are estimates: one below zero is read as none.
+func TestNegativeCounts(t *testing.T) {
+	counts, err := decodeCounts(appendCounts(nil, []ShardCount{{Rows: -1, Bytes: -7}}))
+	require.NoError(t, err)
+	require.Equal(t, []ShardCount{{}}, counts)
+}

@@ -130,8 +130,9 @@ func decodeCounts(src []byte) ([]ShardCount, error) {
 		c.ID.Start = start
 		c.ID.Partition = uint16(r.uvarint(math.MaxUint16))
 		c.ID.Sequence = uint16(r.uvarint(math.MaxUint16))
-		c.Rows = int64(r.uvarint(math.MaxInt64))
-		c.Bytes = int64(r.uvarint(math.MaxInt64))
+		// A count that has gone wrong is no reason to refuse the metadata, without which no node starts.
+		c.Rows = max(0, int64(r.uvarint(math.MaxUint64)))
+		c.Bytes = max(0, int64(r.uvarint(math.MaxUint64)))
 		c.MinTime = start + r.varint()
 		c.MaxTime = start + r.varint()
 	}
