@@ -31,7 +31,30 @@ import (
 // built many times.
 func Build(n physical.Node, env *Env) (op.Operator, error) {
 	b := &builder{env: env, ctes: map[int]*values.CTE{}}
-	return b.build(n)
+	root, err := b.build(n)
+	for _, t := range b.written {
+		if t.writers > 1 {
+			write.Share(t.operators)
+		}
+	}
+	return root, err
+}
+
+// written is a table that a plan writes, with the operators that do so and the Conflicts before them.
+type written struct {
+	table     schema.TableID
+	writers   int
+	operators []write.Sharer
+}
+
+// writes notes that an operator is one of these.
+func (b *builder) writes(t *schema.Table, o write.Sharer) *written {
+	i := slices.IndexFunc(b.written, func(w written) bool { return w.table == t.ID })
+	if i < 0 {
+		i, b.written = len(b.written), append(b.written, written{table: t.ID})
+	}
+	b.written[i].operators = append(b.written[i].operators, o)
+	return &b.written[i]
 }
 
 // builder makes the operators of one plan, or one worker's share of it.
@@ -46,6 +69,8 @@ type builder struct {
 	work map[int]*values.Work
 	// ctes are the WITH queries of the statement that are computed once.
 	ctes map[int]*values.CTE
+	// written is of the builder of the whole plan: nothing writes below a Gather, an Apply or a recursion.
+	written []written
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -212,7 +237,12 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		return made(write.NewConflict(in, inputTypes(n), b.env.Txn, n))
+		c, err := write.NewConflict(in, inputTypes(n), b.env.Txn, n)
+		if err != nil {
+			return nil, err
+		}
+		b.writes(n.Table, c)
+		return c, nil
 	case *physical.Upsert:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -368,12 +398,14 @@ func made[O op.Operator](o O, err error) (op.Operator, error) {
 // writer has the foreign keys of a table, and those that refer to it, hear of what a writer does.
 func (b *builder) writer(t *schema.Table, w interface {
 	op.Operator
+	write.Sharer
 	Watch(k write.Keys)
 }, err error,
 ) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.writes(t, w).writers++
 	if b.env.Keys != nil && len(t.ForeignKeys)+len(t.Referrers) > 0 {
 		w.Watch(b.env.Keys(t))
 	}

@@ -18,6 +18,7 @@ type Conflict struct {
 	store    Store
 	node     *physical.Conflict
 	arbiters []arbiter
+	shared   *shared // nil if one operator alone writes the table
 
 	derive  *Deriver
 	q       *op.Context
@@ -32,19 +33,44 @@ type Conflict struct {
 	gathered vector.Window
 }
 
-// arbiter is a unique index that is asked, or the primary key.
-type arbiter struct {
+// uniqueKey says where a unique index, or the primary key, has its keys among the columns of a table and what derives from them.
+type uniqueKey struct {
 	index schema.TableID
-	cols  []int // of the input with what derives from it: its keys
-	pred  int   // where the predicate is, -1 for none
-	nulls bool  // NULLs are equal
+	cols  []int
+	types []types.Type // of cols
+	pred  int          // where the predicate is, -1 for none
+	nulls bool         // NULLs are equal
+}
+
+// of returns the keys among such columns.
+func (k *uniqueKey) of(cols []*vector.Vector) []*vector.Vector {
+	keys := make([]*vector.Vector, len(k.cols))
+	for i, o := range k.cols {
+		keys[i] = cols[o]
+	}
+	return keys
+}
+
+// holds reports whether a row's keys must be its own.
+func (k *uniqueKey) holds(cols []*vector.Vector, row int) bool {
+	if k.pred >= 0 && (cols[k.pred].IsNull(row) || !cols[k.pred].Bool(row)) {
+		return false
+	}
+	return k.nulls || !slices.ContainsFunc(k.cols, func(o int) bool { return cols[o].IsNull(row) })
+}
+
+// arbiter is one that is asked.
+type arbiter struct {
+	uniqueKey
 	// seen numbers the keys of the rows proposed so far; made says which of them this
 	// statement inserts.
 	seen *hash.Table
 	made []bool
 	ids  []uint32
-	// in is where the batch's rows collide, by their place in the selection.
-	in *vector.Builder
+	// in is where the batch's rows collide, by their place in the selection, and blocked whether they do.
+	in      *vector.Builder
+	blocked []bool
+	stored  *hash.Table // the keys that all writers of the statement have stored; nil if it has one
 }
 
 // NewConflict returns the operator of a Conflict over input, whose columns have the
@@ -66,15 +92,14 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 	c.old = vector.NewBuilder(kinds...)
 	for _, id := range n.Arbiters {
 		x := n.Table.Index(id)
-		a := arbiter{index: id, pred: -1, cols: n.Table.Key, nulls: x != nil && x.NullsNotDistinct, in: vector.NewBuilder(vector.Bytes), ids: make([]uint32, vector.MaxRows)}
+		k := uniqueKey{index: id, pred: -1, cols: n.Table.Key, nulls: x != nil && x.NullsNotDistinct}
 		if x != nil {
-			a.cols, a.pred = n.Table.Places(x)
+			k.cols, k.pred = n.Table.Places(x)
 		}
-		var keys []types.Type
-		for _, o := range a.cols {
-			keys = append(keys, in[o])
+		for _, o := range k.cols {
+			k.types = append(k.types, in[o])
 		}
-		a.seen = hash.New(keys)
+		a := arbiter{uniqueKey: k, seen: hash.New(k.types), in: vector.NewBuilder(vector.Bytes), ids: make([]uint32, vector.MaxRows)}
 		c.arbiters = append(c.arbiters, a)
 	}
 	return c, nil
@@ -137,33 +162,24 @@ func (c *Conflict) ask(b *vector.Batch) error {
 		if err := c.store.Conflicts(c.q.Go, c.node.Table, a.index, b, a.in); err != nil {
 			return err
 		}
-		keys := make([]*vector.Vector, len(a.cols))
-		for k, o := range a.cols {
-			keys[k] = b.Cols[o]
-		}
+		keys := a.of(b.Cols)
 		if err := a.seen.Map(a.ids, keys, b.Rows()); err != nil {
 			return err
 		}
 		for len(a.made) < a.seen.Len() {
 			a.made = append(a.made, false)
 		}
-		if a.pred >= 0 {
-			for r := range b.Len {
-				if p := b.Cols[a.pred]; p.IsNull(r) || !p.Bool(r) {
-					a.ids[r] = hash.None
-				}
+		in := a.in.Columns()[0]
+		a.blocked = a.blocked[:0]
+		for r := range b.Len {
+			a.blocked = append(a.blocked, !in.IsNull(r))
+			if !a.holds(b.Cols, r) {
+				a.ids[r] = hash.None
 			}
 		}
-		if !a.nulls {
-			for _, k := range keys {
-				if k.Nulls == nil {
-					continue
-				}
-				for r := range b.Len {
-					if k.IsNull(r) {
-						a.ids[r] = hash.None
-					}
-				}
+		if c.shared != nil {
+			if err := c.shared.update(a, keys, b.Rows()); err != nil {
+				return err
 			}
 		}
 		used += a.seen.Bytes() + int64(cap(a.made))
@@ -195,7 +211,7 @@ func (c *Conflict) claim(row int) {
 // free reports whether a row collides with none, and claims its keys then.
 func (c *Conflict) free(row int) bool {
 	for i := range c.arbiters {
-		if !c.arbiters[i].in.Columns()[0].IsNull(row) {
+		if c.arbiters[i].blocked[row] {
 			return false
 		}
 	}
@@ -214,8 +230,8 @@ func (c *Conflict) resolve(b *vector.Batch) (*vector.Batch, error) {
 	for r := range b.Len {
 		d := vector.NullDatum
 		for i := range c.arbiters {
-			if v := c.arbiters[i].in.Columns()[0]; !v.IsNull(r) {
-				d = vector.StringDatum(string(v.Bytes(r)))
+			if a := &c.arbiters[i]; a.blocked[r] {
+				d = vector.StringDatum(string(a.in.Columns()[0].Bytes(r)))
 				break
 			}
 		}

@@ -51,7 +51,7 @@ func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 	if err := u.changed(old, cols, b.Rows()); err != nil {
 		return nil, err
 	}
-	rows, err := u.after.Derive(u.q, &u.rows)
+	rows, err := u.storable(&u.rows)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,12 @@ func newOnce(joined bool) once {
 	if !joined {
 		return once{}
 	}
-	return once{seen: hash.New([]types.Type{types.Of(types.Tid)}), ids: make([]uint32, vector.MaxRows)}
+	return onceIn(newLocators())
+}
+
+// onceIn returns one that lets none through that is in seen.
+func onceIn(seen *hash.Table) once {
+	return once{seen: seen, ids: make([]uint32, vector.MaxRows), sel: []uint16{}} // nil would select all rows
 }
 
 func (o *once) first(b *vector.Batch, account *op.Account) (*vector.Batch, error) {

@@ -27,7 +27,7 @@ func NewUpsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	if err != nil {
 		return nil, err
 	}
-	u := &Upsert{writer: w, seen: hash.New([]types.Type{types.Of(types.Tid)}), twice: secondTime(), ids: make([]uint32, vector.MaxRows)}
+	u := &Upsert{writer: w, seen: newLocators(), twice: secondTime(), ids: make([]uint32, vector.MaxRows)}
 	u.apply = u.upsert
 	return u, nil
 }
@@ -50,7 +50,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 		if err := u.changed(nil, cols, u.rows.Rows()); err != nil {
 			return nil, err
 		}
-		rows, err := u.after.Derive(u.q, &u.rows)
+		rows, err := u.storable(&u.rows)
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 	if err := u.changed(old, cols, u.rows.Rows()); err != nil {
 		return nil, err
 	}
-	rows, err := u.after.Derive(u.q, &u.rows)
+	rows, err := u.storable(&u.rows)
 	if err != nil {
 		return nil, err
 	}

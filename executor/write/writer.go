@@ -50,7 +50,8 @@ type writer struct {
 	given    int // rows of kept
 	window   vector.Window
 	old      stored
-	keys     Keys // nil for nobody
+	keys     Keys    // nil for nobody
+	shared   *shared // nil if it alone writes the table
 	// after derives for rows to be stored, before for stored ones.
 	after, before *Deriver
 }
@@ -131,13 +132,23 @@ func (w *writer) run() error {
 		if err != nil {
 			return err
 		}
+		used := w.kept.Bytes()
 		if err := w.kept.Append(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}); err != nil {
 			return err
 		}
-		if err := w.account.Set(w.kept.Bytes()); err != nil {
+		if err := w.account.Set(w.account.Used() + w.kept.Bytes() - used); err != nil {
 			return err
 		}
 	}
+}
+
+// storable returns rows that are about to be stored as the Store takes them.
+func (w *writer) storable(b *vector.Batch) (*vector.Batch, error) {
+	b, err := w.after.Derive(w.q, b)
+	if err != nil {
+		return nil, err
+	}
+	return b, w.shared.stored(b, w.account)
 }
 
 // reusable is Reusable of the operators that keep no rows.
