@@ -42,7 +42,7 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 {
 		return ErrCorrupt
 	}
-	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes}
+	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}
 	rows, payload := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[16:])
 	c.least, c.step = int64(binary.LittleEndian.Uint64(b[24:])), int64(binary.LittleEndian.Uint64(b[32:]))
 	exponents := byte(vector.FloatScale)
@@ -80,9 +80,9 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 
 // Share makes c the view that of is, which must not be opened anew. Both may decode at once.
 func (c *Chunk) Share(of *Chunk) {
-	temp, words := c.temp, c.words
+	temp, words, sums := c.temp, c.words, c.sums
 	*c = *of
-	c.temp, c.words = temp, words
+	c.temp, c.words, c.sums = temp, words, sums
 }
 
 // Memory returns how many bytes a chunk takes beside those that it was opened on, about.

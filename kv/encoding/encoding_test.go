@@ -267,7 +267,7 @@ func TestExceptions(t *testing.T) {
 	forms := map[vector.Form]bool{}
 	for from := range 2900 {
 		to := from + 1 + r.IntN(100)
-		c.DecodeSums(from, to, &out)
+		c.DecodeSums(from, to, nil, &out)
 		forms[out.Form] = true
 		if out.Unpack(); out.Form == vector.Scaled {
 			out.F64 = make([]float64, out.Len)
@@ -394,7 +394,7 @@ func BenchmarkEncode(b *testing.B) {
 	}
 }
 
-// What DecodeSums gives adds up to what DecodeDecimals has, in any stretch and at any width, and so it does
+// What DecodeSums gives adds up to what DecodeDecimals has, in any stretch, without any rows and at any width, and so it does
 // when it is unpacked.
 func TestDecodeSums(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
@@ -414,8 +414,17 @@ func TestDecodeSums(t *testing.T) {
 			for range 50 {
 				from := r.IntN(1000)
 				to := from + 1 + r.IntN(1000-from)
+				var without []uint16
+				for row, most := 0, 1<<r.IntN(12); row < to-from-1; row++ {
+					if r.IntN(most+1) == 0 {
+						without = append(without, uint16(row))
+					}
+				}
 				c.DecodeDecimals(from, to, &want)
-				c.DecodeSums(from, to, &out)
+				want.Remove(without)
+				want.Nulls = slices.Clone(want.Nulls)
+				c.DecodeSums(from, to, without, &out)
+				to -= len(without)
 				require.NoError(t, vector.Verify(&vector.Batch{Len: to - from, Cols: []*vector.Vector{&out}}))
 				require.Equal(t, !nulls && want.Form == vector.Scaled, out.Form == vector.Packed)
 				if out.Form == vector.Packed {
@@ -454,7 +463,7 @@ func BenchmarkSum(b *testing.B) {
 				var out vector.Vector
 				sum := int64(0)
 				for b.Loop() {
-					if c.DecodeSums(0, 4096, &out); packed {
+					if c.DecodeSums(0, 4096, nil, &out); packed {
 						for from := 0; from < 4096; from += run {
 							sum += out.Ints.Sum(from, min(from+run, 4096))
 						}

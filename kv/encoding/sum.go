@@ -7,33 +7,69 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// DecodeSums is DecodeDecimals, but that floats may come in Form Packed, valid until the next call.
-func (c *Chunk) DecodeSums(from, to int, out *vector.Vector) {
+// DecodeSums is DecodeDecimals without some rows, which rise and count from from. Floats may come in Form
+// Packed, valid until the next call.
+func (c *Chunk) DecodeSums(from, to int, without []uint16, out *vector.Vector) {
 	if !c.allDecimals(from, to) || c.nulls != nil {
 		c.DecodeDecimals(from, to, out)
+		out.Remove(without)
 		return
 	}
-	c.sums = sums{c, from}
-	*out = vector.Vector{Kind: c.kind, Form: vector.Packed, Exp: c.exponent, Len: to - from, Ints: &c.sums, I64: out.I64, F64: out.F64}
+	c.sums = sums{chunk: c, from: from, without: append(c.sums.without[:0], without...)}
+	*out = vector.Vector{Kind: c.kind, Form: vector.Packed, Exp: c.exponent, Len: to - from - len(without), Ints: &c.sums, I64: out.I64, F64: out.F64}
 }
 
-// sums are the integers of a chunk from row from on.
+// sums are the integers of a chunk from row from on, without some.
 type sums struct {
-	chunk *Chunk
-	from  int
+	chunk   *Chunk
+	from    int
+	without []uint16
+	passed  int // of them, by the last Sum: the next usually goes on from there
 }
 
 var _ vector.Integers = (*sums)(nil)
 
-// Sum is that of vector.Integers.
+// Sum is that of vector.Integers. It adds up the rows that are left out too, and takes them off again.
 func (s *sums) Sum(from, to int) int64 {
 	c := s.chunk
-	return int64(to-from)*c.least + c.step*int64(c.ints.sum(s.from+from, s.from+to))
+	if from == to {
+		return 0
+	}
+	first := s.before(from)
+	end := s.before(to - 1)
+	sum := c.ints.sum(s.from+from+first, s.from+to+end)
+	for _, row := range s.without[first:end] {
+		sum -= c.ints.at(s.from + int(row))
+	}
+	return int64(to-from)*c.least + c.step*int64(sum)
+}
+
+// before returns how many rows are left out before one that is not.
+func (s *sums) before(row int) int {
+	n := s.passed
+	for n > 0 && int(s.without[n-1])-(n-1) > row {
+		n--
+	}
+	for n < len(s.without) && int(s.without[n])-n <= row {
+		n++
+	}
+	s.passed = n
+	return n
 }
 
 // Decode is that of vector.Integers.
 func (s *sums) Decode(dst []int64) {
-	unpack(&s.chunk.ints, dst, s.from, s.chunk.least, s.chunk.step, 0)
+	c := s.chunk
+	if len(s.without) == 0 || len(dst) == 0 {
+		unpack(&c.ints, dst, s.from, c.least, c.step, 0)
+		return
+	}
+	without := s.without[:s.before(len(dst)-1)]
+	c.temp = grown(c.temp, len(dst)+len(without))
+	unpack(&c.ints, c.temp, s.from, c.least, c.step, 0)
+	all := vector.Vector{Kind: vector.Int64, Len: len(c.temp), I64: c.temp}
+	all.Remove(without)
+	copy(dst, all.I64)
 }
 
 // sum returns the sum of values [from, to), of up to 57 bits each beside their bases: several of them are in one

@@ -615,24 +615,22 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		first, h = w.place(from)
 		last, k = w.place(to - 1)
 	}
+	c := w.columnar
+	c.near = c.near[:0]
+	for _, r := range w.hidden[h:k] {
+		c.near = append(c.near, r-uint16(first))
+	}
 	switch {
-	case s.sums && h == k:
-		ch.DecodeSums(w.from+first, w.from+last+1, out)
+	case s.sums:
+		ch.DecodeSums(w.from+first, w.from+last+1, c.near, out)
+		return nil
 	case s.decimals:
 		ch.DecodeDecimals(w.from+first, w.from+last+1, out)
 	default:
 		ch.Decode(w.from+first, w.from+last+1, out)
 	}
-	if w.columnar.scan.spec.Columns[col] == Locator { // nothing is hidden
+	if c.scan.spec.Columns[col] == Locator { // nothing is hidden
 		w.toLocators(from, out)
-	}
-	if h == k {
-		return nil
-	}
-	c := w.columnar
-	c.near = c.near[:0]
-	for _, r := range w.hidden[h:k] {
-		c.near = append(c.near, r-uint16(first))
 	}
 	out.Remove(c.near)
 	return nil

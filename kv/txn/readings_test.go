@@ -52,15 +52,20 @@ func BenchmarkReadings(b *testing.B) {
 			})
 		})
 		whole.Decimals, whole.Sums = []int{0}, []int{0}
-		b.Run(name+"/sum of coefficients", func(b *testing.B) {
-			beside(b, rows, func() {
+		coefficientsOf := func(b *testing.B) {
+			scan := func() {
 				e.scan(whole, func(_ *Morsel, out []vector.Vector) {
-					ints += out[0].Ints.Sum(0, out[0].Len)
+					if v := &out[0]; v.Form == vector.Packed {
+						ints += v.Ints.Sum(0, v.Len)
+					} else { // rows that have changed
+						sum += sumOf(v.F64[:v.Len])
+					}
 				})
-			}, func() {
-				ints += sumOf(coefficients)
-			})
-		})
+			}
+			scan() // the first one finds the changes
+			beside(b, rows, scan, func() { ints += sumOf(coefficients) })
+		}
+		b.Run(name+"/sum of coefficients", coefficientsOf)
 		for _, columns := range []int{1, 10} {
 			spec := Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 			for i := range columns {
@@ -114,16 +119,7 @@ func BenchmarkReadings(b *testing.B) {
 			continue
 		}
 		e.changeOne(tbl, 100)
-		b.Run(name+"/sum of coefficients, one of 100 changed", func(b *testing.B) {
-			beside(b, rows, func() {
-				e.scan(whole, func(_ *Morsel, out []vector.Vector) {
-					out[0].Unpack()
-					ints += sumOf(out[0].I64)
-				})
-			}, func() {
-				ints += sumOf(coefficients)
-			})
-		})
+		b.Run(name+"/sum of coefficients, one of 100 changed", coefficientsOf)
 	}
 }
 
