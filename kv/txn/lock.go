@@ -184,13 +184,10 @@ func (t *Txn) optional(err error) error {
 // Unlocked reports whether the transaction has written, while it locked early, what it could not lock.
 func (t *Txn) Unlocked() bool { return t.unlocked }
 
-// lockWritten locks rows that are about to be changed, if the transaction locks early.
+// lockWritten locks rows that are about to be changed.
 // It reports whether they can be: after a change by others they are only locked, since
 // the statement will begin again.
 func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength) (ok bool, err error) {
-	if !w.t.Early {
-		return true, nil
-	}
 	k := locker{w: w, strength: s}
 	var at located
 	for _, row := range rows {

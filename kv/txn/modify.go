@@ -54,8 +54,10 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err != nil {
 		return err
 	}
-	if ok, err := w.lockWritten(ctx, locators, rows.Selection(), replica.Update); !ok || err != nil {
-		return t.fail(err)
+	if t.Early {
+		if ok, err := w.lockWritten(ctx, locators, rows.Selection(), replica.Update); !ok || err != nil {
+			return t.fail(err)
+		}
 	}
 	own, err := w.ownKeys()
 	if err != nil {
@@ -143,23 +145,47 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return nil
 	}
 	w.load(b, rows)
-	if ok, err := w.lockWritten(ctx, locators, rows, w.strengthOf(locators, rows)); !ok || err != nil {
+	strength, err := w.strengthOf(locators, old, rows)
+	if err != nil {
 		return t.fail(err)
+	}
+	// Commit could not tell that another key of a unique index needs more than any other change.
+	if t.Early || strength == replica.Update && len(w.tbl.Indexes) > 0 {
+		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
+			return t.fail(err)
+		}
 	}
 	return t.fail(w.update(ctx, locators, b, old, rows))
 }
 
-// strengthOf returns how loaded rows must be locked before they take the place of those
-// that locators name: who needs a row for its key alone does not mind if that stays.
-func (w *table) strengthOf(locators *vector.Vector, rows []uint16) replica.Strength {
-	if len(w.tbl.Key) > 0 {
-		for _, row := range rows {
-			if _, _, key, err := mvcc.SplitLocator(locators.Bytes(int(row))); err != nil || !w.sameKey(int(row), key) {
-				return replica.Update
+// strengthOf returns how loaded rows must be locked before they take the place of those that locators name, which
+// are old. Who needs a row for its keys alone does not mind if these stay, and the row stays where his lock is.
+func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []uint16) (_ replica.Strength, err error) {
+	var at located
+	for _, row := range rows {
+		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil || w.moves(int(row), &at) {
+			return replica.Update, err
+		}
+		for i := range w.entries.list {
+			x := &w.entries.list[i]
+			if !x.referable() {
+				continue
+			}
+			if w.entries.key, _ = x.appendKeys(w.entries.key[:0], old.Cols, int(row)); !bytes.Equal(w.entries.key, w.entryKey(i, row)) {
+				return replica.Update, nil
 			}
 		}
 	}
-	return replica.NoKeyUpdate
+	return replica.NoKeyUpdate, nil
+}
+
+// moves reports whether a loaded row belongs elsewhere than the stored one that it replaces, or under another key.
+func (w *table) moves(row int, at *located) bool {
+	to := w.route.placeOf(w.enc.Columns(), row, place{}, 0)
+	if len(w.route.hashed) == 0 && to.partition == w.route.any && at.shard.Partition < schema.IndexPartition {
+		to.partition = at.shard.Partition // any partition will do
+	}
+	return to != at.place() || !w.sameKey(row, at.rowKey)
 }
 
 func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vector.Batch, rows []uint16) error {
@@ -192,7 +218,6 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 		stay = stay[:0]
 		return err
 	}
-	cols := w.enc.Columns()
 	for _, row := range rows {
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
 			return err
@@ -200,11 +225,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 		if ids != nil {
 			ids[row] = rowIDOf(at.rowKey)
 		}
-		to := w.route.placeOf(cols, int(row), place{}, 0)
-		if len(w.route.hashed) == 0 && to.partition == w.route.any && at.shard.Partition < schema.IndexPartition {
-			to.partition = at.shard.Partition // any partition will do
-		}
-		if to != at.place() || !w.sameKey(int(row), at.rowKey) {
+		if w.moves(int(row), &at) {
 			move = append(move, row)
 			if len(w.entries.list) > 0 {
 				if err := w.dropEntries(ctx, ownEntries, &at, old.Cols, int(row)); err != nil {

@@ -485,7 +485,7 @@ func (t *Txn) Savepoint() Mark {
 }
 
 // RollbackTo undoes what was written since m, and gives back the locks taken since. m
-// stays valid; marks taken after m are not. Scans must be closed. After an error the transaction can only be rolled
+// stays valid; marks taken after m are not. Scans that began after m must be closed. After an error the transaction can only be rolled
 // back.
 func (t *Txn) RollbackTo(m Mark) error {
 	if t.done {

@@ -481,10 +481,23 @@ func (s *Session) absent(ctx context.Context, set *keySet, keys []int, locks boo
 			}
 		})
 	}
-	if locks {
-		err = look()
-	} else {
+	if !locks {
 		err = s.tx.txn.Newest(look)
+	} else if err = look(); errors.As(err, new(*txn.ConflictError)) && s.tx.txn.Snapshot() != 0 {
+		// A row has changed since the snapshot. That is no matter if it has kept its key.
+		conflict := err
+		locks = false
+		if err = look(); err == nil {
+			seen := slices.Clone(found)
+			locks = true
+			err = s.tx.txn.Newest(look)
+			for i := range found {
+				if err == nil && seen[i] && !found[i] {
+					err = conflict
+				}
+				found[i] = seen[i]
+			}
+		}
 	}
 	for i, f := range found {
 		if !f {
