@@ -2,10 +2,13 @@ package recovery
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -44,4 +47,51 @@ func TestLargeRows(t *testing.T) {
 	for id, size := range sizes {
 		require.True(t, bytes.Equal(noise[:size], bodies[id]), "message %d", id)
 	}
+}
+
+// A COPY of more than a transaction may write is refused whole, and goes in with copy_from_atomic = off. When that
+// fails it tells how many rows are committed.
+func TestCopyInPieces(t *testing.T) {
+	s := fastitest.Start(t, "--memory", "--max-txn-bytes", "16MiB")
+	config, err := pgx.ParseConfig(s.DSN())
+	require.NoError(t, err)
+	var notice string
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notice = n.Message }
+	c, err := pgx.ConnectConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, c.Close(t.Context())) }()
+	exec := func(sql string) {
+		_, err := c.Exec(t.Context(), sql)
+		require.NoError(t, err)
+	}
+	const rows = 30000
+	var data strings.Builder
+	for i := range rows {
+		fmt.Fprintf(&data, "%d\t%01000d\n", i, i)
+	}
+	load := func(more string) (int64, error) {
+		tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data.String()+more), "COPY m FROM STDIN")
+		return tag.RowsAffected(), err
+	}
+	exec("CREATE TABLE m (id int PRIMARY KEY, body text)")
+	_, err = load("")
+	require.Equal(t, "54000", sqlstate(err))
+	require.Zero(t, count(t, c, "SELECT count(*) FROM m"))
+
+	exec("SET copy_from_atomic = off")
+	_, err = load("7\tagain\n")
+	require.Equal(t, "23505", sqlstate(err))
+	kept := count(t, c, "SELECT count(*) FROM m")
+	require.Equal(t, fmt.Sprintf("the first %d rows are committed", kept), notice)
+	require.Equal(t, kept-1, count(t, c, "SELECT max(id)::int8 FROM m"))
+
+	exec("TRUNCATE m")
+	n, err := load("")
+	require.NoError(t, err)
+	require.EqualValues(t, rows, n)
+	require.EqualValues(t, rows, count(t, c, "SELECT count(*) FROM m WHERE body::numeric = id"))
+
+	exec("BEGIN")
+	_, err = load("")
+	require.Equal(t, "25001", sqlstate(err))
 }

@@ -21,6 +21,9 @@ func functionName(n ast.Name) (string, error) {
 	if len(n.Parts) > 1 {
 		ns := n.Parts[len(n.Parts)-2]
 		helper := ns == "information_schema" && strings.HasPrefix(n.Parts[len(n.Parts)-1], "_pg_")
+		if ns == "fasti" && n.Parts[len(n.Parts)-1] == "compact" {
+			return "fasti_compact", nil
+		}
 		if ns != "pg_catalog" && ns != "public" && !helper {
 			return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
 		}

@@ -81,6 +81,10 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 		c.Cache, err = ParseSize(s)
 		return err
 	})
+	set.Func("max-txn-bytes", "`size` of what one transaction may write (default 1GiB)", func(s string) (err error) {
+		c.MaxTxnBytes, err = ParseSize(s)
+		return err
+	})
 	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the certificate for SQL clients (default one that nobody vouches for)")
 	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with its key")
 	set.BoolVar(&c.Insecure, "insecure", false, "let SQL clients of other machines in without TLS and passwords")
@@ -144,6 +148,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Cache < 8<<20 {
 		complain("--cache=%d: at least 8MiB", c.Cache)
+	}
+	if c.MaxTxnBytes < 1<<20 {
+		complain("--max-txn-bytes=%d: at least 1MiB", c.MaxTxnBytes)
 	}
 	if c.Groups < 1 || c.Groups > 256 {
 		complain("%d groups: 1 to 256", c.Groups)

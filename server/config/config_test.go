@@ -40,6 +40,7 @@ func TestParse(t *testing.T) {
 		{[]string{"--roles", "data"}, "--roles=data"},
 		{[]string{"--roles", "cook"}, `unknown role "cook"`},
 		{[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key belong together"},
+		{[]string{"--max-txn-bytes", "1KB"}, "--max-txn-bytes=1000"},
 		{[]string{"--cache", "1"}, "--cache=1"},
 		{[]string{"--cache", "much"}, "much"},
 		{[]string{"extra"}, `"extra"`},

@@ -34,6 +34,8 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		return func(_ *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return f.blockers(replica.SessionID(args[0].I), types.Of(sig.Result))
 		}
+	case sig != nil && sig.Name == "fasti_compact":
+		return f.s.compact
 	case sig == nil || !strings.Contains(sig.Name, "advisory"):
 		return f.Reader.Function(id)
 	}

@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -46,9 +48,12 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	s.foreign.now = nil
 	var rows int64
 	if st.From {
-		rows, err = s.copyFrom(ctx, plan, options, w)
+		rows, err = s.copyFrom(ctx, p.statement, plan, options, w)
 	} else {
 		rows, err = s.copyTo(ctx, plan, options, w)
+	}
+	if err == nil && s.outdated() { // it cannot begin again
+		err = txn.ErrConflict
 	}
 	if err == nil {
 		err = s.enforce(ctx)
@@ -87,26 +92,69 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 // copyFrom feeds the client's rows into the plan, an insert over physical.Input.
 // What is wrong with the options or the table is said before the client is asked
 // for data.
-func (s *Session) copyFrom(ctx context.Context, plan *plan, options copyio.Options, w *pgwire.Writer) (int64, error) {
+func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	values, err := s.valuesNow()
 	if err != nil {
 		return 0, err
 	}
-	var in *pgwire.CopyIn
-	next := func() ([]byte, error) { return in.Next() }
-	reader, err := copyio.NewReader(next, options, plan.Copy.Table.Name, copyColumns(plan.Fields), values)
-	if err != nil {
+	source := &copySource{inPieces: s.vars.must("copy_from_atomic") == "off"}
+	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
+		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
+	}
+	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), values); err != nil {
 		return 0, err
 	}
-	c, err := s.open(ctx, plan.Prepared, nil, &copySource{reader})
+	for committed := int64(0); ; {
+		rows, err := s.copyPiece(ctx, plan, source, options, w)
+		if err == nil && source.more {
+			if err = s.commitPiece(ctx); err == nil {
+				committed += rows
+				plan, err = s.nextPiece(ctx, st, plan)
+			}
+		}
+		if err != nil && committed > 0 {
+			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
+		}
+		if err != nil || !source.more {
+			return committed + rows, err
+		}
+	}
+}
+
+// copyPiece inserts the rows that the source gives until it ends.
+func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (int64, error) {
+	c, err := s.open(ctx, plan.Prepared, nil, source)
 	if err != nil {
 		return 0, err
 	}
 	defer c.close()
-	if in, err = w.CopyIn(ctx, len(plan.Fields), options.Binary()); err != nil {
-		return 0, err
+	if source.in == nil {
+		if source.in, err = w.CopyIn(ctx, len(plan.Fields), options.Binary()); err != nil {
+			return 0, err
+		}
 	}
 	return c.drain(ctx, w)
+}
+
+func (s *Session) commitPiece(ctx context.Context) error {
+	if err := s.enforce(ctx); err != nil {
+		return err
+	}
+	return s.commit(ctx)
+}
+
+// nextPiece begins the transaction of the next piece, and returns its plan.
+func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*plan, error) {
+	s.enter()
+	s.tx.statements, s.tx.ran, s.tx.alone, s.foreign.now = 1, 1, true, nil
+	p, err := s.settled(ctx, st, last)
+	if err != nil {
+		return nil, err
+	}
+	if p.Copy.Table.ID != last.Copy.Table.ID || !slices.Equal(p.Fields, last.Fields) {
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", last.Copy.Table.Name)
+	}
+	return p, s.writable(p)
 }
 
 func copyColumns(fields []physical.Field) []copyio.Column {
@@ -117,12 +165,35 @@ func copyColumns(fields []physical.Field) []copyio.Column {
 	return columns
 }
 
-// copySource gives the batches of a COPY to the plan.
-type copySource struct{ reader *copyio.Reader }
+// pieceBytes is after how much of the client's data a COPY commits that is not atomic.
+const pieceBytes = 8 << 20
 
-func (s *copySource) Open(*op.Context) error { return nil }
+// copySource gives the batches of a COPY to the plan: all, or inPieces some after each Open.
+type copySource struct {
+	in       *pgwire.CopyIn
+	reader   *copyio.Reader
+	inPieces bool
+	bytes    int  // that have come for this piece
+	more     bool // it has ended before the rows have
+}
 
-func (s *copySource) Next() (*vector.Batch, error) { return s.reader.Next() }
+func (s *copySource) read() ([]byte, error) {
+	data, err := s.in.Next()
+	s.bytes += len(data)
+	return data, err
+}
+
+func (s *copySource) Open(*op.Context) error {
+	s.bytes, s.more = 0, false
+	return nil
+}
+
+func (s *copySource) Next() (*vector.Batch, error) {
+	if s.more = s.inPieces && s.bytes >= pieceBytes; s.more {
+		return nil, nil
+	}
+	return s.reader.Next()
+}
 
 func (s *copySource) Close() error { return nil }
 

@@ -62,7 +62,8 @@ func (s *Session) translate(err error) error {
 	case errors.As(err, &large) && large.What != "":
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "%s is too big: size %d, maximum size %d", large.What, large.Size, large.Limit)
 	case errors.As(err, &large):
-		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction exceeds the limit of %d bytes", large.Limit)
+		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction exceeds the limit of %d bytes", large.Limit).
+			WithHint("The server's --max-txn-bytes sets it. With copy_from_atomic = off, COPY commits piece by piece.")
 	case errors.Is(err, etcd.ErrTooLarge):
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction changes too many objects of the catalog")
 	case errors.As(err, &damaged):

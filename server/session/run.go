@@ -290,6 +290,15 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if limit > 0 && columns != nil {
 		return s.fetch(ctx, p, limit, w)
 	}
+	if columns != nil && plan.Writes && p.cursor.held == nil {
+		// All is written before the first row comes. Once that is sent, it could not begin again.
+		if _, err := p.cursor.advance(-1); err != nil {
+			return err
+		}
+		if s.outdated() {
+			return txn.ErrConflict
+		}
+	}
 	rows, err := p.cursor.drain(ctx, w)
 	if err != nil {
 		return err
@@ -420,6 +429,8 @@ type cursor struct {
 	// cancel ends the context of a cursor that may outlive the call that opened it; else nil.
 	cancel context.CancelCauseFunc
 	tag    string
+	// statement is the number of the one that opened it, in its transaction.
+	statement int
 	// columns, their formats and the encoder; nil when there are no rows to send.
 	columns   []pgwire.Column
 	formats   []int16
@@ -480,7 +491,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	if err != nil {
 		return nil, err
 	}
-	c := &cursor{plan: p, q: q}
+	c := &cursor{plan: p, q: q, statement: s.tx.statements}
 	if c.operators, err = s.build(p, t, input, profile); err != nil {
 		c.close()
 		return nil, err

@@ -38,9 +38,12 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
 	}
 	s.tx.ran++
-	c, err := s.openLasting(ctx, plan.Prepared, p.params)
+	c, err := s.openDeclared(ctx, plan, p, st)
 	switch {
-	case err != nil && s.outdated(): // a table is not any more what was planned
+	case s.outdated(): // a table is not any more what was planned, or a row that it locks
+		if c != nil {
+			c.close()
+		}
 		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
 			return err
 		}
@@ -48,15 +51,31 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 	case err != nil:
 		return err
 	}
-	c.tag, c.columns = plan.Tag, columnsOf(plan)
-	if st.Scroll || st.Hold {
-		c.past = &past{memory: c.q.Memory.Child("cursor")}
-	}
 	s.portals[st.Name] = &portal{
 		name: st.Name, statement: p.statement, cursor: c, at: s.engine.Clock(),
 		declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold},
 	}
 	return nil
+}
+
+// openDeclared starts the plan of a cursor. One that locks rows takes them all at once: when one of them has changed it
+// has to begin again, which it cannot after a FETCH.
+func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *ast.Declare) (*cursor, error) {
+	c, err := s.openLasting(ctx, plan.Prepared, p.params)
+	if err != nil {
+		return nil, err
+	}
+	c.tag, c.columns = plan.Tag, columnsOf(plan)
+	if st.Scroll || st.Hold || plan.Locks != "" {
+		c.past = &past{memory: c.q.Memory.Child("cursor")}
+	}
+	if plan.Locks != "" {
+		if err := c.keepAll(ctx); err != nil {
+			c.close()
+			return nil, err
+		}
+	}
+	return c, nil
 }
 
 // closeStatement is CLOSE; CLOSE ALL leaves the portal that runs it.
@@ -340,21 +359,22 @@ func (s *Session) keepHeld(ctx context.Context) error {
 		if p.declared == nil || !p.declared.hold || p.declared.survives || p.cursor == nil {
 			continue
 		}
-		c := p.cursor
-		unlink := c.link(ctx)
-		row, atEnd := c.row, c.atEnd
-		begun := c.begun
-		_, err := fetching{cursor: c}.ahead(math.MaxInt64)
-		unlink()
-		if err != nil {
-			return err
-		}
-		c.atEnd, c.begun = atEnd, begun
-		c.place(row)
-		if err := c.end(); err != nil {
+		if err := p.cursor.keepAll(ctx); err != nil {
 			return err
 		}
 		p.declared.survives = true
 	}
 	return nil
+}
+
+// keepAll takes the rows that are left into past and ends the plan. The cursor stays where it is.
+func (c *cursor) keepAll(ctx context.Context) error {
+	defer c.link(ctx)()
+	row, begun, atEnd := c.row, c.begun, c.atEnd
+	if _, err := (fetching{cursor: c}).ahead(math.MaxInt64); err != nil {
+		return err
+	}
+	c.begun, c.atEnd = begun, atEnd
+	c.place(row)
+	return c.end()
 }

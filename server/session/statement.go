@@ -465,9 +465,13 @@ func (s *Session) ClosePortal(name string) {
 }
 
 // closePortals closes the portals that end with the transaction.
-func (s *Session) closePortals() {
+func (s *Session) closePortals() { s.closePortalsSince(0) }
+
+// closePortalsSince leaves those too that were running before a statement of the transaction.
+func (s *Session) closePortalsSince(statement int) {
 	for name, p := range s.portals {
-		if p.declared == nil || !p.declared.survives {
+		older := p.cursor != nil && p.cursor.statement < statement
+		if !older && (p.declared == nil || !p.declared.survives) {
 			s.ClosePortal(name)
 		}
 	}

@@ -60,6 +60,8 @@ type savepoint struct {
 	catalog catalog.Point
 	saved   layers
 	keys    waitingKeys
+	// statement is the number of the one that made it, in its transaction.
+	statement int
 }
 
 func (t *transaction) isolationName(s *Session) string {
@@ -229,12 +231,13 @@ func (s *Session) commit(ctx context.Context) error {
 // abandon gives up the data of a transaction that has failed, back to its newest
 // savepoint, and the locks with it; a block stays open for ROLLBACK.
 func (s *Session) abandon() {
-	s.closePortals()
 	n := len(s.tx.points)
 	if n == 0 {
+		s.closePortals()
 		s.release()
 		return
 	}
+	s.closePortalsSince(s.tx.points[n-1].statement)
 	if err := s.tx.txn.RollbackTo(s.tx.points[n-1].mark); err != nil {
 		s.engine.Logger.Warn("rollback to a savepoint failed", "error", err)
 	}
@@ -318,7 +321,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		if s.tx.catalog == nil {
 			s.tx.catalog = s.engine.Catalog.Begin()
 		}
-		s.tx.points = append(s.tx.points, savepoint{st.Name, t.Savepoint(), s.tx.catalog.Point, s.vars.save(), s.foreign.waitingKeys.clone()})
+		s.tx.points = append(s.tx.points, savepoint{st.Name, t.Savepoint(), s.tx.catalog.Point, s.vars.save(), s.foreign.waitingKeys.clone(), s.tx.statements})
 		return "SAVEPOINT", nil
 	case *ast.Release:
 		i, err := s.point(st.Name, "RELEASE SAVEPOINT")
@@ -446,8 +449,8 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	s.closePortals()
 	p := s.tx.points[i]
+	s.closePortalsSince(p.statement)
 	if err := s.tx.txn.RollbackTo(p.mark); err != nil {
 		return s.translate(err)
 	}

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
@@ -86,6 +88,16 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		}
 	}
 	return tag, nil
+}
+
+// compact is fasti.compact: VACUUM FULL of a table, as a function.
+func (s *Session) compact(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+	t := s.view().TableByID(schema.TableID(args[0].I))
+	if t == nil {
+		return vector.NullDatum, sqlerr.New(sqlerr.WrongObjectType, "relation with OID %d is not a table", args[0].I)
+	}
+	_, err := s.vacuum(q.Go, &ast.Vacuum{Options: []string{"full"}, Tables: []ast.Name{{Parts: []string{t.Namespace, t.Name}}}})
+	return vector.StringDatum(""), err // void
 }
 
 // namedTable returns the table of that name, nil for one of the system's.
