@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -225,6 +226,9 @@ func (v *variables) searchPath(user string) []string {
 	var path []string
 	for _, name := range names {
 		if name == "$user" {
+			if user == catalog.Fasti {
+				continue // that schema is not the role's: its views would hide tables named nodes or groups
+			}
 			name = user
 		}
 		if name != "" && !slices.Contains(path, name) {
