@@ -64,9 +64,6 @@ func (b *binder) alterOther(c *change, o *schema.Object, actions []ast.AlterActi
 				return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", a.To)
 			}
 			n.Name = a.To
-			if err := b.renameInDefaults(c, o, n); err != nil {
-				return err
-			}
 		case "OWNER":
 			if err := b.reown(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL); err != nil {
 				return err
@@ -76,9 +73,6 @@ func (b *binder) alterOther(c *change, o *schema.Object, actions []ast.AlterActi
 				return err
 			}
 			n.Namespace = a.To
-			if err := b.renameInDefaults(c, o, n); err != nil {
-				return err
-			}
 		case "RENAME COLUMN":
 			if n.View == nil {
 				return sqlerr.New(sqlerr.WrongObjectType, "cannot rename column of %s \"%s\"", o.Kind, o.Name)
@@ -92,7 +86,7 @@ func (b *binder) alterOther(c *change, o *schema.Object, actions []ast.AlterActi
 			return sqlerr.NotSupported("ALTER %s %s", o.Kind, a.Kind).At(a.Pos)
 		}
 	}
-	return nil
+	return b.followRenames(c)
 }
 
 // moveTo checks that a relation can move to a namespace.
@@ -169,6 +163,7 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 			}
 		}
 		t.Namespace = a.To
+		return b.followRenames(c)
 	case "ADD COLUMN":
 		return b.addColumn(c, st, t, a)
 	case "DROP COLUMN":

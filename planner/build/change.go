@@ -238,7 +238,7 @@ func (b *binder) alterSchema(s *ast.Alter) (*Statement, error) {
 			}
 		}
 	}
-	return c.statement("ALTER SCHEMA"), nil
+	return c.statement("ALTER SCHEMA"), b.followRenames(c)
 }
 
 // alter binds ALTER.

@@ -212,12 +212,9 @@ func (b *binder) alterType(s *ast.Alter) (*Statement, error) {
 	if err := b.freeTypeName(ns, name); err != nil {
 		return nil, err
 	}
-	if err := b.renameType(c, o, ns, name); err != nil {
-		return nil, err
-	}
 	n := c.object(o)
 	n.Namespace, n.Name = ns, name
-	return st, nil
+	return st, b.followRenames(c)
 }
 
 // addLabel is ADD VALUE.

@@ -431,6 +431,11 @@ func (b *binder) sequenceOf(e ast.Expr) (o *schema.Object, ok bool, err error) {
 	if !ok || k.Kind != ast.String {
 		return nil, false, nil
 	}
+	if ref := b.viewing.find(k.Pos); ref != nil {
+		if o := b.view().ObjectByID(ref.ID); o != nil && o.Kind == schema.SequenceObject {
+			return o, true, nil
+		}
+	}
 	if id, err := strconv.ParseUint(k.Raw, 10, 32); err == nil {
 		if o := b.view().ObjectByID(schema.ObjectID(id)); o != nil && o.Kind == schema.SequenceObject {
 			return o, true, nil
@@ -448,6 +453,7 @@ func (b *binder) sequenceOf(e ast.Expr) (o *schema.Object, ok bool, err error) {
 	if r.object == nil || r.object.Kind != schema.SequenceObject {
 		return nil, false, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a sequence", r.name())
 	}
+	b.viewing.note(k.Pos, r.object.ID, r.object.Namespace, nil)
 	return r.object, true, nil
 }
 

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -111,6 +112,24 @@ func (s *storedText) renameColumn(i int, name string) string {
 	return format.Expr(s.tree)
 }
 
+// rename gives the types and sequences of the text the names that they have in to, and
+// reports whether it has any of those.
+func (s *storedText) rename(to map[schema.ObjectID]*schema.Object) (found bool) {
+	for call, o := range s.sequences {
+		if n := to[o.ID]; n != nil {
+			nameSequence(call, n)
+			found = true
+		}
+	}
+	for ref, d := range s.types {
+		if n := to[schema.ObjectID(d.OID)]; n != nil {
+			nameType(ref, d, n.Namespace, n.Name)
+			found = true
+		}
+	}
+	return found
+}
+
 // name notes what a column reference was bound to.
 func (n *naming) name(ref *ast.ColumnRef, e expr.Expr) {
 	if c, ok := e.(expr.Column); ok && n != nil {
@@ -181,45 +200,29 @@ func (b *binder) renameTableColumn(t *schema.Table, a *ast.AlterAction) error {
 	})
 }
 
-// renameInDefaults puts the new name of sequence o, that of n, into the defaults that
-// name it.
-func (b *binder) renameInDefaults(c *change, o, n *schema.Object) error {
-	return b.rewriteTexts(c, func(s *storedText) (found bool) {
-		for call, named := range s.sequences {
-			if named.ID == o.ID {
-				nameSequence(call, n)
-				found = true
-			}
+// followRenames puts the names and namespaces that c gives to types and sequences into the
+// expressions of all tables.
+func (b *binder) followRenames(c *change) error {
+	renamed := map[schema.ObjectID]*schema.Object{}
+	var were []string
+	for id, n := range c.objects {
+		if o := c.view.ObjectByID(id); o != nil && (o.Namespace != n.Namespace || o.Name != n.Name) {
+			renamed[id], were = n, append(were, unquoted(o.Name))
 		}
-		return found
-	})
-}
-
-// renameType puts a new namespace and name of type o into the expressions that name it.
-func (b *binder) renameType(c *change, o *schema.Object, namespace, name string) error {
-	return b.rewriteTexts(c, func(s *storedText) (found bool) {
-		for ref, d := range s.types {
-			if schema.ObjectID(d.OID) == o.ID {
-				nameType(ref, d, namespace, name)
-				found = true
-			}
-		}
-		return found
-	})
-}
-
-// rewriteTexts stores the expressions of all tables anew in which rewrite has found
-// something.
-func (b *binder) rewriteTexts(c *change, rewrite func(*storedText) bool) error {
+	}
+	access, owner := b.access, b.viewOwner // nothing of these expressions runs: they need no privileges
+	b.viewOwner = schema.BootstrapRole
+	defer func() { b.access, b.viewOwner = access, owner }()
 	for _, t := range c.view.Tables() {
-		n := t.Clone()
+		n := cmp.Or(c.tables[t.ID], t).Clone()
 		changed := false
 		one := func(text *string) error {
-			if !strings.Contains(*text, "::") {
-				return nil // it names neither a type nor a sequence
+			plain := unquoted(*text)
+			if !strings.Contains(plain, "::") || !slices.ContainsFunc(were, func(name string) bool { return strings.Contains(plain, name) }) {
+				return nil // it names none of them
 			}
-			s, err := b.storedText(t, *text)
-			if err == nil && rewrite(s) {
+			s, err := b.storedText(n, *text)
+			if err == nil && s.rename(renamed) {
 				*text, changed = format.Expr(s.tree), true
 			}
 			return err
@@ -239,6 +242,16 @@ func (b *binder) rewriteTexts(c *change, rewrite func(*storedText) bool) error {
 		}
 	}
 	return nil
+}
+
+// unquoted leaves out of a text what quoting may have added to a name in it.
+func unquoted(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '"' || r == '\'' || r == '\\' {
+			return -1
+		}
+		return r
+	}, text)
 }
 
 // indexNames reports whether index x of t has to do with column i.

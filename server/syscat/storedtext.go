@@ -61,6 +61,11 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 			c.Next()
 		}
 		b.WriteString(text[done:c.Pos()])
+		if c.Is(lex.String) { // the sequence of nextval
+			b.WriteString(format.String(r.relationName(uint32(ref.ID))))
+			done = int(c.Next().End)
+			continue
+		}
 		name := c.Next().Text
 		for c.Accept(lex.Dot) {
 			name = c.Next().Text
