@@ -162,9 +162,10 @@ func indexColumn(t *schema.Table, name string) (int, error) {
 
 // indexable refuses the types whose keys have no order: kv/keys lists them that have.
 func indexable(t types.Type) error {
-	switch t.ID {
-	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date,
-		types.Timestamp, types.Timestamptz, types.Interval, types.UUID, types.Text, types.Varchar, types.Name, types.Bytea, types.OID, types.Enum:
+	switch t.ID.Elem() {
+	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date, types.Time, types.Timetz,
+		types.Timestamp, types.Timestamptz, types.Interval, types.UUID, types.Text, types.Varchar, types.Bpchar, types.Char, types.Name,
+		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.OID, types.Enum:
 		return nil
 	}
 	if err := keyable(t); err != nil {

@@ -425,12 +425,14 @@ func (r *Reader) opclass(t types.Type) uint32 {
 
 // operandOID is the OID of the type for which PostgreSQL has the operators of t.
 func operandOID(t types.Type) uint32 {
-	const oidText, oidAnyArray, oidAnyEnum = 25, 2277, 3500
+	const oidText, oidInet, oidAnyArray, oidAnyEnum = 25, 869, 2277, 3500
 	switch oid := t.OID(); {
 	case t.ID.IsArray():
 		return oidAnyArray
 	case t.Udt() == "varchar":
 		return oidText
+	case t.ID == types.Cidr:
+		return oidInet
 	case oid >= firstUserOID:
 		return oidAnyEnum
 	default:
