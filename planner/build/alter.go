@@ -276,7 +276,7 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 		}
 		st.notice("%s of a column has no effect", a.To)
 	case "SET", "RESET":
-		return b.setOptions(st, t, a.Options, a.Kind == "RESET")
+		return b.setOptions(st, c.rows, a.Options, a.Kind == "RESET")
 	default:
 		return sqlerr.NotSupported("ALTER TABLE %s", a.Kind).At(a.Pos)
 	}

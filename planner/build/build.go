@@ -249,6 +249,8 @@ func (b *binder) selectStatement(q ast.Query) (*Statement, error) {
 		case call == nil:
 		case call.function == "create_hypertable":
 			return b.hypertable(call)
+		case call.function == "set_chunk_time_interval":
+			return b.chunkInterval(call)
 		default:
 			return b.retentionPolicy(call)
 		}

@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -31,7 +33,7 @@ func tableCallOf(s *ast.Select) *tableCall {
 		}
 		name := f.Name.Parts[len(f.Name.Parts)-1]
 		switch name {
-		case "create_hypertable", "add_retention_policy", "remove_retention_policy":
+		case "create_hypertable", "add_retention_policy", "remove_retention_policy", "set_chunk_time_interval":
 			return &tableCall{FuncCall: f, function: name, name: name}
 		}
 		return nil
@@ -230,6 +232,41 @@ func (o *options) dimension(call *tableCall, e ast.Expr) error {
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "invalid dimension").At(e.Offset())
 }
+
+// chunkInterval binds set_chunk_time_interval(hypertable, chunk_time_interval): ALTER TABLE SET (slice).
+// Unlike TimescaleDB's it cuts the rows that are there anew, since all slices of a table are equally long.
+func (b *binder) chunkInterval(f *tableCall) (*Statement, error) {
+	params := []string{"hypertable", "chunk_time_interval"}
+	named, err := f.arguments(params...)
+	if err != nil {
+		return nil, err
+	}
+	for name, e := range named {
+		if !slices.Contains(params, name) {
+			return nil, sqlerr.NotSupported("argument \"%s\" of %s", name, f.function).At(e.Offset())
+		}
+	}
+	t, err := b.ownTable(f, named["hypertable"])
+	if err != nil {
+		return nil, err
+	}
+	c := b.change()
+	r := &alterRows{old: t, table: c.table(t)}
+	if err := b.setLayout(r, []ast.Option{{Pos: f.Pos, Name: "slice", Value: named["chunk_time_interval"]}}, false); err != nil {
+		return nil, err
+	}
+	st := c.statement("SELECT")
+	f.answer(c, st, void())
+	return st, b.alterRows(c, r)
+}
+
+// answer makes v the result of st, which makes the change c.
+func (f *tableCall) answer(c *change, st *Statement, v expr.Const) {
+	c.plan.Answer, c.plan.Out = []expr.Expr{v}, []physical.Field{{Name: f.name, Type: v.T}}
+	st.Rows, st.Out = true, []logical.Col{{Name: f.name, T: v.T}}
+}
+
+func void() expr.Const { return expr.Const{Value: vector.StringDatum(""), T: types.Of(types.Void)} }
 
 // text returns an argument that has to be a string literal.
 func (f *tableCall) text(name string, e ast.Expr) (string, error) {

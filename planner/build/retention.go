@@ -3,8 +3,6 @@ package build
 import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -69,9 +67,8 @@ func (b *binder) retentionPolicy(f *tableCall) (*Statement, error) {
 		c.table(t).Retention = 0
 	}
 	if !add {
-		answer = expr.Const{Value: vector.StringDatum(""), T: types.Of(types.Void)}
+		answer = void()
 	}
-	c.plan.Answer, c.plan.Out = []expr.Expr{answer}, []physical.Field{{Name: f.name, Type: answer.T}}
-	st.Rows, st.Out = true, []logical.Col{{Name: f.name, T: answer.T}}
+	f.answer(c, st, answer)
 	return st, err
 }

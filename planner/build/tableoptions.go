@@ -301,6 +301,21 @@ func laidOutPlainly(t *schema.Table) bool {
 // those of t: none for a table that was made without.
 func TableOptions(t *schema.Table) []string {
 	var list []string
+	if !laidOutPlainly(t) || len(t.OrderBy) > 0 {
+		list = layoutOptions(t)
+	}
+	if t.Retention > 0 {
+		list = append(list, "retention="+intervalText(t.Retention))
+	}
+	if t.History > 0 {
+		list = append(list, "gc_ttl="+intervalText(t.History))
+	}
+	return list
+}
+
+// layoutOptions returns where the rows of t lie as options, name=value.
+func layoutOptions(t *schema.Table) []string {
+	var list []string
 	add := func(name, value string) { list = append(list, name+"="+value) }
 	names := func(ordinals []int) string {
 		quoted := make([]string, len(ordinals))
@@ -309,41 +324,36 @@ func TableOptions(t *schema.Table) []string {
 		}
 		return strings.Join(quoted, ", ")
 	}
-	interval := func(µs int64) string {
-		return value.Text(types.Of(types.Interval), vector.WordDatum(vector.Interval{Micros: µs}.Word()), value.Default())
+	if !t.Sliced() {
+		add("time_column", "")
+	} else {
+		add("time_column", format.Ident(t.Columns[t.Time].Name))
+		if t.TimeUnit != 0 {
+			add("time_unit", map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}[t.TimeUnit])
+		}
+		add("slice", intervalText(t.Width))
 	}
-	if !laidOutPlainly(t) {
-		if !t.Sliced() {
-			add("time_column", "")
-		} else {
-			add("time_column", format.Ident(t.Columns[t.Time].Name))
-			if t.TimeUnit != 0 {
-				add("time_unit", map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}[t.TimeUnit])
-			}
-			add("slice", interval(t.Width))
-		}
-		if t.MaxRows > 0 {
-			add("max_rows", strconv.FormatInt(t.MaxRows, 10))
-		}
-		add("partitions", strconv.Itoa(t.Partitions))
-		if len(t.PartitionBy) > 0 {
-			add("partition_by", names(t.PartitionBy))
-		}
-		if len(t.OrderBy) > 0 {
-			add("order_by", names(t.OrderBy))
-		}
+	if t.MaxRows > 0 || t.Sliced() {
+		add("max_rows", strconv.FormatInt(t.MaxRows, 10))
 	}
-	if t.Retention > 0 {
-		add("retention", interval(t.Retention))
+	add("partitions", strconv.Itoa(t.Partitions))
+	if len(t.PartitionBy) > 0 {
+		add("partition_by", names(t.PartitionBy))
 	}
-	if t.History > 0 {
-		add("gc_ttl", interval(t.History))
+	if len(t.OrderBy) > 0 {
+		add("order_by", names(t.OrderBy))
 	}
 	return list
 }
 
+func intervalText(µs int64) string {
+	return value.Text(types.Of(types.Interval), vector.WordDatum(vector.Interval{Micros: µs}.Word()), value.Default())
+}
+
 // setOptions binds ALTER TABLE SET (…) and RESET (…).
-func (b *binder) setOptions(st *Statement, t *schema.Table, list []ast.Option, reset bool) error {
+func (b *binder) setOptions(st *Statement, r *alterRows, list []ast.Option, reset bool) error {
+	t := r.table
+	var layout []ast.Option
 	for _, w := range list {
 		if tunesHeap(w.Name) {
 			st.notice("storage parameter \"%s\" has no effect", w.Name)
@@ -355,6 +365,9 @@ func (b *binder) setOptions(st *Statement, t *schema.Table, list []ast.Option, r
 			t.Retention = 0
 		case "gc_ttl":
 			set, t.History = b.history, 0
+		case "slice", "max_rows", "partitions", "partition_by", "order_by":
+			layout = append(layout, w)
+			continue
 		default:
 			return sqlerr.NotSupported("option \"%s\" of a table that exists", w.Name).At(w.Pos)
 		}
@@ -372,6 +385,45 @@ func (b *binder) setOptions(st *Statement, t *schema.Table, list []ast.Option, r
 			return err
 		}
 	}
+	if len(layout) == 0 {
+		return nil
+	}
+	return b.setLayout(r, layout, reset)
+}
+
+// setLayout lays the table out as CREATE TABLE does with the options that it has and those
+// of list, or with reset without those of list. If that is another layout, its rows are written anew.
+func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
+	t, was := r.table, r.table.Clone()
+	o := options{replicas: t.Replicas}
+	for _, have := range layoutOptions(t) {
+		name, text, _ := strings.Cut(have, "=")
+		given := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == name })
+		// Partitions that nobody has asked for lie together; naming their number would spread them.
+		if given || name == "partitions" && len(t.PartitionBy) == 0 && t.Partitions == defaultKeyedPartitions {
+			continue
+		}
+		if err := o.set(name, &option{text: text}); err != nil {
+			return err
+		}
+	}
+	for _, w := range list {
+		if reset {
+			break
+		}
+		v, err := optionValue(w)
+		if err == nil {
+			err = o.set(w.Name, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	t.MaxRows = 0
+	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	r.anew = r.anew || !t.SameLayout(was) || t.MaxRows != was.MaxRows || !slices.Equal(t.OrderBy, was.OrderBy)
 	return nil
 }
 
