@@ -48,7 +48,8 @@ func catalogSources() map[string]source {
 			columns: "oid datname datdba encoding datlocprovider datallowconn datconnlimit datfrozenxid datminmxid dattablespace datcollate datctype datacl",
 			rows:    (*Reader).databaseRows,
 		},
-		"pg_extension": {columns: "oid extname extowner extnamespace extrelocatable extversion", rows: (*Reader).extensionRows},
+		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion", rows: (*Reader).extensionRows},
+		"pg_init_privs": {columns: "objoid classoid objsubid privtype initprivs", rows: (*Reader).initialACLRows},
 		"pg_authid": {
 			columns: "oid rolname rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolbypassrls rolconnlimit rolpassword rolvaliduntil",
 			rows:    (*Reader).roleRows,
@@ -145,6 +146,13 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 }
 
 func (r *Reader) classRows(e *emitter) error {
+	for _, t := range r.own {
+		id := tableOID(t)
+		r.addClass(e, classRow{
+			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: oidBootstrapRole,
+			kind: "v", persistence: "p", columns: len(t.Columns), acl: ownACL(),
+		})
+	}
 	for _, t := range r.view.Tables() {
 		id := tableOID(t)
 		c := classRow{
@@ -190,7 +198,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, c.typ.Mod, f.byValue, f.align, f.storage,
 			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, f.collation, r.acl(c.acl))
 	}
-	for _, t := range r.view.Tables() {
+	for _, t := range slices.Concat(r.own, r.view.Tables()) {
 		for _, c := range t.Columns {
 			d := column{
 				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
@@ -460,7 +468,7 @@ const (
 )
 
 func (r *Reader) typeRows(e *emitter) error {
-	for _, t := range r.view.Tables() {
+	for _, t := range slices.Concat(r.own, r.view.Tables()) {
 		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner))
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {

@@ -65,10 +65,24 @@ func (r *Reader) namespaceRows(e *emitter) error {
 	return nil
 }
 
-// extensionRows names Fasti as an extension, so that its own namespaces do not pass for
+// extensionRows names Fasti as an extension, so that its own namespaces and views do not pass for
 // the user's: pg_dump leaves them out.
 func (r *Reader) extensionRows(e *emitter) error {
 	e.add(oidExtension, "fasti", uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0")
+	return nil
+}
+
+// ownACL is that of the views of the extension: everybody reads them.
+func ownACL() []schema.Grant {
+	return []schema.Grant{{Grantor: schema.BootstrapRole, Privileges: schema.Select}}
+}
+
+// initialACLRows says that the views of the extension came with their privileges, or pg_dump
+// would grant them.
+func (r *Reader) initialACLRows(e *emitter) error {
+	for _, t := range r.own {
+		e.add(tableOID(t), r.catalogOID("pg_class"), 0, "e", r.acl(ownACL()))
+	}
 	return nil
 }
 
@@ -213,6 +227,9 @@ func (r *Reader) dependRows(e *emitter) error {
 	defaults, rules, kinds := r.catalogOID("pg_attrdef"), r.catalogOID("pg_rewrite"), r.catalogOID("pg_type")
 	for _, own := range []schema.ObjectID{schema.FastiNamespace, schema.TimescaleSchema} {
 		e.add(namespaces, uint32(own), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
+	}
+	for _, t := range r.own {
+		e.add(relations, tableOID(t), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}
 	for _, t := range r.view.Tables() {
 		id := tableOID(t)

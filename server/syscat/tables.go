@@ -33,6 +33,7 @@ type Tables struct {
 	started time.Time
 
 	relations map[name]*relation          // immutable
+	own       []*schema.Table             // those of them that PostgreSQL does not have
 	settings  func() map[string][]*string // knownSettings, read once
 	// last is what was derived from the catalog view that a statement used last.
 	last atomic.Pointer[snapshot]
@@ -62,22 +63,24 @@ type source struct {
 // began to serve.
 func New(c *catalog.Catalog, cl *cluster.Cluster, h *replica.Host, o replica.Oracle, a *Activity, builds func() []txn.Build, started time.Time) *Tables {
 	t := &Tables{catalog: c, cluster: cl, host: h, oracle: o, zones: value.NewZones(), activity: a, builds: builds, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
-	for i, d := range slices.Concat(fastiTables(), timescaleViews()) {
-		rel := &relation{kind: 'v', def: define(d.namespace, d.name.name, d.columns), source: d.source()}
-		rel.def.ID = schema.TableID(fastiOID + i)
-		t.relations[d.name] = rel
+	for _, d := range slices.Concat(fastiTables(), timescaleViews()) {
+		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
-	t.relations[name{catalog.Fasti, "queries"}] = &relation{
-		kind: 'v', def: define(catalog.Fasti, "queries", "pid int4, user_name name, application_name text, query text, "+
-			"started timestamptz, duration interval, memory int8, memory_peak int8"),
-		source: source{rows: (*Reader).queryRows, live: true},
-	}
+	t.addOwn(define(catalog.Fasti, "queries", "pid int4, user_name name, application_name text, query text, "+
+		"started timestamptz, duration interval, memory int8, memory_peak int8"), source{rows: (*Reader).queryRows, live: true})
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
 	t.register(pgCatalog, sessionSources())
 	t.register(pgCatalog, statisticSources())
 	t.register(informationSchema, informationSources())
 	return t
+}
+
+// addOwn adds a view that PostgreSQL does not have.
+func (t *Tables) addOwn(def *schema.Table, s source) {
+	def.ID = schema.TableID(fastiOID + len(t.own))
+	t.own = append(t.own, def)
+	t.relations[name{def.Namespace, def.Name}] = &relation{kind: 'v', def: def, source: s}
 }
 
 func (t *Tables) register(namespace string, sources map[string]source) {
