@@ -289,6 +289,9 @@ func (b *binder) addTableConstraint(c *change, st *Statement, t *schema.Table, k
 	if col != "" {
 		k.Cols = []string{col}
 	}
+	if err := constraintOptions(st, k); err != nil {
+		return err
+	}
 	switch k.Kind {
 	case "CHECK":
 		e, err := b.addCheck(t, k)

@@ -86,6 +86,12 @@ func (b *binder) createTable(s *ast.CreateTable) (*Statement, error) {
 		if err := b.tableChecks(t, d.Constraints); err != nil {
 			return nil, err
 		}
+		if err := constraintOptions(st, d.Constraints...); err != nil {
+			return nil, err
+		}
+	}
+	if err := constraintOptions(st, s.Constraints...); err != nil {
+		return nil, err
 	}
 	if err := b.tableChecks(t, s.Constraints); err != nil {
 		return nil, err
@@ -229,6 +235,16 @@ func (b *binder) tableChecks(t *schema.Table, list []ast.Constraint) error {
 			continue
 		}
 		if _, err := b.addCheck(t, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// constraintOptions checks the clauses of constraints that have no effect, and gives st a notice of each.
+func constraintOptions(st *Statement, list ...ast.Constraint) error {
+	for _, k := range list {
+		if err := indexOptions(st, "btree", k.Options); err != nil {
 			return err
 		}
 	}

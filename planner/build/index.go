@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,9 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*Statement, error) {
 		return nil, err
 	}
 	st := &Statement{Tag: "CREATE INDEX", Writes: true}
+	if err := indexOptions(st, s.Method, s.Options); err != nil {
+		return nil, err
+	}
 	if x.Name == "" {
 		x.Name = b.freeName(t, t.Namespace, names, "idx")
 	} else if b.relationExists(t.Namespace, x.Name) {
@@ -100,6 +104,11 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		names = append(names, ref.Parts[0])
 		x.Keys = append(x.Keys, schema.IndexKey{Column: o, Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
+	for i, k := range s.Keys {
+		if err := operatorClass(k.Class, s.Method, t.KeyType(&x, i)); err != nil {
+			return x, nil, nil, err
+		}
+	}
 	for _, n := range s.Include {
 		o := t.Column(n.Parts[0])
 		if o < 0 {
@@ -149,6 +158,66 @@ func indexMethod(s *ast.CreateIndex) error {
 		return sqlerr.NotSupported("access method \"%s\"", s.Method)
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "access method \"%s\" does not exist", s.Method)
+}
+
+// indexOptions checks WITH (…) of an index. st gets a notice of each option: all are about
+// how others store or build one.
+func indexOptions(st *Statement, method string, list []ast.Option) error {
+	for _, w := range list {
+		v, err := optionValue(w)
+		switch {
+		case err != nil:
+		case w.Name == "fillfactor":
+			_, err = v.integer(w.Name, 10, 100)
+		case w.Name == "deduplicate_items" && method != "hash", w.Name == "timescaledb.transaction_per_chunk":
+			_, err = v.boolean(w.Name)
+		case w.Name == "vacuum_cleanup_index_scale_factor" && method != "hash", w.Name == "bucket_count": // the latter is Cockroach's
+		default:
+			err = sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name)
+		}
+		if err != nil {
+			return noPos(err)
+		}
+		st.notice("storage parameter \"%s\" has no effect", w.Name)
+	}
+	return nil
+}
+
+// operatorClass checks the operator class of a key of type t, if it names one. Those of a
+// type all have the order of its keys, since text sorts by bytes.
+func operatorClass(class *ast.Name, method string, t types.Type) error {
+	if class == nil {
+		return nil
+	}
+	const all = "array bit bool bpchar bpchar_pattern bytea char cidr date enum float4 float8 inet int2 int4 int8 interval jsonb " +
+		"macaddr macaddr8 money multirange name numeric oid oidvector pg_lsn range record record_image text text_pattern tid time " +
+		"timestamp timestamptz timetz tsquery tsvector uuid varbit varchar varchar_pattern xid8"
+	var own string
+	switch id := t.ID; {
+	case id.IsArray():
+		own = "array"
+	case id == types.Enum:
+		own = "enum"
+	case id == types.Text, id == types.Varchar:
+		own = "text text_pattern varchar varchar_pattern"
+	case id == types.Bpchar:
+		own = "bpchar bpchar_pattern"
+	case id == types.Inet, id == types.Cidr:
+		own = "inet cidr"
+	case id == types.Bit, id == types.Varbit:
+		own = "bit varbit"
+	default:
+		own = t.Udt()
+	}
+	written := dotted(class.Parts)
+	name, ok := strings.CutSuffix(strings.TrimPrefix(written, "pg_catalog."), "_ops")
+	switch {
+	case !ok || !slices.Contains(strings.Fields(all), name):
+		return sqlerr.New(sqlerr.UndefinedObject, "operator class \"%s\" does not exist for access method \"%s\"", written, cmp.Or(method, "btree"))
+	case !slices.Contains(strings.Fields(own), name):
+		return sqlerr.New(sqlerr.DatatypeMismatch, "operator class \"%s\" does not accept data type %s", written, t.Plain())
+	}
+	return nil
 }
 
 // indexColumn returns the ordinal of a column that can be a key of an index.

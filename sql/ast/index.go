@@ -13,6 +13,7 @@ type CreateIndex struct {
 	Include      []Name
 	// NullsNotDistinct is NULLS NOT DISTINCT.
 	NullsNotDistinct bool
+	Options          []Option // of WITH
 	Where            Expr
 	WhereText        string // source text of Where
 	Source           string
@@ -23,6 +24,7 @@ type IndexKey struct {
 	Pos        int
 	Expr       Expr   // a *ColumnRef of one part for a column
 	Text       string // source text of Expr
+	Class      *Name  // the operator class, nil when not said
 	Desc       bool
 	NullsFirst bool // resolved: the default follows Desc
 }

@@ -223,6 +223,8 @@ type Constraint struct {
 	NotValid bool
 	// NullsNotDistinct is NULLS NOT DISTINCT of UNIQUE.
 	NullsNotDistinct bool
+	// Options are those of WITH behind UNIQUE and PRIMARY KEY.
+	Options []Option
 	// Index is what INDEX makes, without its table.
 	Index *CreateIndex
 }

@@ -43,8 +43,9 @@ func (p *parser) column(t *table) ast.ColumnDef {
 // columnConstraint reads one constraint or attribute behind a column's type;
 // false when there is none.
 func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos int) bool {
-	add := func(kind string, e ast.Expr) {
+	add := func(kind string, e ast.Expr) *ast.Constraint {
 		c.Constraints = append(c.Constraints, ast.Constraint{Pos: pos, Name: name, Kind: kind, Expr: e, Text: p.Src[pos:p.PrevEnd()]})
+		return &c.Constraints[len(c.Constraints)-1]
 	}
 	switch p.Tok().Word {
 	case lex.KwCollate:
@@ -74,15 +75,15 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 	case lex.KwUnique:
 		p.Next()
 		notDistinct := p.nullTreatment()
-		p.indexParameters(t)
-		add("UNIQUE", nil)
-		c.Constraints[len(c.Constraints)-1].NullsNotDistinct = notDistinct
+		options := p.indexParameters(t)
+		k := add("UNIQUE", nil)
+		k.NullsNotDistinct, k.Options = notDistinct, options
 	case lex.KwPrimary:
 		p.Next()
 		p.ExpectWord(lex.KwKey)
-		p.indexParameters(t)
+		options := p.indexParameters(t)
 		p.hashSharding()
-		add("PRIMARY KEY", nil)
+		add("PRIMARY KEY", nil).Options = options
 	case lex.KwCheck:
 		p.Next()
 		p.Expect(lex.LParen)
@@ -101,13 +102,11 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 		c.DefaultText = p.Src[from:p.PrevEnd()]
 	case lex.KwGenerated:
 		kind, e, always, options := p.generated()
-		add(kind, e)
-		last := &c.Constraints[len(c.Constraints)-1]
+		last := add(kind, e)
 		last.Always, last.Sequence = always, options
 	case lex.KwReferences:
 		r := p.references()
-		add("FOREIGN KEY", nil)
-		c.Constraints[len(c.Constraints)-1].References = r
+		add("FOREIGN KEY", nil).References = r
 	case lex.KwDeferrable, lex.KwInitially:
 		if name != "" {
 			p.Fail()
@@ -223,9 +222,9 @@ func (p *parser) nullTreatment() (notDistinct bool) {
 }
 
 // indexParameters reads WITH (…) and USING INDEX TABLESPACE of a key.
-func (p *parser) indexParameters(t *table) {
+func (p *parser) indexParameters(t *table) (options []ast.Option) {
 	if p.AcceptWord(lex.KwWith) {
-		p.relOptions() // storage parameters of an index that Fasti does not have
+		options = p.relOptions()
 	}
 	pos := p.Pos()
 	if p.AcceptWord(lex.KwUsing, lex.KwIndex, lex.KwTablespace) {
@@ -233,6 +232,7 @@ func (p *parser) indexParameters(t *table) {
 			t.refuse(pos, "TABLESPACE")
 		}
 	}
+	return options
 }
 
 func (p *parser) noInherit(t *table) {
@@ -370,5 +370,5 @@ func (p *parser) keyColumns(t *table, c *ast.Constraint) {
 	if p.r.Shape.Cockroach {
 		p.hashSharding()
 	}
-	p.indexParameters(t)
+	c.Options = p.indexParameters(t)
 }

@@ -59,7 +59,7 @@ func (p *parser) createIndex(c *ast.CreateIndex) ast.Stmt {
 		p.ExpectWord(lex.KwDistinct)
 	}
 	if p.AcceptWord(lex.KwWith) {
-		p.relOptions() // storage parameters of PostgreSQL's access methods
+		c.Options = p.relOptions()
 	}
 	if p.AcceptWord(lex.KwTablespace) {
 		if at := p.Pos(); p.ColID() != "pg_default" {
@@ -99,9 +99,11 @@ func (p *parser) indexKey() ast.IndexKey {
 	k.Expr = p.expr()
 	k.Text = p.source(k.Pos)
 	if p.Tok().IsColID() && !p.IsWord(lex.KwNulls) {
-		at := p.Pos()
-		if class := p.name(); !strings.HasSuffix(class.Parts[len(class.Parts)-1], "_ops") || p.Is(lex.LParen) {
-			p.later(sqlerr.NotSupported("operator class in CREATE INDEX").At(at))
+		class := p.name()
+		k.Class = &class
+		if p.Is(lex.LParen) {
+			p.later(sqlerr.NotSupported("parameters of an operator class").At(p.Pos()))
+			p.brackets()
 		}
 	}
 	switch {
