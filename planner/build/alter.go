@@ -275,6 +275,10 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 			return err
 		}
 		st.notice("%s of a column has no effect", a.To)
+	case "SET UNLOGGED":
+		st.notice("UNLOGGED has no effect")
+	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
+		// Every table is so.
 	case "SET", "RESET":
 		return b.setOptions(st, c.rows, a.Options, a.Kind == "RESET")
 	default:
@@ -311,7 +315,7 @@ func (b *binder) addTableConstraint(c *change, st *Statement, t *schema.Table, k
 		st.validate(t, n)
 	case "UNIQUE":
 		if k.Name == "" { // with one it is made even if another constraint says the same
-			k.Name = b.freeName(t, t.Namespace, k.Cols, "key")
+			k.Name = b.freeName(t, t.Namespace, slices.Concat(k.Cols, k.Include), "key")
 		}
 		c.rows.anew = true
 		return b.uniqueConstraint(t, k, k.Cols)

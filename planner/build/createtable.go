@@ -244,6 +244,9 @@ func (b *binder) tableChecks(t *schema.Table, list []ast.Constraint) error {
 // constraintOptions checks the clauses of constraints that have no effect, and gives st a notice of each.
 func constraintOptions(st *Statement, list ...ast.Constraint) error {
 	for _, k := range list {
+		if k.NoInherit {
+			st.notice("NO INHERIT has no effect")
+		}
 		if err := indexOptions(st, "btree", k.Options); err != nil {
 			return err
 		}

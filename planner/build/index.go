@@ -302,18 +302,25 @@ func (b *binder) uniqueConstraint(t *schema.Table, k ast.Constraint, cols []stri
 		}
 		x.Keys = append(x.Keys, schema.IndexKey{Column: o})
 	}
+	for _, name := range k.Include {
+		o := t.Column(name)
+		if o < 0 {
+			return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in key does not exist", name).At(k.Pos)
+		}
+		x.Include = append(x.Include, o)
+	}
 	if len(x.Keys) > schema.MaxIndexKeys {
 		return sqlerr.New(sqlerr.TooManyColumns, "cannot use more than %d columns in an index", schema.MaxIndexKeys)
 	}
 	// As in PostgreSQL, a second constraint that says the same needs no index.
 	same := func(o schema.Index) bool {
-		return o.Constraint && slices.Equal(o.Columns(), x.Columns()) && o.NullsNotDistinct == x.NullsNotDistinct
+		return o.Constraint && slices.Equal(o.Columns(), x.Columns()) && slices.Equal(o.Include, x.Include) && o.NullsNotDistinct == x.NullsNotDistinct
 	}
 	if k.Name == "" {
-		if slices.ContainsFunc(t.Indexes, same) || slices.Equal(t.Key, x.Columns()) {
+		if slices.ContainsFunc(t.Indexes, same) || slices.Equal(t.Key, x.Columns()) && len(x.Include) == 0 {
 			return nil
 		}
-		x.Name = b.freeName(t, t.Namespace, cols, "key")
+		x.Name = b.freeName(t, t.Namespace, slices.Concat(cols, k.Include), "key")
 	} else if b.relationExists(t.Namespace, x.Name) || t.IndexNamed(x.Name) != nil || x.Name == t.Name || x.Name == t.KeyName {
 		return relationTaken(x.Name)
 	}

@@ -69,6 +69,16 @@ func (b *binder) tableOptions(st *Statement, t *schema.Table, list []ast.Option)
 		if err != nil {
 			return err
 		}
+		if name == "oids" {
+			with, err := v.boolean(name)
+			if with {
+				err = sqlerr.New(sqlerr.FeatureNotSupported, "tables declared WITH OIDS are not supported")
+			}
+			if err != nil {
+				return err
+			}
+			continue
+		}
 		if tunesHeap(name) {
 			if name == "fillfactor" {
 				if _, err := v.integer(name, 10, 100); err != nil {

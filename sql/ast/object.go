@@ -106,6 +106,8 @@ type Alter struct {
 //	"TRIGGER"          Name, "" for ALL and USER: ENABLE or DISABLE
 //	"TUNE COLUMN"      Name, To "STATISTICS" or "STORAGE"
 //	"SET", "RESET"     Options
+//	"SET LOGGED", "SET UNLOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE" to pg_default
+//	"DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY"
 //	"SEQUENCE"         Sequence
 //	"ADD VALUE"        Name, IfExists for IF NOT EXISTS; Text "BEFORE" or "AFTER" and To, or neither
 //	"RENAME VALUE"     Name, To

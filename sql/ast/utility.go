@@ -223,6 +223,10 @@ type Constraint struct {
 	NotValid bool
 	// NullsNotDistinct is NULLS NOT DISTINCT of UNIQUE.
 	NullsNotDistinct bool
+	// NoInherit is NO INHERIT of CHECK.
+	NoInherit bool
+	// Include are the columns of INCLUDE behind UNIQUE.
+	Include []string
 	// Options are those of WITH behind UNIQUE and PRIMARY KEY.
 	Options []Option
 	// Index is what INDEX makes, without its table.

@@ -109,8 +109,21 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 		p.Next()
 		a.Options = p.relOptions()
 		return a, true
+	case p.AcceptWord(lex.KwSet, lex.KwTablespace):
+		a.Kind = "SET TABLESPACE"
+		return a, p.ColID() == "pg_default"
 	}
-	return a, false
+	from := p.I
+	ok = p.AcceptWord(lex.KwSet, lex.KwLogged) || p.AcceptWord(lex.KwSet, lex.KwUnlogged) ||
+		p.AcceptWord(lex.KwSet, lex.KwWithout, lex.KwOids) || p.AcceptWord(lex.KwSet, lex.KwWithout, lex.KwCluster) ||
+		p.AcceptWord(lex.KwDisable, lex.KwRow, lex.KwLevel, lex.KwSecurity) ||
+		p.AcceptWord(lex.KwNo, lex.KwForce, lex.KwRow, lex.KwLevel, lex.KwSecurity)
+	var words []string
+	for _, t := range p.Toks[from:p.I] {
+		words = append(words, strings.ToUpper(t.Text))
+	}
+	a.Kind = strings.Join(words, " ")
+	return a, ok
 }
 
 func (p *parser) renameAction(a ast.AlterAction) (ast.AlterAction, bool) {

@@ -89,8 +89,8 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 		p.Expect(lex.LParen)
 		e := p.expr()
 		p.Expect(lex.RParen)
-		p.noInherit(t)
-		add("CHECK", e)
+		noInherit := p.noInherit()
+		add("CHECK", e).NoInherit = noInherit
 	case lex.KwDefault:
 		p.Next()
 		if c.Default != nil {
@@ -235,12 +235,12 @@ func (p *parser) indexParameters(t *table) (options []ast.Option) {
 	return options
 }
 
-func (p *parser) noInherit(t *table) {
-	pos := p.Pos()
-	if p.AcceptWord(lex.KwNo) {
-		p.ExpectWord(lex.KwInherit)
-		t.refuse(pos, "NO INHERIT")
+func (p *parser) noInherit() bool {
+	if !p.AcceptWord(lex.KwNo) {
+		return false
 	}
+	p.ExpectWord(lex.KwInherit)
+	return true
 }
 
 // deferral reads [NOT] DEFERRABLE and INITIALLY …, for a foreign key if r is not nil; false when nothing is there.
@@ -287,7 +287,7 @@ func (p *parser) tableConstraint(t *table) ast.Constraint {
 		p.Expect(lex.LParen)
 		c.Expr = p.expr()
 		p.Expect(lex.RParen)
-		p.noInherit(t)
+		c.NoInherit = p.noInherit()
 	case lex.KwUnique:
 		c.Kind = "UNIQUE"
 		p.Next()
@@ -364,8 +364,9 @@ func (p *parser) keyColumns(t *table, c *ast.Constraint) {
 	}
 	p.Expect(lex.RParen)
 	if pos := p.Pos(); p.AcceptWord(lex.KwInclude) {
-		p.columns()
-		t.refuse(pos, "INCLUDE in a key")
+		if c.Include = plain(p.columns()); c.Kind != "UNIQUE" {
+			t.refuse(pos, "INCLUDE in a primary key")
+		}
 	}
 	if p.r.Shape.Cockroach {
 		p.hashSharding()
