@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -40,6 +41,8 @@ func (b *binder) typeOf(n ast.TypeName) (types.Type, error) {
 	switch {
 	case d == nil && err != nil:
 		return types.Type{}, err
+	case d == nil && b.isRowType(n.Name):
+		return types.Type{}, sqlerr.NotSupported("row type of relation \"%s\"", name).At(n.Pos)
 	case d == nil && len(parts) > 1 && parts[len(parts)-2] != "public":
 		return types.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", dotted(parts)).At(n.Pos)
 	case d == nil:
@@ -59,6 +62,12 @@ func (b *binder) typeOf(n ast.TypeName) (types.Type, error) {
 		t = t.Array()
 	}
 	return t, nil
+}
+
+// isRowType reports whether n names a table or a view.
+func (b *binder) isRowType(n ast.Name) bool {
+	r, err := b.relation(n)
+	return err == nil && (r.table != nil || r.object.View != nil)
 }
 
 // typeDef finds a type of the catalog, nil if there is none. The error says that
@@ -257,16 +266,16 @@ func (b *binder) renameLabel(c *change, o *schema.Object, a *ast.AlterAction) er
 	if err := checkLabel(a.To); err != nil {
 		return err
 	}
-	if err := unnamed(c, o); err != nil {
+	if err := unnamed(c, o, a.Name); err != nil {
 		return err
 	}
 	c.object(o).Labels[i] = a.To
 	return nil
 }
 
-// unnamed refuses to rename a label of o that stored text may use: of a default, a check
-// or a view.
-func unnamed(c *change, o *schema.Object) error {
+// unnamed refuses to rename a label of o that stored text may use: of a default, a check,
+// an index or a view.
+func unnamed(c *change, o *schema.Object, label string) error {
 	const what = "renaming a value of type"
 	is := func(d schema.Dependency) bool { return d.ID == o.ID }
 	for _, t := range c.view.Tables() {
@@ -275,20 +284,37 @@ func unnamed(c *change, o *schema.Object) error {
 			col := &t.Columns[i]
 			mine := columnOf(col, o.ID)
 			uses = uses || mine
-			if col.Default != "" && (mine || slices.ContainsFunc(col.Depends, is)) {
+			if (mine || slices.ContainsFunc(col.Depends, is)) && hasLabel(col.Default, label) {
 				return sqlerr.NotSupported("%s \"%s\", which the default of column \"%s\" of table \"%s\" names", what, o.Name, col.Name, t.Name)
 			}
 		}
-		if uses && len(t.Checks) > 0 {
-			return sqlerr.NotSupported("%s \"%s\", which a check of table \"%s\" may name", what, o.Name, t.Name)
+		err := texts(t, func(text *string) error {
+			if (uses || strings.Contains(unquoted(*text), unquoted(o.Namespace+"."+o.Name))) && hasLabel(*text, label) {
+				return sqlerr.NotSupported("%s \"%s\", which an expression of table \"%s\" may name", what, o.Name, t.Name)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	for _, w := range c.view.Objects(schema.ViewObject) {
-		if slices.ContainsFunc(w.Depends, is) {
+		if slices.ContainsFunc(w.Depends, is) && hasLabel(w.View.Text, label) {
 			return sqlerr.NotSupported("%s \"%s\", which view \"%s\" may name", what, o.Name, w.Name)
 		}
 	}
 	return nil
+}
+
+// hasLabel reports whether a literal of a stored text is the label, or may be an array with it.
+func hasLabel(text, label string) bool {
+	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
+		s := c.Tok().Text
+		if c.Is(lex.String) && (s == label || strings.Contains(s, "{") && strings.Contains(unquoted(s), unquoted(label))) {
+			return true
+		}
+	}
+	return false
 }
 
 // columnOf reports whether a column is of the type with the id, or an array of it.

@@ -156,6 +156,9 @@ func modified(id types.ID, name string, n ast.TypeName) (types.Type, error) {
 	if len(m) == 0 && n.Fields == "" {
 		return t, nil
 	}
+	if name == "string" { // Cockroach's STRING(n)
+		id = types.Varchar
+	}
 	switch id {
 	case types.Varchar:
 		switch {
