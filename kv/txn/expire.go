@@ -75,8 +75,8 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 		return nil, nil
 	}
 	id := t.Storage()
-	if x := t.TimelessIndex(); x != nil { // it has entries of all slices together
-		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s is without its time column", t.Name, x.Name)
+	if name := t.TimelessIndex(); name != "" { // it has entries of all slices together
+		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s is without its time column", t.Name, name)
 	}
 	if err := db.settle(ctx, db.groupsOf(id)); err != nil {
 		return nil, err

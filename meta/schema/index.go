@@ -61,16 +61,21 @@ func (s IndexState) String() string { return [...]string{"building", "ready", "i
 // MaxIndexKeys is PostgreSQL's INDEX_MAX_KEYS.
 const MaxIndexKeys = 32
 
-// TimelessIndex returns a unique index of a sliced table that lacks its time column, nil if
-// there is none: its entries do not go with the slices of their rows.
-func (t *Table) TimelessIndex() *Index {
+// TimelessIndex returns the name of a unique index of a sliced table, or of its primary key, that lacks the time
+// column; "" if there is none. What judges such keys does not go with the slices of their rows.
+func (t *Table) TimelessIndex() string {
+	if !t.Sliced() {
+		return ""
+	}
+	if len(t.Key) > 0 && !slices.Contains(t.Key, t.Time) {
+		return t.KeyName
+	}
 	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		if x.Unique && t.Sliced() && !slices.ContainsFunc(x.Keys, func(k IndexKey) bool { return k.Column == t.Time }) {
-			return x
+		if x := &t.Indexes[i]; x.Unique && !slices.Contains(x.Columns(), t.Time) {
+			return x.Name
 		}
 	}
-	return nil
+	return ""
 }
 
 // Implies reports whether an index repeats how the rows of t lie: cut by time, and sorted by

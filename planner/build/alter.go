@@ -385,11 +385,8 @@ func (b *binder) constraintUsing(c *change, st *Statement, t *schema.Table, k as
 	return b.addTableConstraint(c, st, t, k, "")
 }
 
-// keyFits refuses a primary key that does not name what the rows of t are spread by.
+// keyFits refuses a primary key that does not name what the rows of t are partitioned by.
 func keyFits(t *schema.Table, key []int) error {
-	if t.Sliced() && !slices.Contains(key, t.Time) {
-		return sqlerr.NotSupported("primary key without the time column \"%s\"", t.Columns[t.Time].Name)
-	}
 	for _, i := range t.PartitionBy {
 		if !slices.Contains(key, i) {
 			return sqlerr.NotSupported("primary key without the partition column \"%s\"", t.Columns[i].Name)

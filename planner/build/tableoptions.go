@@ -470,8 +470,8 @@ func canExpire(t *schema.Table) error {
 	if len(t.Referrers) > 0 {
 		return sqlerr.NotSupported("retention of a table that foreign keys refer to")
 	}
-	if x := t.TimelessIndex(); x != nil {
-		return sqlerr.NotSupported("retention of a table with the unique index \"%s\"", x.Name).
+	if name := t.TimelessIndex(); name != "" {
+		return sqlerr.NotSupported("retention of a table with the unique index \"%s\"", name).
 			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
 	}
 	return nil
@@ -495,10 +495,6 @@ func timeColumn(t *schema.Table, o *options) error {
 		t.Time = t.Column(*o.timeColumn)
 		if t.Time < 0 {
 			return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in time_column does not exist", *o.timeColumn)
-		}
-		if len(t.Key) > 0 && !slices.Contains(t.Key, t.Time) {
-			return sqlerr.NotSupported("primary key without the time column \"%s\"", *o.timeColumn).
-				WithHint("Add column \"%s\" to the primary key, or use time_column = '' for a table that is not sliced by time.", *o.timeColumn)
 		}
 	case len(t.Key) > 0:
 		for _, k := range t.Key {

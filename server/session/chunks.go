@@ -109,8 +109,8 @@ func (s *Session) dropSlices(q *op.Context, t *schema.Table, from, before int64)
 	if len(t.Referrers) > 0 {
 		return nil, sqlerr.NotSupported("drop_chunks of a table that foreign keys refer to")
 	}
-	if x := t.TimelessIndex(); x != nil {
-		return nil, sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", x.Name).
+	if name := t.TimelessIndex(); name != "" {
+		return nil, sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", name).
 			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
 	}
 	ids, err := s.engine.DB.DropSlices(q.Go, t.ID, s.engine.Catalog.Table, from, before)
