@@ -168,6 +168,7 @@ type compiler struct {
 	outs    []*val
 	regs    int  // columns and constants
 	effects bool // some call does more than give a value
+	operand *val // of the nearest function.Let, nil outside
 	ids     int  // given so far
 	defs    map[*types.Def]int
 	folder  *Env // nil before fold
@@ -338,6 +339,12 @@ func (c *compiler) call(e expr.Call, s *scope) (*val, error) {
 	if sig == nil || !ok {
 		return nil, noKernel(e.Func)
 	}
+	switch {
+	case e.Func == function.Let:
+		return c.let(e, s)
+	case e.Func == function.Operand && c.operand != nil:
+		return c.operand, nil
+	}
 	var as []types.Type // nil for the types of args
 	args := make([]*val, len(e.Args))
 	for i, x := range e.Args {
@@ -359,6 +366,18 @@ func (c *compiler) call(e expr.Call, s *scope) (*val, error) {
 		return c.castModifier(sig, e, args, s)
 	}
 	return c.applyAs(sig, entry, e.T, args, as, s, e.Pos)
+}
+
+// let compiles function.Let.
+func (c *compiler) let(e expr.Call, s *scope) (*val, error) {
+	v, err := c.compile(e.Args[1], s)
+	if err != nil {
+		return nil, err
+	}
+	around := c.operand
+	defer func() { c.operand = around }()
+	c.operand = v
+	return c.compile(e.Args[0], s)
 }
 
 func noKernel(id function.ID) error {

@@ -60,6 +60,8 @@ func arrayEntries() map[function.ID]Entry {
 		"*<=(record,record)":                    bound(bindCompareRecords(opLE, true)),
 		"*>(record,record)":                     bound(bindCompareRecords(opGT, true)),
 		"*>=(record,record)":                    bound(bindCompareRecords(opGE, true)),
+		function.Let:                            same, // see compiler.let
+		function.Operand:                        same,
 		"fasti_row(any...)":                     bound(bindMakeRecord),
 		"fasti_field(any,int4)":                 row(recordField),
 		"fasti_row_is_null(any)":                bound(bindRecordIsNull(false)),

@@ -587,6 +587,7 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			}
 		}
 	}
+	arg, let := once(arg)
 	whens := make([]expr.When, len(e.Whens))
 	branches := make([]expr.Expr, len(e.Whens)+1)
 	for i, w := range e.Whens {
@@ -648,7 +649,19 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			whens[i-1].Then = branches[i]
 		}
 	}
-	return expr.Case{Whens: whens, Else: branches[0], T: t}, nil
+	return let(expr.Case{Whens: whens, Else: branches[0], T: t}), nil
+}
+
+// once returns what stands for x, which may be nil, in an expression that reads it more than
+// once, and let, which completes that expression so that x is computed once.
+func once(x expr.Expr) (operand expr.Expr, let func(expr.Expr) expr.Expr) {
+	if x == nil || expr.VolatilityOf(x) != function.Volatile {
+		return x, func(e expr.Expr) expr.Expr { return e }
+	}
+	null := expr.Const{Value: vector.NullDatum, T: x.Type()}
+	return expr.Call{Func: function.Operand, Args: []expr.Expr{null}, T: x.Type()}, func(e expr.Expr) expr.Expr {
+		return expr.Call{Func: function.Let, Args: []expr.Expr{e, x}, T: e.Type()}
+	}
 }
 
 func (b *binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {

@@ -248,7 +248,9 @@ func (b *binder) keywordCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr
 			t = types.Of(sig.Args[0])
 		}
 		null := expr.Const{Value: vector.NullDatum, T: t}
-		return expr.Case{Whens: []expr.When{{Cond: eq, Then: null}}, Else: c.Args[0], T: t}, nil
+		x, let := once(c.Args[0])
+		c.Args = []expr.Expr{x, c.Args[1]}
+		return let(expr.Case{Whens: []expr.When{{Cond: c, Then: null}}, Else: x, T: t}), nil
 	}
 	what := map[string]string{"greatest": "GREATEST", "least": "LEAST"}[name]
 	as, t, err := b.unify(args, what, pos)

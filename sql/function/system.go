@@ -30,6 +30,8 @@ fasti_currval(oid) int8 v
 fasti_lastval() int8 v
 fasti_setval(oid,int8) int8 v
 fasti_setval(oid,int8,bool) int8 v
+fasti_let(any,any) any v n t
+fasti_operand(any) any v n t
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
 `
@@ -53,3 +55,11 @@ approximate_row_count time_weight candlestick_agg
 	}
 	return out
 }
+
+// Let and Operand are for a volatile value that is read in several places and computed once.
+// Let(e, x) is e, in which Operand(NULL), with the NULL of x's type, is the value of x: that of
+// the nearest Let around it.
+const (
+	Let     ID = "fasti_let(any,any)"
+	Operand ID = "fasti_operand(any)"
+)
