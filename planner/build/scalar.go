@@ -272,7 +272,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 			return nil, false, nil
 		}
 	}
-	if logical.Free(a.node).Meets(free) {
+	if logical.Free(a.node).Meets(free) || logical.Volatile(a.node) {
 		return nil, false, nil
 	}
 	if !aggregates {
@@ -395,7 +395,7 @@ func (b *binder) existsValue(e *ast.Exists, sc *scope) (expr.Expr, error) {
 	if free := logical.Free(r.node); len(free) > 0 {
 		in, conds := logical.Pull(r.node, free, true)
 		keys, on, ok := b.correlation(conds, logical.Columns(in), free)
-		if ok && !logical.Free(in).Meets(free) {
+		if ok && !logical.Free(in).Meets(free) && !logical.Volatile(in) {
 			a := attachment{node: &logical.Aggregate{Input: in, Keys: keys.exprs, KeyCols: keys.cols}, on: on}
 			found := b.marked(&a)
 			return found, b.scalar(a, sc, e.Pos)

@@ -3,6 +3,7 @@ package logical
 import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // True returns the constant TRUE.
@@ -120,6 +121,17 @@ func Exprs(n Node, f func(expr.Expr)) {
 	case *Delete:
 		all(n.Returning)
 	}
+}
+
+// Volatile reports whether some expression of n's tree may give another value
+// each time.
+func Volatile(n Node) bool {
+	is := false
+	Exprs(n, func(e expr.Expr) { is = is || expr.VolatilityOf(e) == function.Volatile })
+	for _, in := range n.Inputs() {
+		is = is || Volatile(in)
+	}
+	return is
 }
 
 // Free returns the columns that n's tree uses and does not get from its inputs:

@@ -3,8 +3,6 @@ package lower
 import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // lowerApply evaluates the right side of a lateral join for each left row.
@@ -16,7 +14,7 @@ func lowerApply(n *logical.Join, need logical.Set) rel {
 	}
 	left := narrow(gather(lower(n.Left, bound), bound), bound)
 	right := narrow(gather(lower(n.Right, in), in), in)
-	a := &physical.Apply{Kind: n.Kind, Left: left.node, Right: right.node, Memo: !volatile(n.Right)}
+	a := &physical.Apply{Kind: n.Kind, Left: left.node, Right: right.node, Memo: !logical.Volatile(n.Right)}
 	for i, b := range n.Binds {
 		if i == 0 {
 			a.First = b.N
@@ -39,15 +37,4 @@ func lowerApply(n *logical.Join, need logical.Set) rel {
 	a.Out = append(a.Out, right.node.Fields()...)
 	both.node = a
 	return both
-}
-
-// volatile reports whether some expression of n's tree may give another value
-// each time.
-func volatile(n logical.Node) bool {
-	is := false
-	logical.Exprs(n, func(e expr.Expr) { is = is || expr.VolatilityOf(e) == function.Volatile })
-	for _, in := range n.Inputs() {
-		is = is || volatile(in)
-	}
-	return is
 }

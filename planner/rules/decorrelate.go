@@ -45,6 +45,9 @@ func decorrelate(j *logical.Join) logical.Node {
 			return filter(above(j.Left, r), j.On)
 		}
 	}
+	if logical.Volatile(j.Right) { // each left row gets values of its own
+		return j
+	}
 	if (j.Kind == physical.Semi || j.Kind == physical.Anti) && len(j.On) > 0 {
 		j = unproject(j)
 	}
