@@ -185,7 +185,8 @@ func (p *Program) Feed(b *vector.Batch) { p.fed = b }
 // Next evaluates the expressions on the next rows of the batch that was fed: on all that
 // count, or on as many as make an acceptable amount of text. part is b, or has its
 // columns and a selection; nil when no rows are left. Both results are valid until the
-// next call. A program with side effects takes all rows at once.
+// next call. A program with side effects takes all rows at once, or one by one where
+// currval has to see the nextval of its row.
 func (p *Program) Next(q *op.Context) (part *vector.Batch, cols []*vector.Vector, err error) {
 	b := p.fed
 	if b == nil {
@@ -210,6 +211,9 @@ func (p *Program) Next(q *op.Context) (part *vector.Batch, cols []*vector.Vector
 func (p *Program) some(q *op.Context, b *vector.Batch) (n int, err error) {
 	if err := p.ready(q); err != nil {
 		return 0, err
+	}
+	if p.single {
+		p.fit = 1
 	}
 	all := b.Count()
 	for {

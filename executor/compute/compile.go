@@ -168,6 +168,8 @@ type compiler struct {
 	outs    []*val
 	regs    int  // columns and constants
 	effects bool // some call does more than give a value
+	draws   bool // some call moves a sequence
+	recalls bool // some call asks where one stands
 	operand *val // of the nearest function.Let, nil outside
 	ids     int  // given so far
 	defs    map[*types.Def]int
@@ -455,6 +457,8 @@ func (c *compiler) applyAs(sig *function.Signature, entry Entry, t types.Type, a
 	st.kernel, st.strict, st.rowwise, st.alias = entry.Kernel, sig.Strict, entry.Rows, entry.Alias
 	st.perRow = sig.Volatility == function.Volatile
 	c.effects = c.effects || st.perRow && !sig.Total
+	c.draws = c.draws || sig.Name == "fasti_nextval" || sig.Name == "fasti_setval"
+	c.recalls = c.recalls || sig.Name == "fasti_currval" || sig.Name == "fasti_lastval"
 	st.perValue = entry.PerValue && len(args) > 0
 	for _, a := range args[min(1, len(args)):] {
 		st.perValue = st.perValue && (a.konst != nil || a.from != nil && a.from.kind == stepParam)

@@ -26,6 +26,7 @@ type Program struct {
 	rows  vector.Rows // of it
 
 	effects bool         // some call does more than give a value
+	single  bool         // a call sees what another has done for its row: Next takes one row at a time
 	apart   bool         // no result has text of another place, but for a column of the input
 	mapped  bool         // a step has given values of a dictionary's in the last run
 	fit     int          // rows of one run whose text has fit its budget; 0: all of a batch
