@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // memoBytesMax bounds what an Apply remembers of the right side: beyond it, it
@@ -17,7 +18,8 @@ import (
 const memoBytesMax = 4 << 20
 
 // Apply is the operator of physical.Apply. The right side is made anew for each
-// left row with other parameters than those remembered.
+// left row with other parameters than those remembered, and not at all for one
+// that a condition which is just a left column refuses.
 type Apply struct {
 	kind     physical.JoinKind
 	left     op.Operator
@@ -25,6 +27,7 @@ type Apply struct {
 	params   []int
 	first    int
 	memo     bool
+	guards   []int            // the left columns that are conditions
 	residual *compute.Program // nil for none
 	lkinds   []vector.Kind
 	rkinds   []vector.Kind
@@ -42,6 +45,7 @@ type Apply struct {
 	taken []uint32
 	pair  []*vector.Vector // its values as constants, then right columns
 	rows  []uint16
+	nulls []*vector.Vector // the right columns of a row without a partner
 
 	// kept are the right rows of the parameters in known: [from, to).
 	kept   *vector.Builder
@@ -69,9 +73,20 @@ func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.A
 		outs = append(outs[:len(outs):len(outs)], a.rkinds...)
 	}
 	a.out = vector.NewBuilder(outs...)
+	for _, k := range a.rkinds {
+		a.nulls = append(a.nulls, vector.ConstOf(k, vector.NullDatum, 1))
+	}
+	var residual []expr.Expr
+	for _, e := range n.Residual {
+		if c, ok := e.(expr.Column); ok && c.Index < len(l) {
+			a.guards = append(a.guards, c.Index)
+		} else {
+			residual = append(residual, e)
+		}
+	}
 	var err error
-	if len(n.Residual) > 0 {
-		a.residual, err = compute.CompileFilter(n.Residual, append(append([]types.Type(nil), l...), r...))
+	if len(residual) > 0 {
+		a.residual, err = compute.CompileFilter(residual, append(append([]types.Type(nil), l...), r...))
 	}
 	return a, err
 }
@@ -161,6 +176,11 @@ func (a *Apply) begin() {
 // step reads the next right rows of the left row in work.
 func (a *Apply) step() error {
 	if a.right == nil {
+		for _, g := range a.guards {
+			if d := a.row[g]; d.Null || d.I == 0 {
+				return a.finish()
+			}
+		}
 		if a.memo {
 			a.key = a.key[:0]
 			for _, p := range a.params {
@@ -276,12 +296,8 @@ func (a *Apply) finish() error {
 		err = a.emit(nil, nil)
 	case a.kind == physical.Left && !a.found:
 		a.reps, a.taken = append(a.reps[:0], uint32(a.sel[0])), append(a.taken[:0], vector.NoRow)
-		nulls := make([]*vector.Vector, len(a.rkinds))
-		for i, k := range a.rkinds {
-			nulls[i] = vector.ConstOf(k, vector.NullDatum, 1)
-		}
 		a.taken[0] = 0
-		err = a.emit(nulls, a.taken)
+		err = a.emit(a.nulls, a.taken)
 	}
 	a.sel = a.sel[1:]
 	a.begin()

@@ -12,6 +12,9 @@
 // where it was written (see tag); the grouping check then replaces what equals a
 // grouping expression and complains about the columns that are left.
 //
+// A subquery in an expression is joined to the input of its clause (see attachment).
+// Under CASE, COALESCE, AND and OR it takes their conditions along (see guard).
+//
 // # Unknown values
 //
 // An untyped literal is an expr.Const of type Unknown with its text, a parameter

@@ -150,6 +150,9 @@ func (b *binder) booleans(list []ast.Expr, what string, sc *scope) ([]expr.Expr,
 		if out[i], err = b.condition(e, sc, what); err != nil {
 			return nil, err
 		}
+		if what == "OR" || sc.clause != inOn { // the conjuncts of ON, as those of WHERE, have no order
+			sc = sc.unless(out[i], what == "OR")
+		}
 	}
 	return out, nil
 }
@@ -605,9 +608,10 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			return nil, err
 		}
 		whens[i].Cond = cond
-		if branches[i+1], err = b.bind(w.Then, sc); err != nil {
+		if branches[i+1], err = b.bind(w.Then, sc.where(cond)); err != nil {
 			return nil, err
 		}
+		sc = sc.unless(cond, true)
 	}
 	branches[0] = expr.Const{Value: vector.NullDatum, T: types.Of(types.Unknown)}
 	if e.Else != nil {

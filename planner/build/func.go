@@ -221,9 +221,15 @@ func (b *binder) keywordCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr
 		inner := *sc
 		inner.noSets, sc = "COALESCE", &inner
 	}
-	args, err := b.bindAll(list, sc)
-	if err != nil {
-		return nil, err
+	args := make([]expr.Expr, len(list))
+	for i, x := range list {
+		var err error
+		if args[i], err = b.bind(x, sc); err != nil {
+			return nil, err
+		}
+		if name == "coalesce" && args[i].Type().ID != types.Unknown {
+			sc = sc.where(expr.IsNull{X: args[i]})
+		}
 	}
 	pos := func(i int) int { return loc(list[i]) }
 	switch name {
@@ -305,7 +311,7 @@ func (c clause) noAggregates() string {
 // node will give for it.
 func (b *binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	inner := *sc
-	inner.inAggregate, inner.noSets = true, ""
+	inner.inAggregate, inner.noSets, inner.guard = true, "", nil
 	if sc.group != nil {
 		inner.scalars = &sc.group.before
 	}

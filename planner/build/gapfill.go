@@ -104,7 +104,9 @@ func (b *binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 // fill binds locf(value [, prev [, treat_null_as_missing]]) and interpolate(value
 // [, prev [, next]]), and returns the column that the GapFill node gives for it.
 func (b *binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
-	args, names, err := b.callArgs(e, sc)
+	inner := *sc
+	inner.guard = nil // other rows are filled with the value
+	args, names, err := b.callArgs(e, &inner)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 func (b *binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	dsc := *sc // direct arguments are evaluated below the aggregation, too
 	if sc.group != nil {
-		dsc.scalars = &sc.group.before
+		dsc.scalars, dsc.guard = &sc.group.before, nil
 	}
 	direct, _, err := b.callArgs(e, &dsc)
 	if err != nil {
@@ -26,7 +26,7 @@ func (b *binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 	inner := *sc
 	inner.inAggregate = true
 	if sc.group != nil {
-		inner.scalars = &sc.group.before
+		inner.scalars, inner.guard = &sc.group.before, nil
 	}
 	all := slices.Clone(direct)
 	var keys []physical.SortKey

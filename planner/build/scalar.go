@@ -20,6 +20,10 @@ import (
 type attachment struct {
 	node logical.Node
 	on   []expr.Expr // over node's columns and those of the clause, tagged
+	// guards are the conditions of its place, tagged; asked is the column that says
+	// whether they hold.
+	guards []expr.Expr
+	asked  logical.Col
 }
 
 // of reports whether the subquery uses columns of cols only, beside its own.
@@ -52,6 +56,9 @@ func onSubqueries(j *logical.Join, subs []attachment, conds []expr.Expr, sc *sco
 	var err error
 	switch {
 	case left:
+		for i, a := range subs {
+			subs[i].guards = askable(a.guards, j.Right.Cols(), sc.level)
+		}
 		j.Left, err = attach(j.Left, subs, sc, nil)
 		j.On = conds
 		return j, err
@@ -95,6 +102,11 @@ func attach(n logical.Node, subs []attachment, sc *scope, fix func(expr.Expr) (e
 			}
 			j.On = append(j.On, c)
 		}
+		if len(s.guards) > 0 {
+			if err := s.protect(j, sc, fix); err != nil {
+				return nil, err
+			}
+		}
 		n = j
 	}
 	return n, nil
@@ -119,6 +131,9 @@ func (b *binder) scalar(a attachment, sc *scope, pos int) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in transform expression").At(pos)
 	case sc.scalars == nil:
 		return sqlerr.NotSupported("subquery in %s", sc.clause.words()).At(pos)
+	}
+	if sc.guard != nil {
+		a.guards, a.asked = sc.guards(), b.col("asked", expr.Bool)
 	}
 	*sc.scalars = append(*sc.scalars, a)
 	return nil
@@ -232,8 +247,14 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	if aggregates && len(agg.Keys) > 0 {
 		return nil, false, nil
 	}
+	// Aggregates and sort keys would be computed for rows that no outer row asks for.
+	fails := slices.ContainsFunc(order, func(k physical.SortKey) bool { return partial(k.Expr) })
 	if aggregates {
+		logical.Exprs(agg, func(e expr.Expr) { fails = fails || partial(e) })
 		n = agg.Input
+	}
+	if fails {
+		return nil, false, nil
 	}
 	n, conds := logical.Pull(n, free, false)
 	keys, on, ok := b.correlation(conds, logical.Columns(n), free)
@@ -277,11 +298,14 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	}
 	if !aggregates {
 		// No row is NULL, whatever the select list would make of NULLs.
-		null := expr.Const{Value: vector.NullDatum, T: value.Type()}
-		found := b.marked(&a)
-		value = expr.Case{Whens: []expr.When{{Cond: found, Then: value}}, Else: null, T: value.Type()}
+		value = onlyIf(b.marked(&a), value)
 	}
 	return value, true, b.scalar(a, sc, pos)
+}
+
+// onlyIf returns what is e where cond is TRUE, and NULL elsewhere.
+func onlyIf(cond, e expr.Expr) expr.Expr {
+	return expr.Case{Whens: []expr.When{{Cond: cond, Then: e}}, Else: expr.Const{Value: vector.NullDatum, T: e.Type()}, T: e.Type()}
 }
 
 // onePerKey groups n by keys for a value that may come from one row only: where

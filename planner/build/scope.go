@@ -50,6 +50,8 @@ type scope struct {
 	// scalars are the subqueries of the clause being bound that the caller must
 	// join to its input; nil where the clause cannot have any.
 	scalars *[]attachment
+	// guard says for which rows the expression being bound is evaluated; nil: for all.
+	guard *guard
 }
 
 // item is one thing in FROM, as ParseNamespaceItem of PostgreSQL.
@@ -157,7 +159,7 @@ func (sc *scope) child() *scope {
 func (sc *scope) in(c clause) *scope {
 	n := *sc
 	n.clause, n.group, n.inAggregate, n.scalars, n.sets, n.noSets = c, nil, false, nil, nil, ""
-	n.windows, n.inWindowCall, n.gaps = nil, false, nil
+	n.windows, n.inWindowCall, n.gaps, n.guard = nil, false, nil, nil
 	return &n
 }
 

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -149,12 +150,13 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		if err := fixWindows(w.calls, windows, fix); err != nil {
 			return result{}, err
 		}
-		g.before, subs = ofKeys(g.before, subs, keys)
+		keySets := sets.take(ck.exprs(), sc.level)
+		g.before, subs = ofKeys(g.before, subs, keys, keySets)
 		below, err := attach(node, g.before, sc, nil)
 		if err != nil {
 			return result{}, err
 		}
-		below = projectSets(below, sets.take(ck.exprs(), sc.level))
+		below = projectSets(below, keySets)
 		agg := &logical.Aggregate{Input: below, Aggs: g.aggs, AggCols: g.cols}
 		node = agg
 		var groupings *logical.Project
@@ -643,16 +645,22 @@ func (b *binder) groupKeys(s *ast.Select, sc, tsc *scope, targets *[]target) ([]
 
 // ofKeys moves the subqueries that grouping expressions read, which name outputs, from
 // those of the targets to those below the grouping.
-func ofKeys(before, subs []attachment, keys []groupKey) (below, above []attachment) {
-	below = before
-	for _, a := range subs {
-		if slices.ContainsFunc(keys, func(k groupKey) bool { return uses(k.e, a.node.Cols()) }) {
-			below = append(below, a)
-		} else {
-			above = append(above, a)
-		}
+// sets are the set-returning calls in these expressions.
+func ofKeys(before, subs []attachment, keys []groupKey, sets []logical.SetCall) (below, above []attachment) {
+	read := logical.Set{}
+	for _, k := range keys {
+		read.AddExpr(k.e)
 	}
-	return below, above
+	logical.Exprs(&logical.ProjectSet{Calls: sets}, read.AddExpr)
+	for _, a := range slices.Backward(subs) { // one may read those before it
+		if !read.Meets(logical.Columns(a.node)) {
+			above = slices.Insert(above, 0, a)
+			continue
+		}
+		below = slices.Insert(below, 0, a)
+		maps.Copy(read, logical.Free(a.node))
+	}
+	return append(before, below...), above
 }
 
 // uses reports whether e reads one of cols.

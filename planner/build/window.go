@@ -49,7 +49,7 @@ func (c clause) noWindows() string {
 // will give for it.
 func (b *binder) windowCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	inner := *sc
-	inner.inWindowCall = true
+	inner.inWindowCall, inner.guard = true, nil
 	args, names, err := b.callArgs(e, &inner)
 	if err != nil {
 		return nil, err

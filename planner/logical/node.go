@@ -100,7 +100,9 @@ type (
 	//
 	// Right of a Lateral join, which is Inner, Left, Semi or Anti, may use columns
 	// of Left: it is evaluated for each left row. Once Parametrize has been there
-	// it uses parameters instead: Binds.
+	// it uses parameters instead: Binds. With a Guard, whose ID is not 0, On is one
+	// condition over Left, and Right must not be evaluated where it is not TRUE: the join
+	// stays lateral whatever it uses. Decorrelate makes that column of the condition.
 	//
 	// An Asof join, which is Inner or Left, gives each left row with at most one of
 	// the right rows on which On is TRUE: the one nearest by the inequality of On.
@@ -111,6 +113,7 @@ type (
 		Left, Right Node
 		On          []expr.Expr
 		Lateral     bool
+		Guard       Col
 		Binds       []Bind
 		Asof        bool
 		// Param is the parameter of a physical.Feed that the join may have, 0 if none.

@@ -26,6 +26,12 @@ func Decorrelate(n logical.Node) logical.Node {
 }
 
 func decorrelate(j *logical.Join) logical.Node {
+	if j.Guard.ID != 0 {
+		c := *j
+		c.Left = above(j.Left, &logical.Project{Exprs: j.On, Out: []logical.Col{j.Guard}})
+		c.On = []expr.Expr{j.Guard.Ref()}
+		return &c
+	}
 	outer := logical.Columns(j.Left)
 	if !logical.Free(j.Right).Meets(outer) {
 		c := *j
