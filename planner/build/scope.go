@@ -163,6 +163,34 @@ func (sc *scope) in(c clause) *scope {
 	return &n
 }
 
+// subqueries returns how many the clause has so far.
+func (sc *scope) subqueries() int {
+	if sc.scalars == nil {
+		return 0
+	}
+	return len(*sc.scalars)
+}
+
+// checkpoint returns what forgets the subqueries that are bound from now on, and the
+// calls that may read them.
+func (sc *scope) checkpoint() (undo func()) {
+	all := [...]func(){saved(sc.scalars), saved(sc.windows), saved(sc.sets), saved(sc.gaps)}
+	return func() {
+		for _, restore := range all {
+			restore()
+		}
+	}
+}
+
+// saved returns what gives *p its present value again; p may be nil.
+func saved[T any](p *T) (restore func()) {
+	if p == nil {
+		return func() {}
+	}
+	v := *p
+	return func() { *p = v }
+}
+
 // add puts items behind those there are; a name may be used once.
 func (sc *scope) add(items []*item, pos int) error {
 	for _, it := range items {

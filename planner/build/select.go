@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -24,6 +25,9 @@ type target struct {
 	// collation is that of its COLLATE clause.
 	collation string
 	key       string // of e without its tags; "" until same asks for it
+	// written is set when it has subqueries, whose columns are new each time they are bound:
+	// only the text tells that another expression is the same.
+	written ast.Expr
 }
 
 // same reports whether the target is the expression with a key, in a query of a level.
@@ -321,6 +325,7 @@ func (b *binder) targets(list []ast.Target, sc *scope) ([]target, error) {
 			out = append(out, all...)
 			continue
 		}
+		subs := sc.subqueries()
 		e, err := b.bind(t.Expr, sc)
 		if err != nil {
 			return nil, err
@@ -330,6 +335,9 @@ func (b *binder) targets(list []ast.Target, sc *scope) ([]target, error) {
 			name = outputName(t.Expr)
 		}
 		one := target{e: e, name: name, pos: loc(t.Expr)}
+		if sc.subqueries() > subs {
+			one.written = t.Expr
+		}
 		if c, ok := t.Expr.(*ast.Collate); ok {
 			one.collation = c.Collation.Parts[len(c.Collation.Parts)-1]
 		}
@@ -435,9 +443,21 @@ func (b *binder) outputItem(e ast.Expr, sc *scope, targets *[]target, what strin
 	if c, ok := e.(*ast.Const); ok {
 		return ordinal(c, *targets, what)
 	}
+	subs, undo := sc.subqueries(), sc.checkpoint()
 	x, err := b.bind(e, sc)
 	if err != nil {
 		return 0, err
+	}
+	var written ast.Expr
+	if sc.subqueries() > subs {
+		written = e
+		text := format.Expr(e)
+		for i, t := range *targets {
+			if t.written != nil && format.Expr(t.written) == text {
+				undo()
+				return i, nil
+			}
+		}
 	}
 	key := expr.Key(clean(x, sc.level))
 	for i := range *targets {
@@ -453,7 +473,7 @@ func (b *binder) outputItem(e ast.Expr, sc *scope, targets *[]target, what strin
 			return 0, err
 		}
 	}
-	*targets = append(*targets, target{e: x, name: outputName(e), pos: loc(e), hidden: true})
+	*targets = append(*targets, target{e: x, name: outputName(e), pos: loc(e), hidden: true, written: written})
 	return len(*targets) - 1, nil
 }
 
