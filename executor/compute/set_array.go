@@ -1,14 +1,18 @@
 package compute
 
 import (
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // arraySets are the set-returning functions over arrays.
 func arraySets() map[function.ID]func(SetSite) (SetKernel, error) {
 	return map[function.ID]func(SetSite) (SetKernel, error){
 		"unnest(anyarray)":                        perRow(unnest),
+		"fasti_unnest_fields(anyarray)":           perRow(unnestFields),
 		"generate_subscripts(anyarray,int4)":      perRow(subscripts),
 		"generate_subscripts(anyarray,int4,bool)": perRow(subscripts),
 		"string_to_table(text,text)":              perRow(stringToTable),
@@ -32,6 +36,55 @@ func unnest(SetSite) func(*Env, *vector.Builder, []*vector.Vector, int) error {
 		}
 		return nil
 	}
+}
+
+// unnestFields is unnest of records in FROM: it gives their fields, which must be of the
+// types of the site's columns.
+func unnestFields(s SetSite) func(*Env, *vector.Builder, []*vector.Vector, int) error {
+	fields := make([]vector.Datum, len(s.Outs))
+	return func(e *Env, out *vector.Builder, args []*vector.Vector, row int) error {
+		a, err := arrayAt(args[0], row)
+		if err != nil {
+			return err
+		}
+		for i := range a.Len() {
+			if err := spreadRecord(fields, a.Peek(i), s.Outs); err != nil {
+				return err
+			}
+			if err := e.give(out, fields); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// spreadRecord fills dst with the fields of a record, of the types want; those of NULL are NULL.
+func spreadRecord(dst []vector.Datum, record vector.Datum, want []types.Type) error {
+	if record.Null {
+		fill(dst, len(dst), vector.NullDatum)
+		return nil
+	}
+	mismatch := func() *sqlerr.Error {
+		return sqlerr.New(sqlerr.DatatypeMismatch, "function return row and query-specified return row do not match")
+	}
+	r, err := nested.OpenRecord([]byte(record.S))
+	if err != nil {
+		return corruptRecord()
+	}
+	if r.Len() != len(want) {
+		return mismatch().WithDetail("Returned row contains %d attributes, but query expects %d.", r.Len(), len(want))
+	}
+	for k, t := range want {
+		var id types.ID
+		if id, dst[k], err = r.Next(); err != nil {
+			return corruptRecord()
+		}
+		if id != t.ID {
+			return mismatch().WithDetail("Returned type %s at ordinal position %d, but query expects %s.", types.Of(id), k+1, t)
+		}
+	}
+	return nil
 }
 
 // subscripts gives those of one dimension, backwards if asked.

@@ -91,8 +91,8 @@ func (b *binder) rangeFunction(name string, f *ast.FuncCall, t *ast.FuncRef, sc 
 	case len(defs) > 0 && len(t.Funcs) > 1:
 		return call, false, sqlerr.New(sqlerr.SyntaxError, "ROWS FROM() with multiple functions cannot have a column definition list").
 			WithHint("Put a separate column definition list for each function inside ROWS FROM().").At(t.Pos)
-	case len(defs) > 0 && !record:
-		return call, false, sqlerr.New(sqlerr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(t.Pos)
+	case len(defs) > 0 && !record && name != "unnest":
+		return call, false, errNoRecord(t.Pos)
 	case record && len(defs) == 0:
 		return call, false, sqlerr.New(sqlerr.SyntaxError, "a column definition list is required for functions returning \"record\"").At(f.Pos)
 	}
@@ -103,6 +103,11 @@ func (b *binder) rangeFunction(name string, f *ast.FuncCall, t *ast.FuncRef, sc 
 			return call, false, err
 		}
 		if call, err = b.setCall(sig, args, defs, f.Pos); err != nil {
+			return call, false, err
+		}
+		if name == "unnest" && (len(defs) > 0 || call.Out[0].T.ID == types.Record) {
+			call.Func = "fasti_unnest_fields(anyarray)"
+			call.Out, err = b.fieldColumns(call.Out[0].T, defs, f.Pos)
 			return call, false, err
 		}
 		row := sig.Untyped() || len(sig.Outs) > 1 || sig.Result.IsPolymorphic() && args[0].Type().ID == types.Record
@@ -129,6 +134,24 @@ func (b *binder) rangeFunction(name string, f *ast.FuncCall, t *ast.FuncRef, sc 
 		call = logical.SetCall{Args: []expr.Expr{e}, Out: []logical.Col{b.col(name, e.Type())}}
 	}
 	return call, true, nil
+}
+
+// fieldColumns makes the columns for the fields of values of type t; defs is the column
+// definition list.
+func (b *binder) fieldColumns(t types.Type, defs []ast.ColDef, pos int) ([]logical.Col, error) {
+	switch {
+	case t.ID != types.Record:
+		return nil, errNoRecord(pos)
+	case len(defs) == 0:
+		return b.rowColumns(t, pos)
+	case t.Def != nil && t.Def.Name != "":
+		return nil, sqlerr.New(sqlerr.SyntaxError, "a column definition list is redundant for a function returning a named composite type").At(pos)
+	}
+	return b.definedColumns(defs)
+}
+
+func errNoRecord(pos int) error {
+	return sqlerr.New(sqlerr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(pos)
 }
 
 // beside joins what an item of FROM gives to what stands before it, which it may

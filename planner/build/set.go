@@ -85,24 +85,17 @@ func (b *binder) setCall(sig *function.Signature, args []expr.Expr, defs []ast.C
 	}
 	call := logical.SetCall{Func: sig.ID, Args: args}
 	if sig.Untyped() {
+		if call.Out, err = b.definedColumns(defs); err != nil {
+			return call, err
+		}
 		names := make([]expr.Expr, len(defs))
 		for i, d := range defs {
-			t, err := b.typeOf(d.Type)
-			if err != nil {
-				return call, err
-			}
-			for _, o := range call.Out {
-				if o.Name == d.Name {
-					return call, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" specified more than once", d.Name)
-				}
-			}
-			call.Out = append(call.Out, b.col(d.Name, t))
 			names[i] = expr.Const{Value: vector.StringDatum(d.Name), T: types.Of(types.Text)}
 		}
 		call.Args = append(call.Args, makeArray(names, types.Of(types.Text.Array())))
 		return call, nil
 	}
-	if result.ID == types.Record && sig.Outs == nil {
+	if result.ID == types.Record && sig.Outs == nil && sig.Name != "unnest" {
 		call.Out, err = b.rowColumns(result, pos)
 		return call, err
 	}
@@ -110,6 +103,23 @@ func (b *binder) setCall(sig *function.Signature, args []expr.Expr, defs []ast.C
 		call.Out = append(call.Out, b.col(c.Name, c.Type))
 	}
 	return call, nil
+}
+
+// definedColumns makes the columns of a column definition list.
+func (b *binder) definedColumns(defs []ast.ColDef) (cols []logical.Col, err error) {
+	for _, d := range defs {
+		t, err := b.typeOf(d.Type)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range cols {
+			if o.Name == d.Name {
+				return nil, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" specified more than once", d.Name)
+			}
+		}
+		cols = append(cols, b.col(d.Name, t))
+	}
+	return cols, nil
 }
 
 // noSets words the refusal of a set-returning function in a clause.

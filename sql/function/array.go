@@ -81,6 +81,7 @@ fasti_row_is_not_null(any) bool n
 
 const arraySets = `
 unnest(anyarray) anyelement
+fasti_unnest_fields(anyarray) anyelement
 generate_subscripts(anyarray,int4) int4
 generate_subscripts(anyarray,int4,bool) int4
 string_to_table(text,text) text n
