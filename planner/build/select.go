@@ -208,6 +208,7 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if node, err = attach(node, subs, sc, nil); err != nil {
 		return result{}, err
 	}
+	node = projectSets(node, sets.take(windowKeys(windows), sc.level))
 	node = projectSets(windowNodes(node, w.calls, windows), sets.calls)
 	p := &logical.Project{Input: node}
 	r := result{}

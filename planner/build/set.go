@@ -46,6 +46,8 @@ func (b *binder) setColumns(sig *function.Signature, args []expr.Expr, e *ast.Fu
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s", inFilter.noSets()).At(e.Pos)
 	case sc.inAggregate:
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "aggregate function calls cannot contain set-returning function calls").WithHint("%s", hint).At(e.Pos)
+	case sc.inWindowCall:
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "window function calls cannot contain set-returning function calls").WithHint("%s", hint).At(e.Pos)
 	case sc.noSets != "":
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "set-returning functions are not allowed in %s", sc.noSets).WithHint("%s", hint).At(e.Pos)
 	case sc.sets == nil:

@@ -385,6 +385,17 @@ func windowNodes(n logical.Node, calls []windowCall, windows []*window) logical.
 	return n
 }
 
+// windowKeys returns what windows partition and order by.
+func windowKeys(windows []*window) (keys []expr.Expr) {
+	for _, w := range windows {
+		keys = append(keys, w.partition...)
+		for _, k := range w.order {
+			keys = append(keys, k.Expr)
+		}
+	}
+	return keys
+}
+
 // fixWindows applies fix to the expressions of calls and of their windows.
 func fixWindows(calls []windowCall, windows []*window, fix func(expr.Expr) (expr.Expr, error)) error {
 	list := func(es []expr.Expr) (out []expr.Expr, err error) {
