@@ -77,7 +77,14 @@ func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	if _, agg := function.Exists(name); agg {
 		return b.aggregate(name, e, sc)
 	}
-	sig, args, err := b.resolve(name, e, sc)
+	args, names, err := b.callArgs(e, sc)
+	if err != nil {
+		return nil, err
+	}
+	if x, ok := fieldCall(name, e, args); ok {
+		return x, nil
+	}
+	sig, args, err := b.resolveBound(name, e, args, names)
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +98,20 @@ func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return b.setValue(sig, args, e, sc)
 	}
 	return b.apply(sig, args, e.Pos)
+}
+
+// fieldCall binds name(row) as the row's field of that name, unless a function takes the
+// row; a cast does not (manual 8.16.5).
+func fieldCall(name string, e *ast.FuncCall, args []expr.Expr) (x expr.Expr, ok bool) {
+	if len(args) != 1 || args[0].Type().ID != types.Record || args[0].Type().Def == nil ||
+		len(e.Name.Parts) > 1 || e.Args[0].Name != "" || e.Variadic || e.Distinct || len(e.OrderBy) > 0 || e.Filter != nil {
+		return nil, false
+	}
+	i := slices.IndexFunc(args[0].Type().Def.Fields, func(f types.Field) bool { return f.Name == name })
+	if sig, err := function.Resolve(name, typesOf(args)); i < 0 || err == nil && sig.Kind != function.Cast {
+		return nil, false
+	}
+	return fieldOf(args[0], i), true
 }
 
 // showArguments is showCasts for the arguments of a call, and those that its ordered set has behind them.
@@ -122,6 +143,11 @@ func (b *binder) resolve(name string, e *ast.FuncCall, sc *scope) (*function.Sig
 	if err != nil {
 		return nil, nil, err
 	}
+	return b.resolveBound(name, e, args, names)
+}
+
+// resolveBound is resolve for what callArgs has given.
+func (b *binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, names []string) (*function.Signature, []expr.Expr, error) {
 	sig, order, err := signature(name, e, args, names)
 	if err != nil {
 		return nil, nil, err
