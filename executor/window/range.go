@@ -2,6 +2,7 @@ package window
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/hash"
@@ -163,6 +164,15 @@ func (k *chunk) within(key orderKey, v *vector.Vector, offset vector.Datum, offs
 			return nil, invalidOffset()
 		}
 		return k.withinNumerics(v, off, minus, less)
+	case types.Time, types.Timetz: // only the clock of the offset counts, and no sum goes round midnight
+		by := vector.IntervalOf(offset.W).Micros
+		if by < 0 {
+			return nil, invalidOffset()
+		}
+		if key.t.ID == types.Time {
+			return withinInts(v, by, minus, less), nil
+		}
+		return withinZoned(v.W128, by, minus, less), nil
 	}
 	if key := hash.IntervalKey(offset.W); int64(key[0]) < 0 {
 		return nil, invalidOffset()
@@ -190,6 +200,20 @@ func withinInts(v *vector.Vector, offset int64, minus, less bool) within {
 			return x <= sum
 		}
 		return x >= sum
+	}
+}
+
+// withinZoned is the test for timetz, whose words are ordered as its values.
+func withinZoned(vals [][2]uint64, offset int64, minus, less bool) within {
+	if offset = min(offset, math.MaxInt64/2); minus {
+		offset = -offset
+	}
+	return func(j, i int) bool {
+		bound := vector.TimeTZOf(vals[i])
+		bound.Micros += offset
+		w := bound.Word()
+		c := slices.Compare(vals[j][:], w[:])
+		return c <= 0 && less || c >= 0 && !less
 	}
 }
 

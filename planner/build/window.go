@@ -318,7 +318,7 @@ func inRange(t types.ID) []types.ID {
 		return []types.ID{types.Float8}
 	case types.Numeric:
 		return []types.ID{types.Numeric}
-	case types.Date, types.Timestamp, types.Timestamptz, types.Interval:
+	case types.Date, types.Time, types.Timetz, types.Timestamp, types.Timestamptz, types.Interval:
 		return []types.ID{types.Interval}
 	}
 	return nil
