@@ -1,6 +1,8 @@
 package build
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -25,7 +27,7 @@ func (b *binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 	fsc.scalars = &subs
 	set := &logical.ProjectSet{}
 	name := ""
-	funcs, scalar := severalArrays(t.Funcs), false
+	funcs, scalar := severalArrays(t), false
 	for _, f := range funcs {
 		fname, err := functionName(f.Name)
 		if err != nil {
@@ -67,10 +69,11 @@ func (b *binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 }
 
 // severalArrays makes of unnest(a, b) two calls, as PostgreSQL does in FROM.
-func severalArrays(fs []*ast.FuncCall) []*ast.FuncCall {
+func severalArrays(t *ast.FuncRef) []*ast.FuncCall {
 	var out []*ast.FuncCall
-	for _, f := range fs {
-		if n := f.Name.Parts; len(f.Args) < 2 || n[len(n)-1] != "unnest" || f.Distinct || f.Variadic || f.Star {
+	for i, f := range t.Funcs {
+		defined := t.FuncDefs != nil && t.FuncDefs[i] != nil
+		if n := f.Name.Parts; len(f.Args) < 2 || defined || n[len(n)-1] != "unnest" || f.Distinct || f.Variadic || f.Star {
 			out = append(out, f)
 			continue
 		}
@@ -86,9 +89,17 @@ func severalArrays(fs []*ast.FuncCall) []*ast.FuncCall {
 // rangeFunction binds one function of t; scalar says that its rows are single values.
 func (b *binder) rangeFunction(name string, f *ast.FuncCall, t *ast.FuncRef, sc *scope) (call logical.SetCall, scalar bool, err error) {
 	defs := t.ColDefs
+	if i := slices.Index(t.Funcs, f); i >= 0 && t.FuncDefs != nil {
+		defs = t.FuncDefs[i]
+	}
 	sets, record := function.Sets(name)
 	switch {
-	case len(defs) > 0 && len(t.Funcs) > 1:
+	case len(t.ColDefs) > 0 && len(t.Funcs) == 1 && t.FuncDefs != nil:
+		return call, false, sqlerr.New(sqlerr.SyntaxError, "multiple column definition lists are not allowed for the same function").At(t.Pos)
+	case len(t.ColDefs) > 0 && len(t.Funcs) == 1 && name == "unnest" && len(t.Funcs[0].Args) > 1:
+		return call, false, sqlerr.New(sqlerr.SyntaxError, "UNNEST() with multiple arguments cannot have a column definition list").
+			WithHint("Use separate UNNEST() calls inside ROWS FROM(), and attach a column definition list to each one.").At(t.Pos)
+	case len(t.ColDefs) > 0 && len(t.Funcs) > 1:
 		return call, false, sqlerr.New(sqlerr.SyntaxError, "ROWS FROM() with multiple functions cannot have a column definition list").
 			WithHint("Put a separate column definition list for each function inside ROWS FROM().").At(t.Pos)
 	case len(defs) > 0 && !record && name != "unnest":

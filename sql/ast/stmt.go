@@ -196,6 +196,9 @@ type FuncRef struct {
 	Ordinality bool
 	Alias      TableAlias
 	ColDefs    []ColDef
+	// FuncDefs are the column definition lists inside ROWS FROM, one for each of Funcs; nil
+	// when none has any.
+	FuncDefs [][]ColDef
 }
 
 // ColDef is a column definition of a function in FROM.

@@ -83,7 +83,7 @@ func (p printer) appendFuncRef(dst []byte, t *ast.FuncRef) []byte {
 	if t.Lateral {
 		dst = append(dst, "LATERAL "...)
 	}
-	if len(t.Funcs) == 1 {
+	if len(t.Funcs) == 1 && t.FuncDefs == nil {
 		dst = p.appendCall(dst, t.Funcs[0])
 	} else {
 		dst = append(dst, "ROWS FROM ("...)
@@ -92,6 +92,9 @@ func (p printer) appendFuncRef(dst []byte, t *ast.FuncRef) []byte {
 				dst = append(dst, ", "...)
 			}
 			dst = p.appendCall(dst, f)
+			if t.FuncDefs != nil && t.FuncDefs[i] != nil {
+				dst = appendColDefs(append(dst, " AS "...), t.FuncDefs[i])
+			}
 		}
 		dst = append(dst, ')')
 	}
@@ -105,7 +108,11 @@ func (p printer) appendFuncRef(dst []byte, t *ast.FuncRef) []byte {
 	if t.Alias.Name != "" {
 		dst = append(AppendIdent(dst, t.Alias.Name), ' ')
 	}
-	for i, c := range t.ColDefs {
+	return appendColDefs(dst, t.ColDefs)
+}
+
+func appendColDefs(dst []byte, defs []ast.ColDef) []byte {
+	for i, c := range defs {
 		if i == 0 {
 			dst = append(dst, '(')
 		} else {

@@ -381,15 +381,20 @@ func (p *parser) rowsFrom(at int32, pos int, lateral bool) item {
 	p.Expect(lex.LParen)
 	p.emit("(SELECT ")
 	height := int32(0)
+	var defs [][]ast.ColDef
+	defined := false
 	for {
 		height = max(height, p.windowless())
-		if p.IsWord(lex.KwAs) {
-			p.Raise(sqlerr.NotSupported("column definition list in ROWS FROM").At(p.Pos()))
+		if defs = append(defs, nil); p.AcceptWord(lex.KwAs) {
+			defs[len(defs)-1], defined = p.colDefs(), true
 		}
 		if !p.Accept(lex.Comma) {
 			break
 		}
 		p.emit(",")
+	}
+	if defined {
+		node.FuncDefs = defs
 	}
 	p.Expect(lex.RParen)
 	p.emit(")")
@@ -422,18 +427,24 @@ func (p *parser) functionAlias(node *ast.FuncRef) {
 		node.Alias.Cols = p.nameList()
 		return
 	}
-	p.Next()
+	node.ColDefs = p.colDefs()
+}
+
+// colDefs reads a column definition list.
+func (p *parser) colDefs() (defs []ast.ColDef) {
+	p.Expect(lex.LParen)
 	for {
 		c := ast.ColDef{Name: p.ColID(), Type: p.typeName()}
 		if p.AcceptWord(lex.KwCollate) {
 			p.anyName()
 		}
-		node.ColDefs = append(node.ColDefs, c)
+		defs = append(defs, c)
 		if !p.Accept(lex.Comma) {
 			break
 		}
 	}
 	p.Expect(lex.RParen)
+	return defs
 }
 
 // tableSample reads TABLESAMPLE method (…) REPEATABLE (…).
