@@ -252,8 +252,8 @@ func bindBucketZone(Site) Kernel {
 		w, x := args[0], args[1]
 		m, n := mask(w), mask(x)
 		var width bucketWidth
-		// Wall clocks [lo, hi) at offset off are result, for one width, zone and
-		// no further arguments.
+		// Wall clocks [lo, hi) at offset off are result, unless that lies behind them, for
+		// one width, zone and no further arguments.
 		lo, hi, off, result := int64(1), int64(0), int64(0), int64(0)
 		var last [2]uint64
 		plain := args[3].Form == vector.Const && args[3].IsNull(0) && args[4].Form == vector.Const && args[4].IsNull(0)
@@ -280,7 +280,7 @@ func bindBucketZone(Site) Kernel {
 				continue
 			}
 			local := zone.ToLocal(us)
-			if plain && local >= lo && local < hi && local-us == off {
+			if plain && local >= lo && local < hi && local-us == off && result <= us {
 				out.I64[i] = result
 				continue
 			}
@@ -301,7 +301,10 @@ func bindBucketZone(Site) Kernel {
 				off = local - us
 			}
 			result = zone.ToUTC(start)
-			out.I64[i] = result
+			if out.I64[i] = result; result > us {
+				// The clock shows the start twice or never, and ToUTC has taken the later instant.
+				out.I64[i] = us - (local - start)
+			}
 		}
 		return nil
 	}
