@@ -31,7 +31,7 @@ func access(n *logical.Scan, s *physical.Scan) given {
 	if len(n.Order) == 0 || part == 0 || len(s.Key) > 0 && len(s.Key) == len(n.Table.Key) {
 		return given{}
 	}
-	if !slices.ContainsFunc(n.Order, func(k physical.SortKey) bool { return !logical.Constant(k.Expr) }) {
+	if !slices.ContainsFunc(n.Order, func(k physical.SortKey) bool { return !expr.IsConstant(k.Expr) }) {
 		return given{keys: len(n.Order)} // any order will do
 	}
 	cost := n.Rows * math.Pow(equalShare, float64(len(s.Key)))
@@ -337,7 +337,7 @@ func (o *keyOrder) serve(want []physical.SortKey, groups int) (s served) {
 	at, begun := 0, false
 	for i, k := range want {
 		p := o.find(k.Expr)
-		if logical.Constant(k.Expr) || p != nil && p.one {
+		if expr.IsConstant(k.Expr) || p != nil && p.one {
 			continue
 		}
 		if !begun {

@@ -16,7 +16,7 @@ func lowerWindow(n *logical.Window, need logical.Set) rel {
 	c := columns{r: r}
 	w := &physical.Window{}
 	for _, e := range n.Partition {
-		if !logical.Constant(e) { // which cuts nothing
+		if !expr.IsConstant(e) { // which cuts nothing
 			w.Partition = append(w.Partition, c.column(e))
 		}
 	}
