@@ -40,7 +40,7 @@
 //
 // A seed decides all that happens in its world, so a failure comes back with it, message for message. For that
 // make sim compiles the tests with an overlay on Go's runtime (testdata/turns.go): goroutines take turns, and the seed says
-// whose is next, also before any lock; it orders timers, the cases of a select and maps too. Each world has a process of
+// whose is next, also before any lock of ours; it orders timers, the cases of a select and maps too. Each world has a process of
 // its own. Two seeds of fifty run twice, and must send the same messages at the same times. What is left to chance is the
 // order of a map of more than eight pointers.
 //

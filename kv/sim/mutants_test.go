@@ -104,7 +104,6 @@ func TestMutants(t *testing.T) {
 				}
 			}
 			require.Error(t, err, "not caught")
-			require.NotContains(t, err.Error(), "does not replay")
 			lines := strings.Split(err.Error(), "\n")
 			t.Log(strings.Join(lines[:min(len(lines), 12)], "\n")) // the seed and what it found
 		})

@@ -56,7 +56,7 @@ func runSeeds(t *testing.T, program string, first, n uint64) (sum counts, err er
 			if err == nil && s%replayEvery < 2 { // one of each kind
 				var again counts
 				if again, err = runSeed(program, s); err == nil && again != c {
-					err = fmt.Errorf("does not replay: %+v, then %+v", c, again)
+					t.Errorf("seed %d does not replay: %+v, then %+v", s, c, again)
 				}
 			}
 			if err != nil {

@@ -32,7 +32,6 @@ var turnEdits = []edit{
 	{"runtime/proc.go", "func gosched_m(gp *g) {", "func gosched_m(gp *g) {\nif gp.bubble != nil {\nyieldTurn(gp)\n}"},
 	{"runtime/proc.go", "gdestroy(gp)\n\tschedule()", "ends := gp.bubble != nil\ngdestroy(gp)\nif ends {\npassTurn()\n}\nschedule()"},
 	{"sync/mutex.go", "func (m *Mutex) Lock() {", "func beforeLock()\n\nfunc (m *Mutex) Lock() {\nbeforeLock()"},
-	{"sync/pool.go", "allPoolsMu.Lock()", "allPoolsMu.mu.Lock()"}, // after a collection, whenever that is
 	// Which case of a select, which timer of an instant, who of those that wait for a mutex.
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "draw(getg().bubble != nil) % uint32(norder+1)"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = draw(true)"},

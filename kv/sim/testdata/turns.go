@@ -8,11 +8,16 @@
 
 package runtime
 
-import _ "unsafe" // for go:linkname
+import (
+	"internal/stringslite"
+	"unsafe"
+)
 
 // turns is the state of the one bubble that a process has at a time.
 var turns struct {
-	seed, state uint64 // of the goroutine whose turn it is
+	// Of the goroutine whose turn it is: the seed, a number for the turn, and what it has drawn from that. What
+	// a turn draws does not reach the next, since some of it depends on who was first to fill a library's cache.
+	seed, turn, state uint64
 
 	mu    mutex
 	taken bool
@@ -26,7 +31,7 @@ func beginTurns() {
 	for _, c := range []byte(gogetenv("SIM_SEED")) {
 		turns.seed = scramble(turns.seed + uint64(c))
 	}
-	turns.state = turns.seed
+	turns.turn, turns.state = turns.seed, turns.seed
 }
 
 // scramble is the output function of SplitMix64.
@@ -80,6 +85,8 @@ func passTurn() {
 	var gp *g
 	lock(&turns.mu)
 	if turns.taken = turns.n > 0; turns.taken {
+		turns.turn = scramble(turns.turn + 1)
+		turns.state = turns.turn
 		i := draw(true) % uint32(turns.n)
 		turns.n--
 		gp, turns.ready[i] = turns.ready[i].ptr(), turns.ready[turns.n]
@@ -99,11 +106,21 @@ func yieldTurn(gp *g) {
 	schedule()
 }
 
-// sync_beforeLock lets others come between two critical sections now and then, as cores would.
+// sync_beforeLock lets others come between two critical sections of Fasti's code now and then, as cores would.
 //
 //go:linkname sync_beforeLock sync.beforeLock
 func sync_beforeLock() {
-	if getg().bubble != nil && draw(true)%16 == 0 {
-		Gosched()
+	if getg().bubble == nil {
+		return
+	}
+	var callers [2]uintptr // Lock, unless it is inlined, and who calls it
+	fpTracebackPCs(unsafe.Pointer(getfp()), callers[:])
+	for _, pc := range callers {
+		if stringslite.HasPrefix(funcname(findfunc(pc)), "github.com/dejaq/fasti/") {
+			if draw(true)%16 == 0 {
+				Gosched()
+			}
+			return
+		}
 	}
 }
