@@ -93,6 +93,9 @@ func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
 	h := dst[start:]
 	binary.LittleEndian.PutUint16(h, magic)
 	h[2], h[3], h[4], h[6] = 1, byte(v.Kind), e.encoding, e.exponent
+	if len(e.exceptions) > 0 {
+		h[2] = 2
+	}
 	if e.nulls {
 		h[5] = 1
 	}

@@ -39,7 +39,7 @@ type Chunk struct {
 // while c is used. verify recomputes the checksum. It returns ErrCorrupt for bytes
 // that Append did not write.
 func (c *Chunk) Open(b []byte, verify bool) error {
-	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 {
+	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 && b[2] != 2 {
 		return ErrCorrupt
 	}
 	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}

@@ -8,7 +8,7 @@
 //
 //	offset  bytes  field
 //	0       2      magic "TC"
-//	2       1      version 1
+//	2       1      version: 1, or 2 with exceptions
 //	3       1      vector.Kind
 //	4       1      encoding, below
 //	5       1      flags: bit 0 NULLs

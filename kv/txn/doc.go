@@ -109,6 +109,7 @@
 // where its rows are in the segment (release), which alone has them from then on. Who reads parts
 // finds them there; changes lie over them as over any part. Before such a shard is copied again,
 // its rows get parts of their own (unseal). What keeps its versions keeps them beside the segments.
+// When it has released a quarter of a table and come to rest, it has the store compact what those rows took before.
 // What the sealer writes all replicas get (replica.Local), so that the next leader scans as fast.
 //
 // A scan reads a shard from its segment where its newest commit is at or

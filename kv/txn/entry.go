@@ -110,7 +110,7 @@ func (x *index) holds(cols []*vector.Vector, row int) bool {
 }
 
 // referable reports whether a foreign key could refer to the index's keys.
-func (x *index) referable() bool {
+func (x index) referable() bool {
 	return x.Unique && x.pred < 0 && !slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
 }
 

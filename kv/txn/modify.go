@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -150,7 +151,7 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return t.fail(err)
 	}
 	// Commit could not tell that another key of a unique index needs more than any other change.
-	if t.Early || strength == replica.Update && len(w.tbl.Indexes) > 0 {
+	if t.Early || strength == replica.Update && slices.ContainsFunc(w.entries.list, index.referable) {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
 			return t.fail(err)
 		}

@@ -97,8 +97,7 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	for i := range out {
 		if out[i].Done {
 			s.released[out[i].ID] = out[i].Last
-			s.freed[id.Table] += int64(rows[i])
-			s.freedAt = time.Now()
+			s.freed[id.Table] = freedRows{s.freed[id.Table].rows + int64(rows[i]), time.Now()}
 		}
 		done = done && out[i].Done
 	}

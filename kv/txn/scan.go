@@ -104,8 +104,8 @@ type unit struct {
 	shards []schema.ShardID // of such a scan
 }
 
-// Scan prepares a read. The scan must be closed before the transaction's next
-// statement, commit or rollback.
+// Scan prepares a read. The scan must be closed before the transaction's
+// commit or rollback.
 func (t *Txn) Scan(ctx context.Context, s Spec) (*Scan, error) {
 	if err := t.usable(); err != nil {
 		return nil, err

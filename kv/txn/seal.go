@@ -46,10 +46,13 @@ type sealer struct {
 	failed  map[segment.ID]failure    // blocks that could not be sealed
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[schema.ShardID]schema.Timestamp
-	// freed counts by storage the rows that were left to segments since it was compacted, and
-	// freedAt is when the last were.
-	freed   map[schema.TableID]int64
-	freedAt time.Time
+	freed            map[schema.TableID]freedRows
+}
+
+// freedRows counts the rows of a storage that were left to segments since it was compacted; at is when the last were.
+type freedRows struct {
+	rows int64
+	at   time.Time
 }
 
 // failure says when a block that could not be sealed is tried again.
@@ -63,7 +66,7 @@ func (s *sealer) start(db *DB) {
 	s.db, s.cancel, s.state = db, cancel, map[schema.GroupID]replica.Local{}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
-	s.freed = map[schema.TableID]int64{}
+	s.freed = map[schema.TableID]freedRows{}
 	if db.opts.SealQuiet < 0 {
 		return
 	}
@@ -109,12 +112,9 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 func (s *sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.freedAt) < quiet {
-		return nil
-	}
 	for id, freed := range s.freed {
 		all, _, _ := s.db.opts.Cluster.View().TableRows(id)
-		due := freed >= s.db.opts.freedRows && freed*sealGrowth >= all
+		due := time.Since(freed.at) >= quiet && freed.rows >= s.db.opts.freedRows && freed.rows*sealGrowth >= all
 		if due {
 			storages = append(storages, id)
 		}

@@ -101,7 +101,7 @@ func (t *Txn) Snapshot() schema.Timestamp {
 
 // Statement begins a statement: scans see what was committed before it (or before
 // the first one, under RepeatableRead) and what earlier statements of the
-// transaction wrote. Scans of earlier statements must be closed.
+// transaction wrote. Scans that are open go on seeing what their statement did.
 func (t *Txn) Statement(ctx context.Context) error {
 	if err := t.usable(); err != nil {
 		return err
