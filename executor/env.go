@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/executor/lock"
@@ -43,11 +44,40 @@ type Txn interface {
 }
 
 // Over returns t as operators see it.
-func Over(t *txn.Txn) *Bound { return &Bound{t} }
+func Over(t *txn.Txn) *Bound { return &Bound{Txn: t} }
 
 // Bound is a transaction as operators see it. Those that are opened again (op.Reusable) run in the
 // one that it has by then.
-type Bound struct{ *txn.Txn }
+type Bound struct {
+	*txn.Txn
+	scans atomic.Int64 // that have begun
+}
+
+// Rebind makes t that of another transaction, for another run.
+func (t *Bound) Rebind(to *txn.Txn) {
+	t.Txn = to
+	t.scans.Store(0)
+}
+
+// ScansLeft reports whether the plan that runs over t may begin more scans. They would see what the
+// transaction's statement does then, which need not be the plan's.
+func (t *Bound) ScansLeft(plan physical.Node) bool {
+	scans, again := int64(0), false
+	var walk func(n physical.Node)
+	walk = func(n physical.Node) {
+		switch n.(type) {
+		case *physical.Scan:
+			scans++
+		case *physical.Apply, *physical.Recursive:
+			again = true
+		}
+		for _, in := range n.Inputs() {
+			walk(in)
+		}
+	}
+	walk(plan)
+	return t.scans.Load() < scans || again && scans > 0
+}
 
 // Scan is that of scan.Store.
 func (t *Bound) Scan(ctx context.Context, s scan.Spec) (scan.Rows, error) {
@@ -55,6 +85,7 @@ func (t *Bound) Scan(ctx context.Context, s scan.Spec) (scan.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.scans.Add(1)
 	return overScan{rows}, nil
 }
 

@@ -11,6 +11,12 @@ import (
 
 // An UPDATE that has waited for a row begins again, also if its RETURNING has more than the server keeps before it sends.
 func TestLongReturning(t *testing.T) {
+	const update = `UPDATE t SET n = n + 1 RETURNING repeat('x', 1000)`
+	t.Run("alone", func(t *testing.T) { longReturning(t, update) })
+	t.Run("in a block", func(t *testing.T) { longReturning(t, "BEGIN; "+update+"; COMMIT") })
+}
+
+func longReturning(t *testing.T, sql string) {
 	s := fastitest.Start(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	_, err := a.Exec(t.Context(), `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 1000) i`)
@@ -19,7 +25,7 @@ func TestLongReturning(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := b.Exec(t.Context(), `BEGIN; UPDATE t SET n = n + 1 RETURNING repeat('x', 1000); COMMIT`)
+		_, err := b.Exec(t.Context(), sql)
 		done <- err
 	}()
 	var n int

@@ -16,15 +16,13 @@ import (
 )
 
 // functionName returns the name without pg_catalog or public, or information_schema
-// for the functions of that schema, all of which begin with _pg_.
+// for the functions of that schema, all of which begin with _pg_, or fasti for compact.
 func functionName(n ast.Name) (string, error) {
 	if len(n.Parts) > 1 {
 		ns := n.Parts[len(n.Parts)-2]
 		helper := ns == "information_schema" && strings.HasPrefix(n.Parts[len(n.Parts)-1], "_pg_")
-		if ns == "fasti" && n.Parts[len(n.Parts)-1] == "compact" {
-			return "fasti_compact", nil
-		}
-		if ns != "pg_catalog" && ns != "public" && !helper {
+		ours := ns == "fasti" && n.Parts[len(n.Parts)-1] == "compact"
+		if ns != "pg_catalog" && ns != "public" && !helper && !ours {
 			return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
 		}
 	}

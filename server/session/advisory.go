@@ -34,7 +34,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		return func(_ *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return f.blockers(replica.SessionID(args[0].I), types.Of(sig.Result))
 		}
-	case sig != nil && sig.Name == "fasti_compact":
+	case sig != nil && sig.Name == "compact":
 		return f.s.compact
 	case sig == nil || !strings.Contains(sig.Name, "advisory"):
 		return f.Reader.Function(id)

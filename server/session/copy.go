@@ -17,7 +17,7 @@ import (
 )
 
 // copy runs COPY FROM STDIN and COPY TO STDOUT.
-func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, w *pgwire.Writer) error {
+func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, w *pgwire.Writer) (err error) {
 	switch {
 	case st.Program:
 		return sqlerr.NotSupported("COPY with a program").At(st.Pos)
@@ -46,9 +46,14 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	}
 	s.tx.ran++
 	s.foreign.now = nil
-	var rows int64
+	var rows, committed int64
+	defer func() {
+		if err != nil && committed > 0 {
+			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
+		}
+	}()
 	if st.From {
-		rows, err = s.copyFrom(ctx, p.statement, plan, options, w)
+		rows, committed, err = s.copyFrom(ctx, p.statement, plan, options, w)
 	} else {
 		rows, err = s.copyTo(ctx, plan, options, w)
 	}
@@ -91,32 +96,29 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 
 // copyFrom feeds the client's rows into the plan, an insert over physical.Input.
 // What is wrong with the options or the table is said before the client is asked
-// for data.
-func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, options copyio.Options, w *pgwire.Writer) (int64, error) {
+// for data. Of the rows some may be committed, with copy_from_atomic = off.
+func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, options copyio.Options, w *pgwire.Writer) (rows, committed int64, err error) {
 	values, err := s.valuesNow()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	source := &copySource{inPieces: s.vars.must("copy_from_atomic") == "off"}
 	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
-		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
+		return 0, 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
 	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), values); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	for committed := int64(0); ; {
-		rows, err := s.copyPiece(ctx, plan, source, options, w)
-		if err == nil && source.more {
+	for {
+		n, err := s.copyPiece(ctx, plan, source, options, w)
+		if rows += n; err == nil && source.more {
 			if err = s.commitPiece(ctx); err == nil {
-				committed += rows
+				committed = rows
 				plan, err = s.nextPiece(ctx, st, plan)
 			}
 		}
-		if err != nil && committed > 0 {
-			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
-		}
 		if err != nil || !source.more {
-			return committed + rows, err
+			return rows, committed, err
 		}
 	}
 }

@@ -12,14 +12,15 @@ import (
 type past struct {
 	batches []*vector.Batch
 	ends    []int64 // how many rows there are up to the end of each batch
+	before  int64   // rows that the cursor had given when it began to keep them
 	bytes   int64
 	memory  *op.Account
 }
 
-// rows returns how many rows are kept.
+// rows returns how many rows there are up to the last that is kept.
 func (p *past) rows() int64 {
 	if len(p.ends) == 0 {
-		return 0
+		return p.before
 	}
 	return p.ends[len(p.ends)-1]
 }

@@ -24,7 +24,7 @@ type operators struct {
 func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, profile *executor.Profile) (operators, error) {
 	if o, ok := s.resting[p]; ok && profile == nil {
 		delete(s.resting, p)
-		o.txn.Txn = t
+		o.txn.Rebind(t)
 		return o, nil
 	}
 	o := operators{txn: executor.Over(t)}

@@ -271,9 +271,9 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			return err
 		}
 	}
-	if columns != nil && (limit > 0 && plan.Writes || plan.Locks != "") {
-		// It runs to its end now, whatever the client takes of its rows; and what locks
-		// rows may have to begin again until then.
+	if columns != nil && (plan.Writes || plan.Locks != "") {
+		// It runs to its end now, whatever the client takes of its rows, and may have to
+		// begin again until then.
 		if err := p.cursor.hold(ctx); err != nil {
 			return err
 		}
@@ -290,18 +290,13 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if limit > 0 && columns != nil {
 		return s.fetch(ctx, p, limit, w)
 	}
-	if columns != nil && plan.Writes && p.cursor.held == nil {
-		// All is written before the first row comes. Once that is sent, it could not begin again.
-		if _, err := p.cursor.advance(-1); err != nil {
+	var rows int64
+	late := p.cursor.held // one that is alone hears of conflicts at its commit, so its rows come behind that
+	if late == nil || !s.tx.alone {
+		late = nil
+		if rows, err = p.cursor.drain(ctx, w); err != nil {
 			return err
 		}
-		if s.outdated() {
-			return txn.ErrConflict
-		}
-	}
-	rows, err := p.cursor.drain(ctx, w)
-	if err != nil {
-		return err
 	}
 	if s.outdated() {
 		return txn.ErrConflict
@@ -323,6 +318,9 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		err = s.buildConcurrently(ctx, p, n)
 	} else if last && s.tx.status == txImplicit {
 		err = s.commit(ctx)
+	}
+	if err == nil && late != nil {
+		rows, _, err = late.send(w, -1)
 	}
 	if err != nil {
 		return err

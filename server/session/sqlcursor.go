@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -66,7 +67,7 @@ func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *a
 		return nil, err
 	}
 	c.tag, c.columns = plan.Tag, columnsOf(plan)
-	if st.Scroll || st.Hold || plan.Locks != "" {
+	if st.Scroll || st.Hold {
 		c.past = &past{memory: c.q.Memory.Child("cursor")}
 	}
 	if plan.Locks != "" {
@@ -367,9 +368,30 @@ func (s *Session) keepHeld(ctx context.Context) error {
 	return nil
 }
 
+// nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
+func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
+	for _, p := range s.portals {
+		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
+			if err := c.keepAll(ctx); err != nil {
+				p.close()
+				return err
+			}
+		}
+	}
+	return t.Statement(ctx)
+}
+
 // keepAll takes the rows that are left into past and ends the plan. The cursor stays where it is.
-func (c *cursor) keepAll(ctx context.Context) error {
+func (c *cursor) keepAll(ctx context.Context) (err error) {
 	defer c.link(ctx)()
+	if c.past == nil {
+		c.past = &past{memory: c.q.Memory.Child("cursor"), before: c.row - int64(c.at)}
+		if c.batch != nil {
+			if c.batch, err = c.past.add(c.batch); err != nil {
+				return err
+			}
+		}
+	}
 	row, begun, atEnd := c.row, c.begun, c.atEnd
 	if _, err := (fetching{cursor: c}).ahead(math.MaxInt64); err != nil {
 		return err

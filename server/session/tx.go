@@ -162,7 +162,7 @@ func (s *Session) data(ctx context.Context) (*txn.Txn, error) {
 		s.tx.taken = false
 		return t, err
 	}
-	return t, t.Statement(ctx)
+	return t, s.nextStatement(ctx, t)
 }
 
 // take takes the snapshot of the next statement and reports whether its plan still
@@ -171,7 +171,7 @@ func (s *Session) data(ctx context.Context) (*txn.Txn, error) {
 func (s *Session) take(ctx context.Context, p *plan) (bool, error) {
 	t, err := s.transaction()
 	if err == nil {
-		err = t.Statement(ctx)
+		err = s.nextStatement(ctx, t)
 	}
 	view := s.engine.Catalog.View()
 	s.tx.taken = err == nil && view.DefinitionsRev() == p.definitions

@@ -92,6 +92,8 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 
 // compact is fasti.compact: VACUUM FULL of a table, as a function.
 func (s *Session) compact(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+	s.configuring.Lock() // workers of a statement may come at once
+	defer s.configuring.Unlock()
 	t := s.view().TableByID(schema.TableID(args[0].I))
 	if t == nil {
 		return vector.NullDatum, sqlerr.New(sqlerr.WrongObjectType, "relation with OID %d is not a table", args[0].I)

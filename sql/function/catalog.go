@@ -117,7 +117,7 @@ pg_table_size(regclass) int8 v
 pg_total_relation_size(regclass) int8 v
 pg_indexes_size(regclass) int8 v
 hypertable_size(regclass) int8 v
-fasti_compact(regclass) void v
+compact(regclass) void v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s
