@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/scan/scantest"
 	"github.com/dejaq/fasti/kv/invariants"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/vector/vectortest"
 	"github.com/dejaq/fasti/meta/schema"
@@ -291,6 +292,7 @@ func (f *fixed) Seq() uint64                     { return 1 }
 func (f *fixed) Times() (lo, hi int64, ok bool)                       { return 0, 0, false }
 func (f *fixed) Bounds(int) (lo, hi vector.Datum, ok bool, err error) { return lo, hi, false, nil }
 func (f *fixed) Sorted() bool                                         { return false }
+func (f *fixed) Segment() (id segment.ID, ok bool)                    { return id, false }
 func (f *fixed) Dictionary(int) (*vector.Dictionary, error)           { return nil, nil }
 
 func (f *fixed) Decode(col, from, to int, out *vector.Vector) error {
