@@ -2,6 +2,7 @@ package write
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -37,8 +38,41 @@ func checkNotNull(t *schema.Table, cols []*vector.Vector, rows vector.Rows, s *v
 	name := t.Columns[column].Name
 	e := sqlerr.New(sqlerr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", name, t.Name).
 		WithDetail("Failing row contains (%s).", rowText(t, cols, row, s))
-	e.Schema, e.Table, e.Column = t.Namespace, t.Name, name
+	e.Schema, e.Table, e.Column, e.Cause = t.Namespace, t.Name, name, failingRow{t}
 	return e
+}
+
+// failingRow is the cause of an error that shows a row of the table.
+type failingRow struct{ table *schema.Table }
+
+func (f failingRow) Error() string { return "a row of " + f.table.Name + " fails a constraint" }
+
+// Shown returns the columns whose values the detail of err, an error of this package, shows,
+// and their table; nil if it shows none. They are not for those who may not read them.
+func Shown(err error) (*schema.Table, []schema.ColumnID) {
+	var row failingRow
+	var dup *txn.DuplicateKeyError
+	var places []int // nil: all
+	switch {
+	case errors.As(err, &row):
+	case !errors.As(err, &dup):
+		return nil, nil
+	case dup.Index == nil:
+		row.table, places = dup.Table, dup.Table.Key
+	default:
+		row.table = dup.Table
+		for _, k := range dup.Index.Keys {
+			places = append(places, k.Column)
+		}
+	}
+	all := places == nil || slices.Min(places) < 0 // an expression may read any
+	var columns []schema.ColumnID
+	for i, c := range row.table.Columns {
+		if all || slices.Contains(places, i) {
+			columns = append(columns, c.ID)
+		}
+	}
+	return row.table, columns
 }
 
 func notNull(t *schema.Table, c int) bool {

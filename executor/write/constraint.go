@@ -63,13 +63,11 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 		return nil
 	}
 	t, name := c.table, c.checks[check].Name
-	text := rowText(t, cols, row, q.Values)
-	if c.checks[check].View {
-		return sqlerr.New(sqlerr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", name).
-			WithDetail("Failing row contains (%s).", text)
+	e := sqlerr.New(sqlerr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", name)
+	if !c.checks[check].View {
+		e = sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, name)
+		e.Schema, e.Table, e.Constraint = t.Namespace, t.Name, name
 	}
-	e := sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, name).
-		WithDetail("Failing row contains (%s).", text)
-	e.Schema, e.Table, e.Constraint = t.Namespace, t.Name, name
-	return e
+	e.Cause = failingRow{t}
+	return e.WithDetail("Failing row contains (%s).", rowText(t, cols, row, q.Values))
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -621,11 +620,7 @@ func (s *Session) violation(e *sqlerr.Error, from *schema.Table, k *schema.Forei
 	if err != nil {
 		return err
 	}
-	a, err := s.authority()
-	if err != nil {
-		return err
-	}
-	if privilege.Check(a.view, a.current.ID, []*privilege.Access{{Relation: schema.ObjectID(t.ID), Need: schema.Select, Read: columns}}) != nil {
+	if !s.mayRead(t, columns) {
 		return e.WithDetail("Key %s.", what)
 	}
 	names, texts := make([]string, len(columns)), make([]string, len(columns))

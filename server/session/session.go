@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -375,12 +376,15 @@ func (s *Session) setting(name string) (string, bool) {
 // fail ends the transaction after an error and gives the error its final form:
 // the position in characters of text.
 func (s *Session) fail(err error, text string) error {
-	s.failed()
+	defer s.failed() // which forgets the role and the grants of the transaction
 	var e *sqlerr.Error
 	if !errors.As(s.translate(err), &e) {
 		return err
 	}
 	c := *e
+	if t, columns := write.Shown(e); t != nil && !s.mayRead(t, columns) {
+		c.Detail = ""
+	}
 	c.Pos = characters(text, c.Pos)
 	return &c
 }
