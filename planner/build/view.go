@@ -184,8 +184,8 @@ func viewOption(w ast.Option) (string, error) {
 		if err != nil {
 			return "", sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for boolean option \"%s\": %s", w.Name, v.text)
 		}
-		if w.Name == "security_invoker" && yes {
-			return "", sqlerr.NotSupported("security_invoker of a view").At(w.Pos)
+		if yes {
+			return "", sqlerr.NotSupported("%s of a view", w.Name).At(w.Pos)
 		}
 		return w.Name + "=" + v.text, nil
 	case "check_option":
