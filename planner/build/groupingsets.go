@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -260,7 +259,7 @@ func resolveGroupings(calls []groupingCall, keys []groupKey) error {
 	for i := range calls {
 		c := &calls[i]
 		for k, a := range c.args {
-			at := slices.IndexFunc(keys, func(g groupKey) bool { return expr.Equal(g.e, a) && expr.VolatilityOf(a) != function.Volatile })
+			at := slices.IndexFunc(keys, func(g groupKey) bool { return expr.Equal(g.e, a) })
 			if at < 0 {
 				return sqlerr.New(sqlerr.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").At(c.pos[k])
 			}

@@ -289,9 +289,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 		}
 		a.node = d
 	default:
-		if a.node, value, ok = b.onePerKey(n, keys, value); !ok {
-			return nil, false, nil
-		}
+		return nil, false, nil
 	}
 	if logical.Free(a.node).Meets(free) || logical.Volatile(a.node) {
 		return nil, false, nil
@@ -306,37 +304,6 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 // onlyIf returns what is e where cond is TRUE, and NULL elsewhere.
 func onlyIf(cond, e expr.Expr) expr.Expr {
 	return expr.Case{Whens: []expr.When{{Cond: cond, Then: e}}, Else: expr.Const{Value: vector.NullDatum, T: e.Type()}, T: e.Type()}
-}
-
-// onePerKey groups n by keys for a value that may come from one row only: where
-// a group has more, the value is the error of SQL.
-func (b *binder) onePerKey(n logical.Node, keys groupColumns, value expr.Expr) (logical.Node, expr.Expr, bool) {
-	check := function.ByID(function.MakeID("fasti_single_row", []types.ID{function.Any, types.Int8}, false))
-	first := function.ByID(function.MakeID("first", []types.ID{function.Any, function.Any}, false))
-	count := function.ByID(function.MakeID("count", nil, false))
-	if check == nil || first == nil || count == nil {
-		return nil, nil, false
-	}
-	int8 := types.Of(types.Int8)
-	rows := b.col("rows", int8)
-	g := &logical.Aggregate{
-		Input: n, Keys: keys.exprs, KeyCols: keys.cols,
-		Aggs: []logical.Agg{{Func: count.ID, T: int8}}, AggCols: []logical.Col{rows},
-	}
-	zero := expr.Const{Value: vector.IntDatum(0), T: int8}
-	defs := map[int]expr.Expr{}
-	for _, c := range n.Cols() {
-		used := logical.Set{}
-		if used.AddExpr(value); !used.Has(c.ID) {
-			continue
-		}
-		v := b.col(c.Name, c.T)
-		g.Aggs = append(g.Aggs, logical.Agg{Func: first.ID, Args: []expr.Expr{c.Ref(), zero}, T: c.T})
-		g.AggCols = append(g.AggCols, v)
-		defs[c.ID] = v.Ref()
-	}
-	value = replaceColumns(value, defs)
-	return g, expr.Call{Func: check.ID, Args: []expr.Expr{value, rows.Ref()}, T: value.Type()}, true
 }
 
 // projected returns what the columns of p stand for.

@@ -271,8 +271,45 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if r.node, err = b.lockRows(lock, s, r.node, p, grouped, len(w.calls) > 0, len(sets.calls) > 0); err != nil {
 		return result{}, err
 	}
-	r.node, err = b.limit(r.node, &s.Tail, sc)
-	return r, err
+	if r.node, err = b.limit(r.node, &s.Tail, sc); err != nil {
+		return result{}, err
+	}
+	if len(order) > 0 && !s.Distinct && len(s.DistinctOn) == 0 && lock == nil {
+		r.node = postpone(r.node, p, order)
+	}
+	return r, nil
+}
+
+// postpone moves the volatile outputs of p that are no sort keys above n, which sorts and
+// limits p's rows: nextval numbers the rows of the result, in their order
+// (make_sort_input_target).
+func postpone(n logical.Node, p *logical.Project, order []orderKey) logical.Node {
+	late := func(i int) bool {
+		return expr.VolatilityOf(p.Exprs[i]) == function.Volatile &&
+			!slices.ContainsFunc(order, func(o orderKey) bool { return o.target == i })
+	}
+	above, below, needed := &logical.Project{Input: n, Out: p.Out}, logical.Project{Input: p.Input}, logical.Set{}
+	for i, e := range p.Exprs {
+		if late(i) {
+			needed.AddExpr(e)
+		} else {
+			below.Exprs, below.Out = append(below.Exprs, e), append(below.Out, p.Out[i])
+			e = p.Out[i].Ref()
+		}
+		above.Exprs = append(above.Exprs, e)
+	}
+	if len(below.Out) == len(p.Out) {
+		return n
+	}
+	passed := logical.Columns(&below)
+	for _, c := range p.Input.Cols() {
+		if needed.Has(c.ID) && !passed.Has(c.ID) {
+			passed.Add(c.ID)
+			below.Exprs, below.Out = append(below.Exprs, c.Ref()), append(below.Out, c)
+		}
+	}
+	*p = below
+	return above
 }
 
 // sorted reports whether a column is a sort key already.
@@ -733,7 +770,7 @@ func (g *groupCheck) fix(e expr.Expr) (expr.Expr, error) {
 		if len(g.keys) > 0 {
 			key := expr.Key(logical.Uncast(plain))
 			for i := range g.keys {
-				if k := &g.keys[i]; k.key == key && expr.VolatilityOf(plain) != function.Volatile {
+				if k := &g.keys[i]; k.key == key {
 					return k.col.Ref(), true
 				}
 			}
