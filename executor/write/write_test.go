@@ -108,8 +108,11 @@ func TestNotNull(t *testing.T) {
 			column, row, _ := strings.Cut(want, "|")
 			require.Equal(t, sqlerr.Error{
 				Code: "23502", Message: `null value in column "` + column + `" of relation "t" violates not-null constraint`,
-				Detail: "Failing row contains " + row + ".", Schema: "public", Table: "t", Column: column,
+				Detail: "Failing row contains " + row + ".", Schema: "public", Table: "t", Column: column, Cause: e.Cause,
 			}, *e)
+			shown, ids := write.Shown(e)
+			require.Same(t, table, shown)
+			require.Len(t, ids, 2)
 		}
 	})
 }
