@@ -65,6 +65,9 @@ func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return b.sequenceCall(name, e, sc)
 	}
 	switch {
+	case slices.Contains(tableFunctions, name):
+		return nil, sqlerr.NotSupported("%s as part of a query", name).
+			WithHint("Use SELECT %[1]s(…) or SELECT * FROM %[1]s(…) alone.", name).At(e.Pos)
 	case name == "grouping" && len(e.Name.Parts) == 1:
 		return b.groupingValue(e, sc)
 	case e.Over != nil:

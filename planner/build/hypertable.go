@@ -24,6 +24,9 @@ type tableCall struct {
 	from     bool   // SELECT * FROM create_hypertable(…): the result as columns
 }
 
+// tableFunctions are those functions.
+var tableFunctions = []string{"create_hypertable", "add_retention_policy", "remove_retention_policy", "set_chunk_time_interval"}
+
 // tableCallOf recognises SELECT f(…) and SELECT * FROM f(…); nil for anything else.
 func tableCallOf(s *ast.Select) *tableCall {
 	is := func(e ast.Expr) *tableCall {
@@ -31,9 +34,7 @@ func tableCallOf(s *ast.Select) *tableCall {
 		if !ok {
 			return nil
 		}
-		name := f.Name.Parts[len(f.Name.Parts)-1]
-		switch name {
-		case "create_hypertable", "add_retention_policy", "remove_retention_policy", "set_chunk_time_interval":
+		if name := f.Name.Parts[len(f.Name.Parts)-1]; slices.Contains(tableFunctions, name) {
 			return &tableCall{FuncCall: f, function: name, name: name}
 		}
 		return nil
