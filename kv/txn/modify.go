@@ -150,8 +150,9 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err != nil {
 		return t.fail(err)
 	}
-	// Commit could not tell that another key of a unique index needs more than any other change.
-	if t.Early || strength == replica.Update && slices.ContainsFunc(w.entries.list, index.referable) {
+	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
+	referred := len(tbl.Referrers) > 0 && slices.ContainsFunc(w.entries.list, index.referable)
+	if t.Early || referred && strength == replica.Update {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
 			return t.fail(err)
 		}
