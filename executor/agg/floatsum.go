@@ -3,6 +3,7 @@ package agg
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -17,7 +18,8 @@ type floatSum struct {
 	special []float64 // sums of the NaN and infinities; nil while there are none
 	// far, of avg, is what PostgreSQL keeps beside the sum: where the squares in it overflow,
 	// the average is out of range. It is nil until there is a value of farMin.
-	far []floatSpreadAcc
+	far    []floatSpreadAcc
+	others []float64 // scratch, a batch at most
 }
 
 // farMin is the |v| below which squares do not overflow, and are lost in the rounding of
@@ -87,14 +89,11 @@ func (s *floatSum) updateOne(group uint32, args []*vector.Vector, sel []uint16, 
 			}
 		}
 	}
-	a := s.acc[group] // kept in registers
-	for _, r := range sel {
-		v := vals[r]
-		x := float64(v*unit) + rounder - rounder
-		if v < scaledMax && v > -scaledMax && x/unit == v {
-			a.addScaled(int64(x))
-			continue
-		}
+	s.others = slices.Grow(s.others[:0], len(sel))
+	sum, others := sumDecimals(vals, sel, s.others[:len(sel)])
+	a := s.acc[group]
+	a.addScaled(sum)
+	for _, v := range others {
 		if s.isFar(v) {
 			s.startFar()
 			return s.updateOne(group, args, sel, n) // again: a is not stored
@@ -104,6 +103,22 @@ func (s *floatSum) updateOne(group uint32, args []*vector.Vector, sel []uint16, 
 	a.n += int64(n)
 	s.acc[group] = a
 	return nil
+}
+
+// sumDecimals returns the sum, in units of 10^-10, of those of at most vector.MaxRows values that are
+// decimals below scaledMax, and the others in room. Its loop has no call and stays in registers.
+func sumDecimals(vals []float64, sel []uint16, room []float64) (sum int64, others []float64) {
+	n := 0
+	for _, r := range sel {
+		v := vals[r]
+		if x := float64(v*unit) + rounder - rounder; v < scaledMax && v > -scaledMax && x/unit == v {
+			sum += int64(x)
+		} else {
+			room[n] = v
+			n++
+		}
+	}
+	return sum, room[:n]
 }
 
 // sumScaled returns the sum of coefficients below exactMax, at most vector.MaxRows, of a vector that is
