@@ -109,7 +109,7 @@ func TestOracleExpressions(t *testing.T) {
 	require.NoError(t, err)
 	g := generator{rand.New(rand.NewSource(20261124))}
 	count := map[string]int{}
-	for range 20000 {
+	for range 100_000 {
 		text := g.expr(1 + g.Intn(4))
 		sql := "SELECT " + text + " FROM fz"
 		theirs := plan(t, conn, sql)

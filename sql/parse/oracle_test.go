@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -141,6 +142,9 @@ func TestOracleMutations(t *testing.T) {
 	for _, list := range corpus(t) {
 		texts = append(texts, list...)
 	}
+	// ASOF JOIN is ours alone.
+	texts = slices.DeleteFunc(texts, func(sql string) bool { return strings.Contains(sql, " ASOF ") })
+	slices.Sort(texts)
 	const n = 40000
 	rng := rand.New(rand.NewSource(20261124))
 	count := map[string]int{}

@@ -13,6 +13,9 @@ func (p *parser) alterRelation(pos int, kind string) ast.Stmt {
 	s := &ast.Alter{Pos: pos, Kind: kind, IfExists: p.ifExists()}
 	s.Only = kind == "TABLE" && p.AcceptWord(lex.KwOnly)
 	s.Name = p.name()
+	if s.Only && p.IsOp("*") {
+		p.Fail()
+	}
 	if kind == "TABLE" {
 		p.AcceptOp("*")
 	}

@@ -310,7 +310,11 @@ func (p *parser) tableConstraint(t *table) ast.Constraint {
 		if p.AcceptWord(lex.KwUsing) {
 			p.ColID()
 		}
-		p.brackets()
+		p.Expect(lex.LParen)
+		for more := true; more; more = p.Accept(lex.Comma) {
+			p.exclusion()
+		}
+		p.Expect(lex.RParen)
 		if p.AcceptWord(lex.KwInclude) {
 			p.columns()
 		}
@@ -372,4 +376,20 @@ func (p *parser) keyColumns(t *table, c *ast.Constraint) {
 		p.hashSharding()
 	}
 	c.Options = p.indexParameters(t)
+}
+
+// exclusion reads an element of EXCLUDE: a key WITH an operator.
+func (p *parser) exclusion() {
+	p.indexKey()
+	p.ExpectWord(lex.KwWith)
+	if p.IsWord(lex.KwOperator) && p.Ahead(1).Kind == lex.LParen {
+		p.Next()
+		p.brackets()
+		return
+	}
+	for p.Tok().IsColID() {
+		p.Next()
+		p.Expect(lex.Dot)
+	}
+	p.Expect(lex.Op)
 }

@@ -72,8 +72,11 @@ func (p *parser) privileges(s *ast.Grant) (all bool) {
 // grantTarget reads what stands behind ON.
 func (p *parser) grantTarget(s *ast.Grant) {
 	s.Kind = "TABLE"
-	if k, ok := p.phrase(grantable[:]); ok {
-		s.Kind = k
+	// Such a word alone is the name of a table.
+	if alone := p.WordAhead(1, lex.KwFrom) || p.WordAhead(1, lex.KwTo); !alone || !p.Tok().IsColID() {
+		if k, ok := p.phrase(grantable[:]); ok {
+			s.Kind = k
+		}
 	}
 	for {
 		switch s.Kind {

@@ -96,7 +96,13 @@ func (p *parser) indexBody(c *ast.CreateIndex) {
 
 func (p *parser) indexKey() ast.IndexKey {
 	k := ast.IndexKey{Pos: p.Pos()}
-	k.Expr = p.expr()
+	start := p.I
+	p.skipIndexKey()
+	end := p.I
+	p.I = start
+	if k.Expr = p.expr(); p.I > end {
+		p.FailAt(end)
+	}
 	k.Text = p.source(k.Pos)
 	if p.Tok().IsColID() && !p.IsWord(lex.KwNulls) {
 		class := p.name()
@@ -117,6 +123,23 @@ func (p *parser) indexKey() ast.IndexKey {
 		}
 	}
 	return k
+}
+
+// skipIndexKey passes what may be a key: a column, a call or brackets, and a collation.
+func (p *parser) skipIndexKey() {
+	switch {
+	case p.Is(lex.LParen):
+	case p.Is(lex.Ident) && p.Ahead(1).Kind == lex.LParen: // also CAST and its like
+		p.Next()
+	default:
+		p.name()
+	}
+	if p.Is(lex.LParen) {
+		p.brackets()
+	}
+	if p.AcceptWord(lex.KwCollate) {
+		p.name()
+	}
 }
 
 func (p *parser) dropIndex(pos int) ast.Stmt {

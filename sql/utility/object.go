@@ -138,6 +138,9 @@ func (p *parser) roleName() string {
 		p.Next()
 		return t.Word.String()
 	}
+	if p.Is(lex.String) {
+		p.Fail()
+	}
 	return p.nonReserved()
 }
 

@@ -38,13 +38,10 @@ func (p *parser) vacuum() ast.Stmt {
 			}
 		}
 	}
-	for !p.atEnd() {
+	for more := !p.atEnd(); more; more = p.Accept(lex.Comma) {
 		s.Tables = append(s.Tables, p.name())
 		if p.Is(lex.LParen) {
 			p.columns()
-		}
-		if !p.Accept(lex.Comma) {
-			break
 		}
 	}
 	s.Source = p.source(from)
