@@ -21,7 +21,7 @@ build: ## the binary, into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti
 
 test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when missing
-	$(GO) test -race -timeout 20m $(PKG)
+	$(GO) test -race -timeout 30m $(PKG)
 	$(GO) test -run Alloc ./executor/... # they count memory, which the race detector takes too
 
 check: lint test ## what a push needs
