@@ -24,7 +24,7 @@ type tableCall struct {
 	from     bool   // SELECT * FROM create_hypertable(…): the result as columns
 }
 
-// tableFunctions are those functions.
+// tableFunctions are the functions that a tableCall may call.
 var tableFunctions = []string{"create_hypertable", "add_retention_policy", "remove_retention_policy", "set_chunk_time_interval"}
 
 // tableCallOf recognises SELECT f(…) and SELECT * FROM f(…); nil for anything else.

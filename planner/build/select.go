@@ -275,7 +275,11 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		return result{}, err
 	}
 	if len(order) > 0 && !s.Distinct && len(s.DistinctOn) == 0 && lock == nil {
-		r.node = postpone(r.node, p, order)
+		below := &r.node
+		if l, ok := r.node.(*logical.Limit); ok && l.Offset != nil {
+			below = &l.Input // rows that are skipped count
+		}
+		*below = postpone(*below, p, order)
 	}
 	return r, nil
 }

@@ -374,7 +374,7 @@ func (s *Session) setting(name string) (string, bool) {
 }
 
 // fail ends the transaction after an error and gives the error its final form:
-// the position in characters of text.
+// the position in characters of text, and no values that the role may not read.
 func (s *Session) fail(err error, text string) error {
 	defer s.failed() // which forgets the role and the grants of the transaction
 	var e *sqlerr.Error
