@@ -2,6 +2,7 @@ package hash
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 )
@@ -22,7 +23,39 @@ type runs struct {
 	ends    []uint16 // see Table.Runs
 	ids     []uint32
 	dense   []vector.Scratch
-	keys    []*vector.Vector
+	keys    []*vector.Vector // of the heads
+	stored  vector.Vector    // one of them, which came in runs
+}
+
+// given takes the runs that a key comes in, if all others are constants; else it unpacks them.
+func (r *runs) given(keys []*vector.Vector, rows vector.Rows) bool {
+	varying := func(v *vector.Vector) bool { return v.Form != vector.Const }
+	i := slices.IndexFunc(keys, varying)
+	if i < 0 || keys[i].Form != vector.Runs || rows.Sel != nil || slices.ContainsFunc(keys[i+1:], varying) {
+		for _, v := range keys {
+			v.Unpack()
+		}
+		return false
+	}
+	ends := keys[i].Ends
+	r.heads, r.ends = append(append(r.heads[:0], 0), ends[:len(ends)-1]...), r.ends[:0]
+	r.gather(keys)
+	return true
+}
+
+// gather makes the keys of the heads.
+func (r *runs) gather(keys []*vector.Vector) {
+	if r.dense == nil {
+		r.dense, r.keys = make([]vector.Scratch, len(keys)), make([]*vector.Vector, len(keys))
+	}
+	for i, v := range keys {
+		if v.Form == vector.Runs {
+			r.stored = v.Heads()
+			r.keys[i] = &r.stored
+		} else {
+			r.keys[i] = r.dense[i].Select(v, r.heads)
+		}
+	}
 }
 
 // find looks for runs, and reports whether there are long ones.
@@ -34,7 +67,11 @@ func (r *runs) find(keys []*vector.Vector, rows vector.Rows) bool {
 	}
 	r.heads = r.heads[:0]
 	r.mark(keys, rows, n)
-	return len(r.heads)*runRows <= n
+	if len(r.heads)*runRows > n {
+		return false
+	}
+	r.gather(keys)
+	return true
 }
 
 // mark finds the runs of the first n rows that count; false when a key cannot be compared
@@ -157,16 +194,10 @@ func (t *Table) Runs() Runs {
 }
 
 // mapRuns is Map with one lookup for each run.
-func (t *Table) mapRuns(ids []uint32, keys []*vector.Vector, rows vector.Rows) error {
+func (t *Table) mapRuns(ids []uint32, rows vector.Rows) error {
 	r := &t.runs
-	if r.dense == nil {
-		r.dense, r.keys = make([]vector.Scratch, len(keys)), make([]*vector.Vector, len(keys))
-	}
-	for i, v := range keys {
-		r.keys[i] = r.dense[i].Select(v, r.heads)
-	}
 	r.ids = resize(r.ids, len(r.heads))
-	err := t.number(r.ids, r.keys, vector.Rows{N: len(r.heads)}, true)
+	err := t.add(r.ids, r.keys, vector.Rows{N: len(r.heads)})
 	for i, k := range t.fresh {
 		t.fresh[i] = uint32(r.heads[k])
 	}
@@ -178,10 +209,7 @@ func (t *Table) mapRuns(ids []uint32, keys []*vector.Vector, rows vector.Rows) e
 		return nil
 	}
 	for i, id := range r.ids {
-		run := ids[r.heads[i]:r.ends[i]]
-		for k := range run {
-			run[k] = id
-		}
+		vector.Fill(ids[r.heads[i]:r.ends[i]], id)
 	}
 	return nil
 }

@@ -99,15 +99,18 @@ func (t *Table) Bytes() int64 {
 
 // Map sets ids[i] to the number of the key of each row i that counts, numbering
 // keys that are new. ids has room for rows.N; rows that do not count get
-// anything. It returns 54000, vector.ErrTooLarge or the error of Watch.
+// anything. Keys in Form Runs may be unpacked. It returns 54000, vector.ErrTooLarge or the error of Watch.
 func (t *Table) Map(ids []uint32, keys []*vector.Vector, rows vector.Rows) error {
 	t.fresh = t.fresh[:0]
-	var err error
-	if t.runs.find(keys, rows) {
-		err = t.mapRuns(ids, keys, rows)
-	} else {
-		err = t.number(ids, keys, rows, true)
+	if t.runs.given(keys, rows) || t.runs.find(keys, rows) {
+		return t.mapRuns(ids, rows)
 	}
+	return t.add(ids, keys, rows)
+}
+
+// add is Map with a lookup for each row.
+func (t *Table) add(ids []uint32, keys []*vector.Vector, rows vector.Rows) error {
+	err := t.number(ids, keys, rows, true)
 	t.n += len(t.fresh)
 	if err == nil {
 		err = t.watch.ended()

@@ -25,11 +25,7 @@ const microsPerDay = 24 * 3600 * 1000 * 1000
 func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 	exact = true
 	s = Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
-	for _, i := range n.Decimals {
-		if !slices.Contains(n.FirstOf, i) && !slices.Contains(expr.Columns(n.Filter...), i) {
-			s.Sums = append(s.Sums, i)
-		}
-	}
+	s.Sums, s.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
 	for _, b := range n.Bounds {
 		d, err := compute.Eval(q, b.Value)
 		if err != nil {
@@ -162,4 +158,14 @@ func micros(t *schema.Table, v int64) int64 {
 		return v * microsPerDay
 	}
 	return t.IntegerTime(v)
+}
+
+// passedOn returns those of the columns that the scan itself does not look at.
+func passedOn(n *physical.Scan, columns []int) (some []int) {
+	for _, i := range columns {
+		if !slices.Contains(n.FirstOf, i) && !slices.Contains(expr.Columns(n.Filter...), i) {
+			some = append(some, i)
+		}
+	}
+	return some
 }

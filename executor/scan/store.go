@@ -18,6 +18,8 @@ type Spec struct {
 	// Decimals lists positions in Columns of floats that may come as vector.Scaled, Sums those of
 	// them that may come as vector.Packed too.
 	Decimals, Sums []int
+	// Runs lists positions in Columns that may come as vector.Runs.
+	Runs []int
 	// Lo and Hi restrict a sliced table to the shards that may hold times in
 	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in.
 	// The rows of those shards are not filtered.

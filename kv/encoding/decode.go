@@ -32,7 +32,8 @@ type Chunk struct {
 	starts    []uint32
 	temp      []int64
 	words     []uint64
-	sums      sums // of DecodeSums
+	sums      sums     // of DecodeSums
+	heads     []uint16 // of DecodeRuns
 }
 
 // Open makes c the view of the chunk at the front of b, whose bytes must not change
@@ -42,7 +43,7 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 && b[2] != 2 {
 		return ErrCorrupt
 	}
-	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}
+	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums, heads: c.heads}
 	rows, payload := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[16:])
 	c.least, c.step = int64(binary.LittleEndian.Uint64(b[24:])), int64(binary.LittleEndian.Uint64(b[32:]))
 	exponents := byte(vector.FloatScale)
@@ -80,9 +81,9 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 
 // Share makes c the view that of is, which must not be opened anew. Both may decode at once.
 func (c *Chunk) Share(of *Chunk) {
-	temp, words, sums := c.temp, c.words, c.sums
+	temp, words, sums, heads := c.temp, c.words, c.sums, c.heads
 	*c = *of
-	c.temp, c.words, c.sums = temp, words, sums
+	c.temp, c.words, c.sums, c.heads = temp, words, sums, heads
 }
 
 // Memory returns how many bytes a chunk takes beside those that it was opened on, about.
@@ -280,9 +281,12 @@ const sparse = 16
 // was, when decoding all rows between the first and the last costs less.
 func (c *Chunk) DecodeRows(from int, rows []uint16, out *vector.Vector) (ok bool) {
 	n := len(rows)
-	if n == 0 || sparse*n > int(rows[n-1]-rows[0]) || c.nulls != nil {
-		return false
-	}
+	return n > 0 && sparse*n <= int(rows[n-1]-rows[0]) && c.nulls == nil && c.pickRows(from, rows, out)
+}
+
+// pickRows is DecodeRows whatever it costs, of a chunk without NULLs; ok is false when it has no packed values.
+func (c *Chunk) pickRows(from int, rows []uint16, out *vector.Vector) (ok bool) {
+	n := len(rows)
 	v := vector.Vector{
 		Kind: c.kind, Len: n, Bits: out.Bits, I32: out.I32, I64: out.I64, F64: out.F64, W128: out.W128,
 		Spans: out.Spans, Codes: out.Codes,
@@ -337,15 +341,40 @@ func (c *Chunk) allDecimals(from, to int) bool {
 	return c.encoding == decimal && len(c.exceptions.within(from, to)) == 0
 }
 
-// decodeDecimals sets dst to the floats of rows from on, a few blocks at a time, which stay in the
-// nearest cache between the two steps.
+// decodeDecimals sets dst to the floats of rows from on.
 func (c *Chunk) decodeDecimals(dst []float64, from int) {
-	var ints [8 * blockLen]int64
-	for len(dst) > 0 {
-		n := min(len(ints)-from%blockLen, len(dst))
-		unpack(&c.ints, ints[:n], from, c.least, c.step, 0)
-		vector.Unscale(dst[:n], ints[:n], c.exponent)
+	var ints [blockLen]int64
+	for p := &c.ints; len(dst) > 0; {
+		b, n := from/blockLen, min(blockLen-from%blockLen, len(dst))
+		if width := uint(p.widths[b]); n == blockLen && c.step == 1 && width <= floatWidth {
+			unpackFloats((*[blockLen]float64)(dst), p.blocks[p.starts[b]:cap(p.blocks)], width, c.least+int64(p.base(b)), c.exponent)
+		} else {
+			unpack(p, ints[:n], from, c.least, c.step, 0)
+			vector.Unscale(dst[:n], ints[:n], c.exponent)
+		}
 		dst, from = dst[n:], from+n
+	}
+}
+
+// floatWidth is the most bits of which one load has four values, wherever they begin.
+const floatWidth = 14
+
+// unpackFloats is unpackBlock and vector.Unscale in one pass, which takes half the time of two.
+func unpackFloats(dst *[blockLen]float64, b []byte, width uint, add int64, exponent uint8) {
+	const shift = 3 << 51
+	mask, bits, by := uint64(1)<<(width&63)-1, math.Float64bits(shift)+uint64(add), vector.FloatUnits[exponent]
+	for i, bit := 0, uint(0); i < blockLen-3; i, bit = i+4, bit+4*width {
+		at := bit >> 3
+		x0 := binary.LittleEndian.Uint64(b[at:at+8:at+8]) >> (bit & 7)
+		x1 := x0 >> (width & 63)
+		x2 := x1 >> (width & 63)
+		x3 := x2 >> (width & 63)
+		f0, f1 := math.Float64frombits(bits+x0&mask)-shift, math.Float64frombits(bits+x1&mask)-shift
+		f2, f3 := math.Float64frombits(bits+x2&mask)-shift, math.Float64frombits(bits+x3&mask)-shift
+		if exponent > 0 {
+			f0, f1, f2, f3 = f0/by, f1/by, f2/by, f3/by
+		}
+		dst[i], dst[i+1], dst[i+2], dst[i+3] = f0, f1, f2, f3
 	}
 }
 
@@ -362,7 +391,7 @@ func (c *Chunk) decodeIntegers(from, n int, out *vector.Vector) {
 func decodeIntegers[T int32 | int64](c *Chunk, dst []T, from int) {
 	switch least, step := T(c.least), T(c.step); c.encoding {
 	case constant:
-		fill(dst, least)
+		vector.Fill(dst, least)
 	case ramp:
 		unpack(&c.ints, dst, from, least, step, step)
 	default:
@@ -442,16 +471,6 @@ func copyBits(dst []uint64, src []byte, from, n int) {
 	}
 	if n&63 != 0 {
 		dst[len(dst)-1] &= 1<<(n&63) - 1
-	}
-}
-
-func fill[T any](s []T, x T) {
-	for ; len(s) >= 8; s = s[8:] {
-		d := (*[8]T)(s)
-		d[0], d[1], d[2], d[3], d[4], d[5], d[6], d[7] = x, x, x, x, x, x, x, x
-	}
-	for i := range s {
-		s[i] = x
 	}
 }
 

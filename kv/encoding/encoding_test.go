@@ -343,6 +343,11 @@ func FuzzOpen(f *testing.F) {
 		c.DecodeDecimals(0, c.Rows(), &out)
 		c.DecodeRows(0, []uint16{0, uint16(c.Rows() - 1)}, &out)
 		c.Bounds(0, c.Rows())
+		c.DecodeRuns(0, min(c.Rows(), vector.MaxRows), nil, &out)
+		out.Unpack()
+		if c.DecodeSums(c.Rows()/2, c.Rows(), nil, &out); out.Form == vector.Packed {
+			out.Ints.Sum(0, out.Len-out.Len/2)
+		}
 	})
 }
 
@@ -414,12 +419,7 @@ func TestDecodeSums(t *testing.T) {
 			for range 50 {
 				from := r.IntN(1000)
 				to := from + 1 + r.IntN(1000-from)
-				var without []uint16
-				for row, most := 0, 1<<r.IntN(12); row < to-from-1; row++ {
-					if r.IntN(most+1) == 0 {
-						without = append(without, uint16(row))
-					}
-				}
+				without := someOf(r, to-from)
 				c.DecodeDecimals(from, to, &want)
 				want.Remove(without)
 				want.Nulls = slices.Clone(want.Nulls)
@@ -428,9 +428,11 @@ func TestDecodeSums(t *testing.T) {
 				require.NoError(t, vector.Verify(&vector.Batch{Len: to - from, Cols: []*vector.Vector{&out}}))
 				require.Equal(t, !nulls && want.Form == vector.Scaled, out.Form == vector.Packed)
 				if out.Form == vector.Packed {
-					for range 10 {
-						at := r.IntN(to - from)
-						end := at + r.IntN(to-from-at+1)
+					for i, at, end := 0, 0, 0; i < 10; i++ {
+						if at = end; i%2 == 1 { // else it goes on
+							at = r.IntN(to - from)
+						}
+						end = at + r.IntN(to-from-at+1)
 						sum := int64(0)
 						for _, x := range want.I64[at:end] {
 							sum += x
@@ -442,6 +444,57 @@ func TestDecodeSums(t *testing.T) {
 				require.Equal(t, want.Form, out.Form)
 				require.Equal(t, want.Exp, out.Exp)
 				require.Equal(t, want.I64[:len(want.I64)], out.I64[:len(want.I64)])
+			}
+		}
+	}
+}
+
+// someOf returns few or many of n rows, never the last.
+func someOf(r *rand.Rand, n int) (rows []uint16) {
+	for row, most := 0, 1<<r.IntN(12); row < n-1; row++ {
+		if r.IntN(most+1) == 0 {
+			rows = append(rows, uint16(row))
+		}
+	}
+	return rows
+}
+
+// What DecodeRuns gives is what Decode does, in any stretch and without any rows; long runs come as such.
+func TestDecodeRuns(t *testing.T) {
+	const rows = 3000
+	r := rand.New(rand.NewPCG(8, 8))
+	var c Chunk
+	for _, kind := range []vector.Kind{vector.Int32, vector.Int64, vector.Bytes} {
+		var out, want vector.Vector
+		for _, longest := range []int{1, 12, 40, 200, 1000} {
+			for _, step := range []int{1, 50} {
+				b := vector.NewBuilder(kind)
+				for x := 0; b.Len() < rows; x += 1 + r.IntN(step) {
+					d := vector.IntDatum(int64(x%97*3 - 100))
+					if kind == vector.Bytes {
+						d = vector.StringDatum(fmt.Sprintf("%03d", x%97))
+					}
+					for range 1 + r.IntN(longest) {
+						require.NoError(t, b.AppendDatums([]vector.Datum{d}))
+					}
+				}
+				require.NoError(t, c.Open(Append(nil, b.Columns()[0]), true))
+				for range 30 {
+					from := r.IntN(rows)
+					to := from + 1 + r.IntN(rows-from)
+					without := someOf(r, to-from)
+					c.Decode(from, to, &want)
+					want.Remove(without)
+					c.DecodeRuns(from, to, without, &out)
+					require.NoError(t, vector.Verify(&vector.Batch{Len: want.Len, Cols: []*vector.Vector{&out}}))
+					if to-from > 500 && longest != 12 {
+						require.Equal(t, longest > 12, out.Form == vector.Runs)
+					}
+					out.Unpack()
+					require.Equal(t, want.Form, out.Form)
+					require.True(t, slices.Equal(want.Codes, out.Codes) && slices.Equal(want.I32, out.I32) && slices.Equal(want.I64, out.I64),
+						"kind %d, runs of up to %d, [%d, %d) without %v", kind, longest, from, to, without)
+				}
 			}
 		}
 	}

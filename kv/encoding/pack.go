@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
 )
 
 // blockLen is how many values share a base and a width.
@@ -162,13 +164,15 @@ func openPacked(b []byte, n int, starts []uint32) (p packed, size int, ok bool) 
 	}
 	p.bases, rest = rest[:nb*p.size], rest[nb*p.size:]
 	at := 0
-	for _, w := range p.widths {
+	starts = grown(starts, nb)
+	for i, w := range b[:nb] {
 		if w > 64 {
 			return p, 0, false
 		}
-		p.starts = append(p.starts, uint32(at))
+		starts[i] = uint32(at)
 		at += 8 * int(w)
 	}
+	p.starts = starts
 	if at > len(rest) {
 		return p, 0, false
 	}
@@ -250,15 +254,15 @@ func unpackBits[T int32 | int64 | uint32](dst *[blockLen]T, b []byte, add T) {
 		return
 	}
 	zeros := bits.TrailingZeros64(w)
-	fill(dst[:zeros], add)
-	fill(dst[zeros:], add+1)
+	vector.Fill(dst[:zeros], add)
+	vector.Fill(dst[zeros:], add+1)
 }
 
 // unpackBlock sets dst to add plus the 64 values at the front of b.
 func unpackBlock[T int32 | int64 | uint32](dst *[blockLen]T, b []byte, width uint, add T) {
 	switch {
 	case width == 0:
-		fill(dst[:], add)
+		vector.Fill(dst[:], add)
 	case width <= 32:
 		unpackNarrow(dst, b, width, add)
 	default:

@@ -51,6 +51,7 @@ func List(r store.Reader, g schema.GroupID, t schema.TableID, f func(ID, *Header
 type Reader struct {
 	it  *store.Iterator
 	key []byte
+	at  chunkKey // the chunk that was read last
 }
 
 // NewReader returns a Reader over r, which the caller closes before r.
@@ -102,9 +103,12 @@ func (r *Reader) View(id ID, h *Header, col schema.ColumnID, g int, c *Chunk) er
 
 func (r *Reader) seek(id ID, h *Header, col schema.ColumnID, g int) ([]byte, error) {
 	r.key = id.appendChunk(r.key[:0], h.Groups[g], col)
-	if !r.it.SeekGE(r.key) || !bytes.Equal(r.it.Key(), r.key) {
+	// A column's chunks follow each other in the store, and a step costs less than a search.
+	next := r.at == chunkKey{h, col, g - 1} && r.it.Next() && bytes.Equal(r.it.Key(), r.key)
+	if !next && (!r.it.SeekGE(r.key) || !bytes.Equal(r.it.Key(), r.key)) {
 		return nil, errors.Join(ErrCorrupt, r.it.Error())
 	}
+	r.at = chunkKey{h, col, g}
 	return r.it.ValueAndErr()
 }
 

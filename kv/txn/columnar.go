@@ -74,9 +74,9 @@ type slot struct {
 	domain   segment.Domain
 	values   *vector.Dictionary
 	domainOf *segment.Header
-	// decimals: floats may come as vector.Scaled; sums: as vector.Packed.
-	decimals, sums bool
-	picked         vector.Scratch
+	// decimals: floats may come as vector.Scaled; sums: as vector.Packed; runs: values as vector.Runs.
+	decimals, sums, runs bool
+	picked               vector.Scratch
 	// spare is the memory of the caller's vector while that has rows of picked: they are few
 	// where they were added to a segment, and the next ones would not find room.
 	spare vector.Vector
@@ -138,6 +138,9 @@ func newColumnar(s *Scan) (*columnar, error) {
 	}
 	for _, i := range s.spec.Sums {
 		c.slots[i].sums = true
+	}
+	for _, i := range s.spec.Runs {
+		c.slots[i].runs = true
 	}
 	if s.codec.Packs() {
 		c.parts, err = mvcc.NewParts(s.snap, s.at)
@@ -623,6 +626,9 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	switch {
 	case s.sums:
 		ch.DecodeSums(w.from+first, w.from+last+1, c.near, out)
+		return nil
+	case s.runs:
+		ch.DecodeRuns(w.from+first, w.from+last+1, c.near, out)
 		return nil
 	case s.decimals:
 		ch.DecodeDecimals(w.from+first, w.from+last+1, out)

@@ -67,7 +67,7 @@ func BenchmarkReadings(b *testing.B) {
 		}
 		b.Run(name+"/sum of coefficients", coefficientsOf)
 		for _, columns := range []int{1, 10} {
-			spec := Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+			spec := Spec{Table: tbl, Columns: []int{1}, Runs: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 			for i := range columns {
 				spec.Columns, spec.Sums = append(spec.Columns, 2+i), append(spec.Sums, 1+i)
 			}
@@ -76,12 +76,15 @@ func BenchmarkReadings(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/by hour and host, columns=%d", name, columns), func(b *testing.B) {
 				beside(b, rows, func() {
 					e.scan(spec, func(_ *Morsel, out []vector.Vector) {
-						for codes, from := out[0].Codes, 0; from < len(codes); {
-							to := runEnd(codes, from)
-							for i := range columns {
-								sums[int(codes[from])*columns+i] += out[1+i].Ints.Sum(from, to)
+						if out[0].Form != vector.Runs {
+							b.Fatal("hosts come in no runs")
+						}
+						for i := range columns {
+							from := 0
+							for run, end := range out[0].Ends {
+								sums[int(out[0].Codes[run])*columns+i] += out[1+i].Ints.Sum(from, int(end))
+								from = int(end)
 							}
-							from = to
 						}
 					})
 				}, func() {
@@ -138,22 +141,6 @@ func sumOf[T int64 | float64](vals []T) T {
 	return a + b + c + d
 }
 
-// runEnd returns where the run of equal codes ends that begins at from. It looks at eight at a time, as
-// executor/hash does.
-func runEnd(codes []uint32, from int) int {
-	code, to := codes[from], from+1
-	for ; to+8 <= len(codes); to += 8 {
-		c := (*[8]uint32)(codes[to:])
-		if (c[0]^code)|(c[1]^code)|(c[2]^code)|(c[3]^code)|(c[4]^code)|(c[5]^code)|(c[6]^code)|(c[7]^code) != 0 {
-			break
-		}
-	}
-	for to < len(codes) && codes[to] == code {
-		to++
-	}
-	return to
-}
-
 // middle returns the median.
 func middle(d []time.Duration) time.Duration {
 	slices.Sort(d)
@@ -188,31 +175,31 @@ func (e *env) scan(s Spec, f func(*Morsel, []vector.Vector)) {
 func (e *env) lastOfEach(s Spec) (hosts int) {
 	tx := e.begin(ReadCommitted)
 	sc, err := tx.Scan(bg, s)
-	require.NoError(e.t, err)
+	e.must(err)
 	r, err := sc.Open()
-	require.NoError(e.t, err)
+	e.must(err)
 	var out vector.Vector
 	for {
 		m, err := r.Next()
-		require.NoError(e.t, err)
+		e.must(err)
 		if m == nil || m.Seq() > 0 {
 			break
 		}
 		var last []uint16
-		require.NoError(e.t, m.Decode(1, 0, m.Rows(), &out))
+		e.must(m.Decode(1, 0, m.Rows(), &out))
 		for i, code := range out.Codes {
 			if i+1 == len(out.Codes) || out.Codes[i+1] != code {
 				last = append(last, uint16(i))
 			}
 		}
 		for i := range s.Columns {
-			require.NoError(e.t, m.DecodeSel(i, last, &out))
+			e.must(m.DecodeSel(i, last, &out))
 		}
 		hosts += len(last)
 	}
-	require.NoError(e.t, r.Close())
-	require.NoError(e.t, sc.Close())
-	require.NoError(e.t, tx.Commit(bg))
+	e.must(r.Close())
+	e.must(sc.Close())
+	e.must(tx.Commit(bg))
 	return hosts
 }
 

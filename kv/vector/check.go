@@ -3,6 +3,7 @@ package vector
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/decimal"
 )
@@ -45,6 +46,14 @@ func verify(v *Vector, rows Rows) error {
 			return fmt.Errorf("packed vector of kind %d, exponent %d", v.Kind, v.Exp)
 		}
 		return nil
+	}
+	if v.Form == Runs {
+		rising := len(v.Ends) > 0 && v.Ends[0] > 0 && slices.IsSorted(v.Ends) && len(slices.Compact(clone(v.Ends))) == len(v.Ends)
+		if !rising || int(v.Ends[len(v.Ends)-1]) != n || v.Nulls != nil || v.Dict == nil && v.Kind != Int32 && v.Kind != Int64 {
+			return fmt.Errorf("runs of kind %d that end at %v", v.Kind, v.Ends)
+		}
+		heads := v.Heads()
+		return verify(&heads, Rows{N: heads.Len})
 	}
 	if v.Nulls != nil {
 		w := (n + 63) / 64
@@ -141,7 +150,7 @@ func Copy(b *Batch) *Batch {
 	for i, v := range b.Cols {
 		w := *v
 		w.Bits, w.I32, w.I64, w.F64, w.W128 = clone(v.Bits), clone(v.I32), clone(v.I64), clone(v.F64), clone(v.W128)
-		w.Spans, w.Arena, w.Codes, w.Nulls = clone(v.Spans), clone(v.Arena), clone(v.Codes), clone(v.Nulls)
+		w.Spans, w.Arena, w.Codes, w.Ends, w.Nulls = clone(v.Spans), clone(v.Arena), clone(v.Codes), clone(v.Ends), clone(v.Nulls)
 		c.Cols[i] = &w
 	}
 	return &c
@@ -157,24 +166,19 @@ func clone[T any](s []T) []T {
 // Poison overwrites a batch that Copy made, so that who still holds it gets
 // garbage: wrong values, and spans and codes that panic when used.
 func Poison(b *Batch) {
-	fill(b.Sel, 0xdbdb)
+	Fill(b.Sel, 0xdbdb)
 	for _, v := range b.Cols {
-		fill(v.Bits, 0xdbdbdbdbdbdbdbdb)
-		fill(v.I32, -0x24242425)
-		fill(v.I64, -0x2424242424242425)
-		fill(v.F64, -1.2345e234)
-		fill(v.W128, [2]uint64{0xdbdbdbdbdbdbdbdb, 0xdbdbdbdbdbdbdbdb})
-		fill(v.Spans, Span{0xdbdbdbdb, 0xdbdb})
-		fill(v.Arena, 0xdb)
-		fill(v.Codes, 0xdbdbdbdb)
-		fill(v.Nulls, 0xdbdbdbdbdbdbdbdb)
+		Fill(v.Bits, 0xdbdbdbdbdbdbdbdb)
+		Fill(v.I32, -0x24242425)
+		Fill(v.I64, -0x2424242424242425)
+		Fill(v.F64, -1.2345e234)
+		Fill(v.W128, [2]uint64{0xdbdbdbdbdbdbdbdb, 0xdbdbdbdbdbdbdbdb})
+		Fill(v.Spans, Span{0xdbdbdbdb, 0xdbdb})
+		Fill(v.Arena, 0xdb)
+		Fill(v.Codes, 0xdbdbdbdb)
+		Fill(v.Ends, 0xdbdb)
+		Fill(v.Nulls, 0xdbdbdbdbdbdbdbdb)
 		*v = Vector{Kind: v.Kind, Len: v.Len}
 	}
 	b.Len, b.Cols = 0, nil
-}
-
-func fill[T any](s []T, x T) {
-	for i := range s {
-		s[i] = x
-	}
 }

@@ -37,12 +37,15 @@ func Unscale(dst []float64, coefficients []int64, exp uint8) {
 	}
 }
 
-// Unpack makes v Scaled if it is Packed.
+// Unpack makes v Scaled if it is Packed, and Flat or Dict if it is in Runs.
 func (v *Vector) Unpack() {
-	if v.Form == Packed {
+	switch v.Form {
+	case Packed:
 		v.I64 = resize(v.I64, v.Len)
 		v.Ints.Decode(v.I64)
 		v.Form, v.Ints = Scaled, nil
+	case Runs:
+		v.expand()
 	}
 }
 

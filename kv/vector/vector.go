@@ -58,6 +58,7 @@ const (
 	Dict               // row i has value Codes[i] of Dict; NULL is only in Nulls
 	Scaled             // row i is I64[i] / 10^Exp: a numeric, printed with Exp digits behind the point, or a Float64 with |I64[i]| < 2^51
 	Packed             // a Float64 without NULL as Scaled has it, whose coefficients are in Ints: only for who asked for it
+	Runs               // no NULL; the rows before Ends[k] and behind the run before have value k: of Codes with a Dict, else of integers. Only for who asked for it
 )
 
 // Span locates one value of a Bytes vector. It holds no pointer: the collector
@@ -101,6 +102,7 @@ type Vector struct {
 	Codes []uint32
 	Dict  *Dictionary
 	Ints  Integers
+	Ends  []uint16
 
 	// Nulls has bit i set when row i is NULL; nil means none; bits at and past
 	// Len are zero. A Const vector uses bit 0 only.

@@ -11,8 +11,8 @@ import (
 )
 
 // loosen tells the scan below an aggregation which of its columns need not come as they
-// are: those that nobody reads, floats that are only summed, and times of which only the
-// bucket counts.
+// are: those that nobody reads, floats that are only summed, times of which only the
+// bucket counts, and the first of the table's order where it is only a key.
 func loosen(a *physical.Aggregate) {
 	s, ok := a.Input.(*physical.Scan)
 	if !ok {
@@ -25,9 +25,12 @@ func loosen(a *physical.Aggregate) {
 		time = slices.Index(s.Columns, t)
 	}
 	var coarse []expr.Expr
+	lead := -1
 	for _, k := range a.Keys {
 		if buckets(k, time) {
 			coarse = append(coarse, k)
+		} else if c, ok := k.(expr.Column); ok && c.Index != time && len(s.Table.OrderBy) > 0 && s.Columns[c.Index] == s.Table.OrderBy[0] {
+			lead = c.Index
 		} else {
 			others = append(others, k)
 		}
@@ -49,6 +52,12 @@ func loosen(a *physical.Aggregate) {
 		}
 	}
 	read := expr.Columns(others...)
+	if lead >= 0 {
+		if a.Mode == physical.Partial && !slices.Contains(read, lead) && !slices.Contains(summed, lead) {
+			s.Runs = []int{lead}
+		}
+		read = append(read, lead)
+	}
 	slices.Sort(summed)
 	for _, i := range slices.Compact(summed) {
 		if a.Mode == physical.Partial && !slices.Contains(read, i) { // it never puts rows into files

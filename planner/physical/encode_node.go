@@ -218,6 +218,7 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.Columns)
 		c.ints(&n.Unread)
 		c.ints(&n.Decimals)
+		c.ints(&n.Runs)
 		c.exprs(&n.Filter)
 		list(c, &n.Bounds, c.bound)
 		c.ints(&n.Implied)

@@ -42,6 +42,8 @@ type (
 		// Decimals lists positions of floats that may come as vector.Scaled: who reads them
 		// only sums or counts.
 		Decimals []int
+		// Runs lists positions that may come as vector.Runs: they are keys of groups, and nothing else.
+		Runs []int
 		// Filter holds conjuncts over the output columns, cheap and total ones
 		// first, else in the order written.
 		Filter []expr.Expr
