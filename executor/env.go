@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/ddl"
-	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/values"
@@ -40,7 +39,6 @@ func (e *Env) build(n physical.Node) (op.Operator, error) { return Build(n, e) }
 type Txn interface {
 	scan.Store
 	write.Store
-	lock.Store
 }
 
 // Over returns t as operators see it.

@@ -162,7 +162,7 @@ func (p *player) run(ctx context.Context, sql string) string {
 		if r.Err != nil {
 			continue
 		}
-		if r.FieldDescriptions == nil {
+		if r.FieldDescriptions == nil || r.CommandTag.String() == "EXPLAIN" { // plans differ
 			parts = append(parts, r.CommandTag.String())
 			continue
 		}

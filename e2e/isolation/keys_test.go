@@ -25,6 +25,8 @@ func TestOneWinner(t *testing.T) {
 		"CREATE TABLE seat (id int, client int); CREATE UNIQUE INDEX ON seat (id)",
 		// Rows and keys in different groups.
 		"CREATE TABLE seat (id int, client int, PRIMARY KEY (client, id)) WITH (partitions = 8); CREATE UNIQUE INDEX ON seat (id)",
+		// Each client has a slice of its own.
+		"CREATE TABLE seat (id int PRIMARY KEY, client int NOT NULL) WITH (time_column = 'client', time_unit = 's', slice = '1 s')",
 	} {
 		_, err := c.Exec(t.Context(), "DROP TABLE IF EXISTS seat; "+table)
 		require.NoError(t, err)

@@ -49,7 +49,7 @@ func workers(t *testing.T, dsn string, n int, f func(ctx context.Context, worker
 }
 
 // Workers take jobs in batches, the earliest first, and delete them, in one statement or
-// in a block of two, one in ten of which is rolled back. Each job is done exactly once.
+// in a block of two, one in ten of which is rolled back. Each job is done exactly once, and nobody waits for a lock.
 //
 // With 64 connections and 100,000 jobs: go test ./e2e/isolation -run TestClaims -full -v
 func TestClaims(t *testing.T) {
@@ -98,6 +98,9 @@ func TestClaims(t *testing.T) {
 			return len(ids), err
 		}
 		took := workers(t, dsn, clients, func(ctx context.Context, _ int, c *pgx.Conn) error {
+			if _, err := c.Exec(ctx, "SET lock_timeout = '1ms'"); err != nil {
+				return err
+			}
 			for i, idle := 1, 0; idle < 3; i++ {
 				var got int
 				var err error

@@ -1,10 +1,12 @@
 package write
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -250,6 +252,12 @@ func (c *Conflict) resolve(b *vector.Batch) (*vector.Batch, error) {
 		}
 	}
 	locators := c.blocked.Columns()[0]
+	if c.node.Lock != 0 && len(c.sel) > 0 {
+		_, err := c.store.Lock(c.q.Go, c.node.Table, locators, vector.Rows{N: b.Len, Sel: c.sel}, replica.Strength(c.node.Lock), replica.WaitForLock, nil)
+		if err != nil && !errors.Is(err, replica.ErrTooManyLocks) { // a load goes on without, as its writes do
+			return nil, c.q.Explain(err)
+		}
+	}
 	if len(c.node.Old) > 0 && len(c.sel) > 0 {
 		err := c.store.Fetch(c.q.Go, c.node.Table, c.node.Old, locators, vector.Rows{N: b.Len, Sel: c.sel}, c.old)
 		if err != nil {

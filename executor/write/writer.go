@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -15,6 +16,7 @@ import (
 
 // Store is the transaction that is written to.
 type Store interface {
+	lock.Store
 	Insert(ctx context.Context, t *schema.Table, b *vector.Batch) error
 	// Expect prepares for batches that Insert will get.
 	Expect(ctx context.Context, t *schema.Table, batches iter.Seq[*vector.Batch]) error

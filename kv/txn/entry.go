@@ -109,11 +109,6 @@ func (x *index) holds(cols []*vector.Vector, row int) bool {
 	return !p.IsNull(row) && p.Bool(row)
 }
 
-// referable reports whether a foreign key could refer to the index's keys.
-func (x index) referable() bool {
-	return x.Unique && x.pred < 0 && !slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
-}
-
 // judges reports whether the keys of an entry belong to one row only.
 func (x *index) judges(null bool) bool { return x.Unique && (!null || x.NullsNotDistinct) }
 

@@ -151,7 +151,7 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return t.fail(err)
 	}
 	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
-	referred := len(tbl.Referrers) > 0 && slices.ContainsFunc(w.entries.list, index.referable)
+	referred := (t.Again || len(tbl.Referrers) > 0) && slices.ContainsFunc(w.entries.list, func(x index) bool { return x.Referable() })
 	if t.Early || referred && strength == replica.Update {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
 			return t.fail(err)
@@ -170,7 +170,7 @@ func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []ui
 		}
 		for i := range w.entries.list {
 			x := &w.entries.list[i]
-			if !x.referable() {
+			if !x.Referable() {
 				continue
 			}
 			if w.entries.key, _ = x.appendKeys(w.entries.key[:0], old.Cols, int(row)); !bytes.Equal(w.entries.key, w.entryKey(i, row)) {

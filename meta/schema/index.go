@@ -34,6 +34,11 @@ type Index struct {
 	Comment string
 }
 
+// Referable reports whether a foreign key could refer to the keys of the index.
+func (x *Index) Referable() bool {
+	return x.Unique && x.Predicate == "" && !slices.ContainsFunc(x.Keys, func(k IndexKey) bool { return k.Column < 0 })
+}
+
 // IndexKey is one key of an index: a column, or an expression.
 type IndexKey struct {
 	// Column is an ordinal of the table, -1 for an expression, whose SQL text is Expr.

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
@@ -233,6 +234,7 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	}
 	v.written(&privilege.Access{Updated: access.Updated})
 	if c.UpdateIf != nil {
+		conflict.Lock = strengthOfSet(t, values)
 		wsc := sc.in(inWhere)
 		wsc.scalars = &subs
 		cond, err := b.condition(c.UpdateIf, wsc, "WHERE")
@@ -277,4 +279,21 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	u.Derived = conflict.Derived
 	u.Checks, err = b.rowChecks(t, v)
 	return u, err
+}
+
+// strengthOfSet returns how a row is locked whose columns may get the values that are not nil: as in PostgreSQL
+// FOR UPDATE if a foreign key could refer to one of them.
+func strengthOfSet(t *schema.Table, values []expr.Expr) physical.LockStrength {
+	keyed := slices.Clone(t.Key)
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Referable() {
+			for _, k := range x.Keys {
+				keyed = append(keyed, k.Column)
+			}
+		}
+	}
+	if slices.ContainsFunc(keyed, func(o int) bool { return values[o] != nil }) {
+		return physical.ForUpdate
+	}
+	return physical.NoKeyUpdate
 }

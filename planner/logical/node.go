@@ -179,6 +179,7 @@ type (
 		Row      []int
 		Arbiters []schema.TableID
 		Update   bool
+		Lock     physical.LockStrength // see physical.Conflict
 		Locator  Col
 		Old      []Col
 		Ordinals []int

@@ -319,6 +319,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Derived)
 		list(c, &n.Arbiters, c.tableID)
 		c.bool(&n.Update)
+		enum(c, &n.Lock, ForUpdate+1)
 		c.ints(&n.Old)
 		c.fields(&n.Out)
 	case *CreateIndex:

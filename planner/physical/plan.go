@@ -320,8 +320,11 @@ type (
 		Derived  []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Arbiters []schema.TableID
 		Update   bool
-		Old      []int
-		Out      []Field
+		// Lock is how the rows in the way are locked before they are read, NoKeyUpdate at least: 0 where
+		// all of them are going to be changed, which locks them.
+		Lock LockStrength
+		Old  []int
+		Out  []Field
 	}
 	// Upsert is the second half of ON CONFLICT DO UPDATE: it inserts the rows whose
 	// locator is NULL and stores new versions of the others. Columns and Returning as

@@ -57,7 +57,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	} else {
 		rows, err = s.copyTo(ctx, plan, options, w)
 	}
-	if err == nil && s.outdated() { // it cannot begin again
+	if err == nil && s.outdated() {
 		err = txn.ErrConflict
 	}
 	if err == nil {

@@ -128,7 +128,6 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 	}
 	profile := executor.NewProfile()
 	began := time.Now()
-	s.tx.ran++
 	s.foreign.now = nil
 	c, err := s.start(ctx, plan.Prepared, p.params, nil, profile)
 	if err != nil {
@@ -140,6 +139,9 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 	}
 	if err := c.end(); err != nil { // operators tell what they did when they are closed
 		return nil, err
+	}
+	if s.outdated() {
+		return nil, txn.ErrConflict
 	}
 	if err := s.enforce(ctx); err != nil {
 		return nil, err

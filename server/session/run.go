@@ -186,28 +186,33 @@ func (s *Session) again(p *portal, w *pgwire.Writer) error {
 	return nil
 }
 
-// query runs a planned statement, and again when others have changed what it found
+// query runs a planned statement.
+func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
+	return s.retry(ctx, p, w, func() error { return s.attempt(ctx, p, limit, last, w) })
+}
+
+// retry runs the statement of a portal, and again when others have changed what it found
 // since it began, and nothing of its result has been sent. In a block it keeps the locks
 // that it took meanwhile; one that is alone in its transaction begins that anew, and
 // locks early from then on.
-func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
+func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run func() error) error {
 	alone := s.tx.alone
 	s.tx.again = alone
 	s.advisory.Begin()
 	for attempt := 0; ; attempt++ {
 		mark := w.Mark()
 		s.tx.ran++
-		err := s.attempt(ctx, p, limit, last, w)
+		err := run()
 		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0 && w.Rewind(mark) {
 			s.tx.behind = true
 			p.close()
-			err = s.attempt(ctx, p, limit, last, w)
+			err = run()
 		}
 		for s.outdated() && w.Rewind(mark) {
 			p.close()
 			s.notices = s.notices[:0]
 			if err = errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err == nil {
-				err = s.attempt(ctx, p, limit, last, w)
+				err = run()
 			}
 		}
 		if err == nil || !alone || p.committed || attempt == retriesMax || !s.retryable(err) || !w.Rewind(mark) {
@@ -258,6 +263,9 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	}
 	columns := columnsOf(plan)
 	if limit > 0 && columns != nil {
+		if plan.Writes { // its commit comes behind its rows, too late to hear of conflicts
+			s.tx.alone, s.tx.again = false, false
+		}
 		p.cursor, err = s.openLasting(ctx, plan.Prepared, p.params)
 	} else {
 		p.cursor, err = s.open(ctx, plan.Prepared, p.params, nil)

@@ -44,9 +44,13 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Deallocate:
 		tag, err = s.deallocate(st)
 	case *ast.Explain:
-		tag, err = "", s.explain(ctx, p, st, last, w)
+		err = s.retry(ctx, p, w, func() error { return s.explain(ctx, p, st, last, w) })
 	case *ast.Copy:
-		err = s.copy(ctx, p, st, last, w)
+		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
+			err = run() // the client sends its rows once
+		} else {
+			err = s.retry(ctx, p, w, run)
+		}
 	case *ast.Declare:
 		tag, err = "DECLARE CURSOR", s.declare(ctx, p, st)
 	case *ast.Fetch:
