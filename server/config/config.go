@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"strconv"
@@ -57,7 +58,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
-		Roles: []string{"data", "meta"}, Cache: defaultCache(), Groups: 8, MaxTxnBytes: 1 << 30,
+		Roles: []string{"data", "meta"}, Cache: defaultCache(os.DirFS("/")), Groups: 8, MaxTxnBytes: 1 << 30,
 	}
 }
 
@@ -77,7 +78,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.UintVar(&c.Replace, "replace", 0, "with --join: `id` of a lost node whose place this one takes")
 	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join: what fasti token prints on its nodes")
 	set.Func("roles", "what the node does, by comma: `data,meta` (default both)", list(&c.Roles))
-	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory)", func(s string) (err error) {
+	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
 		c.Cache, err = ParseSize(s)
 		return err
 	})
@@ -218,20 +219,20 @@ func Loopback(address string) bool {
 	return ip != nil && ip.IsLoopback()
 }
 
-// defaultCache is a quarter of the memory, within [64 MiB, 4 GiB].
-func defaultCache() int64 {
-	const least, most = 64 << 20, 4 << 30
-	info, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return 256 << 20
+// defaultCache is a quarter of the memory, within [64 MiB, 4 GiB]: of the machine, or of the container if that has less.
+func defaultCache(root fs.FS) int64 {
+	const least, most, unknown = 64 << 20, 4 << 30, 256 << 20
+	info, _ := fs.ReadFile(root, "proc/meminfo")
+	var kb int64
+	if _, err := fmt.Sscanf(string(info), "MemTotal: %d kB", &kb); err != nil {
+		return unknown
 	}
-	for _, line := range strings.Split(string(info), "\n") {
-		fields := strings.Fields(line)
-		if len(fields) >= 2 && fields[0] == "MemTotal:" {
-			if kb, err := strconv.ParseInt(fields[1], 10, 64); err == nil {
-				return min(max(kb<<10/4, least), most)
-			}
+	memory := kb << 10
+	for _, name := range []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		text, _ := fs.ReadFile(root, name)
+		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+			memory = min(memory, limit)
 		}
 	}
-	return 256 << 20
+	return min(max(memory/4, least), most)
 }

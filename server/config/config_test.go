@@ -3,6 +3,7 @@ package config
 import (
 	"io"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -63,5 +64,20 @@ func TestParseSize(t *testing.T) {
 	for _, in := range []string{"", "x", "-1", "1XB"} {
 		_, err := ParseSize(in)
 		require.Error(t, err, in)
+	}
+}
+
+func TestDefaultCache(t *testing.T) {
+	for _, c := range []struct {
+		machine, container string
+		want               int64
+	}{
+		{"", "", 256 << 20},
+		{"MemTotal:        8388608 kB\nMemFree: 1 kB\n", "max\n", 2 << 30},
+		{"MemTotal:       67108864 kB\n", "", 4 << 30},
+		{"MemTotal:       67108864 kB\n", "1073741824\n", 256 << 20},
+	} {
+		root := fstest.MapFS{"proc/meminfo": {Data: []byte(c.machine)}, "sys/fs/cgroup/memory.max": {Data: []byte(c.container)}}
+		require.Equal(t, c.want, defaultCache(root), "%+v", c)
 	}
 }
