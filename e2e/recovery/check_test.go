@@ -79,36 +79,49 @@ func TestCheck(t *testing.T) {
 
 	s = fastitest.Start(t, "--data", dir)
 	c = s.Connect(t)
-	body := make([]byte, 64)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(body)
+	bodies := make([]byte, 128)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(bodies)
 	for _, sql := range []string{
+		`CREATE TABLE sealed (ts timestamp, body bytea)`,
+		fmt.Sprintf(`INSERT INTO sealed SELECT '2026-01-01', CASE g WHEN 2500 THEN '\x%x' ELSE md5(g::text)::bytea END FROM generate_series(1, 5000) g`, bodies[64:]),
+		`VACUUM FULL sealed`,
 		`CREATE TABLE notes (id int PRIMARY KEY, body bytea, pad text)`,
 		`INSERT INTO notes SELECT g, '', repeat(md5(g::text), 4) FROM generate_series(1, 5000) g`,
-		fmt.Sprintf(`UPDATE notes SET body = '\x%x' WHERE id = 2500`, body),
+		fmt.Sprintf(`UPDATE notes SET body = '\x%x' WHERE id = 2500`, bodies[:64]), // its old version is yet to be removed
 	} {
 		_, err := c.Exec(t.Context(), sql)
 		require.NoError(t, err, sql)
 	}
 	s.Stop(t) // brings all into tables
-	name := damage(t, filepath.Join(dir, "data"), body)
+	name := damage(t, filepath.Join(dir, "data"), bodies[:64])
 	out, err = runCheck(t, dir)
 	require.Error(t, err)
 	require.Regexp(t, "DAMAGED: "+name+` is damaged in the block of \d+ bytes at \d+: .*checksum`, out)
 
 	s = fastitest.Start(t, "--data", dir)
 	c = s.Connect(t)
-	for _, sql := range []string{`SELECT sum(length(body)) FROM notes`, `SELECT * FROM notes WHERE id = 2500`, `UPDATE notes SET id = id + 10000`} {
+	fails := func(sql, table, file string) {
 		_, err := c.Exec(t.Context(), sql)
 		var e *pgconn.PgError
 		require.ErrorAs(t, err, &e, sql)
 		require.Equal(t, "XX001", e.Code, e.Message)
-		require.Equal(t, `data of table "notes" is damaged`, e.Message)
-		require.Regexp(t, `^shard, partition \d, sequence 0: `+name+` is damaged in the block of \d+ bytes at \d+: `, e.Detail)
+		require.Equal(t, fmt.Sprintf("data of table %q is damaged", table), e.Message)
+		require.Regexp(t, `^shard[-\d:. ]*, partition \d, sequence 0: `+file+` is damaged in the block of \d+ bytes at \d+: `, e.Detail)
+	}
+	for _, sql := range []string{`SELECT sum(length(body)) FROM notes`, `SELECT * FROM notes WHERE id = 2500`, `UPDATE notes SET id = id + 10000`} {
+		fails(sql, "notes", name)
 	}
 	require.Contains(t, health(t, s), name+" is damaged")
 	require.EqualValues(t, 18000, count(t, c, `SELECT count(usage) FROM cpu`))
-	_, err = c.Exec(t.Context(), `INSERT INTO notes VALUES (0, '')`)
-	require.NoError(t, err)
+	for _, sql := range []string{`INSERT INTO notes VALUES (0, '')`, `VACUUM jobs`} {
+		_, err = c.Exec(t.Context(), sql)
+		require.NoError(t, err, sql)
+	}
+
+	s.Stop(t)
+	name = damage(t, filepath.Join(dir, "data"), bodies[64:])
+	c = fastitest.Start(t, "--data", dir).Connect(t)
+	fails(`SELECT sum(length(body)) FROM sealed`, "sealed", name)
 }
 
 // damage changes a bit of each table file in dir where content stands, and returns the last

@@ -29,6 +29,8 @@ const (
 	// one part of rescanParts of the time for which its versions are kept.
 	rescanPause = schema.Timestamp(10_000) << schema.LogicalBits
 	rescanParts = 4
+	// damagePause is that of a shard in which something is damaged.
+	damagePause = 60 * rescanPause
 )
 
 // Horizons say what may be collected: what no read at or above All needs, and of the storages in
@@ -198,7 +200,7 @@ func (c *collector) renew(from *collector) {
 // Collect removes from this replica the versions that no read needs at or above the horizons,
 // and returns how many. They must come from the oracle. Transactions that read
 // below All must be over: what they still send is refused as a conflict.
-// The leader does it, and has the other replicas follow.
+// Shards with damaged blocks are left for later. The leader does it, and has the other replicas follow.
 func (g *Group) Collect(ctx context.Context, h Horizons) (removed int, err error) {
 	return g.collect(ctx, h, func() error {
 		// What commits at or below the timestamp has its versions then.
@@ -272,7 +274,7 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 		return 0, err
 	}
 	c.raise(h.All)
-	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch()}
+	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
 	defer func() { err = errors.Join(err, r.batch.Close()) }()
 	if err := errors.Join(r.listed(), r.scan()); err != nil {
 		return r.removed, err
@@ -306,6 +308,7 @@ type collection struct {
 	ctx     context.Context
 	m       *machine
 	batch   *store.Batch
+	logger  *slog.Logger
 	removed int
 }
 
@@ -354,6 +357,7 @@ func (r *collection) step(f func() (removed int, err error)) error {
 		c.forms.Unlock()
 		n, err := f()
 		if err != nil {
+			r.batch.Reset()
 			return err
 		}
 		c.forms.Lock()
@@ -404,7 +408,13 @@ func (r *collection) listed() error {
 		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {
 			n++
 		}
-		if err := r.step(func() (int, error) { return r.keys(&all, due[:n], at) }); err != nil {
+		if err := r.step(func() (int, error) { return r.keys(&all, due[:n], at) }); damaged(err) {
+			mu.Lock()
+			for _, i := range due[:n] { // scan finds out in which shard
+				c.miss(i.by, shardOf(all.key(i)), 0)
+			}
+			mu.Unlock()
+		} else if err != nil {
 			mu.Lock()
 			for _, i := range due {
 				c.superseded(i.by, all.key(i))
@@ -416,6 +426,8 @@ func (r *collection) listed() error {
 	}
 	return nil
 }
+
+func damaged(err error) bool { return store.Damage(err) != nil || errors.Is(err, mvcc.ErrCorrupt) }
 
 // keys collects a part of the list whose storages have one horizon.
 func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timestamp) (removed int, err error) {
@@ -459,13 +471,19 @@ func (r *collection) scan() error {
 		if !shards[id].due(at) {
 			continue
 		}
-		for _, prefix := range [][]byte{keys.AppendRowPrefix(nil, r.m.gid, id), keys.AppendIndexPrefix(nil, r.m.gid, id)} {
-			if err := r.shard(id, prefix, at); err != nil {
-				return err
-			}
+		err := r.shard(id, keys.AppendRowPrefix(nil, r.m.gid, id), at)
+		if err == nil {
+			err = r.shard(id, keys.AppendIndexPrefix(nil, r.m.gid, id), at)
+		}
+		if damaged(err) {
+			r.logger.Warn("old versions of a damaged shard stay", slog.Any("shard", id), slog.Any("error", err))
+		} else if err != nil {
+			return err
 		}
 		mu.Lock()
-		if m := c.missed[id]; m.by <= at {
+		if m := c.missed[id]; err != nil {
+			c.missed[id] = missed{max(m.by, at+damagePause), at + damagePause, m.done}
+		} else if m.by <= at {
 			delete(c.missed, id)
 		} else {
 			c.missed[id] = missed{m.by, at + r.pause(at), at}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/keys"
@@ -89,16 +90,30 @@ func (r *Reader) Read(id ID, h *Header, col schema.ColumnID, g int, c *Chunk) er
 		return err
 	}
 	c.bytes = append(c.bytes[:0], v...)
-	return c.open(c.bytes, h, g)
+	return c.open(c.bytes, h, g, true)
 }
 
-// View is Read that copies nothing: the chunk is valid until the Reader's next call.
+// Verify reads all chunks of a segment, and returns the first error.
+func (r *Reader) Verify(id ID, h *Header) error {
+	var c Chunk
+	for _, col := range h.Columns {
+		for g := range h.Groups {
+			if err := r.Read(id, h, col.ID, g, &c); err != nil {
+				return fmt.Errorf("column %d, row group %d: %w", col.ID, g, err)
+			}
+		}
+	}
+	return nil
+}
+
+// View is Read that copies nothing, and relies on the checksum of the store's block: the chunk is valid until
+// the Reader's next call.
 func (r *Reader) View(id ID, h *Header, col schema.ColumnID, g int, c *Chunk) error {
 	v, err := r.seek(id, h, col, g)
 	if err != nil {
 		return err
 	}
-	return c.open(v, h, g)
+	return c.open(v, h, g, false)
 }
 
 func (r *Reader) seek(id ID, h *Header, col schema.ColumnID, g int) ([]byte, error) {
@@ -112,8 +127,8 @@ func (r *Reader) seek(id ID, h *Header, col schema.ColumnID, g int) ([]byte, err
 	return r.it.ValueAndErr()
 }
 
-func (c *Chunk) open(b []byte, h *Header, g int) error {
-	if err := c.Open(b, false); err != nil { // the block of the store has a checksum
+func (c *Chunk) open(b []byte, h *Header, g int, verify bool) error {
+	if err := c.Open(b, verify); err != nil {
 		return errors.Join(ErrCorrupt, err)
 	}
 	if c.Rows() != int(h.Groups[g].Rows) {

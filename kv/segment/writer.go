@@ -13,9 +13,9 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 )
 
-// groupRows is how many rows make a row group; the last may have a quarter more, so
+// GroupRows is how many rows make a row group; the last may have a quarter more, so
 // that no tiny one is left.
-const groupRows = 16 << 10
+const GroupRows = 16 << 10
 
 // groupBytes bounds the values of a row group, in memory: one of wide rows has fewer. The store copies
 // a chunk many times while it flushes and compacts.
@@ -26,6 +26,9 @@ var ErrTooLarge = errors.New("segment: too many rows")
 
 // Writer writes one segment. It belongs to one goroutine.
 type Writer struct {
+	// GroupRows, 2 at least, may be changed before the first rows come.
+	GroupRows int
+
 	store  *store.Store
 	apply  Apply
 	id     ID
@@ -59,7 +62,7 @@ type Apply func(*store.Batch) error
 // table t and, unless it has a primary key, RowIDs. The caller closes it. A damaged segment is
 // left as it is: it may be the only one that has its rows.
 func NewWriter(s *store.Store, apply Apply, id ID, t *schema.Table) (*Writer, error) {
-	w := &Writer{store: s, apply: apply, id: id, read: -1}
+	w := &Writer{GroupRows: GroupRows, store: s, apply: apply, id: id, read: -1}
 	var err error
 	if w.old, err = Find(s.Reader(), id); err != nil {
 		return nil, err
@@ -124,7 +127,7 @@ func (w *Writer) Copy(from, to int) error {
 		g, first := w.old.Group(from)
 		group := w.old.Groups[g]
 		end := first + int(group.Rows)
-		if n := w.rows.Len(); w.same && from == first && end <= to && group.Rows >= groupRows/2 && (n == 0 || n >= groupRows/2) {
+		if n := w.rows.Len(); w.same && from == first && end <= to && int(group.Rows) >= w.GroupRows/2 && (n == 0 || n >= w.GroupRows/2) {
 			if err := w.flush(n); err != nil {
 				return err
 			}
@@ -195,8 +198,8 @@ func (w *Writer) Append(b *vector.Batch) error {
 	if err := w.rows.Append(b); err != nil {
 		return err
 	}
-	for w.rows.Len() >= groupRows+groupRows/4 {
-		if err := w.flush(groupRows); err != nil {
+	for w.rows.Len() >= w.GroupRows+w.GroupRows/4 {
+		if err := w.flush(w.GroupRows); err != nil {
 			return err
 		}
 	}

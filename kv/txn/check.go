@@ -47,7 +47,7 @@ func (db *DB) Check(ctx context.Context, tbl *schema.Table, derive Derive, repor
 	for _, n := range c.rows {
 		rows += n
 	}
-	if err := errors.Join(c.checkShards(), c.checkCopies(ctx), c.readStubs(), c.readEntries()); err != nil {
+	if err := errors.Join(c.checkShards(), c.checkChunks(), c.checkCopies(ctx), c.readStubs(), c.readEntries()); err != nil {
 		return rows, err
 	}
 	return rows, c.compare(ctx)
@@ -246,6 +246,27 @@ func (c *checker) checkShards() error {
 		}
 	}
 	return nil
+}
+
+// checkChunks verifies the checksums of the segments, which scans leave to the store.
+func (c *checker) checkChunks() error {
+	snap := c.t.db.opts.Data.NewSnapshot()
+	r, err := segment.NewReader(snap)
+	if err != nil {
+		return errors.Join(err, snap.Close())
+	}
+	for _, g := range c.t.db.opts.Host.Groups() {
+		err = errors.Join(err, segment.List(snap, g.ID(), c.w.tbl.Storage(), func(id segment.ID, h *segment.Header) {
+			damage := segment.ErrCorrupt
+			if h != nil {
+				damage = r.Verify(id, h)
+			}
+			if damage != nil {
+				c.report(fmt.Errorf("the segment from %s on: %w", shardText(c.w.tbl, schema.ShardID{Start: id.Block}), damage))
+			}
+		}))
+	}
+	return errors.Join(err, r.Close(), snap.Close())
 }
 
 // checkCopies compares the rows as columnar copies have them.

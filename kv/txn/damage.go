@@ -57,6 +57,8 @@ func (s *Scan) damaged(n int, err error) error {
 	return e
 }
 
+func (m *Morsel) damaged(err error) error { return m.reader.scan.damaged(m.reader.unit, err) }
+
 // shardText names a shard: by the start of its slice, its partition and its sequence.
 func shardText(t *schema.Table, id schema.ShardID) string {
 	at := ""

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -91,6 +92,8 @@ type Options struct {
 	// sealAdded is how many rows of shards that a segment does not have are added to it
 	// whatever else has changed. Default 65536, some row groups.
 	sealAdded int64
+	// groupRows is how many rows make a row group of a segment. Default segment.GroupRows.
+	groupRows int
 	// freedRows is from how many rows on that were left to segments the store is compacted for them. Default 524288, some
 	// megabytes.
 	freedRows int64
@@ -130,6 +133,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.packRows == 0 {
 		o.packRows = 16
+	}
+	if o.groupRows == 0 {
+		o.groupRows = segment.GroupRows
 	}
 	if o.freedRows == 0 {
 		o.freedRows = 512 << 10

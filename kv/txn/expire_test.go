@@ -34,13 +34,18 @@ func TestExpire(t *testing.T) {
 	e.insert(tbl, rows...)
 	require.Len(t, e.all(tbl), len(rows)) // from now on all groups have carried it out
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
-	segments := func() (n int) {
+	segments := func() (n, rows int) {
 		for _, g := range e.host.Groups() {
-			require.NoError(t, segment.List(e.data.Reader(), g.ID(), tbl.ID, func(segment.ID, *segment.Header) { n++ }))
+			require.NoError(t, segment.List(e.data.Reader(), g.ID(), tbl.ID, func(_ segment.ID, h *segment.Header) {
+				n++
+				for _, sh := range h.Shards {
+					rows += int(sh.Rows)
+				}
+			}))
 		}
-		return n
+		return n, rows
 	}
-	sealed := segments()
+	sealed, _ := segments()
 	require.Greater(t, sealed, 2)
 	at := func(slice int64) time.Time { return time.UnixMicro(vector.EpochUnixMicro + (first+slice)*tbl.Width) }
 	current := func(schema.TableID) *schema.Table { return tbl }
@@ -54,8 +59,13 @@ func TestExpire(t *testing.T) {
 	require.GreaterOrEqual(t, n, 198)
 	left := len(e.all(tbl)) // slices begin anywhere
 	require.True(t, left == 10*100+2 || left == 10*101+2, "%d rows", left)
-	require.Less(t, segments(), sealed)
+	fewer, _ := segments()
+	require.Less(t, fewer, sealed)
 	require.Zero(t, e.keysBefore(tbl, (first+198)*tbl.Width))
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	_, rowsSealed := segments()
+	require.Equal(t, left, rowsSealed, "a segment keeps nothing of the slices that are gone")
+	require.Len(t, e.all(tbl), left)
 
 	e.insert(tbl, row{ts: 10 * tbl.Width, id: 1})
 	require.Len(t, e.all(tbl), left+1)

@@ -504,6 +504,9 @@ func (s *Scan) Open() (*Reader, error) {
 // What is damaged is a *DamagedError.
 func (r *Reader) Next() (*Morsel, error) {
 	m, err := r.next()
+	if m != nil {
+		m.reader = r
+	}
 	return m, r.scan.damaged(r.unit, err)
 }
 
@@ -658,7 +661,7 @@ func (r *Reader) Close() error {
 	}
 	r.m.columns = nil
 	r.m.rows.Reset()
-	r.m.window, r.m.entries, r.m.table = window{}, nil, nil
+	r.m.window, r.m.entries, r.m.table, r.m.reader = window{}, nil, nil, nil
 	r.scan.db.morsels.Put(r.m)
 	r.m = nil
 	if r.rows == nil {
@@ -675,8 +678,9 @@ func (r *Reader) Close() error {
 }
 
 // Morsel is a run of at most vector.MaxRows rows. It is valid until the Reader's
-// next call.
+// next call. What is damaged is a *DamagedError.
 type Morsel struct {
+	reader  *Reader
 	rows    mvcc.Morsel
 	window  window     // of a segment, instead of rows
 	entries *entryRows // of an index, instead of rows; nil without
@@ -735,7 +739,7 @@ func (m *Morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 	}
 	ch, err := w.chunk(col)
 	if err != nil {
-		return lo, hi, false, err
+		return lo, hi, false, m.damaged(err)
 	}
 	lo, hi, ok = ch.Bounds(w.from, w.from+w.rows+len(w.hidden))
 	return lo, hi, ok, nil
@@ -747,30 +751,31 @@ func (m *Morsel) Dictionary(col int) (*vector.Dictionary, error) {
 	if m.window.columnar == nil || m.window.source.kind != fromSegment {
 		return nil, nil
 	}
-	return m.window.dictionary(col)
+	d, err := m.window.dictionary(col)
+	return d, m.damaged(err)
 }
 
 // Decode gives rows [from, to) of column col (an index into Spec.Columns) in out,
 // whose memory it uses again. Text may alias the morsel.
 func (m *Morsel) Decode(col, from, to int, out *vector.Vector) error {
 	if m.window.columnar != nil {
-		return m.window.decode(col, from, to, out)
+		return m.damaged(m.window.decode(col, from, to, out))
 	}
 	if m.entries != nil {
 		*out = *m.entries.slots[col].Slice(m.entries.rows.Columns()[col], from, to)
 		return nil
 	}
-	return m.rows.Decode(m.columns[col], from, to, out)
+	return m.damaged(m.rows.Decode(m.columns[col], from, to, out))
 }
 
 // DecodeSel is Decode of the named rows: row rows[i] becomes row i of out.
 func (m *Morsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error {
 	if m.window.columnar != nil {
-		return m.window.decodeSel(col, rows, out)
+		return m.damaged(m.window.decodeSel(col, rows, out))
 	}
 	if m.entries != nil {
 		*out = *m.entries.slots[col].Select(m.entries.rows.Columns()[col], rows)
 		return nil
 	}
-	return m.rows.DecodeSel(m.columns[col], rows, out)
+	return m.damaged(m.rows.DecodeSel(m.columns[col], rows, out))
 }

@@ -295,9 +295,11 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		s.headers[id] = h
 	}
 	sealed := map[schema.ShardID]*segment.Shard{}
+	dropped := int64(0) // rows in the segment of shards that are gone
 	if h != nil {
 		for i := range h.Shards {
 			sealed[h.Shards[i].ID] = &h.Shards[i]
+			dropped += int64(h.Shards[i].Rows)
 		}
 	}
 	limit := ago(quiet)
@@ -335,6 +337,7 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		switch has := sealed[sh.ID]; {
 		case has != nil:
+			dropped -= int64(has.Rows)
 			n := max(sh.Rows, int64(has.Rows))
 			if rows += n; rests && has.LastTS != sh.LastTS {
 				changed += n
@@ -353,10 +356,11 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	if s.db.opts.Room() != nil {
 		return worked, false, nil
 	}
+	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows
 	if changed > 0 && rows >= s.db.opts.SealRows && (whole || added >= s.db.opts.sealAdded) {
 		if packs && whole {
-			if due, err := s.unseal(ctx, g, sealed, all); !due || err != nil {
+			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 || err != nil {
 				return err != nil, false, err
 			}
 		}
@@ -414,6 +418,7 @@ func (s *sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
+	w.GroupRows = s.db.opts.groupRows
 	defer func() {
 		if err != nil && len(g.Shards(id.Table)) == 0 { // what came behind the end of the table
 			err = errors.Join(err, segment.Delete(s.db.opts.Data, p.local.Apply, id))
