@@ -28,7 +28,7 @@ const (
 )
 
 // A server that lives with bulk loads, changes and removals at all ages, queries and retention
-// keeps its bounds: memory, the places in which a read may look, and the disk, on which it has
+// keeps its bounds: memory, the places in which a read may look, and the disk, on which after VACUUM FULL it has
 // at most half as much again as a server into which the same rows were loaded just now.
 func TestSoak(t *testing.T) {
 	s := startServer(t, "--cache", "1GiB")
@@ -129,19 +129,21 @@ func TestSoak(t *testing.T) {
 			mu.Unlock()
 		})
 	}
-	amplification := 0.0
+	var amplification, disk float64
 	for tick := time.NewTicker(time.Second); ctx.Err() == nil; {
 		select {
 		case <-tick.C:
 			amplification = max(amplification, s.metric(t, `fasti_store_read_amplification{store="data"}`))
+			disk = max(disk, s.metric(t, `fasti_store_disk_bytes{store="data"}`))
 		case <-ctx.Done():
 			tick.Stop()
 		}
 	}
 	wg.Wait()
-	t.Logf("%v; peak memory %d MiB, a read looks in at most %v places", counts, s.MaxRSS(t)>>20, amplification)
+	t.Logf("%v; at most %d MiB of memory, %.0f MiB of disk, %v places in which a read looks", counts, s.MaxRSS(t)>>20, disk/(1<<20), amplification)
 	require.Less(t, s.MaxRSS(t), int64(1500<<20))
 	require.Less(t, amplification, 40.0)
+	require.Less(t, disk, float64(1<<30), "what compactions have yet to take away")
 
 	fresh := startServer(t)
 	old, now := s.Connect(t), fresh.Connect(t)

@@ -374,6 +374,9 @@ func FuzzDecode(f *testing.F) {
 		}
 		for _, id := range keyTypes {
 			typ := types.Of(id)
+			for _, o := range []Order{{}, {Desc: true, NullsFirst: true}} {
+				_, _, _ = DecodeIndexed(b, typ, o)
+			}
 			for _, nullable := range []bool{false, true} {
 				d, rest, err := DecodeValue(b, typ, nullable)
 				skipped, skipErr := Skip(b, typ, nullable)

@@ -243,6 +243,7 @@ func FuzzDecode(f *testing.F) {
 		_, _, _ = decodeOpenShards(b)
 		_, _ = decodeDropRecords(b)
 		_, _ = decodeHorizons(b)
+		_, _ = decodeRewrite(b)
 		_, _ = decodeShard(sh(1, 1), b)
 		_, _ = decodeDecision(b)
 		_, _, _ = decodeBoot(b)

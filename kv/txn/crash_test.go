@@ -31,7 +31,7 @@ type lane struct {
 	doubt  bool // nobody knows what became of the last transaction: the writer waits
 }
 
-// TestCrash writes two tables in transactions over all groups, while shards are sealed, old
+// TestCrash writes three tables in transactions over all groups, while shards are sealed, old
 // versions collected, slices dropped and indexes made in both ways, cuts the power at any moment and looks
 // what a node finds then: of every writer all that was acknowledged, nothing in halves, and
 // nothing that Check complains about. Metadata end first, as nothing is written that they do
@@ -99,6 +99,10 @@ func crash(t *testing.T, rng *rand.Rand, crashes int) {
 			time.Sleep(time.Duration(r.IntN(20)) * time.Millisecond)
 			return e.nextOfIndex(ids[1], schema.Index{ID: schema.TableID(1000 + r.Uint32N(1<<30)), Name: "beside", Unique: r.IntN(2) == 0, Keys: []schema.IndexKey{{Column: 1}}})
 		})
+		run(func(r *rand.Rand) error { // else all would come from the log, and nothing of what is written beside it
+			time.Sleep(time.Duration(r.IntN(50)) * time.Millisecond)
+			return e.data.Flush()
+		})
 		time.Sleep(time.Duration(rng.IntN(60_000)) * time.Microsecond)
 
 		from := make([]int, len(lanes))
@@ -121,14 +125,18 @@ func crash(t *testing.T, rng *rand.Rand, crashes int) {
 		for i, id := range ids {
 			tbl := e.catalog.Table(id)
 			require.Empty(t, e.check(tbl), "crash %d, table %d", crash, i)
-			if i == 2 {
-				continue
-			}
 			found := make([][]row, len(lanes))
 			for _, r := range e.all(tbl) {
-				found[r.id%crashLanes] = append(found[r.id%crashLanes], r)
+				if i < 2 || r.ts >= never {
+					found[r.id%crashLanes] = append(found[r.id%crashLanes], r)
+				}
 			}
 			for n, l := range lanes {
+				if i == 2 {
+					want := slices.DeleteFunc(postponed(l.states[0]), func(r row) bool { return r.ts < never })
+					require.Equal(t, fmt.Sprint(want), fmt.Sprint(found[n]), "crash %d: what does not expire of writer %d", crash, n)
+					continue
+				}
 				at := len(l.states) - 1
 				for at >= 0 && !slices.Equal(l.states[at], found[n]) {
 					at--
@@ -143,6 +151,20 @@ func crash(t *testing.T, rng *rand.Rand, crashes int) {
 			}
 		}
 	}
+}
+
+// never is a time that retention does not come to.
+const never = 1e16
+
+// postponed returns the rows with some of those that writers do not remove moved behind never.
+func postponed(rows []row) []row {
+	rows = slices.Clone(rows)
+	for i := range rows {
+		if rows[i].v == 8 {
+			rows[i].ts += never
+		}
+	}
+	return rows
 }
 
 // shut ends a node without its metadata.
@@ -175,7 +197,11 @@ func (l *lane) step(e *env, ids []schema.TableID, n int64, r *rand.Rand) error {
 	if err := tx.Statement(bg); err != nil {
 		return err
 	}
-	for _, id := range ids {
+	for i, id := range ids {
+		fresh := fresh
+		if i == 2 {
+			fresh = postponed(fresh)
+		}
 		if err := tx.Insert(bg, e.catalog.Table(id), batchOf(fresh)); err != nil {
 			return err
 		}

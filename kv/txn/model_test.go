@@ -3,8 +3,10 @@ package txn
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -149,29 +151,49 @@ func (m *model) commit(x *modelTxn) {
 // Random transactions beside each other, over tables of every shape, read and write
 // what a map says, at their read timestamps, with their own writes and savepoints; and
 // commit exactly when nobody was faster (X2 – X4), while old versions are collected,
-// segments written, and indexes built and dropped. Once with all writes in memory and once with every piece staged; once
-// with segments as shards come to rest, and once with those only that the history asks for,
-// so that many changes lie over them. Now and then the node crashes.
+// segments written, and indexes built and dropped, in each of the configurations. Now and then the
+// node crashes. Histories that fail are shrunk, and kept in testdata/rapid.
 func TestModel(t *testing.T) {
 	var envs []*env
-	for i, stage := range []int{4 << 20, 1, 4 << 20} {
+	for _, c := range configurations {
 		envs = append(envs, newEnv(t, func(o *Options) {
-			if o.StageBytes, o.UnitShards = stage, 2; i == 2 {
-				o.SealQuiet = -1
-			}
+			o.UnitShards = 2
+			c.tune(o)
 		}))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		shape := shapes[rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")]
-		e := envs[rapid.IntRange(0, len(envs)-1).Draw(t, "configuration")]
-		t.Log(shape.name)
-		runModel(t, e, e.table(func(tbl *schema.Table) {
+		c := rapid.IntRange(0, len(envs)-1).Draw(t, "configuration")
+		t.Log(shape.name, "/", configurations[c].name)
+		e, filled := envs[c], 0
+		tbl := e.table(func(tbl *schema.Table) {
 			shape.change(tbl)
-			if rapid.Bool().Draw(t, "indexes") {
+			switch rapid.IntRange(0, 9).Draw(t, "kind") {
+			case 4:
+				filled = *modelSlices
+			case 5:
+				tbl.Width *= 1000 // one for nearly all
+			}
+			if filled == 0 && rapid.Bool().Draw(t, "indexes") {
 				tbl.Indexes = testIndexes()
 			}
-		}))
+		})
+		runModel(t, e, tbl, filled)
+		require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.DropTable(bg, tbl.ID)))
 	})
+}
+
+var modelSlices = flag.Int("slices", 30, "that some tables of TestModel have from the start")
+
+// configurations are those of TestModel. Beside what they say, segments are written as shards come to rest.
+var configurations = []struct {
+	name string
+	tune func(*Options)
+}{
+	{"writes in memory", func(*Options) {}},
+	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows = 1, 2 }},
+	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
+	{"versions alone", func(o *Options) { o.SealQuiet, o.packRows, o.SealRows = -1, -1, math.MaxInt64 }},
 }
 
 // testIndexes are indexes with entries of every homing: in the row's shard, in the
@@ -323,10 +345,21 @@ func checkIndexes(t *rapid.T, tx *Txn, tbl *schema.Table, want []row) {
 	checkOrder(t, tx, tbl, at, "due", hosts, 1)
 }
 
-func runModel(t *rapid.T, e *env, tbl *schema.Table) {
+// runModel plays a history on a table that begins with a row in each of so many slices.
+func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 	m := &model{tbl: tbl, rows: map[string]row{}, changed: map[string]int{}}
 	var open []*modelTxn
 	nextV := int64(0)
+	for i := range int64(filled) {
+		nextV++
+		r := row{(i - 2) * 1e6, nextV, "b", nextV}
+		m.rows[m.id(r)] = r
+	}
+	for rows := range slices.Chunk(slices.SortedFunc(maps.Values(m.rows), compareRows), vector.MaxRows) {
+		e.insert(tbl, rows...)
+	}
+	// chosen draws a few of many rows, and half of few.
+	chosen := func(of int, what string) bool { return rapid.IntRange(0, 1+of/20).Draw(t, what) == 1 }
 	drawRow := func() row {
 		nextV++
 		r := row{
@@ -394,7 +427,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table) {
 			column := func(w row) int64 { return []int64{w.ts, w.id}[tbl.Key[last]] }
 			values := []int64{column(r)}
 			for _, w := range want {
-				if !slices.Contains(values, column(w)) && rapid.Bool().Draw(t, "value") {
+				if !slices.Contains(values, column(w)) && chosen(len(want), "value") {
 					values = append(values, column(w))
 				}
 			}
@@ -452,7 +485,30 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table) {
 		x.log = x.log[:p.n]
 		x.seen = min(x.seen, p.n)
 	}
+	// upsert is INSERT … ON CONFLICT DO UPDATE in a transaction of its own.
+	upsert := func(r row) {
+		x := &modelTxn{tx: e.db.Begin(ReadCommitted)}
+		statement(x)
+		in := vector.NewBuilder(vector.Bytes)
+		require.NoError(t, x.tx.Conflicts(bg, tbl, 0, batchOf([]row{r}), in))
+		old, live := m.rows[m.id(r)]
+		require.Equal(t, live, !in.Columns()[0].IsNull(0), "%v", r)
+		if live {
+			r.v = old.v
+			require.NoError(t, x.tx.Update(bg, tbl, in.Columns()[0], batchOf([]row{r}), batchOf([]row{old})))
+		} else {
+			require.NoError(t, x.tx.Insert(bg, tbl, batchOf([]row{r})))
+		}
+		x.log = []modelWrite{{id: m.id(r), row: &r}}
+		finish(x, true)
+	}
 	for range rapid.IntRange(1, 25).Draw(t, "steps") {
+		if len(tbl.Key) > 0 && rapid.IntRange(0, 4).Draw(t, "upsert") == 1 {
+			upsert(drawRow())
+		}
+		if rapid.IntRange(0, 19).Draw(t, "flush") == 1 {
+			require.NoError(t, e.data.Flush())
+		}
 		if rapid.IntRange(0, 29).Draw(t, "crash") == 0 {
 			for len(open) > 0 {
 				finish(open[0], false)
@@ -512,7 +568,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table) {
 			var some []found
 			var batch []row
 			for _, f := range rows {
-				if rapid.Bool().Draw(t, "update") {
+				if chosen(len(rows), "update") {
 					some = append(some, f)
 				}
 			}
@@ -543,7 +599,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table) {
 		case op <= 6 && len(rows) > 0:
 			var sel []uint16
 			for i, f := range rows {
-				if rapid.Bool().Draw(t, "delete") {
+				if chosen(len(rows), "delete") {
 					sel = append(sel, uint16(i))
 					remove(x, m.id(f.row))
 				}

@@ -239,7 +239,10 @@ func FuzzDecodeTable(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		got, err := DecodeTable(AppendRecord(nil, tableVersion, func(b []byte) []byte { return append(b, body...) }))
+		write := func(b []byte) []byte { return append(b, body...) }
+		_, _ = DecodeObject(AppendRecord(nil, objectVersion, write))
+		_, _ = DecodeChange(AppendRecord(nil, changeVersion, write))
+		got, err := DecodeTable(AppendRecord(nil, tableVersion, write))
 		if err != nil {
 			require.ErrorIs(t, err, ErrCorrupt)
 			return
