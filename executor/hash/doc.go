@@ -19,7 +19,8 @@
 // The values of a dictionary are looked up once each; its codes lead to their numbers.
 //
 // Rows that come in the order of a table or an index have runs of equal keys: Map looks up the
-// first row of each, and Runs tells where they end.
+// first row of each, and Runs tells where they end. A key that comes as vector.Runs beside constants spares the
+// search for them; beside other keys Map unpacks it.
 //
 // Keys are equal as GROUP BY has it: NULL equals NULL, NaN equals NaN, -0 is 0,
 // 1.10 is 1.1, and 24 hours are one day. The key that was seen first represents

@@ -33,7 +33,12 @@ type Conflict struct {
 	old      *vector.Builder // the columns of those rows
 	place    []uint32        // row of old, by row of the batch
 	gathered vector.Window
+	locked   int // rows, since Open
 }
+
+// lockedMax bounds the rows that are locked although they may not be changed: a load goes on without, and leaves
+// the locks of a group to others.
+const lockedMax = 1 << 14
 
 // uniqueKey says where a unique index, or the primary key, has its keys among the columns of a table and what derives from them.
 type uniqueKey struct {
@@ -109,7 +114,7 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 
 // Open opens the input.
 func (c *Conflict) Open(q *op.Context) error {
-	c.q, c.account = q, q.Memory.Child("keys of ON CONFLICT")
+	c.q, c.account, c.locked = q, q.Memory.Child("keys of ON CONFLICT"), 0
 	return c.input.Open(q)
 }
 
@@ -252,9 +257,10 @@ func (c *Conflict) resolve(b *vector.Batch) (*vector.Batch, error) {
 		}
 	}
 	locators := c.blocked.Columns()[0]
-	if c.node.Lock != 0 && len(c.sel) > 0 {
+	if c.node.Lock != 0 && len(c.sel) > 0 && c.locked < lockedMax {
+		c.locked += len(c.sel)
 		_, err := c.store.Lock(c.q.Go, c.node.Table, locators, vector.Rows{N: b.Len, Sel: c.sel}, replica.Strength(c.node.Lock), replica.WaitForLock, nil)
-		if err != nil && !errors.Is(err, replica.ErrTooManyLocks) { // a load goes on without, as its writes do
+		if err != nil && !errors.Is(err, replica.ErrTooManyLocks) {
 			return nil, c.q.Explain(err)
 		}
 	}

@@ -141,7 +141,8 @@
 // its caller knows to be below all reads, what those keys have beneath the version that
 // such reads see, and tombstones with it: one seek for each, and no scan of what did not
 // change. Shards whose keys did not fit into the list, or whose list a restart has
-// lost, are scanned once; their state tells which they are. What is collected is no part
+// lost, are scanned once; their state tells which they are. One with a damaged block is tried again
+// after ten minutes. What is collected is no part
 // of the log: replicas differ below their horizons, and nobody reads there. A removal
 // survives a crash only with the entries before it, so replay never brings back a
 // version whose successor is there already. The leader's entry collect tells the others when

@@ -103,7 +103,7 @@
 // The sealer copies shards that have come to rest into segments (package segment), many
 // shards in one. In a table with an order the rows of a shard are sorted by it there, else by
 // their row keys. New shards join the segment of their block, and when much of it has changed
-// the changed ones are copied again; the others stay as they are.
+// or was dropped the changed ones are copied again; the others stay as they are.
 //
 // As soon as nobody reads below a shard's newest commit, its parts make place for such as say
 // where its rows are in the segment (release), which alone has them from then on. Who reads parts

@@ -44,29 +44,22 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if !planned(inner.ast) {
 		return sqlerr.NotSupported("EXPLAIN of this statement").At(st.Pos)
 	}
-	began := time.Now()
-	prepare := s.prepared
+	var plan *plan
+	var profile *executor.Profile
 	if st.Analyze {
-		prepare = func(st *statement) (*plan, error) { return s.ready(ctx, st) }
+		s.tx.alone = false // its commit comes behind the printing of its plan
+		err = s.retry(ctx, p, w, func() (err error) {
+			if plan, err = s.planExplained(ctx, inner, true, &o); err == nil {
+				profile, err = s.analyze(ctx, plan, p, &o)
+			}
+			return err
+		})
+	} else {
+		plan, err = s.planExplained(ctx, inner, false, &o)
 	}
-	plan, err := prepare(inner)
 	if err != nil {
 		return err
 	}
-	planning := time.Since(began)
-	if err := s.permitted(plan.Prepared); err != nil {
-		return err
-	}
-	for _, n := range plan.Notices {
-		s.notice(n)
-	}
-	var profile *executor.Profile
-	if st.Analyze {
-		if profile, err = s.analyze(ctx, plan, p, &o); err != nil {
-			return err
-		}
-	}
-	o.planning = planning
 	lines, err := s.printPlan(ctx, plan.Plan, p, o, profile)
 	if err != nil {
 		return err
@@ -84,6 +77,27 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 		}
 	}
 	return s.sendText(p, w, rows, "EXPLAIN")
+}
+
+// planExplained returns the plan of the statement that EXPLAIN is about; run says that it is going to be run.
+func (s *Session) planExplained(ctx context.Context, st *statement, run bool, o *explaining) (p *plan, err error) {
+	began := time.Now()
+	if run {
+		p, err = s.ready(ctx, st)
+	} else {
+		p, err = s.prepared(st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.planning = time.Since(began)
+	if err := s.permitted(p.Prepared); err != nil {
+		return nil, err
+	}
+	for _, n := range p.Notices {
+		s.notice(n)
+	}
+	return p, nil
 }
 
 // explaining is how EXPLAIN prints, and what it has measured of the whole.

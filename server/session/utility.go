@@ -44,11 +44,12 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Deallocate:
 		tag, err = s.deallocate(st)
 	case *ast.Explain:
-		err = s.retry(ctx, p, w, func() error { return s.explain(ctx, p, st, last, w) })
+		tag, err = "", s.explain(ctx, p, st, last, w)
 	case *ast.Copy:
 		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
 			err = run() // the client sends its rows once
 		} else {
+			s.tx.alone = false // its commit comes behind its rows
 			err = s.retry(ctx, p, w, run)
 		}
 	case *ast.Declare:
