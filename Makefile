@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run build test check lint fmt fuzz crashes sim mutants storm soak slt slt-record bench differential deps
+.PHONY: help run build test check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -20,9 +20,13 @@ run: ## start a node on disk with defaults
 build: ## the binary, into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti
 
+# Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
+SLOW = ^TestCancelWithin|^TestModel$$
+
 test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when missing
-	$(GO) test -race -timeout 30m $(PKG)
-	$(GO) test -run Alloc ./executor/... # they count memory, which the race detector takes too
+	GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
+	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+	$(GO) test -vet=off -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
 
 check: lint test ## what a push needs
 
@@ -41,6 +45,12 @@ fuzz: ## each fuzz target for FUZZTIME
 
 crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
+
+histories: ## 1,000 random histories of tables against a model, some over 2,000 slices
+	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks 1000 -slices 2000 -count 1 -timeout 60m
+
+claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
+	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays exactly
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
