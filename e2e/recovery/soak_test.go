@@ -143,7 +143,7 @@ func TestSoak(t *testing.T) {
 	t.Logf("%v; at most %d MiB of memory, %.0f MiB of disk, %v places in which a read looks", counts, s.MaxRSS(t)>>20, disk/(1<<20), amplification)
 	require.Less(t, s.MaxRSS(t), int64(1500<<20))
 	require.Less(t, amplification, 40.0)
-	require.Less(t, disk, float64(1<<30), "what compactions have yet to take away")
+	require.Less(t, disk, float64(256<<20), "what compactions have yet to take away")
 
 	fresh := startServer(t)
 	old, now := s.Connect(t), fresh.Connect(t)
