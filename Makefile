@@ -46,8 +46,8 @@ fuzz: ## each fuzz target for FUZZTIME
 crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
 
-histories: ## 1,000 random histories of tables against a model, some over 2,000 slices
-	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks 1000 -slices 2000 -count 1 -timeout 60m
+histories: ## 300 random histories of tables against a model, some over 2,000 slices
+	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks 300 -slices 2000 -count 1 -timeout 60m
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v

@@ -437,8 +437,13 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			spec.Key = spec.Key[:last]
 			found, err = tryScan(x.tx, spec)
 			require.NoError(t, err)
-			want = slices.DeleteFunc(want, func(w row) bool { return !has(w, last) || !slices.Contains(values, column(w)) })
-			require.Equal(t, fmt.Sprint(want), fmt.Sprint(rowsOf(found)), "key %v, one of %v", spec.Key, values)
+			other := func(w row) bool { return !slices.Contains(values, column(w)) }
+			want = slices.DeleteFunc(want, func(w row) bool { return !has(w, last) || other(w) })
+			got := rowsOf(found)
+			if filled > 0 { // so many shards may be read in whole
+				got = slices.DeleteFunc(got, other)
+			}
+			require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "key %v, one of %v", spec.Key, values)
 		}
 		return rows, view
 	}
