@@ -52,7 +52,7 @@ histories: ## 300 random histories of tables against a model, some over 2,000 sl
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v
 
-sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays exactly
+sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
 
 mutants: ## the simulation catches each broken rule within SEEDS clusters

@@ -359,7 +359,7 @@ func (c *Chunk) decodeDecimals(dst []float64, from int) {
 // floatWidth is the most bits of which one load has four values, wherever they begin.
 const floatWidth = 14
 
-// unpackFloats is unpackBlock and vector.Unscale in one pass, which takes half the time of two.
+// unpackFloats is unpackBlock and vector.Unscale in one pass, which spares a third of the time of two.
 func unpackFloats(dst *[blockLen]float64, b []byte, width uint, add int64, exponent uint8) {
 	const shift = 3 << 51
 	mask, bits, by := uint64(1)<<(width&63)-1, math.Float64bits(shift)+uint64(add), vector.FloatUnits[exponent]

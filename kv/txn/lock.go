@@ -17,7 +17,7 @@ type Locking struct {
 	Session replica.SessionID
 	// Early makes each write lock its keys at once, waiting for other transactions, as
 	// one of several statements needs. Without it Commit does so, in the same request as
-	// everything else, but for rows whose keys change in a table with a unique index.
+	// everything else, but for rows whose keys change in a table with a unique index, and what Lock is asked for.
 	Early bool
 	// Again: whoever runs the transaction runs it anew, and Early, after a conflict. Then
 	// Commit takes a key that is locked for one, and the waiting is done only once. It also is

@@ -102,7 +102,7 @@ type Vector struct {
 	Codes []uint32
 	Dict  *Dictionary
 	Ints  Integers
-	Ends  []uint16
+	Ends  []uint16 // of Form Runs: behind the last row of each run
 
 	// Nulls has bit i set when row i is NULL; nil means none; bits at and past
 	// Len are zero. A Const vector uses bit 0 only.
