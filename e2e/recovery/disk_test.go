@@ -91,7 +91,7 @@ func TestFullDisk(t *testing.T) {
 	require.ErrorContains(t, s.Wait(30*time.Second), "exit status 1")
 	require.Regexp(t, `msg=stopping error=".* is full: \d+ MiB are free`, s.Log())
 
-	hog.leave(10 << 20)
+	hog.leave(0)
 	hog.pause()
 	s = fastitest.Start(t, "--data", data)
 	require.Contains(t, s.Log(), "its ballast is removed")

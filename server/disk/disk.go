@@ -6,9 +6,9 @@
 //	                   free space above all, and so do commits, retention and compactions
 //	below Marks.Last   the node is asked to stop in order
 //
-// Both end by themselves when there is space again. A ballast file of Marks.Last bytes is
-// removed when the node starts without that much space, so that it can recover and serve
-// who comes to delete; it is made again when it fits above Marks.Low.
+// Both end by themselves when there is space again. A ballast file of twice Marks.Last
+// bytes is removed when the node starts without that much space, so that it can recover and
+// serve who comes to delete; it is made again when it fits above Marks.Low.
 package disk
 
 import (
@@ -45,6 +45,10 @@ func MarksOf(total uint64) Marks {
 	low := min(max(total/20, 256<<20), 4<<30, total/4)
 	return Marks{Low: low, Last: min(max(low/8, 96<<20), low/2)}
 }
+
+// start is the free space that a node wants to start with, and the size of the ballast: its new
+// log files and what it recovers must not take it below Last, or it would stop at once.
+func (m Marks) start() uint64 { return 2 * m.Last }
 
 // Options says what a Watcher watches. Dir and Stop are required.
 type Options struct {
@@ -107,7 +111,7 @@ func Watch(o Options) (*Watcher, error) {
 	return w, nil
 }
 
-// start removes the ballast if the disk has less than the last mark without it.
+// start removes the ballast if the disk has too little for a start.
 func (w *Watcher) start() error {
 	marks, err := w.measure()
 	if err != nil {
@@ -116,7 +120,7 @@ func (w *Watcher) start() error {
 	path := filepath.Join(w.opts.Dir, ballastFile)
 	_, err = w.opts.FS.Stat(path)
 	w.ballast = err == nil
-	if w.ballast && w.free.Load() < marks.Last {
+	if w.ballast && w.free.Load() < marks.start() {
 		if err := w.opts.FS.Remove(path); err != nil {
 			return fmt.Errorf("remove ballast: %w", err)
 		}
@@ -152,8 +156,8 @@ func (w *Watcher) look() {
 		return
 	}
 	free := w.free.Load()
-	if !w.ballast && free >= marks.Low+marks.Last {
-		if err := w.makeBallast(int64(marks.Last)); err != nil {
+	if !w.ballast && free >= marks.Low+marks.start() {
+		if err := w.makeBallast(int64(marks.start())); err != nil {
 			w.opts.Logger.Warn("no ballast", slog.Any("error", err))
 		}
 		w.ballast = true // it is not tried again each time

@@ -31,7 +31,7 @@ func (d *fakeDisk) ballast() bool {
 func (d *fakeDisk) GetDiskUsage(string) (store.DiskUsage, error) {
 	free := d.free.Load()
 	if d.ballast() {
-		free -= MarksOf(total).Last
+		free -= MarksOf(total).start()
 	}
 	return store.DiskUsage{AvailBytes: free, TotalBytes: total}, nil
 }
@@ -52,7 +52,7 @@ func TestWatch(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, d.ballast())
 		set := func(free uint64) {
-			d.free.Store(free + marks.Last)
+			d.free.Store(free + marks.start())
 			time.Sleep(2 * interval)
 		}
 		set(marks.Low)
@@ -67,6 +67,7 @@ func TestWatch(t *testing.T) {
 		require.ErrorContains(t, <-stopped, "is full: 95 MiB are free")
 		w.Close()
 
+		set(marks.Last + 1) // files go with a stop, and come back with the start
 		w, err = watch()
 		require.NoError(t, err)
 		require.False(t, d.ballast())
@@ -85,7 +86,7 @@ func TestWatch(t *testing.T) {
 		time.Sleep(2 * interval)
 		require.NoError(t, w.Room())
 		require.False(t, d.ballast(), "it would take the disk below the low mark")
-		d.free.Store(marks.Low + marks.Last)
+		d.free.Store(marks.Low + marks.start())
 		time.Sleep(2 * interval)
 		require.True(t, d.ballast())
 		require.NoError(t, w.Room())
