@@ -84,7 +84,12 @@ func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
 		tbl.Key, tbl.KeyName, tbl.Partitions, tbl.PartitionBy = nil, "", 1, nil
 	}
 	var err error
-	m.outside(func() { m.table, err = m.catalog.CreateTable(context.Background(), tbl) })
+	m.outside(func() {
+		if m.table, err = m.catalog.CreateTable(context.Background(), tbl); err == nil {
+			// Else the world would see the revision of the shards move whenever the machine comes to it.
+			_, err = m.Cluster.WaitRev(context.Background(), m.catalog.View().Rev())
+		}
+	})
 	require.NoError(t, err)
 	m.codec, err = mvcc.NewCodec(m.table)
 	require.NoError(t, err)

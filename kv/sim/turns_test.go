@@ -35,9 +35,10 @@ var turnEdits = []edit{
 	// Which case of a select, which timer of an instant, who of those that wait for a mutex.
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "draw(getg().bubble != nil) % uint32(norder+1)"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = draw(true)"},
+	{"runtime/time.go", "if gp.preemptStop {", "if gp.preemptStop && gp.bubble == nil {"}, // which stopped timers stay in the heap
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "func internal_sync_nanotime() int64 {\nif b := getg().bubble; b != nil {\nreturn b.now\n}"},
 	// What math/rand gives. The order of maps goes by the time instead, since how many are made depends on what pools have kept.
-	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif getg().bubble != nil {\nreturn nextOfSeed()\n}"},
+	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif getg().bubble != nil {\nreturn nextOf(&turns.rand)\n}"},
 	{"runtime/rand.go", "func maps_rand() uint64 {", "func maps_rand() uint64 {\nif b := getg().bubble; b != nil {\nreturn scramble(turns.seed + uint64(b.now))\n}"},
 	{"runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(scramble(uint64(i + 1)))"},
 	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},

@@ -15,9 +15,10 @@ import (
 
 // turns is the state of the one bubble that a process has at a time.
 var turns struct {
-	// Of the goroutine whose turn it is: the seed, a number for the turn, and what it has drawn from that. What
-	// a turn draws does not reach the next, since some of it depends on who was first to fill a library's cache.
-	seed, turn, state uint64
+	// Of the goroutine whose turn it is: the seed, a number for the turn, and what it has drawn from that, for
+	// the order of events and for rand. What a turn draws does not reach the next, nor what it draws for rand
+	// the order, since some of it depends on who was first to fill a library's cache.
+	seed, turn, order, rand uint64
 
 	mu    mutex
 	taken bool
@@ -31,8 +32,10 @@ func beginTurns() {
 	for _, c := range []byte(gogetenv("SIM_SEED")) {
 		turns.seed = scramble(turns.seed + uint64(c))
 	}
-	turns.turn, turns.state = turns.seed, turns.seed
+	beginTurn(turns.seed)
 }
+
+func beginTurn(turn uint64) { turns.turn, turns.order, turns.rand = turn, turn, ^turn }
 
 // scramble is the output function of SplitMix64.
 //
@@ -48,13 +51,13 @@ func draw(inBubble bool) uint32 {
 	if !inBubble {
 		return cheaprand()
 	}
-	return uint32(nextOfSeed())
+	return uint32(nextOf(&turns.order))
 }
 
 //go:nosplit
-func nextOfSeed() uint64 {
-	turns.state += 0x9e3779b97f4a7c15
-	return scramble(turns.state)
+func nextOf(state *uint64) uint64 {
+	*state += 0x9e3779b97f4a7c15
+	return scramble(*state)
 }
 
 // endsTurn reports whether a goroutine gives up its turn for what it waits for.
@@ -85,8 +88,7 @@ func passTurn() {
 	var gp *g
 	lock(&turns.mu)
 	if turns.taken = turns.n > 0; turns.taken {
-		turns.turn = scramble(turns.turn + 1)
-		turns.state = turns.turn
+		beginTurn(scramble(turns.turn + 1))
 		i := draw(true) % uint32(turns.n)
 		turns.n--
 		gp, turns.ready[i] = turns.ready[i].ptr(), turns.ready[turns.n]
