@@ -346,9 +346,12 @@ func (c *Chunk) decodeDecimals(dst []float64, from int) {
 	var ints [blockLen]int64
 	for p := &c.ints; len(dst) > 0; {
 		b, n := from/blockLen, min(blockLen-from%blockLen, len(dst))
-		if width := uint(p.widths[b]); n == blockLen && c.step == 1 && width <= floatWidth {
+		switch width := uint(p.widths[b]); {
+		case n == blockLen && simd && width <= simdWidth:
+			n *= simdFloats(&dst[0], p, b, min(b+len(dst)/blockLen, len(p.widths)), c.least, c.step, vector.FloatUnits[c.exponent]) - b
+		case n == blockLen && c.step == 1 && width <= floatWidth:
 			unpackFloats((*[blockLen]float64)(dst), p.blocks[p.starts[b]:cap(p.blocks)], width, c.least+int64(p.base(b)), c.exponent)
-		} else {
+		default:
 			unpack(p, ints[:n], from, c.least, c.step, 0)
 			vector.Unscale(dst[:n], ints[:n], c.exponent)
 		}

@@ -401,7 +401,9 @@ func BenchmarkEncode(b *testing.B) {
 
 // What DecodeSums gives adds up to what DecodeDecimals has, in any stretch, without any rows and at any width, and so it does
 // when it is unpacked.
-func TestDecodeSums(t *testing.T) {
+func TestDecodeSums(t *testing.T) { bothWays(t, testDecodeSums) }
+
+func testDecodeSums(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	var c Chunk
 	var out, want vector.Vector
@@ -428,11 +430,13 @@ func TestDecodeSums(t *testing.T) {
 				require.NoError(t, vector.Verify(&vector.Batch{Len: to - from, Cols: []*vector.Vector{&out}}))
 				require.Equal(t, !nulls && want.Form == vector.Scaled, out.Form == vector.Packed)
 				if out.Form == vector.Packed {
-					for i, at, end := 0, 0, 0; i < 10; i++ {
+					for i, at, end := 0, 0, 0; i <= 10; i++ {
 						if at = end; i%2 == 1 { // else it goes on
 							at = r.IntN(to - from)
 						}
-						end = at + r.IntN(to-from-at+1)
+						if end = at + r.IntN(to-from-at+1); i == 10 {
+							at, end = 0, to-from
+						}
 						sum := int64(0)
 						for _, x := range want.I64[at:end] {
 							sum += x
@@ -449,10 +453,51 @@ func TestDecodeSums(t *testing.T) {
 	}
 }
 
-// someOf returns few or many of n rows, never the last.
+// bothWays runs a test with the kernels in assembly, where there are any, and without.
+func bothWays(t *testing.T, test func(*testing.T)) {
+	if simd {
+		t.Run("simd", test)
+		simd = false
+		defer func() { simd = true }()
+	}
+	t.Run("go", test)
+}
+
+// Floats come back bit by bit from blocks of all widths side by side, whatever their base, step and exponent.
+func TestDecodeFloats(t *testing.T) {
+	bothWays(t, func(t *testing.T) {
+		r := rand.New(rand.NewPCG(8, 8))
+		var c Chunk
+		var out vector.Vector
+		for range 500 {
+			v := &vector.Vector{Kind: vector.Float64, Len: 1 + r.IntN(2000)}
+			step, unit, spread := []int64{1, 1, 5, 1000}[r.IntN(4)], vector.FloatUnits[r.IntN(4)], int64(1)<<r.IntN(38)
+			for len(v.F64) < v.Len {
+				base, width := r.Int64N(spread)-spread/2, r.IntN(simdWidth+3)
+				for range blockLen {
+					v.F64 = append(v.F64, float64((base+r.Int64N(1<<width))*step)/unit)
+				}
+			}
+			require.NoError(t, c.Open(Append(nil, v), true))
+			require.Equal(t, decimal, c.encoding)
+			from := r.IntN(v.Len)
+			to := from + 1 + r.IntN(v.Len-from)
+			c.Decode(from, to, &out)
+			require.Equal(t, v.F64[from:to], out.F64)
+			c.DecodeSums(from, to, nil, &out)
+			sum := int64(0)
+			for _, f := range v.F64[from:to] {
+				sum += int64(math.Round(f * vector.FloatUnits[out.Exp]))
+			}
+			require.Equal(t, sum, out.Ints.Sum(0, out.Len))
+		}
+	})
+}
+
+// someOf returns few or many of n rows, never all.
 func someOf(r *rand.Rand, n int) (rows []uint16) {
-	for row, most := 0, 1<<r.IntN(12); row < n-1; row++ {
-		if r.IntN(most+1) == 0 {
+	for row, most := 0, 1<<r.IntN(12); row < n; row++ {
+		if r.IntN(most+1) == 0 && len(rows) < n-1 {
 			rows = append(rows, uint16(row))
 		}
 	}

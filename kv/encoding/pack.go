@@ -137,12 +137,13 @@ func putBlock(dst []byte, vals *[blockLen]uint64, width uint) {
 
 // packed is a view of packed integers.
 type packed struct {
-	n      int
-	widths []byte
-	size   int // bytes of a base
-	bases  []byte
-	blocks []byte   // with what follows them, for reads beyond the last one
-	starts []uint32 // offset of every block in blocks
+	n        int
+	widths   []byte
+	size     int      // bytes of a base
+	baseMask uint64   // their bits
+	bases    []byte   // followed by the blocks
+	blocks   []byte   // with what follows them, for reads beyond the last one
+	starts   []uint32 // offset of every block in blocks
 }
 
 // openPacked reads n packed integers at the front of b, and returns how many bytes
@@ -162,7 +163,7 @@ func openPacked(b []byte, n int, starts []uint32) (p packed, size int, ok bool) 
 	if len(rest) < nb*p.size {
 		return p, 0, false
 	}
-	p.bases, rest = rest[:nb*p.size], rest[nb*p.size:]
+	p.baseMask, p.bases, rest = 1<<(8*p.size)-1, rest[:nb*p.size], rest[nb*p.size:]
 	at := 0
 	starts = grown(starts, nb)
 	for i, w := range b[:nb] {
@@ -181,18 +182,11 @@ func openPacked(b []byte, n int, starts []uint32) (p packed, size int, ok bool) 
 }
 
 func (p *packed) base(b int) uint64 {
-	switch p.size {
-	case 0:
-		return 0
-	case 1:
-		return uint64(p.bases[b])
-	case 2:
-		return uint64(binary.LittleEndian.Uint16(p.bases[2*b:]))
-	case 4:
-		return uint64(binary.LittleEndian.Uint32(p.bases[4*b:]))
-	}
-	return binary.LittleEndian.Uint64(p.bases[8*b:])
+	return binary.LittleEndian.Uint64(p.bases[b*p.size:b*p.size+8]) & p.baseMask
 }
+
+// simdWidth is the most bits of the blocks that kernels in assembly take.
+const simdWidth = 16
 
 //go:generate go run gen.go
 

@@ -54,17 +54,11 @@ func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int) {
 func (p *packed) at(i int) uint64 {
 	b := i / blockLen
 	width := uint(p.widths[b])
-	if width == 0 {
-		return p.base(b)
-	}
-	bit := uint(i%blockLen) * width
-	block := p.blocks[p.starts[b]:cap(p.blocks)]
-	word, shift := bit>>6, bit&63
-	v := binary.LittleEndian.Uint64(block[8*word:]) >> shift
-	if shift+width > 64 {
-		v |= binary.LittleEndian.Uint64(block[8*word+8:]) << (64 - shift)
-	}
-	return p.base(b) + v&(^uint64(0)>>(64-width))
+	bit := uint(i) % blockLen * width
+	at := uint(p.starts[b]) + bit/8
+	from := (*[9]byte)(p.blocks[at : at+9])
+	v := binary.LittleEndian.Uint64(from[:])>>(bit%8) | uint64(from[8])<<(64-bit%8)
+	return p.base(b) + v&(1<<width-1)
 }
 
 // Bounds returns values between which those of rows [from, to) lie that are not NULL; ok is false

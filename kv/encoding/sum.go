@@ -47,11 +47,11 @@ func (s *sums) Sum(from, to int) int64 {
 		s.end, s.upTo = s.from&^(blockLen-1), 0
 	}
 	if len(s.without) > 0 {
-		first := s.before(from)
-		end := s.before(to - 1)
-		for _, row := range s.without[first:end] {
-			sum -= c.ints.at(s.from + int(row))
+		first, end := 0, len(s.without)
+		if n < s.to-s.from-end {
+			first, end = s.before(from), s.before(to-1)
 		}
+		sum -= c.ints.sumAt(s.from, s.without[first:end])
 		from, to = from+first, to+end
 	}
 	if from += s.from; from != s.end {
@@ -61,6 +61,21 @@ func (s *sums) Sum(from, to int) int64 {
 	s.end = s.from + to
 	s.upTo = s.total(s.end)
 	return int64(n)*c.least + c.step*int64(sum+s.upTo)
+}
+
+// sumAt returns the sum of the values from+rows[i], of up to 57 bits.
+func (p *packed) sumAt(from int, rows []uint16) (sum uint64) {
+	widths, blocks := p.widths, p.blocks[:cap(p.blocks)]
+	starts := p.starts[:len(widths)]
+	for _, row := range rows {
+		i := uint(from) + uint(row)
+		b := i / blockLen
+		width := uint(widths[b])
+		bit := i % blockLen * width
+		at := uint(starts[b]) + bit/8
+		sum += p.base(int(b)) + binary.LittleEndian.Uint64(blocks[at:at+8])>>(bit%8)&(1<<(width&63)-1)
+	}
+	return sum
 }
 
 // total returns the sum of the packed values before value i, from the first of totals on.
@@ -118,7 +133,12 @@ func (s *sums) Decode(dst []int64) {
 func (p *packed) totals(dst []uint64, from, to int) []uint64 {
 	dst = grown(dst, 8*(to-from)+1)
 	dst[0] = 0
+	_ = p.widths[to-1] // assembly checks no bounds
 	for b := from; b < to; b++ {
+		if simd && p.widths[b] <= simdWidth {
+			b = simdTotals(&dst[8*(b-from)], p, b, to) - 1
+			continue
+		}
 		out := (*[9]uint64)(dst[8*(b-from):])
 		block, width, bases := p.blocks[p.starts[b]:cap(p.blocks)], uint(p.widths[b]), 8*p.base(b)
 		switch {

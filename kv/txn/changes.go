@@ -58,11 +58,22 @@ func unchanged(c *mvcc.Codec, h *segment.Header) *changes {
 // of reports whether x, which may be nil, are changes of a segment, with the columns of a
 // codec.
 func (x *changes) of(c *mvcc.Codec, h *segment.Header) bool {
-	return x != nil && x.codec == c && x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards)
+	return x != nil && x.codec == c && (x.header == h || x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards))
+}
+
+// last returns the commit as of which the segment and x, which may be nil, have shard number i.
+func (x *changes) last(h *segment.Header, i int) schema.Timestamp {
+	if x == nil {
+		return h.Shards[i].LastTS
+	}
+	return x.shards[i].last
 }
 
 // addedOf returns where the added rows of shard number i are.
 func (x *changes) addedOf(i int) (from, to int) {
+	if x == nil {
+		return 0, 0
+	}
 	if i > 0 {
 		from = x.shards[i-1].added
 	}
@@ -75,8 +86,11 @@ func (x *changes) hiddenIn(dst []uint16, from, to int) []uint16 {
 		return dst
 	}
 	i, _ := slices.BinarySearch(x.hidden, uint32(from))
-	for ; i < len(x.hidden) && int(x.hidden[i]) < to; i++ {
-		dst = append(dst, uint16(int(x.hidden[i])-from))
+	for _, row := range x.hidden[i:] {
+		if int(row) >= to {
+			break
+		}
+		dst = append(dst, uint16(int(row)-from))
 	}
 	return dst
 }

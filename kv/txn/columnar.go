@@ -32,14 +32,16 @@ type columnar struct {
 	hidden   []uint16 // of the window
 
 	// Of a unit, by its shards: their newest commits and places in the segment.
-	last   []schema.Timestamp
-	places []sealed
-	added  []source
+	last    []schema.Timestamp
+	places  []sealed
+	added   []source
+	changed []int // numbers in the segment of those that have changed, and their commits
+	commits []schema.Timestamp
 
-	// The header that was looked up last, which may be nil, and what stands for the changes of one without any.
+	// The header that was looked up last, which may be nil, and where the last unit has ended in it.
 	id     segment.ID
 	header *segment.Header
-	plain  *changes
+	passed sealed
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
 	// that did not fit.
@@ -113,7 +115,10 @@ func (s *Scan) readsColumns() bool {
 	if s.index != nil || s.spec.Order.By == KeyOrder || s.spec.KeyLo != nil || s.spec.KeyHi != nil {
 		return false
 	}
-	return s.codec.Packs() || len(s.spec.Key) == 0 && s.readsSegments()
+	if fixed := len(s.spec.Key); fixed > 0 {
+		return s.codec.Packs() && fixed < len(s.spec.Table.Key)
+	}
+	return s.codec.Packs() || s.readsSegments()
 }
 
 // readsSegments reports whether the scan may read segments, which have no locators but row ids.
@@ -195,7 +200,7 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 			if c.header, err = c.cache.Find(c.reader, id); err != nil && !errors.Is(err, segment.ErrCorrupt) {
 				return nil, err
 			}
-			c.id = id
+			c.id, c.passed = id, sealed{}
 		}
 		h = c.header
 	}
@@ -217,7 +222,7 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 	for i, sh := range u.shards {
 		p := c.places[i]
 		prev := len(dst) - 1
-		if p.number < 0 || c.last[i] > c.scan.at || c.last[i] != x.shards[p.number].last {
+		if p.number < 0 || c.last[i] > c.scan.at || c.last[i] != x.last(h, p.number) {
 			dst = c.unsealed(dst, u.group, sh)
 			continue
 		}
@@ -256,7 +261,7 @@ func (c *columnar) unsealed(dst []source, g schema.GroupID, sh schema.ShardID) [
 }
 
 // find fills last and places for the shards of u, and returns the changes of its segment as
-// far as they matter and are known.
+// far as they matter and are known, else nil.
 func (c *columnar) find(u *unit, id segment.ID, h *segment.Header) (*changes, error) {
 	g, err := c.scan.db.group(u.group)
 	if err != nil {
@@ -264,10 +269,11 @@ func (c *columnar) find(u *unit, id segment.ID, h *segment.Header) (*changes, er
 	}
 	c.last = slices.Grow(c.last[:0], len(u.shards))[:len(u.shards)]
 	g.LastTS(u.shards, c.last)
-	c.places = c.places[:0]
-	var changed []int
-	var last []schema.Timestamp
-	row, at := 0, 0 // of the segment: first row of its shard number at
+	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
+	at, row := c.passed.number, c.passed.row
+	if at > 0 && h.Shards[at-1].ID.Compare(u.first) >= 0 {
+		at, row = 0, 0
+	}
 	for i, sh := range u.shards {
 		for at < len(h.Shards) && h.Shards[at].ID.Compare(sh) < 0 {
 			row += int(h.Shards[at].Rows)
@@ -280,18 +286,13 @@ func (c *columnar) find(u *unit, id segment.ID, h *segment.Header) (*changes, er
 		c.places = append(c.places, sealed{at, row})
 		// What is newer than the segment and at or below the read timestamp.
 		if c.last[i] != h.Shards[at].LastTS && c.last[i] <= c.scan.at {
-			changed, last = append(changed, at), append(last, c.last[i])
+			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
 		}
 	}
-	if len(changed) > 0 && !c.locators {
-		if x, err := c.changes(id, h, changed, last); x != nil || err != nil {
-			return x, err
-		}
+	if c.passed = (sealed{at, row}); len(c.changed) == 0 || c.locators {
+		return nil, nil
 	}
-	if c.plain == nil || c.plain.header != h {
-		c.plain = unchanged(c.scan.codec, h)
-	}
-	return c.plain, nil
+	return c.changes(id, h, c.changed, c.commits)
 }
 
 // has reports whether a segment has columns of the table. One that was added with
@@ -613,22 +614,24 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	if s.lent {
 		*out, s.lent = s.spare, false
 	}
-	first, last, h, k := from, to-1, 0, 0
-	if len(w.hidden) > 0 {
+	c := w.columnar
+	first, last, without := 0, w.rows+len(w.hidden)-1, w.hidden
+	if to-from < w.rows {
+		var h, k int
 		first, h = w.place(from)
 		last, k = w.place(to - 1)
-	}
-	c := w.columnar
-	c.near = c.near[:0]
-	for _, r := range w.hidden[h:k] {
-		c.near = append(c.near, r-uint16(first))
+		c.near = c.near[:0]
+		for _, r := range w.hidden[h:k] {
+			c.near = append(c.near, r-uint16(first))
+		}
+		without = c.near
 	}
 	switch {
 	case s.sums:
-		ch.DecodeSums(w.from+first, w.from+last+1, c.near, out)
+		ch.DecodeSums(w.from+first, w.from+last+1, without, out)
 		return nil
 	case s.runs:
-		ch.DecodeRuns(w.from+first, w.from+last+1, c.near, out)
+		ch.DecodeRuns(w.from+first, w.from+last+1, without, out)
 		return nil
 	case s.decimals:
 		ch.DecodeDecimals(w.from+first, w.from+last+1, out)
@@ -638,7 +641,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	if c.scan.spec.Columns[col] == Locator { // nothing is hidden
 		w.toLocators(from, out)
 	}
-	out.Remove(c.near)
+	out.Remove(without)
 	return nil
 }
 

@@ -146,11 +146,11 @@ func BenchmarkKeyed(b *testing.B) {
 		run("get", 1, func(i int) {
 			m.Reset()
 			sc.SeekKey(at[i%len(at)], nil)
-			_, err := sc.Fill(&m)
-			require.NoError(b, err)
-			require.Equal(b, 1, m.Rows())
+			if _, err := sc.Fill(&m); err != nil || m.Rows() != 1 { // require walks the stack, which takes as long
+				b.Fatal(m.Rows(), err)
+			}
 			for o := range tbl.Columns {
-				require.NoError(b, m.Decode(o, 0, 1, &out))
+				e.must(m.Decode(o, 0, 1, &out))
 			}
 		})
 		require.NoError(b, sc.Close())

@@ -16,21 +16,25 @@ import (
 // BenchmarkReadings measures scans of three days of readings, 100 hosts each 10 seconds, from
 // segments with one worker, in processor time: of whole columns, beside a loop over the same
 // values in a slice; of one host's rows; of the last row of each host; and of a whole column after
-// one row of a hundred has changed.
+// one row of a hundred has changed, beside the same scan where none has.
 func BenchmarkReadings(b *testing.B) {
 	const rows = 3 * 8640 * 100
 	for _, digits := range []int{0, 2} {
 		name := map[int]string{0: "integers", 2: "two decimals"}[digits]
 		e := newEnv(b, func(o *Options) { o.MaxTxnBytes, o.SealQuiet = 2<<30, -1 })
-		tbl := e.metrics(func(t *schema.Table) { t.OrderBy = []int{1, 0} })
-		tx := e.begin(ReadCommitted)
-		for _, batch := range metricBatches(rows, digits) {
-			require.NoError(b, tx.Insert(bg, tbl, batch))
+		load := func() *schema.Table {
+			tbl := e.metrics(func(t *schema.Table) { t.OrderBy = []int{1, 0} })
+			tx := e.begin(ReadCommitted)
+			for _, batch := range metricBatches(rows, digits) {
+				require.NoError(b, tx.Insert(bg, tbl, batch))
+			}
+			require.NoError(b, tx.Commit(bg))
+			e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+			require.NoError(b, e.db.Seal(bg, tbl.ID))
+			require.NoError(b, e.data.Flush())
+			return tbl
 		}
-		require.NoError(b, tx.Commit(bg))
-		e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
-		require.NoError(b, e.db.Seal(bg, tbl.ID))
-		require.NoError(b, e.data.Flush())
+		tbl := load()
 
 		whole := Spec{Table: tbl, Columns: []int{2}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 		floats := make([]float64, 0, rows)
@@ -52,9 +56,9 @@ func BenchmarkReadings(b *testing.B) {
 			})
 		})
 		whole.Decimals, whole.Sums = []int{0}, []int{0}
-		coefficientsOf := func(b *testing.B) {
-			scan := func() {
-				e.scan(whole, func(_ *Morsel, out []vector.Vector) {
+		coefficientsOf := func(spec Spec) func() {
+			return func() {
+				e.scan(spec, func(_ *Morsel, out []vector.Vector) {
 					if v := &out[0]; v.Form == vector.Packed {
 						ints += v.Ints.Sum(0, v.Len)
 					} else { // rows that have changed
@@ -62,10 +66,10 @@ func BenchmarkReadings(b *testing.B) {
 					}
 				})
 			}
-			scan() // the first one finds the changes
-			beside(b, rows, scan, func() { ints += sumOf(coefficients) })
 		}
-		b.Run(name+"/sum of coefficients", coefficientsOf)
+		b.Run(name+"/sum of coefficients", func(b *testing.B) {
+			beside(b, rows, coefficientsOf(whole), func() { ints += sumOf(coefficients) })
+		})
 		for _, columns := range []int{1, 10} {
 			spec := Spec{Table: tbl, Columns: []int{1}, Runs: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 			for i := range columns {
@@ -121,8 +125,13 @@ func BenchmarkReadings(b *testing.B) {
 		if digits > 0 {
 			continue
 		}
-		e.changeOne(tbl, 100)
-		b.Run(name+"/sum of coefficients, one of 100 changed", coefficientsOf)
+		changed := whole
+		changed.Table = load()
+		e.changeOne(changed.Table, 100)
+		coefficientsOf(changed)() // the first scan finds the changes
+		b.Run(name+"/sum of coefficients, one of 100 changed", func(b *testing.B) {
+			beside(b, rows, coefficientsOf(changed), coefficientsOf(whole))
+		})
 	}
 }
 
@@ -203,7 +212,7 @@ func (e *env) lastOfEach(s Spec) (hosts int) {
 	return hosts
 }
 
-// beside reports how many rows scan reads in a second, and how many times what loop does: medians of runs that
+// beside reports how many rows scan reads in a second, and how many times as long as loop it takes: medians of runs that
 // take turns.
 func beside(b *testing.B, rows int, scan, loop func()) {
 	var times [2][]time.Duration
@@ -216,5 +225,5 @@ func beside(b *testing.B, rows int, scan, loop func()) {
 	}
 	a, c := middle(times[0]), middle(times[1])
 	b.ReportMetric(float64(rows)/a.Seconds()/1e6, "Mrows/core-s")
-	b.ReportMetric(float64(a)/float64(c), "times-loop")
+	b.ReportMetric(float64(a)/float64(c), "times-beside")
 }

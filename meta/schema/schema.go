@@ -44,8 +44,15 @@ type ShardID struct {
 // Compare orders shards as their keys are ordered: table, time, partition,
 // sequence.
 func (s ShardID) Compare(o ShardID) int {
-	return cmp.Or(cmp.Compare(s.Table, o.Table), cmp.Compare(s.Start, o.Start),
-		cmp.Compare(s.Partition, o.Partition), cmp.Compare(s.Sequence, o.Sequence))
+	switch {
+	case s.Table != o.Table:
+		return cmp.Compare(s.Table, o.Table)
+	case s.Start != o.Start:
+		return cmp.Compare(s.Start, o.Start)
+	case s.Partition != o.Partition:
+		return cmp.Compare(s.Partition, o.Partition)
+	}
+	return cmp.Compare(s.Sequence, o.Sequence)
 }
 
 // Index reports whether the shard holds homes of keys instead of rows.

@@ -1,0 +1,10 @@
+//go:build !amd64
+
+package encoding
+
+// There are no kernels in assembly: see simd_amd64.go.
+var simd = false
+
+func simdTotals(_ *uint64, _ *packed, from, _ int) int { return from }
+
+func simdFloats(_ *float64, _ *packed, from, _ int, _, _ int64, _ float64) int { return from }
