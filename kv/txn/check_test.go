@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -89,4 +91,32 @@ func (e *env) lastKey(from, to []byte) (key, value []byte) {
 	ts, _, _, err := seek.NewestAt(key, mvcc.MaxTimestamp)
 	require.NoError(e.t, err)
 	return keys.AppendVersion(key, ts), value
+}
+
+// A bit of a chunk that has changed before the store took its checksum reads as another value: only Check sees it.
+func TestCheckChunk(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.flights(nil)
+	tx := e.begin(ReadCommitted)
+	require.NoError(t, tx.Insert(bg, tbl, flightBatch(0, 1000)))
+	require.NoError(t, tx.Commit(bg))
+	e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.Empty(t, e.check(tbl))
+
+	b := e.data.NewBatch()
+	for _, g := range e.host.Groups() {
+		from, to := keys.TableBounds(g.ID(), keys.KindColumn, tbl.Storage())
+		it, err := e.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+		require.NoError(t, err)
+		if it.SeekGE(from) && it.Next() {
+			chunk := bytes.Clone(it.Value())
+			chunk[24] ^= 1 // of the least integer
+			require.NoError(t, b.Set(it.Key(), chunk, nil))
+		}
+		require.NoError(t, it.Close())
+	}
+	require.NoError(t, e.data.Apply(b, false))
+	require.NoError(t, b.Close())
+	require.Regexp(t, `the segment from .* on: column \d, row group 0: `, e.check(tbl))
 }

@@ -186,6 +186,7 @@ type DB struct {
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
 	sorted   atomic.Int64 // bytes of the sortedWrites of all transactions
+	pieces   atomic.Int64 // bytes of the pieceCaches of all scans
 	morsels  sync.Pool    // of *Morsel, with the memory they have grown to
 	resolver resolver
 	states   stateKeeper

@@ -11,8 +11,12 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// cacheBytes bounds the staged pieces that one scan keeps in memory.
-const cacheBytes = 32 << 20
+// cacheBytes bounds the staged pieces that one scan keeps in memory, and one part in cachePart of the store's cache
+// those of all scans.
+const (
+	cacheBytes = 32 << 20
+	cachePart  = 8
+)
 
 // written is what a statement sees of its own transaction's writes to one table in one
 // group. It does not change while the scan lives.
@@ -137,11 +141,11 @@ func (p *part) find(id schema.TableID) error {
 }
 
 // pieceCache keeps pieces that were read back from their group, first come. Readers
-// share it.
+// share it. A nil one keeps none.
 type pieceCache struct {
 	mu   sync.Mutex
 	m    map[*piece][]byte
-	size int
+	size int64 // of DB.pieces, until the scan is closed
 }
 
 // bytes returns the seen bytes of a part.
@@ -149,28 +153,45 @@ func (c *pieceCache) bytes(l *list, p *part, r store.Reader) ([]byte, error) {
 	if p.ws != nil {
 		return p.ws, nil
 	}
-	c.mu.Lock()
-	ws := c.m[p.piece]
-	c.mu.Unlock()
+	ws := c.get(p.piece)
 	if ws == nil {
 		var err error
 		if ws, err = l.bytes(p.piece, p.chunk, r); err != nil {
 			return nil, err
 		}
-		c.mu.Lock()
-		if c.size+len(ws) <= cacheBytes {
-			if c.m == nil {
-				c.m = make(map[*piece][]byte)
-			}
-			c.m[p.piece] = ws
-			c.size += len(ws)
-		}
-		c.mu.Unlock()
+		c.keep(l.txn.db, p.piece, ws)
 	}
 	if p.end > 0 {
 		ws = ws[:p.end]
 	}
 	return ws, nil
+}
+
+func (c *pieceCache) get(p *piece) []byte {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.m[p]
+}
+
+func (c *pieceCache) keep(db *DB, p *piece, ws []byte) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	size := int64(len(ws))
+	if c.m[p] != nil || c.size+size > cacheBytes || db.pieces.Load()+size > db.opts.Data.CacheBytes()/cachePart {
+		return
+	}
+	if c.m == nil {
+		c.m = make(map[*piece][]byte)
+	}
+	c.m[p] = ws
+	c.size += size
+	db.pieces.Add(size)
 }
 
 // overlay returns the newest writes of each key of [from, to), bounds of store keys in
@@ -215,7 +236,7 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 // each calls f with all writes that the runs do not have, as walk does.
 func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
 	for i := 0; i < len(w.parts) && err == nil; i++ {
-		err = w.walk(&w.parts[i], new(pieceCache), w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
+		err = w.walk(&w.parts[i], nil, w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
 			f(key, k)
 			return true
 		})

@@ -29,8 +29,7 @@ func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 	data := t.db.opts.Data.Reader()
 	if own != nil {
 		from, to := keys.Bounds(r.locator)
-		var cache pieceCache
-		o, err := own.overlay(&cache, data, sh.ID, sh.ID, from, to)
+		o, err := own.overlay(nil, data, sh.ID, sh.ID, from, to)
 		if err != nil {
 			return err
 		}

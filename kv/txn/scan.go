@@ -436,6 +436,7 @@ func (s *Scan) Segments() int { return int(s.columnar.Load()) }
 // Close releases the scan. Its Readers must be closed.
 func (s *Scan) Close() (err error) {
 	s.closeOnce.Do(func() {
+		s.db.pieces.Add(-s.cache.size)
 		if s.snap != nil {
 			err = s.snap.Close()
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -27,7 +28,7 @@ const (
 	// each further failure doubles it, to sealRetryMost.
 	sealRetry     = 10 * time.Second
 	sealRetryMost = 10 * time.Minute
-	// sortedRows and sortedBytes bound the rows of a shard that are sorted at a time.
+	// sortedRows and sortedBytes bound the rows of a shard that are sorted at a time, and so does a share of the cache.
 	sortedRows  = 128 << 10
 	sortedBytes = 64 << 20
 )
@@ -439,7 +440,8 @@ func (s *sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	}
 	out.cols = make([]vector.Vector, len(out.columns))
 	if len(tbl.OrderBy) > 0 && p.codec.Packs() {
-		out.sorts(tbl)
+		out.sorts(tbl, s.db.opts.Data)
+		defer out.share.Hold(0)
 	}
 	old := kept{w: w}
 	for i, sh := range shards {
@@ -546,6 +548,9 @@ type sealBuffer struct {
 	// their shard.
 	rows   *vector.Builder // nil for other tables
 	order  []int           // columns
+	share  *store.Share    // has rows
+	most   int64           // bytes of it
+	kinds  []vector.Kind
 	sorter sorter
 	sorted []uint32
 	picked []vector.Scratch
@@ -555,12 +560,14 @@ type sealBuffer struct {
 }
 
 // sorts makes b sort the rows of a table.
-func (b *sealBuffer) sorts(t *schema.Table) {
-	kinds := make([]vector.Kind, 0, len(b.columns))
+func (b *sealBuffer) sorts(t *schema.Table, data *store.Store) {
+	share, most := data.Share()
+	b.share, b.most, b.order, b.picked = share, min(most, sortedBytes), t.OrderBy, make([]vector.Scratch, len(b.columns))
 	for i := range t.Columns {
-		kinds = append(kinds, vector.KindOf(t.Columns[i].Type))
+		b.kinds = append(b.kinds, vector.KindOf(t.Columns[i].Type))
 	}
-	b.rows, b.order, b.picked = vector.NewBuilder(append(kinds, vector.Int64)...), t.OrderBy, make([]vector.Scratch, len(b.columns))
+	b.kinds = append(b.kinds, vector.Int64)
+	b.rows = vector.NewBuilder(b.kinds...)
 }
 
 // append takes the rows of batch.
@@ -569,8 +576,13 @@ func (b *sealBuffer) append() error {
 		return b.w.Append(&b.batch)
 	}
 	err := b.rows.Append(&b.batch)
-	if err == nil && (b.rows.Len() >= sortedRows || b.rows.Bytes() >= sortedBytes) {
+	size := b.rows.Bytes()
+	b.share.Hold(size)
+	if err == nil && (b.rows.Len() >= sortedRows || size >= b.most) {
 		err = b.flush()
+	}
+	if size >= b.most { // its memory would end every later batch at once
+		b.rows = vector.NewBuilder(b.kinds...)
 	}
 	return err
 }

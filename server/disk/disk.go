@@ -6,9 +6,9 @@
 //	                   free space above all, and so do commits, retention and compactions
 //	below Marks.Last   the node is asked to stop in order
 //
-// Both end by themselves when there is space again. A ballast file of twice Marks.Last
-// bytes is removed when the node starts without that much space, so that it can recover and
-// serve who comes to delete; it is made again when it fits above Marks.Low.
+// Both end by themselves when there is space again. A ballast file of Marks.Last bytes, and
+// what a start takes, is removed when the node starts without that much space, so that it can
+// recover and serve who comes to delete; it is made again when it fits above Marks.Low.
 package disk
 
 import (
@@ -35,20 +35,22 @@ const interval = 250 * time.Millisecond
 // reclaimEvery is how many intervals lie between two calls of Options.Reclaim.
 const reclaimEvery = 12
 
+// startBytes has room for the log files that a start makes.
+const startBytes = 96 << 20
+
 // Marks are bytes of free space.
 type Marks struct{ Low, Last uint64 }
 
 // MarksOf returns the marks of a disk of so many bytes. Low is a 20th of it, but room for
-// what is in memory when it is reached (256 MiB) and not more than 4 GiB; Last has room for
-// the log files that a start makes.
+// what is in memory when it is reached (256 MiB) and not more than 4 GiB; Last is an eighth of that.
 func MarksOf(total uint64) Marks {
 	low := min(max(total/20, 256<<20), 4<<30, total/4)
-	return Marks{Low: low, Last: min(max(low/8, 96<<20), low/2)}
+	return Marks{Low: low, Last: min(max(low/8, startBytes), low/2)}
 }
 
 // start is the free space that a node wants to start with, and the size of the ballast: its new
 // log files and what it recovers must not take it below Last, or it would stop at once.
-func (m Marks) start() uint64 { return 2 * m.Last }
+func (m Marks) start() uint64 { return m.Last + min(m.Last, startBytes) }
 
 // Options says what a Watcher watches. Dir and Stop are required.
 type Options struct {
