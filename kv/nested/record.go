@@ -38,10 +38,11 @@ func (r *Record) Next() (id types.ID, d vector.Datum, err error) {
 	}
 	r.at++
 	t, w := binary.Uvarint(r.rest)
-	if w <= 0 || t > math.MaxUint16 || !types.ID(t).Valid() {
+	id = types.ID(t)
+	k, ok := vector.LookupKind(id)
+	if w <= 0 || t > math.MaxUint16 || !id.Valid() || !ok {
 		return 0, d, ErrCorrupt
 	}
-	id = types.ID(t)
 	r.rest = r.rest[w:]
 	size, w := binary.Uvarint(r.rest)
 	if w <= 0 || size > uint64(len(r.rest)-w)+1 {
@@ -53,7 +54,6 @@ func (r *Record) Next() (id types.ID, d vector.Datum, err error) {
 	}
 	b := r.rest[:size-1]
 	r.rest = r.rest[size-1:]
-	k := vector.KindOf(types.Of(id))
 	if width := widths[k]; width > 0 && len(b) != width {
 		return 0, d, ErrCorrupt
 	}

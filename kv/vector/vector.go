@@ -23,30 +23,39 @@ const (
 	Bytes               // strings, bytea, numeric (kv/decimal's encoding), json, jsonb (sql/json's form), inet and cidr (sql/value), bits as 0 and 1, arrays and records (kv/array's)
 )
 
-// KindOf returns the Kind of a logical type.
+// KindOf returns the Kind of a logical type, which must have values.
 func KindOf(t types.Type) Kind {
-	if t.ID.IsArray() {
-		return Bytes
+	k, ok := LookupKind(t.ID)
+	if !ok {
+		panic(fmt.Sprintf("vector: type %v has no kind", t))
 	}
-	switch t.ID {
+	return k
+}
+
+// LookupKind is KindOf for an id that was read: ok is false if it is of no type with values.
+func LookupKind(id types.ID) (_ Kind, ok bool) {
+	if id.IsArray() {
+		return Bytes, true
+	}
+	switch id {
 	case types.Bool:
-		return Bool
+		return Bool, true
 	case types.Int2, types.Int4, types.Date, types.Enum:
-		return Int32
+		return Int32, true
 	case types.Int8, types.Timestamp, types.Timestamptz, types.Time:
-		return Int64
+		return Int64, true
 	case types.Float4, types.Float8:
-		return Float64
+		return Float64, true
 	case types.UUID, types.Interval, types.Timetz:
-		return Word128
+		return Word128, true
 	case types.Text, types.Varchar, types.Name, types.Unknown, types.Bytea, types.Numeric, types.Void, types.Record,
 		types.JSON, types.JSONB, types.JSONPath, types.Bpchar, types.Char, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Tid:
-		return Bytes
+		return Bytes, true
 	}
-	if t.ID.IsOID() || t.ID == types.Xid {
-		return Int32
+	if id.IsOID() || id == types.Xid {
+		return Int32, true
 	}
-	panic(fmt.Sprintf("vector: type %v has no kind", t))
+	return 0, false
 }
 
 // Form says how a row finds its value.
