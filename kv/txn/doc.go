@@ -168,7 +168,8 @@
 //   - X7: at every timestamp from schema.Index.Since on, an index has an entry for each
 //     row of its table and no other.
 //   - X5: memory: a transaction holds at most StageBytes + 2 + StageCalls pieces per
-//     group, and in all at most MaxBytes in memory and logs together; sorted writes come on top.
+//     group, and in all at most MaxBytes in memory and logs together; sorted writes, and the pieces that
+//     scans read back, come on top, within parts of the cache's size.
 //   - X6: a table that is being dropped or emptied has no transaction that writes it:
 //     both hold the table's lock, shared or alone. What was committed before is carried
 //     out before, and a statement that began before scans all of it or ErrTableGone.

@@ -183,7 +183,11 @@ func (c *pieceCache) keep(db *DB, p *piece, ws []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	size := int64(len(ws))
-	if c.m[p] != nil || c.size+size > cacheBytes || db.pieces.Load()+size > db.opts.Data.CacheBytes()/cachePart {
+	if c.m[p] != nil || c.size+size > cacheBytes {
+		return
+	}
+	if db.pieces.Add(size) > db.opts.Data.CacheBytes()/cachePart {
+		db.pieces.Add(-size)
 		return
 	}
 	if c.m == nil {
@@ -191,7 +195,6 @@ func (c *pieceCache) keep(db *DB, p *piece, ws []byte) {
 	}
 	c.m[p] = ws
 	c.size += size
-	db.pieces.Add(size)
 }
 
 // overlay returns the newest writes of each key of [from, to), bounds of store keys in
@@ -221,7 +224,11 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 	var all gathered
 	for i := range w.parts {
 		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, k *mvcc.Write) bool {
-			if bytes.Compare(key, from) >= 0 && bytes.Compare(key, to) < 0 {
+			switch {
+			case bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0:
+			case w.parts[i].ws == nil: // else each overlay might hold a copy of the whole piece
+				all.add(key, all.keep(k.Value))
+			default:
 				all.add(key, k.Value)
 			}
 			return true

@@ -583,6 +583,7 @@ func (b *sealBuffer) append() error {
 	}
 	if size >= b.most { // its memory would end every later batch at once
 		b.rows = vector.NewBuilder(b.kinds...)
+		clear(b.picked) // which has its texts
 	}
 	return err
 }

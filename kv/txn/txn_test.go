@@ -474,3 +474,42 @@ func TestNullsBetween(t *testing.T) {
 		return
 	}
 }
+
+// The staged pieces that scans keep stay within their part of the cache, however many are open, and go with them.
+func TestPiecesOfScans(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.StageBytes, o.sortWalks = 1, math.MaxInt })
+	tbl := e.table(func(t *schema.Table) { t.Key = []int{0, 1} })
+	tx := e.begin(ReadCommitted)
+	const rows = 100
+	for i := range int64(rows) {
+		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, i, strings.Repeat("x", 100<<10), 1}})))
+	}
+	require.NoError(t, tx.Statement(bg))
+	for _, l := range tx.lists {
+		l.wg.Wait()
+	}
+	most := e.data.CacheBytes() / cachePart
+	var open []*Scan
+	for range 5 {
+		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64})
+		require.NoError(t, err)
+		r, err := sc.Open()
+		require.NoError(t, err)
+		n := 0
+		for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
+			require.NoError(t, err)
+			n += m.Rows()
+		}
+		require.Equal(t, rows, n)
+		require.NoError(t, r.Close())
+		open = append(open, sc)
+	}
+	kept := e.db.pieces.Load()
+	for _, sc := range open {
+		require.NoError(t, sc.Close())
+	}
+	require.NoError(t, tx.Rollback(bg))
+	require.LessOrEqual(t, kept, most)
+	require.Greater(t, kept, most/2)
+	require.Zero(t, e.db.pieces.Load())
+}

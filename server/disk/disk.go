@@ -42,7 +42,8 @@ const startBytes = 96 << 20
 type Marks struct{ Low, Last uint64 }
 
 // MarksOf returns the marks of a disk of so many bytes. Low is a 20th of it, but room for
-// what is in memory when it is reached (256 MiB) and not more than 4 GiB; Last is an eighth of that.
+// what is in memory when it is reached (256 MiB) and not more than 4 GiB; Last is an eighth of
+// that, but startBytes at least and half of it at most.
 func MarksOf(total uint64) Marks {
 	low := min(max(total/20, 256<<20), 4<<30, total/4)
 	return Marks{Low: low, Last: min(max(low/8, startBytes), low/2)}
