@@ -434,6 +434,9 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
+		if west := vector.TimeTZOf(d.W).West; typ.ID == types.Timetz && max(west, -west) >= 16*3600 {
+			return // as in PostgreSQL, a POSIX zone ("A20") may be further off than a displacement
+		}
 		out := Text(typ, d, s)
 		back, err := Parse(typ, out, s)
 		if err != nil || !same(d, back) {
