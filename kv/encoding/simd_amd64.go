@@ -14,6 +14,8 @@ type lanes struct {
 }
 
 // lanesOf is by width.
+//
+//lint:ignore U1000 the assembly reads it
 var lanesOf = func() (all [simdWidth + 1]lanes) {
 	for width := range all {
 		l := &all[width]
