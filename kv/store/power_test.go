@@ -25,6 +25,7 @@ func TestPowerLoss(t *testing.T) {
 	var acked atomic.Int64
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
+	var checking sync.RWMutex // writers wait, or each check would have more to read than the one before by how long that took
 	const writers = 3
 	last := [writers]atomic.Int64{} // the number that each writer has had acknowledged
 	for w := range writers {
@@ -36,6 +37,7 @@ func TestPowerLoss(t *testing.T) {
 					return
 				default:
 				}
+				checking.RLock()
 				b := s.NewBatch()
 				if err := b.Set(key(writers*i+w), bytes.Repeat([]byte{byte(i) | 1}, rng.IntN(1<<rng.IntN(17)+1)), nil); err != nil {
 					panic(err)
@@ -49,6 +51,7 @@ func TestPowerLoss(t *testing.T) {
 					acked.Add(1)
 				}
 				b.Close()
+				checking.RUnlock()
 			}
 		})
 	}
@@ -63,6 +66,7 @@ func TestPowerLoss(t *testing.T) {
 		}
 		left := filepath.Join(t.TempDir(), "log")
 		require.NoError(t, disk.fail(dir, left, rng))
+		checking.Lock()
 		after, err := Open(Options{Dir: left, Kind: RaftLog})
 		require.NoError(t, err)
 		for w := range want {
@@ -71,6 +75,7 @@ func TestPowerLoss(t *testing.T) {
 			}
 		}
 		require.NoError(t, after.Close())
+		checking.Unlock()
 	}
 	close(stop)
 	wg.Wait()
