@@ -42,8 +42,8 @@
 // make sim compiles the tests with an overlay on Go's runtime (testdata/turns.go): goroutines take turns, and the seed says
 // whose is next, also before any lock of ours; it orders timers, the cases of a select and maps too. Each world has a process of
 // its own. Two seeds of fifty run twice, and must send the same messages at the same times. What is left to chance is the
-// order of a map of more than eight pointers, and something that is not known yet: on a busy machine one of 400 such pairs
-// has differed (seed 5801).
+// order of a map of more than eight pointers. One of 400 such pairs once differed on a busy machine, for a cause that was not
+// found; three ways in which the machine could reach a world were closed then, and the next 400 were equal.
 //
 // The overlay is for one release of Go (turnsOf). A few worlds run without it among the other tests, on all cores.
 package sim
