@@ -355,3 +355,31 @@ func TestLeaderLost(t *testing.T) {
 	}
 	require.Equal(t, []row{{0, 1, "a", 10}, {0, 2, "b", 20}}, e.all(tbl))
 }
+
+// Who gives a row the key that another has given it meanwhile has met a change, and no duplicate.
+func TestSameUpdateTwice(t *testing.T) {
+	e := newEnv(t, nil)
+	for name, change := range map[string]func(*schema.Table){
+		"primary key":  func(s *schema.Table) { s.Key = []int{1, 0} },
+		"unique index": func(s *schema.Table) { s.Indexes = testIndexes()[2:3] },
+	} {
+		for _, iso := range []Isolation{ReadCommitted, RepeatableRead} {
+			tbl := e.table(change)
+			e.insert(tbl, row{1, 1, "a", 1})
+			first, second := e.begin(iso), e.begin(iso)
+			old := scan(t, second, Spec{Table: tbl})
+			update := func(tx *Txn) error {
+				return tx.Update(bg, tbl, locatorsOf(old), batchOf([]row{{1, 2, "a", 1}}), batchOf(rowsOf(old)))
+			}
+			require.NoError(t, update(first))
+			require.NoError(t, first.Commit(bg))
+			if err := update(second); iso == RepeatableRead {
+				require.ErrorIs(t, err, ErrConflict, name)
+			} else {
+				require.NoError(t, err, name)
+				require.True(t, second.Outdated(), name)
+			}
+			require.NoError(t, second.Rollback(bg))
+		}
+	}
+}

@@ -600,7 +600,13 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			for _, r := range moved {
 				ok = ok && add(x, r, false)
 			}
-			wrote(x, ok, x.tx.Update(bg, tbl, locatorsOf(some), batchOf(batch), batchOf(rowsOf(some))))
+			err := x.tx.Update(bg, tbl, locatorsOf(some), batchOf(batch), batchOf(rowsOf(some)))
+			if errors.Is(err, ErrConflict) { // it is told in the place of a duplicate
+				require.True(t, slices.ContainsFunc(some, func(f found) bool { return m.changed[m.id(f.row)] > x.at }), "%v", err)
+				finish(x, false)
+				break
+			}
+			wrote(x, ok, err)
 		case op <= 6 && len(rows) > 0:
 			var sel []uint16
 			for i, f := range rows {

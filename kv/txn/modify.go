@@ -152,12 +152,20 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	}
 	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
 	referred := (t.Again || len(tbl.Referrers) > 0) && slices.ContainsFunc(w.entries.list, func(x index) bool { return x.Referable() })
-	if t.Early || referred && strength == replica.Update {
+	locked := t.Early || referred && strength == replica.Update
+	if locked {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
 			return t.fail(err)
 		}
 	}
-	return t.fail(w.update(ctx, locators, b, old, rows))
+	err = w.update(ctx, locators, b, old, rows)
+	if !locked && errors.Is(err, ErrDuplicateKey) {
+		// The key is no duplicate if it is that of the row itself, which another has changed in the same way.
+		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
+			return t.fail(err)
+		}
+	}
+	return t.fail(err)
 }
 
 // strengthOf returns how loaded rows must be locked before they take the place of those that locators name, which
