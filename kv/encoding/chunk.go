@@ -69,7 +69,7 @@ type Encoder struct {
 	index  []int32  // finds them: their number + 1
 }
 
-// Append appends the chunk of v, a vector of 1 to RowsMax rows in any Form but Const, and Padding.
+// Append appends the chunk of v, a vector of 1 to RowsMax rows in Form Flat, Dict or Scaled, and Padding.
 func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
 	e.v, e.nulls, e.exponent, e.least, e.step, e.exceptions = v, false, 0, 0, 0, e.exceptions[:0]
 	start, notNull := len(dst), v.Len
@@ -132,7 +132,9 @@ func (e *Encoder) payload(dst []byte) []byte {
 	e.vals = slices.Grow(e.vals[:0], v.Len)[:v.Len]
 	if v.Form == vector.Scaled {
 		e.exponent = v.Exp
-		copy(e.vals, v.I64)
+		if copy(e.vals, v.I64); v.Kind == vector.Float64 {
+			return e.integers(dst, decimal)
+		}
 		return e.integers(dst, scaled)
 	}
 	switch v.Kind {
@@ -283,6 +285,12 @@ func decimals(vals []float64, ints []int64, p float64) bool {
 	for from := 0; from < len(vals); from += blockLen {
 		to, bad := min(from+blockLen, len(vals)), uint64(0)
 		out := ints[from:to]
+		if simd && len(out) == blockLen {
+			if !simdDecimals((*[blockLen]int64)(out), (*[blockLen]float64)(vals[from:]), p) {
+				return false
+			}
+			continue
+		}
 		for i, f := range vals[from:to] {
 			y := float64(f*p) + shift
 			x := int64(math.Float64bits(y)) - int64(math.Float64bits(shift))

@@ -88,7 +88,9 @@ func column(r *rand.Rand, shape string, n, nulls int) (*vector.Vector, [][]vecto
 // Columns of every shape and length, with no, some and only NULLs, come back whole
 // and in any stretch, into memory that other columns have used; and so does the stretch, in
 // the form that it has then.
-func TestRoundTrip(t *testing.T) {
+func TestRoundTrip(t *testing.T) { bothWays(t, testRoundTrip) }
+
+func testRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	var c, second Chunk
 	var out, again vector.Vector
@@ -108,6 +110,7 @@ func TestRoundTrip(t *testing.T) {
 					b := &vector.Batch{Len: to - from, Cols: []*vector.Vector{&out}}
 					require.NoError(t, vector.Verify(b))
 					require.Equal(t, vectortest.Text(rows[from:to]), vectortest.Text(vectortest.Rows(b)), "%s n=%d nulls=%d [%d,%d)", shape, n, nulls, from, to)
+					c.DecodeDecimals(from, to, &out)
 					require.NoError(t, second.Open(Append(nil, &out), true))
 					second.Decode(0, to-from, &again)
 					b.Cols[0] = &again
@@ -461,6 +464,66 @@ func bothWays(t *testing.T, test func(*testing.T)) {
 		defer func() { simd = true }()
 	}
 	t.Run("go", test)
+}
+
+// Integers of every width come back, whatever their base and step, and each block is as narrow as it can be
+// wherever its bounds lie.
+func TestPack(t *testing.T) {
+	bothWays(t, func(t *testing.T) {
+		r := rand.New(rand.NewPCG(9, 9))
+		var c Chunk
+		var out vector.Vector
+		for width := 2; width < 64; width++ {
+			for at := range blockLen {
+				step := []int64{1, 1, 6, 60e6}[r.IntN(4)]
+				if width > 30 {
+					step = 1
+				}
+				v := &vector.Vector{Kind: vector.Int64, Len: blockLen + r.IntN(blockLen)}
+				base, top := -r.Int64N(1<<62), int64(1)<<(width-1)
+				for range v.Len {
+					v.I64 = append(v.I64, base+step*(1+r.Int64N(top-1)))
+				}
+				v.I64[at], v.I64[(at+1+r.IntN(31))%blockLen], v.I64[(at+32)%blockLen] = base, base+step*top, base+step
+				require.NoError(t, c.Open(Append(nil, v), true))
+				c.Decode(0, v.Len, &out)
+				require.Equal(t, v.I64, out.I64)
+				require.EqualValues(t, width, c.ints.widths[0])
+			}
+		}
+	})
+}
+
+// One float decides whether a block is of decimals, wherever it lies.
+func TestDecimals(t *testing.T) {
+	bothWays(t, func(t *testing.T) {
+		for _, c := range []struct {
+			f, unit float64
+			ok      bool
+		}{
+			{-7, 1, true},
+			{0.5, 1, false},
+			{0.07, 100, true},
+			{0.07, 10, false},
+			{1.0 / 3, 1e6, false},
+			{1<<51 - 1, 1, true},
+			{1 << 51, 1, false},
+			{-1 << 51, 1, true},
+			{-1<<51 - 1, 1, false},
+			{1e300, 100, false},
+			{math.Copysign(0, -1), 1, false},
+			{math.NaN(), 1, false},
+			{math.Inf(1), 1, false},
+			{math.Inf(-1), 10, false},
+		} {
+			for at := range 2 * blockLen {
+				vals, ints := make([]float64, 2*blockLen), make([]int64, 2*blockLen)
+				vals[at] = c.f
+				require.Equal(t, c.ok, decimals(vals, ints, c.unit), "%v at %d", c, at)
+				require.True(t, !c.ok || float64(ints[at])/c.unit == c.f, "%v at %d", c, at)
+			}
+		}
+	})
 }
 
 // Floats come back bit by bit from blocks of all widths side by side, whatever their base, step and exponent.

@@ -19,74 +19,87 @@ func (e *Encoder) measure() (lo, hi int64) {
 	e.bounds = e.bounds[:0]
 	lo, hi = e.vals[0], e.vals[0]
 	for at := 0; at < len(e.vals); at += blockLen {
-		block := e.vals[at:min(at+blockLen, len(e.vals))]
-		b := bounds{block[0], block[0]}
-		for ; len(block) >= 2; block = block[2:] {
-			b.lo, b.hi = min(b.lo, min(block[0], block[1])), max(b.hi, max(block[0], block[1]))
-		}
-		if len(block) == 1 {
-			b.lo, b.hi = min(b.lo, block[0]), max(b.hi, block[0])
-		}
+		b := boundsOf(e.vals[at:min(at+blockLen, len(e.vals))])
 		e.bounds = append(e.bounds, b)
 		lo, hi = min(lo, b.lo), max(hi, b.hi)
 	}
 	return lo, hi
 }
 
+func boundsOf(block []int64) (b bounds) {
+	if simd && len(block) == blockLen {
+		b.lo, b.hi = simdBounds((*[blockLen]int64)(block))
+		return b
+	}
+	b = bounds{block[0], block[0]}
+	for ; len(block) >= 2; block = block[2:] {
+		b.lo, b.hi = min(b.lo, min(block[0], block[1])), max(b.hi, max(block[0], block[1]))
+	}
+	if len(block) == 1 {
+		b.lo, b.hi = min(b.lo, block[0]), max(b.hi, block[0])
+	}
+	return b
+}
+
+// divisor divides its multiples by a shift and a multiplication (Warren, Hacker's Delight, 10-16).
+type divisor struct {
+	shift   int
+	inverse uint64 // of its odd part, modulo 2^64
+}
+
+func divisorOf(d uint64) divisor {
+	shift := bits.TrailingZeros64(d)
+	d >>= shift
+	inverse := d // in 3 bits, and each round doubles them
+	for d*inverse != 1 {
+		inverse *= 2 - d*inverse
+	}
+	return divisor{shift, inverse}
+}
+
+// steps returns how many times it goes into the way from lo up to x.
+func (d divisor) steps(lo, x int64) uint64 { return uint64(x-lo) >> (d.shift & 63) * d.inverse }
+
 // pack appends vals, which are measured, as packed integers: each is least + step · packed.
 func (e *Encoder) pack(dst []byte, least int64, step uint64) []byte {
-	vals, nb := e.vals, len(e.bounds)
+	nb, by := len(e.bounds), divisorOf(step)
 	widths := len(dst)
 	dst = slices.Grow(dst, nb*9+1)[:widths+nb+1]
 	most, words := uint64(0), 0
 	for b, x := range e.bounds {
-		w := bits.Len64((uint64(x.hi) - uint64(x.lo)) / step)
+		w := bits.Len64(by.steps(x.lo, x.hi))
 		dst[widths+b] = byte(w)
 		words += w
-		most = max(most, (uint64(x.lo)-uint64(least))/step)
+		most = max(most, by.steps(least, x.lo))
 	}
 	size := baseBytes(most)
 	dst[widths+nb] = byte(size)
 	for _, x := range e.bounds {
 		var b [8]byte
-		binary.LittleEndian.PutUint64(b[:], (uint64(x.lo)-uint64(least))/step)
+		binary.LittleEndian.PutUint64(b[:], by.steps(least, x.lo))
 		dst = append(dst, b[:size]...)
 	}
 	at := len(dst)
-	dst = slices.Grow(dst, 8*words)[:at+8*words]
-	var block [blockLen]uint64
+	dst = slices.Grow(dst, 8*words+Padding)[:at+8*words]
+	var whole [blockLen]int64
 	for b, x := range e.bounds {
 		width := uint(dst[widths+b])
 		if width == 0 {
 			continue
 		}
-		n := copyLess(&block, vals[b*blockLen:], uint64(x.lo))
-		if step > 1 {
-			for i := range block[:n] {
-				block[i] /= step
+		vals := e.vals[b*blockLen:]
+		if step > 1 || len(vals) < blockLen {
+			n := min(len(vals), blockLen)
+			for i, v := range vals[:n] {
+				whole[i] = int64(by.steps(x.lo, v))
 			}
+			vector.Fill(whole[n:], whole[n-1])
+			vals, x.lo = whole[:], 0
 		}
-		for i := n; i < blockLen; i++ {
-			block[i] = block[n-1]
-		}
-		putBlock(dst[at:at+8*int(width)], &block, width)
+		putBlock(dst[at:cap(dst)], (*[blockLen]int64)(vals), x.lo, width)
 		at += 8 * int(width)
 	}
 	return dst
-}
-
-// copyLess sets dst to the first values of vals, less lo, and returns how many there are.
-func copyLess(dst *[blockLen]uint64, vals []int64, lo uint64) int {
-	if len(vals) >= blockLen {
-		for i, v := range vals[:blockLen] {
-			dst[i] = uint64(v) - lo
-		}
-		return blockLen
-	}
-	for i, v := range vals {
-		dst[i] = uint64(v) - lo
-	}
-	return len(vals)
 }
 
 // baseBytes returns how many bytes a base takes.
@@ -104,33 +117,28 @@ func baseBytes(most uint64) int {
 	return 8
 }
 
-// putBlock packs values of so many bits, at least 1, into dst, which has 8·width bytes.
-func putBlock(dst []byte, vals *[blockLen]uint64, width uint) {
-	var word uint64
-	used, at := uint(0), 0
-	put := func(v uint64, n uint) {
-		word |= v << used
-		if used += n; used >= 64 {
-			binary.LittleEndian.PutUint64(dst[at:], word)
-			at += 8
-			used -= 64
-			word = v >> (n - used)
+// putBlock packs values less lo, of so many bits, at least 1, into the first 8·width bytes of dst. It may
+// overwrite 16 more.
+func putBlock(dst []byte, vals *[blockLen]int64, lo int64, width uint) {
+	if width <= 16 { // eight values at once, which end with a byte
+		w := width & 63
+		los := ((lo<<w+lo)<<w+lo)<<w + lo
+		for i := uint(0); i < 8; i++ {
+			v, out := (*[8]int64)(vals[8*i:]), (*[16]byte)(dst[i*w:])
+			low, high := uint64(((v[3]<<w+v[2])<<w+v[1])<<w+v[0]-los), uint64(((v[7]<<w+v[6])<<w+v[5])<<w+v[4]-los)
+			binary.LittleEndian.PutUint64(out[:], low|high<<(4*w))
+			binary.LittleEndian.PutUint64(out[8:], high>>((64-4*w)&63))
 		}
+		return
 	}
-	switch {
-	case width <= 16:
-		for i := 0; i < blockLen; i += 4 {
-			v := vals[i : i+4 : i+4]
-			put(v[0]|v[1]<<width|v[2]<<(2*width)|v[3]<<(3*width), 4*width)
-		}
-	case width <= 32:
-		for i := 0; i < blockLen; i += 2 {
-			v := vals[i : i+2 : i+2]
-			put(v[0]|v[1]<<width, 2*width)
-		}
-	default:
-		for _, v := range vals {
-			put(v, width)
+	word, used := uint64(0), uint(0)
+	for _, v := range vals {
+		x := uint64(v - lo)
+		word |= x << (used & 63)
+		if used += width; used >= 64 {
+			binary.LittleEndian.PutUint64(dst, word)
+			dst, used = dst[8:], used-64
+			word = x >> (width - used)
 		}
 	}
 }

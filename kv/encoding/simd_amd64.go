@@ -3,7 +3,7 @@ package encoding
 import "golang.org/x/sys/cpu"
 
 // simd says whether the processor has what the kernels in assembly need. Each does what the Go
-// beside its call does, for blocks of up to simdWidth bits.
+// beside its call does; those that unpack, for blocks of up to simdWidth bits.
 var simd = cpu.X86.HasAVX2
 
 // lanes says how the 16 bytes that eight values begin with become eight words of 32 bits: which
@@ -40,3 +40,13 @@ func simdTotals(dst *uint64, p *packed, from, to int) int
 //
 //go:noescape
 func simdFloats(dst *float64, p *packed, from, to int, least, step int64, unit float64) int
+
+// simdBounds returns the least and the greatest value.
+//
+//go:noescape
+func simdBounds(vals *[blockLen]int64) (lo, hi int64)
+
+// simdDecimals is decimals of one block.
+//
+//go:noescape
+func simdDecimals(ints *[blockLen]int64, vals *[blockLen]float64, unit float64) bool

@@ -1,7 +1,7 @@
 #include "go_asm.h"
 #include "textflag.h"
 
-// In both kernels DI is where results go, R8 the *packed, CX the number of a block and DX the end of these.
+// In the kernels that unpack DI is where results go, R8 the *packed, CX the number of a block and DX the end of these.
 
 // BLOCK goes to done at the end or at a block that is too wide. Else it leaves the block's width in BX, its
 // bytes at SI, its base in AX, and the lanes of its width in Y12, Y13 and Y14.
@@ -137,4 +137,82 @@ store:
 done:
 	VZEROUPPER
 	MOVQ CX, ret+56(FP)
+	RET
+
+// BOUNDS makes lo the lesser of lo and a, and hi the greater of hi and b, lane by lane; s and t are spoilt.
+#define BOUNDS(a, b, lo, hi, s, t) \
+	VPCMPGTQ  a, lo, s     \
+	VPCMPGTQ  hi, b, t     \
+	VBLENDVPD s, a, lo, lo \
+	VBLENDVPD t, b, hi, hi
+
+// func simdBounds(vals *[64]int64) (lo, hi int64)
+TEXT ·simdBounds(SB), NOSPLIT, $0-24
+	MOVQ    vals+0(FP), SI
+	LEAQ    512(SI), DX
+	VMOVDQU (SI), Y0
+	VMOVDQA Y0, Y1
+
+eight: // the lesser of two can only be the least
+	VMOVDQU   (SI), Y2
+	VMOVDQU   32(SI), Y3
+	VPCMPGTQ  Y3, Y2, Y4
+	VBLENDVPD Y4, Y3, Y2, Y5
+	VBLENDVPD Y4, Y2, Y3, Y6
+	BOUNDS(Y5, Y6, Y0, Y1, Y2, Y3)
+	ADDQ      $64, SI
+	CMPQ      SI, DX
+	JNE       eight
+
+	VEXTRACTI128 $1, Y0, X5
+	VEXTRACTI128 $1, Y1, X6
+	BOUNDS(X5, X6, X0, X1, X2, X3)
+	VPSRLDQ      $8, X0, X5
+	VPSRLDQ      $8, X1, X6
+	BOUNDS(X5, X6, X0, X1, X2, X3)
+	VMOVQ        X0, lo+8(FP)
+	VMOVQ        X1, hi+16(FP)
+	VZEROUPPER
+	RET
+
+// func simdDecimals(ints *[64]int64, vals *[64]float64, unit float64) bool
+TEXT ·simdDecimals(SB), NOSPLIT, $0-25
+	MOVQ         ints+0(FP), DI
+	MOVQ         vals+8(FP), SI
+	VBROADCASTSD unit+16(FP), Y10
+	VMOVQ        X10, R10
+	MOVQ         $0x3ff0000000000000, R11 // 1.0
+	MOVQ         $0x4338000000000000, AX  // the shift
+	VMOVQ        AX, X11
+	VPBROADCASTQ X11, Y11
+	VPXOR        Y12, Y12, Y12            // bits that did not come back
+	VPXOR        Y13, Y13, Y13            // in which sums differ from the shift
+	XORQ         CX, CX
+
+four:
+	VMOVUPD (SI)(CX*1), Y0
+	VMULPD  Y10, Y0, Y1
+	VADDPD  Y11, Y1, Y1
+	VPSUBQ  Y11, Y1, Y2
+	VMOVDQU Y2, (DI)(CX*1)
+	VPXOR   Y11, Y1, Y2
+	VPOR    Y2, Y13, Y13
+	VSUBPD  Y11, Y1, Y1
+	CMPQ    R10, R11
+	JEQ     compare
+	VDIVPD  Y10, Y1, Y1
+
+compare:
+	VPXOR Y0, Y1, Y1
+	VPOR  Y1, Y12, Y12
+	ADDQ  $32, CX
+	CMPQ  CX, $512
+	JNE   four
+
+	// An integer below 2^51 leaves sign and exponent of the shift as they are.
+	VPSRLQ $52, Y13, Y13
+	VPOR   Y13, Y12, Y12
+	VPTEST Y12, Y12
+	SETEQ  ret+24(FP)
+	VZEROUPPER
 	RET

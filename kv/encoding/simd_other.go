@@ -8,3 +8,7 @@ var simd = false
 func simdTotals(_ *uint64, _ *packed, from, _ int) int { return from }
 
 func simdFloats(_ *float64, _ *packed, from, _ int, _, _ int64, _ float64) int { return from }
+
+func simdBounds(*[blockLen]int64) (lo, hi int64) { return 0, 0 }
+
+func simdDecimals(*[blockLen]int64, *[blockLen]float64, float64) bool { return false }
