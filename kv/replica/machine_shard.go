@@ -173,13 +173,15 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	for _, id := range gone {
+	for _, s := range m.stretches(gone) {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
-			from, to := keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, m.gid, kind), id))
+			from, to := s.bounds(m.gid, kind)
 			if err := m.batch.DeleteRange(from, to, nil); err != nil {
 				return nil, err
 			}
 		}
+	}
+	for _, id := range gone {
 		if err := m.batch.Delete(keys.ShardState(m.gid, id), nil); err != nil {
 			return nil, err
 		}
@@ -189,6 +191,36 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 			delete(m.shards, id)
 		}
 	}, nil
+}
+
+// stretch is all shards of a group from the first to the last. Their keys are removed together: after each removed
+// range the store sorts all that it has in memory anew, for its next reader.
+type stretch struct{ first, last schema.ShardID }
+
+func (s stretch) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
+	from, _ = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.first))
+	_, to = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.last))
+	return from, to
+}
+
+// stretches returns the fewest that have these shards, which it sorts, and no others.
+func (m *machine) stretches(ids []schema.ShardID) (all []stretch) {
+	slices.SortFunc(ids, schema.ShardID.Compare)
+	begins := make([]bool, len(ids)+1)
+	if len(ids) > 1 {
+		for id := range m.shards {
+			if i, among := slices.BinarySearchFunc(ids, id, schema.ShardID.Compare); !among {
+				begins[i] = true
+			}
+		}
+	}
+	for i, id := range ids {
+		if i == 0 || begins[i] {
+			all = append(all, stretch{first: id})
+		}
+		all[len(all)-1].last = id
+	}
+	return all
 }
 
 // dropIndex removes the entries of an index: body is its table and its id as uvarints.

@@ -286,11 +286,7 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 		return nil, nil
 	}
 	m.collector.reshaped++
-	it, err := m.data.NewIter(nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
+	var resting []*reshaped
 	newest := schema.Timestamp(0)
 	done = make([]bool, len(w.shards))
 	for i := range w.shards {
@@ -299,14 +295,14 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 			return nil, err
 		}
 		if done[i] {
-			newest = max(newest, s.last)
-			if err := m.put(b, it, s); err != nil {
-				return nil, err
-			}
+			resting, newest = append(resting, s), max(newest, s.last)
 		}
 	}
 	if newest == 0 { // the table may be gone
 		return done, nil
+	}
+	if err := m.put(b, resting); err != nil {
+		return nil, err
 	}
 	// Nobody reads below it any more, and nobody can when another replica leads.
 	m.collector.raise(newest)
@@ -329,11 +325,40 @@ const singles = 16
 
 // put puts rows in the place of those that this replica has, which may lie in more versions and parts
 // than the leader had: it has collected at another time.
-func (m *machine) put(b *store.Batch, it *store.Iterator, s *reshaped) error {
-	if len(s.from) == 0 {
-		s.from, s.to = keys.ShardBounds(m.gid, s.id)
+func (m *machine) put(b *store.Batch, shards []*reshaped) (err error) {
+	it, err := m.data.NewIter(nil)
+	if err != nil {
+		return err
 	}
-	for _, r := range [][2][]byte{{s.from, s.to}, {mvcc.PartBound(s.from), mvcc.PartBound(s.to)}} {
+	defer func() { err = errors.Join(err, it.Close()) }()
+	var whole []schema.ShardID
+	for _, s := range shards {
+		if len(s.from) == 0 {
+			whole = append(whole, s.id)
+		} else if err := removeRows(b, it, s.from, s.to); err != nil {
+			return err
+		}
+	}
+	for _, s := range m.stretches(whole) {
+		from, to := s.bounds(m.gid, keys.KindRow)
+		if err := removeRows(b, it, from, to); err != nil {
+			return err
+		}
+	}
+	for _, s := range shards {
+		for _, p := range s.parts {
+			w := mvcc.Write{Shard: s.id, Kind: mvcc.Pack, Key: p.RowKey, Value: p.Part}
+			if _, err := w.Put(b, m.gid, s.last); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// removeRows removes the versions and the parts in the half-open range [from, to) of row keys.
+func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
+	for _, r := range [][2][]byte{{from, to}, {mvcc.PartBound(from), mvcc.PartBound(to)}} {
 		it.SetBounds(r[0], r[1])
 		ok := it.First()
 		for n := 0; ok && n < singles; n++ {
@@ -342,19 +367,15 @@ func (m *machine) put(b *store.Batch, it *store.Iterator, s *reshaped) error {
 			}
 			ok = it.Next()
 		}
+		err := it.Error()
 		if ok {
-			if err := b.DeleteRange(it.Key(), r[1], nil); err != nil {
-				return err
-			}
+			err = b.DeleteRange(it.Key(), r[1], nil)
 		}
-	}
-	for _, p := range s.parts {
-		w := mvcc.Write{Shard: s.id, Kind: mvcc.Pack, Key: p.RowKey, Value: p.Part}
-		if _, err := w.Put(b, m.gid, s.last); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	return it.Error()
+	return nil
 }
 
 // prepared reports whether a prepared transaction writes a shard, or so much that it is not worth

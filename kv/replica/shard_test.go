@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -144,6 +145,47 @@ func TestOpenAndDrop(t *testing.T) {
 	s, ok := n.g(1).Shard(sh(2, 1))
 	require.True(t, ok)
 	require.Equal(t, []int64{1, 5}, []int64{s.Rows, s.OpenRev})
+}
+
+// Shards whose rows go together leave those between them as they are.
+func TestStretches(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	g, rows := n.g(1), make([]write, 2*singles)
+	for i := range rows {
+		rows[i] = blind(string(rune('a'+i)), "1")
+	}
+	var ids []schema.ShardID
+	var last []schema.Timestamp
+	for i := range 12 {
+		ids = append(ids, sh(1, i))
+		require.NoError(t, g.OpenShards(ctx, []ShardOpen{{ids[i], 0}}, 5))
+		ts, err := g.Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(ids[i], 1, rows...)}})
+		require.NoError(t, err)
+		last = append(last, ts)
+	}
+	left := func() (numbers []int) {
+		for i, id := range ids {
+			from, to := keys.ShardBounds(1, id)
+			it, err := n.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+			require.NoError(t, err)
+			if it.First() {
+				numbers = append(numbers, i)
+			}
+			require.NoError(t, it.Close())
+		}
+		return numbers
+	}
+	require.Equal(t, []stretch{{ids[1], ids[3]}, {ids[5], ids[5]}}, g.m.stretches([]schema.ShardID{ids[5], ids[2], ids[1], ids[3]}))
+	last[3]-- // it has a newer commit
+	var x []Exchange
+	for _, i := range []int{1, 2, 3, 4, 6} {
+		x = append(x, Exchange{ID: ids[i], Last: last[i]})
+	}
+	require.NoError(t, g.Local().Exchange(ctx, x))
+	require.Equal(t, []int{0, 3, 5, 7, 8, 9, 10, 11}, left())
+	require.NoError(t, g.DropShards(ctx, []schema.ShardID{ids[10], ids[7], ids[8], ids[0]}))
+	require.Equal(t, []int{3, 5, 9, 11}, left())
 }
 
 // Records do not grow for ever: above their number the older half is dropped, and a

@@ -21,6 +21,8 @@ const (
 	packGrowth = 8
 	// packBytes is from how many bytes on new parts take the place of old ones.
 	packBytes = 1 << 20
+	// packShards bounds the small shards that are packed together: the group applies nothing else meanwhile.
+	packShards = 256
 	// packedMax bounds what is remembered of packed shards.
 	packedMax = 1 << 18
 )
@@ -49,66 +51,74 @@ func (s *sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	if len(s.packed) > packedMax {
 		clear(s.packed)
 	}
-	done = true
-	for i, id := range shards {
-		if known(i) {
-			continue
-		}
-		st, _ := g.Shard(id)
-		worth := false
-		if st.Rows == 0 || st.Rows >= int64(s.db.opts.packRows) { // else versions are smaller
-			if worth, err = worthPacking(p.snap, g.ID(), id, st.Rows); err != nil {
-				return worked, false, err
-			}
-		}
-		if worth {
-			ok := last[i] <= p.horizon
-			if ok && s.db.opts.Room() != nil { // a segment would go on having the rows
-				var sealed bool
-				sealed, err = mvcc.HasSealed(p.snap, g.ID(), id)
-				ok = !sealed
-			}
-			if ok && err == nil {
-				worked = true
-				ok, err = p.shard(ctx, id, last[i])
-			}
-			if err != nil {
-				return worked, false, err
-			}
-			if !ok {
-				done = false
-				continue
-			}
-		}
-		s.packed[id] = last[i]
+	due, done, err := s.worthPacking(p, shards, last)
+	if err != nil {
+		return false, false, err
 	}
-	return worked, done, nil
+	if err := p.shards(ctx, due); err != nil {
+		return true, false, err
+	}
+	for _, x := range due {
+		if done = done && x.Done; x.Done {
+			s.packed[x.ID] = x.Last
+		}
+	}
+	return len(due) > 0, done, nil
 }
 
-// worthPacking reports whether enough of a shard is not packed, or in very small parts.
-func worthPacking(r store.Reader, g schema.GroupID, id schema.ShardID, rows int64) (bool, error) {
+// worthPacking returns the shards that are to be packed now, as of their commits last; all is false when others
+// have to wait.
+func (s *sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.Timestamp) (due []replica.Exchange, all bool, err error) {
+	it, err := p.snap.NewIter(nil)
+	if err != nil {
+		return nil, false, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	all = true
+	for i, id := range shards {
+		if s.packed[id] == last[i] {
+			continue
+		}
+		st, _ := p.group.Shard(id)
+		few := st.Rows > 0 && st.Rows < int64(s.db.opts.packRows) // their versions are smaller
+		if few || !loose(it, p.group.ID(), id, st.Rows) {
+			if err := it.Error(); err != nil {
+				return nil, false, err
+			}
+			s.packed[id] = last[i]
+			continue
+		}
+		waits := last[i] > p.horizon
+		if !waits && s.db.opts.Room() != nil { // a segment would go on having the rows
+			if waits, err = mvcc.HasSealed(p.snap, p.group.ID(), id); err != nil {
+				return nil, false, err
+			}
+		}
+		if all = all && !waits; !waits {
+			due = append(due, replica.Exchange{ID: id, Last: last[i]})
+		}
+	}
+	return due, all, nil
+}
+
+// loose reports whether enough of a shard is not packed, or in very small parts; not when it fails.
+func loose(it *store.Iterator, g schema.GroupID, id schema.ShardID, rows int64) bool {
 	from, to := keys.ShardBounds(g, id)
 	most := int64(0)
 	if rows > packAlways {
 		most = rows / packGrowth
 	}
-	if more, err := longer(r, from, to, most); more || err != nil {
-		return more, err
-	}
-	return longer(r, mvcc.PartBound(from), mvcc.PartBound(to), 4+rows/packAlways*2)
+	return longer(it, from, to, most) || it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), 4+rows/packAlways*2)
 }
 
 // longer reports whether a range has more than so many keys.
-func longer(r store.Reader, from, to []byte, most int64) (more bool, err error) {
-	it, err := r.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
-	if err != nil {
-		return false, err
-	}
+func longer(it *store.Iterator, from, to []byte, most int64) bool {
+	it.SetBounds(from, to)
 	n := int64(0)
 	for ok := it.First(); ok && n <= most; ok = it.Next() {
 		n++
 	}
-	return n > most, errors.Join(it.Error(), it.Close())
+	return n > most
 }
 
 // undropped returns a table with the columns that stored rows still have: statements that were
@@ -191,14 +201,49 @@ func (p *packer) close(ctx context.Context) (err error) {
 	return err
 }
 
-// shard packs a shard as of its newest commit; ok is false when there was a newer one, or a first stub
-// (spread.hasStubs).
+// shard is shards for one, and returns whether it is done.
 func (p *packer) shard(ctx context.Context, id schema.ShardID, last schema.Timestamp) (ok bool, err error) {
-	from, end := keys.ShardBounds(p.group.ID(), id)
+	one := []replica.Exchange{{ID: id, Last: last}}
+	err = p.shards(ctx, one)
+	return one[0].Done, err
+}
+
+// shards packs shards as of their newest commits, small ones together. One is not done when it has had a newer
+// commit, or a first stub (spread.hasStubs).
+func (p *packer) shards(ctx context.Context, all []replica.Exchange) error {
+	for len(all) > 0 {
+		var small []replica.Exchange
+		var places []*replica.Exchange
+		for size := 0; len(all) > 0 && size < packBytes && len(small) < packShards; all = all[1:] {
+			x := all[0]
+			n, err := p.pack(ctx, &x)
+			if err != nil {
+				return err
+			}
+			if all[0].Done = x.Done; n >= 0 {
+				small, places, size = append(small, x), append(places, &all[0]), size+n
+			}
+		}
+		if len(small) == 0 {
+			continue
+		}
+		if err := p.local.Exchange(ctx, small); err != nil {
+			return groupError(err)
+		}
+		for i, x := range places {
+			x.Done = small[i].Done
+		}
+	}
+	return nil
+}
+
+// pack gives a small shard its parts and returns their bytes. For others it returns -1: they are packed at once,
+// stretch by stretch, or not at all.
+func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err error) {
+	from, end := keys.ShardBounds(p.group.ID(), x.ID)
 	p.rows.Seek(from, end, nil)
 	var parts []replica.Repacked
-	size := 0
-	for more := true; more; {
+	for more, whole := true, true; more; {
 		p.m.Reset()
 		if size < packBytes {
 			more, err = p.rows.Fill(&p.m)
@@ -206,7 +251,7 @@ func (p *packer) shard(ctx context.Context, id schema.ShardID, last schema.Times
 			more, err = p.rows.FillPart(&p.m)
 		}
 		if err != nil || p.rows.Stubs() {
-			return false, err
+			return -1, err
 		}
 		n := p.m.Rows()
 		for i := 0; i < n; {
@@ -217,23 +262,28 @@ func (p *packer) shard(ctx context.Context, id schema.ShardID, last schema.Times
 			}
 			part, err := p.part(from, i, count)
 			if err != nil {
-				return false, err
+				return -1, err
 			}
 			parts, size = append(parts, part), size+len(part.Part)
 		}
 		if more && (n == 0 || size < packBytes || p.rows.InPart()) {
 			continue
 		}
+		if whole && !more {
+			x.In = parts
+			return size, nil
+		}
 		to := end
 		if more {
 			to = keys.AppendAfter(nil, p.m.LocatorOf(n-1))
 		}
-		if ok, err = p.local.Repack(ctx, id, last, from, to, parts); !ok || err != nil {
-			return false, groupError(err)
+		if ok, err := p.local.Repack(ctx, x.ID, x.Last, from, to, parts); !ok || err != nil {
+			return -1, groupError(err)
 		}
-		from, parts, size = to, nil, 0
+		from, parts, size, whole = to, nil, 0, false
 	}
-	return true, nil
+	x.Done = true
+	return -1, nil
 }
 
 // part encodes rows [from, to) of the morsel, whose values have so many columns.
