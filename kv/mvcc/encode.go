@@ -229,6 +229,21 @@ func (e *Encoder) Fit(rows []uint16, room int) (n, size int) {
 	return len(rows), size
 }
 
+// FitPart returns how many of the rows, from the first on, a part may have whose values take room bytes at most.
+func (e *Encoder) FitPart(rows []uint16, room int) int {
+	rows = rows[:min(len(rows), PartRows)]
+	fixed := RowIDLen + e.codec.fixedAt[len(e.codec.stored)] + 4*e.codec.varsAt[len(e.codec.stored)] + len(e.cols)/8
+	if e.varLen == nil {
+		return min(len(rows), room/fixed)
+	}
+	for i, r := range rows {
+		if room -= fixed + int(e.varLen[r]); room < 0 {
+			return i
+		}
+	}
+	return len(rows)
+}
+
 // AppendWrites appends a write of each of the rows, in their order, to the open
 // block of w; size is what Fit returned for them. In a table without a primary key
 // row r has the row id ids[r]. The kind is Insert or Replace.

@@ -34,8 +34,9 @@ func (e *Encoder) AppendPart(dst []byte, rows []uint16, ids []uint64) []byte {
 	dst = binary.LittleEndian.AppendUint32(append(dst, format), uint32(len(rows)))
 	if e.codec.rowID {
 		e.ids.Kind, e.ids.Len = vector.Int64, len(rows)
+		picked := growTo(&e.ids.I64, len(rows))
 		for i, r := range rows {
-			growTo(&e.ids.I64, len(rows))[i] = int64(ids[r])
+			picked[i] = int64(ids[r])
 		}
 		dst = e.appendPartColumn(dst, 0, &e.ids)
 	} else {
@@ -227,6 +228,15 @@ func (p *Part) column(id schema.ColumnID) (*encoding.Chunk, error) {
 // Decode gives rows [from, to) of a column of the codec's table, or a pseudo-column, in out,
 // whose memory it uses again. Text and NULLs alias the part.
 func (p *Part) Decode(c *Codec, ordinal, from, to int, out *vector.Vector) error {
+	return p.decode(c, ordinal, from, to, (*encoding.Chunk).Decode, out)
+}
+
+// DecodeDecimals is Decode, but that floats may come in Form Scaled.
+func (p *Part) DecodeDecimals(c *Codec, ordinal, from, to int, out *vector.Vector) error {
+	return p.decode(c, ordinal, from, to, (*encoding.Chunk).DecodeDecimals, out)
+}
+
+func (p *Part) decode(c *Codec, ordinal, from, to int, decode func(*encoding.Chunk, int, int, *vector.Vector), out *vector.Vector) error {
 	switch ordinal {
 	case RowID:
 		reset(out, vector.Int64, to-from)
@@ -267,7 +277,7 @@ func (p *Part) Decode(c *Codec, ordinal, from, to int, out *vector.Vector) error
 		*out = *vector.ConstOf(c.cols[ordinal].kind, missing, to-from)
 		return nil
 	}
-	chunk.Decode(from, to, out)
+	decode(chunk, from, to, out)
 	if out.Kind != c.cols[ordinal].kind {
 		return &CorruptError{0, "column of another kind in a part"}
 	}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"slices"
@@ -50,6 +51,7 @@ type Writer struct {
 	// domains has those of the columns of text; nil for others, and where values are too many or NULL.
 	domains []*domain
 	taken   bool // row groups of old have been taken over
+	written int  // bytes of the last row group
 	chunk   []byte
 	key     []byte
 	encoder encoding.Encoder
@@ -91,7 +93,7 @@ func NewWriter(s *store.Store, apply Apply, id ID, t *schema.Table) (*Writer, er
 		w.header.Order = append(w.header.Order, t.Columns[o].ID)
 	}
 	w.kinds = kinds
-	w.rows, w.spare = vector.NewBuilder(kinds...), vector.NewBuilder(kinds...)
+	w.rows, w.spare = vector.RecycledBuilder(kinds...), vector.RecycledBuilder(kinds...)
 	if w.old != nil {
 		w.same = len(w.old.Columns) == len(w.header.Columns)
 		for _, c := range w.header.Columns {
@@ -99,22 +101,37 @@ func NewWriter(s *store.Store, apply Apply, id ID, t *schema.Table) (*Writer, er
 			w.places, w.same = append(w.places, at), w.same && at >= 0
 		}
 	}
-	// What a writer before left of this generation without a header.
-	batch := s.NewBatch()
+	if w.reader, err = NewReader(s.Reader()); err != nil {
+		return nil, err
+	}
+	if err := w.removeLeft(); err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}
+
+// removeLeft removes what a writer before left of this generation without a header. Mostly that is nothing, and
+// an empty range costs the store's readers as much as a full one.
+func (w *Writer) removeLeft() error {
+	from, to := keys.ColumnBounds(w.id.Group, w.id.Table, w.id.Block, w.header.Generation, math.MaxUint32)
+	if it := w.reader.it; (!it.SeekGE(from) || bytes.Compare(it.Key(), to) >= 0) && it.Error() == nil {
+		return nil
+	}
+	batch := w.store.NewBatch()
 	defer func() { _ = batch.Close() }()
-	from, to := keys.ColumnBounds(id.Group, id.Table, id.Block, w.header.Generation, math.MaxUint32)
 	if err := batch.DeleteRange(from, to, nil); err != nil {
-		return nil, err
+		return err
 	}
-	if err := apply(batch); err != nil {
-		return nil, err
-	}
-	w.reader, err = NewReader(s.Reader())
-	return w, err
+	return w.apply(batch)
 }
 
 // Close releases the Writer.
-func (w *Writer) Close() error { return w.reader.Close() }
+func (w *Writer) Close() error {
+	w.rows.Recycle()
+	w.spare.Recycle()
+	w.rows, w.spare = nil, nil
+	return w.reader.Close()
+}
 
 // Old returns the header of the segment as it is, nil when there is none.
 func (w *Writer) Old() *Header { return w.old }
@@ -158,7 +175,7 @@ func (w *Writer) Copy(from, to int) error {
 		end = min(end, to, from+vector.MaxRows)
 		b := vector.Batch{Len: end - from}
 		for i := range w.chunks {
-			w.chunks[i].Decode(from-first, end-first, &w.parts[i])
+			w.chunks[i].DecodeDecimals(from-first, end-first, &w.parts[i])
 		}
 		for i, at := range w.places {
 			if at < 0 {
@@ -193,11 +210,24 @@ func (w *Writer) OldShard(s Shard) {
 	w.Shard(s)
 }
 
-// Append adds rows, all columns of the segment.
+// Append adds rows, all columns of the segment. Floats may be in Form Scaled.
 func (w *Writer) Append(b *vector.Batch) error {
 	if err := w.rows.Append(b); err != nil {
 		return err
 	}
+	return w.flushFull()
+}
+
+// AppendRows is Append of the named rows of cols, at most vector.MaxRows, in their order.
+func (w *Writer) AppendRows(cols []*vector.Vector, rows []uint32) error {
+	if err := w.rows.AppendRows(cols, rows); err != nil {
+		return err
+	}
+	return w.flushFull()
+}
+
+// flushFull writes the row groups that are complete.
+func (w *Writer) flushFull() error {
 	for w.rows.Len() >= w.GroupRows+w.GroupRows/4 {
 		if err := w.flush(w.GroupRows); err != nil {
 			return err
@@ -219,7 +249,7 @@ func (w *Writer) flush(n int) error {
 	if err := w.add(group); err != nil {
 		return err
 	}
-	batch := w.store.NewBatch()
+	batch := w.store.NewBatchSize(w.written + w.written/8)
 	defer func() { _ = batch.Close() }()
 	cols := w.window.Slice(w.rows.Columns(), 0, n).Cols
 	for i, v := range cols {
@@ -238,12 +268,9 @@ func (w *Writer) flush(n int) error {
 			w.domains[i] = nil
 		}
 	}
+	w.written = batch.Len()
 	if err := w.apply(batch); err != nil {
 		return err
-	}
-	rest := make([]uint32, 0, w.rows.Len()-n)
-	for i := n; i < w.rows.Len(); i++ {
-		rest = append(rest, uint32(i))
 	}
 	w.rows, w.spare = w.spare, w.rows
 	w.rows.Reset()
@@ -251,7 +278,12 @@ func (w *Writer) flush(n int) error {
 	if full.Bytes() >= groupBytes { // its memory would end every later row group at once
 		w.spare = vector.NewBuilder(w.kinds...)
 	}
-	return w.rows.AppendRows(full.Columns(), rest)
+	for ; n < full.Len(); n += vector.MaxRows {
+		if err := w.rows.Append(w.window.Slice(full.Columns(), n, min(n+vector.MaxRows, full.Len()))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // scale returns the numerics of v in Form Scaled when they all have one scale, as those of a
@@ -296,6 +328,9 @@ func (w *Writer) Finish() (*Header, error) {
 
 // clean removes the chunks of older generations that the segment has not taken over.
 func (w *Writer) clean(b *store.Batch) error {
+	if w.old == nil {
+		return nil
+	}
 	kept := map[RowGroup]bool{}
 	for _, g := range w.header.Groups {
 		if g.Generation != w.header.Generation {

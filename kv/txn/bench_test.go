@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -85,18 +86,19 @@ func metricBatches(rows, digits int) (all []*vector.Batch) {
 	r := rand.New(rand.NewPCG(1, 1))
 	now := make([]float64, 1000)
 	scale := math.Pow10(digits)
+	kinds := append([]vector.Kind{vector.Int64, vector.Bytes}, slices.Repeat([]vector.Kind{vector.Float64}, 10)...)
+	row, hosts := make([]vector.Datum, len(kinds)), make([]vector.Datum, 100)
+	for i := range hosts {
+		hosts[i] = vector.StringDatum(fmt.Sprint("host_", i))
+	}
 	for at := 0; at < rows; {
-		kinds := []vector.Kind{vector.Int64, vector.Bytes}
-		for range 10 {
-			kinds = append(kinds, vector.Float64)
-		}
 		b := vector.NewBuilder(kinds...)
 		for ; at < rows && b.Len() < 4000; at++ {
-			row := []vector.Datum{vector.IntDatum(int64(at/100) * 10e6), vector.StringDatum(fmt.Sprint("host_", at%100))}
+			row[0], row[1] = vector.IntDatum(int64(at/100)*10e6), hosts[at%100]
 			for i := range 10 {
 				v := &now[at%100*10+i]
 				*v = min(max(*v+2*r.Float64()-1, 0), 100)
-				row = append(row, vector.FloatDatum(math.Round(*v*scale)/scale))
+				row[2+i] = vector.FloatDatum(math.Round(*v*scale) / scale)
 			}
 			_ = b.AppendDatums(row)
 		}
@@ -115,6 +117,8 @@ func BenchmarkLoad(b *testing.B) {
 		}
 		return all
 	}
+	integers := func(rows int) []*vector.Batch { return metricBatches(rows, 0) }
+	decimals := func(rows int) []*vector.Batch { return metricBatches(rows, 2) }
 	plain := func(e *env) *schema.Table { return e.metrics(func(*schema.Table) {}) }
 	ordered := func(e *env) *schema.Table { return e.metrics(func(t *schema.Table) { t.OrderBy = []int{1, 0} }) }
 	indexed := func(e *env) *schema.Table {
@@ -128,28 +132,30 @@ func BenchmarkLoad(b *testing.B) {
 	for _, load := range []struct {
 		name    string
 		table   func(*env) *schema.Table
-		batches []*vector.Batch
+		batches func(rows int) []*vector.Batch
+		rows    int
 	}{
-		{"flights", func(e *env) *schema.Table { return e.flights(nil) }, flights(1_000_000)},
+		{"flights", func(e *env) *schema.Table { return e.flights(nil) }, flights, 1_000_000},
 		{"flights with a key", func(e *env) *schema.Table {
 			return e.flights(func(t *schema.Table) { t.Key = []int{0, 2, 1, 3} })
-		}, flights(400_000)},
-		{"integers", plain, metricBatches(1_000_000, 0)},
-		{"two decimals", plain, metricBatches(1_000_000, 2)},
-		{"integers by host", ordered, metricBatches(1_000_000, 0)},
-		{"two decimals by host", ordered, metricBatches(1_000_000, 2)},
-		{"two indexes", indexed, metricBatches(400_000, 2)},
+		}, flights, 400_000},
+		{"integers", plain, integers, 1_000_000},
+		{"two decimals", plain, decimals, 1_000_000},
+		{"integers by host", ordered, integers, 1_000_000},
+		{"two decimals by host", ordered, decimals, 1_000_000},
+		{"two indexes", indexed, decimals, 400_000},
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			e := newEnv(b, func(o *Options) { o.MaxTxnBytes, o.SealQuiet = 1<<30, -1 })
-			rows := 0
+			rows, batches := 0, load.batches(load.rows)
+			runtime.GC() // of what it took to make them
 			b.ResetTimer()
 			began, took := cpu(b), time.Duration(0)
 			for range b.N {
 				start := time.Now()
 				tbl := load.table(e)
 				tx := e.begin(ReadCommitted)
-				for _, batch := range load.batches {
+				for _, batch := range batches {
 					require.NoError(b, tx.Insert(bg, tbl, batch))
 					rows += batch.Len
 				}

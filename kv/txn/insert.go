@@ -109,12 +109,12 @@ func (w *table) sort(runs []run, rows []uint16, ids []uint64) {
 		runs[0].rows = w.sorted
 		return
 	}
-	of := make([]int, len(ids)) // the run of each row
+	of := make([]uint16, len(ids)) // the run of each row
 	all := make([]uint16, len(rows))
 	for i := range runs {
 		n := len(runs[i].rows)
 		for _, r := range runs[i].rows {
-			of[r] = i
+			of[r] = uint16(i)
 		}
 		runs[i].rows, all = all[:0:n], all[n:]
 	}
@@ -160,8 +160,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 // pack appends loaded rows with new ids to a shard, as parts.
 func (w *table) pack(l *list, shard schema.ShardID, rows []uint16, ids []uint64) error {
 	for len(rows) > 0 {
-		// Columns take hardly more than the same rows as versions.
-		n, _ := w.enc.Fit(rows[:min(len(rows), mvcc.PartRows)], replica.MaxInline/2)
+		n := w.enc.FitPart(rows, replica.MaxInline/2)
 		if n < w.t.db.opts.packRows {
 			return w.put(l, shard, mvcc.Insert, mvcc.None, rows, ids)
 		}

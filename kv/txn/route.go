@@ -206,7 +206,16 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 	var tg *target
 	from := 0
 	at, end := place{}, int64(math.MinInt64) // rows in [at.start, end) are of tg's slice
+	var times []int64                        // where they alone decide, and are µs
+	if t := r.tbl; t.Sliced() && len(r.hashed) == 0 && cols[t.Time].Nulls == nil {
+		if id := t.Columns[t.Time].Type.ID; id == types.Timestamp || id == types.Timestamptz {
+			times = cols[t.Time].I64
+		}
+	}
 	for i, row := range rows {
+		if times != nil && times[row] >= at.start && times[row] < end {
+			continue
+		}
 		p := r.placeOf(cols, int(row), at, end)
 		if tg != nil && p == at {
 			continue

@@ -441,7 +441,7 @@ func (s *sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	out.cols = make([]vector.Vector, len(out.columns))
 	if len(tbl.OrderBy) > 0 && p.codec.Packs() {
 		out.sorts(tbl, s.db.opts.Data)
-		defer out.share.Hold(0)
+		defer out.release()
 	}
 	old := kept{w: w}
 	for i, sh := range shards {
@@ -553,7 +553,6 @@ type sealBuffer struct {
 	kinds  []vector.Kind
 	sorter sorter
 	sorted []uint32
-	picked []vector.Scratch
 	// sortedAll says that the last shard is sorted as a whole: by its keys, or at once.
 	sortedAll bool
 	flushes   int // of the shard
@@ -562,12 +561,20 @@ type sealBuffer struct {
 // sorts makes b sort the rows of a table.
 func (b *sealBuffer) sorts(t *schema.Table, data *store.Store) {
 	share, most := data.Share()
-	b.share, b.most, b.order, b.picked = share, min(most, sortedBytes), t.OrderBy, make([]vector.Scratch, len(b.columns))
+	b.share, b.most, b.order = share, min(most, sortedBytes), t.OrderBy
 	for i := range t.Columns {
 		b.kinds = append(b.kinds, vector.KindOf(t.Columns[i].Type))
 	}
 	b.kinds = append(b.kinds, vector.Int64)
-	b.rows = vector.NewBuilder(b.kinds...)
+	if b.rows = vector.RecycledBuilder(b.kinds...); b.rows.Bytes() >= b.most {
+		b.rows = vector.NewBuilder(b.kinds...)
+	}
+}
+
+// release ends what sorts began.
+func (b *sealBuffer) release() {
+	b.rows.Recycle()
+	b.share.Hold(0)
 }
 
 // append takes the rows of batch.
@@ -583,7 +590,6 @@ func (b *sealBuffer) append() error {
 	}
 	if size >= b.most { // its memory would end every later batch at once
 		b.rows = vector.NewBuilder(b.kinds...)
-		clear(b.picked) // which has its texts
 	}
 	return err
 }
@@ -600,11 +606,7 @@ func (b *sealBuffer) flush() error {
 	cols := b.rows.Columns()
 	sortRows(&b.sorter, cols, b.order, b.sorted)
 	for rows := range slices.Chunk(b.sorted, vector.MaxRows) {
-		b.batch = vector.Batch{Len: len(rows), Cols: b.batch.Cols[:0]}
-		for i, v := range cols {
-			b.batch.Cols = append(b.batch.Cols, b.picked[i].GatherAll(v, rows))
-		}
-		if err := b.w.Append(&b.batch); err != nil {
+		if err := b.w.AppendRows(cols, rows); err != nil {
 			return err
 		}
 	}
@@ -664,7 +666,7 @@ func (b *sealBuffer) packed(ctx context.Context, from, to []byte) (n uint32, err
 		}
 		b.batch = vector.Batch{Len: p.Rows(), Cols: b.batch.Cols[:0]}
 		for i, o := range b.columns {
-			if err := p.Decode(b.codec, o, 0, p.Rows(), &b.cols[i]); err != nil {
+			if err := p.DecodeDecimals(b.codec, o, 0, p.Rows(), &b.cols[i]); err != nil {
 				return 0, err
 			}
 			b.batch.Cols = append(b.batch.Cols, &b.cols[i])

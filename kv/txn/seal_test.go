@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -141,6 +143,46 @@ func TestSortedShardsOfOneSlice(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, read, len(rows))
 	require.NoError(t, tx.Rollback(bg))
+}
+
+// A shard is sorted whether its series come in the order of time or not, but in pieces when it is larger than
+// its share of the cache.
+func TestSealSorts(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		time   func(i int64) int64
+		cache  int64
+		sorted bool
+	}{
+		{"in time", func(i int64) int64 { return i }, 256 << 20, true},
+		{"one late", func(i int64) int64 { return i % 19_999 }, 256 << 20, true},
+		{"small cache", func(i int64) int64 { return i }, 4 << 20, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+			e.stop()
+			e.cache = store.NewCache(c.cache)
+			defer e.cache.Close()
+			e.start()
+			tbl := e.table(func(s *schema.Table) { s.OrderBy = []int{2, 0} })
+			var rows []row
+			for i := range int64(20_000) {
+				rows = append(rows, row{c.time(i), i, string(rune('a' + i%7)), i})
+			}
+			for some := range slices.Chunk(rows, 4000) {
+				e.insert(tbl, some...)
+			}
+			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			var values []int64
+			e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, out []vector.Vector) {
+				values = append(values, out[0].I64[:m.Rows()]...)
+			})
+			require.Len(t, values, len(rows))
+			require.Equal(t, c.sorted, slices.IsSortedFunc(values, func(a, b int64) int {
+				return cmp.Or(cmp.Compare(a%7, b%7), cmp.Compare(c.time(a), c.time(b)))
+			}))
+		})
+	}
 }
 
 // What has changed in a large shard is looked for when a second scan wants it.

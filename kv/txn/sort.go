@@ -13,6 +13,7 @@ import (
 // order: rows that are alike lie together, take less room and are found sooner. NULLs may lie
 // anywhere. Its memory is used again.
 type sorter struct {
+	all         []uint64 // the keys of a column, by row
 	keys, spare []sortKey
 	texts       encoding.Encoder
 }
@@ -25,43 +26,69 @@ type sortKey struct {
 
 // sortRows sorts rows of the columns cols by those with the ordinals by.
 func sortRows[I uint16 | uint32](s *sorter, cols []*vector.Vector, by []int, rows []I) {
-	for i := len(by) - 1; i >= 0; i-- { // the last column first: each pass keeps the order of equal rows
-		v := cols[by[i]]
-		if !s.load(v) {
+	if len(by) == 2 && cols[by[1]].Kind == vector.Int64 && cols[by[1]].Form == vector.Flat {
+		// Each series usually comes in the order of time, also where all of them together do not.
+		if sortBy(s, cols[by[0]], rows) && s.riseBetween(cols[by[1]].I64) {
+			return
+		}
+	}
+	for _, o := range slices.Backward(by) { // each pass keeps the order of equal rows
+		if v := cols[o]; !sortBy(s, v, rows) {
 			slices.SortStableFunc(rows, func(a, b I) int { return bytes.Compare(v.Bytes(int(a)), v.Bytes(int(b))) })
-			continue
-		}
-		least, most, sorted := ^uint64(0), uint64(0), true
-		picked := slices.Grow(s.spare[:0], len(rows))
-		for _, r := range rows {
-			k := s.keys[r]
-			sorted = sorted && k.key >= most
-			least, most = min(least, k.key), max(most, k.key)
-			picked = append(picked, k)
-		}
-		s.keys, s.spare = picked, s.keys
-		if sorted {
-			continue
-		}
-		s.sort(least, most)
-		for at := range s.keys {
-			rows[at] = I(s.keys[at].row)
 		}
 	}
 }
 
+// sortBy sorts rows by one column, and leaves their keys in that order; false says that it has too many
+// different texts.
+func sortBy[I uint16 | uint32](s *sorter, v *vector.Vector, rows []I) bool {
+	if !s.load(v) {
+		return false
+	}
+	least, most, sorted := ^uint64(0), uint64(0), true
+	s.keys = slices.Grow(s.keys[:0], len(rows))[:len(rows)]
+	for i, r := range rows {
+		k := s.all[r]
+		sorted = sorted && k >= most
+		least, most = min(least, k), max(most, k)
+		s.keys[i] = sortKey{k, uint32(r)}
+	}
+	if !sorted {
+		s.sort(least, most)
+		for at, k := range s.keys {
+			rows[at] = I(k.row)
+		}
+	}
+	return true
+}
+
+// riseBetween reports whether rows with equal keys are in the order of their values.
+func (s *sorter) riseBetween(vals []int64) bool {
+	for i := 1; i < len(s.keys); i++ {
+		if a, b := s.keys[i-1], s.keys[i]; a.key == b.key && vals[a.row] > vals[b.row] {
+			return false
+		}
+	}
+	return true
+}
+
 // load makes the keys of all rows of a column; false says that it has too many different texts.
 func (s *sorter) load(v *vector.Vector) bool {
-	s.keys = slices.Grow(s.keys[:0], v.Len)
-	add := func(key uint64) { s.keys = append(s.keys, sortKey{key, uint32(len(s.keys))}) }
+	all := slices.Grow(s.all[:0], v.Len)
+	s.all = all[:v.Len]
+	add := func(key uint64) { all = append(all, key) }
 	switch {
+	case v.Form == vector.Dict && v.Dict.Sorted:
+		for _, c := range v.Codes[:v.Len] {
+			add(uint64(c))
+		}
 	case v.Kind == vector.Bytes && v.Form != vector.Scaled:
 		codes := s.texts.Codes(v)
 		for _, c := range codes {
 			add(uint64(c))
 		}
 		return codes != nil
-	case v.Kind == vector.Float64:
+	case v.Kind == vector.Float64 && v.Form != vector.Scaled:
 		for _, f := range v.F64[:v.Len] {
 			b := math.Float64bits(f)
 			add(b ^ (uint64(int64(b)>>63) | 1<<63)) // as floats compare

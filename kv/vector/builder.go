@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/invariants"
 )
@@ -44,6 +45,29 @@ func NewBuilder(kinds ...Kind) *Builder {
 		b.cols[i] = &vs[i]
 	}
 	return b
+}
+
+// recycled are Builders that nobody needs any more.
+var recycled sync.Pool
+
+// RecycledBuilder is NewBuilder, with the memory of one of these kinds that was recycled if there is any: it is
+// for megabytes, which take longer to get from the system than to fill.
+func RecycledBuilder(kinds ...Kind) *Builder {
+	b, ok := recycled.Get().(*Builder)
+	if ok && slices.EqualFunc(b.cols, kinds, func(v *Vector, k Kind) bool { return v.Kind == k }) {
+		return b
+	}
+	return NewBuilder(kinds...)
+}
+
+// recycledMost bounds the bytes of a Builder that is kept.
+const recycledMost = 8 << 20
+
+// Recycle ends the use of b, and of all that it has returned.
+func (b *Builder) Recycle() {
+	if b.Reset(); b.Bytes() <= recycledMost {
+		recycled.Put(b)
+	}
 }
 
 // Append copies the rows of src that count. It honours Sel and flattens Const.
@@ -187,25 +211,30 @@ func (v *Vector) Memory() int64 {
 // appendAll appends all rows of src to v, which has n rows.
 func appendAll(v *Vector, more *columnState, n int, src *Vector) error {
 	k := src.Len
-	if src.Form != Flat || v.Form != Flat {
+	if n == 0 && v.Form == Flat && (src.Form == Scaled || src.Form == Dict) {
+		v.Form, v.Exp, v.Dict = src.Form, src.Exp, src.Dict
+	}
+	if src.Form != v.Form || v.Form == Scaled && src.Exp != v.Exp || v.Form == Dict && src.Dict != v.Dict {
 		return appendVector(v, more, n, src, iota16[:k])
 	}
 	if growNulls(v, more, n+k, src.Nulls != nil) && src.Nulls != nil {
 		CopyBits(v.Nulls, n, src.Nulls, 0, k)
 	}
-	switch v.Kind {
-	case Bool:
+	switch {
+	case v.Form == Dict:
+		v.Codes = append(reserve(v.Codes, k), src.Codes[:k]...)
+	case v.Form == Scaled || v.Kind == Int64:
+		v.I64 = append(reserve(v.I64, k), src.I64[:k]...)
+	case v.Kind == Bool:
 		v.Bits = growBits(v.Bits, n+k)
 		CopyBits(v.Bits, n, src.Bits, 0, k)
-	case Int32:
+	case v.Kind == Int32:
 		v.I32 = append(reserve(v.I32, k), src.I32[:k]...)
-	case Int64:
-		v.I64 = append(reserve(v.I64, k), src.I64[:k]...)
-	case Float64:
+	case v.Kind == Float64:
 		v.F64 = append(reserve(v.F64, k), src.F64[:k]...)
-	case Word128:
+	case v.Kind == Word128:
 		v.W128 = append(reserve(v.W128, k), src.W128[:k]...)
-	case Bytes:
+	case v.Kind == Bytes:
 		if err := appendTexts(v, src, k); err != nil {
 			return err
 		}
@@ -377,8 +406,20 @@ func appendScaled[I uint16 | uint32](v *Vector, more *columnState, n int, src *V
 	if err := makeFlat(v, more, n); err != nil {
 		return err
 	}
-	appendNumerics(v, src, rows)
-	return textFits(v)
+	return appendUnscaled(v, src, rows)
+}
+
+// appendUnscaled appends rows of a Scaled vector to a Flat one.
+func appendUnscaled[I uint16 | uint32](v, src *Vector, rows []I) error {
+	if v.Kind == Bytes {
+		appendNumerics(v, src, rows)
+		return textFits(v)
+	}
+	v.F64 = reserve(v.F64, len(rows))
+	for _, r := range rows {
+		v.F64 = append(v.F64, float64(src.I64[r])/FloatUnits[src.Exp])
+	}
+	return nil
 }
 
 // makeFlat turns the n rows of a column into Form Flat.
@@ -387,14 +428,13 @@ func makeFlat(v *Vector, more *columnState, n int) error {
 	case Dict:
 		return flattenDict(v, more, n)
 	case Scaled:
-		old := Vector{Kind: Bytes, Form: Scaled, Exp: v.Exp, Len: n, I64: v.I64, Nulls: v.Nulls}
+		old := Vector{Kind: v.Kind, Form: Scaled, Exp: v.Exp, Len: n, I64: v.I64, Nulls: v.Nulls}
 		v.Form, v.Exp, v.I64 = Flat, 0, v.I64[:0]
 		rows := make([]uint32, n)
 		for i := range rows {
 			rows[i] = uint32(i)
 		}
-		appendNumerics(v, &old, rows)
-		return textFits(v)
+		return appendUnscaled(v, &old, rows)
 	}
 	return nil
 }

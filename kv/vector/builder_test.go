@@ -179,6 +179,22 @@ func TestScaled(t *testing.T) {
 	}
 }
 
+// Floats stay integers in a Builder while all have one scale.
+func TestBuilderOfScaledFloats(t *testing.T) {
+	scaled := func(exp uint8, ints ...int64) *vector.Batch {
+		return &vector.Batch{Len: len(ints), Cols: []*vector.Vector{{Kind: vector.Float64, Form: vector.Scaled, Exp: exp, Len: len(ints), I64: ints}}}
+	}
+	b := vector.RecycledBuilder(vector.Float64)
+	defer b.Recycle()
+	require.NoError(t, b.Append(scaled(2, 7, -110)))
+	require.NoError(t, b.AppendRows(scaled(2, 1, 2).Cols, []uint32{1}))
+	require.Equal(t, scaled(2, 7, -110, 2).Cols, b.Columns())
+	require.NoError(t, b.Append(scaled(1, 3)))
+	require.NoError(t, b.Append(scaled(2, 3)))
+	require.Equal(t, vector.Flat, b.Columns()[0].Form)
+	require.Equal(t, []float64{0.07, -1.1, 0.02, 0.3, 0.03}, b.Columns()[0].F64)
+}
+
 // Text beyond what a span can address is refused, not wrapped around. The
 // vector claims a huge span without having the bytes.
 func TestBuilderTooLarge(t *testing.T) {
