@@ -424,9 +424,9 @@ func testDecodeSums(t *testing.T) {
 			for range 50 {
 				from := r.IntN(1000)
 				to := from + 1 + r.IntN(1000-from)
-				without := someOf(r, to-from)
+				without := someOf(r, from, to)
 				c.DecodeDecimals(from, to, &want)
-				want.Remove(without)
+				want.Remove(from, without)
 				want.Nulls = slices.Clone(want.Nulls)
 				c.DecodeSums(from, to, without, &out)
 				to -= len(without)
@@ -557,10 +557,10 @@ func TestDecodeFloats(t *testing.T) {
 	})
 }
 
-// someOf returns few or many of n rows, never all.
-func someOf(r *rand.Rand, n int) (rows []uint16) {
-	for row, most := 0, 1<<r.IntN(12); row < n; row++ {
-		if r.IntN(most+1) == 0 && len(rows) < n-1 {
+// someOf returns few or many of rows [from, to), never all.
+func someOf(r *rand.Rand, from, to int) (rows []uint16) {
+	for row, most := from, 1<<r.IntN(12); row < to; row++ {
+		if r.IntN(most+1) == 0 && len(rows) < to-from-1 {
 			rows = append(rows, uint16(row))
 		}
 	}
@@ -590,9 +590,9 @@ func TestDecodeRuns(t *testing.T) {
 				for range 30 {
 					from := r.IntN(rows)
 					to := from + 1 + r.IntN(rows-from)
-					without := someOf(r, to-from)
+					without := someOf(r, from, to)
 					c.Decode(from, to, &want)
-					want.Remove(without)
+					want.Remove(from, without)
 					c.DecodeRuns(from, to, without, &out)
 					require.NoError(t, vector.Verify(&vector.Batch{Len: want.Len, Cols: []*vector.Vector{&out}}))
 					if to-from > 500 && longest != 12 {

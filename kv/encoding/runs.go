@@ -10,7 +10,7 @@ import (
 // runRows is how long runs must be on average to be given as such.
 const runRows = 8
 
-// DecodeRuns is Decode of at most vector.MaxRows rows without some, which rise and count from from. Integers and
+// DecodeRuns is Decode of at most vector.MaxRows rows without some of them, which rise. Integers and
 // text may come in Form Runs.
 func (c *Chunk) DecodeRuns(from, to int, without []uint16, out *vector.Vector) {
 	ends := out.Ends
@@ -20,7 +20,7 @@ func (c *Chunk) DecodeRuns(from, to int, without []uint16, out *vector.Vector) {
 	}
 	if !ok {
 		c.Decode(from, to, out)
-		out.Remove(without)
+		out.Remove(from, without)
 		out.Ends = ends
 		return
 	}
@@ -31,7 +31,7 @@ func (c *Chunk) DecodeRuns(from, to int, without []uint16, out *vector.Vector) {
 		if i+1 < len(c.heads) {
 			end = int(c.heads[i+1])
 		}
-		for gone < len(without) && int(without[gone]) < end {
+		for gone < len(without) && int(without[gone]) < from+end {
 			gone++
 		}
 		if end -= gone; end > last {

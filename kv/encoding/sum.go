@@ -7,16 +7,16 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// DecodeSums is DecodeDecimals without some rows, which rise and count from from. Floats may come in Form
-// Packed, valid until the next call.
+// DecodeSums is DecodeDecimals without some of the rows, which rise. Floats may come in Form
+// Packed, valid until the next call and while without stays as it is.
 func (c *Chunk) DecodeSums(from, to int, without []uint16, out *vector.Vector) {
 	if !c.allDecimals(from, to) || c.nulls != nil {
 		c.DecodeDecimals(from, to, out)
-		out.Remove(without)
+		out.Remove(from, without)
 		return
 	}
 	s := &c.sums
-	s.chunk, s.from, s.to, s.without, s.passed, s.totals = c, from, to, append(s.without[:0], without...), 0, s.totals[:0]
+	s.chunk, s.from, s.to, s.without, s.passed, s.totals = c, from, to, without, 0, s.totals[:0]
 	*out = vector.Vector{Kind: c.kind, Form: vector.Packed, Exp: c.exponent, Len: to - from - len(without), Ints: s, I64: out.I64, F64: out.F64}
 }
 
@@ -51,7 +51,7 @@ func (s *sums) Sum(from, to int) int64 {
 		if n < s.to-s.from-end {
 			first, end = s.before(from), s.before(to-1)
 		}
-		sum -= c.ints.sumAt(s.from, s.without[first:end])
+		sum -= c.ints.sumAt(s.without[first:end])
 		from, to = from+first, to+end
 	}
 	if from += s.from; from != s.end {
@@ -63,17 +63,22 @@ func (s *sums) Sum(from, to int) int64 {
 	return int64(n)*c.least + c.step*int64(sum+s.upTo)
 }
 
-// sumAt returns the sum of the values from+rows[i], of up to 57 bits.
-func (p *packed) sumAt(from int, rows []uint16) (sum uint64) {
-	widths, blocks := p.widths, p.blocks[:cap(p.blocks)]
-	starts := p.starts[:len(widths)]
+// sumAt returns the sum of the values of some rows, of up to 57 bits.
+func (p *packed) sumAt(rows []uint16) (sum uint64) {
+	widths, starts := p.widths, p.starts[:len(p.widths)]
+	// Loops of their own keep what they need in registers.
+	bases, size, mask := p.bases, uint(p.size), p.baseMask
 	for _, row := range rows {
-		i := uint(from) + uint(row)
-		b := i / blockLen
-		width := uint(widths[b])
+		at := uint(row) / blockLen * size
+		sum += binary.LittleEndian.Uint64(bases[at:at+8:at+8]) & mask
+	}
+	blocks := p.blocks[:cap(p.blocks)]
+	for _, row := range rows {
+		i := uint(row)
+		width := uint(widths[i/blockLen])
 		bit := i % blockLen * width
-		at := uint(starts[b]) + bit/8
-		sum += p.base(int(b)) + binary.LittleEndian.Uint64(blocks[at:at+8])>>(bit%8)&(1<<(width&63)-1)
+		at := uint(starts[i/blockLen]) + bit/8
+		sum += binary.LittleEndian.Uint64(blocks[at:at+8:at+8]) >> (bit % 8) & (1<<(width&63) - 1)
 	}
 	return sum
 }
@@ -102,6 +107,7 @@ func (s *sums) total(i int) uint64 {
 // before returns how many rows are left out before one that is not.
 func (s *sums) before(row int) int {
 	n := s.passed
+	row += s.from
 	for n > 0 && int(s.without[n-1])-(n-1) > row {
 		n--
 	}
@@ -123,7 +129,7 @@ func (s *sums) Decode(dst []int64) {
 	c.temp = grown(c.temp, len(dst)+len(without))
 	unpack(&c.ints, c.temp, s.from, c.least, c.step, 0)
 	all := vector.Vector{Kind: vector.Int64, Len: len(c.temp), I64: c.temp}
-	all.Remove(without)
+	all.Remove(s.from, without)
 	copy(dst, all.I64)
 }
 

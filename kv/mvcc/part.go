@@ -200,7 +200,7 @@ func (p *Part) Weight() int {
 	if len(r.rows) > 0 {
 		row = int(r.rows[0])
 	}
-	group, _ := r.segments.groupOf(r.header, row)
+	group, _ := r.segments.near.Group(r.header, row)
 	return MorselBytes / int(r.header.Groups[group].Rows) * p.rows
 }
 

@@ -141,10 +141,7 @@ type segments struct {
 	sorted []numbered
 	spare  []numbered // of sort
 	part   vector.Vector
-	near   struct { // the row group that was looked for last
-		header       *segment.Header
-		group, first int
-	}
+	near   segment.Cursor
 }
 
 // headersMost bounds the headers that one reader of sealed parts keeps.
@@ -351,7 +348,7 @@ const anyKind vector.Kind = math.MaxUint8
 func (s *segments) decode(r *sealedRows, col schema.ColumnID, kind vector.Kind, from, to int, out *vector.Vector) error {
 	var all *vector.Builder // of several row groups
 	for from < to {
-		group, first := s.groupOf(r.header, from)
+		group, first := s.near.Group(r.header, from)
 		end := min(to, first+int(r.header.Groups[group].Rows))
 		c, err := s.chunk(r, col, group)
 		if err != nil {
@@ -376,15 +373,6 @@ func (s *segments) decode(r *sealedRows, col schema.ColumnID, kind vector.Kind, 
 	}
 	*out = *all.Columns()[0]
 	return nil
-}
-
-// groupOf is Header.Group, which is asked for near rows all the time.
-func (s *segments) groupOf(h *segment.Header, row int) (group, first int) {
-	if g := &s.near; g.header != h || row < g.first || row >= g.first+int(h.Groups[g.group].Rows) {
-		g.header = h
-		g.group, g.first = h.Group(row)
-	}
-	return s.near.group, s.near.first
 }
 
 func (s *segments) chunk(r *sealedRows, col schema.ColumnID, group int) (*chunkOf, error) {

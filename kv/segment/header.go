@@ -76,11 +76,28 @@ type RowGroup struct {
 }
 
 // Group returns the number of the row group that has a row, and its first row.
-func (h *Header) Group(row int) (group, first int) {
+func (h *Header) Group(row int) (group, first int) { return new(Cursor).Group(h, row) }
+
+// Cursor finds the row groups of rows that lie near each other. The zero value is ready.
+type Cursor struct {
+	header       *Header
+	group, first int
+}
+
+// Group is h.Group.
+func (c *Cursor) Group(h *Header, row int) (group, first int) {
+	if c.header == h {
+		group, first = c.group, c.first
+	}
+	for row < first {
+		group--
+		first -= int(h.Groups[group].Rows)
+	}
 	for first+int(h.Groups[group].Rows) <= row {
 		first += int(h.Groups[group].Rows)
 		group++
 	}
+	*c = Cursor{h, group, first}
 	return group, first
 }
 

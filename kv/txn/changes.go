@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"math/bits"
 	"slices"
 	"sync"
 
@@ -34,9 +35,11 @@ const (
 type changes struct {
 	codec  *mvcc.Codec
 	header *segment.Header
-	shards []changedShard   // by their number in the header
-	hidden []uint32         // rows of the segment, ascending
-	added  []*vector.Vector // rows, by column of the table, in the order of their shards
+	shards []changedShard // by their number in the header
+	hidden []uint32       // rows of the segment, ascending
+	// inGroups has the same by row group, as rows of it; nil when there are none.
+	inGroups [][]uint16
+	added    []*vector.Vector // rows, by column of the table, in the order of their shards
 }
 
 // changedShard is a shard of a segment as of its commit last: its hidden rows end at hidden,
@@ -58,7 +61,8 @@ func unchanged(c *mvcc.Codec, h *segment.Header) *changes {
 // of reports whether x, which may be nil, are changes of a segment, with the columns of a
 // codec.
 func (x *changes) of(c *mvcc.Codec, h *segment.Header) bool {
-	return x != nil && x.codec == c && (x.header == h || x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards))
+	return x != nil && x.codec == c && (x.header == h ||
+		x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards) && slices.Equal(x.header.Groups, h.Groups))
 }
 
 // last returns the commit as of which the segment and x, which may be nil, have shard number i.
@@ -80,23 +84,40 @@ func (x *changes) addedOf(i int) (from, to int) {
 	return from, x.shards[i].added
 }
 
-// hiddenIn appends the hidden rows of [from, to), less from.
-func (x *changes) hiddenIn(dst []uint16, from, to int) []uint16 {
-	if x == nil {
-		return dst
+// hiddenIn returns the hidden ones of rows [from, to) of a row group. The caller must not change them.
+func (x *changes) hiddenIn(group, from, to int) []uint16 {
+	if x == nil || x.inGroups == nil {
+		return nil
 	}
-	i, _ := slices.BinarySearch(x.hidden, uint32(from))
-	for _, row := range x.hidden[i:] {
-		if int(row) >= to {
-			break
+	rows := x.inGroups[group]
+	rows = rows[below(rows, from):]
+	return rows[:below(rows, to)]
+}
+
+// below returns how many of rows, which rise, are below one. It is a binary search without branches, which would be
+// guessed wrong half of the time.
+func below(rows []uint16, row int) (n int) {
+	for left := len(rows); left > 0; left /= 2 {
+		n += (left + 1) / 2 & ((int(rows[n+(left-1)/2]) - row) >> (bits.UintSize - 1))
+	}
+	return n
+}
+
+// regroup makes inGroups of hidden.
+func (x *changes) regroup() {
+	x.inGroups = make([][]uint16, len(x.header.Groups))
+	all, first := make([]uint16, 0, len(x.hidden)), uint32(0)
+	for i, g := range x.header.Groups {
+		from := len(all)
+		for len(all) < len(x.hidden) && x.hidden[len(all)] < first+g.Rows {
+			all = append(all, uint16(x.hidden[len(all)]-first))
 		}
-		dst = append(dst, uint16(int(row)-from))
+		x.inGroups[i], first = all[from:], first+g.Rows
 	}
-	return dst
 }
 
 func (x *changes) size() int64 {
-	n := int64(4*len(x.hidden) + 24*len(x.shards))
+	n := int64(6*len(x.hidden) + 24*(len(x.shards)+len(x.inGroups)))
 	for _, v := range x.added {
 		n += v.Memory()
 	}
@@ -318,6 +339,7 @@ func (f *changeFinder) find(numbers []int, last []schema.Timestamp, renew []int)
 	}
 	err := f.flush()
 	f.out.added = f.add.Columns()
+	f.out.regroup()
 	return f.out, err
 }
 

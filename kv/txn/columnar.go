@@ -29,7 +29,6 @@ type columnar struct {
 	all      vector.Vector
 	near     []uint16
 	rows     []uint32
-	hidden   []uint16 // of the window
 
 	// Of a unit, by its shards: their newest commits and places in the segment.
 	last    []schema.Timestamp
@@ -42,6 +41,7 @@ type columnar struct {
 	id     segment.ID
 	header *segment.Header
 	passed sealed
+	groups segment.Cursor
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
 	// that did not fit.
@@ -323,7 +323,7 @@ type window struct {
 	start    int // the group's first row in the segment
 	from     int
 	rows     int
-	hidden   []uint16 // less from
+	hidden   []uint16 // rows of the row group
 
 	first, last schema.ShardID // of a segment's rows
 	sorted      bool           // they are, and lie in one shard
@@ -341,7 +341,7 @@ func (c *columnar) next(src *source, w *window) (ok bool, err error) {
 		src.at += w.rows
 	case fromSegment:
 		for src.at < src.end && w.rows == 0 {
-			group, start := src.header.Group(src.at)
+			group, start := c.groups.Group(src.header, src.at)
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
 			number := src.shard.number
@@ -354,9 +354,9 @@ func (c *columnar) next(src *source, w *window) (ok bool, err error) {
 				}
 			}
 			n = min(n, vector.MaxRows)
-			c.hidden = src.changes.hiddenIn(c.hidden[:0], src.at, src.at+n)
-			w.from, w.rows, w.hidden = src.at-start, n-len(c.hidden), c.hidden
 			w.last = src.shardOf(src.at + n - 1)
+			w.hidden = src.changes.hiddenIn(group, src.at-start, src.at-start+n)
+			w.from, w.rows = src.at-start, n-len(w.hidden)
 			// Those of several shards of one slice may lie anywhere in it.
 			w.sorted = number == src.shard.number && src.header.Shards[number].Sorted && c.ordered(src.header)
 			src.at += n
@@ -444,7 +444,7 @@ func (w *window) join(col int) (*vector.Vector, error) {
 		if err := p.Decode(c.scan.codec, c.scan.spec.Columns[col], p.from, p.to, &c.all); err != nil {
 			return nil, err
 		}
-		c.all.Remove(c.gone[gone:c.goneEnd[i]])
+		c.all.Remove(0, c.gone[gone:c.goneEnd[i]])
 		gone = c.goneEnd[i]
 		if err := s.joined.Append(&vector.Batch{Len: c.all.Len, Cols: []*vector.Vector{&c.all}}); err != nil {
 			return nil, err
@@ -495,7 +495,7 @@ func (src *source) shardOf(row int) schema.ShardID {
 func (w *window) place(i int) (at, hidden int) {
 	lo, hi := 0, len(w.hidden)
 	for lo < hi {
-		if mid := (lo + hi) / 2; int(w.hidden[mid])-mid <= i {
+		if mid := (lo + hi) / 2; int(w.hidden[mid])-mid <= w.from+i {
 			lo = mid + 1
 		} else {
 			hi = mid
@@ -600,11 +600,9 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		}
 		return err
 	case fromAdded:
-		w.columnar.rows = w.columnar.rows[:0]
-		for i := from; i < to; i++ {
-			w.columnar.rows = append(w.columnar.rows, uint32(w.from+i))
-		}
-		return w.pickAdded(col, out)
+		s, added := w.lend(col, out)
+		*out = *s.picked.Copy(added, w.from+from, w.from+to)
+		return nil
 	}
 	ch, err := w.chunk(col)
 	if err != nil {
@@ -620,11 +618,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		var h, k int
 		first, h = w.place(from)
 		last, k = w.place(to - 1)
-		c.near = c.near[:0]
-		for _, r := range w.hidden[h:k] {
-			c.near = append(c.near, r-uint16(first))
-		}
-		without = c.near
+		without = w.hidden[h:k]
 	}
 	switch {
 	case s.sums:
@@ -641,7 +635,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	if c.scan.spec.Columns[col] == Locator { // nothing is hidden
 		w.toLocators(from, out)
 	}
-	out.Remove(without)
+	out.Remove(w.from+first, without)
 	return nil
 }
 
@@ -661,7 +655,9 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 		for _, r := range rows {
 			c.rows = append(c.rows, uint32(w.from)+uint32(r))
 		}
-		return w.pickAdded(col, out)
+		s, added := w.lend(col, out)
+		*out = *s.picked.GatherAll(added, c.rows)
+		return nil
 	}
 	ch, err := w.chunk(col)
 	if err != nil {
@@ -671,7 +667,7 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	last, _ := w.place(int(rows[len(rows)-1]))
 	c.near = c.near[:0]
 	for _, r := range rows {
-		for h < len(w.hidden) && int(w.hidden[h])-h <= int(r) {
+		for h < len(w.hidden) && int(w.hidden[h])-h <= w.from+int(r) {
 			h++
 		}
 		c.near = append(c.near, r+uint16(h-first))
@@ -693,13 +689,12 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	return nil
 }
 
-// pickAdded copies the rows in c.rows of those that were added: out is written again.
-func (w *window) pickAdded(col int, out *vector.Vector) error {
+// lend prepares out for a copy of rows that were added, since it is written again, and returns all of these.
+func (w *window) lend(col int, out *vector.Vector) (_ *slot, added *vector.Vector) {
 	c := w.columnar
 	s := &c.slots[col]
 	if !s.lent {
 		s.spare, s.lent = *out, true
 	}
-	*out = *s.picked.GatherAll(w.source.changes.added[c.scan.spec.Columns[col]], c.rows)
-	return nil
+	return s, w.source.changes.added[c.scan.spec.Columns[col]]
 }

@@ -39,7 +39,7 @@ func TestRemove(t *testing.T) {
 			continue
 		}
 		for _, v := range b.Cols {
-			v.Remove(gone)
+			v.Remove(0, gone)
 		}
 		b.Len -= len(gone)
 		require.NoError(t, vector.Verify(b))

@@ -214,6 +214,25 @@ func (s *Scratch) Slice(src *Vector, from, to int) *Vector {
 	return v
 }
 
+// Copy is Slice, but shares no more than Select does.
+func (s *Scratch) Copy(src *Vector, from, to int) *Vector {
+	v := s.Slice(src, from, to)
+	if v.Form != Const {
+		v.Codes, v.Spans = own(&s.own.Codes, v.Codes), own(&s.own.Spans, v.Spans)
+		v.I32, v.I64, v.F64, v.W128 = own(&s.own.I32, v.I32), own(&s.own.I64, v.I64), own(&s.own.F64, v.F64), own(&s.own.W128, v.W128)
+	}
+	return v
+}
+
+// own returns a copy of values in the memory of buf.
+func own[T any](buf *[]T, values []T) []T {
+	if values == nil {
+		return nil
+	}
+	*buf = append((*buf)[:0], values...)
+	return *buf
+}
+
 // Flatten returns src in Form Flat: src itself when it is so. Rows that do not count
 // get anything.
 func (s *Scratch) Flatten(src *Vector, rows Rows) *Vector {
