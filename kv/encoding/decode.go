@@ -219,6 +219,9 @@ func (c *Chunk) codesFit() bool {
 	return true
 }
 
+// Kind returns that of the values.
+func (c *Chunk) Kind() vector.Kind { return c.kind }
+
 // Rows returns the number of rows.
 func (c *Chunk) Rows() int { return c.rows }
 

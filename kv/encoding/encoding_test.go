@@ -183,9 +183,10 @@ func TestDecodeRows(t *testing.T) {
 	}
 }
 
-// Search finds the rows that a look at all of them finds.
+// Search finds the rows that a look at all of them finds, or their place.
 func TestSearch(t *testing.T) {
 	r := rand.New(rand.NewPCG(6, 6))
+	compare := func(a, b vector.Datum) int { return cmp.Or(cmp.Compare(a.I, b.I), strings.Compare(a.S, b.S)) }
 	for _, most := range []int64{1, 3, 200, 1 << 40} {
 		for _, text := range []bool{false, true} {
 			value := func() vector.Datum {
@@ -204,7 +205,7 @@ func TestSearch(t *testing.T) {
 				rows[i] = value()
 			}
 			from, to := 100, 900
-			slices.SortFunc(rows[from:to], func(a, b vector.Datum) int { return cmp.Or(cmp.Compare(a.I, b.I), strings.Compare(a.S, b.S)) })
+			slices.SortFunc(rows[from:to], compare)
 			b := vector.NewBuilder(kind)
 			for _, d := range rows {
 				require.NoError(t, b.AppendDatums([]vector.Datum{d}))
@@ -213,16 +214,23 @@ func TestSearch(t *testing.T) {
 			require.NoError(t, c.Open(Append(nil, b.Columns()[0]), true))
 			for range 100 {
 				d := value()
-				if r.IntN(2) == 0 {
+				switch r.IntN(3) {
+				case 0:
 					d = rows[from+r.IntN(to-from)]
+				case 1: // beside one that is there
+					if d.I += r.Int64N(3) - 1; text {
+						d = vector.StringDatum(d.S + "!")
+					}
 				}
-				first, end := c.Search(from, to, d)
-				if text && most == 1<<40 { // no dictionary
+				first, end, ok := c.Search(from, to, d)
+				require.Equal(t, !text || most < 1<<40, ok, "without a dictionary")
+				if !ok {
 					require.Equal(t, []int{from, to}, []int{first, end})
 					continue
 				}
 				for i := from; i < to; i++ {
-					require.Equal(t, rows[i] == d, i >= first && i < end, "row %d of [%d, %d)", i, first, end)
+					order := compare(rows[i], d)
+					require.True(t, order < 0 == (i < first) && order > 0 == (i >= end), "row %d of [%d, %d)", i, first, end)
 				}
 			}
 		}

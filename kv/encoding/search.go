@@ -1,6 +1,7 @@
 package encoding
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -9,45 +10,43 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// Search returns which of rows [from, to), whose values do not decrease, are equal to d: all
-// of [from, to) where that cannot be told without decoding them. It is for integers and text.
-func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int) {
-	if c.nulls != nil {
-		return from, to
-	}
-	var less func(i int, orEqual bool) bool
-	switch c.encoding {
-	case constant:
-		if c.least == d.I {
-			return from, to
-		}
-		return from, from
-	case integers, ramp:
-		less = func(i int, orEqual bool) bool {
-			v := c.ints.at(i)
-			if c.encoding == ramp {
-				v += uint64(i)
-			}
-			x := c.least + c.step*int64(v)
-			return x < d.I || orEqual && x == d.I
-		}
-	case dict:
+// Search returns which of rows [from, to), whose values do not decrease, are equal to d; if none is, first and end are
+// where it would be. It is for integers and text without NULLs: else ok is false, and it returns all rows.
+func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int, ok bool) {
+	var compare func(row int) int
+	switch {
+	case c.nulls != nil:
+		return from, to, false
+	case c.encoding == constant:
+		compare = func(int) int { return cmp.Compare(c.least, d.I) }
+	case c.encoding == integers:
+		compare = func(row int) int { return cmp.Compare(c.least+c.step*int64(c.ints.at(row)), d.I) }
+	case c.encoding == ramp:
+		compare = func(row int) int { return cmp.Compare(c.least+c.step*(int64(c.ints.at(row))+int64(row)), d.I) }
+	case c.encoding == dict:
 		values := c.dict.Values
 		code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= d.S })
+		twice := 2 * code // or between two codes
 		if code == values.Len || string(values.Bytes(code)) != d.S {
-			return from, from
+			twice--
 		}
-		less = func(i int, orEqual bool) bool {
-			v := int(c.ints.at(i))
-			return v < code || orEqual && v == code
-		}
+		compare = func(row int) int { return 2*int(c.ints.at(row)) - twice }
 	default:
-		return from, to
+		return from, to, false
 	}
-	n := to - from
-	first = from + sort.Search(n, func(i int) bool { return !less(from+i, false) })
-	end = first + sort.Search(to-first, func(i int) bool { return !less(first+i, true) })
-	return first, end
+	for from < to { // one search serves both ends until it meets the value
+		mid := (from + to) / 2
+		switch order := compare(mid); {
+		case order < 0:
+			from = mid + 1
+		case order > 0:
+			to = mid
+		default:
+			first = from + sort.Search(mid-from, func(i int) bool { return compare(from+i) == 0 })
+			return first, mid + 1 + sort.Search(to-mid-1, func(i int) bool { return compare(mid+1+i) > 0 }), true
+		}
+	}
+	return from, from, true
 }
 
 // at returns value i.

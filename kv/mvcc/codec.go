@@ -44,6 +44,7 @@ type Codec struct {
 	fixedAt, varsAt []int
 
 	encoders sync.Pool // that were released
+	packed   sync.Pool // of Scanners that were closed
 }
 
 // keyColumn is one column of the row key.

@@ -30,18 +30,44 @@ type packed struct {
 	changed [][]byte
 }
 
-func (p *packed) close() error { return p.parts.Close() }
+// openParts makes s.parts, in the memory of an earlier Scanner if there is one: to get that takes longer than to find a row.
+func (s *Scanner) openParts() error {
+	if s.parts != nil {
+		return nil
+	}
+	p, ok := s.codec.packed.Get().(*packed)
+	if !ok {
+		p = &packed{parts: new(Parts)}
+	}
+	// The iterator over versions is older: what becomes a part meanwhile is in one of them.
+	if err := p.parts.open(s.reader, s.at); err != nil {
+		return err
+	}
+	s.parts = p
+	return nil
+}
+
+func (s *Scanner) closeParts() error {
+	p := s.parts
+	if p == nil {
+		return nil
+	}
+	err := p.parts.Close()
+	if s.parts, s.packed, s.overlay = nil, nil, nil; p.u.ws.Len() <= keptBytes {
+		*p = packed{parts: p.parts, u: p.u}
+		s.codec.packed.Put(p)
+	}
+	return err
+}
+
+// keptBytes bounds the rows that a Scanner has unpacked last when it leaves its memory to the next.
+const keptBytes = 64 << 10
 
 // seekParts begins a range if it has parts; an error is reported by the next call.
 func (s *Scanner) seekParts(from, to []byte, o *Overlay) bool {
-	if s.parts == nil {
-		// The iterator over versions is older: what becomes a part meanwhile is in one of them.
-		parts, err := partsBeside(s.reader, s.at)
-		if err != nil {
-			s.fail(err)
-			return true
-		}
-		s.parts = &packed{parts: parts}
+	if err := s.openParts(); err != nil {
+		s.fail(err)
+		return true
 	}
 	p := s.parts
 	p.parts.Seek(from, to)
@@ -151,13 +177,9 @@ func (s *Scanner) seekPacked(key []byte) {
 	if ok, err := s.nextRow(); ok || err != nil {
 		return // Fill meets either
 	}
-	if s.parts == nil {
-		parts, err := partsBeside(s.reader, s.at)
-		if err != nil {
-			s.fail(err)
-			return
-		}
-		s.parts = &packed{parts: parts}
+	if err := s.openParts(); err != nil {
+		s.fail(err)
+		return
 	}
 	part, row, err := s.parts.parts.Find(key)
 	if err != nil {

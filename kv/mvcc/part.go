@@ -342,6 +342,7 @@ type unpacker struct {
 	ordinals []int
 	enc      *Encoder
 	cols     []vector.Vector
+	batch    []*vector.Vector
 	ids      []uint64
 	rows     []uint16
 	ws       WriteSet
@@ -364,14 +365,14 @@ func (u *unpacker) unpack(c *Codec, p *Part, from, to int) ([]OverlayEntry, erro
 		u.enc, u.cols = NewEncoder(older), make([]vector.Vector, len(ordinals))
 	}
 	n := to - from
-	b := vector.Batch{Len: n}
+	b := vector.Batch{Len: n, Cols: u.batch[:0]}
 	for i, o := range u.ordinals {
 		if err := p.Decode(c, o, from, to, &u.cols[i]); err != nil {
 			return nil, err
 		}
 		b.Cols = append(b.Cols, &u.cols[i])
 	}
-	u.ids, u.rows = u.ids[:0], u.rows[:0]
+	u.batch, u.ids, u.rows = b.Cols, u.ids[:0], u.rows[:0]
 	for i := range n {
 		u.rows = append(u.rows, uint16(i))
 		if c.rowID {
@@ -422,8 +423,8 @@ type Parts struct {
 	valid  bool
 	part   Part
 	key    []byte
-	// segments is nil before a sealed part was met.
-	segments *segments
+	// segments is opened when a sealed part is met.
+	segments segments
 	// after is, in a range that begins within a shard, where it does: parts before it do not count.
 	after []byte
 
@@ -455,8 +456,15 @@ func NewParts(r store.Reader, at schema.Timestamp) (*Parts, error) {
 
 // partsBeside returns a reader of parts for who reads versions by an iterator that is older.
 func partsBeside(r store.Reader, at schema.Timestamp) (*Parts, error) {
+	p := new(Parts)
+	return p, p.open(r, at)
+}
+
+// open is partsBeside in the memory of p, which is new or closed.
+func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
 	it, err := r.NewIter(nil)
-	return &Parts{reader: r, it: it, at: at}, err
+	p.reader, p.it, p.at, p.valid, p.shard, p.after, p.part.rows = r, it, at, false, p.shard[:0], nil, 0
+	return err
 }
 
 // Close releases the reader.
@@ -589,12 +597,10 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 		}
 		return true, p.part.Load(v)
 	}
-	if p.segments == nil {
-		if p.segments, err = segmentsOf(p.reader, p.it); err != nil {
-			return false, err
-		}
+	if err := p.segments.open(p.reader, p.it); err != nil {
+		return false, err
 	}
-	return true, p.part.loadSealed(p.segments, v)
+	return true, p.part.loadSealed(&p.segments, v)
 }
 
 // Find returns the part that has the row with a locator, and the row's number in it; nil if

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -82,13 +83,13 @@ type keyedRows struct {
 	ends   []uint32
 	finds  int
 	key    []byte // made last
+	text   []byte // of a column of the key that was looked for last
 	value  vector.Vector
 	memory []byte // for Last of a sealed part
 }
 
-// findsMost is how many rows of a part are found by making the keys that a search meets; then
-// it is worth to make all.
-const findsMost = 64
+// findsMost is how many rows of a part are found in its columns; then it is worth to make the keys of all.
+const findsMost = 256
 
 // load takes what is said of the key at the front of b, which it aliases, and returns how many
 // bytes that takes; 0 when there is no such thing.
@@ -137,12 +138,11 @@ func (p *Part) decodeKey(id schema.ColumnID, from, to int, out *vector.Vector) e
 	if r := &p.sealed; r.segments != nil {
 		return r.segments.decode(r, id, anyKind, r.first+from, r.first+to, out)
 	}
-	chunk, err := p.column(id)
-	if chunk == nil {
-		return errors.Join(&CorruptError{0, "part without a column of the key"}, err)
+	chunk, _, err := p.keyChunk(id, from)
+	if err == nil {
+		chunk.Decode(from, to, out)
 	}
-	chunk.Decode(from, to, out)
-	return nil
+	return err
 }
 
 // allKeys makes the keys of all rows.
@@ -207,7 +207,10 @@ func (p *Part) lower(key []byte) (row int, equal bool, err error) {
 			return 0, false, err
 		}
 	}
-	lo, hi := 0, p.rows
+	lo, hi, err := p.narrow(key)
+	if err != nil {
+		return 0, false, err
+	}
 	for lo < hi {
 		mid := (lo + hi) / 2
 		at, err := p.rowKey(mid, key)
@@ -224,4 +227,59 @@ func (p *Part) lower(key []byte) (row int, equal bool, err error) {
 		}
 	}
 	return lo, false, nil
+}
+
+// narrow returns rows before which all keys are below one, and behind which all are above it. It searches the
+// columns as they are packed, one after the other, as far as they allow that.
+func (p *Part) narrow(key []byte) (from, to int, err error) {
+	k, to := &p.keyed, p.rows
+	for i := 0; i < len(k.Columns) && len(k.ends) == 0 && from < to; i++ {
+		below, equal := 0, 0
+		var rest []byte
+		for at := from; at < to; { // the rows of a sealed part may lie in several chunks
+			chunk, shift, err := p.keyChunk(k.Columns[i], at)
+			if err != nil {
+				return 0, 0, err
+			}
+			var d vector.Datum
+			ok := false
+			switch kind := chunk.Kind(); {
+			case kind == vector.Int32 && len(key) >= 4:
+				d.I, rest, ok = int64(keys.Int32(key)), key[4:], true
+			case kind == vector.Int64 && len(key) >= 8:
+				d.I, rest, ok = keys.Int64(key), key[8:], true
+			case kind == vector.Bytes:
+				k.text, rest, ok = keys.AppendDecodedBytes(k.text[:0], key)
+				d.S = string(k.text)
+			}
+			if !ok {
+				return from, to, nil
+			}
+			end := min(to+shift, chunk.Rows())
+			first, behind, ok := chunk.Search(at+shift, end, d)
+			if !ok {
+				return from, to, nil
+			}
+			below, equal, at = below+first-at-shift, equal+behind-first, end-shift
+		}
+		from, to, key = from+below, from+below+equal, rest
+	}
+	return from, to, nil
+}
+
+// keyChunk returns the chunk that has a row of a column of the key, and by how much the numbers of its rows are greater.
+func (p *Part) keyChunk(id schema.ColumnID, row int) (_ *encoding.Chunk, shift int, err error) {
+	if r := &p.sealed; r.segments != nil {
+		group, first := r.segments.near.Group(r.header, r.first+row)
+		c, err := r.segments.chunk(r, id, group)
+		if err != nil {
+			return nil, 0, err
+		}
+		return &c.Chunk, r.first - first, nil
+	}
+	chunk, err := p.column(id)
+	if chunk == nil {
+		return nil, 0, errors.Join(&CorruptError{0, "part without a column of the key"}, err)
+	}
+	return chunk, 0, nil
 }

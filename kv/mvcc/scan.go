@@ -58,12 +58,7 @@ func NewScanner(r store.Reader, c *Codec, at schema.Timestamp, keys bool) (*Scan
 func (s *Scanner) StepOver(gaps *Gaps) { s.gaps = gaps }
 
 // Close releases the Scanner.
-func (s *Scanner) Close() error {
-	if s.parts != nil {
-		return errors.Join(s.parts.close(), s.it.Close())
-	}
-	return s.it.Close()
-}
+func (s *Scanner) Close() error { return errors.Join(s.closeParts(), s.it.Close()) }
 
 // Seek begins the half-open range [from, to) of store keys, which end as bounds do
 // (keys.Bounds). The entries of an overlay, which may be nil, lie inside it; they

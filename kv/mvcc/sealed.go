@@ -295,20 +295,30 @@ func (p *Part) decodeSealed(col schema.ColumnID, kind vector.Kind, from, to int,
 	return nil
 }
 
+// close leaves s its memory, and the chunks: they are those of their headers for ever.
 func (s *segments) close() error {
-	if s == nil {
+	r := s.reader
+	if r == nil {
 		return nil
 	}
-	return s.reader.Close()
+	s.reader, s.header = nil, nil
+	clear(s.headers)
+	return r.Close()
 }
 
-// segmentsOf returns what reads segments as it sees the store.
-func segmentsOf(r store.Reader, it *store.Iterator) (*segments, error) {
+// open makes s read segments as it sees the store, unless it does.
+func (s *segments) open(r store.Reader, it *store.Iterator) error {
+	if s.reader != nil {
+		return nil
+	}
 	c, err := store.CloneIter(it)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &segments{reader: segment.ReaderOf(c), cache: segment.CacheOf(r), headers: map[segment.ID]*segment.Header{}}, nil
+	if s.reader, s.cache = segment.ReaderOf(c), segment.CacheOf(r); s.headers == nil {
+		s.headers = map[segment.ID]*segment.Header{}
+	}
+	return nil
 }
 
 // find moves to a shard of a segment.

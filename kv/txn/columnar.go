@@ -463,7 +463,7 @@ func (c *columnar) search(src *source, w *window, start, n int) (int, error) {
 		return 0, err
 	}
 	end := min(src.at+n, src.shard.end(src.header))
-	first, last := ch.Search(src.at-start, end-start, *c.scan.spec.Lead)
+	first, last, _ := ch.Search(src.at-start, end-start, *c.scan.spec.Lead)
 	if first == last {
 		src.at = end
 		return 0, nil
