@@ -32,8 +32,7 @@ type Chunk struct {
 	starts    []uint32
 	temp      []int64
 	words     []uint64
-	sums      sums     // of DecodeSums
-	heads     []uint16 // of DecodeRuns
+	sums      sums // of DecodeSums
 }
 
 // Open makes c the view of the chunk at the front of b, whose bytes must not change
@@ -43,7 +42,7 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 && b[2] != 2 {
 		return ErrCorrupt
 	}
-	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums, heads: c.heads}
+	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}
 	rows, payload := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[16:])
 	c.least, c.step = int64(binary.LittleEndian.Uint64(b[24:])), int64(binary.LittleEndian.Uint64(b[32:]))
 	exponents := byte(vector.FloatScale)
@@ -81,9 +80,9 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 
 // Share makes c the view that of is, which must not be opened anew. Both may decode at once.
 func (c *Chunk) Share(of *Chunk) {
-	temp, words, sums, heads := c.temp, c.words, c.sums, c.heads
+	temp, words, sums := c.temp, c.words, c.sums
 	*c = *of
-	c.temp, c.words, c.sums, c.heads = temp, words, sums, heads
+	c.temp, c.words, c.sums = temp, words, sums
 }
 
 // Memory returns how many bytes a chunk takes beside those that it was opened on, about.
@@ -200,14 +199,15 @@ func (c *Chunk) newDict(b []byte, values, size int) int {
 func (c *Chunk) codesFit() bool {
 	var codes [blockLen]uint32
 	most := uint32(c.dict.Values.Len)
-	for at := 0; at < c.rows; at += blockLen {
-		b := at / blockLen
-		if w := c.ints.widths[b]; w > 16 || c.ints.base(b)+1<<w-1 < uint64(most) {
-			if w <= 16 {
-				continue // no code of the block can be too large
-			}
+	p := &c.ints
+	for b, w := range p.widths {
+		if w > 16 {
 			return false
 		}
+		if base := p.base(b); base < uint64(most) && base+1<<(w&31) <= uint64(most) {
+			continue // no code of the block can be too large
+		}
+		at := b * blockLen
 		n := min(blockLen, c.rows-at)
 		unpack(&c.ints, codes[:n], at, 0, 1, 0)
 		for _, x := range codes[:n] {
@@ -284,12 +284,9 @@ const sparse = 16
 // was, when decoding all rows between the first and the last costs less.
 func (c *Chunk) DecodeRows(from int, rows []uint16, out *vector.Vector) (ok bool) {
 	n := len(rows)
-	return n > 0 && sparse*n <= int(rows[n-1]-rows[0]) && c.nulls == nil && c.pickRows(from, rows, out)
-}
-
-// pickRows is DecodeRows whatever it costs, of a chunk without NULLs; ok is false when it has no packed values.
-func (c *Chunk) pickRows(from int, rows []uint16, out *vector.Vector) (ok bool) {
-	n := len(rows)
+	if n == 0 || sparse*n > int(rows[n-1]-rows[0]) || c.nulls != nil {
+		return false
+	}
 	v := vector.Vector{
 		Kind: c.kind, Len: n, Bits: out.Bits, I32: out.I32, I64: out.I64, F64: out.F64, W128: out.W128,
 		Spans: out.Spans, Codes: out.Codes,
