@@ -428,15 +428,29 @@ type Parts struct {
 	// after is, in a range that begins within a shard, where it does: parts before it do not count.
 	after []byte
 
-	// Of Find: the shard that was looked at last, as a prefix of row keys, and whether it has parts.
-	shard []byte
-	packs bool
+	// Of Find: the group that it is bounded to, as a prefix of row keys, and stretches of shards without parts.
+	group []byte
+	bare  []bare
 
 	versions *store.Iterator // nil for who only uses Find, Seek and Next
 	// What is known of versions: the first at or behind the bound looked is the one under the
 	// iterator, or there is none before the bound until.
 	looked, until []byte
 	more          bool
+}
+
+// bare are the shards of a group between two, both left out, as keys.AppendShard has them.
+type bare struct {
+	group         [kindOffset]byte
+	after, before [keys.ShardLen]byte
+}
+
+// bareMost bounds the stretches that a reader knows: a table without parts has one in each group.
+const bareMost = 16
+
+func (b *bare) has(locator []byte) bool {
+	shard := locator[kindOffset+1 : keys.RowOffset]
+	return b.group == [kindOffset]byte(locator) && string(b.after[:]) < string(shard) && string(shard) < string(b.before[:])
 }
 
 // NewParts returns a reader of parts over r. The caller closes it before r.
@@ -463,7 +477,8 @@ func partsBeside(r store.Reader, at schema.Timestamp) (*Parts, error) {
 // open is partsBeside in the memory of p, which is new or closed.
 func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
 	it, err := r.NewIter(nil)
-	p.reader, p.it, p.at, p.valid, p.shard, p.after, p.part.rows = r, it, at, false, p.shard[:0], nil, 0
+	p.reader, p.it, p.at, p.valid, p.after = r, it, at, false, nil
+	p.group, p.bare = p.group[:0], p.bare[:0]
 	return err
 }
 
@@ -539,7 +554,7 @@ func PartBound(b []byte) []byte {
 // bounds do. Where it begins within a shard, the first part may have rows before it, and the last
 // one rows behind it.
 func (p *Parts) Seek(from, to []byte) {
-	p.shard, p.after = nil, nil
+	p.group, p.after = p.group[:0], nil
 	lower := PartBound(from)
 	if len(from) <= keys.RowOffset+1 {
 		p.it.SetBounds(lower, PartBound(to))
@@ -607,40 +622,55 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 // there is none. Both are valid until the next call.
 func (p *Parts) Find(locator []byte) (*Part, int, error) {
 	q := &p.part
-	prefix, key := locator[:keys.RowOffset], locator[keys.RowOffset:]
-	if !bytes.Equal(p.shard, prefix) {
-		if q.rows = 0; len(p.shard) == 0 || !bytes.Equal(p.shard[:kindOffset], prefix[:kindOffset]) {
-			p.it.SetBounds(keys.Bounds(PartBound(prefix[:kindOffset+1])))
-		}
-		p.shard, p.packs = append(p.shard[:0], prefix...), true // until that is looked for
-	}
-	if !p.packs {
+	if slices.ContainsFunc(p.bare, func(b bare) bool { return b.has(locator) }) {
 		return nil, 0, nil
+	}
+	if !bytes.Equal(p.group, locator[:kindOffset+1]) {
+		q.rows, p.group = 0, append(p.group[:0], locator[:kindOffset+1]...)
+		p.it.SetBounds(keys.Bounds(PartBound(p.group)))
 	}
 	if q.rows == 0 || bytes.Compare(locator, q.Locator) < 0 || bytes.Compare(locator, q.last()) > 0 {
 		q.rows = 0
 		// Parts do not overlap: no other than the last that begins at or before the row can have it.
 		p.key = keys.AppendAfter(p.key[:0], locator)
 		p.key[kindOffset] = byte(keys.KindPart)
-		if !p.it.SeekLT(p.key) || !p.inShard() {
-			p.key = append(p.key[:0], prefix...)
-			p.key[kindOffset] = byte(keys.KindPart)
-			p.packs = p.it.SeekGE(keys.AppendEnd(p.key)) && p.inShard()
-			return nil, 0, p.it.Error()
+		if !p.it.SeekLT(p.key) || !bytes.Equal(p.shardAt(), locator[kindOffset+1:keys.RowOffset]) {
+			return nil, 0, p.noteBare(locator)
 		}
 		if ok, err := p.load(false); !ok || err != nil {
 			q.rows = 0
 			return nil, 0, err
 		}
 	}
-	row, ok, err := q.lower(key)
+	row, ok, err := q.lower(locator[keys.RowOffset:])
 	if !ok || err != nil {
 		return nil, 0, err
 	}
 	return q, row, nil
 }
 
-// inShard reports whether the part under the iterator is of the shard that Find looks at.
-func (p *Parts) inShard() bool {
-	return bytes.Equal(p.it.Key()[kindOffset+1:keys.RowOffset], p.shard[kindOffset+1:])
+// shardAt returns the shard of the part under the iterator.
+func (p *Parts) shardAt() []byte { return p.it.Key()[kindOffset+1 : keys.RowOffset] }
+
+// noteBare remembers the shards behind the part under the iterator, if there is one, and before the next, when the
+// shard of a locator is among them.
+func (p *Parts) noteBare(locator []byte) error {
+	if err := p.it.Error(); err != nil {
+		return err
+	}
+	b := bare{group: [kindOffset]byte(locator)}
+	if p.it.Valid() {
+		copy(b.after[:], p.shardAt())
+	}
+	if vector.Fill(b.before[:], 0xff); p.it.SeekGE(p.key) {
+		copy(b.before[:], p.shardAt())
+	}
+	if err := p.it.Error(); err != nil || !b.has(locator) {
+		return err
+	}
+	if len(p.bare) == bareMost {
+		p.bare = p.bare[:0]
+	}
+	p.bare = append(p.bare, b)
+	return nil
 }

@@ -113,6 +113,9 @@ func (t *lockTable) hash(w *mvcc.Write) uint64 {
 func (t *lockTable) take(o *owner, w *waiter) (blocked uint64, ok bool) {
 	held := false
 	for _, h := range o.hashes {
+		if len(t.queues) == 0 && t.holders[h] == nil {
+			continue
+		}
 		if !t.free(o, h, w) {
 			return h, false
 		}

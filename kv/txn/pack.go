@@ -139,21 +139,24 @@ type packer struct {
 	// ids (M4 of package mvcc).
 	horizon schema.Timestamp
 
-	codec *mvcc.Codec
-	rows  *mvcc.Scanner
-	m     mvcc.Morsel
-	enc   *mvcc.Encoder // of values with so many columns, which are those of the table with ordinals
-	count int
-	order []int
-	cols  []vector.Vector
-	ids   []uint64
-	sel   []uint16
+	codec  *mvcc.Codec
+	rows   *mvcc.Scanner
+	m      *mvcc.Morsel // of morsel, which is the DB's
+	morsel *Morsel
+	enc    *mvcc.Encoder // of values with so many columns, which are those of the table with ordinals
+	count  int
+	order  []int
+	cols   []vector.Vector
+	ids    []uint64
+	sel    []uint16
 }
 
 // newPacker returns a packer of shards of a table, nil when there is no such table any more. It writes
 // beside the state that the pass has begun with: another has other shards in its segments.
 func (s *sealer) newPacker(ctx context.Context, g *replica.Group, table schema.TableID) (p *packer, err error) {
 	p = &packer{txn: s.db.Begin(ReadCommitted), group: g, local: s.state[g.ID()]}
+	p.morsel = s.db.morsels.Get().(*Morsel)
+	p.m = &p.morsel.rows
 	ok := false
 	defer func() {
 		if !ok {
@@ -197,6 +200,8 @@ func (p *packer) close(ctx context.Context) (err error) {
 	if p.snap != nil {
 		err = errors.Join(err, p.snap.Close())
 	}
+	p.m.Reset()
+	p.txn.db.morsels.Put(p.morsel)
 	_ = p.txn.Rollback(context.WithoutCancel(ctx)) // it has written nothing
 	return err
 }
@@ -246,9 +251,9 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err e
 	for more, whole := true, true; more; {
 		p.m.Reset()
 		if size < packBytes {
-			more, err = p.rows.Fill(&p.m)
+			more, err = p.rows.Fill(p.m)
 		} else { // an old part goes as a whole
-			more, err = p.rows.FillPart(&p.m)
+			more, err = p.rows.FillPart(p.m)
 		}
 		if err != nil || p.rows.Stubs() {
 			return -1, err
