@@ -48,6 +48,7 @@ type env struct {
 	db      *DB
 	tables  int
 	groups  int
+	locks   int           // replica.Options.LocksMax
 	syncs   sync.RWMutex  // while it is locked, nothing is synced
 	still   atomic.Int64  // the time at which the oracle's clock stands, 0 while it goes
 	ending  atomic.Bool   // TestCrash closes the metadata
@@ -99,7 +100,7 @@ func (e *env) start() {
 	for _, g := range e.cluster.View().Groups() {
 		groups = append(groups, g.ID)
 	}
-	e.host, err = replica.Open(replica.Options{Log: e.log, Data: e.data, Node: e.cluster.Node(), Epoch: e.cluster.Epoch(), Groups: groups, DeadlockTimeout: 50 * time.Millisecond})
+	e.host, err = replica.Open(replica.Options{Log: e.log, Data: e.data, Node: e.cluster.Node(), Epoch: e.cluster.Epoch(), Groups: groups, LocksMax: e.locks, DeadlockTimeout: 50 * time.Millisecond})
 	require.NoError(e.t, err)
 	e.oracle = tso.New(e.host.Group(schema.SystemGroup), e.now)
 	e.host.SetOracle(e.oracle)

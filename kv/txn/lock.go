@@ -190,16 +190,15 @@ func (t *Txn) Unlocked() bool { return t.unlocked }
 func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength) (ok bool, err error) {
 	k := locker{w: w, strength: s}
 	var at located
-	for _, row := range rows {
-		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
-			return false, err
-		}
-		if err := k.add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {
-			return false, w.t.optional(err)
+	for i := 0; i < len(rows) && err == nil; i++ {
+		if at, err = w.locate(locators.Bytes(int(rows[i])), &at); err == nil {
+			err = k.add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey)
 		}
 	}
-	err = w.t.optional(k.flush(ctx))
-	return !w.t.outdated, err
+	if err == nil {
+		err = k.flush(ctx)
+	}
+	return !w.t.outdated, w.t.optional(err)
 }
 
 // lockKey locks the key of a write that somebody else's insert may want, if the

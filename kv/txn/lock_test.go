@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -381,5 +382,59 @@ func TestSameUpdateTwice(t *testing.T) {
 			}
 			require.NoError(t, second.Rollback(bg))
 		}
+	}
+}
+
+// Rows for which there are no more locks are written all the same, and a duplicate among them is one.
+func TestWritesWithoutLocks(t *testing.T) {
+	e := newEnv(t, nil)
+	e.stop()
+	e.locks = 2
+	e.start()
+	var rows []row
+	for i := range int64(60) {
+		rows = append(rows, row{i/5*1e9 + i, i, "a", i}) // five in a slice, and these in all groups
+	}
+	changed := func(change func(*row)) []row {
+		all := slices.Clone(rows)
+		for i := range all {
+			change(&all[i])
+		}
+		return all
+	}
+	for _, c := range []struct {
+		name  string
+		early bool
+		to    []row // nil: they are deleted
+		err   error
+	}{
+		{"delete", true, nil, nil},
+		{"update", true, changed(func(r *row) { r.v++ }), nil},
+		{"duplicate", false, changed(func(r *row) { r.id = 100 }), ErrDuplicateKey},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			tbl := e.table(func(s *schema.Table) { s.Key = []int{1} })
+			e.insert(tbl, rows...)
+			tx := e.begin(ReadCommitted)
+			tx.Early = c.early
+			old := scan(t, tx, Spec{Table: tbl})
+			var err error
+			if c.to == nil {
+				err = tx.Delete(bg, tbl, locatorsOf(old), vector.Rows{N: len(old)}, nil)
+			} else {
+				var to []row
+				for _, f := range old {
+					to = append(to, c.to[f.id])
+				}
+				err = tx.Update(bg, tbl, locatorsOf(old), batchOf(to), nil)
+			}
+			require.True(t, tx.Unlocked())
+			require.ErrorIs(t, err, c.err)
+			require.ErrorIs(t, tx.Commit(bg), c.err)
+			if c.err != nil {
+				c.to = rows
+			}
+			require.ElementsMatch(t, c.to, e.all(tbl))
+		})
 	}
 }
