@@ -132,7 +132,8 @@ func (e *Encoder) payload(dst []byte) []byte {
 	e.vals = slices.Grow(e.vals[:0], v.Len)[:v.Len]
 	if v.Form == vector.Scaled {
 		e.exponent = v.Exp
-		if copy(e.vals, v.I64); v.Kind == vector.Float64 {
+		copy(e.vals, v.I64)
+		if v.Kind == vector.Float64 {
 			return e.integers(dst, decimal)
 		}
 		return e.integers(dst, scaled)

@@ -219,7 +219,7 @@ func (c *Chunk) codesFit() bool {
 	return true
 }
 
-// Kind returns that of the values.
+// Kind returns the kind of its vectors.
 func (c *Chunk) Kind() vector.Kind { return c.kind }
 
 // Rows returns the number of rows.

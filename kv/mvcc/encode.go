@@ -230,6 +230,7 @@ func (e *Encoder) Fit(rows []uint16, room int) (n, size int) {
 }
 
 // FitPart returns how many of the rows, from the first on, a part may have whose values take room bytes at most.
+// The headers of its columns come on top.
 func (e *Encoder) FitPart(rows []uint16, room int) int {
 	rows = rows[:min(len(rows), PartRows)]
 	fixed := RowIDLen + e.codec.fixedAt[len(e.codec.stored)] + 4*e.codec.varsAt[len(e.codec.stored)] + len(e.cols)/8

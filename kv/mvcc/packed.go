@@ -53,15 +53,17 @@ func (s *Scanner) closeParts() error {
 		return nil
 	}
 	err := p.parts.Close()
-	if s.parts, s.packed, s.overlay = nil, nil, nil; p.u.ws.Len() <= keptBytes {
-		*p = packed{parts: p.parts, u: p.u}
+	s.parts, s.packed, s.overlay = nil, nil, nil
+	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.sorted) <= keptBytes {
+		*p = packed{parts: q, u: p.u}
 		s.codec.packed.Put(p)
 	}
 	return err
 }
 
-// keptBytes bounds the rows that a Scanner has unpacked last when it leaves its memory to the next.
-const keptBytes = 64 << 10
+// keptBytes bounds, about, the memory that a Scanner leaves to the next; numberedBytes is what it has for each of
+// the scattered rows of a shard.
+const keptBytes, numberedBytes = 512 << 10, 40
 
 // seekParts begins a range if it has parts; an error is reported by the next call.
 func (s *Scanner) seekParts(from, to []byte, o *Overlay) bool {

@@ -662,7 +662,8 @@ func (p *Parts) noteBare(locator []byte) error {
 	if p.it.Valid() {
 		copy(b.after[:], p.shardAt())
 	}
-	if vector.Fill(b.before[:], 0xff); p.it.SeekGE(p.key) {
+	vector.Fill(b.before[:], 0xff)
+	if p.it.SeekGE(p.key) {
 		copy(b.before[:], p.shardAt())
 	}
 	if err := p.it.Error(); err != nil || !b.has(locator) {

@@ -295,7 +295,7 @@ func (p *Part) decodeSealed(col schema.ColumnID, kind vector.Kind, from, to int,
 	return nil
 }
 
-// close leaves s its memory, and the chunks: they are those of their headers for ever.
+// close leaves s its memory, but nothing of the cache's.
 func (s *segments) close() error {
 	r := s.reader
 	if r == nil {
@@ -303,6 +303,10 @@ func (s *segments) close() error {
 	}
 	s.reader, s.header = nil, nil
 	clear(s.headers)
+	for _, c := range s.chunks {
+		c.header = nil
+		c.Share(&encoding.Chunk{})
+	}
 	return r.Close()
 }
 
@@ -315,7 +319,8 @@ func (s *segments) open(r store.Reader, it *store.Iterator) error {
 	if err != nil {
 		return err
 	}
-	if s.reader, s.cache = segment.ReaderOf(c), segment.CacheOf(r); s.headers == nil {
+	s.reader, s.cache = segment.ReaderOf(c), segment.CacheOf(r)
+	if s.headers == nil {
 		s.headers = map[segment.ID]*segment.Header{}
 	}
 	return nil

@@ -173,7 +173,7 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	for _, s := range m.stretches(gone) {
+	for _, s := range m.spans(gone) {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
 			from, to := s.bounds(m.gid, kind)
 			if err := m.batch.DeleteRange(from, to, nil); err != nil {
@@ -193,18 +193,18 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	}, nil
 }
 
-// stretch is all shards of a group from the first to the last. Their keys are removed together: after each removed
+// span is all shards of a group from the first to the last. Their keys are removed together: after each removed
 // range the store sorts all that it has in memory anew, for its next reader.
-type stretch struct{ first, last schema.ShardID }
+type span struct{ first, last schema.ShardID }
 
-func (s stretch) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
+func (s span) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
 	from, _ = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.first))
 	_, to = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.last))
 	return from, to
 }
 
-// stretches returns the fewest that have these shards, which it sorts, and no others.
-func (m *machine) stretches(ids []schema.ShardID) (all []stretch) {
+// spans returns the fewest that have these shards, which it sorts, and no others.
+func (m *machine) spans(ids []schema.ShardID) (all []span) {
 	slices.SortFunc(ids, schema.ShardID.Compare)
 	begins := make([]bool, len(ids)+1)
 	if len(ids) > 1 {
@@ -216,7 +216,7 @@ func (m *machine) stretches(ids []schema.ShardID) (all []stretch) {
 	}
 	for i, id := range ids {
 		if i == 0 || begins[i] {
-			all = append(all, stretch{first: id})
+			all = append(all, span{first: id})
 		}
 		all[len(all)-1].last = id
 	}

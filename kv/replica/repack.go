@@ -339,7 +339,7 @@ func (m *machine) put(b *store.Batch, shards []*reshaped) (err error) {
 			return err
 		}
 	}
-	for _, s := range m.stretches(whole) {
+	for _, s := range m.spans(whole) {
 		from, to := s.bounds(m.gid, keys.KindRow)
 		if err := removeRows(b, it, from, to); err != nil {
 			return err

@@ -148,7 +148,7 @@ func TestOpenAndDrop(t *testing.T) {
 }
 
 // Shards whose rows go together leave those between them as they are.
-func TestStretches(t *testing.T) {
+func TestSpans(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	g, rows := n.g(1), make([]write, 2*singles)
@@ -176,7 +176,7 @@ func TestStretches(t *testing.T) {
 		}
 		return numbers
 	}
-	require.Equal(t, []stretch{{ids[1], ids[3]}, {ids[5], ids[5]}}, g.m.stretches([]schema.ShardID{ids[5], ids[2], ids[1], ids[3]}))
+	require.Equal(t, []span{{ids[1], ids[3]}, {ids[5], ids[5]}}, g.m.spans([]schema.ShardID{ids[5], ids[2], ids[1], ids[3]}))
 	last[3]-- // it has a newer commit
 	var x []Exchange
 	for _, i := range []int{1, 2, 3, 4, 6} {

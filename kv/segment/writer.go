@@ -20,7 +20,7 @@ const GroupRows = 16 << 10
 
 // groupBytes bounds the values of a row group, in memory: one of wide rows has fewer. The store copies
 // a chunk many times while it flushes and compacts.
-const groupBytes = 16 << 20
+const groupBytes = 12 << 20
 
 // ErrTooLarge is returned for more rows than row groups can be numbered.
 var ErrTooLarge = errors.New("segment: too many rows")
@@ -34,8 +34,7 @@ type Writer struct {
 	apply  Apply
 	id     ID
 	header Header
-	kinds  []vector.Kind // of its columns
-	number uint16        // of the next row group that it writes
+	number uint16 // of the next row group that it writes
 	old    *Header
 	// Of old: where it has the columns of the header, -1 for nowhere, and whether both have the same.
 	places []int
@@ -92,7 +91,6 @@ func NewWriter(s *store.Store, apply Apply, id ID, t *schema.Table) (*Writer, er
 	for _, o := range order {
 		w.header.Order = append(w.header.Order, t.Columns[o].ID)
 	}
-	w.kinds = kinds
 	w.rows, w.spare = vector.RecycledBuilder(kinds...), vector.RecycledBuilder(kinds...)
 	if w.old != nil {
 		w.same = len(w.old.Columns) == len(w.header.Columns)
@@ -125,7 +123,7 @@ func (w *Writer) removeLeft() error {
 	return w.apply(batch)
 }
 
-// Close releases the Writer.
+// Close releases the Writer, once.
 func (w *Writer) Close() error {
 	w.rows.Recycle()
 	w.spare.Recycle()
@@ -233,7 +231,7 @@ func (w *Writer) flushFull() error {
 			return err
 		}
 	}
-	if w.rows.Bytes() >= groupBytes {
+	if w.rows.Used() >= groupBytes {
 		return w.flush(w.rows.Len())
 	}
 	return nil
@@ -275,9 +273,6 @@ func (w *Writer) flush(n int) error {
 	w.rows, w.spare = w.spare, w.rows
 	w.rows.Reset()
 	full := w.spare
-	if full.Bytes() >= groupBytes { // its memory would end every later row group at once
-		w.spare = vector.NewBuilder(w.kinds...)
-	}
 	for ; n < full.Len(); n += vector.MaxRows {
 		if err := w.rows.Append(w.window.Slice(full.Columns(), n, min(n+vector.MaxRows, full.Len()))); err != nil {
 			return err

@@ -55,15 +55,13 @@ func (s *sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	if err != nil {
 		return false, false, err
 	}
-	if err := p.shards(ctx, due); err != nil {
-		return true, false, err
-	}
+	err = p.shards(ctx, due)
 	for _, x := range due {
 		if done = done && x.Done; x.Done {
 			s.packed[x.ID] = x.Last
 		}
 	}
-	return len(due) > 0, done, nil
+	return len(due) > 0, done, err
 }
 
 // worthPacking returns the shards that are to be packed now, as of their commits last; all is false when others
@@ -88,15 +86,11 @@ func (s *sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 			s.packed[id] = last[i]
 			continue
 		}
-		waits := last[i] > p.horizon
-		if !waits && s.db.opts.Room() != nil { // a segment would go on having the rows
-			if waits, err = mvcc.HasSealed(p.snap, p.group.ID(), id); err != nil {
-				return nil, false, err
-			}
+		if last[i] > p.horizon {
+			all = false
+			continue
 		}
-		if all = all && !waits; !waits {
-			due = append(due, replica.Exchange{ID: id, Last: last[i]})
-		}
+		due = append(due, replica.Exchange{ID: id, Last: last[i]})
 	}
 	return due, all, nil
 }
@@ -214,40 +208,45 @@ func (p *packer) shard(ctx context.Context, id schema.ShardID, last schema.Times
 }
 
 // shards packs shards as of their newest commits, small ones together. One is not done when it has had a newer
-// commit, or a first stub (spread.hasStubs).
-func (p *packer) shards(ctx context.Context, all []replica.Exchange) error {
-	for len(all) > 0 {
+// commit, or a first stub (spread.hasStubs). It ends at the first that fails.
+func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error) {
+	for len(all) > 0 && err == nil {
 		var small []replica.Exchange
 		var places []*replica.Exchange
-		for size := 0; len(all) > 0 && size < packBytes && len(small) < packShards; all = all[1:] {
-			x := all[0]
-			n, err := p.pack(ctx, &x)
-			if err != nil {
-				return err
+		for size := 0; len(all) > 0 && err == nil && size < packBytes && len(small) < packShards; all = all[1:] {
+			x := &all[0]
+			var whole *replica.Exchange
+			if whole, err = p.pack(ctx, x); whole == nil {
+				continue
 			}
-			if all[0].Done = x.Done; n >= 0 {
-				small, places, size = append(small, x), append(places, &all[0]), size+n
+			small, places = append(small, *whole), append(places, x)
+			for _, part := range whole.In {
+				size += len(part.Part)
 			}
 		}
-		if len(small) == 0 {
-			continue
-		}
-		if err := p.local.Exchange(ctx, small); err != nil {
-			return groupError(err)
+		if len(small) > 0 {
+			err = errors.Join(err, groupError(p.local.Exchange(ctx, small)))
 		}
 		for i, x := range places {
 			x.Done = small[i].Done
 		}
 	}
-	return nil
+	return err
 }
 
-// pack gives a small shard its parts and returns their bytes. For others it returns -1: they are packed at once,
-// stretch by stretch, or not at all.
-func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err error) {
+// pack returns what is to take the place of a small shard. A larger one it packs at once, range by range, and sets
+// x.Done when it has all of them.
+func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchange, error) {
+	if p.txn.db.opts.Room() != nil { // a segment would go on having the rows
+		if sealed, err := mvcc.HasSealed(p.snap, p.group.ID(), x.ID); sealed || err != nil {
+			return nil, err
+		}
+	}
 	from, end := keys.ShardBounds(p.group.ID(), x.ID)
 	p.rows.Seek(from, end, nil)
 	var parts []replica.Repacked
+	var err error
+	size := 0
 	for more, whole := true, true; more; {
 		p.m.Reset()
 		if size < packBytes {
@@ -256,7 +255,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err e
 			more, err = p.rows.FillPart(p.m)
 		}
 		if err != nil || p.rows.Stubs() {
-			return -1, err
+			return nil, err
 		}
 		n := p.m.Rows()
 		for i := 0; i < n; {
@@ -267,7 +266,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err e
 			}
 			part, err := p.part(from, i, count)
 			if err != nil {
-				return -1, err
+				return nil, err
 			}
 			parts, size = append(parts, part), size+len(part.Part)
 		}
@@ -275,20 +274,19 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (size int, err e
 			continue
 		}
 		if whole && !more {
-			x.In = parts
-			return size, nil
+			return &replica.Exchange{ID: x.ID, Last: x.Last, In: parts}, nil
 		}
 		to := end
 		if more {
 			to = keys.AppendAfter(nil, p.m.LocatorOf(n-1))
 		}
 		if ok, err := p.local.Repack(ctx, x.ID, x.Last, from, to, parts); !ok || err != nil {
-			return -1, groupError(err)
+			return nil, groupError(err)
 		}
 		from, parts, size, whole = to, nil, 0, false
 	}
 	x.Done = true
-	return -1, nil
+	return nil, nil
 }
 
 // part encodes rows [from, to) of the morsel, whose values have so many columns.

@@ -549,8 +549,7 @@ type sealBuffer struct {
 	rows   *vector.Builder // nil for other tables
 	order  []int           // columns
 	share  *store.Share    // has rows
-	most   int64           // bytes of it
-	kinds  []vector.Kind
+	most   int64           // bytes of their values
 	sorter sorter
 	sorted []uint32
 	// sortedAll says that the last shard is sorted as a whole: by its keys, or at once.
@@ -562,13 +561,11 @@ type sealBuffer struct {
 func (b *sealBuffer) sorts(t *schema.Table, data *store.Store) {
 	share, most := data.Share()
 	b.share, b.most, b.order = share, min(most, sortedBytes), t.OrderBy
+	var kinds []vector.Kind
 	for i := range t.Columns {
-		b.kinds = append(b.kinds, vector.KindOf(t.Columns[i].Type))
+		kinds = append(kinds, vector.KindOf(t.Columns[i].Type))
 	}
-	b.kinds = append(b.kinds, vector.Int64)
-	if b.rows = vector.RecycledBuilder(b.kinds...); b.rows.Bytes() >= b.most {
-		b.rows = vector.NewBuilder(b.kinds...)
-	}
+	b.rows = vector.RecycledBuilder(append(kinds, vector.Int64)...)
 }
 
 // release ends what sorts began.
@@ -583,13 +580,9 @@ func (b *sealBuffer) append() error {
 		return b.w.Append(&b.batch)
 	}
 	err := b.rows.Append(&b.batch)
-	size := b.rows.Bytes()
-	b.share.Hold(size)
-	if err == nil && (b.rows.Len() >= sortedRows || size >= b.most) {
+	b.share.Hold(b.rows.Bytes())
+	if err == nil && (b.rows.Len() >= sortedRows || b.rows.Used() >= b.most) {
 		err = b.flush()
-	}
-	if size >= b.most { // its memory would end every later batch at once
-		b.rows = vector.NewBuilder(b.kinds...)
 	}
 	return err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// sorter sorts rows by the columns that a table is ordered by. Nothing but speed depends on the
-// order: rows that are alike lie together, take less room and are found sooner. NULLs may lie
+// sorter sorts rows by the columns that a table is ordered by. Rows that are alike
+// then lie together, take less room, and are searched for where a segment says that they are sorted. NULLs may lie
 // anywhere. Its memory is used again.
 type sorter struct {
 	all         []uint64 // the keys of a column, by row

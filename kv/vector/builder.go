@@ -186,6 +186,15 @@ func (b *Builder) Bytes() int64 {
 	return n
 }
 
+// Used returns how much of Bytes the values of its rows take.
+func (b *Builder) Used() int64 {
+	n := 0
+	for _, v := range b.cols {
+		n += 4*(len(v.I32)+len(v.Codes)) + 8*(len(v.Bits)+len(v.I64)+len(v.F64)+len(v.Spans)) + 16*len(v.W128) + len(v.Arena)
+	}
+	return int64(n)
+}
+
 // Reset forgets the rows and keeps the memory.
 func (b *Builder) Reset() {
 	for i, v := range b.cols {

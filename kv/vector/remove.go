@@ -1,7 +1,8 @@
 package vector
 
 // Remove takes rows out of v, which owns the memory of its values; at most MaxRows rows are
-// left of it. rows are ascending and distinct, and call its first row first. It costs little when they are few: what lies
+// left of it. rows are ascending and distinct; row 0 of v has the number first
+// among them. It costs little when they are few: what lies
 // between them moves as a whole.
 func (v *Vector) Remove(first int, rows []uint16) {
 	if len(rows) == 0 {
