@@ -26,6 +26,9 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 	exact = true
 	s = Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
 	s.Sums, s.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
+	if n.OnePerRun {
+		s.Runs = append(s.Runs, n.FirstOf[0])
+	}
 	for _, b := range n.Bounds {
 		d, err := compute.Eval(q, b.Value)
 		if err != nil {

@@ -18,9 +18,10 @@ type firsts struct {
 	account *op.Account
 	ids     []uint32
 	sel     []uint16
-	seq     uint64 // the stretch that is being read, and
-	known   int    // how many keys were there before it
-	removed int64  // rows
+	one     []uint16 // of ofRuns
+	seq     uint64   // the stretch that is being read, and
+	known   int      // how many keys were there before it
+	removed int64    // rows
 	// spent is the dictionary of a single key whose values were all given before; fresh one
 	// that had others when there were so many keys.
 	spent, fresh *vector.Dictionary
@@ -82,6 +83,19 @@ func (f *firsts) choose(cols []*vector.Vector, rows vector.Rows, seq uint64) []u
 	}
 	f.removed += int64(rows.Count() - len(f.sel))
 	return f.sel
+}
+
+// ofRuns is onePerRun of all rows, where the ends of their runs are known.
+func (f *firsts) ofRuns(ends []uint16, last bool) []uint16 {
+	f.one = f.one[:0]
+	first := uint16(0)
+	for _, end := range ends {
+		if last {
+			first = end - 1
+		}
+		f.one, first = append(f.one, first), end
+	}
+	return f.one
 }
 
 // onePerRun leaves the last row of those that follow each other with one code, or the first.

@@ -387,6 +387,12 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 		if err := s.decode(r.first[:s.lead], from, to); err != nil {
 			return nil, err
 		}
+		if key := s.cols[r.first[0]]; key.Form == vector.Runs {
+			if r.cond == nil && s.source.sample == nil && s.morsel.Sorted() {
+				s.out.Sel = s.firsts.ofRuns(key.Ends, s.source.node.Order.Desc)
+			}
+			key.Unpack()
+		}
 		if s.out.Sel = s.firsts.choose(s.cols, s.out.Rows(), s.out.Seq); len(s.out.Sel) == 0 {
 			return nil, nil
 		}

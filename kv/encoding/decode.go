@@ -85,6 +85,9 @@ func (c *Chunk) Share(of *Chunk) {
 	c.temp, c.words, c.sums = temp, words, sums
 }
 
+// Spare returns a Chunk that is the view of nothing, with the memory that c decodes in and never hands out.
+func (c *Chunk) Spare() Chunk { return Chunk{temp: c.temp, sums: sums{totals: c.sums.totals}} }
+
 // Memory returns how many bytes a chunk takes beside those that it was opened on, about.
 func (c *Chunk) Memory() int {
 	n := 4 * (cap(c.ends) + cap(c.starts))

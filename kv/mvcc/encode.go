@@ -72,6 +72,14 @@ func (e *Encoder) Codec() *Codec { return e.codec }
 // must not change while its rows are appended. It honours no selection: the callers
 // of AppendWrites name rows.
 func (e *Encoder) Load(b *vector.Batch) {
+	e.LoadColumns(b)
+	e.loadNulls()
+	e.loadVars()
+	e.loadKeys(b)
+}
+
+// LoadColumns is Load for who wants nothing but AppendPart.
+func (e *Encoder) LoadColumns(b *vector.Batch) {
 	invariants.Check(len(b.Cols) == len(e.cols), "mvcc: %d columns for table %s of %d", len(b.Cols), e.codec.table.Name, len(e.cols))
 	e.rows = b.Len
 	for i, v := range b.Cols {
@@ -91,9 +99,6 @@ func (e *Encoder) Load(b *vector.Batch) {
 		}
 		e.stored[i] = e.dropped[i].Flatten(vector.ConstOf(s.kind(), vector.NullDatum, b.Len), b.Rows())
 	}
-	e.loadNulls()
-	e.loadVars()
-	e.loadKeys(b)
 }
 
 func (e *Encoder) loadNulls() {
@@ -141,10 +146,7 @@ func (e *Encoder) loadKeys(b *vector.Batch) {
 		return
 	}
 	appendKey := func() {
-		for i := range e.codec.key {
-			k := &e.codec.key[i]
-			e.keyBuf = keys.AppendRow(e.keyBuf, k.typ, k.nullable, e.cols[k.ordinal], len(e.keyEnd))
-		}
+		e.keyBuf = e.appendKey(e.keyBuf, len(e.keyEnd))
 		e.keyEnd = append(e.keyEnd, uint32(len(e.keyBuf)))
 	}
 	if b.Sel == nil {
@@ -160,6 +162,14 @@ func (e *Encoder) loadKeys(b *vector.Batch) {
 		}
 		appendKey()
 	}
+}
+
+func (e *Encoder) appendKey(dst []byte, row int) []byte {
+	for i := range e.codec.key {
+		k := &e.codec.key[i]
+		dst = keys.AppendRow(dst, k.typ, k.nullable, e.cols[k.ordinal], row)
+	}
+	return dst
 }
 
 // Key returns the row key of a loaded row, without a row id. It is valid until the

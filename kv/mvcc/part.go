@@ -40,7 +40,7 @@ func (e *Encoder) AppendPart(dst []byte, rows []uint16, ids []uint64) []byte {
 		}
 		dst = e.appendPartColumn(dst, 0, &e.ids)
 	} else {
-		k := PartKey{e.codec.KeyIDs(), e.Key(int(rows[len(rows)-1]))}
+		k := PartKey{e.codec.KeyIDs(), e.appendKey(nil, int(rows[len(rows)-1]))}
 		dst = k.append(dst)
 	}
 	first, dense := int(rows[0]), true // rows follow each other

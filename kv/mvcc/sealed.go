@@ -304,8 +304,7 @@ func (s *segments) close() error {
 	s.reader, s.header = nil, nil
 	clear(s.headers)
 	for _, c := range s.chunks {
-		c.header = nil
-		c.Share(&encoding.Chunk{})
+		*c = chunkOf{Chunk: c.Spare()}
 	}
 	return r.Close()
 }

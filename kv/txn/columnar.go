@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -126,12 +127,18 @@ func (s *Scan) readsSegments() bool {
 	return s.codec.RowID() && s.codec.Packs() || !slices.Contains(s.spec.Columns, Locator)
 }
 
+// columnars are closed ones. They have memory, of which a short scan would take longer to get than to use it, and
+// nothing of what they have read or handed out.
+var columnars = sync.Pool{New: func() any { return new(columnar) }}
+
 func newColumnar(s *Scan) (*columnar, error) {
 	r, err := segment.NewReader(s.snap)
 	if err != nil {
 		return nil, err
 	}
-	c := &columnar{scan: s, reader: r, cache: segment.CacheOf(s.snap), slots: make([]slot, len(s.spec.Columns)), lead: -1, locators: slices.Contains(s.spec.Columns, Locator)}
+	c := columnars.Get().(*columnar)
+	c.scan, c.reader, c.cache, c.lead, c.locators = s, r, segment.CacheOf(s.snap), -1, slices.Contains(s.spec.Columns, Locator)
+	c.slots = slices.Grow(c.slots, len(s.spec.Columns))[:len(s.spec.Columns)]
 	for _, o := range s.spec.Table.OrderBy {
 		c.order = append(c.order, s.spec.Table.Columns[o].ID)
 	}
@@ -156,13 +163,17 @@ func newColumnar(s *Scan) (*columnar, error) {
 func (c *columnar) close() error {
 	err := c.reader.Close()
 	for i := range c.slots {
-		if r := c.slots[i].reader; r != nil {
-			err = errors.Join(err, r.Close())
+		s := &c.slots[i]
+		if s.reader != nil {
+			err = errors.Join(err, s.reader.Close())
 		}
+		*s = slot{chunk: segment.Chunk{Chunk: s.chunk.Spare()}}
 	}
 	if c.parts != nil {
 		err = errors.Join(err, c.parts.Close())
 	}
+	*c = columnar{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
+	columnars.Put(c)
 	return err
 }
 

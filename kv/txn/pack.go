@@ -318,7 +318,7 @@ func (p *packer) part(from, to, count int) (out replica.Repacked, err error) {
 	for i := range b.Len {
 		p.sel = append(p.sel, uint16(i))
 	}
-	p.enc.Load(&b)
+	p.enc.LoadColumns(&b)
 	out.RowKey = bytes.Clone(p.m.LocatorOf(from)[keys.RowOffset:])
 	out.Part = p.enc.AppendPart(nil, p.sel, p.ids)
 	return out, nil

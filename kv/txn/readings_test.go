@@ -112,7 +112,7 @@ func BenchmarkReadings(b *testing.B) {
 			})
 		}
 		b.Run(name+"/last of each host", func(b *testing.B) {
-			newest := Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: SliceOrder, Desc: true}}
+			newest := Spec{Table: tbl, Runs: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: SliceOrder, Desc: true}}
 			for o := range tbl.Columns {
 				newest.Columns = append(newest.Columns, o)
 			}
@@ -194,12 +194,10 @@ func (e *env) lastOfEach(s Spec) (hosts int) {
 		if m == nil || m.Seq() > 0 {
 			break
 		}
-		var last []uint16
 		e.must(m.Decode(1, 0, m.Rows(), &out))
-		for i, code := range out.Codes {
-			if i+1 == len(out.Codes) || out.Codes[i+1] != code {
-				last = append(last, uint16(i))
-			}
+		last := slices.Clone(out.Ends)
+		for i := range last {
+			last[i]--
 		}
 		for i := range s.Columns {
 			e.must(m.DecodeSel(i, last, &out))

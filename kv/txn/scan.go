@@ -673,7 +673,7 @@ func (r *Reader) Close() error {
 		err = errors.Join(r.index.entries.Close(), err)
 	}
 	if r.columnar != nil {
-		err = errors.Join(err, r.columnar.close())
+		err, r.columnar = errors.Join(err, r.columnar.close()), nil
 	}
 	return err
 }
