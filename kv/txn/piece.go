@@ -64,7 +64,7 @@ type list struct {
 	wg    sync.WaitGroup
 
 	mu  sync.Mutex // guards err and pieces' off
-	err error      // the first failure of Stage
+	err error      // the first failure of Stage or cut
 }
 
 // room returns the piece that takes the next writes, with space for at least need
@@ -205,6 +205,9 @@ func (l *list) cut(at position) error {
 			rest = &piece{}
 			err = rest.ws.Load(ws[:size])
 		}
+		l.mu.Lock()
+		l.err = err // writes before the position are lost: no later cut brings them back
+		l.mu.Unlock()
 	}
 	l.open = false
 	for _, p := range l.pieces[n:] {

@@ -13,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -512,4 +514,24 @@ func TestPiecesOfScans(t *testing.T) {
 	require.LessOrEqual(t, kept, most)
 	require.Greater(t, kept, most/2)
 	require.Zero(t, e.db.pieces.Load())
+}
+
+// A transaction that cannot read back what it wrote before a savepoint does not commit without it.
+func TestRollbackToLostPiece(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.StageBytes = 64 << 10 })
+	tbl := e.table(nil)
+	tx := e.begin(ReadCommitted)
+	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, 0, "a", 0}})))
+	mark := tx.Savepoint()
+	for i := range int64(3) {
+		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, i, strings.Repeat("x", 600<<10), 0}})))
+	}
+	l := tx.lists[0]
+	require.NoError(t, l.wait())
+	b := e.data.NewBatch()
+	require.NoError(t, b.Delete(keys.Chunk(l.group.ID(), tx.id, 0), nil))
+	require.NoError(t, errors.Join(e.data.Apply(b, false), b.Close()))
+	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)
+	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)
+	require.Error(t, tx.Commit(bg))
 }
