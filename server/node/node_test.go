@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -180,4 +181,30 @@ func TestStartFails(t *testing.T) {
 	_, err = Start(t.Context(), Options{Config: c})
 	require.ErrorContains(t, err, "address already in use")
 	require.NoError(t, n.Close(t.Context()))
+}
+
+// TestCascadeOnce: rows follow their key once, also where it becomes what another one was, and their table is
+// known to be so large that keys would be looked up a thousand at a time.
+func TestCascadeOnce(t *testing.T) {
+	c := config.Default()
+	c.Memory, c.SQL, c.HTTP, c.RPC = true, "127.0.0.1:0", "", ""
+	n, err := Start(t.Context(), Options{Config: c})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, n.Close(t.Context())) }()
+	conn, err := pgx.Connect(t.Context(), n.DSN())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close(t.Context())) }()
+	_, err = conn.Exec(t.Context(), `
+		CREATE TABLE parent (id int PRIMARY KEY) WITH (partitions = 1);
+		CREATE TABLE child (n int, parent int REFERENCES parent ON UPDATE CASCADE);
+		INSERT INTO parent SELECT generate_series(1, 1100);
+		INSERT INTO child SELECT n, CASE WHEN n <= 1100 THEN n END FROM generate_series(1, 120000) n`)
+	require.NoError(t, err)
+	var rows int
+	require.NoError(t, conn.QueryRow(t.Context(), `SELECT count(*) FROM child`).Scan(&rows)) // when all groups have them
+	newReporter(n.cluster, n.host, slog.Default()).run(t.Context())
+	_, err = conn.Exec(t.Context(), `UPDATE parent SET id = id % 1100 + 1`)
+	require.NoError(t, err)
+	require.NoError(t, conn.QueryRow(t.Context(), `SELECT count(*) FROM child WHERE parent = n % 1100 + 1`).Scan(&rows))
+	require.Equal(t, 1100, rows)
 }

@@ -686,13 +686,14 @@ func matches(t *schema.Table, columns []schema.ColumnID) string {
 }
 
 // eachChunk calls f for as many keys at a time as are looked up in t one by one, or for all if reading t costs less.
+// Keys that become others come all at once: rows that have got a new one must not be found by it as an old one.
 func (s *Session) eachChunk(set *keySet, t *schema.Table, f func(keys []int) error) error {
 	all := make([]int, set.keys.Len())
 	for i := range all {
 		all[i] = i
 	}
 	step := physical.FeedMost
-	if rows, ok := s.engine.rows(t); !ok || int64(len(all)) > rows/100 {
+	if rows, ok := s.engine.rows(t); !ok || int64(len(all)) > rows/100 || set.to != nil {
 		step = max(1, len(all))
 	}
 	for keys := range slices.Chunk(all, step) {
@@ -751,15 +752,13 @@ func (s *Session) run(ctx context.Context, text func() (string, []types.Type, []
 		if err == nil {
 			err = s.runOnce(ctx, plan, params, each)
 		}
-		switch {
-		case errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind:
+		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind {
 			s.tx.behind = true
-		case !s.outdated():
+		} else if !s.outdated() {
 			return err
-		default:
-			if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
-				return err
-			}
+		}
+		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
+			return err
 		}
 	}
 }
