@@ -18,7 +18,11 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 		return 0, err
 	}
 	if t.isolation == ReadCommitted {
-		return t.db.Fill(ctx, tbl, next)
+		rows, err = t.db.Fill(ctx, tbl, next)
+		if err == nil && t.outdated { // Restart would not undo what the caller makes of the table
+			err = ErrConflict
+		}
+		return rows, err
 	}
 	for {
 		b, err := next()

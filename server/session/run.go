@@ -199,21 +199,24 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 	alone := s.tx.alone
 	s.tx.again = alone
 	s.advisory.Begin()
+	again := func() error { // in the same transaction, without what the statement has done
+		p.close()
+		s.notices = s.notices[:0]
+		if err := errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err != nil {
+			return err
+		}
+		return run()
+	}
 	for attempt := 0; ; attempt++ {
 		mark := w.Mark()
 		s.tx.ran++
 		err := run()
 		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0 && w.Rewind(mark) {
 			s.tx.behind = true
-			p.close()
-			err = run()
+			err = again()
 		}
 		for s.outdated() && w.Rewind(mark) {
-			p.close()
-			s.notices = s.notices[:0]
-			if err = errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err == nil {
-				err = run()
-			}
+			err = again()
 		}
 		if err == nil || !alone || p.committed || attempt == retriesMax || !s.retryable(err) || !w.Rewind(mark) {
 			return err

@@ -374,6 +374,7 @@ func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
 			if err := c.keepAll(ctx); err != nil {
 				p.close()
+				p.done = true // the statement may be run again and succeed; the portal must not
 				return err
 			}
 		}
