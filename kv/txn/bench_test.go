@@ -68,6 +68,22 @@ func cpu(t testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+// reportLoops reports what processor time for so many rows, or keys, is beside a plain loop: how many values of a
+// slice that adds up meanwhile. The slice fits no cache of a core, as the column of BenchmarkReadings does not.
+func reportLoops(b *testing.B, took time.Duration, rows int) {
+	b.StopTimer()
+	values := slices.Repeat([]int64{1}, 3*8640*100)
+	var times []time.Duration
+	for range 9 {
+		began := cpu(b)
+		if sumOf(values) != int64(len(values)) {
+			b.Fatal("no sum")
+		}
+		times = append(times, cpu(b)-began)
+	}
+	b.ReportMetric(float64(took)/float64(rows)*float64(len(values))/float64(middle(times)), "loop-values/row")
+}
+
 // metrics creates the table of readings of the performance targets.
 func (e *env) metrics(change func(*schema.Table)) *schema.Table {
 	return e.table(func(t *schema.Table) {
@@ -166,8 +182,9 @@ func BenchmarkLoad(b *testing.B) {
 				require.NoError(b, e.data.Flush())
 			}
 			b.ReportMetric(float64(rows)/took.Seconds()/1e6, "Mrows/s")
-			b.ReportMetric(float64(rows)/(cpu(b)-began).Seconds()/1e6, "Mrows/core-s")
-			b.StopTimer()
+			used := cpu(b) - began
+			b.ReportMetric(float64(rows)/used.Seconds()/1e6, "Mrows/core-s")
+			reportLoops(b, used, rows)
 			var all, segments uint64
 			for g := range schema.GroupID(4) {
 				from, to := keys.GroupBounds(g)
@@ -335,7 +352,9 @@ func BenchmarkBatches(b *testing.B) {
 					require.NoError(b, e.db.Seal(bg, tbl.ID))
 					require.NoError(b, e.data.Flush())
 				}
-				b.ReportMetric(float64(b.N)*commits*100/(cpu(b)-began).Seconds()/1e6, "Mrows/core-s")
+				used := cpu(b) - began
+				b.ReportMetric(float64(b.N)*commits*100/used.Seconds()/1e6, "Mrows/core-s")
+				reportLoops(b, used, b.N*commits*100)
 			})
 		}
 	}

@@ -113,7 +113,9 @@ func BenchmarkKeyed(b *testing.B) {
 					i++
 					f(i * 7919)
 				}
-				b.ReportMetric(float64((cpu(b)-began).Nanoseconds())/float64(b.N*each), "cpu-ns/row")
+				used := cpu(b) - began
+				b.ReportMetric(float64(used.Nanoseconds())/float64(b.N*each), "cpu-ns/row")
+				reportLoops(b, used, b.N*each)
 			})
 		}
 		key := func(i int) []vector.Datum {

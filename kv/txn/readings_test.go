@@ -108,7 +108,9 @@ func BenchmarkReadings(b *testing.B) {
 					e.scan(spec, func(m *Morsel, _ []vector.Vector) { n += m.Rows() })
 					require.InDelta(b, 360*hours, n, 90) // whole slices
 				}
-				b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-µs/op")
+				used := cpu(b) - began
+				b.ReportMetric(float64(used.Microseconds())/float64(b.N), "cpu-µs/op")
+				reportLoops(b, used, b.N*360*hours)
 			})
 		}
 		b.Run(name+"/last of each host", func(b *testing.B) {
@@ -120,7 +122,9 @@ func BenchmarkReadings(b *testing.B) {
 			for b.Loop() {
 				require.InDelta(b, 100, e.lastOfEach(newest), 3) // who lies in two morsels counts twice
 			}
-			b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-µs/op")
+			used := cpu(b) - began
+			b.ReportMetric(float64(used.Microseconds())/float64(b.N), "cpu-µs/op")
+			reportLoops(b, used, b.N*100)
 		})
 		if digits > 0 {
 			continue
