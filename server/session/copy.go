@@ -139,6 +139,9 @@ func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource,
 }
 
 func (s *Session) commitPiece(ctx context.Context) error {
+	if s.outdated() { // its rows cannot come again
+		return txn.ErrConflict
+	}
 	if err := s.enforce(ctx); err != nil {
 		return err
 	}

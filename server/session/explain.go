@@ -157,6 +157,10 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 	if s.outdated() {
 		return nil, txn.ErrConflict
 	}
+	if plan.DDL {
+		s.changed()
+		s.madeTemporary(plan.Temporary)
+	}
 	if err := s.enforce(ctx); err != nil {
 		return nil, err
 	}

@@ -197,11 +197,14 @@ func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool,
 // locks early from then on.
 func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run func() error) error {
 	alone := s.tx.alone
-	s.tx.again = alone
+	s.tx.again, s.tx.unconfigured = alone, nil
 	s.advisory.Begin()
 	again := func() error { // in the same transaction, without what the statement has done
 		p.close()
 		s.notices = s.notices[:0]
+		if l := s.tx.unconfigured; l != nil {
+			s.restore(l.clone())
+		}
 		if err := errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err != nil {
 			return err
 		}
@@ -226,7 +229,11 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 		if e := s.advisory.Undo(); e != nil {
 			return e
 		}
+		listed := s.portals[p.name] == p
 		s.rollback()
+		if listed { // who closes it closes the cursor of the next attempt
+			s.portals[p.name] = p
+		}
 		s.enter()
 		s.tx.statements++
 		if attempt == 0 {

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -38,17 +37,13 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 	if len(s.portals) >= portalsMax {
 		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
 	}
-	s.tx.ran++
 	c, err := s.openDeclared(ctx, plan, p, st)
 	switch {
 	case s.outdated(): // a table is not any more what was planned, or a row that it locks
 		if c != nil {
 			c.close()
 		}
-		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
-			return err
-		}
-		return s.declare(ctx, p, st)
+		return txn.ErrConflict
 	case err != nil:
 		return err
 	}

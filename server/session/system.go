@@ -54,6 +54,9 @@ func (s *Session) Configure(name string, value *string, local bool) (string, err
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
 	defer s.changed()
+	if s.tx.unconfigured == nil {
+		s.tx.unconfigured = new(s.vars.save())
+	}
 	layer := s.vars.session
 	if local {
 		layer = s.vars.local

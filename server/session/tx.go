@@ -51,7 +51,9 @@ type transaction struct {
 	isolation string // "" until said
 	readOnly  *bool
 	saved     layers // settings at its beginning
-	points    []savepoint
+	// unconfigured are the settings before the statement called set_config, nil while it has not.
+	unconfigured *layers
+	points       []savepoint
 }
 
 type savepoint struct {
@@ -267,7 +269,7 @@ func (s *Session) restore(l layers) {
 // a context of its own.
 func (s *Session) release() {
 	t, c := s.tx.txn, s.tx.catalog
-	s.tx.txn, s.tx.catalog, s.tx.taken = nil, nil, false
+	s.tx.txn, s.tx.catalog, s.tx.taken, s.tx.behind = nil, nil, false, false
 	if t != nil {
 		ctx, cancel := s.aside(10 * time.Second)
 		defer cancel()

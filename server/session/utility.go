@@ -53,7 +53,8 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			err = s.retry(ctx, p, w, run)
 		}
 	case *ast.Declare:
-		tag, err = "DECLARE CURSOR", s.declare(ctx, p, st)
+		s.tx.alone = false // its commit is not part of it
+		tag, err = "DECLARE CURSOR", s.retry(ctx, p, w, func() error { return s.declare(ctx, p, st) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
