@@ -161,7 +161,12 @@ func (b *builder) entries(ctx context.Context, own bool) (err error) {
 	}
 	cols := make([]vector.Vector, len(spec.Columns))
 	if own {
-		_, err = b.some(ctx, b.t.table(b.tbl, codec), r, cols, true)
+		w := b.t.table(b.tbl, codec)
+		if b.t.tables[b.tbl.Storage()] == nil { // later statements have to know that there are writes
+			w.undone = true
+			b.t.keepTable(w)
+		}
+		_, err = b.some(ctx, w, r, cols, true)
 		return err
 	}
 	for more := true; more && err == nil; {

@@ -384,11 +384,15 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		n.version, n.everArbiter = w.version, w.everArbiter
 		n.stale, n.entries.stale = n.keys != nil, true
 	}
+	t.keepTable(n)
+	return n, nil
+}
+
+func (t *Txn) keepTable(w *table) {
 	if t.tables == nil {
 		t.tables = make(map[schema.TableID]*table)
 	}
-	t.tables[tbl.Storage()] = n
-	return n, nil
+	t.tables[w.tbl.Storage()] = w
 }
 
 // table returns the state of a table that has not been written.
