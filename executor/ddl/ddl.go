@@ -101,25 +101,19 @@ func CreateHypertable(c Catalog, rows scan.Store, n *physical.CreateHypertable, 
 		switch {
 		case err != nil:
 			return nil, err
-		case !some:
-			// What there may be of shards was cut by the old options.
-			t.StorageID = schema.TableID(schema.NewID)
-		case !n.IfNotExists && len(migrate) == 0:
+		case some && n.IfNotExists && t.SameLayout(n.Old):
+			q.Note(sqlerr.DuplicateTable, "table \"%s\" is already a hypertable, skipping", t.Name)
+			return hypertableRow(n, false)
+		case some && len(migrate) == 0:
 			return nil, notEmpty(t)
-		case !n.IfNotExists:
+		case some:
 			return created(q, n, migrate[0])
 		}
-		_, err = c.Apply(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}})
-		if some && len(migrate) > 0 && errors.Is(err, catalog.ErrHasShards) {
-			return created(q, n, migrate[0])
-		}
-		if err != nil {
+		t.StorageID = schema.TableID(schema.NewID) // what there may be of shards was cut by the old options
+		if _, err := c.Apply(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}}); err != nil {
 			return nil, Error(err, t)
 		}
-		if some {
-			q.Note(sqlerr.DuplicateTable, "table \"%s\" is already a hypertable, skipping", t.Name)
-		}
-		return hypertableRow(n, !some)
+		return hypertableRow(n, true)
 	}}
 }
 

@@ -83,10 +83,10 @@ func (r *alterRows) holds(name string, cond expr.Expr) {
 
 // layOut lets do change the key of t, or columns that decide where rows lie, and then
 // chooses a layout as for a new table, if t has the one that it got without options. A
-// layout that was asked for stays: fits returns why it cannot.
+// layout that was asked for stays, and so does one by whose time rows expire: fits returns why it cannot.
 func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
 	t := r.table
-	ours := laidOutPlainly(t)
+	ours := laidOutPlainly(t) && t.Retention == 0
 	if !ours {
 		if err := fits(); err != nil {
 			return err

@@ -105,6 +105,9 @@ func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
 	case types.Date, types.Timestamp, types.Timestamptz:
 		return 0, nil
 	case types.Int2, types.Int4, types.Int8:
+		if t.TimeUnit == 0 && t.Retention != 0 { // with a wrong guess all rows would expire
+			return 0, sqlerr.NotSupported("type %s of the time column \"%s\" of a table with a retention", to, t.Columns[t.Time].Name).At(pos)
+		}
 		return cmp.Or(t.TimeUnit, 1), nil // µs, as create_hypertable has it
 	}
 	return 0, sqlerr.NotSupported("type %s of the time column \"%s\"", to, t.Columns[t.Time].Name).At(pos)
