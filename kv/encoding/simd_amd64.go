@@ -4,7 +4,7 @@ import "golang.org/x/sys/cpu"
 
 // simd says whether the processor has what the kernels in assembly need. Each does what the Go
 // beside its call does; those that unpack, for blocks of up to simdWidth bits.
-var simd = cpu.X86.HasAVX2
+var simd = cpu.X86.HasAVX2 && cpu.X86.HasBMI2
 
 // lanes says how the 16 bytes that eight values begin with become eight words of 32 bits: which
 // bytes each word takes, how far it is shifted, and what is left of it (Willhalm et al., SIMD-Scan, 2009).
@@ -50,3 +50,8 @@ func simdBounds(vals *[blockLen]int64) (lo, hi int64)
 //
 //go:noescape
 func simdDecimals(ints *[blockLen]int64, vals *[blockLen]float64, unit float64) bool
+
+// simdSumAt is packed.sumAt of one row at least. It takes them one by one, in a third of the instructions that Go needs.
+//
+//go:noescape
+func simdSumAt(p *packed, rows []uint16) uint64

@@ -216,3 +216,40 @@ compare:
 	SETEQ  ret+24(FP)
 	VZEROUPPER
 	RET
+
+// func simdSumAt(p *packed, rows []uint16) uint64
+TEXT ·simdSumAt(SB), NOSPLIT, $0-40
+	MOVQ p+0(FP), R8
+	MOVQ rows_base+8(FP), SI
+	MOVQ rows_len+16(FP), DX
+	LEAQ (SI)(DX*2), DX
+	MOVQ packed_widths(R8), R9
+	MOVQ packed_starts(R8), R10
+	MOVQ packed_blocks(R8), R11
+	MOVQ packed_bases(R8), R12
+	XORQ DI, DI
+
+row: // AX becomes its bit among those of all blocks, BX its block, CX its width
+	MOVWQZX (SI), AX
+	MOVQ    AX, BX
+	SHRQ    $6, BX
+	ANDQ    $63, AX
+	MOVBQZX (R9)(BX*1), CX
+	IMULQ   CX, AX
+	MOVL    (R10)(BX*4), R13
+	LEAQ    (AX)(R13*8), AX
+	MOVQ    AX, R13
+	SHRQ    $3, R13
+	ANDQ    $7, AX
+	SHRXQ   AX, (R11)(R13*1), AX
+	BZHIQ   CX, AX, AX
+	IMULQ   packed_size(R8), BX
+	MOVQ    (R12)(BX*1), BX
+	ANDQ    packed_baseMask(R8), BX
+	ADDQ    BX, AX
+	ADDQ    AX, DI
+	ADDQ    $2, SI
+	CMPQ    SI, DX
+	JNE     row
+	MOVQ    DI, ret+32(FP)
+	RET

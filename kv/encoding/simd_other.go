@@ -12,3 +12,5 @@ func simdFloats(_ *float64, _ *packed, from, _ int, _, _ int64, _ float64) int {
 func simdBounds(*[blockLen]int64) (lo, hi int64) { return 0, 0 }
 
 func simdDecimals(*[blockLen]int64, *[blockLen]float64, float64) bool { return false }
+
+func simdSumAt(*packed, []uint16) uint64 { return 0 }

@@ -63,22 +63,14 @@ func (s *sums) Sum(from, to int) int64 {
 	return int64(n)*c.least + c.step*int64(sum+s.upTo)
 }
 
-// sumAt returns the sum of the values of some rows, of up to 57 bits.
+// sumAt returns the sum of the values of some rows, which rise, of up to 57 bits.
 func (p *packed) sumAt(rows []uint16) (sum uint64) {
-	widths, starts := p.widths, p.starts[:len(p.widths)]
-	// Loops of their own keep what they need in registers.
-	bases, size, mask := p.bases, uint(p.size), p.baseMask
-	for _, row := range rows {
-		at := uint(row) / blockLen * size
-		sum += binary.LittleEndian.Uint64(bases[at:at+8:at+8]) & mask
+	if simd && len(rows) > 0 {
+		_ = p.widths[rows[len(rows)-1]/blockLen] // assembly checks no bounds
+		return simdSumAt(p, rows)
 	}
-	blocks := p.blocks[:cap(p.blocks)]
 	for _, row := range rows {
-		i := uint(row)
-		width := uint(widths[i/blockLen])
-		bit := i % blockLen * width
-		at := uint(starts[i/blockLen]) + bit/8
-		sum += binary.LittleEndian.Uint64(blocks[at:at+8:at+8]) >> (bit % 8) & (1<<(width&63) - 1)
+		sum += p.at(int(row))
 	}
 	return sum
 }
