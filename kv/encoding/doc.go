@@ -51,7 +51,7 @@
 // There are no encodings of runs and of differences, which could not be read from any row on. A run is blocks
 // without a width, and so are values that rise evenly, in a ramp. Text is compressed with the blocks of the store.
 //
-// On amd64 with AVX2 kernels in assembly add blocks up, make floats of them, find their bounds and make decimals;
+// On amd64 with AVX2 and BMI2 kernels in assembly add values up, make floats of them, find bounds and make decimals;
 // elsewhere Go does the same.
 //
 // # Invariants

@@ -12,7 +12,7 @@ import (
 // coefficients alone. Who does not know the form flattens it, as it does a dictionary.
 
 // FloatScale is the largest scale of a Float64 vector in Form Scaled. Only who asked for it
-// gets that form (kv/txn's Spec.Decimals).
+// gets that form (kv/txn's Spec.Decimals, and its sealer).
 const FloatScale = 6
 
 // FloatUnits has what coefficients of each scale are divided by.
