@@ -388,11 +388,18 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	return n, nil
 }
 
+// keepTable makes w the state of its table.
 func (t *Txn) keepTable(w *table) {
+	id := w.tbl.Storage()
+	if t.tables[id] == nil && t.locks.has(id, AccessExclusive) {
+		if committed := t.db.opts.Table(id); committed != nil { // RollbackTo may take the transaction's own change back
+			w.version = committed.Version
+		}
+	}
 	if t.tables == nil {
 		t.tables = make(map[schema.TableID]*table)
 	}
-	t.tables[w.tbl.Storage()] = w
+	t.tables[id] = w
 }
 
 // table returns the state of a table that has not been written.
