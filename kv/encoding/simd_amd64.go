@@ -51,7 +51,7 @@ func simdBounds(vals *[blockLen]int64) (lo, hi int64)
 //go:noescape
 func simdDecimals(ints *[blockLen]int64, vals *[blockLen]float64, unit float64) bool
 
-// simdSumAt is packed.sumAt of one row at least. It takes them one by one, in a third of the instructions that Go needs.
+// simdSumAt is packed.sumAt of one row at least. It takes them one by one, without checks of bounds.
 //
 //go:noescape
 func simdSumAt(p *packed, rows []uint16) uint64

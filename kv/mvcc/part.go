@@ -439,7 +439,7 @@ type Parts struct {
 	more          bool
 }
 
-// bare are the shards of a group between two, both left out, as keys.AppendShard has them.
+// bare are shards without parts: those of a group between two, both left out, as keys.AppendShard has them.
 type bare struct {
 	group         [kindOffset]byte
 	after, before [keys.ShardLen]byte

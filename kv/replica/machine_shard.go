@@ -194,7 +194,7 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 }
 
 // span is all shards of a group from the first to the last. Their keys are removed together: after each removed
-// range the store sorts all that it has in memory anew, for its next reader.
+// range the store sorts all such ranges of its memtable anew, for its next reader.
 type span struct{ first, last schema.ShardID }
 
 func (s span) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {

@@ -37,7 +37,7 @@ type changes struct {
 	header *segment.Header
 	shards []changedShard // by their number in the header
 	hidden []uint32       // rows of the segment, ascending
-	// inGroups has the same by row group, as rows of it; nil when there are none.
+	// inGroups has the same by row group, as rows of it; nil before changes were looked for.
 	inGroups [][]uint16
 	added    []*vector.Vector // rows, by column of the table, in the order of their shards
 }
