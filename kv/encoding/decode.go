@@ -33,6 +33,7 @@ type Chunk struct {
 	temp      []int64
 	words     []uint64
 	sums      sums // of DecodeSums
+	fetched   byte // by Prefetch, so that the compiler keeps its loads
 }
 
 // Open makes c the view of the chunk at the front of b, whose bytes must not change
@@ -280,6 +281,14 @@ func (c *Chunk) Decode(from, to int, out *vector.Vector) {
 	}
 }
 
+// Prefetch has the processor fetch the packed value of a row. It waits for the memory of many chunks at once when
+// the calls follow each other, and for one after the other when each is decoded in between.
+func (c *Chunk) Prefetch(row int) {
+	if p, b := &c.ints, uint(row)/blockLen; p.n > 0 {
+		c.fetched = p.blocks[:cap(p.blocks)][uint(p.starts[b])+uint(row)%blockLen*uint(p.widths[b])/8]
+	}
+}
+
 // sparse is how many rows a chunk unpacks in the time of a single one that it looks for.
 const sparse = 16
 
@@ -346,6 +355,10 @@ func (c *Chunk) allDecimals(from, to int) bool {
 
 // decodeDecimals sets dst to the floats of rows from on.
 func (c *Chunk) decodeDecimals(dst []float64, from int) {
+	if len(dst) == 1 { // of a lookup
+		dst[0] = float64(c.least+c.step*int64(c.ints.at(from))) / vector.FloatUnits[c.exponent]
+		return
+	}
 	var ints [blockLen]int64
 	for p := &c.ints; len(dst) > 0; {
 		b, n := from/blockLen, min(blockLen-from%blockLen, len(dst))

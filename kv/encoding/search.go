@@ -1,7 +1,6 @@
 package encoding
 
 import (
-	"cmp"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -13,40 +12,71 @@ import (
 // Search returns which of rows [from, to), whose values do not decrease, are equal to d; if none is, first and end are
 // where it would be. It is for integers and text without NULLs: else ok is false, and it returns all rows.
 func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int, ok bool) {
-	var compare func(row int) int
-	switch {
-	case c.nulls != nil:
+	if c.nulls != nil {
 		return from, to, false
-	case c.encoding == constant:
-		compare = func(int) int { return cmp.Compare(c.least, d.I) }
-	case c.encoding == integers:
-		compare = func(row int) int { return cmp.Compare(c.least+c.step*int64(c.ints.at(row)), d.I) }
-	case c.encoding == ramp:
-		compare = func(row int) int { return cmp.Compare(c.least+c.step*(int64(c.ints.at(row))+int64(row)), d.I) }
-	case c.encoding == dict:
+	}
+	s := searched{&c.ints, c.least, c.step, 0}
+	switch c.encoding {
+	case constant:
+		if c.least < d.I {
+			from = to
+		} else if c.least > d.I {
+			to = from
+		}
+		return from, to, true
+	case integers:
+	case ramp:
+		s.rise = c.step
+	case dict:
 		values := c.dict.Values
 		code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= d.S })
-		twice := 2 * code // or between two codes
+		s.least, s.step, d.I = 0, 2, int64(2*code) // or between two codes
 		if code == values.Len || string(values.Bytes(code)) != d.S {
-			twice--
+			d.I--
 		}
-		compare = func(row int) int { return 2*int(c.ints.at(row)) - twice }
 	default:
 		return from, to, false
 	}
-	for from < to { // one search serves both ends until it meets the value
-		mid := (from + to) / 2
-		switch order := compare(mid); {
-		case order < 0:
-			from = mid + 1
-		case order > 0:
-			to = mid
-		default:
-			first = from + sort.Search(mid-from, func(i int) bool { return compare(from+i) == 0 })
-			return first, mid + 1 + sort.Search(to-mid-1, func(i int) bool { return compare(mid+1+i) > 0 }), true
+	first = s.lower(from, to, d.I)
+	switch {
+	case first == to || s.at(first) != d.I:
+		return first, first, true
+	case first+1 == to || s.at(first+1) != d.I:
+		return first, first + 1, true
+	case d.I == math.MaxInt64:
+		return first, to, true
+	}
+	return first, s.lower(first+2, to, d.I+1), true
+}
+
+// searched are the integers least + step · packed + rise · row.
+type searched struct {
+	*packed
+	least, step, rise int64
+}
+
+func (s *searched) at(row int) int64 {
+	return s.least + s.step*int64(s.packed.at(row)) + s.rise*int64(row)
+}
+
+// lower returns the first of rows [from, to) that is not below x. Without a rise the bases of the blocks
+// that lie within them lead to the block: each is the first value of its own.
+func (s *searched) lower(from, to int, x int64) int {
+	for lo, hi := (from+blockLen-1)/blockLen, to/blockLen; lo < hi && s.rise == 0; {
+		if b := (lo + hi) >> 1; s.least+s.step*int64(s.base(b)) < x {
+			lo, from = b+1, b*blockLen+1
+		} else {
+			hi, to = b, b*blockLen
 		}
 	}
-	return from, from, true
+	for from < to {
+		if mid := (from + to) >> 1; s.at(mid) < x {
+			from = mid + 1
+		} else {
+			to = mid
+		}
+	}
+	return from
 }
 
 // at returns value i.

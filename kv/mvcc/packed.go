@@ -22,7 +22,8 @@ type packed struct {
 	to    []byte   // the end of the range
 	done  bool     // there is no next stretch
 
-	u unpacker
+	u   unpacker
+	row Overlay // of SeekKey
 	// known: rows at or below it need no value.
 	known schema.Timestamp
 	// written is the commit of the part of the present stretch.
@@ -54,7 +55,7 @@ func (s *Scanner) closeParts() error {
 	}
 	err := p.parts.Close()
 	s.parts, s.packed, s.overlay = nil, nil, nil
-	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.sorted) <= keptBytes {
+	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.sorted)+metBytes*cap(q.met.parts) <= keptBytes {
 		*p = packed{parts: q, u: p.u}
 		s.codec.packed.Put(p)
 	}
@@ -196,7 +197,8 @@ func (s *Scanner) seekPacked(key []byte) {
 		s.fail(err)
 		return
 	}
-	s.overlay = &Overlay{rows}
+	s.parts.row.entries = rows
+	s.overlay = &s.parts.row
 }
 
 // Over returns the entries of both overlays, either of which may be nil; those of o hide those below.

@@ -348,6 +348,7 @@ type unpacker struct {
 	ws       WriteSet
 	keys     []byte
 	locator  vector.Vector
+	one      [1]OverlayEntry // memory for a single row
 }
 
 // unpack returns rows [from, to) of a part. They are valid until the next call.
@@ -365,6 +366,11 @@ func (u *unpacker) unpack(c *Codec, p *Part, from, to int) ([]OverlayEntry, erro
 		u.enc, u.cols = NewEncoder(older), make([]vector.Vector, len(ordinals))
 	}
 	n := to - from
+	if n == 1 {
+		if err := p.prefetch(c, u.ordinals, from); err != nil {
+			return nil, err
+		}
+	}
 	b := vector.Batch{Len: n, Cols: u.batch[:0]}
 	for i, o := range u.ordinals {
 		if err := p.Decode(c, o, from, to, &u.cols[i]); err != nil {
@@ -385,7 +391,8 @@ func (u *unpacker) unpack(c *Codec, p *Part, from, to int) ([]OverlayEntry, erro
 	u.ws.Begin(keys.Shard(p.Locator[keys.RowOffset-keys.ShardLen:]), 0)
 	u.enc.AppendWrites(&u.ws, Insert, None, u.rows, size, u.ids)
 	u.keys = slices.Grow(u.keys[:0], n*len(p.Locator))
-	entries, prefix := make([]OverlayEntry, 0, n), p.Locator[:keys.RowOffset]
+	entries, prefix := u.one[:0], p.Locator[:keys.RowOffset]
+	entries = slices.Grow(entries, n)
 	it := ReadWrites(u.ws.Bytes())
 	for it.Next() {
 		at := len(u.keys)
@@ -431,6 +438,7 @@ type Parts struct {
 	// Of Find: the group that it is bounded to, as a prefix of row keys, and stretches of shards without parts.
 	group []byte
 	bare  []bare
+	met   met
 
 	versions *store.Iterator // nil for who only uses Find, Seek and Next
 	// What is known of versions: the first at or behind the bound looked is the one under the
@@ -484,6 +492,7 @@ func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
 
 // Close releases the reader.
 func (p *Parts) Close() error {
+	p.met.reset()
 	err := errors.Join(p.segments.close(), p.it.Close())
 	if p.versions != nil {
 		err = errors.Join(err, p.versions.Close())
@@ -630,23 +639,37 @@ func (p *Parts) Find(locator []byte) (*Part, int, error) {
 		p.it.SetBounds(keys.Bounds(PartBound(p.group)))
 	}
 	if q.rows == 0 || bytes.Compare(locator, q.Locator) < 0 || bytes.Compare(locator, q.last()) > 0 {
-		q.rows = 0
-		// Parts do not overlap: no other than the last that begins at or before the row can have it.
-		p.key = keys.AppendAfter(p.key[:0], locator)
-		p.key[kindOffset] = byte(keys.KindPart)
-		if !p.it.SeekLT(p.key) || !bytes.Equal(p.shardAt(), locator[kindOffset+1:keys.RowOffset]) {
-			return nil, 0, p.noteBare(locator)
-		}
-		if ok, err := p.load(false); !ok || err != nil {
+		if ok, err := p.moveTo(locator); !ok || err != nil {
 			q.rows = 0
 			return nil, 0, err
 		}
+	}
+	if q.TS > p.at { // it was found for another timestamp
+		return nil, 0, nil
 	}
 	row, ok, err := q.lower(locator[keys.RowOffset:])
 	if !ok || err != nil {
 		return nil, 0, err
 	}
 	return q, row, nil
+}
+
+// moveTo loads the only part that may have the row with a locator, and reports whether there is one.
+func (p *Parts) moveTo(locator []byte) (ok bool, err error) {
+	if m := p.met.around(locator); m != nil {
+		p.part.become(m)
+		return true, nil
+	}
+	// Parts do not overlap: no other than the last that begins at or before the row can have it.
+	p.key = keys.AppendAfter(p.key[:0], locator)
+	p.key[kindOffset] = byte(keys.KindPart)
+	if !p.it.SeekLT(p.key) || !bytes.Equal(p.shardAt(), locator[kindOffset+1:keys.RowOffset]) {
+		return false, p.noteBare(locator)
+	}
+	if ok, err = p.load(false); ok && err == nil {
+		p.met.add(&p.part)
+	}
+	return ok, err
 }
 
 // shardAt returns the shard of the part under the iterator.

@@ -175,9 +175,11 @@ func (p *Part) last() []byte {
 	k := &p.keyed
 	k.key = append(k.key[:0], p.Locator[:keys.RowOffset]...)
 	if len(k.Columns) == 0 {
-		return binary.BigEndian.AppendUint64(k.key, uint64(p.ids.I64[p.rows-1]))
+		k.key = binary.BigEndian.AppendUint64(k.key, uint64(p.ids.I64[p.rows-1]))
+	} else {
+		k.key = append(k.key, k.Last...)
 	}
-	return append(k.key, k.Last...)
+	return k.key
 }
 
 // end returns the bound of row keys behind the last row.
@@ -207,9 +209,9 @@ func (p *Part) lower(key []byte) (row int, equal bool, err error) {
 			return 0, false, err
 		}
 	}
-	lo, hi, err := p.narrow(key)
-	if err != nil {
-		return 0, false, err
+	lo, hi, equal, err := p.narrow(key)
+	if equal || err != nil {
+		return lo, equal, err
 	}
 	for lo < hi {
 		mid := (lo + hi) / 2
@@ -230,8 +232,8 @@ func (p *Part) lower(key []byte) (row int, equal bool, err error) {
 }
 
 // narrow returns rows before which all keys are below one, and behind which all are above it. It searches the
-// columns as they are packed, one after the other, as far as they allow that.
-func (p *Part) narrow(key []byte) (from, to int, err error) {
+// columns as they are packed, one after the other, as far as they allow that; found says that they have led to the key.
+func (p *Part) narrow(key []byte) (from, to int, found bool, err error) {
 	k, to := &p.keyed, p.rows
 	for i := 0; i < len(k.Columns) && len(k.ends) == 0 && from < to; i++ {
 		below, equal := 0, 0
@@ -239,7 +241,7 @@ func (p *Part) narrow(key []byte) (from, to int, err error) {
 		for at := from; at < to; { // the rows of a sealed part may lie in several chunks
 			chunk, shift, err := p.keyChunk(k.Columns[i], at)
 			if err != nil {
-				return 0, 0, err
+				return 0, 0, false, err
 			}
 			var d vector.Datum
 			ok := false
@@ -253,18 +255,19 @@ func (p *Part) narrow(key []byte) (from, to int, err error) {
 				d.S = string(k.text)
 			}
 			if !ok {
-				return from, to, nil
+				return from, to, false, nil
 			}
 			end := min(to+shift, chunk.Rows())
 			first, behind, ok := chunk.Search(at+shift, end, d)
 			if !ok {
-				return from, to, nil
+				return from, to, false, nil
 			}
 			below, equal, at = below+first-at-shift, equal+behind-first, end-shift
 		}
 		from, to, key = from+below, from+below+equal, rest
+		found = equal == 1 && i == len(k.Columns)-1 && len(key) == 0
 	}
-	return from, to, nil
+	return from, to, found, nil
 }
 
 // keyChunk returns the chunk that has a row of a column of the key, and by how much the numbers of its rows are greater.

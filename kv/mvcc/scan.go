@@ -131,7 +131,7 @@ func (s *Scanner) pass() {
 func (s *Scanner) SeekKey(key []byte, o *Overlay) {
 	s.it.SetBounds(nil, nil)
 	s.last = keys.AppendVersion(append(s.last[:0], key...), max(s.at, 1))
-	s.valid = s.it.SeekPrefixGE(s.last)
+	s.valid = (s.parts == nil || !s.parts.parts.unchanged(s.it, key)) && s.it.SeekPrefixGE(s.last)
 	s.last = s.last[:0]
 	s.overlay, s.next, s.packed, s.failed = o, 0, nil, nil
 	if o == nil && s.codec.Packs() {

@@ -295,6 +295,28 @@ func (p *Part) decodeSealed(col schema.ColumnID, kind vector.Kind, from, to int,
 	return nil
 }
 
+// prefetch prepares for columns of one row to be decoded.
+func (p *Part) prefetch(c *Codec, ordinals []int, row int) error {
+	r := &p.sealed
+	if r.segments == nil || len(r.rows) > 0 {
+		return nil
+	}
+	group, first := r.segments.near.Group(r.header, r.first+row)
+	for _, o := range ordinals {
+		if id := c.table.Columns[o].ID; id <= r.column {
+			if _, err := r.segments.chunk(r, id, group); err != nil {
+				return err
+			}
+		}
+	}
+	for _, c := range r.segments.chunks {
+		if c.header == r.header && c.group == group {
+			c.Prefetch(r.first + row - first)
+		}
+	}
+	return nil
+}
+
 // close leaves s its memory, but nothing of the cache's.
 func (s *segments) close() error {
 	r := s.reader

@@ -107,11 +107,14 @@ func (s *Seeker) NewestOf(g schema.GroupID, w *Write, at schema.Timestamp) (ts s
 }
 
 func (s *Seeker) seek() (ts schema.Timestamp, value []byte, ok bool, err error) {
+	prefix := s.key[:len(s.key)-keys.VersionLen]
+	if s.parts != nil && s.parts.unchanged(s.it, prefix) {
+		return 0, nil, false, nil
+	}
 	if !s.it.SeekPrefixGE(s.key) {
 		return 0, nil, false, s.it.Error()
 	}
 	k := s.it.Key()
-	prefix := s.key[:len(s.key)-keys.VersionLen]
 	if len(k) != len(s.key) || !bytes.Equal(k[:len(prefix)], prefix) {
 		return 0, nil, false, nil
 	}

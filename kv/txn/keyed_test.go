@@ -82,6 +82,61 @@ func TestKeysAtOnce(t *testing.T) {
 	require.Empty(t, e.check(tbl))
 }
 
+// One reader is asked for all keys of sealed rows, from part to part and back, so that it knows each part
+// after a while: it still finds the versions that lie over some, and no row between two others.
+func TestKeysOfSealedRows(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.table(func(s *schema.Table) { s.Key, s.Origin = []int{1, 0}, 500_000 })
+	const ids, slices = 100, 4
+	at := func(slice int64) int64 { return tbl.Origin + slice*tbl.Width }
+	var rows []row
+	for i := range int64(ids * slices) {
+		rows = append(rows, row{at(i % slices), i / slices * 2, "a", i})
+	}
+	e.insert(tbl, rows...)
+	for range 3 {
+		e.must(e.db.Seal(bg, tbl.ID))
+	}
+	key := func(r row) []vector.Datum { return []vector.Datum{vector.IntDatum(r.id), vector.IntDatum(r.ts)} }
+	gone := map[row]bool{rows[0]: true, rows[len(rows)-3]: true, rows[len(rows)/2+2]: true} // a first, a last, a middle one
+	tx := e.begin(ReadCommitted)
+	for r := range gone {
+		e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, Spec{Table: tbl, Key: key(r)})), vector.Rows{N: 1}, nil))
+	}
+	e.must(tx.Commit(bg))
+	require.Len(t, e.all(tbl), len(rows)-len(gone)) // all groups have the commit
+
+	codec, err := mvcc.NewCodec(tbl)
+	e.must(err)
+	sc, err := mvcc.NewScanner(e.data.Reader(), codec, mvcc.MaxTimestamp, true)
+	e.must(err)
+	seek, err := mvcc.NewSeeker(e.data.Reader())
+	e.must(err)
+	defer func() { e.must(errors.Join(sc.Close(), seek.Close())) }()
+	var m mvcc.Morsel
+	var out vector.Vector
+	for i := range 4 * len(rows) {
+		r := rows[i/2%len(rows)]
+		r.id += int64(i % 2)
+		shard, _ := e.cluster.View().Shard(schema.ShardID{Table: tbl.ID, Start: r.ts})
+		sealed, err := mvcc.HasSealed(e.data.Reader(), shard.Group, shard.ID)
+		require.True(t, sealed, err)
+		locator, there := codec.AppendKeyPrefix(keys.AppendRowPrefix(nil, shard.Group, shard.ID), key(r)), i%2 == 0 && !gone[r]
+
+		_, value, _, err := seek.NewestAt(locator, mvcc.MaxTimestamp)
+		e.must(err)
+		require.Equal(t, there, len(value) > 0, r)
+		m.Reset()
+		sc.SeekKey(locator, nil)
+		_, err = sc.Fill(&m)
+		e.must(err)
+		if require.Equal(t, there, m.Rows() == 1, r); there {
+			e.must(m.Decode(3, 0, 1, &out))
+			require.EqualValues(t, i/2%len(rows), vector.At(&out, 0).I)
+		}
+	}
+}
+
 // What readings with the primary key (host, ts) cost at rest, in processor time: single rows by their
 // keys, in a transaction and of one Scanner, keys that are not there, one host's rows, a column.
 func BenchmarkKeyed(b *testing.B) {
