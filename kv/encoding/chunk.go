@@ -62,7 +62,8 @@ type Encoder struct {
 	least, step int64
 	exceptions  []uint16 // rows of floats that are no decimals
 
-	vals   []int64  // what is packed
+	vals   []int64 // what is packed: own, or integers of v that need no change
+	own    []int64
 	bounds []bounds // of each block of them
 	firsts []int32  // the rows where the values of a dictionary appear first
 	words  []uint64 // what wordOf makes of them
@@ -106,7 +107,7 @@ func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
 	binary.LittleEndian.PutUint64(h[24:], uint64(e.least))
 	binary.LittleEndian.PutUint64(h[32:], uint64(e.step))
 	binary.LittleEndian.PutUint32(h[40:], checksum(h))
-	e.v = nil
+	e.v, e.vals = nil, nil
 	return append(dst, make([]byte, Padding)...)
 }
 
@@ -119,7 +120,7 @@ func checksum(chunk []byte) uint32 {
 // valid until the next call; nil when values hardly repeat.
 func (e *Encoder) Codes(v *vector.Vector) []int64 {
 	e.v, e.nulls = v, false
-	e.vals = slices.Grow(e.vals[:0], v.Len)[:v.Len]
+	e.makeVals()
 	ok := e.dictionary()
 	if e.v = nil; !ok {
 		return nil
@@ -127,12 +128,27 @@ func (e *Encoder) Codes(v *vector.Vector) []int64 {
 	return e.vals
 }
 
+// makeVals gives vals a dirty slot of its own for each row.
+func (e *Encoder) makeVals() {
+	e.own = grown(e.own, e.v.Len)
+	e.vals = e.own
+}
+
+// takeVals makes vals the integers of v.
+func (e *Encoder) takeVals() {
+	if e.nulls { // fill changes them
+		copy(e.vals, e.v.I64)
+	} else {
+		e.vals = e.v.I64[:e.v.Len]
+	}
+}
+
 func (e *Encoder) payload(dst []byte) []byte {
 	v := e.v
-	e.vals = slices.Grow(e.vals[:0], v.Len)[:v.Len]
+	e.makeVals()
 	if v.Form == vector.Scaled {
 		e.exponent = v.Exp
-		copy(e.vals, v.I64)
+		e.takeVals()
 		if v.Kind == vector.Float64 {
 			return e.integers(dst, decimal)
 		}
@@ -155,7 +171,7 @@ func (e *Encoder) payload(dst []byte) []byte {
 		}
 		return e.integers(dst, integers)
 	case vector.Int64:
-		copy(e.vals, v.I64)
+		e.takeVals()
 		return e.integers(dst, integers)
 	case vector.Float64:
 		return e.floats(dst)
@@ -213,20 +229,21 @@ func (e *Encoder) ramp(hi int64) {
 	if e.least < -1<<62 || hi > 1<<62 || e.step > 1<<40 {
 		return // to be far from an overflow
 	}
-	rises := 0
-	for i := 1; i < len(e.vals); i++ {
-		if e.vals[i]-e.vals[i-1] == e.step {
-			rises++
-		} else if 4*(i-rises) > len(e.vals) {
+	vals, step, breaks := e.vals, e.step, 0
+	for i := 1; i < len(vals); i++ {
+		if vals[i]-vals[i-1] == step {
+			continue
+		}
+		if breaks++; 4*breaks > len(vals) {
 			return
 		}
 	}
 	e.encoding = ramp
-	off := int64(0)
-	for i := range e.vals {
-		e.vals[i] -= off
-		off += e.step
+	own := e.own[:len(vals)]
+	for i, x := range vals {
+		own[i] = x - int64(i)*step
 	}
+	e.vals = own
 	e.least, _ = e.measure()
 }
 
@@ -347,74 +364,94 @@ func (e *Encoder) text(dst []byte) []byte {
 // dictionary sets firsts to a row of every distinct value, in the order of the values, and vals
 // to the codes of all rows; it returns false when a dictionary does not pay.
 func (e *Encoder) dictionary() bool {
-	v, size := e.v, 4
-	most := min(dictMax, v.Len/dictRepeat)
-	if v.Form == vector.Dict {
-		size = v.Dict.Values.Len // codes find the numbers
-	} else {
-		for size < 2*most {
-			size *= 2
-		}
-	}
-	e.index = slices.Grow(e.index[:0], size)[:size]
-	clear(e.index)
-	shift := 64 - bits.Len(uint(size-1))
+	v, most := e.v, min(dictMax, e.v.Len/dictRepeat)
 	e.firsts, e.words = e.firsts[:0], e.words[:0]
-	for i := range e.vals {
-		e.vals[i] = 0
-		if v.IsNull(i) {
-			continue
-		}
-		var n *int32
-		var word uint64
-		if v.Form == vector.Dict {
-			n = &e.index[v.Codes[i]]
-		} else {
-			s := v.Spans[i]
-			whole := s.Len <= wordLen
-			if whole && int(s.Off)+8 <= len(v.Arena) {
-				word = binary.LittleEndian.Uint64(v.Arena[s.Off:])&(1<<(8*s.Len)-1) | uint64(s.Len)<<(8*wordLen)
-			} else {
-				word = wordOf(v.Arena[s.Off:][:s.Len])
-			}
-			at := word * 0x9e3779b97f4a7c15 >> shift
-			for n = &e.index[at]; *n > 0; n = &e.index[at] {
-				if k := *n - 1; e.words[k] == word && (whole || bytes.Equal(v.Bytes(i), v.Bytes(int(e.firsts[k])))) {
-					break
-				}
-				at = (at + 1) & uint64(size-1)
-			}
-		}
-		if *n == 0 {
-			if len(e.firsts) == most {
-				return false
-			}
-			e.firsts, e.words = append(e.firsts, int32(i)), append(e.words, word)
-			*n = int32(len(e.firsts))
-		}
-		e.vals[i] = int64(*n - 1)
+	number := e.numberTexts
+	if v.Form == vector.Dict {
+		number = e.numberCodes
 	}
-	if len(e.firsts) == 0 {
+	if !number(most) || len(e.firsts) == 0 {
 		return false
 	}
 	// The codes are to be as the values: in order.
-	byFirst := make([]int64, len(e.firsts))
-	numbers := make([]int32, len(e.firsts))
-	for i := range numbers {
-		numbers[i] = int32(i)
-	}
-	slices.SortFunc(numbers, func(a, b int32) int {
-		return bytes.Compare(v.Bytes(int(e.firsts[a])), v.Bytes(int(e.firsts[b])))
-	})
-	for code, n := range numbers {
-		byFirst[n] = int64(code)
-		numbers[code] = e.firsts[n]
-	}
-	copy(e.firsts, numbers)
-	for i, n := range e.vals {
-		e.vals[i] = byFirst[n]
+	byValue := func(a, b int32) int { return bytes.Compare(v.Bytes(int(a)), v.Bytes(int(b))) }
+	if !slices.IsSortedFunc(e.firsts, byValue) {
+		slices.SortFunc(e.firsts, byValue)
+		codes := e.index[:len(e.firsts)] // by number
+		for code, row := range e.firsts {
+			codes[e.vals[row]] = int32(code)
+		}
+		for i, n := range e.vals {
+			e.vals[i] = int64(codes[n])
+		}
 	}
 	e.fill()
+	return true
+}
+
+// emptyIndex returns an index of so many places.
+func (e *Encoder) emptyIndex(size int) []int32 {
+	e.index = slices.Grow(e.index[:0], size)[:size]
+	clear(e.index)
+	return e.index
+}
+
+// numberCodes sets vals to numbers of the values of a vector in Form Dict, in the order in which they appear, and
+// firsts to where they do; it returns false when there are more than most.
+func (e *Encoder) numberCodes(most int) bool {
+	v, vals, index := e.v, e.vals, e.emptyIndex(e.v.Dict.Values.Len)
+	for i, code := range v.Codes[:len(vals)] {
+		if v.Nulls != nil && v.IsNull(i) {
+			vals[i] = 0
+			continue
+		}
+		if index[code] == 0 {
+			if len(e.firsts) == most {
+				return false
+			}
+			e.firsts = append(e.firsts, int32(i))
+			index[code] = int32(len(e.firsts))
+		}
+		vals[i] = int64(index[code] - 1)
+	}
+	return true
+}
+
+// numberTexts is numberCodes of a vector in Form Flat.
+func (e *Encoder) numberTexts(most int) bool {
+	shift := 64 - bits.Len(uint(2*most|3))
+	v, vals, arena, index := e.v, e.vals, e.v.Arena, e.emptyIndex(1<<(64-shift))
+	last, number := ^uint64(0), int32(0) // of the row before
+	for i, s := range v.Spans[:len(vals)] {
+		if v.Nulls != nil && v.IsNull(i) {
+			vals[i] = 0
+			continue
+		}
+		var word uint64
+		if s.Len <= wordLen && int(s.Off)+8 <= len(arena) {
+			word = binary.LittleEndian.Uint64(arena[s.Off:])&(1<<(8*s.Len&63)-1) | uint64(s.Len)<<(8*wordLen)
+		} else {
+			word = wordOf(arena[s.Off:][:s.Len])
+		}
+		if word != last || s.Len > wordLen {
+			at := word * 0x9e3779b97f4a7c15 >> (shift & 63)
+			for number = index[at]; number > 0; number = index[at] {
+				if k := number - 1; e.words[k] == word && (s.Len <= wordLen || bytes.Equal(v.Bytes(i), v.Bytes(int(e.firsts[k])))) {
+					break
+				}
+				at = (at + 1) & uint64(len(index)-1)
+			}
+			if last = word; number == 0 {
+				if len(e.firsts) == most {
+					return false
+				}
+				e.firsts, e.words = append(e.firsts, int32(i)), append(e.words, word)
+				number = int32(len(e.firsts))
+				index[at] = number
+			}
+		}
+		vals[i] = int64(number - 1)
+	}
 	return true
 }
 

@@ -171,9 +171,12 @@ func BenchmarkLoad(b *testing.B) {
 				start := time.Now()
 				tbl := load.table(e)
 				tx := e.begin(ReadCommitted)
-				for _, batch := range batches {
-					require.NoError(b, tx.Insert(bg, tbl, batch))
-					rows += batch.Len
+				for some := range slices.Chunk(batches, 16) { // as INSERT and COPY gather them
+					require.NoError(b, tx.Expect(bg, tbl, slices.Values(some)))
+					for _, batch := range some {
+						require.NoError(b, tx.Insert(bg, tbl, batch))
+						rows += batch.Len
+					}
 				}
 				require.NoError(b, tx.Commit(bg))
 				took += time.Since(start)

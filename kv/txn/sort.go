@@ -119,19 +119,20 @@ func (s *sorter) sort(least, most uint64) {
 	s.spare = slices.Grow(s.spare[:0], len(s.keys))[:len(s.keys)]
 	for shift := 0; shift < 64 && (most-least)>>shift > 0; shift += digit {
 		var ends [1 << digit]uint32
-		for i := range s.keys {
-			ends[(s.keys[i].key-least)>>shift&(1<<digit-1)]++
+		keys, spare := s.keys, s.spare
+		for _, k := range keys {
+			ends[(k.key-least)>>(shift&63)&(1<<digit-1)]++
 		}
 		at := uint32(0)
-		for i, n := range ends {
+		for i, n := range ends[:min((most-least)>>shift, 1<<digit-1)+1] {
 			ends[i] = at
 			at += n
 		}
-		for _, k := range s.keys {
-			p := &ends[(k.key-least)>>shift&(1<<digit-1)]
-			s.spare[*p] = k
+		for _, k := range keys {
+			p := &ends[(k.key-least)>>(shift&63)&(1<<digit-1)]
+			spare[*p] = k
 			*p++
 		}
-		s.keys, s.spare = s.spare, s.keys
+		s.keys, s.spare = spare, keys
 	}
 }
