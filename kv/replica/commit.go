@@ -14,6 +14,9 @@ const (
 	// commitEntries bounds the commit entries of a group that are not applied yet:
 	// behind a slow disk the more transactions share an entry.
 	commitEntries = 4
+	// gatherSet is the longest write set that waits for others to share an entry with: some hundred rows. Their
+	// versions go into the store in the order of all their keys, which spares most of the search for each.
+	gatherSet = 32 << 10
 )
 
 // commitRequest is a transaction that waits for the group's committer.
@@ -103,7 +106,7 @@ func (g *Group) commitsDue() bool {
 		return false
 	}
 	last := g.commits[n-1]
-	gather := g.sole.Load() && len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= smallSet
+	gather := g.sole.Load() && len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
 	return g.inflight == 0 || !gather || n >= commitsPerEntry
 }
 

@@ -99,13 +99,8 @@ func newLockTable() *lockTable {
 
 // hash returns what stands for the key of a write; it needs no mu.
 func (t *lockTable) hash(w *mvcc.Write) uint64 {
-	var h maphash.Hash
-	h.SetSeed(t.seed)
-	var b [keys.ShardLen]byte
-	h.Write(keys.AppendShard(b[:0], w.Shard))
-	h.WriteByte(byte(w.StoreKind()))
-	h.Write(w.Key)
-	return h.Sum64()
+	var b [keys.ShardLen + 1 + 47]byte // most keys fit
+	return maphash.Bytes(t.seed, append(append(keys.AppendShard(b[:0], w.Shard), byte(w.StoreKind())), w.Key...))
 }
 
 // take gives a request all its locks, or returns the hash of one that it must wait

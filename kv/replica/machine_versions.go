@@ -2,6 +2,8 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -18,20 +20,40 @@ type versions struct {
 }
 
 // version has its store key at [from, to) of versions.keys.
-type version struct{ from, to, value uint32 }
+type version struct {
+	from, to, value uint32
+	head            uint64 // of sort: eight bytes of the key, behind those that all keys begin with
+}
 
 // add returns the store key, valid until the next call.
 func (v *versions) add(g schema.GroupID, w *mvcc.Write, ts schema.Timestamp) (key []byte) {
 	from := len(v.keys)
 	v.keys = w.AppendKey(v.keys, g, ts)
-	v.order = append(v.order, version{uint32(from), uint32(len(v.keys)), uint32(len(v.values))})
+	v.order = append(v.order, version{from: uint32(from), to: uint32(len(v.keys)), value: uint32(len(v.values))})
 	v.values = append(v.values, w.Value)
 	return v.keys[from:]
 }
 
 // sort keeps the order of the writes of one key: the last one counts.
 func (v *versions) sort() {
+	if len(v.order) < 2 {
+		return
+	}
+	common := v.keys[:v.order[0].to]
+	for _, x := range v.order {
+		for !bytes.HasPrefix(v.keys[x.from:x.to], common) {
+			common = common[:len(common)-1]
+		}
+	}
+	for i, x := range v.order {
+		var head [8]byte
+		copy(head[:], v.keys[int(x.from)+len(common):x.to])
+		v.order[i].head = binary.BigEndian.Uint64(head[:])
+	}
 	slices.SortFunc(v.order, func(a, b version) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
 		if c := bytes.Compare(v.keys[a.from:a.to], v.keys[b.from:b.to]); c != 0 {
 			return c
 		}

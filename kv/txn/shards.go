@@ -185,7 +185,9 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 		if err != nil {
 			return nil, err
 		}
-		all.Go(func() error { return g.OpenShards(ctx, list, rev) })
+		if !g.Open(list) { // the metadata hears of that a little later
+			all.Go(func() error { return g.OpenShards(ctx, list, rev) })
+		}
 	}
 	if err := all.Wait(); err != nil {
 		return nil, groupError(err)
