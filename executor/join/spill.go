@@ -2,20 +2,27 @@ package join
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // levelMax is how often rows are spread over files: a join whose right side still
 // does not fit then has one key with very many rows, and fails.
 const levelMax = 4
 
-// spills reports whether the right side may go to files by the hash of its keys.
-func (b *Build) spills() bool { return b.keys != nil && b.wild == nil && b.level < levelMax }
+// spills reports whether the right side may go to files by the hash of its keys. These are computed again for the
+// rows of a file, and volatile ones would then belong into another.
+func (b *Build) spills() bool {
+	volatile := func(e expr.Expr) bool { return expr.VolatilityOf(e) == function.Volatile }
+	return b.keys != nil && b.wild == nil && b.level < levelMax &&
+		!slices.ContainsFunc(b.node.LeftKeys, volatile) && !slices.ContainsFunc(b.node.RightKeys, volatile)
+}
 
 // onFiles returns the join of the rows in files: b.node, but for a right side of
 // which only the keys are needed, which are its columns then.

@@ -245,7 +245,8 @@ func (s *Sort) bytes(rows int) int64 {
 	return n
 }
 
-// sort orders the kept rows, and cuts them to the limit.
+// sort orders the kept rows, and cuts them to the limit. The account has what that takes, or has refused it, and
+// then they go to a file.
 func (s *Sort) sort() (err error) {
 	n := s.rows.Len()
 	s.sorter.q, s.sorter.keys, s.sorter.cols = s.q, s.keys, s.columns()
@@ -255,7 +256,7 @@ func (s *Sort) sort() (err error) {
 	if s.limit >= 0 && int64(n) > s.limit {
 		s.order = s.order[:s.limit]
 	}
-	return s.account.Set(s.bytes(n))
+	return nil
 }
 
 // cut keeps the first rows only, and makes the last of them the threshold.

@@ -81,15 +81,11 @@ type leaf struct {
 }
 
 func newLarge(w *Window) *large {
-	kinds := make([]vector.Kind, len(w.in))
-	for i, t := range w.in {
-		kinds[i] = vector.KindOf(t)
-	}
 	each := int(pageBytes / (w.rows.Bytes()/int64(w.rows.Len()) + 1))
 	each = min(max(each, 16), w.q.BatchRows)
 	l := &large{
 		q: w.q, order: w.order, last: -1, starts: vector.NewBuilder(vector.Int32),
-		rows: pages{file: w.q.Spool.File(kinds...), each: each}, groups: pages{file: w.q.Spool.File(vector.Int32), each: each},
+		rows: pages{file: w.q.Spool.File(w.kinds...), each: each}, groups: pages{file: w.q.Spool.File(vector.Int32), each: each},
 	}
 	l.page = chunk{q: w.q, in: w.in, order: w.order}
 	l.now.pages, l.peer.pages = &l.rows, &l.groups

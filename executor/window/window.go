@@ -28,6 +28,7 @@ type Window struct {
 	account *op.Account
 	rows    *vector.Builder // kept rows of the input
 	spare   *vector.Builder
+	kinds   []vector.Kind // of both
 	window  vector.Window
 	edges   []bool
 	parts   []uint32 // starts of the partitions in rows
@@ -69,7 +70,7 @@ func New(input op.Operator, in []types.Type, n *physical.Window) (*Window, error
 	for i, t := range in {
 		kinds[i] = vector.KindOf(t)
 	}
-	w.rows, w.spare = vector.NewBuilder(kinds...), vector.NewBuilder(kinds...)
+	w.kinds, w.rows, w.spare = kinds, vector.NewBuilder(kinds...), vector.NewBuilder(kinds...)
 	w.results = make([]*result, len(w.calls))
 	w.slices = make([]vector.Scratch, len(in)+len(w.calls))
 	w.out.Cols = make([]*vector.Vector, len(in)+len(w.calls))
@@ -196,7 +197,7 @@ func (w *Window) read() error {
 // spill writes the partition that the rows are of, and what follows of it, to files.
 func (w *Window) spill() error {
 	w.large = newLarge(w)
-	for {
+	for first := true; ; first = false {
 		n, end := w.rows.Len(), w.done
 		if len(w.parts) > 1 {
 			n, end = int(w.parts[1]), true
@@ -205,8 +206,14 @@ func (w *Window) spill() error {
 		if w.ready, err = w.large.take(w.rows.Columns(), n, end); err != nil {
 			return err
 		}
-		if err := w.drop(); err != nil || end {
+		if err := w.drop(); err != nil {
 			return err
+		}
+		if first { // it has the memory that was too much
+			w.spare = vector.NewBuilder(w.kinds...)
+		}
+		if end {
+			return nil
 		}
 		if err := w.account.Set(w.rows.Bytes() + w.spare.Bytes() + w.large.bytes()); err != nil {
 			return err

@@ -2,6 +2,7 @@ package lower
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -357,6 +358,7 @@ func lowerAggregate(n *logical.Aggregate) rel {
 	keys := in.exprs(n.Keys)
 	agg := &physical.Aggregate{Input: in.node, Keys: keys, Aggs: aggs, Mode: physical.Single, Out: out}
 	if !split {
+		computeOnce(agg)
 		loosen(agg)
 		return newRel(agg, n.Cols())
 	}
@@ -367,6 +369,29 @@ func lowerAggregate(n *logical.Aggregate) rel {
 		final.Keys = append(final.Keys, expr.Column{Index: i, T: k.Type()})
 	}
 	return newRel(final, n.Cols())
+}
+
+// computeOnce moves volatile keys and arguments below an aggregation, which computes them again for the rows that
+// it has put aside in files. Arguments under a FILTER are computed for its rows alone, and stay.
+func computeOnce(a *physical.Aggregate) {
+	below := &physical.Project{Input: a.Input, Out: slices.Clone(a.Input.Fields())}
+	for i, f := range below.Out {
+		below.Exprs = append(below.Exprs, expr.Column{Index: i, T: f.Type})
+	}
+	move := func(es []expr.Expr) {
+		for i, e := range es {
+			if expr.VolatilityOf(e) == function.Volatile {
+				es[i], a.Input = expr.Column{Index: len(below.Exprs), T: e.Type()}, below
+				below.Exprs, below.Out = append(below.Exprs, e), append(below.Out, physical.Field{Type: e.Type()})
+			}
+		}
+	}
+	move(a.Keys)
+	for _, g := range a.Aggs {
+		if g.Filter == nil && len(g.Order) == 0 && len(a.Keys) > 0 { // ORDER BY may have to name the same value
+			move(g.Args)
+		}
+	}
 }
 
 // lowerSort sorts; a top-n of a chain is done by each worker first.
