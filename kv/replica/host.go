@@ -46,6 +46,9 @@ type Options struct {
 	// decided, is committed: the metadata says so. An error leaves it to a later sweep.
 	// Default: none is.
 	Committed func(context.Context, TxnID) (bool, error)
+	// Room returns an error when the disk takes no more of a snapshot, which lies beside the state that it
+	// replaces. Default: it does.
+	Room func() error
 	// Tick is raft's unit of time: an election takes 10. Default 100 ms.
 	Tick time.Duration
 	// LogBytesMax forces a flush of Data when the logs of all groups together hold more
@@ -121,6 +124,9 @@ func (o *Options) setDefaults() error {
 	if o.Committed == nil {
 		o.Committed = func(context.Context, TxnID) (bool, error) { return false, nil }
 	}
+	if o.Room == nil {
+		o.Room = func() error { return nil }
+	}
 	if o.Members == nil {
 		o.Members = func(schema.GroupID) (uint64, []uint64) { return 1, []uint64{1} }
 	}
@@ -156,6 +162,8 @@ type Host struct {
 	detecting   sync.Mutex // one search for a deadlock at a time
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
+	// resigned: the groups were handed over because a snapshot met damage here.
+	resigned atomic.Bool
 
 	// ctx ends when the Host stops serving; stop is for the workers.
 	ctx       context.Context

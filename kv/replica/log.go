@@ -149,7 +149,11 @@ func openLog(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Ba
 	if err != nil {
 		return nil, err
 	}
-	l.addBytes(l.last.Load(), int64(n))
+	// Where the bytes lie is not known: as if the entries were alike.
+	entries, steps := l.last.Load()-truncated, max(1, n/bytesStep)
+	for i := range steps {
+		l.addBytes(truncated+(entries*(i+1)+steps-1)/steps, int64(n/steps))
+	}
 	return l, nil
 }
 

@@ -240,3 +240,23 @@ func TestMembers(t *testing.T) {
 	require.True(t, i.Replicas[1].Learner)
 	require.False(t, i.Replicas[1].Active)
 }
+
+// After a restart as much of the log stays for others as before.
+func TestLogKeptAfterRestart(t *testing.T) {
+	db, err := store.Open(store.Options{Dir: "l", FS: store.MemFS(), Kind: store.RaftLog})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, db.Close()) }()
+	b := db.NewBatch()
+	defer b.Close()
+	l, err := openLog(db, 1, 1, b, 1, []uint64{1, 2})
+	require.NoError(t, err)
+	for i := range uint64(100) {
+		require.NoError(t, l.append(b, []*pb.Entry{entry(bootIndex+1+i, 1, bytesStep/10)}, nil))
+	}
+	require.NoError(t, db.Apply(b, true))
+	require.NoError(t, db.Flush())
+	before := l.behind(5 * bytesStep)
+	l, err = openLog(db, 1, 1, nil, 1, nil)
+	require.NoError(t, err)
+	require.InDelta(t, before, l.behind(5*bytesStep), 15)
+}

@@ -330,7 +330,11 @@ func (m *machine) put(b *store.Batch, shards []*reshaped) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, it.Close()) }()
+	defer func() {
+		if e := it.Close(); store.Damage(e) == nil { // removeRows has seen to that
+			err = errors.Join(err, e)
+		}
+	}()
 	var whole []schema.ShardID
 	for _, s := range shards {
 		if len(s.from) == 0 {
@@ -370,6 +374,8 @@ func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
 		err := it.Error()
 		if ok {
 			err = b.DeleteRange(it.Key(), r[1], nil)
+		} else if store.Damage(err) != nil { // the leader has read its own
+			err = b.DeleteRange(r[0], r[1], nil)
 		}
 		if err != nil {
 			return err

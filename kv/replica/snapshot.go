@@ -273,6 +273,9 @@ func (g *Group) readState(r io.Reader, files *store.Import) error {
 		if n == 0 {
 			return nil
 		}
+		if err := g.h.opts.Room(); err != nil {
+			return err
+		}
 		for p := (reader{b: block}); len(p.b) > 0; {
 			key, value := p.blob(), p.blob()
 			if p.err != nil {

@@ -5,10 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -97,9 +99,11 @@ func (g *Group) send(m *Message) {
 // and tells raft how it went.
 func (g *Group) sendSnapshot(m *Message) {
 	to := m.GetTo()
+	began := time.Now()
 	err := g.h.sendState(g, m)
 	if err != nil && g.h.ctx.Err() == nil {
 		g.h.logger.Warn("snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
+		g.snapshotFailed(err, time.Since(began))
 	}
 	g.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
@@ -110,4 +114,24 @@ func (g *Group) sendSnapshot(m *Message) {
 			g.raft.ReportSnapshot(to, status)
 		})
 	})
+}
+
+// snapshotPause bounds, in ticks, how long raft does not hear that a snapshot has failed.
+const snapshotPause = 300
+
+// snapshotFailed returns when raft may try again, which it does at once: after a few times as long as the attempt took. If
+// that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
+func (g *Group) snapshotFailed(err error, took time.Duration) {
+	h, most := g.h, snapshotPause*g.h.opts.Tick
+	if store.Damage(err) != nil && h.resigned.CompareAndSwap(false, true) {
+		ctx, cancel := context.WithTimeout(h.ctx, most)
+		defer cancel()
+		if err := h.Leave(ctx); err != nil || g.Serving() != 0 { // nobody could take over yet
+			h.resigned.Store(false)
+		}
+	}
+	select {
+	case <-time.After(min(4*took, most)):
+	case <-h.ctx.Done():
+	}
 }

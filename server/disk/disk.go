@@ -207,6 +207,16 @@ func (w *Watcher) Room() error {
 		WithHint("%s", Hint)
 }
 
+// Reserve returns nil until half of the way from Marks.Low to Marks.Last is taken, for what others have written
+// already and may be giving space back: a snapshot.
+func (w *Watcher) Reserve() error {
+	free, total := w.Space()
+	if m := MarksOf(total); free < (m.Low+m.Last)/2 {
+		return fmt.Errorf("the disk is nearly full: %s are free", size(free))
+	}
+	return nil
+}
+
 // Space returns the free bytes of the disk and all that it has, 0 when there is none.
 func (w *Watcher) Space() (free, total uint64) {
 	if w == nil {

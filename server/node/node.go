@@ -226,7 +226,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), Groups: groups, Members: n.firstMembers,
-		Gone: n.gone, Committed: n.committed,
+		Gone: n.gone, Committed: n.committed, Room: n.health.disk.Load().Reserve,
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
 	if n.port != nil {

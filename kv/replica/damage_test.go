@@ -1,0 +1,101 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// damagedRows starts nodes 1 and 2, commits rows, and has a block of them damaged on node 1, which leads then.
+func damagedRows(t *testing.T) (n *network, oracle *testOracle, last schema.Timestamp) {
+	n, oracle = &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
+	n.tick = 50 * time.Millisecond // nobody else leads when this process has to wait for its turn
+	disk := store.MemFS()
+	n.start(t, disk, oracle, 1, 1, 2)
+	n.start(t, store.MemFS(), oracle, 2, 1, 2)
+	t.Cleanup(func() {
+		for id := range n.nodes {
+			n.stop(id)
+		}
+	})
+	_, l := n.leader(t)
+	l.openShards(0, 1)
+	var values [3][]byte // the one in the middle has a block that nothing else is in
+	for i := range values {
+		values[i] = make([]byte, 100<<10)
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(values[i])
+		last = l.mustCommit(1, insert(fmt.Sprint(i), string(values[i])))
+	}
+	n.equal(t)
+	n.stop(1)
+	names, err := disk.List("data")
+	require.NoError(t, err)
+	found := false
+	for _, name := range names {
+		f, err := disk.OpenReadWrite("data/"+name, "")
+		if err != nil { // a directory
+			continue
+		}
+		b, _ := io.ReadAll(f)
+		if at := bytes.Index(b, values[1][1000:1100]); at >= 0 {
+			_, err := f.WriteAt([]byte{^b[at]}, int64(at))
+			found = err == nil
+		}
+		require.NoError(t, f.Close())
+	}
+	require.True(t, found)
+	n.start(t, disk, oracle, 1, 1, 2)
+	return n, oracle, last
+}
+
+// lead has a node lead both groups.
+func (n *network) lead(t *testing.T, id uint64) *node {
+	for g := range 2 {
+		eventually(t, "another leader", func() bool {
+			_ = n.nodes[3-id].g(g).Transfer(ctx, id)
+			return n.nodes[id].g(g).Serving() != 0
+		})
+	}
+	return n.nodes[id]
+}
+
+// Rows that are damaged on a follower go when the leader gives them another form.
+func TestRewriteOfDamagedRows(t *testing.T) {
+	n, _, last := damagedRows(t)
+	x := []Exchange{{ID: sh(1, 0), Last: last, In: []Repacked{part(5)}}}
+	require.NoError(t, n.lead(t, 2).g(1).Local().Exchange(ctx, x))
+	require.True(t, x[0].Done)
+	eventually(t, "the follower", func() bool { return n.nodes[1].g(1).Info().Applied >= n.nodes[2].g(1).Info().Applied })
+	require.Empty(t, n.nodes[1].versions(1))
+}
+
+// A leader that cannot read what a new replica needs leaves that to another.
+func TestSnapshotOfDamagedRows(t *testing.T) {
+	n, oracle, _ := damagedRows(t)
+	l := n.lead(t, 1)
+	x := n.start(t, store.MemFS(), oracle, 3)
+	require.NoError(t, l.g(1).Change(ctx, Members{Voters: []uint64{1, 2}, Learners: []uint64{3}}))
+	eventually(t, "a snapshot", func() bool { return x.peek(1, oracle.now(), "1") != "" })
+}
+
+// A snapshot ends where the disk would.
+func TestSnapshotWithoutRoom(t *testing.T) {
+	full := errors.New("full")
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) { o.Room = func() error { return full } }})
+	defer n.close()
+	n.openShards(0, 1)
+	var b bytes.Buffer
+	require.NoError(t, n.g(1).writeState(&b, n.data.Reader()))
+	files := n.data.NewImport()
+	require.ErrorIs(t, n.g(1).readState(&b, files), full)
+	require.NoError(t, files.Drop())
+}
