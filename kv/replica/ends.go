@@ -30,7 +30,7 @@ const (
 // machine opened. The machine's mu guards it.
 type ends struct {
 	seed   maphash.Seed
-	series map[uint64]uint32 // index of newest, by a hash of the series: two that share it count as one
+	series hashed[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
 	newest []newestEnds
 	epoch  uint32 // from 1; it changes when there are too many series, and all begin anew
 
@@ -60,7 +60,7 @@ func (n *newestEnds) add(end uint64) {
 func (n *newestEnds) free(end uint64) bool { return end > n[0] && !slices.Contains(n[1:], end) }
 
 func newEnds() ends {
-	return ends{seed: maphash.MakeSeed(), series: map[uint64]uint32{}, epoch: 1}
+	return ends{seed: maphash.MakeSeed(), epoch: 1}
 }
 
 // split returns the series and the end of a row's locator.
@@ -88,18 +88,17 @@ func (e *ends) publish() {
 		if a.shard.ends != e.epoch {
 			continue
 		}
-		at, ok := e.series[a.series]
-		if !ok {
-			at = uint32(len(e.newest))
-			e.series[a.series] = at
+		at := e.series.get(a.series)
+		if at == 0 {
 			e.newest = append(e.newest, newestEnds{})
+			at = uint32(len(e.newest))
+			e.series.put(a.series, at)
 		}
-		e.newest[at].add(a.end)
+		e.newest[at-1].add(a.end)
 	}
 	e.added = e.added[:0]
 	if len(e.newest) > endsMost {
-		clear(e.series)
-		e.newest = e.newest[:0]
+		e.series, e.newest = hashed[uint32]{}, e.newest[:0]
 		e.epoch++
 	}
 }
@@ -111,6 +110,6 @@ func (e *ends) free(s *shard, locator []byte) bool {
 		return false
 	}
 	series, end := e.split(locator)
-	at, ok := e.series[series]
-	return !ok || e.newest[at].free(end)
+	at := e.series.get(series)
+	return at == 0 || e.newest[at-1].free(end)
 }

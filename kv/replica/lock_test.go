@@ -132,7 +132,7 @@ func TestLock(t *testing.T) {
 	require.Equal(t, "b's", n.get(1, n.oracle.now(), "a"))
 
 	g.Unlock(a, 0)
-	require.Empty(t, g.leader.locks.holders)
+	require.Empty(t, g.leader.locks.holders.all())
 	require.Empty(t, g.leader.locks.sharers)
 	require.Empty(t, g.leader.locks.lasting)
 	require.Zero(t, g.leader.locks.taken)
@@ -239,7 +239,7 @@ func TestLockModel(t *testing.T) {
 	require.NotZero(t, victims.Load())
 	for g := 1; g <= 2; g++ {
 		lt := n.g(g).leader.locks
-		require.Empty(t, lt.holders)
+		require.Empty(t, lt.holders.all())
 		require.Empty(t, lt.sharers)
 		require.Empty(t, lt.queues)
 		require.Empty(t, lt.lasting)

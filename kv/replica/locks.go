@@ -30,7 +30,7 @@ func (s Strength) excludes(o Strength) bool { return s+o >= 3 }
 // lockTable is the row locks of a group in the memory of its leader, lost with the
 // term. A key is locked by its 64-bit hash: two keys with one hash exclude each
 // other without need, once in 10⁷ transactions of 3 million rows, and nothing else.
-// A lock costs 16 bytes or so.
+// A lock costs 30 to 50 bytes.
 //
 // There are two kinds of owners. A request, Commit or Prepare, takes all its locks at
 // once or none: while it waits for one it holds no other. A transaction takes locks one
@@ -41,7 +41,7 @@ type lockTable struct {
 	seed maphash.Seed
 	// holders has who holds a key, the first if there are several; the others are in
 	// sharers.
-	holders map[uint64]*owner
+	holders hashed[*owner]
 	sharers map[uint64][]*owner
 	queues  map[uint64][]*waiter // waiting for a key, first come first
 	// lasting has the locks that transactions took by Lock, and taken counts them.
@@ -92,7 +92,7 @@ type waiter struct {
 
 func newLockTable() *lockTable {
 	return &lockTable{
-		seed: maphash.MakeSeed(), holders: map[uint64]*owner{}, sharers: map[uint64][]*owner{},
+		seed: maphash.MakeSeed(), sharers: map[uint64][]*owner{},
 		queues: map[uint64][]*waiter{}, lasting: map[TxnID][]*owner{},
 	}
 }
@@ -108,17 +108,17 @@ func (t *lockTable) hash(w *mvcc.Write) uint64 {
 func (t *lockTable) take(o *owner, w *waiter) (blocked uint64, ok bool) {
 	held := false
 	for _, h := range o.hashes {
-		if len(t.queues) == 0 && t.holders[h] == nil {
+		if len(t.queues) == 0 && t.holders.get(h) == nil {
 			continue
 		}
 		if !t.free(o, h, w) {
 			return h, false
 		}
-		held = held || t.holders[h] != nil
+		held = held || t.holders.get(h) != nil
 	}
 	for _, h := range o.hashes {
 		if !held {
-			t.holders[h] = o
+			t.holders.put(h, o)
 		} else {
 			t.hold(o, h)
 		}
@@ -135,7 +135,7 @@ func (t *lockTable) any(h uint64, f func(*owner) bool) bool { return t.find(h, f
 
 // find returns the first of those who hold a key for whom f holds, nil for none.
 func (t *lockTable) find(h uint64, f func(*owner) bool) *owner {
-	if first := t.holders[h]; first == nil || f(first) {
+	if first := t.holders.get(h); first == nil || f(first) {
 		return first
 	}
 	if i := slices.IndexFunc(t.sharers[h], f); i >= 0 {
@@ -146,7 +146,7 @@ func (t *lockTable) find(h uint64, f func(*owner) bool) *owner {
 
 // free reports whether o may have a key now; w is its place in the line.
 func (t *lockTable) free(o *owner, h uint64, w *waiter) bool {
-	if t.holders[h] == nil {
+	if t.holders.get(h) == nil {
 		return t.turn(o, h, w)
 	}
 	// A transaction has waited for what its writes need when it locked the key.
@@ -183,8 +183,8 @@ func (t *lockTable) hold(o *owner, h uint64) {
 			t.drop(x, h)
 		}
 	}
-	if t.holders[h] == nil {
-		t.holders[h] = o
+	if t.holders.get(h) == nil {
+		t.holders.put(h, o)
 	} else {
 		t.sharers[h] = append(t.sharers[h], o)
 	}
@@ -193,12 +193,12 @@ func (t *lockTable) hold(o *owner, h uint64) {
 // drop takes a key from o, if it has it.
 func (t *lockTable) drop(o *owner, h uint64) {
 	rest := t.sharers[h]
-	if t.holders[h] == o {
+	if t.holders.get(h) == o {
 		if len(rest) == 0 {
-			delete(t.holders, h)
+			t.holders.remove(h)
 			return
 		}
-		t.holders[h] = rest[0]
+		t.holders.put(h, rest[0])
 		rest = rest[1:]
 	} else if i := slices.Index(rest, o); i >= 0 {
 		rest = slices.Delete(rest, i, i+1)
@@ -215,7 +215,7 @@ const manyLocks = 4096
 
 // release frees all locks of o.
 func (t *lockTable) release(o *owner) {
-	if n := len(o.hashes); n >= manyLocks && n >= len(t.holders)/4*3 {
+	if n := len(o.hashes); n >= manyLocks && n >= t.holders.n/4*3 {
 		t.releaseMost(o)
 		return
 	}
@@ -230,18 +230,12 @@ func (t *lockTable) release(o *owner) {
 }
 
 // releaseMost is release for who has most of the locks. All of the group waits for it, and a walk through a
-// large map takes much less time than a look at each key. The map gives back its memory too.
+// large table takes much less time than a look at each key. The table gives back its memory too.
 func (t *lockTable) releaseMost(o *owner) {
 	for h := range t.sharers {
 		t.drop(o, h)
 	}
-	left := make(map[uint64]*owner)
-	for h, x := range t.holders {
-		if x != o {
-			left[h] = x
-		}
-	}
-	t.holders = left
+	t.holders.removeAll(o)
 	for h := range t.queues {
 		t.wake(h)
 	}
@@ -251,7 +245,7 @@ func (t *lockTable) releaseMost(o *owner) {
 // taken, because no two PREPs share a key (I7).
 func (t *lockTable) adopt(o *owner) {
 	for _, h := range o.hashes {
-		t.holders[h] = o
+		t.holders.put(h, o)
 	}
 }
 

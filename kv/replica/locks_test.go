@@ -25,7 +25,7 @@ func TestLockTable(t *testing.T) {
 	hash, ok := lt.take(b, nil)
 	require.False(t, ok)
 	require.Equal(t, uint64(2), hash)
-	require.Nil(t, lt.holders[3], "a request that waits holds nothing")
+	require.Nil(t, lt.holders.all()[3], "a request that waits holds nothing")
 	wb, wc := lt.enqueue(b, hash), lt.enqueue(c, 2)
 	lt.release(a)
 	require.True(t, woken(wb))
@@ -39,7 +39,7 @@ func TestLockTable(t *testing.T) {
 	lt.leave(wb)
 	require.False(t, woken(wc), "the key is taken")
 	lt.release(a) // it has nothing any more: b keeps its locks
-	require.Equal(t, b, lt.holders[2])
+	require.Equal(t, b, lt.holders.all()[2])
 	wd := lt.enqueue(d, 2)
 	lt.release(b)
 	require.True(t, woken(wc))
@@ -49,7 +49,7 @@ func TestLockTable(t *testing.T) {
 	require.True(t, ok)
 	lt.leave(wd)
 	lt.release(d)
-	require.Empty(t, lt.holders)
+	require.Empty(t, lt.holders.all())
 	require.Empty(t, lt.queues)
 }
 
@@ -66,7 +66,7 @@ func TestReleaseMany(t *testing.T) {
 	}
 	shared, alone := lt.enqueue(&owner{strength: Update}, 2), lt.enqueue(&owner{strength: Update}, 3)
 	lt.release(large)
-	require.Equal(t, map[uint64]*owner{1: early, 2: late, 1 << 40: late}, lt.holders)
+	require.Equal(t, map[uint64]*owner{1: early, 2: late, 1 << 40: late}, lt.holders.all())
 	require.Empty(t, lt.sharers)
 	require.False(t, shared.woken)
 	require.True(t, alone.woken)
