@@ -271,7 +271,7 @@ func (s *Sort) cut() error {
 	}
 	s.order = s.order[:0]
 	s.top.set(&s.keys[0], s.columns()[s.keys[0].column], len(s.keys) == 1)
-	return s.account.Set(s.bytes(0))
+	return s.account.Set(s.bytes(s.rows.Len()))
 }
 
 // Figures returns the memory and the disk that the rows took.

@@ -196,7 +196,7 @@ func (w *Window) read() error {
 
 // spill writes the partition that the rows are of, and what follows of it, to files.
 func (w *Window) spill() error {
-	w.large = newLarge(w)
+	w.large, w.spare = newLarge(w), vector.NewBuilder(w.kinds...)
 	for first := true; ; first = false {
 		n, end := w.rows.Len(), w.done
 		if len(w.parts) > 1 {
@@ -206,14 +206,11 @@ func (w *Window) spill() error {
 		if w.ready, err = w.large.take(w.rows.Columns(), n, end); err != nil {
 			return err
 		}
-		if err := w.drop(); err != nil {
+		if err := w.drop(); err != nil || end {
 			return err
 		}
 		if first { // it has the memory that was too much
 			w.spare = vector.NewBuilder(w.kinds...)
-		}
-		if end {
-			return nil
 		}
 		if err := w.account.Set(w.rows.Bytes() + w.spare.Bytes() + w.large.bytes()); err != nil {
 			return err

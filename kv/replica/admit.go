@@ -13,7 +13,7 @@ import (
 type admission struct {
 	o *owner
 	// extra is what the request had to reserve beyond what Reserve gave it.
-	extra []schema.ShardID
+	extra []*shard
 	rows  []int64
 	// shards are those that the request writes.
 	shards []shardUse
@@ -54,12 +54,10 @@ func (l *leader) giveBack(a *admission) {
 		return
 	}
 	l.locks.release(a.o)
-	for i, id := range a.extra {
-		if s := l.g.m.shards[id]; s != nil {
-			s.reserved -= a.rows[i]
-		}
+	for i, s := range a.extra {
+		s.reserved -= a.rows[i]
 		if r := l.reserved[a.o.txn]; r != nil {
-			r[id] -= a.rows[i]
+			r[s] -= a.rows[i]
 		}
 	}
 	a.extra = nil
@@ -154,7 +152,7 @@ func (l *leader) room(a *admission, w *writes) error {
 		if s.maxRows == 0 {
 			continue
 		}
-		need := u.inserts - l.reserved[a.o.txn][id]
+		need := u.inserts - l.reserved[a.o.txn][s]
 		if need <= 0 {
 			continue
 		}
@@ -162,7 +160,7 @@ func (l *leader) room(a *admission, w *writes) error {
 			return fmt.Errorf("%w: %v", ErrShardFull, id)
 		}
 		l.promise(a.o.txn, s, need)
-		a.extra, a.rows = append(a.extra, id), append(a.rows, need)
+		a.extra, a.rows = append(a.extra, s), append(a.rows, need)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func (g *Group) commitsDue() bool {
 	}
 	last := g.commits[n-1]
 	gather := g.sole.Load() && len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
-	return g.inflight == 0 || !gather || n >= commitsPerEntry
+	return g.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 
 // landed frees a place in flight; mu is held.

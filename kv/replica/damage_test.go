@@ -87,15 +87,20 @@ func TestSnapshotOfDamagedRows(t *testing.T) {
 	eventually(t, "a snapshot", func() bool { return x.peek(1, oracle.now(), "1") != "" })
 }
 
-// A snapshot ends where the disk would.
+// A snapshot ends where the disk would, unless it is small.
 func TestSnapshotWithoutRoom(t *testing.T) {
 	full := errors.New("full")
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) { o.Room = func() error { return full } }})
 	defer n.close()
 	n.openShards(0, 1)
-	var b bytes.Buffer
-	require.NoError(t, n.g(1).writeState(&b, n.data.Reader()))
-	files := n.data.NewImport()
-	require.ErrorIs(t, n.g(1).readState(&b, files), full)
-	require.NoError(t, files.Drop())
+	pass := func() error {
+		var b bytes.Buffer
+		require.NoError(t, n.g(1).writeState(&b, n.data.Reader()))
+		files := n.data.NewImport()
+		return errors.Join(n.g(1).readState(&b, files), files.Drop())
+	}
+	require.NoError(t, pass())
+	b := segmentBatch(t, n, 1, smallSnapshot)
+	require.NoError(t, errors.Join(n.g(1).Local().Apply(b), b.Close()))
+	require.ErrorIs(t, pass(), full)
 }

@@ -145,7 +145,7 @@ func (g *Group) OpenShards(ctx context.Context, shards []ShardOpen, rev int64) e
 		return err
 	}
 	for part := range slices.Chunk(shards, MaxInline/(keys.ShardLen+8)) {
-		if g.Open(part) {
+		if g.HasShards(part) {
 			continue
 		}
 		_, err := l.submit(ctx, cmdOpenShards, 16+(keys.ShardLen+8)*len(part), func(b []byte) []byte {
@@ -158,8 +158,8 @@ func (g *Group) OpenShards(ctx context.Context, shards []ShardOpen, rev int64) e
 	return nil
 }
 
-// Open reports whether OpenShards has nothing to do for any of the shards.
-func (g *Group) Open(shards []ShardOpen) bool {
+// HasShards reports whether OpenShards has nothing to do for any of the shards.
+func (g *Group) HasShards(shards []ShardOpen) bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	return !slices.ContainsFunc(shards, func(s ShardOpen) bool { return g.m.shards[s.ID] == nil })

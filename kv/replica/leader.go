@@ -32,8 +32,8 @@ type leader struct {
 	changed  chan struct{}
 	// prepared holds the locks of the PREPs (I8, I12).
 	prepared map[TxnID]*owner
-	// reserved holds what shards with a cap have promised to transactions.
-	reserved map[TxnID]map[schema.ShardID]int64
+	// reserved holds what shards with a cap have promised to transactions: not by ids, which come back.
+	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
 	proposals map[uint64]*proposal
 	// resolving holds the transactions with a cmdResolve in the log.
@@ -71,7 +71,7 @@ func (g *Group) elected(term uint64) {
 	l := &leader{
 		g: g, term: term, up: make(chan struct{}), lost: make(chan struct{}),
 		locks: newLockTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{}, changed: make(chan struct{}),
-		prepared: map[TxnID]*owner{}, reserved: map[TxnID]map[schema.ShardID]int64{}, proposals: map[uint64]*proposal{},
+		prepared: map[TxnID]*owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
 	}
 	g.leaderTerm = term
@@ -239,10 +239,10 @@ func (l *leader) enter(ctx context.Context, txn TxnID) (leave func(), err error)
 func (l *leader) promise(txn TxnID, s *shard, n int64) {
 	r := l.reserved[txn]
 	if r == nil {
-		r = map[schema.ShardID]int64{}
+		r = map[*shard]int64{}
 		l.reserved[txn] = r
 	}
-	r[s.id] += n
+	r[s] += n
 	s.reserved += n
 }
 
@@ -251,10 +251,8 @@ func (l *leader) unreserve(txn TxnID) {
 	if !l.alive() {
 		return
 	}
-	for id, n := range l.reserved[txn] {
-		if s := l.g.m.shards[id]; s != nil {
-			s.reserved -= n
-		}
+	for s, n := range l.reserved[txn] {
+		s.reserved -= n
 	}
 	delete(l.reserved, txn)
 }

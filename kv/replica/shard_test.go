@@ -106,6 +106,22 @@ func TestReserveLost(t *testing.T) {
 	require.Zero(t, st.Reserved)
 }
 
+// What a shard has promised does not count in the next one of its name.
+func TestReserveDropped(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(100, 1)
+	g, id, txn := n.g(1), sh(1, 0), n.ids.Next()
+	_, err := g.Reserve(txn, id, 70)
+	require.NoError(t, err)
+	require.NoError(t, g.DropShards(ctx, []schema.ShardID{id}))
+	n.openShards(100, 1)
+	require.NoError(t, g.Resolve(ctx, txn, Outcome{}))
+	got, err := g.Reserve(n.ids.Next(), id, 200)
+	require.NoError(t, err)
+	require.Equal(t, int64(100), got)
+}
+
 // OpenShards is idempotent; DropTable removes one table and no other, and what was
 // prepared for it vanishes.
 func TestOpenAndDrop(t *testing.T) {

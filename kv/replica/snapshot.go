@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"go.etcd.io/raft/v3"
@@ -38,6 +39,8 @@ const (
 	blockTarget = 256 << 10
 	blockMax    = 1 << 30
 	blockHeader = 4 + 8
+	// smallSnapshot is how many bytes are taken whatever Options.Room says: they may be what is left after a DROP TABLE.
+	smallSnapshot = 16 << 20
 )
 
 // errSnapshotRefused tells the sender that raft had no use for a snapshot.
@@ -66,24 +69,25 @@ func (g *Group) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
 	return &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: members}, nil
 }
 
-// sendState sends the state of a group to the replica that m is for. One snapshot at a time
-// leaves a Host.
-func (h *Host) sendState(g *Group, m *pb.Message) error {
+// sendState sends the state of a group to the replica that m is for, and returns how long
+// that took. One snapshot at a time leaves a Host.
+func (h *Host) sendState(g *Group, m *pb.Message) (time.Duration, error) {
 	select {
 	case h.sending <- struct{}{}:
 		defer func() { <-h.sending }()
 	case <-h.ctx.Done():
-		return ErrClosed
+		return 0, ErrClosed
 	}
-	s := h.opts.Data.NewSnapshot()
+	began, s := time.Now(), h.opts.Data.NewSnapshot()
 	defer s.Close()
 	meta, err := g.snapshotOf(s)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	m = proto.Clone(m).(*pb.Message)
 	m.Snapshot = &pb.Snapshot{Metadata: meta}
-	return h.opts.Transport.SendSnapshot(h.ctx, g.id, m, func(w io.Writer) error { return g.writeState(w, s) })
+	err = h.opts.Transport.SendSnapshot(h.ctx, g.id, m, func(w io.Writer) error { return g.writeState(w, s) })
+	return time.Since(began), err
 }
 
 func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
@@ -249,7 +253,7 @@ func (g *Group) readState(r io.Reader, files *store.Import) error {
 	sum := xxhash.New()
 	var header [blockHeader]byte
 	var block []byte
-	for {
+	for size := 0; ; {
 		if _, err := io.ReadFull(r, header[:]); err != nil {
 			return err
 		}
@@ -273,8 +277,10 @@ func (g *Group) readState(r io.Reader, files *store.Import) error {
 		if n == 0 {
 			return nil
 		}
-		if err := g.h.opts.Room(); err != nil {
-			return err
+		if size += n; size > smallSnapshot {
+			if err := g.h.opts.Room(); err != nil {
+				return err
+			}
 		}
 		for p := (reader{b: block}); len(p.b) > 0; {
 			key, value := p.blob(), p.blob()

@@ -99,11 +99,10 @@ func (g *Group) send(m *Message) {
 // and tells raft how it went.
 func (g *Group) sendSnapshot(m *Message) {
 	to := m.GetTo()
-	began := time.Now()
-	err := g.h.sendState(g, m)
+	took, err := g.h.sendState(g, m)
 	if err != nil && g.h.ctx.Err() == nil {
 		g.h.logger.Warn("snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
-		g.snapshotFailed(err, time.Since(began))
+		g.snapshotFailed(to, err, took)
 	}
 	g.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
@@ -121,12 +120,12 @@ const snapshotPause = 300
 
 // snapshotFailed returns when raft may try again, which it does at once: after a few times as long as the attempt took. If
 // that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
-func (g *Group) snapshotFailed(err error, took time.Duration) {
+func (g *Group) snapshotFailed(to uint64, err error, took time.Duration) {
 	h, most := g.h, snapshotPause*g.h.opts.Tick
-	if store.Damage(err) != nil && h.resigned.CompareAndSwap(false, true) {
+	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && h.resigned.CompareAndSwap(false, true) {
 		ctx, cancel := context.WithTimeout(h.ctx, most)
 		defer cancel()
-		if err := h.Leave(ctx); err != nil || g.Serving() != 0 { // nobody could take over yet
+		if err := h.Leave(ctx); err != nil || g.Serving() != 0 { // nobody has taken over
 			h.resigned.Store(false)
 		}
 	}

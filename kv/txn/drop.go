@@ -107,6 +107,9 @@ func (db *DB) groupsOf(storage schema.TableID) (groups []*replica.Group) {
 	return groups
 }
 
+// CatchUp waits until what was committed is carried out in all groups.
+func (db *DB) CatchUp(ctx context.Context) error { return db.settle(ctx, db.opts.Host.Groups()) }
+
 // settle waits until what was committed is carried out in groups: a commit that
 // came after the end of its table would bring rows into the next shard of that name.
 func (db *DB) settle(ctx context.Context, groups []*replica.Group) error {

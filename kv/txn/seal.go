@@ -138,7 +138,7 @@ func (db *DB) Seal(ctx context.Context, id schema.TableID) error {
 	if db.closed.Load() {
 		return ErrClosed
 	}
-	if err := db.settle(ctx, db.opts.Host.Groups()); err != nil { // a load that was just acknowledged
+	if err := db.CatchUp(ctx); err != nil { // a load that was just acknowledged
 		return err
 	}
 	var failures error

@@ -185,7 +185,7 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 		if err != nil {
 			return nil, err
 		}
-		if !g.Open(list) { // the metadata hears of that a little later
+		if !g.HasShards(list) { // the metadata hears of that a little later
 			all.Go(func() error { return g.OpenShards(ctx, list, rev) })
 		}
 	}

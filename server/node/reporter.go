@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -12,7 +14,7 @@ import (
 )
 
 // reportEvery is how often the leaders' figures go to the metadata store: the
-// planner's estimates and an outsider's overview may be that old.
+// planner's estimates and an outsider's overview may be that old, unless ANALYZE has asked for them.
 const reportEvery = 30 * time.Second
 
 // reporter writes what groups led here look like into the metadata store.
@@ -20,6 +22,8 @@ type reporter struct {
 	cluster *cluster.Cluster
 	host    *replica.Host
 	log     *slog.Logger
+
+	mu      sync.Mutex                // held during a report
 	applied map[schema.GroupID]uint64 // at the last report
 }
 
@@ -28,11 +32,19 @@ func newReporter(c *cluster.Cluster, h *replica.Host, log *slog.Logger) *reporte
 }
 
 func (r *reporter) run(ctx context.Context) {
-	for _, g := range r.host.Groups() {
-		if err := r.report(ctx, g); err != nil && ctx.Err() == nil {
-			r.log.Warn("group report failed", slog.Uint64("group", uint64(g.ID())), slog.Any("error", err))
-		}
+	if err := r.reportAll(ctx); err != nil && ctx.Err() == nil {
+		r.log.Warn("group report failed", slog.Any("error", err))
 	}
+}
+
+// reportAll is report for each group.
+func (r *reporter) reportAll(ctx context.Context) (err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.host.Groups() {
+		err = errors.Join(err, r.report(ctx, g))
+	}
+	return err
 }
 
 // report writes one group's status if it leads here and something was applied

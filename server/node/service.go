@@ -113,7 +113,8 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	if n.opts.inspect != nil {
 		return n.opts.inspect(ctx, tables, s.db)
 	}
-	s.onClose(every(reportEvery, newReporter(n.cluster, n.host, n.log).run))
+	reports := newReporter(n.cluster, n.host, n.log)
+	s.onClose(every(reportEvery, reports.run))
 	s.onClose(every(expireEvery, (&expirer{catalog: tables, db: s.db, log: n.log}).run))
 	s.onClose(every(enrollEvery, (&enroller{n: n}).run))
 	if n.peers != nil {
@@ -124,7 +125,7 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	engine := &session.Engine{
 		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, s.db.Builds, n.began), Activity: activity,
 		Settings: session.NewSettings(Version), Skeletons: skel.NewCache(skeletonBytes),
-		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool,
+		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool, Report: reports.reportAll,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
 	engine.FindIndexes()

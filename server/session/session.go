@@ -55,6 +55,8 @@ type Engine struct {
 	Memory *op.Account
 	// Spool is where statements put what does not fit in memory; nil for nowhere.
 	Spool *spool.Dir
+	// Report renews the counts of rows that Cluster has, from which the planner estimates; nil for never.
+	Report func(context.Context) error
 	// Workers is how many goroutines one statement may use.
 	Workers int
 	// Version is Fasti's own version.

@@ -18,8 +18,8 @@ import (
 
 // vacuum runs VACUUM, which does now what else the background does: it drops what is older
 // than a table's retention, removes versions of rows that nobody can read and copies what has
-// changed into segments. With FULL the store gives back the room of what is gone, too. ANALYZE only looks whether the tables are there: the figures that
-// the planner uses are always kept.
+// changed into segments. With FULL the store gives back the room of what is gone, too. ANALYZE, alone or
+// as an option, brings the planner's counts of rows up to date, those of all tables.
 func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err error) {
 	tag = "VACUUM"
 	if st.AnalyzeOnly {
@@ -46,7 +46,7 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		tables = append(tables, t)
 	}
 	if st.AnalyzeOnly {
-		return tag, nil
+		return tag, s.count(ctx)
 	}
 	expire := tables
 	if len(st.Tables) == 0 {
@@ -87,7 +87,22 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 			return "", s.translate(err)
 		}
 	}
+	if slices.Contains(st.Options, "analyze") {
+		return tag, s.count(ctx)
+	}
 	return tag, nil
+}
+
+// count has the planner know of the rows that are committed.
+func (s *Session) count(ctx context.Context) error {
+	err := s.engine.DB.CatchUp(ctx)
+	if err == nil && s.engine.Report != nil {
+		err = s.engine.Report(ctx)
+	}
+	if err != nil {
+		return s.translate(err)
+	}
+	return nil
 }
 
 // compact is fasti.compact: VACUUM FULL of a table, as a function.
