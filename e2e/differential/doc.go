@@ -17,6 +17,8 @@
 //
 // TestPaths does so for queries that a time column, a primary key or an index may serve.
 //
+// TestPlans does so for joins and subqueries over keys and indexes, of tables whose sizes the planner knows.
+//
 //	make differential QUERIES=50000 SEED=7
 //
 // prints each difference with the schema and the query that show it.

@@ -48,6 +48,9 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 				o = physical.AtLeast
 			}
 		}
+		if o == physical.Less && infinite(b.Value, d) {
+			o, exact = physical.AtMost, false
+		}
 		lo, hi := span(o, us)
 		s.Lo, s.Hi = max(s.Lo, lo), min(s.Hi, hi)
 	}
@@ -101,7 +104,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		if d.Null {
 			return s, exact, false
 		}
-		end := &txn.IndexBound{Value: d, Strict: b.Op == physical.Less || b.Op == physical.Greater}
+		end := &txn.IndexBound{Value: d, Strict: b.Op == physical.Less && !infinite(b.Value, d) || b.Op == physical.Greater}
 		if b.Op >= physical.Equal && s.KeyLo == nil {
 			s.KeyLo = end
 		}
@@ -115,6 +118,18 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 	}
 	// Equal ends at the top are the infinity alone.
 	return s, exact, s.Lo < s.Hi || s.Lo == math.MaxInt64
+}
+
+// infinite reports whether the value of an expression is an infinite time. A bucket that begins there ends there too, so
+// that rows may lie at the end that they are said to be below.
+func infinite(e expr.Expr, d vector.Datum) bool {
+	switch e.Type().ID {
+	case types.Timestamp, types.Timestamptz:
+		return d.I == vector.TimeInfinity || d.I == vector.TimeNegInfinity
+	case types.Date:
+		return d.I == vector.DateInfinity || d.I == vector.DateNegInfinity
+	}
+	return false
 }
 
 // span returns the half-open range of times t with t op us. MaxInt64 as its end

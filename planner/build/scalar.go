@@ -219,7 +219,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	n := r.node
 	limited := false
 	if l, ok := n.(*logical.Limit); ok {
-		if c, ok := l.Count.(expr.Const); !ok || l.Offset != nil || c.Value.I != 1 {
+		if c, ok := l.Count.(expr.Const); !ok || l.Offset != nil || c.Value.I != 1 || len(l.Ties) > 0 {
 			return nil, false, nil
 		}
 		limited, n = true, l.Input
@@ -256,7 +256,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	if fails {
 		return nil, false, nil
 	}
-	n, conds := logical.Pull(n, free, false)
+	n, conds := logical.Pull(n, free, logical.OrderMatters)
 	keys, on, ok := b.correlation(conds, logical.Columns(n), free)
 	if !ok {
 		return nil, false, nil
@@ -265,12 +265,10 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	switch {
 	case aggregates:
 		a.node = &logical.Aggregate{Input: n, Keys: keys.exprs, KeyCols: keys.cols, Aggs: agg.Aggs, AggCols: agg.AggCols}
-		// No row counts as zero.
 		defs := map[int]expr.Expr{}
 		for i, c := range agg.AggCols {
-			if sig := function.ByID(agg.Aggs[i].Func); sig != nil && sig.Name == "count" {
-				zero := expr.Const{Value: vector.IntDatum(0), T: c.T}
-				defs[c.ID] = expr.Coalesce{Args: []expr.Expr{c.Ref(), zero}, T: c.T}
+			if d := ofNoRows(agg.Aggs[i].Func); !d.Null {
+				defs[c.ID] = expr.Coalesce{Args: []expr.Expr{c.Ref(), expr.Const{Value: d, T: c.T}}, T: c.T}
 			}
 		}
 		value = replaceColumns(value, defs)
@@ -299,6 +297,21 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 		value = onlyIf(b.marked(&a), value)
 	}
 	return value, true, b.scalar(a, sc, pos)
+}
+
+// ofNoRows returns what an aggregate is of no rows. Those that are not NULL then never are.
+func ofNoRows(aggregate function.ID) vector.Datum {
+	switch function.ByID(aggregate).Name {
+	case "count", "regr_count":
+		return vector.IntDatum(0)
+	case "rank", "dense_rank":
+		return vector.IntDatum(1)
+	case "percent_rank":
+		return vector.FloatDatum(0)
+	case "cume_dist":
+		return vector.FloatDatum(1)
+	}
+	return vector.NullDatum
 }
 
 // onlyIf returns what is e where cond is TRUE, and NULL elsewhere.
@@ -384,7 +397,7 @@ func (b *binder) existsValue(e *ast.Exists, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	if free := logical.Free(r.node); len(free) > 0 {
-		in, conds := logical.Pull(r.node, free, true)
+		in, conds := logical.Pull(r.node, free, logical.AnyMatters)
 		keys, on, ok := b.correlation(conds, logical.Columns(in), free)
 		if ok && !logical.Free(in).Meets(free) && !logical.Volatile(in) {
 			a := attachment{node: &logical.Aggregate{Input: in, Keys: keys.exprs, KeyCols: keys.cols}, on: on}
@@ -437,10 +450,15 @@ func (b *binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	x = eq.(expr.Call).Args[0]
+	equal := eq.(expr.Call)
+	x, cast := equal.Args[0], equal.Args[1] // which may make different values equal
+	if !expr.Equal(cast, y.Ref()) {
+		y = b.col(y.Name, cast.Type())
+		equal.Args = []expr.Expr{x, y.Ref()}
+	}
 	values := attachment{
-		node: &logical.Aggregate{Input: r[0].node, Keys: []expr.Expr{y.Ref()}, KeyCols: []logical.Col{y}},
-		on:   []expr.Expr{eq},
+		node: &logical.Aggregate{Input: r[0].node, Keys: []expr.Expr{cast}, KeyCols: []logical.Col{y}},
+		on:   []expr.Expr{equal},
 	}
 	found := b.marked(&values)
 	if err := b.scalar(values, sc, e.Pos); err != nil {

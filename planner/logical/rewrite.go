@@ -156,13 +156,23 @@ func (m *mapper) keys(keys []physical.SortKey) []physical.SortKey {
 	return out
 }
 
+// Matter is what matters of the rows of a node.
+type Matter uint8
+
+// From most to least: the rows and their order; the rows; whether there is one.
+const (
+	OrderMatters Matter = iota
+	RowsMatter
+	AnyMatters
+)
+
 // Pull takes the conditions that use columns of outer out of n's filters, as far
-// as they may be applied above n as well. With exists only whether n gives a row
-// matters, so that sorts and limits above 0 may go.
-func Pull(n Node, outer Set, exists bool) (Node, []expr.Expr) {
+// as they may be applied above n as well. Sorts and limits above 0 go where they do not matter.
+func Pull(n Node, outer Set, m Matter) (Node, []expr.Expr) {
+	looked := min(m, RowsMatter) // of rows that n looks at
 	switch n := n.(type) {
 	case *Filter:
-		in, on := Pull(n.Input, outer, exists)
+		in, on := Pull(n.Input, outer, looked)
 		var keep []expr.Expr
 		for _, c := range n.Conds {
 			used := Set{}
@@ -178,7 +188,7 @@ func Pull(n Node, outer Set, exists bool) (Node, []expr.Expr) {
 		}
 		return &Filter{Input: in, Conds: keep}, on
 	case *Project:
-		in, on := Pull(n.Input, outer, exists)
+		in, on := Pull(n.Input, outer, m)
 		p := &Project{Input: in, Exprs: n.Exprs, Out: n.Out}
 		used := Set{}
 		for _, c := range on {
@@ -193,30 +203,30 @@ func Pull(n Node, outer Set, exists bool) (Node, []expr.Expr) {
 		}
 		return p, on
 	case *Sort:
-		if exists {
-			return Pull(n.Input, outer, exists)
+		if m != OrderMatters {
+			return Pull(n.Input, outer, m)
 		}
 	case *Limit:
 		c, ok := n.Count.(expr.Const)
-		if exists && n.Offset == nil && ok && c.Value.I > 0 {
-			return Pull(n.Input, outer, exists)
+		if m == AnyMatters && n.Offset == nil && ok && c.Value.I > 0 {
+			return Pull(n.Input, outer, m)
 		}
 	case *Join:
 		c := *n
 		if n.Asof && n.Kind == physical.Inner { // which right row is nearest depends on the others
 			var on []expr.Expr
-			c.Left, on = Pull(n.Left, outer, exists)
+			c.Left, on = Pull(n.Left, outer, looked)
 			return &c, on
 		}
 		switch n.Kind {
 		case physical.Inner:
 			var on, more []expr.Expr
-			c.Left, on = Pull(n.Left, outer, exists)
-			c.Right, more = Pull(n.Right, outer, exists)
+			c.Left, on = Pull(n.Left, outer, looked)
+			c.Right, more = Pull(n.Right, outer, looked)
 			return &c, append(on, more...)
 		case physical.Semi, physical.Anti, physical.AntiNull:
 			var on []expr.Expr
-			c.Left, on = Pull(n.Left, outer, exists)
+			c.Left, on = Pull(n.Left, outer, looked)
 			return &c, on
 		}
 	}

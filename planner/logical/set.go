@@ -182,3 +182,9 @@ func (s Set) Meets(t Set) bool {
 	}
 	return false
 }
+
+// Foreseen reports whether the numbers of l are the same when a node below it computes them too.
+func (l *Limit) Foreseen() bool {
+	volatile := func(e expr.Expr) bool { return e != nil && expr.VolatilityOf(e) == function.Volatile }
+	return !volatile(l.Count) && !volatile(l.Offset)
+}

@@ -250,7 +250,7 @@ func (b *bounder) cast(op physical.BoundOp, to types.ID, v expr.Expr) []physical
 		if b.t == types.Timestamptz {
 			spare = 1
 		}
-		return b.span(op, v, oneDay(), spare)
+		return b.span(op, v, oneDay(), spare > 0, spare)
 	}
 	return nil
 }
@@ -260,6 +260,9 @@ func (b *bounder) cast(op physical.BoundOp, to types.ID, v expr.Expr) []physical
 // the start plus the width.
 func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr.Call, v expr.Expr) []physical.Bound {
 	if len(call.Args) < 2 || !b.is(call.Args[1]) || call.T.ID != b.t || !expr.IsConstant(call.Args[0]) {
+		return nil
+	}
+	if b.t == types.Interval { // it is cut towards zero
 		return nil
 	}
 	for _, a := range call.Args[2:] {
@@ -277,7 +280,7 @@ func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr
 		if v.Type().ID != b.t {
 			return nil
 		}
-		return b.span(op, v, width, b.spare(width, len(call.Args) > 2))
+		return b.span(op, v, width, false, b.spare(width, len(call.Args) > 2))
 	case types.Text:
 		iv, ok := unitLength(c.Value.S)
 		if !known || !ok || sig.Name != "date_trunc" || v.Type().ID != b.t {
@@ -287,7 +290,8 @@ func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr
 		if b.t == types.Timestamptz {
 			spare = 1
 		}
-		return b.span(op, v, intervalConst(iv), spare)
+		// Where midnight comes twice, a day begins with the second.
+		return b.span(op, v, intervalConst(iv), spare > 0 && (iv.Days > 0 || iv.Months > 0), spare)
 	case types.Int2, types.Int4, types.Int8:
 		if v, ok := castTo(v, b.t); ok && known && isInt(v.Type().ID) {
 			return b.intSpan(op, v, c)
@@ -365,12 +369,12 @@ func (b *bounder) spare(width expr.Expr, origin bool) int {
 }
 
 // span handles start op v, where start <= column < start + width, with some days
-// to spare at the end, and one at the beginning where types differ.
-func (b *bounder) span(op physical.BoundOp, v expr.Expr, width expr.Expr, spare int) []physical.Bound {
+// to spare at the end, and with early one at the beginning.
+func (b *bounder) span(op physical.BoundOp, v expr.Expr, width expr.Expr, early bool, spare int) []physical.Bound {
 	var out []physical.Bound
 	if op == physical.AtLeast || op == physical.Greater || op == physical.Equal {
 		lo, ok := v, true
-		if spare > 0 && v.Type().ID != b.t {
+		if early {
 			lo, ok = plusInterval("-", v, oneDay())
 		}
 		if lo, ok2 := castTo(lo, b.t); ok && ok2 {

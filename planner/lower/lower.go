@@ -90,7 +90,7 @@ func lower(n logical.Node, need logical.Set) rel {
 		if r.chain && filtered(r.node) {
 			r = gather(r, need)
 		}
-		if l, ok := r.node.(*physical.Lock); ok {
+		if l, ok := r.node.(*physical.Lock); ok && n.Foreseen() {
 			l.Count, l.Offset = n.Count, n.Offset
 		}
 		return rel{node: &physical.Limit{Input: r.node, Count: n.Count, Offset: n.Offset, Ties: r.exprs(n.Ties)}, pos: r.pos}

@@ -93,7 +93,7 @@ func orderBy(n *logical.Scan, s *physical.Scan, x *schema.Index) (p path, ok boo
 	entries := n.Rows * part
 	read := min(entries, n.Wanted/kept(n.Filter, conds))
 	if o.groups > 0 {
-		if o.keys == len(n.Order) && o.skip == 0 && decides(conds, n.Filter) {
+		if o.keys == len(n.Order) && o.skip == 0 && o.groups <= len(x.Keys) && decides(conds, n.Filter) {
 			read = distinct(entries)
 		} else {
 			o.groups = 0
@@ -172,6 +172,8 @@ func firstOf(d *physical.DistinctOn) {
 			in = n.Input
 			continue
 		case *physical.Scan:
+			slices.Sort(columns)
+			columns = slices.Compact(columns)
 			if !slices.ContainsFunc(columns, func(c int) bool { return n.Columns[c] == n.Table.Time }) {
 				n.FirstOf = columns
 				by := n.Table.OrderBy
@@ -211,7 +213,10 @@ type keyOrder struct {
 	places []orderKey
 	// whole: no two rows agree in all places.
 	whole bool
-	time  int // id of the time column, 0 for none
+	// merged, unless nil, is the order where ranges are merged. That compares what entries have behind the keys of
+	// the ranges: all of the row key, or in a unique index none of it.
+	merged *keyOrder
+	time   int // id of the time column, 0 for none
 }
 
 // orderKey is what rows are ordered by, behind those before it.
@@ -258,6 +263,12 @@ func byIndex(n *logical.Scan, x *schema.Index, keys []indexKey, conds []physical
 		distinct = distinct && p.notNull
 		o.places = append(o.places, p)
 	}
+	inKey := func(p orderKey) bool {
+		return p.some && slices.ContainsFunc(n.Table.Key, func(ord int) bool { return expr.Equal(p.e, keyColumn(n, ord)) })
+	}
+	if x.Unique || slices.ContainsFunc(o.places, inKey) {
+		o.merged = &keyOrder{places: o.places, time: o.time}
+	}
 	switch {
 	case len(keys) < len(x.Keys):
 	case distinct:
@@ -288,15 +299,20 @@ func certain(values []expr.Expr) bool {
 // addKey adds the columns of the primary key that are no places yet.
 func (o *keyOrder) addKey(n *logical.Scan) {
 	for _, ord := range n.Table.Key {
-		id := columnID(n, ord)
-		if id == 0 {
+		e := keyColumn(n, ord)
+		if e.Index == 0 {
 			o.whole = false
 			return
 		}
-		if e := (expr.Column{Index: id, T: n.Table.Columns[ord].Type}); o.find(e) == nil {
+		if o.find(e) == nil {
 			o.places = append(o.places, orderKey{e: e, notNull: true})
 		}
 	}
+}
+
+// keyColumn returns the column of a scan with an ordinal; its id is 0 if the scan has none.
+func keyColumn(n *logical.Scan, ordinal int) expr.Column {
+	return expr.Column{Index: columnID(n, ordinal), T: n.Table.Columns[ordinal].Type}
 }
 
 func (o *keyOrder) find(e expr.Expr) *orderKey {
@@ -342,7 +358,9 @@ func (o *keyOrder) serve(want []physical.SortKey, groups int) (s served) {
 		}
 		if !begun {
 			at = o.skip(p)
-			s.skip = at
+			if s.skip = at; at > 0 && o.merged != nil {
+				return o.merged.serve(want, groups)
+			}
 		}
 		for at < len(o.places) && o.places[at].one {
 			at++

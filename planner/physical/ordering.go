@@ -110,10 +110,14 @@ func (n *Scan) ordering() (order []SortKey) {
 	desc := n.Order.Desc
 	switch n.Order.By {
 	case IndexOrder:
-		for _, k := range n.Table.Index(n.Index).Keys[n.Order.Skip:] {
+		x := n.Table.Index(n.Index)
+		for _, k := range x.Keys[n.Order.Skip:] {
 			if !add(k.Column, k.Desc != desc, k.NullsFirst != desc) {
 				return order
 			}
+		}
+		if x.Unique && n.Order.Skip > 0 { // entries of different ranges agree, and have no row keys
+			return order
 		}
 	case KeyOrder:
 	default:

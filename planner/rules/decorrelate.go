@@ -54,10 +54,13 @@ func decorrelate(j *logical.Join) logical.Node {
 	if logical.Volatile(j.Right) { // each left row gets values of its own
 		return j
 	}
-	if (j.Kind == physical.Semi || j.Kind == physical.Anti) && len(j.On) > 0 {
-		j = unproject(j)
+	matter := logical.OrderMatters
+	if j.Kind == physical.Semi || j.Kind == physical.Anti {
+		if matter = logical.AnyMatters; len(j.On) > 0 {
+			j, matter = unproject(j), logical.RowsMatter
+		}
 	}
-	right, conds := logical.Pull(j.Right, outer, j.Kind == physical.Semi || j.Kind == physical.Anti)
+	right, conds := logical.Pull(j.Right, outer, matter)
 	if !logical.Free(right).Meets(outer) {
 		return &logical.Join{Kind: j.Kind, Left: j.Left, Right: right, On: append(j.On[:len(j.On):len(j.On)], conds...)}
 	}

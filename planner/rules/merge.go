@@ -20,6 +20,7 @@ func (s estimator) wantMerged(j *logical.Join, keys []physical.SortKey, rows flo
 		return j
 	case j.Kind == physical.Right: // OrderJoins may have turned it
 		c.Kind, c.Left, c.Right = physical.Left, j.Right, j.Left
+		c.Param = 0 // all left rows count now
 	}
 	left, right := logical.Columns(c.Left), logical.Columns(c.Right)
 	rest := slices.Clone(c.On)

@@ -89,7 +89,10 @@ func (s estimator) want(n logical.Node, keys []physical.SortKey, rows float64, g
 	switch x := n.(type) {
 	case *logical.Scan:
 		c := *x
-		c.Order, c.Wanted, c.Groups = keys, rows, groups
+		c.Order, c.Wanted = keys, rows
+		if x.Sample == nil { // else the first row of a group may be left out
+			c.Groups = groups
+		}
 		return &c
 	case *logical.Join:
 		return s.wantMerged(x, keys, rows)

@@ -10,7 +10,7 @@ import (
 // TopN tells a Sort below a LIMIT how many rows will be asked for: the number,
 // or the expressions when they are no constants.
 func TopN(n logical.Node) logical.Node {
-	if l, ok := n.(*logical.Limit); ok {
+	if l, ok := n.(*logical.Limit); ok && l.Foreseen() {
 		rows, ok := wanted(l)
 		if !ok {
 			rows = -1
