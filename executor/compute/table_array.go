@@ -94,7 +94,7 @@ func nestedCasts(t map[function.ID]Entry) {
 		switch {
 		case from.IsArray() && to.IsArray():
 			inner := t[function.MakeID(s.Name, []types.ID{from.Elem(), to.Elem()}, false)]
-			t[s.ID] = Entry{Same: inner.Same, Bind: bindCastArray, Rows: true}
+			t[s.ID] = Entry{Same: inner.Same && from == to, Bind: bindCastArray, Rows: true}
 		case from == types.Enum && to == types.Enum:
 			t[s.ID] = same
 		case from.IsArray() || from == types.Record || from == types.Enum:

@@ -65,7 +65,7 @@ func (b *binder) placeCTEs(root logical.Node) logical.Node {
 			countScans(c.with.Query, scans)
 		}
 	}
-	inline := map[int]logical.Node{}
+	inline := map[int]*logical.With{}
 	var kept []*sharedCTE
 	for _, c := range b.ctes {
 		switch n := scans[c.with.ID]; {
@@ -73,7 +73,7 @@ func (b *binder) placeCTEs(root logical.Node) logical.Node {
 			c.with.Query = inlineCTEs(c.with.Query, inline)
 			kept = append(kept, c)
 		case n == 1:
-			inline[c.with.ID] = inlineCTEs(c.with.Query, inline)
+			inline[c.with.ID] = &logical.With{Query: inlineCTEs(c.with.Query, inline), Out: c.with.Out}
 		}
 	}
 	root = inlineCTEs(root, inline)
@@ -95,12 +95,20 @@ func countScans(n logical.Node, scans map[int]int) {
 }
 
 // inlineCTEs replaces the scans of the queries in inline.
-func inlineCTEs(n logical.Node, inline map[int]logical.Node) logical.Node {
+func inlineCTEs(n logical.Node, inline map[int]*logical.With) logical.Node {
 	if s, ok := n.(*logical.CTEScan); ok {
-		if q := inline[s.ID]; q != nil {
-			return q
+		w := inline[s.ID]
+		if w == nil {
+			return n
 		}
-		return n
+		if len(s.Out) == 0 || s.Out[0].ID == w.Out[0].ID {
+			return w.Query
+		}
+		p := &logical.Project{Input: w.Query, Out: s.Out} // the first scan was in a query that nobody reads
+		for _, c := range w.Out {
+			p.Exprs = append(p.Exprs, c.Ref())
+		}
+		return p
 	}
 	in := n.Inputs()
 	if len(inline) == 0 || len(in) == 0 {

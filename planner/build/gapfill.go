@@ -22,6 +22,19 @@ type gapfilling struct {
 	fillPos       int
 }
 
+// arguments returns those of the fills.
+func (g *gapfilling) arguments() (args []expr.Expr) {
+	for i := range g.fills {
+		args = append(args, g.fills[i].Value)
+		for _, e := range g.fills[i].Outside() {
+			if *e != nil {
+				args = append(args, *e)
+			}
+		}
+	}
+	return args
+}
+
 func gapfillError(format string, args ...any) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidParameterValue, format, args...)
 }
@@ -253,13 +266,19 @@ func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 // the time with expressions without columns.
 func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.Node, pos int) error {
 	var conds []expr.Expr
-	for {
-		n, ok := where.(*logical.Filter)
-		if !ok {
-			break
+	for where != nil {
+		switch n := where.(type) {
+		case *logical.Filter:
+			conds, where = append(conds, n.Conds...), n.Input
+		case *logical.Join: // with a subquery, or FROM's own
+			if where = nil; n.Filters() {
+				where = n.Left
+			}
+		default:
+			where = nil
 		}
-		conds, where = append(conds, n.Conds...), n.Input
 	}
+	var starts, finishes []expr.Expr
 	for _, c := range conds {
 		call, ok := c.(expr.Call)
 		if !ok || len(call.Args) != 2 {
@@ -283,29 +302,36 @@ func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.No
 		if err != nil {
 			return err
 		}
+		if op == ">" || op == "<=" {
+			if value, err = b.justAfter(value, pos); err != nil {
+				return err
+			}
+		}
 		switch op {
 		case ">", ">=":
-			if f.Start == nil {
-				f.Start = value
-			}
+			starts = append(starts, value)
 		case "<", "<=":
-			if f.Finish != nil {
-				continue
-			}
-			if f.Finish = value; op == "<=" {
-				if f.Finish, err = b.justAfter(value, pos); err != nil {
-					return err
-				}
-			}
+			finishes = append(finishes, value)
 		}
 	}
 	for _, end := range []struct {
-		have expr.Expr
+		e    *expr.Expr
+		all  []expr.Expr
 		word string
-	}{{f.Start, "start"}, {f.Finish, "finish"}} {
-		if end.have == nil {
+	}{{&f.Start, starts, "start"}, {&f.Finish, finishes, "finish"}} {
+		switch {
+		case *end.e != nil:
+		case len(end.all) == 0:
 			return gapfillError("missing time_bucket_gapfill argument: could not infer %s from WHERE clause", end.word).
 				WithHint("Specify start and finish as arguments or in the WHERE clause.").At(pos)
+		case len(end.all) == 1:
+			*end.e = end.all[0]
+		default:
+			less, err := b.call("<", end.all[:2], pos)
+			if err != nil {
+				return err
+			}
+			*end.e = expr.Extreme{Max: end.e == &f.Start, Args: end.all, Less: less.(expr.Call).Func, T: time.Type()}
 		}
 	}
 	return nil

@@ -42,17 +42,7 @@ func (sc *scope) guards() []expr.Expr {
 		conds = append(conds, g.cond)
 	}
 	slices.Reverse(conds)
-	var later []logical.Col
-	if sc.windows != nil {
-		for _, c := range sc.windows.calls {
-			later = append(later, c.col)
-		}
-	}
-	if sc.sets != nil {
-		for _, c := range sc.sets.calls {
-			later = append(later, c.Out...)
-		}
-	}
+	later := slices.Concat(sc.windows.columns(), sc.sets.columns())
 	if sc.gaps != nil {
 		later = append(later, sc.gaps.out...)
 	}

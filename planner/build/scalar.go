@@ -46,6 +46,46 @@ func (a attachment) of(cols logical.Set, sc *scope) bool {
 	return !outside
 }
 
+// reads adds the columns that the join with a reads to a set.
+func (a attachment) reads(to logical.Set) {
+	for _, e := range slices.Concat(a.on, a.guards) {
+		addUntagged(to, e)
+	}
+	for id := range logical.Free(a.node) {
+		addUntagged(to, expr.Column{Index: id})
+	}
+}
+
+// needed parts subqueries into those that expressions read, or one that they read does, and the others.
+func needed(subs []attachment, by []expr.Expr) (some, others []attachment) {
+	read := logical.Set{}
+	for _, e := range by {
+		addUntagged(read, e)
+	}
+	for _, a := range slices.Backward(subs) { // one may read those before it
+		if !read.Meets(logical.Columns(a.node)) {
+			others = slices.Insert(others, 0, a)
+			continue
+		}
+		some = slices.Insert(some, 0, a)
+		a.reads(read)
+	}
+	return some, others
+}
+
+// ready parts subqueries into those that can be joined before some columns are made, and the others.
+func ready(subs []attachment, missing []logical.Col) (now, later []attachment) {
+	for _, a := range subs {
+		read := logical.Set{}
+		if a.reads(read); !slices.ContainsFunc(missing, func(c logical.Col) bool { return read.Has(c.ID) }) {
+			now = append(now, a)
+			continue
+		}
+		later, missing = append(later, a), slices.Concat(missing, a.node.Cols())
+	}
+	return now, later
+}
+
 // onSubqueries puts the conditions of an ON clause on j, and the subqueries in
 // them below or above it.
 func onSubqueries(j *logical.Join, subs []attachment, conds []expr.Expr, sc *scope) (logical.Node, error) {
@@ -131,6 +171,11 @@ func (b *binder) scalar(a attachment, sc *scope, pos int) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in transform expression").At(pos)
 	case sc.scalars == nil:
 		return sqlerr.NotSupported("subquery in %s", sc.clause.words()).At(pos)
+	}
+	if cols := sc.sets.columns(); cols != nil {
+		if now, _ := ready([]attachment{a}, cols); now == nil {
+			return sqlerr.New(sqlerr.DatatypeMismatch, "row comparison operator must not return a set").At(pos)
+		}
 	}
 	if sc.guard != nil {
 		a.guards, a.asked = sc.guards(), b.col("asked", expr.Bool)

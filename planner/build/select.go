@@ -1,7 +1,6 @@
 package build
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -130,6 +129,7 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		return result{}, err
 	}
 	grouped := len(g.aggs) > 0 || len(s.GroupBy) > 0 || s.Having != nil
+	var outer func(expr.Expr) (expr.Expr, error) // the grouping check for subqueries
 	if grouped {
 		ck := &groupCheck{b: b, sc: sc, keys: keys, several: len(groupSets) > 1}
 		fix := ck.fix
@@ -155,12 +155,13 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			return result{}, err
 		}
 		keySets := sets.take(ck.exprs(), sc.level)
-		g.before, subs = ofKeys(g.before, subs, keys, keySets)
-		below, err := attach(node, g.before, sc, nil)
+		var first []attachment
+		first, subs = needed(subs, slices.Concat(ck.exprs(), argumentsOf(keySets))) // keys may name outputs
+		below, err := attach(node, slices.Concat(g.before, first), sc, nil)
 		if err != nil {
 			return result{}, err
 		}
-		below = projectSets(below, keySets)
+		below, g.before, outer = projectSets(below, keySets), nil, ck.outer
 		agg := &logical.Aggregate{Input: below, Aggs: g.aggs, AggCols: g.cols}
 		node = agg
 		var groupings *logical.Project
@@ -169,18 +170,25 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			node = groupings
 		}
 		if len(having) > 0 {
-			if node, err = attach(node, subs, sc, ck.outer); err != nil {
+			first, subs = needed(subs, having)
+			if node, err = attach(node, first, sc, outer); err != nil {
 				return result{}, err
 			}
-			node, subs = &logical.Filter{Input: node, Conds: having}, nil
+			node = &logical.Filter{Input: node, Conds: having}
 		}
 		if node, err = b.subqueryTests(node, havingSub, &hsc, fix); err != nil {
 			return result{}, err
 		}
-		if node, err = attach(node, subs, sc, ck.outer); err != nil {
+		if agg.Input, err = attach(agg.Input, g.before, sc, nil); err != nil { // in aggregates of these tests
 			return result{}, err
 		}
-		subs = nil
+		first, subs = needed(subs, gaps.arguments())
+		if node, err = attach(node, first, sc, outer); err != nil {
+			return result{}, err
+		}
+		if _, err = attach(node, subs, sc, outer); err != nil { // they come later, but what they read may become a key
+			return result{}, err
+		}
 		if err := sets.fix(ck.fix); err != nil {
 			return result{}, err
 		}
@@ -205,15 +213,20 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			return result{}, err
 		}
 	}
-	if node, err = attach(node, subs, sc, nil); err != nil {
+	subs, late := ready(subs, w.columns())
+	if node, err = attach(node, subs, sc, outer); err != nil {
 		return result{}, err
 	}
 	node = projectSets(node, sets.take(windowKeys(windows), sc.level))
-	node = projectSets(windowNodes(node, w.calls, windows), sets.calls)
+	if node, err = attach(windowNodes(node, w.calls, windows), late, sc, outer); err != nil {
+		return result{}, err
+	}
+	node = projectSets(node, sets.calls)
 	p := &logical.Project{Input: node}
 	r := result{}
 	cols := make([]logical.Col, len(targets))
-	own := logical.Set{} // a column of an outer query does not keep its id
+	given := logical.Set{} // a column that is given twice is two
+	own := logical.Set{}   // a column of an outer query does not keep its id
 	if sc.parent != nil {
 		own = logical.Columns(node)
 	}
@@ -223,7 +236,8 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 				return result{}, err
 			}
 		}
-		if c, ok := t.e.(expr.Column); ok && (sc.parent == nil || own.Has(c.Index)) && t.collation == "" {
+		if c, ok := t.e.(expr.Column); ok && (sc.parent == nil || own.Has(c.Index)) && t.collation == "" && !given.Has(c.Index) {
+			given.Add(c.Index)
 			cols[i] = logical.Col{ID: c.Index, Name: t.name, T: c.T}
 		} else {
 			cols[i] = b.col(t.name, t.e.Type())
@@ -705,24 +719,12 @@ func (b *binder) groupKeys(s *ast.Select, sc, tsc *scope, targets *[]target) ([]
 	return keys, sets, err
 }
 
-// ofKeys moves the subqueries that grouping expressions read, which name outputs, from
-// those of the targets to those below the grouping.
-// sets are the set-returning calls in these expressions.
-func ofKeys(before, subs []attachment, keys []groupKey, sets []logical.SetCall) (below, above []attachment) {
-	read := logical.Set{}
-	for _, k := range keys {
-		read.AddExpr(k.e)
+// argumentsOf returns those of calls.
+func argumentsOf(calls []logical.SetCall) (args []expr.Expr) {
+	for _, c := range calls {
+		args = append(args, c.Args...)
 	}
-	logical.Exprs(&logical.ProjectSet{Calls: sets}, read.AddExpr)
-	for _, a := range slices.Backward(subs) { // one may read those before it
-		if !read.Meets(logical.Columns(a.node)) {
-			above = slices.Insert(above, 0, a)
-			continue
-		}
-		below = slices.Insert(below, 0, a)
-		maps.Copy(read, logical.Free(a.node))
-	}
-	return append(before, below...), above
+	return args
 }
 
 // uses reports whether e reads one of cols.

@@ -58,7 +58,7 @@ func (b *binder) setColumns(sig *function.Signature, args []expr.Expr, e *ast.Fu
 		return nil, err
 	}
 	for _, have := range sc.sets.calls {
-		if sameSet(have, call) {
+		if sameSet(have, call, sc.level) {
 			return have.Out, nil
 		}
 	}
@@ -66,12 +66,12 @@ func (b *binder) setColumns(sig *function.Signature, args []expr.Expr, e *ast.Fu
 	return call.Out, nil
 }
 
-func sameSet(a, c logical.SetCall) bool {
+func sameSet(a, c logical.SetCall, level int) bool {
 	if a.Func != c.Func || len(a.Args) != len(c.Args) || function.ByID(a.Func).Volatility == function.Volatile {
 		return false
 	}
 	for i := range a.Args {
-		if !expr.Equal(a.Args[i], c.Args[i]) || expr.VolatilityOf(a.Args[i]) == function.Volatile {
+		if !expr.Equal(clean(a.Args[i], level), clean(c.Args[i], level)) || expr.VolatilityOf(a.Args[i]) == function.Volatile {
 			return false
 		}
 	}
@@ -165,6 +165,14 @@ func (s *setCalls) take(es []expr.Expr, level int) []logical.SetCall {
 	}
 	s.calls = left
 	return taken
+}
+
+// columns returns those that the calls make; s may be nil.
+func (s *setCalls) columns() (cols []logical.Col) {
+	for i := 0; s != nil && i < len(s.calls); i++ {
+		cols = append(cols, s.calls[i].Out...)
+	}
+	return cols
 }
 
 func addUntagged(s logical.Set, e expr.Expr) {

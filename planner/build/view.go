@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -231,6 +230,9 @@ func (b *binder) viewText(o *schema.Object, q ast.Query) error {
 		used.Add(c.ID)
 	}
 	usedColumns(r.node, used)
+	for _, c := range b.ctes {
+		usedColumns(c.with.Query, used)
+	}
 	for _, s := range seen.scans {
 		whole := true
 		for i, c := range s.Out {
@@ -322,44 +324,16 @@ func (b *binder) spelled(list []ast.Target, sc *scope) []ast.Target {
 
 // usedColumns adds the columns that the expressions of n and below read.
 func usedColumns(n logical.Node, used logical.Set) {
-	all := func(list []expr.Expr) {
-		for _, e := range list {
-			used.AddExpr(e)
-		}
-	}
-	keys := func(list []physical.SortKey) {
-		for _, k := range list {
-			used.AddExpr(k.Expr)
-		}
-	}
 	switch n := n.(type) {
-	case *logical.Scan:
-		all(n.Filter)
-	case *logical.Values, *logical.Input, *logical.SingleRow, *logical.Limit:
-	case *logical.Filter:
-		all(n.Conds)
-	case *logical.Project:
-		all(n.Exprs)
-	case *logical.Aggregate:
-		all(n.Keys)
-		for _, a := range n.Aggs {
-			all(a.Args)
-			if a.Filter != nil {
-				used.AddExpr(a.Filter)
-			}
-		}
-	case *logical.Join:
-		all(n.On)
-	case *logical.Sort:
-		keys(n.Keys)
+	case *logical.Scan, *logical.Values, *logical.Input, *logical.SingleRow, *logical.Limit, *logical.Filter, *logical.Project,
+		*logical.Aggregate, *logical.Join, *logical.Sort, *logical.DistinctOn:
+		logical.Exprs(n, used.AddExpr)
 	case *logical.Append:
 		for _, ids := range n.In {
 			for _, id := range ids {
 				used.Add(id)
 			}
 		}
-	case *logical.DistinctOn:
-		all(n.Keys)
 	default: // whatever reaches it may be read
 		for _, in := range n.Inputs() {
 			for _, c := range in.Cols() {

@@ -447,3 +447,11 @@ func equalKeys(a, b []physical.SortKey) bool {
 		return x.Desc == y.Desc && x.NullsFirst == y.NullsFirst && expr.Equal(x.Expr, y.Expr)
 	})
 }
+
+// columns returns those that the calls make; w may be nil.
+func (w *windowing) columns() (cols []logical.Col) {
+	for i := 0; w != nil && i < len(w.calls); i++ {
+		cols = append(cols, w.calls[i].col)
+	}
+	return cols
+}

@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -70,6 +72,14 @@ func MapExprs(n Node, f func(expr.Expr) (expr.Expr, error)) (Node, error) {
 	case *GapFill:
 		c := *n
 		c.Step, c.Start, c.Finish = m.one(n.Step), m.one(n.Start), m.one(n.Finish)
+		c.Fills = slices.Clone(n.Fills)
+		for i := range c.Fills {
+			x := &c.Fills[i]
+			x.Value = m.one(x.Value)
+			for _, e := range x.Outside() {
+				*e = m.one(*e)
+			}
+		}
 		return &c, m.err
 	case *Join:
 		c := *n

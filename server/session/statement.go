@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
 	"github.com/dejaq/fasti/sql/ast"
@@ -27,11 +28,12 @@ type statement struct {
 	ast  ast.Stmt // nil for an empty one
 	// given are the parameter types the client has said, Invalid leaves one open; and
 	// from the first plan on, all of them.
-	given []types.Type
-	plan  *plan     // of a statement that is planned, else nil
-	at    time.Time // when it was prepared, zero for a part of a query string
-	sql   bool      // by PREPARE
-	inner bool      // the server's own: it needs no privileges, and names everything in full
+	given    []types.Type
+	plan     *plan           // of a statement that is planned, else nil
+	at       time.Time       // when it was prepared, zero for a part of a query string
+	sql      bool            // by PREPARE
+	literals *value.Settings // of reading
+	inner    bool            // the server's own: it needs no privileges, and names everything in full
 }
 
 // plan is what the planner made of a statement, and when.
@@ -78,7 +80,7 @@ func (s *Session) prepared(st *statement) (*plan, error) {
 	if d, ok := stmt.(*ast.Declare); ok {
 		stmt = d.Query
 	}
-	o := s.planOptions(view, st.given, values)
+	o := s.planOptions(view, st.given, st.reading(values))
 	if st.inner {
 		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
 	}
@@ -89,7 +91,7 @@ func (s *Session) prepared(st *statement) (*plan, error) {
 	if _, ok := st.ast.(*ast.Declare); ok && prepared.DDL {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT ... INTO is not allowed here")
 	}
-	if told := st.plan != nil && !st.at.IsZero() && prepared.Copy == nil; told && !slices.Equal(prepared.Fields, st.plan.Fields) {
+	if told := st.plan != nil && !st.at.IsZero() && prepared.Copy == nil; told && !slices.EqualFunc(prepared.Fields, st.plan.Fields, sameField) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	st.given = prepared.Params
@@ -98,6 +100,23 @@ func (s *Session) prepared(st *statement) (*plan, error) {
 		st.plan.catalog = -1 // nobody else's
 	}
 	return st.plan, nil
+}
+
+// sameField reports whether a client is told the same of two fields. Definitions of types are made anew.
+func sameField(a, b physical.Field) bool {
+	return a.Name == b.Name && a.Type.OID() == b.Type.OID() && a.Type.Mod == b.Type.Mod
+}
+
+// reading returns the settings by which the literals of a prepared statement are read: they mean what they did when it was
+// first planned.
+func (st *statement) reading(now *value.Settings) *value.Settings {
+	if st.plan == nil || st.at.IsZero() {
+		st.literals = now
+		return now
+	}
+	v, first := *now, st.literals
+	v.Zone, v.DateOrder, v.IntervalStyle, v.Now = first.Zone, first.DateOrder, first.IntervalStyle, first.Now
+	return &v
 }
 
 func (s *Session) planOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {

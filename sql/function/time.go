@@ -69,7 +69,7 @@ time_bucket(interval,timestamp,timestamp) timestamp
 time_bucket(interval,timestamptz,timestamptz) timestamptz
 time_bucket(interval,date,interval) date
 time_bucket(interval,timestamp,interval) timestamp
-time_bucket(interval,timestamptz,interval) timestamptz
+time_bucket(interval,timestamptz,interval) timestamptz s
 time_bucket(interval,timestamptz,text,timestamptz,interval) timestamptz n
 approx_percentile(float8,bytea) float8
 approx_percentile_rank(float8,bytea) float8
