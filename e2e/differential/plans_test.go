@@ -23,8 +23,6 @@ const planQueries = 150
 // and indexes, of tables that differ in size and are analyzed. All values are small integers, so that rows meet and tie.
 func TestPlans(t *testing.T) {
 	p := &plans{paths: paths{t: t, ours: connect(t, fastitest.Start(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}
-	require.Empty(t, run(t, p.theirs, "SET statement_timeout = '100ms'").code) // some joins are large
-	p.own("SET statement_timeout = '1s'")
 	for n := range *planSchemas {
 		p.r, p.made, p.indexes = rand.New(rand.NewPCG(*seed, 2<<32+n)), nil, nil
 		p.own("SET fasti.batch_rows = " + p.one("5", "64", "DEFAULT", "DEFAULT"))
@@ -33,6 +31,8 @@ func TestPlans(t *testing.T) {
 			p.table(fmt.Sprint("t", i))
 		}
 		p.both("ANALYZE")
+		require.Empty(t, run(t, p.theirs, "SET statement_timeout = '100ms'").code) // some joins are large
+		p.own("SET statement_timeout = '1s'")
 		for range planQueries {
 			q := p.query()
 			want := run(t, p.theirs, q.sql)
@@ -47,6 +47,7 @@ func TestPlans(t *testing.T) {
 				return
 			}
 		}
+		p.both("RESET statement_timeout")
 		p.both("DROP TABLE t0, t1, t2")
 	}
 }
