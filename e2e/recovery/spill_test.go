@@ -23,6 +23,8 @@ func TestSpills(t *testing.T) {
 			SELECT max(nextval('s')) AS n, count(DISTINCT i) AS d FROM generate_series(1, 30000) i GROUP BY i % 20000) s WHERE d > 0`, 30000},
 		{"a volatile key of a join finds its row", "work_mem = '64kB'", `SELECT count(b.i) FROM generate_series(1, 50000) a(i)
 			LEFT JOIN generate_series(1, 50000) b(i) ON b.i = 1 + (a.i + floor(random() * 50000)::int) % 50000`, 50000},
+		{"distinct values of one group among many", "max_query_memory = '256MB'", `SELECT max(c) FROM (
+			SELECT count(DISTINCT CASE WHEN i <= 110000 THEN 0 ELSE i END) c FROM generate_series(1, 200000) i GROUP BY CASE WHEN i <= 100000 THEN i ELSE 1 END) s`, 90001},
 		{"sort", "max_query_memory = '8MB'", `SELECT i FROM generate_series(1, 1000000) i ORDER BY -i OFFSET 999999`, 1},
 		{"window", "max_query_memory = '8MB'", `SELECT max(s) FROM (SELECT count(i) OVER () s FROM generate_series(1, 3000000) i) x`, 3000000},
 	} {

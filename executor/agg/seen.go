@@ -98,6 +98,7 @@ func (s *seen) sieve(gids []uint32, args, flat []*vector.Vector, rows vector.Row
 func (s *seen) room(groups int) bool {
 	width := max(s.width, 64<<max(0, bits.Len(uint(s.values.Len()-1))-6))
 	words := width / 64
+	groups = max(groups, len(s.bits)/(s.width/64))
 	if n := groups * words; n > bitmapBytes/8 && n > s.count*pairBytes/8 {
 		return false
 	}

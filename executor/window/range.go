@@ -260,7 +260,7 @@ func (k *chunk) withinNumerics(v *vector.Vector, offset decimal.Decimal, minus, 
 	}
 	return func(j, i int) bool {
 		if bounds[i].IsNaN() && !vals[i].IsNaN() {
-			return true // ∞ - ∞
+			return !less || !vals[j].IsNaN() // ∞ - ∞
 		}
 		c := vals[j].Cmp(bounds[i])
 		return c <= 0 && less || c >= 0 && !less

@@ -22,12 +22,13 @@ type Conflict struct {
 	arbiters []arbiter
 	shared   *shared // nil if one operator alone writes the table
 
-	derive  *Deriver
-	q       *op.Context
-	account *op.Account
-	sel     []uint16
-	dense   vector.Window
-	out     vector.Batch
+	derive      *Deriver
+	constraints constraints
+	q           *op.Context
+	account     *op.Account
+	sel         []uint16
+	dense       vector.Window
+	out         vector.Batch
 
 	blocked  *vector.Builder // per row: the locator of the row in the way, or NULL
 	old      *vector.Builder // the columns of those rows
@@ -88,6 +89,9 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 	if c.derive, err = NewDeriver(n.Table, n.Derived); err != nil {
 		return nil, err
 	}
+	if c.constraints, err = newConstraints(n.Table, n.Checks); err != nil {
+		return nil, err
+	}
 	in = slices.Clone(in[:len(n.Table.Columns)])
 	for _, d := range n.Table.Derived() {
 		in = append(in, d.Type)
@@ -134,7 +138,7 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 		if b.Len == 0 {
 			continue
 		}
-		if err := checkNotNull(c.node.Table, b.Cols, b.Rows(), c.q.Values); err != nil {
+		if err := c.constraints.verify(c.q, b.Cols[:len(c.node.Table.Columns)], b.Rows()); err != nil {
 			return nil, c.q.Explain(err)
 		}
 		if err := c.ask(b); err != nil {

@@ -173,7 +173,11 @@ func (b *binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, a
 		return n, nil
 	}
 	derived, err := b.derived(t)
-	return &logical.Conflict{Input: n, Table: t, Derived: derived, Row: ids, Arbiters: arbiters}, err
+	if err != nil {
+		return nil, err
+	}
+	checks, err := b.checks(t)
+	return &logical.Conflict{Input: n, Table: t, Derived: derived, Checks: checks, Row: ids, Arbiters: arbiters}, err
 }
 
 // onConflictUpdate makes of the rows of n, with the columns of excluded, those that
@@ -194,6 +198,9 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	}
 	conflict := &logical.Conflict{
 		Input: n, Table: t, Derived: derived, Arbiters: arbiters, Update: true, Locator: b.col("locator", types.Of(types.Tid)),
+	}
+	if conflict.Checks, err = b.checks(t); err != nil {
+		return nil, err
 	}
 	for i := range t.Columns {
 		conflict.Row = append(conflict.Row, excluded.cols[i].id)
@@ -217,6 +224,7 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	var subs []attachment
 	ssc := sc.in(inSet)
 	ssc.scalars = &subs
+	ssc = ssc.unless(isNew, true)
 	values, places := make([]expr.Expr, len(t.Columns)), make([]int, len(t.Columns))
 	for _, a := range c.Update {
 		if err := b.assignment(a, t, ssc, values, places); err != nil {
@@ -235,16 +243,16 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	v.written(&privilege.Access{Updated: access.Updated})
 	if c.UpdateIf != nil {
 		conflict.Lock = strengthOfSet(t, values)
+		var tests []attachment
 		wsc := sc.in(inWhere)
-		wsc.scalars = &subs
-		cond, err := b.condition(c.UpdateIf, wsc, "WHERE")
+		wsc.scalars = &tests
+		cond, err := b.condition(c.UpdateIf, wsc.unless(isNew, true), "WHERE")
 		if err != nil {
 			return nil, err
 		}
-		if node, err = attach(node, subs, sc, nil); err != nil {
+		if node, err = attach(node, tests, sc, nil); err != nil {
 			return nil, err
 		}
-		subs = nil
 		node = &logical.Filter{Input: node, Conds: []expr.Expr{expr.Case{
 			Whens: []expr.When{{Cond: isNew, Then: expr.Const{Value: vector.BoolDatum(true), T: expr.Bool}}},
 			Else:  clean(cond, sc.level), T: expr.Bool,

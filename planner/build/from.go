@@ -252,7 +252,7 @@ func (b *binder) subqueryRef(t *ast.SubqueryRef, sc *scope) (logical.Node, []*it
 	if t.Lateral {
 		outer = sc.lateral()
 	}
-	r, err := b.query(locked(t.Query, b.locking.find(t)), outer)
+	r, err := b.query(b.locking.locked(t.Query, b.locking.find(t)), outer)
 	if err == nil {
 		err = b.textUnknowns(&r)
 	}

@@ -160,13 +160,25 @@ func (b *binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []group
 		series := logical.SetCall{Func: "generate_series(int8,int8)", Args: []expr.Expr{one, n}, Out: []logical.Col{number}}
 		agg.Input = &logical.ProjectSet{Input: agg.Input, Calls: []logical.SetCall{series}}
 		b.emptySets(agg, sets, number)
-		for k, e := range agg.Keys {
+		plain := slices.Clone(agg.Keys)
+		for k, e := range plain {
 			agg.Keys[k] = b.bySet(sets, number, func(s []int) expr.Expr {
 				if slices.Contains(s, k) {
 					return e
 				}
 				return expr.Const{Value: vector.NullDatum, T: e.Type()}
 			})
+		}
+		for _, a := range agg.Aggs { // direct arguments are of the group
+			for i, d := range a.Direct {
+				a.Direct[i] = logical.Rewrite(d, func(e expr.Expr) (expr.Expr, bool) {
+					k := slices.IndexFunc(plain, func(key expr.Expr) bool { return expr.Equal(key, e) })
+					if k < 0 || logical.Constant(e) {
+						return nil, false
+					}
+					return agg.Keys[k], true
+				})
+			}
 		}
 		agg.Keys, agg.KeyCols = append(agg.Keys, number.Ref()), append(agg.KeyCols, number)
 	}

@@ -61,6 +61,7 @@ func (b *binder) insert(s *ast.Insert) (*Statement, error) {
 	}
 	access := b.usesTarget(t, v, schema.Insert)
 	var node logical.Node
+	width := 0                                  // columns with values, DEFAULT being one
 	source := make([]expr.Expr, len(t.Columns)) // nil: the default
 	switch q := s.Source.(type) {
 	case nil:
@@ -68,18 +69,19 @@ func (b *binder) insert(s *ast.Insert) (*Statement, error) {
 	case *ast.Values:
 		if q.With == nil && len(q.Tail.OrderBy) == 0 && q.Tail.Limit == nil && q.Tail.Offset == nil {
 			node, err = b.insertValues(t, v, q, cols, pos, s, source, sc)
+			width = len(q.Rows[0])
 			break
 		}
-		node, err = b.insertQuery(t, v, q, cols, pos, s, source, sc)
+		node, width, err = b.insertQuery(t, v, q, cols, pos, s, source, sc)
 	default:
-		node, err = b.insertQuery(t, v, q, cols, pos, s, source, sc)
+		node, width, err = b.insertQuery(t, v, q, cols, pos, s, source, sc)
 	}
 	if err != nil {
 		return nil, err
 	}
 	given := cols
 	if s.Cols == nil {
-		given = cols[:sourceWidth(s.Source, source)]
+		given = cols[:width]
 	}
 	access.Inserted = columnIDs(t, given)
 	v.written(access)
@@ -301,28 +303,14 @@ func (b *binder) insertValues(t *schema.Table, view *through, v *ast.Values, col
 	return b.valuesNode(rows, out, subs, sc)
 }
 
-// insertQuery binds INSERT … SELECT.
-// sourceWidth returns for how many columns, in their order, an INSERT without a list
-// of columns has values, DEFAULT being one; source is what has been bound of them.
-func sourceWidth(q ast.Query, source []expr.Expr) int {
-	if v, ok := q.(*ast.Values); ok {
-		return len(v.Rows[0])
-	}
-	for n := len(source); n > 0; n-- {
-		if source[n-1] != nil {
-			return n
-		}
-	}
-	return 0
-}
-
-func (b *binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, pos []int, s *ast.Insert, source []expr.Expr, sc *scope) (logical.Node, error) {
+// insertQuery binds INSERT … SELECT, which has values for so many of cols.
+func (b *binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, pos []int, s *ast.Insert, source []expr.Expr, sc *scope) (_ logical.Node, width int, _ error) {
 	r, err := b.query(q, &scope{ctes: sc.ctes})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if err := checkWidth(len(r.cols), view, func(i int) int { return outputPos(q, i) }, cols, pos, s.Cols == nil); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	for i := range r.cols {
 		c := t.Columns[cols[i]]
@@ -331,7 +319,7 @@ func (b *binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, 
 			continue // the default
 		}
 		if err := explicit(c, b.overriding); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		if part := partOf(s, i); part != nil {
 			if r.cols[i].T.ID == types.Unknown {
@@ -341,20 +329,20 @@ func (b *binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, 
 				source[cols[i]], err = b.insertPart(t, cols[i], part, r.cols[i], source[cols[i]])
 			}
 			if err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 			continue
 		}
 		if r.cols[i].T.ID == types.Unknown {
 			if err := b.retype(&r, i, c.Type, p); err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 		}
 		if source[cols[i]], err = b.assign(r.cols[i].Ref(), t, cols[i], p); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 	}
-	return r.node, nil
+	return r.node, len(r.cols), nil
 }
 
 // partType is the type of what is assigned to a part of a column: an element's, or for a

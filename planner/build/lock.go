@@ -17,6 +17,9 @@ type locking struct {
 	of map[ast.TableExpr]*ast.Lock
 	// rows are the tables among them that are bound.
 	rows []logical.RowLock
+	// inside are the views and subqueries among them that leave their rows to be locked here, above the
+	// joins, the order and the limit of this query: they have none of their own.
+	inside []*ast.Select
 }
 
 var lockStrengths = []string{physical.KeyShare: "KEY SHARE", physical.Share: "SHARE", physical.NoKeyUpdate: "NO KEY UPDATE", physical.ForUpdate: "UPDATE"}
@@ -145,7 +148,7 @@ func (l *locking) lock(s *logical.Scan, clause *ast.Lock) {
 }
 
 // locked returns q with a locking clause that was applied to it from outside.
-func locked(q ast.Query, clause *ast.Lock) ast.Query {
+func (l *locking) locked(q ast.Query, clause *ast.Lock) ast.Query {
 	if clause == nil {
 		return q
 	}
@@ -153,6 +156,9 @@ func locked(q ast.Query, clause *ast.Lock) ast.Query {
 	switch q := q.(type) {
 	case *ast.Select:
 		c := *q
+		if t := &q.Tail; len(t.Locks)+len(t.OrderBy) == 0 && t.Limit == nil && t.Offset == nil {
+			l.inside = append(l.inside, &c)
+		}
 		c.Tail.Locks = append(c.Tail.Locks[:len(c.Tail.Locks):len(c.Tail.Locks)], own)
 		return &c
 	case *ast.SetOp:
@@ -198,6 +204,10 @@ func (b *binder) lockRows(l *locking, s *ast.Select, n logical.Node, p *logical.
 	for _, r := range l.rows {
 		c := logical.Col{ID: r.Locator.(expr.Column).Index, T: r.Locator.Type()}
 		p.Exprs, p.Out = append(p.Exprs, r.Locator), append(p.Out, c)
+	}
+	if around := b.locking; around != nil && slices.Contains(around.inside, s) {
+		around.rows = append(around.rows, l.rows...)
+		return n, nil
 	}
 	if b.locks == "" {
 		b.locks = "SELECT FOR " + l.clause.Strength

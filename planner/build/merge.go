@@ -48,7 +48,7 @@ func (b *binder) merge(s *ast.Merge) (*Statement, error) {
 		return nil, err
 	}
 	for i := range s.Whens {
-		if err := m.action(i, &s.Whens[i]); err != nil {
+		if err := m.action(i, &s.Whens[i], when); err != nil {
 			return nil, err
 		}
 	}
@@ -108,6 +108,7 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 	when := m.col("when", types.Of(types.Int4))
 	nothing := expr.Const{Value: vector.NullDatum, T: when.T}
 	number := expr.Case{Else: nothing, T: when.T}
+	fails := false          // a condition may, for rows that it is not meant for
 	last := map[bool]bool{} // whether a WHEN without a condition was there
 	for i := range whens {
 		w := &whens[i]
@@ -118,10 +119,14 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 		if w.Cond != nil {
 			sc := m.sees(w).in(inWhen)
 			sc.scalars = &subs
-			more, err := m.condition(w.Cond, sc, "WHEN")
+			for _, before := range number.Whens {
+				sc = sc.unless(before.Cond, true)
+			}
+			more, err := m.condition(w.Cond, sc.where(cond), "WHEN")
 			if err != nil {
 				return when, err
 			}
+			fails = fails || partial(more)
 			cond = expr.And{Args: []expr.Expr{cond, clean(more, sc.level)}}
 		}
 		last[w.Matched] = w.Cond == nil
@@ -139,7 +144,10 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 	for _, c := range n.Cols() {
 		p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, c)
 	}
-	m.node = &logical.Filter{Input: p, Conds: []expr.Expr{expr.IsNull{X: when.Ref(), Not: true}}}
+	if n = p; fails {
+		n = &logical.Limit{Input: p} // which no condition passes on its way down to a scan
+	}
+	m.node = &logical.Filter{Input: n, Conds: []expr.Expr{expr.IsNull{X: when.Ref(), Not: true}}}
 	return when, nil
 }
 
@@ -147,10 +155,20 @@ func numbered(i int) expr.Const {
 	return expr.Const{Value: vector.IntDatum(int64(i)), T: types.Of(types.Int4)}
 }
 
+// is returns the condition that when, the number of a row's WHEN, is i.
+func (m *merging) is(when logical.Col, i int) (expr.Expr, error) {
+	return m.call("=", []expr.Expr{when.Ref(), numbered(i)}, -1)
+}
+
 // action binds what WHEN i does.
-func (m *merging) action(i int, w *ast.MergeWhen) error {
+func (m *merging) action(i int, w *ast.MergeWhen, when logical.Col) error {
+	own, err := m.is(when, i)
+	if err != nil {
+		return err
+	}
 	sc := m.sees(w).in(inSet)
 	sc.scalars = &m.subs
+	sc = sc.where(own)
 	t := m.target.table
 	values, places := make([]expr.Expr, len(t.Columns)), make([]int, len(t.Columns))
 	switch w.Action {
@@ -175,7 +193,6 @@ func (m *merging) action(i int, w *ast.MergeWhen) error {
 			continue
 		}
 		m.target.access.Updated = append(m.target.access.Updated, t.Columns[c].ID)
-		var err error
 		if values[c], err = m.assign(v, t, c, places[c]); err != nil {
 			return err
 		}
@@ -187,8 +204,8 @@ func (m *merging) action(i int, w *ast.MergeWhen) error {
 // inserted binds THEN INSERT.
 func (m *merging) inserted(i int, w *ast.MergeWhen, sc *scope, values []expr.Expr) error {
 	t := m.target.table
-	sc = sc.in(inValues)
-	sc.scalars = &m.subs
+	own := *sc
+	sc, own.clause = &own, inValues
 	cols, pos, err := insertColumns(t, nil, w.Cols, nil)
 	if err != nil {
 		return err
@@ -235,11 +252,10 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if err != nil {
 		return nil, err
 	}
-	is := func(i int) (expr.Expr, error) { return m.call("=", []expr.Expr{when.Ref(), numbered(i)}, -1) }
 	gone := m.col("gone", expr.Bool)
 	removed := expr.Expr(expr.Const{Value: vector.BoolDatum(false), T: expr.Bool})
 	for _, i := range m.gone {
-		cond, err := is(i)
+		cond, err := m.is(when, i)
 		if err != nil {
 			return nil, err
 		}
@@ -254,7 +270,7 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 			if values == nil {
 				continue
 			}
-			cond, err := is(i)
+			cond, err := m.is(when, i)
 			if err != nil {
 				return nil, err
 			}

@@ -56,7 +56,11 @@ func (b *binder) returning(list []ast.Target, t *schema.Table, sc *scope, remove
 	read := logical.Free(p)
 	r.exprs, r.out = nil, nil
 	for _, it := range sc.items {
-		for _, c := range append(it.cols[:len(it.cols):len(it.cols)], it.system...) {
+		cols := slices.Concat(it.cols, it.system)
+		if it.present != nil {
+			cols = append(cols, *it.present)
+		}
+		for _, c := range cols {
 			if c.value == nil && (read.Has(c.id) || len(r.out) == 0) && !slices.ContainsFunc(r.out, func(o logical.Col) bool { return o.ID == c.id }) {
 				r.exprs, r.out = append(r.exprs, c.col().Ref()), append(r.out, c.col())
 			}

@@ -274,6 +274,9 @@ func (b *binder) assignment(a ast.Assignment, t *schema.Table, sc *scope, values
 			return sqlerr.New(sqlerr.SyntaxError, mismatch).At(v.Pos)
 		}
 		for k, i := range cols {
+			if err := updatable(t.Columns[i]); err != nil {
+				return err
+			}
 			if r.cols[k].T.ID == types.Unknown {
 				if err := b.retype(&r, k, t.Columns[i].Type, v.Pos); err != nil {
 					return err

@@ -402,7 +402,7 @@ func (b *binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r resul
 	old, around, literals := b.viewing, b.viewOwner, b.literals
 	b.viewing, b.viewOwner, b.literals = &viewing{refs: o.View.Refs}, cmp.Or(o.Owner, schema.BootstrapRole), nil
 	defer func() { b.viewing, b.viewOwner, b.literals = old, around, literals }()
-	r, err = b.query(locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
+	r, err = b.query(b.locking.locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
 	if err == nil {
 		err = b.textUnknowns(&r)
 	}

@@ -176,6 +176,7 @@ type (
 		Input    Node
 		Table    *schema.Table
 		Derived  []expr.Expr // what schema.Table.Derived lists, over ordinals
+		Checks   []physical.Check
 		Row      []int
 		Arbiters []schema.TableID
 		Update   bool

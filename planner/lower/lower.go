@@ -475,7 +475,7 @@ func lowerConflict(n *logical.Conflict) rel {
 		cols = append(append(cols, n.Locator), n.Old...)
 	}
 	return newRel(&physical.Conflict{
-		Input: in, Table: n.Table, Derived: n.Derived, Arbiters: n.Arbiters, Update: n.Update, Lock: n.Lock, Old: n.Ordinals, Out: fields(cols),
+		Input: in, Table: n.Table, Derived: n.Derived, Checks: n.Checks, Arbiters: n.Arbiters, Update: n.Update, Lock: n.Lock, Old: n.Ordinals, Out: fields(cols),
 	}, cols)
 }
 

@@ -317,6 +317,7 @@ func (c *coder) node(v *Node) {
 		c.node(&n.Input)
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
+		c.checks(&n.Checks)
 		list(c, &n.Arbiters, c.tableID)
 		c.bool(&n.Update)
 		enum(c, &n.Lock, ForUpdate+1)

@@ -318,6 +318,7 @@ type (
 		Input    Node
 		Table    *schema.Table
 		Derived  []expr.Expr // what schema.Table.Derived lists, over ordinals
+		Checks   []Check     // of the rows of the input, whatever becomes of them
 		Arbiters []schema.TableID
 		Update   bool
 		// Lock is how the rows in the way are locked before they are read, NoKeyUpdate at least: 0 where
