@@ -21,7 +21,7 @@ var secretTables = [...]string{
 func (b *binder) uses(t *schema.Table, virtual bool, need schema.Privilege) *privilege.Access {
 	if virtual {
 		if slices.Contains(secretTables[:], t.Name) {
-			b.access = append(b.access, &privilege.Access{Kind: "table", Name: t.Name, Need: need})
+			b.access = append(b.access, &privilege.Access{Kind: "table", Name: t.Name, As: b.viewOwner, Need: need})
 		}
 		return nil
 	}
@@ -55,12 +55,15 @@ func (it *item) of(a *privilege.Access, columns []schema.Column) {
 			it.cols[i].from, it.cols[i].column = a, columns[i].ID
 		}
 	}
+	for i := range it.system {
+		it.system[i].from, it.system[i].column = a, privilege.SystemColumn
+	}
 }
 
 // readable returns a copy of it, a row of t, whose columns are read as those of a.
 func (it *item) readable(a *privilege.Access, t *schema.Table) *item {
 	c := *it
-	c.cols = slices.Clone(it.cols)
+	c.cols, c.system = slices.Clone(it.cols), slices.Clone(it.system)
 	c.of(a, t.Columns)
 	return &c
 }
@@ -178,12 +181,15 @@ func (b *binder) mayCreateTemporary() error {
 }
 
 // reown makes a role the owner of something: its place in the access control list
-// passes on too.
-func (b *binder) reown(from schema.ObjectID, to, namespace string, owner *schema.ObjectID, acl *[]schema.Grant) error {
+// passes on too, and in those of its columns.
+func (b *binder) reown(from schema.ObjectID, to, namespace string, owner *schema.ObjectID, acl *[]schema.Grant, columns []schema.Column) error {
 	id, err := b.newOwner(to, namespace)
 	if err != nil {
 		return err
 	}
 	*owner, *acl = id, privilege.Reowned(*acl, from, id)
+	for i := range columns {
+		columns[i].ACL = privilege.Reowned(columns[i].ACL, from, id)
+	}
 	return nil
 }

@@ -65,7 +65,11 @@ func (b *binder) alterOther(c *change, o *schema.Object, actions []ast.AlterActi
 			}
 			n.Name = a.To
 		case "OWNER":
-			if err := b.reown(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL); err != nil {
+			var columns []schema.Column
+			if n.View != nil {
+				columns = n.View.Columns
+			}
+			if err := b.reown(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL, columns); err != nil {
 				return err
 			}
 		case "SET SCHEMA":
@@ -144,7 +148,7 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 		return b.renameConstraint(t, a)
 	case "OWNER":
 		from := t.Owner
-		if err := b.reown(from, a.To, t.Namespace, &t.Owner, &t.ACL); err != nil {
+		if err := b.reown(from, a.To, t.Namespace, &t.Owner, &t.ACL, t.Columns); err != nil {
 			return err
 		}
 		for _, o := range c.view.Objects(schema.SequenceObject) {

@@ -210,7 +210,7 @@ func (b *binder) alterSchema(s *ast.Alter) (*Statement, error) {
 	n := c.object(o)
 	a := s.Actions[0]
 	if a.Kind == "OWNER" {
-		if err := b.reown(o.Owner, a.To, "", &n.Owner, &n.ACL); err != nil {
+		if err := b.reown(o.Owner, a.To, "", &n.Owner, &n.ACL, nil); err != nil {
 			return nil, err
 		}
 		return c.statement("ALTER SCHEMA"), nil

@@ -201,7 +201,7 @@ func (b *binder) alterType(s *ast.Alter) (*Statement, error) {
 		return st, b.renameLabel(c, o, a)
 	case "OWNER":
 		n := c.object(o)
-		if err := b.reown(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL); err != nil {
+		if err := b.reown(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL, nil); err != nil {
 			return nil, err
 		}
 		return st, nil

@@ -157,6 +157,24 @@ func itemOf(s *logical.Scan) *item {
 	return it
 }
 
+// systemTableOfView returns the table that a name in the text of a view stands for when the view has no reference
+// for it, nil outside views. What its reader has made of that name does not count.
+func (b *binder) systemTableOfView(n ast.Name) *schema.Table {
+	if b.viewOwner == 0 {
+		return nil
+	}
+	spaces := b.spaces(n.Parts)
+	if len(n.Parts) == 1 {
+		spaces = slices.Concat([]string{"pg_catalog"}, spaces, []string{"information_schema", "fasti"})
+	}
+	for _, ns := range spaces {
+		if t, virtual := b.o.Catalog.Table(ns, n.Parts[len(n.Parts)-1]); virtual {
+			return t
+		}
+	}
+	return nil
+}
+
 func (b *binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, error) {
 	if t.Index != "" {
 		return nil, nil, sqlerr.NotSupported("index hint").At(t.Pos)
@@ -181,6 +199,8 @@ func (b *binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		if tab = b.view().TableByID(schema.TableID(shown.ID)); tab == nil {
 			err = sqlerr.New(sqlerr.InternalError, "table %d of a view is gone", shown.ID)
 		}
+	} else if tab = b.systemTableOfView(t.Name); tab != nil {
+		virtual = true
 	} else if o := b.findObject(t.Name, schema.ViewObject, schema.SequenceObject); o != nil {
 		if t.Sample != nil {
 			return nil, nil, errNoSample(t)

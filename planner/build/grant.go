@@ -462,12 +462,16 @@ func (b *binder) owned(s *ast.Owned) (*Statement, error) {
 		return nil, denied("permission denied to reassign objects")
 	}
 	c := b.change()
+	var owner schema.ObjectID // of a relation, whose columns follow it
 	for _, h := range b.holdings(c) {
 		if o := b.view().ObjectByID(h.id); o != nil && o.Kind == schema.DefaultsObject {
 			continue // DROP OWNED's
 		}
-		if slices.Contains(roles, h.owner) && h.column == 0 {
-			h.set(to.ID, privilege.Reowned(h.acl, h.owner, to.ID))
+		if h.column == 0 {
+			owner = h.owner
+		}
+		if slices.Contains(roles, owner) {
+			h.set(to.ID, privilege.Reowned(h.acl, owner, to.ID))
 		}
 	}
 	return c.statement("REASSIGN OWNED"), nil

@@ -430,7 +430,7 @@ func (g granting) may(role *schema.Object) error {
 	switch {
 	case role.Role.Superuser && !g.superuser():
 		return denied("must be superuser to alter superusers")
-	case !role.Role.Superuser && !g.createsRoles() && !privilege.Admin(g.view(), g.user(), role.ID, g.sessionUser()):
+	case !role.Role.Superuser && !g.createsRoles() && !privilege.Admin(g.view(), g.user(), role.ID):
 		return denied("must have admin option on role \"%s\"", role.Name)
 	case g.grantor != g.user() && !g.superuser():
 		return denied("must be superuser to set grantor")

@@ -72,6 +72,8 @@ func (b *binder) targetName(n ast.Name, temp bool) (ns, name string, err error) 
 		return "", "", sqlerr.New(sqlerr.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions").At(n.Pos)
 	case temp && ns != t.Namespace:
 		return "", "", sqlerr.New(sqlerr.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema").At(n.Pos)
+	case b.isTemporary(ns):
+		return ns, name, b.mayCreateTemporary()
 	}
 	return ns, name, nil
 }

@@ -35,6 +35,9 @@ func SequenceCall(function string, o *schema.Object) *Access {
 	return &Access{Relation: o.ID, Kind: o.Kind.String(), Name: o.Name, Need: need, Any: true}
 }
 
+// SystemColumn stands in Access.Read for ctid and its like, which no grant on columns gives: a ctid has the row's key.
+const SystemColumn schema.ColumnID = 0
+
 // Reads notes that the statement reads a column.
 func (a *Access) Reads(c schema.ColumnID) {
 	if a == nil {
@@ -87,7 +90,8 @@ func (a *Access) allowed(v *catalog.View, role schema.ObjectID) bool {
 	switch {
 	case missing == 0, a.Any && have&a.Need != 0:
 		return true
-	case a.Any, missing&^(schema.Select|schema.Insert|schema.Update) != 0, columns == nil:
+	case a.Any, missing&^(schema.Select|schema.Insert|schema.Update) != 0, columns == nil,
+		missing&schema.Select != 0 && slices.Contains(a.Read, SystemColumn):
 		return false
 	}
 	for _, x := range []struct {

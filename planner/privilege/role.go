@@ -37,14 +37,13 @@ func Inherited(v *catalog.View, member schema.ObjectID) []schema.ObjectID {
 	return reach(v, member, true)
 }
 
-// Admin reports whether member may grant role to others (is_admin_of_role); session
-// is the session's user, who may grant itself.
-func Admin(v *catalog.View, member, role, session schema.ObjectID) bool {
+// Admin reports whether member may grant role to others (is_admin_of_role): not itself.
+func Admin(v *catalog.View, member, role schema.ObjectID) bool {
 	if Superuser(v, member) {
 		return true
 	}
 	if member == role {
-		return member == session
+		return false
 	}
 	for _, id := range reach(v, member, false) {
 		o := v.ObjectByID(id)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -764,6 +766,9 @@ func (s *Session) run(ctx context.Context, text func() (string, []types.Type, []
 }
 
 func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, each func(*vector.Batch)) error {
+	if err := s.mayUseSequences(p); err != nil {
+		return err
+	}
 	if err := s.openDrafts(ctx); err != nil {
 		return err
 	}
@@ -787,6 +792,20 @@ func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, e
 		}
 		return nil
 	})
+}
+
+// mayUseSequences checks the sequences that SET DEFAULT calls, for the owner of the table that it changes.
+func (s *Session) mayUseSequences(p *plan) error {
+	view, owner := s.view(), schema.BootstrapRole
+	var calls []*privilege.Access
+	for _, a := range p.Access {
+		if t := view.TableByID(schema.TableID(a.Relation)); t == nil {
+			calls = append(calls, a)
+		} else if len(a.Updated) > 0 {
+			owner = cmp.Or(t.Owner, owner)
+		}
+	}
+	return privilege.Check(view, owner, calls)
 }
 
 // innerStatement returns a statement of the server's own, with the plan that it had the last time.

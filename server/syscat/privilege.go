@@ -193,8 +193,7 @@ func (c *call) hasRole() (vector.Datum, error) {
 		var has bool
 		switch {
 		case w.option:
-			session := schema.ObjectID(c.roleNamed(c.q.Session.SessionUser).oid("oid"))
-			has = privilege.Admin(c.view, m, of, session)
+			has = privilege.Admin(c.view, m, of)
 		case w.name == "USAGE":
 			has = privilege.Inherits(c.view, m, of)
 		default:
