@@ -168,15 +168,11 @@ func sameOrdinals(a, b []int) bool {
 }
 
 // onConflictNothing drops the rows of n that collide.
-func (b *binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, arbiters []schema.TableID) (logical.Node, error) {
+func (b *binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, arbiters []schema.TableID, checks []physical.Check) (logical.Node, error) {
 	if len(arbiters) == 0 {
 		return n, nil
 	}
 	derived, err := b.derived(t)
-	if err != nil {
-		return nil, err
-	}
-	checks, err := b.checks(t)
 	return &logical.Conflict{Input: n, Table: t, Derived: derived, Checks: checks, Row: ids, Arbiters: arbiters}, err
 }
 
@@ -184,7 +180,7 @@ func (b *binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, a
 // are stored, with the columns of row: a new row as it is, and of one that collides
 // the row in its way with what SET says. Rows for which WHERE is not TRUE are dropped. removed
 // becomes their xmax.
-func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, access *privilege.Access, c *ast.OnConflict, arbiters []schema.TableID, excluded, row *item, removed itemCol, ctes *scope) (*logical.Upsert, error) {
+func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, access *privilege.Access, c *ast.OnConflict, arbiters []schema.TableID, checks []physical.Check, excluded, row *item, removed itemCol, ctes *scope) (*logical.Upsert, error) {
 	derived, err := b.derived(t)
 	if err != nil {
 		return nil, err
@@ -197,10 +193,7 @@ func (b *binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 		w.access.Need |= schema.Update
 	}
 	conflict := &logical.Conflict{
-		Input: n, Table: t, Derived: derived, Arbiters: arbiters, Update: true, Locator: b.col("locator", types.Of(types.Tid)),
-	}
-	if conflict.Checks, err = b.checks(t); err != nil {
-		return nil, err
+		Input: n, Table: t, Derived: derived, Checks: checks, Arbiters: arbiters, Update: true, Locator: b.col("locator", types.Of(types.Tid)),
 	}
 	for i := range t.Columns {
 		conflict.Row = append(conflict.Row, excluded.cols[i].id)

@@ -270,7 +270,7 @@ func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.No
 		switch n := where.(type) {
 		case *logical.Filter:
 			conds, where = append(conds, n.Conds...), n.Input
-		case *logical.Join: // with a subquery, or FROM's own
+		case *logical.Join: // one with a subquery lies above the conditions, one of FROM below
 			if where = nil; n.Filters() {
 				where = n.Left
 			}

@@ -86,10 +86,20 @@ func (a attachment) protect(j *logical.Join, sc *scope, fix func(expr.Expr) (exp
 		j.On[i] = expr.WithChildren(c, sides)
 	}
 	// One that is the same for all rows is cheaper without, and a volatile one has to stay so.
-	if a.on == nil && (!a.of(nil, sc) || mayFail(a.node) && !logical.Volatile(a.node)) {
+	if a.on == nil && !harmless(a.node) && (!a.of(nil, sc) || mayFail(a.node) && !logical.Volatile(a.node)) {
 		j.Kind, j.On, j.Lateral, j.Guard = physical.Left, []expr.Expr{all}, true, a.asked
 	}
 	return nil
+}
+
+// harmless reports whether n is a row of expressions that cannot fail, which becomes a projection.
+func harmless(n logical.Node) bool {
+	p, ok := n.(*logical.Project)
+	if !ok {
+		return false
+	}
+	v, ok := p.Input.(*logical.Values)
+	return ok && len(v.Out) == 0 && !slices.ContainsFunc(p.Exprs, func(e expr.Expr) bool { return !expr.IsTotal(e) }) && !logical.Volatile(p)
 }
 
 // mayFail reports whether n's tree has a partial function, or a subquery that may give a

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -131,14 +132,20 @@ func (b *binder) insert(s *ast.Insert) (*Statement, error) {
 			return nil, err
 		}
 	}
+	var checks []physical.Check // of the proposed row; that of an UPSERT has defaults which may never be stored
+	if onConflict != nil && !s.Upsert {
+		if checks, err = b.checks(t); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case onConflict == nil:
 	case onConflict.Nothing:
-		if node, err = b.onConflictNothing(node, t, ids, arbiters); err != nil {
+		if node, err = b.onConflictNothing(node, t, ids, arbiters, checks); err != nil {
 			return nil, err
 		}
 	default:
-		u, err := b.onConflictUpdate(node, t, v, access, onConflict, arbiters, proposed, row, removed, sc)
+		u, err := b.onConflictUpdate(node, t, v, access, onConflict, arbiters, checks, proposed, row, removed, sc)
 		if err != nil {
 			return nil, err
 		}

@@ -108,7 +108,7 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 	when := m.col("when", types.Of(types.Int4))
 	nothing := expr.Const{Value: vector.NullDatum, T: when.T}
 	number := expr.Case{Else: nothing, T: when.T}
-	fails := false          // a condition may, for rows that it is not meant for
+	fails := false          // a condition may fail for rows that it is not meant for
 	last := map[bool]bool{} // whether a WHEN without a condition was there
 	for i := range whens {
 		w := &whens[i]

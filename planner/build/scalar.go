@@ -344,7 +344,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	return value, true, b.scalar(a, sc, pos)
 }
 
-// ofNoRows returns what an aggregate is of no rows. Those that are not NULL then never are.
+// ofNoRows returns what an aggregate is of no rows. Where that is not NULL, it is never NULL of any.
 func ofNoRows(aggregate function.ID) vector.Datum {
 	switch function.ByID(aggregate).Name {
 	case "count", "regr_count":

@@ -186,7 +186,7 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		if node, err = attach(node, first, sc, outer); err != nil {
 			return result{}, err
 		}
-		if _, err = attach(node, subs, sc, outer); err != nil { // they come later, but what they read may become a key
+		if _, err = attach(node, subs, sc, outer); err != nil { // for the grouping check alone, which may add keys
 			return result{}, err
 		}
 		if err := sets.fix(ck.fix); err != nil {
@@ -240,7 +240,9 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			given.Add(c.Index)
 			cols[i] = logical.Col{ID: c.Index, Name: t.name, T: c.T}
 		} else {
-			cols[i] = b.col(t.name, t.e.Type())
+			if cols[i] = b.col(t.name, t.e.Type()); ok && t.collation == "" {
+				t.collation = b.collations[c.Index]
+			}
 		}
 		if t.collation != "" {
 			if b.collations == nil {
@@ -359,12 +361,8 @@ func (b *binder) sortable(r *result, i int, cols []logical.Col, p *logical.Proje
 // distinct groups by all columns of p.
 func distinct(p logical.Node) logical.Node {
 	a := &logical.Aggregate{Input: p}
-	seen := logical.Set{}
 	for _, c := range p.Cols() {
-		if !seen.Has(c.ID) {
-			seen.Add(c.ID)
-			a.Keys, a.KeyCols = append(a.Keys, c.Ref()), append(a.KeyCols, c)
-		}
+		a.Keys, a.KeyCols = append(a.Keys, c.Ref()), append(a.KeyCols, c)
 	}
 	return a
 }

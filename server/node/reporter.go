@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -23,12 +22,12 @@ type reporter struct {
 	host    *replica.Host
 	log     *slog.Logger
 
-	mu      sync.Mutex                // held during a report
+	turn    chan struct{}             // holds a token during a report
 	applied map[schema.GroupID]uint64 // at the last report
 }
 
 func newReporter(c *cluster.Cluster, h *replica.Host, log *slog.Logger) *reporter {
-	return &reporter{cluster: c, host: h, log: log, applied: map[schema.GroupID]uint64{}}
+	return &reporter{cluster: c, host: h, log: log, turn: make(chan struct{}, 1), applied: map[schema.GroupID]uint64{}}
 }
 
 func (r *reporter) run(ctx context.Context) {
@@ -39,8 +38,12 @@ func (r *reporter) run(ctx context.Context) {
 
 // reportAll is report for each group.
 func (r *reporter) reportAll(ctx context.Context) (err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	for _, g := range r.host.Groups() {
 		err = errors.Join(err, r.report(ctx, g))
 	}

@@ -32,7 +32,7 @@ type statement struct {
 	plan     *plan           // of a statement that is planned, else nil
 	at       time.Time       // when it was prepared, zero for a part of a query string
 	sql      bool            // by PREPARE
-	literals *value.Settings // of reading
+	literals *value.Settings // settings of the first plan; see reading
 	inner    bool            // the server's own: it needs no privileges, and names everything in full
 }
 
@@ -108,9 +108,9 @@ func sameField(a, b physical.Field) bool {
 }
 
 // reading returns the settings by which the literals of a prepared statement are read: they mean what they did when it was
-// first planned.
+// first planned, but for those of DDL.
 func (st *statement) reading(now *value.Settings) *value.Settings {
-	if st.plan == nil || st.at.IsZero() {
+	if st.plan == nil || st.at.IsZero() || st.plan.DDL {
 		st.literals = now
 		return now
 	}

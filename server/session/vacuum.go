@@ -46,7 +46,7 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		tables = append(tables, t)
 	}
 	if st.AnalyzeOnly {
-		return tag, s.count(ctx)
+		return tag, s.renewCounts(ctx)
 	}
 	expire := tables
 	if len(st.Tables) == 0 {
@@ -88,21 +88,25 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		}
 	}
 	if slices.Contains(st.Options, "analyze") {
-		return tag, s.count(ctx)
+		return tag, s.renewCounts(ctx)
 	}
 	return tag, nil
 }
 
-// count has the planner know of the rows that are committed.
-func (s *Session) count(ctx context.Context) error {
-	err := s.engine.DB.CatchUp(ctx)
-	if err == nil && s.engine.Report != nil {
-		err = s.engine.Report(ctx)
-	}
-	if err != nil {
+// renewCounts has the planner know of the rows that are committed. That they cannot be told is no reason to fail.
+func (s *Session) renewCounts(ctx context.Context) error {
+	if err := s.engine.DB.CatchUp(ctx); err != nil {
 		return s.translate(err)
 	}
-	return nil
+	if s.engine.Report == nil {
+		return nil
+	}
+	if err := s.engine.Report(ctx); err != nil && ctx.Err() == nil {
+		w := sqlerr.New(sqlerr.Warning, "some counts of rows stay as they were").WithDetail("%v", err)
+		w.Severity = "WARNING"
+		s.notice(w)
+	}
+	return context.Cause(ctx)
 }
 
 // compact is fasti.compact: VACUUM FULL of a table, as a function.
