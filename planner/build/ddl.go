@@ -45,7 +45,7 @@ func (b *binder) copy(s *ast.Copy) (*Statement, error) {
 		if err != nil {
 			return nil, noPos(err)
 		}
-		cols, _, err := copyColumns(t, s.Cols)
+		cols, err := copyColumns(t, s.Cols)
 		if err != nil {
 			return nil, err
 		}
@@ -63,7 +63,7 @@ func (b *binder) copy(s *ast.Copy) (*Statement, error) {
 	if err != nil {
 		return nil, noPos(err)
 	}
-	cols, _, err := copyColumns(t, s.Cols)
+	cols, err := copyColumns(t, s.Cols)
 	if err != nil {
 		return nil, err
 	}
@@ -102,10 +102,18 @@ func (b *binder) copy(s *ast.Copy) (*Statement, error) {
 	}, nil
 }
 
-// copyColumns is insertColumns without positions, which COPY's errors lack.
-func copyColumns(t *schema.Table, list []ast.Name) (cols, pos []int, err error) {
-	cols, pos, err = insertColumns(t, nil, list, nil)
-	return cols, pos, noPos(err)
+// copyColumns is insertColumns without positions, which COPY's errors lack, and without generated columns.
+func copyColumns(t *schema.Table, list []ast.Name) ([]int, error) {
+	cols, _, err := insertColumns(t, nil, list, nil)
+	if err != nil {
+		return nil, noPos(err)
+	}
+	generated := func(i int) bool { return t.Columns[i].Generated }
+	if k := slices.IndexFunc(cols, generated); k >= 0 && list != nil {
+		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "column \"%s\" is a generated column", t.Columns[cols[k]].Name).
+			WithDetail("Generated columns cannot be used in COPY.")
+	}
+	return slices.DeleteFunc(cols, generated), nil
 }
 
 // noPos removes the position of an error: utility statements give none.

@@ -60,10 +60,13 @@ func NewWriter(o Options, columns []Column, s *value.Settings) (*Writer, error) 
 // numbers and times are written with is neither delimiter nor quote, nor can it
 // spell the null string.
 func isPlain(o *Options, t types.Type) bool {
-	if t.IsString() || t.ID == types.Bytea || t.ID == types.Char || t.ID == types.Tid || t.ID.IsReg() {
+	switch t.ID {
+	case types.Bool, types.Int2, types.Int4, types.Int8, types.OID, types.Float4, types.Float8, types.Numeric,
+		types.Date, types.Time, types.Timetz, types.Timestamp, types.Timestamptz, types.Interval, types.UUID:
+	default:
 		return false
 	}
-	const others = "+-.:@ " // and letters and digits
+	const others = "+-.:/@ " // and letters and digits
 	special := []byte{o.Delimiter}
 	if o.Format == CSV {
 		if o.Null != "" && o.Null != `\N` {
