@@ -47,6 +47,9 @@ func (b *binder) alterRelation(s *ast.Alter) (*Statement, error) {
 	if err := canExpire(t); err != nil {
 		return nil, err
 	}
+	if err := b.stillImmutable(t, r.table); err != nil {
+		return nil, err
+	}
 	c.release(t, r.table.ForeignKeys)
 	return st, b.alterRows(c, c.rows)
 }

@@ -52,6 +52,29 @@ func immutable(e expr.Expr, what string) error {
 	return nil
 }
 
+// stillImmutable is immutable for the indexes of t, if columns have other types than in old.
+func (b *binder) stillImmutable(t, old *schema.Table) error {
+	if !slices.ContainsFunc(t.Columns, func(c schema.Column) bool {
+		return slices.ContainsFunc(old.Columns, func(o schema.Column) bool { return o.ID == c.ID && o.Type.ID != c.Type.ID })
+	}) {
+		return nil
+	}
+	all, err := b.derived(t)
+	for i := range t.Indexes {
+		keys, predicate := t.Places(&t.Indexes[i])
+		for _, at := range append(keys[:len(keys):len(keys)], predicate) {
+			what := "expression"
+			if at == predicate {
+				what = "predicate"
+			}
+			if at -= len(t.Columns); at >= 0 && err == nil {
+				err = immutable(all[at], what)
+			}
+		}
+	}
+	return err
+}
+
 // derivedOf binds what schema.Table.Derived lists over the ids of row.
 func (b *binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
 	viewing := b.viewing

@@ -240,16 +240,13 @@ func (b *binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 	if i := slices.IndexFunc(tab.Columns, func(c schema.Column) bool { return c.NotNull }); i >= 0 && !virtual {
 		it.sure = &itemCol{id: it.cols[i].id, t: it.cols[i].t}
 	}
-	if shown != nil {
-		it.show(shown, t, tab.Columns)
-	}
 	if !virtual {
 		b.viewing.note(t.Pos, schema.ObjectID(tab.ID), tab.Namespace, tab.Columns)
 		if b.viewing != nil && b.viewing.record {
 			b.viewing.scans = append(b.viewing.scans, s)
 		}
 	}
-	if err := it.rename(t.Alias, "table", t.Pos); err != nil {
+	if err := it.rename(it.show(shown, t, tab.Columns), "table", t.Pos); err != nil {
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)

@@ -124,6 +124,9 @@ func (b *binder) showArguments(sig *function.Signature, args []expr.Expr, e *ast
 	if b.literals == nil || len(args) != len(e.Args)+ordered {
 		return
 	}
+	if slices.ContainsFunc(e.Args, func(a ast.Arg) bool { return a.Name != "" }) { // args may be in another order
+		return
+	}
 	want, _, err := sig.Instantiate(typesOf(args))
 	if err != nil {
 		return // the caller finds it too

@@ -354,8 +354,7 @@ func (b *binder) seen(v *through, row *item) (*item, error) {
 // join with a subquery.
 func (b *binder) inside(v *through, below *item, f func(*scope) error) error {
 	it := *below
-	it.show(v.shown, v.ref, v.reads())
-	if err := it.rename(v.ref.Alias, "table", -1); err != nil {
+	if err := it.rename(it.show(v.shown, v.ref, v.reads()), "table", -1); err != nil {
 		return err
 	}
 	old, around, literals := b.viewing, b.viewOwner, b.literals

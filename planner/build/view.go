@@ -446,11 +446,8 @@ func (b *binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 		it.cols = append(it.cols, itemCol{name: c.Name, id: r.cols[i].ID, t: r.cols[i].T})
 	}
 	it.of(access, o.View.Columns)
-	if shown != nil {
-		it.show(shown, t, o.View.Columns)
-	}
 	b.viewing.note(t.Pos, o.ID, o.Namespace, o.View.Columns)
-	if err := it.rename(t.Alias, "table", t.Pos); err != nil {
+	if err := it.rename(it.show(shown, t, o.View.Columns), "table", t.Pos); err != nil {
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)
@@ -458,17 +455,26 @@ func (b *binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 }
 
 // show leaves of an item the columns that a view has seen, under the names that
-// all had then; cols are those of the item, t the reference to it.
-func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Column) {
+// all had then; cols are those of the item, t the reference to it. It returns what is left to do of t's alias.
+// Outside a view shown is nil.
+func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Column) ast.TableAlias {
+	alias := t.Alias
+	if shown == nil {
+		return alias
+	}
 	it.name, it.namespace = t.Name.Parts[len(t.Name.Parts)-1], shown.Namespace
 	all := it.cols
 	it.cols = nil
-	for _, s := range shown.Columns {
+	for k, s := range shown.Columns {
 		i := slices.IndexFunc(cols, func(c schema.Column) bool { return c.ID == s.ID })
 		if i >= 0 {
 			c := all[i]
-			c.name = s.Name
+			if c.name = s.Name; k < len(alias.Cols) { // by its place of then
+				c.name = alias.Cols[k]
+			}
 			it.cols = append(it.cols, c)
 		}
 	}
+	alias.Cols = nil
+	return alias
 }

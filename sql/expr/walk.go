@@ -169,13 +169,21 @@ func VolatilityOf(e Expr) function.Volatility {
 }
 
 func volatilityOf(n Expr) function.Volatility {
-	if c, ok := n.(Call); ok {
-		if s := function.ByID(c.Func); s != nil {
-			return s.Volatility
-		}
-		return function.Volatile
+	var id function.ID
+	switch n := n.(type) {
+	case Call:
+		id = n.Func
+	case Distinct:
+		id = n.Eq
+	case In:
+		id = n.Eq
+	default:
+		return function.Immutable
 	}
-	return function.Immutable
+	if s := function.ByID(id); s != nil {
+		return s.Volatility
+	}
+	return function.Volatile
 }
 
 // IsTotal reports whether no evaluation of e can fail: a filter may then run it

@@ -101,7 +101,7 @@ oid
 json
 jsonb
 jsonpath
-enum
+enum s
 `
 
 func (t *table) addCasts() {
