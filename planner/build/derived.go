@@ -52,11 +52,15 @@ func immutable(e expr.Expr, what string) error {
 	return nil
 }
 
-// stillImmutable is immutable for the indexes of t, if columns have other types than in old.
+// stillImmutable is immutable for what the indexes of t make of columns that have other types than in old.
 func (b *binder) stillImmutable(t, old *schema.Table) error {
-	if !slices.ContainsFunc(t.Columns, func(c schema.Column) bool {
-		return slices.ContainsFunc(old.Columns, func(o schema.Column) bool { return o.ID == c.ID && o.Type.ID != c.Type.ID })
-	}) {
+	var retyped []logical.Col // by ordinals
+	for i, c := range t.Columns {
+		if slices.ContainsFunc(old.Columns, func(o schema.Column) bool { return o.ID == c.ID && o.Type.ID != c.Type.ID }) {
+			retyped = append(retyped, logical.Col{ID: i})
+		}
+	}
+	if retyped == nil {
 		return nil
 	}
 	all, err := b.derived(t)
@@ -67,7 +71,7 @@ func (b *binder) stillImmutable(t, old *schema.Table) error {
 			if at == predicate {
 				what = "predicate"
 			}
-			if at -= len(t.Columns); at >= 0 && err == nil {
+			if at -= len(t.Columns); at >= 0 && err == nil && uses(all[at], retyped) {
 				err = immutable(all[at], what)
 			}
 		}

@@ -152,9 +152,12 @@ func (v *through) place(e ast.Expr) int {
 		return -1
 	}
 	name := ref.Parts[len(ref.Parts)-1]
-	i := slices.IndexFunc(v.shown.Columns, func(c schema.ViewColumn) bool { return c.Name == name })
-	if i < 0 {
-		return -1 // of the system, or a whole row
+	i := slices.Index(v.ref.Alias.Cols, name)
+	if renamed := len(v.ref.Alias.Cols); i < 0 {
+		if i = slices.IndexFunc(v.shown.Columns[renamed:], func(c schema.ViewColumn) bool { return c.Name == name }); i < 0 {
+			return -1 // of the system, or a whole row
+		}
+		i += renamed
 	}
 	id := v.shown.Columns[i].ID
 	return slices.IndexFunc(v.reads(), func(c schema.Column) bool { return c.ID == id })

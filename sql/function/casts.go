@@ -81,7 +81,7 @@ jsonb float8 e
 // ioTypes have the automatic casts through text: output to a string type is an
 // assignment cast, input from one is explicit. The flag s marks forms that a
 // setting of the session changes (DateStyle, extra_float_digits, bytea_output,
-// IntervalStyle): PostgreSQL calls some of these immutable, but folding them
+// IntervalStyle), or the renaming of a label: PostgreSQL calls some of these immutable, but folding them
 // when a statement is compiled would freeze the setting.
 const ioTypes = `
 bool
