@@ -165,13 +165,17 @@ func TestSoak(t *testing.T) {
 		require.NoError(t, now.QueryRow(t.Context(), sum).Scan(&b))
 		require.Equal(t, b, a, table)
 	}
-	sizes := map[*server]float64{}
+	sizes, slack := map[*server]float64{}, 0.0
+	if *soakFlag < 5*time.Minute { // there are few rows yet beside what every store has
+		slack = 8 << 20
+	}
 	require.Eventually(t, func() bool { // until compactions have taken away what nobody needs
 		for server, c := range map[*server]*pgx.Conn{s: old, fresh: now} {
 			exec(c, "VACUUM FULL")
+			time.Sleep(2 * time.Second) // the files that were rewritten count until they are removed
 			sizes[server] = server.metric(t, `fasti_store_disk_bytes{store="data"}`)
 		}
-		return sizes[s] < 1.5*sizes[fresh]+8<<20
+		return sizes[s] < 1.5*sizes[fresh]+slack
 	}, time.Minute, time.Second, "%v", sizes)
 	t.Logf("%.1f MiB on disk, %.1f loaded anew", sizes[s]/(1<<20), sizes[fresh]/(1<<20))
 }
