@@ -125,15 +125,22 @@ func (c *Cluster) boot(ctx context.Context) error {
 
 func (c *Cluster) bootTxn(ctx context.Context, v *View) (etcd.Txn, error) {
 	key := nodeKey(c.opts.Node)
-	kv, _, _, err := c.store.Get(ctx, key)
+	kv, exists, _, err := c.store.Get(ctx, key)
 	if err != nil {
 		return etcd.Txn{}, err
 	}
 	n := c.opts.Info
 	n.ID, n.State, n.Epoch = c.opts.Node, NodeActive, 1
 	n.StartedUs = c.opts.Now().UnixMicro() - postgresEpochUs
-	if old := v.Node(n.ID); old != nil {
-		n.State, n.Epoch = old.State, old.Epoch+1
+	n.MetaMember = v.id == "" // the founder
+	if exists {
+		old, err := decodeNode(n.ID, kv.Value)
+		if err != nil {
+			return etcd.Txn{}, err
+		}
+		n.Epoch = old.Epoch + 1
+		n.State, n.StateSinceUs, n.StateWork = old.State, old.StateSinceUs, old.StateWork
+		n.Down, n.Full, n.MetaMember = old.Down, old.Full, old.MetaMember
 	}
 	c.self = n
 	txn := etcd.Txn{

@@ -13,11 +13,13 @@ import (
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := &Node{
-			ID: 3, Name: rapid.String().Draw(t, "name"), State: NodeState(rapid.IntRange(0, 2).Draw(t, "state")),
+			ID: 3, Name: rapid.String().Draw(t, "name"), State: NodeState(rapid.IntRange(0, 3).Draw(t, "state")),
 			Epoch: rapid.Uint64Range(0, maxEpoch).Draw(t, "epoch"), StartedUs: rapid.Int64().Draw(t, "started"),
 			Zone: rapid.String().Draw(t, "zone"), Version: rapid.String().Draw(t, "version"),
 			SQL: rapid.String().Draw(t, "sql"), RPC: rapid.String().Draw(t, "rpc"),
 			Data: rapid.Bool().Draw(t, "data"), Meta: rapid.Bool().Draw(t, "meta"),
+			Level: rapid.Uint32().Draw(t, "level"), StateSinceUs: rapid.Int64().Draw(t, "since"), StateWork: rapid.Uint32().Draw(t, "work"),
+			Down: rapid.Bool().Draw(t, "down"), Full: rapid.Bool().Draw(t, "full"), MetaMember: rapid.Bool().Draw(t, "member"),
 		}
 		gotNode, err := decodeNode(3, appendNode(nil, n))
 		require.NoError(t, err)

@@ -26,7 +26,7 @@ func (c *Cluster) AddNode(ctx context.Context, rpc string) (id schema.NodeID, er
 			}
 		}
 		id++
-		n := Node{ID: id, RPC: rpc}
+		n := Node{ID: id, RPC: rpc, MetaMember: true}
 		return []etcd.Txn{{If: []etcd.Cond{{Key: nodeKey(id)}}, Then: []etcd.Op{etcd.Put(nodeKey(id), appendNode(nil, &n))}}}, nil
 	})
 	if err != nil {
@@ -35,20 +35,32 @@ func (c *Cluster) AddNode(ctx context.Context, rpc string) (id schema.NodeID, er
 	return id, nil
 }
 
-// SetNodeState says what a node may be given.
+// SetNodeState sets the state of a node unconditionally, as the manager.
 func (c *Cluster) SetNodeState(ctx context.Context, id schema.NodeID, state NodeState) error {
-	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
-		kv, ok, _, err := c.store.Get(ctx, nodeKey(id)) // nodes write their own
+	return c.UpdateNode(ctx, id, func(n *Node) { n.State = state })
+}
+
+// UpdateNode changes the descriptor of a node, as the manager. It calls change with the stored
+// descriptor, and again if that was modified concurrently. So change should check what its decision
+// rests on: an operator may have undone a decommission, for example. Nothing is written if change
+// leaves the descriptor as it is.
+func (c *Cluster) UpdateNode(ctx context.Context, id schema.NodeID, change func(*Node)) error {
+	_, err := c.update(ctx, func(ctx context.Context, _ *View) ([]etcd.Txn, error) {
+		// The view may be behind, because the manager is not the only writer of descriptors.
+		kv, ok, _, err := c.store.Get(ctx, nodeKey(id))
 		if err != nil {
 			return nil, err
 		} else if !ok {
 			return nil, ErrNoNode
 		}
 		n, err := decodeNode(id, kv.Value)
-		if err != nil || n.State == state {
+		if err != nil {
 			return nil, err
 		}
-		n.State = state
+		old := *n
+		if change(n); *n == old {
+			return nil, nil
+		}
 		return []etcd.Txn{{
 			If: []etcd.Cond{{Key: nodeKey(id), ModRev: kv.ModRev}}, Then: []etcd.Op{etcd.Put(nodeKey(id), appendNode(nil, n))},
 		}}, nil

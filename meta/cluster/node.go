@@ -12,15 +12,21 @@ const (
 	maxNode = math.MaxUint16
 )
 
-// NodeState says what a node may be given.
+// NodeState is the stage of a node's life. An operator sets it, except for NodeDead.
 type NodeState uint8
 
-// An active node takes replicas and leaders, a draining one gives them away, and a
-// dead one is not waited for.
+// The states of a node. Their numbers are stored.
 const (
+	// NodeActive is a node that takes replicas, leaders and clients.
 	NodeActive NodeState = iota
+	// NodeDraining is a node that keeps its replicas, but gives its leaders away and refuses new
+	// clients, so that it can be restarted unnoticed.
 	NodeDraining
+	// NodeDead is a node that has left the cluster for good. No state follows it.
 	NodeDead
+	// NodeDecommissioning is a draining node that gives its replicas away too. The manager marks
+	// it dead when it has none left.
+	NodeDecommissioning
 )
 
 func (s NodeState) String() string {
@@ -30,51 +36,97 @@ func (s NodeState) String() string {
 	return nodeStates[s]
 }
 
-var nodeStates = [...]string{"active", "draining", "dead"}
+var nodeStates = [...]string{"active", "draining", "dead", "decommissioning"}
 
 // Node is the descriptor of a node.
 type Node struct {
-	ID    schema.NodeID
-	Name  string
-	State NodeState
-	// Epoch counts the boots of the node, from 1; below 2⁴⁸. 0: it has not joined yet.
+	ID schema.NodeID
+
+	// The node writes the following fields each time it starts.
+
+	Name string
+	// Epoch counts the boots of the node, from 1; below 2⁴⁸. It is 0 until the first boot.
 	Epoch uint64
 	// StartedUs is when it booted, in µs since 2000-01-01 UTC by its clock.
 	StartedUs int64
-	// Zone is where it stands: replicas of a group avoid sharing one.
+	// Zone is its failure domain. The replicas of a group avoid sharing one.
 	Zone string
-	// Version is the program's.
+	// Version is the version of its program.
 	Version string
+	// Level is the highest cluster level that its program supports.
+	Level uint32
 	// SQL and RPC are its addresses, as HOST:PORT; "" when unknown.
 	SQL, RPC string
-	// Data says that it holds replicas, Meta that it votes in the metadata.
+	// Data and Meta are its roles. A data node holds replicas of the data groups. A meta node may
+	// be chosen as a MetaMember. A node with neither role is a gateway.
 	Data, Meta bool
+
+	// The following fields are written by others, and survive a restart of the node.
+
+	State NodeState
+	// StateSinceUs is when an operator last changed State, in µs since 2000-01-01 UTC.
+	StateSinceUs int64
+	// StateWork is how many leaders (when draining) or replicas (when decommissioning) the node had
+	// at StateSinceUs. Progress is reported against it.
+	StateWork uint32
+	// Down is set by the manager while it does not hear from the node.
+	Down bool
+	// Full is set by the manager while the node's disk is nearly full.
+	Full bool
+	// MetaMember is set while the node runs, or is about to run, a member of the metadata store.
+	// The system group belongs on the same nodes: see View.MetaMembers.
+	MetaMember bool
 }
 
-const nodeVersion = 1
+// Leaving reports whether the node is being decommissioned or is dead already.
+func (n *Node) Leaving() bool { return n.State == NodeDecommissioning || n.State == NodeDead }
 
-// appendNode appends the record of n: strings are a uvarint length and bytes.
+// MetaMembers returns the nodes on which the metadata store and the system group belong, in the
+// order of their IDs. They are at most three, and have booted at least once. Nodes that are leaving
+// are left out. When there are only two, the second must not vote: two voters tolerate no failure.
+func (v *View) MetaMembers() []*Node {
+	var members []*Node
+	for _, n := range v.Nodes() {
+		if n.MetaMember && n.Epoch > 0 && !n.Leaving() {
+			members = append(members, n)
+		}
+	}
+	return members
+}
+
+// nodeVersion 2 appends Level, StateSinceUs, StateWork, Down, Full and MetaMember to version 1.
+const nodeVersion = 2
+
+// appendNode appends the record of n. Numbers are uvarints; a string is its length and its bytes.
 func appendNode(dst []byte, n *Node) []byte {
 	return schema.AppendRecord(dst, nodeVersion, func(b []byte) []byte {
 		b = appendUvarints(b, uint64(n.State), n.Epoch, uint64(n.StartedUs), bit(n.Data), bit(n.Meta))
 		for _, s := range []string{n.Name, n.Zone, n.Version, n.SQL, n.RPC} {
 			b = append(appendUvarints(b, uint64(len(s))), s...)
 		}
-		return b
+		return appendUvarints(b, uint64(n.Level), uint64(n.StateSinceUs), uint64(n.StateWork), bit(n.Down), bit(n.Full), bit(n.MetaMember))
 	})
 }
 
 func decodeNode(id schema.NodeID, src []byte) (*Node, error) {
-	_, b, err := schema.OpenRecord(src, nodeVersion)
+	version, b, err := schema.OpenRecord(src, nodeVersion)
 	if err != nil {
 		return nil, err
 	}
 	r := reader{b: b}
-	n := &Node{ID: id, State: NodeState(r.uvarint(uint64(NodeDead))), Epoch: r.uvarint(maxEpoch)}
+	n := &Node{ID: id, State: NodeState(r.uvarint(uint64(len(nodeStates) - 1))), Epoch: r.uvarint(maxEpoch)}
 	n.StartedUs = int64(r.uvarint(maxUint))
 	n.Data, n.Meta = r.uvarint(1) == 1, r.uvarint(1) == 1
 	for _, s := range []*string{&n.Name, &n.Zone, &n.Version, &n.SQL, &n.RPC} {
 		*s = r.string()
 	}
+	if version == 1 {
+		// In version 1 every node of the cluster ran a member of the metadata store.
+		n.Level, n.MetaMember = 1, n.State != NodeDead
+		return n, r.close()
+	}
+	n.Level = uint32(r.uvarint(math.MaxUint32))
+	n.StateSinceUs, n.StateWork = int64(r.uvarint(maxUint)), uint32(r.uvarint(math.MaxUint32))
+	n.Down, n.Full, n.MetaMember = r.uvarint(1) == 1, r.uvarint(1) == 1, r.uvarint(1) == 1
 	return n, r.close()
 }

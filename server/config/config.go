@@ -11,9 +11,25 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
+
+// The roles of a node.
+const (
+	// RoleData lets the node hold replicas of the data.
+	RoleData = "data"
+	// RoleMeta lets the node be one of the three that store the cluster's metadata.
+	RoleMeta = "meta"
+	// RoleGateway only serves SQL clients, as every node does.
+	RoleGateway = "gateway"
+)
+
+// maxZoneBytes bounds the name of a zone, which every node keeps in memory for every other.
+const maxZoneBytes = 63
 
 // Config says how a node runs. The zero value is not valid; Default is.
 type Config struct {
@@ -37,8 +53,12 @@ type Config struct {
 	// Advertise is where other nodes reach this one, as HOST:PORT. Default: the host of RPC, or
 	// the machine's name if that is every address, with the port that is listened on.
 	Advertise string
-	// Roles are what the node does: data, meta. Default both.
+	// Roles are what the node does besides serving SQL clients: RoleData, RoleMeta or both, which is
+	// the default. RoleGateway stands for neither.
 	Roles []string
+	// Zone names the node's failure domain, such as a rack or an availability zone. The replicas of
+	// a group avoid sharing one. Default: none.
+	Zone string
 	// Cache is what the store may keep in memory, in bytes: blocks, memtables, and what has
 	// changed since segments were written. Statements may use as much again. Default a quarter
 	// of the machine's memory, at most 4 GiB.
@@ -58,7 +78,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
-		Roles: []string{"data", "meta"}, Cache: defaultCache(os.DirFS("/")), Groups: 8, MaxTxnBytes: 1 << 30,
+		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(os.DirFS("/")), Groups: 8, MaxTxnBytes: 1 << 30,
 	}
 }
 
@@ -77,7 +97,8 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.Func("join", "`addresses` (--rpc) of running nodes whose cluster a new node joins, by comma", list(&c.Join))
 	set.UintVar(&c.Replace, "replace", 0, "with --join: `id` of a lost node whose place this one takes")
 	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join: what fasti token prints on its nodes")
-	set.Func("roles", "what the node does, by comma: `data,meta` (default both)", list(&c.Roles))
+	set.Func("roles", "`roles` of the node, by comma: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
+	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
 	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
 		c.Cache, err = ParseSize(s)
 		return err
@@ -134,15 +155,16 @@ func (c *Config) Validate() error {
 			complain("--join needs --rpc: an address for other nodes")
 		}
 	}
-	seen := map[string]bool{}
 	for _, r := range c.Roles {
-		if r != "data" && r != "meta" {
-			complain("--roles: unknown role %q (known: data, meta)", r)
+		if r != RoleData && r != RoleMeta && r != RoleGateway {
+			complain("--roles: unknown role %q (known: data, meta, gateway)", r)
 		}
-		seen[r] = true
 	}
-	if !seen["data"] || !seen["meta"] {
-		complain("--roles=%s: every node has both roles so far", strings.Join(c.Roles, ","))
+	if len(c.Roles) == 0 {
+		complain("--roles is empty: give data, meta or both, or gateway for neither")
+	}
+	if len(c.Zone) > maxZoneBytes || !utf8.ValidString(c.Zone) || strings.ContainsFunc(c.Zone, unicode.IsControl) {
+		complain("--zone=%q: at most %d bytes of printable text", c.Zone, maxZoneBytes)
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		complain("--tls-cert and --tls-key belong together")
@@ -158,6 +180,9 @@ func (c *Config) Validate() error {
 	}
 	return errors.Join(errs...)
 }
+
+// HasRole reports whether the node has the role.
+func (c *Config) HasRole(role string) bool { return slices.Contains(c.Roles, role) }
 
 // ParseSize reads a number of bytes, with an optional unit: KB, MB, GB, KiB,
 // MiB, GiB.

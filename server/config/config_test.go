@@ -38,7 +38,8 @@ func TestParse(t *testing.T) {
 		{[]string{"--join", "a:1"}, "--token"},
 		{[]string{"--join", "a:1", "--token", "x", "--memory"}, "--memory"},
 		{[]string{"--advertise", "a"}, "--advertise"},
-		{[]string{"--roles", "data"}, "--roles=data"},
+		{[]string{"--roles", ""}, "--roles is empty"},
+		{[]string{"--zone", "a\nb"}, "--zone"},
 		{[]string{"--roles", "cook"}, `unknown role "cook"`},
 		{[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key belong together"},
 		{[]string{"--max-txn-bytes", "1KB"}, "--max-txn-bytes=1000"},
@@ -52,6 +53,11 @@ func TestParse(t *testing.T) {
 	c, err = parse("--sql", "0.0.0.0:5433")
 	require.NoError(t, err)
 	require.True(t, c.Public())
+
+	c, err = parse("--roles", "gateway", "--zone", "rack 7", "--join", "a:1", "--token", "x")
+	require.NoError(t, err)
+	require.False(t, c.HasRole(RoleData) || c.HasRole(RoleMeta))
+	require.Equal(t, "rack 7", c.Zone)
 }
 
 // TestParseSize shows the units.

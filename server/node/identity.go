@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/config"
 )
 
 // identity is who this node is, as its directory keeps it in identityFile.
@@ -36,6 +38,9 @@ func (n *Node) identify(ctx context.Context, dir *directory) (*identity, error) 
 	i = &identity{Node: 1}
 	c := &n.opts.Config
 	if len(c.Join) == 0 {
+		if !c.HasRole(config.RoleData) || !c.HasRole(config.RoleMeta) {
+			return nil, fmt.Errorf("--roles=%s needs --join: a node that starts alone must have the roles data and meta", strings.Join(c.Roles, ","))
+		}
 		i.Secret = newSecret()
 		return i, i.write(dir.path)
 	}

@@ -212,7 +212,8 @@ func (n *Node) start(ctx context.Context) error {
 	n.cluster, err = cluster.Open(ctx, n.meta, cluster.Options{
 		Node: n.self.Node, Groups: c.Groups,
 		Info: cluster.Node{
-			Name: nodeName(n.self.Node), Version: Version, SQL: address(n.sql), RPC: n.advertised(), Data: true, Meta: true,
+			Name: nodeName(n.self.Node), Version: Version, SQL: address(n.sql), RPC: n.advertised(),
+			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta),
 		},
 	})
 	if err != nil {
