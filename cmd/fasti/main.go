@@ -26,7 +26,7 @@ const usage = `fasti is a distributed SQL time-series store that speaks the Post
 
 `
 
-// spareProcessors is how many more goroutines may run at once than there are cores (DECISIONS.md, 36).
+// spareProcessors is how many more goroutines may run at once than there are cores (see DECISIONS.md).
 const spareProcessors = 2
 
 func main() { os.Exit(run(os.Args[1:])) }

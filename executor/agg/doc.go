@@ -31,7 +31,7 @@
 //
 // # Sums of floats
 //
-// The sum of float8 is defined by the values, not by their order (executor.md 2):
+// The sum of float8 is defined by the values, not by their order:
 // a value that is a decimal of at most ten places, as measured data are, is
 // added exactly as an integer of 10^-10 in 128 bits; the others are added by
 // two-sum. So 0.1 + 0.2 is 0.3, and workers may finish in any order.

@@ -2,7 +2,7 @@
 //
 // It narrows a batch by a selection while more than a quarter of its rows
 // survive, and copies the survivors together otherwise: everything above then
-// works on dense data (executor.md 1, the 1/4 rule).
+// works on dense data.
 package filter
 
 import (

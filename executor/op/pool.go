@@ -12,8 +12,8 @@ import (
 const poolBytesMax = 16 << 20
 
 // Pool is the statement's free list of row and group numbers, by power-of-two
-// capacity. A fresh slice per batch costs more than a pass over it (executor.md
-// 1); the pool dies with its statement, so nothing leaks from one to the next.
+// capacity. A fresh slice per batch costs more than a pass over it.
+// The pool dies with its statement, so nothing leaks from one to the next.
 // The zero value is ready; it may be used by several goroutines.
 type Pool struct {
 	mu   sync.Mutex

@@ -1,6 +1,6 @@
 // Package scan reads a table. It filters while it reads: the columns that the
 // filter needs are decoded first, the others only for the rows that it kept
-// (late materialisation, executor.md 6). Of the filter, equalities come first: batches in
+// (late materialisation). Of the filter, equalities come first: batches in
 // which no row passes them end there.
 //
 // A Source is one scan of one table; the Scan operators of several workers may

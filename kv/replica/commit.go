@@ -34,7 +34,7 @@ type commitRequest struct {
 // than one that wraps ErrUnknown or ErrExpired the transaction is not committed, and
 // staged chunks wait for Resolve(abort).
 //
-// It takes the steps of replication.md 3.3: lock, validate, become visible as
+// It takes the steps of docs/commit-protocol.md: lock, validate, become visible as
 // deciding, and only then a timestamp and an entry of the log. The last two are the
 // committer's, for all transactions that wait.
 func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, error) {

@@ -1,71 +1,75 @@
-// Package replica runs replication groups: a Raft log per group, the state that its
-// entries build in the node's data store, and, on the group's leader, what commits
-// transactions: locks, checks, timestamps, decisions. It is the door to etcd's raft.
+// Package replica runs replication groups. Each group has a Raft log, and a state machine that
+// applies the log to the node's data store. The group's leader also commits transactions: it locks
+// keys, validates writes, takes commit timestamps and records outcomes. This is the only package
+// that drives etcd's Raft library. docs/commit-protocol.md describes the protocol and explains why
+// it is correct.
 //
-// # From a commit to the disk and back
+// # The path of a commit
 //
-//	caller      Commit: locks, validates, marks the transaction as deciding
-//	   │
-//	committer   takes timestamps for all that wait, packs them into one entry     per group
+//	caller      Commit locks and validates, then marks the transaction as deciding
 //	   ▼
-//	worker      lets raft run in all groups that have something, writes their     GOMAXPROCS/2
-//	   │        logs as one batch
-//	syncer      waits for the fsync, brings raft the answers                      per worker
+//	committer   takes timestamps for all waiting transactions and packs    one per group
+//	   ▼        them into one log entry
+//	worker      runs Raft for its groups and writes their logs as one      GOMAXPROCS/2
+//	   ▼        batch
+//	syncer      waits for the fsync and reports it to Raft                 one per worker
 //	   ▼
-//	worker      raft says that the entry is committed
+//	worker      learns from Raft that the entry is committed
 //	   ▼
-//	applier     versions, record and applied index as one batch of the data       per group
-//	            store; then, in one critical section, publishes the state,
-//	            frees the locks and answers the caller
+//	applier     writes the versions, the outcome and the applied index     one per group
+//	            as one batch; then, in one critical section, publishes
+//	            the new state, releases the locks and answers the caller
 //
-// Each of them does the next one's work too, if that one rests and the work is short: on a node without
-// others a commit that is alone goes from the caller to the syncer and back. Waking a
-// goroutine takes as long as some of these steps.
+// Waking a goroutine takes as long as some of these steps. Each goroutine therefore does the next
+// step itself if that step is short and its goroutine is idle. On a single node, a lone commit
+// passes only from the caller to the syncer and back.
 //
-// Lock gives transactions locks before that, which their requests take over. They are
-// in the leader's memory and end with its term.
+// A transaction can take row locks earlier, with Lock; its commit request then takes them over.
+// Locks exist only in the leader's memory and are lost when its term ends.
 //
-// Besides, per Host: a clock that ticks the groups and looks after flushes, and a
-// sweeper that clears up after coordinators.
+// Each Host has two more goroutines. The clock ticks the groups and schedules flushes. The sweeper
+// finishes transactions that their coordinators have abandoned.
 //
-// # Data store
+// # Data store format
 //
-// Kinds of keys of package keys, and those that are known here only:
+// Package keys defines the key layout. A group uses these kinds of keys:
 //
-//	kind   key after the kind              value
-//	0x01                                   applied raft index u64 LE, its term u64 LE
-//	0x02                                   members: as 'c' below, replica id 0
-//	0x03                                   the oracle's bound, u64 LE
-//	0x04                                   floors of one- and two-phase records, 2 × u64 LE
-//	0x05                                   horizon, and below what nothing is left to collect,
-//	                                       2 × u64 LE; of this replica alone
-//	0x06   storage u32 BE                  below which timestamp reads of it may miss versions,
-//	                                       u64 LE; of this replica alone
-//	0x07                                   all replicas have their rows in one form
-//	0x08   number u32 BE                   piece of a rewrite that waits for its last one
-//	0x10   shard │ row key │ version       row version (package mvcc)
-//	0x20   shard │ row id                  part: rows in columns (package mvcc)
-//	'p'    transaction │ chunk             staged write set
-//	'q'    transaction                     PREP: as the command prepare
-//	's'    shard                           shard state (shardSize draws it)
-//	'x'    transaction                     record of two phases: 'C' or 'A', commit timestamp,
-//	                                       time of the decision, participants
-//	'y'    raft index u64 BE               records of one phase of that entry: uvarint count, then
-//	                                       transaction 16, commit timestamp u64 LE of each
+//	kind   key after the kind          value
+//	0x01                               applied Raft index u64 LE, its term u64 LE
+//	0x02                               members, encoded like 'c' below with replica ID 0
+//	0x03                               the timestamp oracle's bound, u64 LE
+//	0x04                               floors of one-phase and two-phase outcome records,
+//	                                   2 × u64 LE
+//	0x05                               the horizon, and the timestamp below which all garbage is
+//	                                   collected, 2 × u64 LE; not replicated
+//	0x06   storage ID u32 BE           the timestamp below which reads of that storage may miss
+//	                                   versions, u64 LE; not replicated
+//	0x07                               present if all replicas store their rows in the same format
+//	0x08   number u32 BE               a piece of a rewrite whose last piece has not arrived
+//	0x10   shard │ row key │ version   row version (package mvcc)
+//	0x20   shard │ row ID              part: rows stored by column (package mvcc)
+//	'p'    transaction │ chunk         staged write set
+//	'q'    transaction                 prepare record (PREP), encoded like the prepare command
+//	's'    shard                       shard state (see shardSize)
+//	'x'    transaction                 outcome of a two-phase commit: 'C' or 'A', commit
+//	                                   timestamp, time of the decision, participants
+//	'y'    Raft index u64 BE           outcomes of that entry's one-phase commits: uvarint count,
+//	                                   then for each: transaction 16, commit timestamp u64 LE
 //
-// # Log store
+// # Log store format
 //
-// All groups share one store with a write-ahead log; keys begin with the group,
-// u32 BE. Integers of values are u64 LE.
+// All groups share one store, which has a write-ahead log. Keys begin with the group ID, u32 BE.
+// Integers in values are u64 LE.
 //
-//	'c'                   replica id and first members: uvarint id, then four lists of
-//	                      uvarints (voters, learners, outgoing, next learners), auto leave u8
-//	'e' │ index u64 BE    entry: term, raft's type u8, data
+//	'c'                   replica ID and initial members: uvarint ID, then four lists of uvarints
+//	                      (voters, learners, outgoing, next learners), then auto leave u8
+//	'e' │ index u64 BE    log entry: term, Raft's entry type u8, data
 //	'h'                   hard state: term, vote, commit
-//	'i'                   index and term of a snapshot while it is being installed
-//	't'                   index and term of the last entry that was dropped
+//	'i'                   index and term of a snapshot that is being installed
+//	't'                   index and term of the last truncated entry
 //
-// The data of an entry is a header (headerSize draws it) and a command:
+// The data of a log entry is a header (see headerSize) and one command. A bare number such as 16 is
+// a length in bytes.
 //
 //	1 commit         uvarint count, then for each: transaction 16, commit timestamp u64,
 //	                 chunks u32, write set (uvarint length before it)
@@ -91,109 +95,113 @@
 //
 // # Recovery
 //
-// The data store has no log of its own: the raft log is it. Its state after a crash
-// is that of a prefix of all applied batches, so each group's applied index tells
-// exactly what its data holds, and the entries behind it are applied again. A log is
-// truncated only behind an index that is applied and flushed; when the logs grow too
-// long, or nothing is written for a while, the data store is flushed for that.
+// The data store has no write-ahead log, because the Raft log serves as one. After a crash the data
+// store contains a prefix of the applied batches. Each group's applied index therefore says exactly
+// what the store holds, and the later entries are applied again.
 //
-// # Several replicas
+// A log is truncated only up to an index that is both applied and flushed. To allow truncation, the
+// data store is flushed when the logs grow too long or nothing has been written for a while.
 //
-// A Transport brings raft's messages to the replicas on other nodes; package rpc has the real
-// one, package sim holds the whole against crashes and bad networks. Change brings replicas in and takes them out, by
-// joint consensus. One that is too far behind for the log, or new, gets a snapshot: the
-// group's range of the data store as it is, which replaces its own at once:
+// # Replication
 //
-//	receiver    files of the pairs that arrive                 per snapshot
-//	worker      offers it to raft, and holds back from then on what raft wants written
-//	applier     notes it in the log store, puts the files in place, loads the state
-//	worker      begins the log behind it, and writes what it held back
+// A Transport carries Raft messages to other nodes. Package rpc has the real one, and package sim
+// has a simulated one that injects faults. Change adds and removes replicas by joint consensus.
 //
-// With Options.Beside one node leads all groups: the one that the system group has elected
-// has the others elect it too, and who leads one besides hands it over.
+// A replica that is new, or too far behind for the log, receives a snapshot. A snapshot is the
+// group's key range in the data store, and it replaces the replica's range atomically:
 //
-// # Forms
+//	receiver    writes the incoming keys and values to files               one per snapshot
+//	worker      offers the snapshot to Raft, and holds back Raft's later writes
+//	applier     records it in the log store, ingests the files and loads the state
+//	worker      restarts the log after the snapshot, and writes what it held back
 //
-// Rows are written as versions or parts, and get other forms when they rest: package txn packs them, copies
-// them into segments and leaves them to these. It does so on the leader, by a Local, whose entries have what
-// is to be stored in the place of what: the other replicas need to know neither tables nor transactions,
-// and have the same in the end. An entry says as of which commit it gives rows another form. A replica
-// that has applied a newer one by then does nothing, as all others do; what comes later has newer rows. One entry at a
-// time is on its way, so that commits do not wait behind many.
+// With Options.Beside, one node leads all groups. The leader of the system group makes its replicas
+// of the other groups campaign, and any other leader transfers its leadership to that node.
 //
-// A replica without others writes the same at once, beside its log, and may lose it in a crash. It
-// makes that durable before it lets others in: they begin with a snapshot.
+// # Rewriting cold rows
 //
-// # Rows in memory
+// Rows are first stored as versions or parts. When a shard becomes idle, package txn repacks its
+// rows and moves them into segments. It does so on the leader, through a Local. The log entries of
+// a Local carry the finished bytes and the key ranges that they replace, so followers end up with
+// the same data without knowing about tables or transactions.
 //
-// The newest versions of rows that small transactions change stay in memory, and so do those of rows that
-// somebody looks up: in each group as much as a 256th of the cache. Reads of single rows and the checks of leaders ask there
-// first, behind the same barriers and locks as before a look into the data store. What an entry changes of it
-// is published with the entry. Loads are not taken in: their timestamp makes what is there of the shard old.
+// Such an entry names the newest commit of each shard that it rewrites. If a newer commit has been
+// applied in the meantime, every replica skips the rewrite. Only one rewrite entry is in flight at a
+// time, so that commits do not queue behind many of them.
 //
-// Most new rows need no look for others with their keys: those behind the greatest key of the shard, and behind
-// or between the greatest with all but the last bytes of their own (ends). Both are known of shards that
-// were empty when the node started.
+// A group with a single replica writes the same data directly, bypassing the log, and may lose the
+// rewrite in a crash. It flushes before it adds a replica, and the new replica starts from a
+// snapshot.
 //
-// # Old versions
+// # Row cache
 //
-// Apply lists the keys that an entry has superseded. Collect removes, at a horizon that
-// its caller knows to be below all reads, what those keys have beneath the version that
-// such reads see, and tombstones with it: one seek for each, and no scan of what did not
-// change. Shards whose keys did not fit into the list, or whose list a restart has
-// lost, are scanned once; their state tells which they are. One with a damaged block is tried again
-// after ten minutes. What is collected is no part
-// of the log: replicas differ below their horizons, and nobody reads there. A removal
-// survives a crash only with the entries before it, so replay never brings back a
-// version whose successor is there already. The leader's entry collect tells the others when
-// they have applied all that commits below the horizon.
+// Each group caches the newest version of rows that small transactions change or look up, using up
+// to 1/256 of the cache size. Point reads and the leader's validation consult the row cache before
+// the data store, under the same read barriers and locks. An entry's changes to the cache are
+// published together with the entry. Bulk loads are not cached; they invalidate the cached rows of
+// their shard.
 //
-// Storages that keep a history have horizons of their own, which the entry names too: whichever
-// replica leads next has what they are to keep. Their keys do not go soon, so they leave
-// half of the list to others: the shards of those that do not fit are scanned, some times in the
-// length of the history. Each replica knows below which timestamp it lacks versions of a storage (Forgot): reads of the past
-// look there whether they see all.
+// Most inserts can skip the lookup for a duplicate key. A key is certainly new if it is greater than
+// every key in the shard, or if the suffix tracker (ends.go) knows the largest keys with the same
+// prefix and this key is not among them. Both shortcuts apply only to shards that were empty when
+// the node started.
 //
-// The store keeps removed keys until it is compacted, and whoever reads a queue from its
-// head would walk over them. Scanners that have to ask for a look: between two entries the
-// applier begins to watch the range in mvcc.Gaps, a goroutine sees how far it is empty, and
-// the applier cuts the gap before it writes there again.
+// # Garbage collection
+//
+// The applier lists the keys that each entry overwrites. Collect takes a horizon, a timestamp that
+// the caller knows to be below all reads. For each listed key it removes the versions that a read at
+// the horizon cannot see, and the tombstone if the row is deleted. That costs one seek for each key
+// and never scans unchanged rows. If the list overflows or is lost in a restart, the affected shards
+// are marked in their state and scanned once. A shard with a corrupt block is retried after ten
+// minutes.
+//
+// The removals are not in the log, so replicas differ below their horizons, where no one reads. A
+// removal survives a crash only together with the entries applied before it. Replay therefore never
+// restores a version whose successor is already stored. The leader's collect command tells the
+// followers that they have applied every commit below the horizon.
+//
+// Tables that retain history (gc_ttl) have their own horizons. The collect command carries those
+// too, so that the next leader still has the history. Keys of such tables stay listed for a long
+// time, so they may use only half of the list. Shards whose keys do not fit are scanned a few times
+// in each history period. Forgot returns the timestamp below which this replica lacks versions of a
+// table, and a read of the past uses it to check that it is complete.
+//
+// Pebble keeps deleted keys until a compaction, so a reader at the head of a queue would step over
+// all of them. A scanner that meets many deleted keys asks for the range to be examined. The applier
+// registers the range in mvcc.Gaps between two entries, and another goroutine finds out how much of
+// it is empty. Later scans skip that gap. The applier shrinks the gap before it writes into it.
 //
 // # Invariants
 //
-// I3 to I12 are those of replication.md 3.4.
+// docs/commit-protocol.md has the complete list, I1 to I14. The code of this package cites these:
 //
-//   - I1: the effects of an entry, its applied index included, are one batch of the
-//     data store.
-//   - I2: except that the versions of large transactions may go before, in parts. They
-//     are invisible until the entry is published, since their timestamp is that of a
-//     transaction which is deciding or prepared, and applying the entry again writes
-//     the same.
-//   - I3: a transaction has one record, the first decision in the log, which never
-//     changes; a timestamp of a commit is taken after the transaction holds all its
-//     locks and is marked as deciding.
+//   - I1: the effects of a log entry, including its applied index, are one batch in the data store.
+//   - I2: as an exception to I1, the versions of a large transaction may be written in earlier
+//     batches. They stay invisible until the entry is published, because readers wait for a
+//     transaction that is deciding or prepared. Applying the entry again writes the same data.
+//   - I3: a transaction has one outcome, the first decision in the log, and it never changes. The
+//     commit timestamp is taken after the transaction holds all its locks and is marked as deciding.
 //   - I4: an entry takes effect only in the term in which the leader evaluated it.
-//   - I5: the state is a function of the log: apply reads no clock, no chance, no map
-//     in its order, nothing of the leader's.
-//   - I7: no two PREPs share a key that is locked.
-//   - I8: locks are freed by the request that took them, or with the PREP they
-//     protect; never by the id of a transaction. Only what Lock gave is the
-//     transaction's, until a request takes it over.
-//   - I10: what reads or was checked below the horizon is refused, from before the first
-//     version goes.
-//   - I12: while a leader serves, its locks cover all PREPs.
+//   - I5: the state is a function of the log. Applying an entry does not depend on a clock,
+//     randomness, map order or the leader's memory.
+//   - I6: of two concurrent transactions that write the same key, at most one commits.
+//   - I7: no two prepare records hold a lock on the same key.
+//   - I8: a lock is released by the request that took it, or with the prepare record that it
+//     protects, and never by transaction ID. A lock taken by Lock belongs to the transaction until
+//     a request takes it over.
+//   - I10: a read or a check below the horizon is refused, starting before any version is removed.
+//   - I12: while a leader serves, its lock table covers every prepare record.
 //
 // # Concurrency
 //
-// Host and Group may be used by any number of goroutines. A group's raft and log
-// belong to its worker, the writing of its state to its applier. One mutex per group
-// guards the published state and the leader's memory; nobody waits while holding it,
-// and no two of them are ever held at once.
+// Host and Group are safe for concurrent use. Only a group's worker touches its Raft node and log,
+// and only its applier writes its state. One mutex per group guards the published state and the
+// leader's memory. No goroutine blocks while it holds that mutex, or holds the mutexes of two groups.
 //
-// # Not here yet
+// # Limits
 //
-// Package txn uses the groups of its own node only. A coordinator's heartbeat is missing too:
-// a transaction counts as given up when the boot of its node is over, and its locks are freed
-// by itself alone. Groups in which a transaction has locks and no writes will have to be
-// participants then.
+// Package txn uses only groups that are led on its own node, and coordinators send no heartbeats.
+// A transaction counts as abandoned only when its coordinator's epoch has ended; until then, only
+// the transaction itself releases its locks. A coordinator on another node would also have to
+// prepare in the groups where it holds locks but has no writes.
 package replica

@@ -258,7 +258,7 @@ func (n *node) stagedCount() (c int) {
 }
 
 // Money moves between accounts of all groups by one- and two-phase transactions
-// while readers add the accounts up behind the barrier: every sum is right (I5), and
+// while readers add the accounts up behind the barrier: every sum is right (I13), and
 // increments are never lost (I6). Coordinators die at every step, and the sweeper
 // ends their transactions.
 func TestBank(t *testing.T) {

@@ -1,33 +1,34 @@
-// Package rpc is the door between nodes: one gRPC server on the node's rpc address, and
-// connections to those of the others. Raft's messages and snapshots pass through it
-// (Peers is a replica.Transport), and services of other packages: a Server registers them,
-// Peers.Conn reaches them. The standard health service (grpc.health.v1.Health) tells a
-// supervisor whether the node serves.
+// Package rpc connects the nodes of a cluster. It runs one gRPC server on the node's RPC address
+// and keeps connections to the other nodes.
+//
+// Peers implements replica.Transport and carries Raft messages and snapshots. Other packages
+// register their own services on the Server and call them through Peers.Conn. The standard health
+// service (grpc.health.v1.Health) tells a supervisor whether the node is serving.
 //
 // # Streams
 //
-// A node opens, to each node that it has something for, and over one connection:
+// A node has one connection to each node that it sends to, with these streams:
 //
-//	/fasti.Raft/Urgent     heartbeats and elections, which wait behind nothing else
-//	/fasti.Raft/Log        all other messages of raft
-//	/fasti.Raft/Snapshot   one for each snapshot
+//	/fasti.Raft/Urgent     heartbeats and elections, so that they never queue behind log entries
+//	/fasti.Raft/Log        all other Raft messages
+//	/fasti.Raft/Snapshot   one stream for each snapshot
 //
-// Each begins with metadata that say which cluster and which node it is for; a node refuses
-// what is not for it. Then come frames:
+// The metadata of a stream names the cluster and the destination node. A node refuses a stream that
+// is meant for another cluster or node. The frames are:
 //
-//	Urgent, Log   messages: uvarint group │ uvarint length │ replica.Message in protobuf, repeated
-//	Snapshot      one such message, then pieces of what replica.Host wrote, which checks
-//	              them with sums of its own
+//	Urgent, Log   repeated: uvarint group │ uvarint length │ replica.Message as protobuf
+//	Snapshot      one such message, then the snapshot's data in pieces; replica.Host writes the
+//	              data and verifies its checksums
 //
-// What waits for a stream goes as one frame. A queue that is full, and a node that is not
-// there, lose messages: raft hears of it and repeats them.
+// All messages queued for a stream are sent as one frame. Messages are dropped when the queue is
+// full or the node is unreachable. Raft is notified and sends them again.
 //
 // # Security
 //
-// The listener given to Serve gives connections of TLS, or plain ones. With TLS, streams of
-// raft need a client certificate that the listener's configuration has verified.
+// The listener passed to Serve decides whether connections use TLS. With TLS, a Raft stream
+// requires a client certificate that the listener has verified.
 //
 // # Concurrency
 //
-// All exported methods may be called by any number of goroutines.
+// All exported methods are safe for concurrent use.
 package rpc

@@ -1,32 +1,30 @@
-// Package tso is the timestamp oracle: it hands out the timestamps by which
-// versions are ordered and reads are placed, and tells with each how new the
-// metadata must be that its holder uses.
+// Package tso is the timestamp oracle. It hands out the timestamps that order commits and reads.
+// With each timestamp it returns a metadata revision, and the caller must use metadata that is at
+// least that new.
 //
-// A timestamp is 64 bits: 46 bits of milliseconds since the Unix epoch, 18 bits
-// that count. It follows the wall clock for the eyes of people and for retention;
-// nothing depends on the clock being right.
+// A timestamp has 64 bits: 46 bits of milliseconds since the Unix epoch and an 18-bit counter. It
+// follows the wall clock so that people and retention can interpret it, but the order of
+// transactions does not depend on the clock being right.
 //
-// The oracle is the leader of the system group. The group's state holds a bound:
-// no timestamp at or above it has been handed out. A new leader begins at the
-// bound it finds, raises it by an entry of the log, and hands out timestamps below
-// it from memory:
+// The oracle runs on the leader of the system group. That group stores a bound, and every timestamp
+// handed out so far is below the bound. A new leader starts at the stored bound, raises it with a
+// log entry, and then hands out timestamps below the new bound from memory:
 //
-//	handed out by earlier terms │ handed out │ free, for 3 s    │ not yet allowed
-//	────────────────────────────┴────────────┴──────────────────┴──────────────▶
-//	                       bound found      next              bound
+//	used by earlier terms │ used by this term │ available, about 3 s │ not yet allowed
+//	──────────────────────┴───────────────────┴──────────────────────┴────────────────▶
+//	               bound at election         next                  bound
 //
-// The bound is raised when timestamps are asked for, never by time alone, so an
-// idle node writes nothing; under load it is raised ahead of need.
+// Only a request for timestamps raises the bound, so an idle node writes nothing. Under load the
+// bound is raised in the background before it is reached.
 //
 // # Invariants
 //
-//   - T1: no timestamp is handed out twice, over all terms and restarts.
-//   - T2: a call that begins after another has returned gets greater timestamps.
-//   - T3: the revision that comes with a timestamp is at or above that of every
-//     AdvanceMeta which returned before a smaller timestamp was reserved.
+//   - T1: no timestamp is handed out twice, across all terms and restarts.
+//   - T2: a call that begins after another call has returned gets greater timestamps.
+//   - T3: if AdvanceMeta(rev) returned before some timestamp was reserved, every greater timestamp
+//     comes with a revision of at least rev.
 //
 // # Concurrency
 //
-// An Oracle may be used by any number of goroutines; on a single node Now is a
-// compare-and-swap.
+// An Oracle is safe for concurrent use. On a single node, Now is one compare-and-swap.
 package tso

@@ -1,184 +1,206 @@
-// Package txn runs transactions on this node: it buffers what they write, routes
-// rows to shards and shards to groups, commits in one phase or two, and scans what
-// a statement may see. It is the only package that knows both where things are
-// (meta/cluster) and how they are changed (kv/replica).
+// Package txn coordinates transactions. It buffers a transaction's writes, routes rows to shards
+// and shards to replication groups, commits in one or two phases, and scans the rows that a
+// statement may see. It is the only package that knows both where data is placed (meta/cluster)
+// and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
+// ARCHITECTURE.md defines the terms slice, shard, part and segment.
 //
-// # From a row to a group
+// # Routing a row
 //
-//	row ──▶ (slice, partition) ──▶ shard: the last sequence ──▶ group
-//	        time column,           made on demand, closed       chosen by meta/cluster
-//	        hash of columns        at the table's row cap       when the shard is made
+//	row ──▶ (slice, partition) ──▶ shard with the highest ──▶ group
+//	        from the time column   overflow number            chosen by meta/cluster
+//	        and a hash of columns                             when the shard is created
 //
-// Rows whose time is NULL lie in the shard of schema.NullPartition. Without columns
-// to hash, a transaction puts all its rows into one partition of its own choice.
+// Shards are created on demand. When a shard reaches the table's row limit, it is closed and a
+// shard with the next overflow number (ShardID.Sequence) takes the new rows. Rows whose time is
+// NULL go to the shard of schema.NullPartition. If the table has no partition columns, each
+// transaction picks one partition and puts all its rows there.
 //
-// # Homes of keys
+// # Checking primary keys
 //
-// Each primary key has a home, a shard where it is judged: there its row or a stub
-// stands, and one check in one group tells whether the key is free.
+// Each primary key has one uniqueness shard, called its home in the code. That shard holds either
+// the row or a forwarding entry (a stub) that names the row's shard. One lookup in one group
+// therefore tells whether the key is free.
 //
-//	key names the time and      home
-//	the partition's columns
-//	both, or a keyed table      sequence 0 of the row's slice and partition
-//	otherwise                   partition IndexPartition + hash of the key % 8, at the slice of
-//	                            the key's time, or at that of instant 0 if it has none
+//	primary key                            uniqueness shard
+//	includes the time column and the       overflow number 0 of the row's slice and partition
+//	partition columns, or the table has
+//	no time column
+//	any other                              partition IndexPartition + hash(key) % 8, in the slice
+//	                                       of the key's time, or of instant 0 if it has no time
 //
-// A row that does not lie at home, because sequence 0 is full or the home is no
-// place for rows, has a stub there that names its shard, written in the same
-// transaction. An insert is then: stub or row at home, which must be absent, and a
-// row elsewhere without a check.
+// A row is stored outside its uniqueness shard when that shard is full or does not take rows.
+// The insert then makes two writes in one transaction: the forwarding entry, which must not exist
+// yet, and the row, which needs no check.
 //
-// # Entries of indexes
+// # Index entries
 //
-// An entry is a key of keys.KindIndex: the index's id, u32 BE, then its keys as
-// keys.AppendIndexed says. Keys that need not be the row's alone (the index is not
-// unique, or one of them is NULL) are followed by the row key.
+// An index entry is a key of kind keys.KindIndex: the index ID (u32 BE), then the indexed values
+// as keys.AppendIndexed encodes them. The row key follows if other rows may have the same values,
+// that is, if the index is not unique or one of the values is NULL.
 //
-//	index                                             where its entries are
-//	not unique                                        in the row's shard
-//	unique, names the time and the partition's        sequence 0 of the row's slice and
-//	columns                                           partition
-//	unique otherwise                                  partition IndexPartition + hash of the
-//	                                                  keys % 8, as homes of keys
+//	index                                  shard that stores the entry
+//	not unique                             the row's shard
+//	unique, includes the time column and   overflow number 0 of the row's slice and partition
+//	the partition columns
+//	any other unique index                 partition IndexPartition + hash(values) % 8
 //
-//	offset  bytes   value of an entry
-//	0       1       1: the row is in this shard, a uvarint follows: the bytes of the
-//	                row key at the entry's end; 2: the row's locator follows
+// The first byte of an entry's value says how to find the row:
 //
-// Entries are written in the transaction that writes the row, and those that must be
-// the row's alone are checked as primary keys are. What an index holds at a timestamp
-// is therefore what the rows hold at it.
+//	1   the row is in this shard; a uvarint follows: the length of the row key that ends the entry
+//	2   the row's locator follows
 //
-// # Indexes beside writers
+// The transaction that writes a row also writes its index entries, and unique entries are checked
+// like primary keys. An index therefore agrees with its table at every timestamp.
 //
-// An index may come into the descriptor without entries (schema.IndexBuilding). From then on who writes
-// a row writes its entry, also if the keys stay, and nobody reads the index. CompleteIndex goes over
-// the rows at a snapshot and looks for their entries. Rows without one it locks, a morsel at a time, and makes
-// the entries; it leaves out those that have changed since, and those that others have locked, for the first of which it waits
-// behind the pass, when it holds no row. It repeats that until a pass finds nothing missing: then no later commit can take an entry from its row.
+// # Building an index concurrently
 //
-// Before, one can: two rows may have the key of a unique index while one of them has no entry yet, and who
-// removes that one removes the other's entry. The next pass makes it again, or finds both rows. Nothing
-// is remembered between passes, so after a crash the next one goes on where the last has ended.
+// CREATE INDEX CONCURRENTLY first adds an empty index in the state schema.IndexBuilding. Readers
+// ignore such an index. Writers write the entry of every row that they write, even if the indexed
+// values do not change.
 //
-// # What a transaction holds
+// CompleteIndex then makes passes over the table. Each pass reads a snapshot, finds the rows that
+// have no entry, locks them one batch at a time, and writes their entries. It skips rows that have
+// changed since the snapshot and rows that another transaction has locked. After the pass, when it
+// holds no row locks, it waits for the first locked row. The index is complete when a pass finds
+// nothing missing.
 //
-// Its writes, in the order of their making, are one list of pieces per group; a
-// piece is a mvcc.WriteSet of at most 1 MiB, or of one longer row. When the pieces of a group that lie in
-// memory exceed Options.StageBytes, the oldest are staged in the group's log, a few
-// at a time. A savepoint is a length of each list, and so is what a statement sees
-// of the transaction itself: the pieces before its beginning, laid over the scan. When scans have
-// walked through them a few times they are sorted (sortedWrites), as far as a sixteenth of the
-// cache's size has room for those of all transactions.
+// One pass is not enough. Two rows can have the same value in a unique index while one of them has
+// no entry yet, and deleting that row removes the other row's entry. The next pass writes the entry
+// again, or finds both rows and fails. Passes keep no state, so a build can resume after a crash.
+//
+// # Buffered writes
+//
+// A transaction has one write buffer (type list) for each group. The buffer is a sequence of
+// chunks (type piece), and each chunk is an mvcc.WriteSet of at most 1 MiB or of one longer row.
+// When a group's chunks in memory exceed Options.StageBytes, the oldest are staged: they are
+// written to the group's Raft log, a few at a time, but stay invisible.
+//
+// A savepoint records the length of each buffer. So does the start of a statement, because a
+// statement sees only the chunks written before it began; scans overlay those chunks on the stored
+// rows. After several scans have read the chunks, the transaction sorts them (sortedWrites). The
+// sorted writes of all transactions together may use a sixteenth of the cache size.
 //
 // # Locks
 //
-// With Locking.Early a write locks its keys before it looks at them: changed rows, and
-// the places where primary and unique keys are judged. A row that changed after the
-// statement began makes it outdated: from then on it only locks what it would write,
-// and whoever runs it calls Restart and lets it begin again. Commit judges all of it
-// again, so that a lock too few (ErrTooManyLocks, large loads) costs a conflict at worst; who needs more of it asks Unlocked.
+// With Locking.Early, a write locks its keys before it checks them: the rows that it changes, and
+// its primary and unique keys in their uniqueness shards. If a row has changed since the statement
+// began, the statement has hit a write conflict (it is "outdated"). From then on it only locks what
+// it would have written. The caller then calls Restart and runs the statement again.
 //
-// Tables are locked in the modes of PostgreSQL (TableMode): who writes a table or locks rows
-// of it has RowExclusive, who changes its descriptor AccessExclusive. A write that finds that
-// somebody has had the latter since the statement began makes the statement outdated too:
-// its plan may be of another table.
+// Commit validates every write again. A lock that was skipped (ErrTooManyLocks, large loads) can
+// therefore cause a conflict at commit, but not a lost update. A caller that depends on the locks
+// themselves checks Unlocked.
+//
+// Tables are locked in PostgreSQL's modes (TableMode). Writing or locking rows takes RowExclusive,
+// and changing the descriptor takes AccessExclusive. If another transaction has held AccessExclusive
+// since a statement began, the statement's first write also counts as a conflict, because its plan
+// may be for an older definition of the table.
 //
 // # Parts
 //
-// Rows that an Insert has for one shard travel and lie in a part, column by column, from
-// Options.packRows on, if the table has no primary key: then no key is to be judged, and the
-// leader looks at none of the rows. They are sorted first by the columns that the table is
-// ordered by. Smaller writes, updates and removals are versions. When a shard has come to rest
-// the sealer puts all that is left of both into new parts, as soon as nobody reads below its
-// newest commit, and sooner when a load of rows with a primary key has gone on to the next slice (follow).
-// In a shard that never rests the collector removes the parts of which every row was
-// changed or removed, unless their rows are in a segment. Rows with a primary key come into parts by the sealer alone, and only in sliced
-// tables: others are changed all the time. Shards with stubs of rows that lie elsewhere, as those of
-// homes and full ones, stay as they were when the first came: in versions, or below them in a segment.
-// A scan reads the rows of parts that have no version, and then those that have one.
+// A part stores rows of one shard column by column. If a table has no primary key, an Insert of at
+// least Options.packRows rows into one shard is encoded as a part, sorted by the table's order_by
+// columns. Such rows need no uniqueness check, so the leader never decodes them. Smaller inserts,
+// updates and deletes are stored as row versions, which override the rows of parts. A scan reads
+// first the rows of parts that have no version, then the versions.
+//
+// The sealer, a background job, repacks the parts and versions of an idle shard into new parts. It
+// waits until no transaction reads below the shard's newest commit. It does not wait for the shard
+// to become idle if a load of rows with a primary key has moved on to the next slice (follow.go).
+// In a shard that is never idle, the garbage collector removes each part whose rows have all been
+// updated or deleted, unless those rows are stored in a segment.
+//
+// Rows with a primary key are packed only by the sealer, and only in time-partitioned tables,
+// because the rows of other tables change too often. Shards that hold forwarding entries
+// (uniqueness shards and full shards) are not repacked once the first such entry has arrived.
 //
 // # Segments
 //
-// The sealer copies shards that have come to rest into segments (package segment), many
-// shards in one. In a table with an order the rows of a shard are sorted by it there, else by
-// their row keys. New shards join the segment of their block, and when much of it has changed
-// or was dropped the changed ones are copied again; the others stay as they are.
+// The sealer also copies idle shards into segments (package segment), one segment for up to 96
+// slices. In a segment, a shard's rows are sorted by the table's order_by columns, or else by row
+// key. New shards are added to the existing segment. When much of a segment has been changed or
+// dropped, the sealer copies the changed shards again and keeps the others.
 //
-// As soon as nobody reads below a shard's newest commit, its parts make place for such as say
-// where its rows are in the segment (release), which alone has them from then on. Who reads parts
-// finds them there; changes lie over them as over any part. Before such a shard is copied again,
-// its rows get parts of their own (unseal). What keeps its versions keeps them beside the segments.
-// When it has released a quarter of a table and come to rest, it has the store compact what those rows took before.
-// What the sealer writes all replicas get (replica.Local), so that the next leader scans as fast.
+// Once no transaction reads below a shard's newest commit, the sealer replaces the shard's parts
+// with sealed parts, which only point into the segment (release.go). From then on the segment is
+// the only copy of the rows. Code that reads parts follows the pointers, and versions override
+// sealed parts like any others. Before such a shard is copied again, its rows get ordinary parts
+// back (unseal). Shards that keep their versions store them in addition to the segment.
 //
-// A scan reads a shard from its segment where its newest commit is at or
-// below the read timestamp, and nothing of the transaction's own lies over it; one with locators
-// only where they are row ids, and nothing has changed; one of a part of the primary key finds its
-// rows in the parts. What has
-// changed since the segment was written (changes) is found once, by comparing the row keys of
-// both, and kept until the shard changes again: hidden rows are cut out, added ones follow
-// behind the others.
+// When the sealer has released a quarter of a table and has no more work, it asks the store to
+// compact the freed key range. All replicas receive what the sealer writes (replica.Local), so
+// scans are as fast after a failover as before.
 //
-// Where a shard's rows were sorted at once, a scan with a Lead searches for its own. What a Morsel
-// tells of its rows without reading them (Times, Dictionary, Sorted) spares its reader most work.
+// A scan reads a shard from its segment if the shard's newest commit is at or below the read
+// timestamp and the transaction has not written to the shard itself. There are two exceptions. A
+// scan that needs row locators uses the segment only if the locators are row IDs and the shard is
+// unchanged. A scan for a prefix of the primary key reads the parts.
 //
-// # Single rows
+// If the shard has changed since the segment was written, the scan finds the difference by
+// comparing the row keys of both (changes.go). It leaves out the replaced rows and appends the new
+// ones. The difference is cached until the shard changes again.
 //
-// A scan of a whole primary key looks its row up when it begins: among the writes of the transaction, in
-// the memory of the group (replica.Group.Newest), and in the store last. Rows that may lie in parts are
-// scanned as others are.
+// If a shard was sorted as a whole, a scan with Spec.Lead searches for the rows with that value
+// instead of reading all rows. A Morsel also reports what is known about its rows without decoding
+// them (Times, Dictionary, Sorted), which lets the executor skip most work.
 //
-// # Old versions
+// # Point lookups
 //
-// Transactions hold the timestamp at which they read, and once they have written the one
-// at which the first write was checked. The collector removes versions that are older
-// than all of these, ten times a second: an idle transaction that has written, or is
-// REPEATABLE READ, keeps what was changed since it began. Tables with a history
-// keep more, for transactions that read the past (ReadAt): these see all that they have to,
-// since each group tells what it has forgotten, or get a *PastError. A change of the metadata
-// that commits with rows counts from their timestamp on (Options.Settle), so that nobody reads
-// half of it.
+// A scan for a complete primary key looks the row up when the scan opens: first in the
+// transaction's own writes, then in the group's row cache (replica.Group.Newest), then in the
+// store. If the row may be in a part, the ordinary scan is used.
 //
-// # Order
+// # Garbage collection
 //
-// A scan in KeyOrder merges the shards of a table without a time column by row key,
-// forward or backward, reading versions only. One in IndexOrder merges the entries of an
-// index in the same way and looks their rows up one by one. A merge reads each range of
-// keys a few at a time, ever more, so that who stops early has read little. Where the
-// first key in which rows differ is the time, it goes from stretch to stretch as below.
+// An open transaction pins the timestamp at which it reads. Once it has written, it also pins the
+// timestamp at which its first write was checked. Ten times a second, the garbage collector removes
+// the versions that no pinned timestamp can see. An idle transaction that has written, or that is
+// REPEATABLE READ, therefore retains every version replaced since it began.
 //
-// A scan in SliceOrder takes the slices of a table forward or backward, in stretches:
-// first one slice, then two, four, … at most 16. All times of a stretch lie before
-// all of the next, whichever shards, groups and segments they are in; the rows
-// without a time are a stretch of their own at either end.
+// Tables with a gc_ttl retain more versions, for transactions that read the past (ReadAt). Each
+// group knows below which timestamp it has discarded versions, so such a read is either exact or
+// fails with a *PastError. A catalog change that commits together with rows takes effect at the
+// rows' commit timestamp (Options.Settle), so that no reader sees one without the other.
+//
+// # Ordered scans
+//
+// A scan in KeyOrder merges the shards of a table without a time column by row key, forward or
+// backward, and reads only versions. A scan in IndexOrder merges index entries in the same way and
+// looks up their rows one by one. A merge reads each key range in growing batches, so that a caller
+// that stops early has read little. If time is the first key column in which the rows differ, the
+// merge proceeds by scan windows.
+//
+// A scan in SliceOrder reads the slices forward or backward in scan windows (stretches) of one
+// slice, then two, four and so on, up to 16. All times in one window precede all times in the next,
+// whichever shards, groups and segments hold them. Rows whose time is NULL form their own window at
+// the start or the end.
 //
 // # Invariants
 //
-//   - X1: nobody reads a shard that has rows before its creation is announced: shards
-//     are created (meta/cluster), announced to the oracle, opened in their group and
-//     then written (I11 of the replication design).
-//   - X2: a statement sees what was committed at its read timestamp and what earlier
-//     statements of its transaction wrote, nothing else. In particular not its own
-//     writes.
-//   - X3: a transaction commits in all its groups or in none; Commit reports failure
-//     only when it is certain, else ErrUnknown.
-//   - X4: between two commits, a primary key belongs to at most one row, whatever
-//     sequence, partition or slice.
-//   - X7: at every timestamp from schema.Index.Since on, an index has an entry for each
-//     row of its table and no other.
-//   - X5: memory: a transaction holds at most StageBytes + 2 + StageCalls pieces per
-//     group, and in all at most MaxBytes in memory and logs together; sorted writes, and the pieces that
-//     scans read back, come on top, within parts of the cache's size.
-//   - X6: a table that is being dropped or emptied has no transaction that writes it:
-//     both hold the table's lock, shared or alone. What was committed before is carried
-//     out before, and a statement that began before scans all of it or ErrTableGone.
-//     Only slices older than the table's retention go from under its scans (Expire).
+//   - X1: a shard is created in meta/cluster, then announced to the timestamp oracle, then opened
+//     in its group, and only then written. A reader therefore knows every shard that has rows at
+//     its timestamp (I11 in docs/commit-protocol.md).
+//   - X2: a statement sees exactly what was committed at its read timestamp and what earlier
+//     statements of its transaction wrote. It does not see its own writes.
+//   - X3: a transaction commits in all its groups or in none. Commit reports failure only when the
+//     failure is certain, and ErrUnknown otherwise.
+//   - X4: in every committed state, a primary key belongs to at most one row across all slices,
+//     partitions and overflow shards.
+//   - X5: a transaction holds at most StageBytes plus 2 + StageCalls chunks in memory for each
+//     group, and at most MaxBytes in memory and logs together. Sorted writes, and staged chunks
+//     that scans read back, are limited separately, to fractions of the cache size.
+//   - X6: no transaction writes a table while it is being dropped or truncated, because both need
+//     the table lock. Earlier commits are resolved first. A statement that began earlier scans all
+//     of the table or fails with ErrTableGone. Only slices older than the table's retention can
+//     disappear during a scan (Expire).
+//   - X7: at every timestamp from schema.Index.Since on, an index has one entry for each row of its
+//     table and no other entries.
 //
 // # Concurrency
 //
-// A DB may be used by any number of goroutines, a Txn by one at a time. The Readers
-// of its scans may run beside it, each on one goroutine; they see only what cannot
-// change any more. Goroutines: one per staged piece in flight, which Commit and
-// Rollback wait for, and the DB's few, which DB.Close waits for.
+// A DB is safe for concurrent use. A Txn is used by one goroutine at a time. The Readers of its
+// scans may run concurrently with it, each on one goroutine, because they see only immutable data.
+//
+// Each chunk being staged has a goroutine, which Commit and Rollback wait for. DB.Close waits for
+// the DB's background goroutines.
 package txn

@@ -1,59 +1,63 @@
-// Package cluster knows where things are: nodes, replication groups, and the
-// group of every shard. It places new shards, fenced as the manager, and keeps an
-// immutable view in memory that the metadata store's watch replaces.
+// Package cluster records the nodes, the replication groups, and the group that holds each shard.
+// On the node that is the cluster manager, it also places new shards. Readers use an immutable
+// in-memory View, which a watch on the metadata store replaces after each change.
 //
 // # Keys
 //
-//	/cluster              record: cluster id
-//	/n/<node>             record: name, boot epoch, addresses, …
-//	/g/<gid>              record: state, replicas
-//	/gs/<gid>             record: leader, term, progress of the replicas
-//	/gs/<gid>/<page>      record: rows and bytes of up to 1024 shards
-//	/s/<table>/<run>      record: the shards of one run of a table
-//	/s/<table>/<run>.<n>  more shards of the same run, n = 1, 2, …
+//	/cluster              cluster ID
+//	/n/<node>             name, boot epoch, addresses, …
+//	/g/<gid>              state, replicas
+//	/gs/<gid>             leader, term, progress of the replicas
+//	/gs/<gid>/<page>      row and byte counts of up to 1024 shards
+//	/s/<table>/<run>      the shards of one slice group of a table
+//	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
 //
-// Numbers are in decimal. A run is 96 consecutive slices (a day of quarter hours),
-// counted from the table's origin; "-inf", "inf", "null" and "key" are the runs of
-// the two infinities, of the rows without a time, and of a keyed table. Packing a
-// run into one key keeps 300,000 shards in 3,000 keys, which list in 30 ms instead
-// of 7.5 s (replication.md 1.1). A key takes up to chunkShards shards, then the next
-// n begins.
+// Numbers in keys are decimal, and values are records in the encoding of meta/schema.
+//
+// A slice group, called a run in the code, is 96 consecutive slices counted from the table's origin:
+// one day of 15-minute slices. Four runs have names instead of numbers: "-inf" and "inf" for the
+// infinite timestamps, "null" for rows without a time, and "key" for a table without a time column.
+//
+// One key holds up to chunkShards shards of a run, because etcd lists few large values much faster
+// than many small ones. Listing 300,000 shards took 30 ms from 3,000 keys and 7.5 s from one key
+// for each shard.
 //
 // # The record of a run, version 1
 //
 //	uvarint  number of shards, ≥ 1
-//	each shard, in order of ShardID.Compare:
-//	  svarint  start - start of the shard before (0 before the first), in µs
-//	  uvarint  end - start, in µs
+//	for each shard, in the order of ShardID.Compare:
+//	  svarint  start minus the previous shard's start (0 for the first shard's predecessor), in µs
+//	  uvarint  end minus start, in µs
 //	  uvarint  partition
-//	  uvarint  sequence
+//	  uvarint  overflow number (sequence)
 //	  uvarint  group
 //	  byte     state
 //
 // # Placement
 //
-// Weighted rendezvous hashing proposes a group for a (table, run, partition,
-// sequence), so that all slices of a run and partition meet in one group. What is
-// stored then stands, whatever groups come or go. The partitions of one run spread
-// evenly, and a sequence above 0 avoids the group of the sequence before it. Keyed tables
-// that name no columns to be partitioned by lie in one group, all of them; and a run of a table
-// with one partition begins in the group whose rows are written with its own.
+// Weighted rendezvous hashing of (table, run, partition, overflow number) proposes a group, so all
+// slices of one run and partition share a group. The choice is stored and does not change when
+// groups are added or removed. The partitions of a run are spread evenly over the groups, and an
+// overflow shard avoids the group of the full shard before it.
+//
+// Two exceptions let small transactions commit in one phase. All tables that have neither a time
+// column nor partition columns share one group. And when a table with one partition starts a new
+// run, the run is placed in a group that the writing transaction has already written to.
 //
 // # Invariants
 //
-//   - I1: a shard never changes its group, and its state only moves forward: pre,
-//     open, full, dropping, expired.
-//   - I2: shards are created only while the descriptor of their table exists and
-//     has the layout that they follow, so that none outlives DROP TABLE or mixes two
-//     layouts.
-//   - I3: every write is fenced by the manager's claim, except a group's status,
-//     which is guarded by the group's term, and what a node says of its boot.
-//   - I4: the view shows a write when the method that made it returns.
-//   - I5: a node's boot epoch grows with each Open and is never used twice.
+//   - I1: a shard never changes its group, and its state only moves forward: pre, open, full,
+//     dropping, expired.
+//   - I2: a shard is created only while its table's descriptor exists and has the layout that the
+//     shard follows. No shard therefore outlives DROP TABLE, and no table mixes two layouts.
+//   - I3: every write is fenced by the manager's claim, with two exceptions: a group's status, which
+//     the group's term guards, and a node's record of its own boot.
+//   - I4: when a method that writes returns, the view shows the write.
+//   - I5: a node's boot epoch grows with each Open and is never reused.
 //
 // # Concurrency
 //
-// A Cluster may be used by any number of goroutines; creations of shards take
-// turns. A View and all it returns never change. A change of the view copies the
-// touched runs and, of each touched table, one pointer per run; never all shards.
+// A Cluster is safe for concurrent use; it creates shards one call at a time. A View and the values
+// that it returns never change. A new View copies only the changed runs and, for each changed table,
+// one pointer per run.
 package cluster

@@ -11,7 +11,7 @@ import (
 )
 
 // ReportGroup publishes the status of a group in place of the one before, as its
-// leader does seldom (replication.md 4.3): on a change of leader, members or
+// leader does seldom: on a change of leader, members or
 // health, else at most each 30 s. s.Shards may be in any order and at most 24,576.
 // Nothing is written if nothing has changed. It returns ErrNoGroup,
 // ErrTooManyShards, or ErrStaleTerm when a leader of a later term has reported.

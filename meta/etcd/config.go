@@ -10,7 +10,7 @@ import (
 
 const (
 	// A single voter elects itself, so a short tick costs little (1.5 % of a
-	// core, replication.md 1.1) and makes the start quick (86 ms).
+	// core) and makes the start quick (86 ms).
 	aloneTickMs, aloneElectionMs = 20, 200
 	// Several wait for each other, also for one whose disk or processor is busy.
 	tickMs, electionMs = 100, 1000

@@ -1,50 +1,52 @@
-// Package etcd runs the embedded metadata store and is the only package that
-// knows etcd. It offers what the rest of meta needs of it: read, list at one
-// revision, compare-and-set, a fence that shuts out a former manager, and
-// mirrors, which keep an immutable in-memory view in step with a key range.
+// Package etcd runs the embedded metadata store, which records what exists (tables, nodes) and
+// where it is placed (shards, groups). It is the only package that imports etcd. It gives the rest
+// of meta these operations:
 //
-// The store of a single node has no listener at all: one voter, spoken to by
-// function calls. Share makes it one of several: members reach each other through a
-// Handler, which the node serves on its own port, and everyone reads, writes and watches at
-// his own. Nothing on the path of a read, a commit or a leader election of
-// a data group waits for it; it holds what exists and where it is.
+//   - reads, and listings at one revision;
+//   - compare-and-set transactions;
+//   - a fence, which rejects the writes of a former cluster manager;
+//   - mirrors, which watch a key range and keep an immutable copy of it in memory.
+//
+// On a single node, etcd has one voter and no listener, and is reached by function calls. Share
+// turns the store into a member of a cluster. Members reach each other through a Handler that the
+// node serves on its RPC port, and each node reads, writes and watches through its own member.
+// Ordinary reads, commits and the elections of data groups never wait for etcd.
 //
 // # Keys
 //
-//	/mgr                      who may write: "node/epoch"      (this package)
-//	/cluster                  cluster id and format            (meta/cluster)
-//	/n/<node>                 node                             (meta/cluster)
-//	/g/<gid>                  group: replicas, state           (meta/cluster)
-//	/gs/<gid>[/<page>]        group status and shard counts    (meta/cluster)
-//	/s/<table>/<run>[.<n>]    shards of one run of slices      (meta/cluster)
-//	/t/<table>                table descriptor                 (meta/catalog)
-//	/tn/<namespace>/<name>    table id                         (meta/catalog)
-//	/id/table                 last id handed out               (meta/catalog)
-//	/o/<id>, /on/…            other objects and their names    (meta/catalog)
-//	/td/<id>                  drafts of open transactions      (meta/catalog)
-//	/ddl, /decision           the last commit of DDL           (meta/catalog)
-//	/seq/<id>                 where a sequence stands          (meta/catalog)
+//	/mgr                      the cluster manager: "node/epoch"   (this package)
+//	/cluster                  cluster ID and format               (meta/cluster)
+//	/n/<node>                 node                                (meta/cluster)
+//	/g/<gid>                  group: replicas, state              (meta/cluster)
+//	/gs/<gid>[/<page>]        group status and shard statistics   (meta/cluster)
+//	/s/<table>/<run>[.<n>]    the shards of one slice group       (meta/cluster)
+//	/t/<table>                table descriptor                    (meta/catalog)
+//	/tn/<namespace>/<name>    table ID                            (meta/catalog)
+//	/id/table                 the last ID assigned                (meta/catalog)
+//	/o/<id>, /on/…            other objects and their names       (meta/catalog)
+//	/td/<id>                  uncommitted descriptors             (meta/catalog)
+//	/ddl, /decision           the last DDL commit                 (meta/catalog)
+//	/seq/<id>                 a sequence's counter                (meta/catalog)
 //
-// All keys begin with "/". Names inside keys are path-escaped, so that they hold
-// no "/". Values are records as meta/schema encodes them (version, fields,
-// checksum), except /mgr and ids, which are text.
+// All keys begin with "/". Names inside keys are path-escaped, so they contain no "/". The values of
+// /mgr and of IDs are text. All other values are records in the encoding of meta/schema: version,
+// fields, checksum.
 //
 // # Rules
 //
-//   - R1: every request has a deadline of its own, 2 s by default. A read is
-//     repeated until it succeeds or Options.RetryFor has passed.
-//   - R2: a transaction whose fate is unknown returns ErrUncertain. Its caller
-//     runs inside Store.Retry, reads again and decides anew; a repeated
-//     transaction carries conditions that fail if the first one took place.
-//   - R3: a revision grows by one with each successful transaction and is the
-//     version of everything in the store. Whoever has waited for a mirror to reach
-//     the revision of a write sees that write.
-//   - R4: every write that decides something is Fenced.
-//   - R5: a transaction is applied whole by a mirror, never in halves.
+//   - R1: every request has its own deadline, 2 s by default. A read is retried until it succeeds
+//     or Options.RetryFor has passed.
+//   - R2: a transaction whose outcome is unknown returns ErrUncertain. The caller runs inside
+//     Store.Retry, so it reads the keys again and builds a new transaction. The conditions of that
+//     transaction must fail if the first one was applied.
+//   - R3: each successful transaction increases the store's revision by one. A caller that has
+//     waited for a mirror to reach the revision of a write sees that write.
+//   - R4: every write that makes a decision for the cluster is Fenced.
+//   - R5: a mirror applies each transaction atomically.
 //
 // # Concurrency
 //
-// A Store and a Mirror may be used by any number of goroutines. Each owns its
-// goroutines, and its Close waits for them. Close mirrors before their store; a
-// mirror whose store is gone stops by itself and its Wait returns ErrClosed.
+// Store and Mirror are safe for concurrent use, and their Close methods wait for their goroutines.
+// Close the mirrors before their store. A mirror whose store has closed stops by itself, and its
+// Wait returns ErrClosed.
 package etcd

@@ -15,7 +15,7 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// Defaults of the options of CREATE TABLE (architecture, section 4).
+// Defaults of the options of CREATE TABLE (see docs/tables.md).
 const (
 	defaultWidth           = 15 * 60 * 1000000 // µs
 	defaultMaxRows         = 1000000           // of a sliced table; a keyed one has no cap
@@ -477,7 +477,7 @@ func canExpire(t *schema.Table) error {
 	return nil
 }
 
-// timeColumn chooses the column that slices t (architecture, section 4).
+// timeColumn chooses the column that slices t (see docs/tables.md).
 func timeColumn(t *schema.Table, o *options) error {
 	isTime := func(i int, dates bool) bool {
 		switch t.Columns[i].Type.ID {

@@ -1,6 +1,6 @@
-// Package node builds a Fasti node bottom up and stops it top down. It is the
-// only place that wires the layers together; cmd/fasti calls it, and so does a
-// program that embeds a node:
+// Package node starts and stops a Fasti node. It is the only package that wires the layers
+// together. The fasti command calls it, and so does a program that embeds a node (see
+// docs/embedding.md):
 //
 //	n, err := node.Start(ctx, node.Options{Config: config.Default()})
 //	…
@@ -8,22 +8,26 @@
 //	…
 //	err = n.Close(ctx)
 //
-// A node has two halves:
+// A node has two sets of components. It starts them in this order and stops them in reverse:
 //
-//	always                                             while it leads all groups
-//	door · stores · metadata · replicas · oracle   →   claim · catalog · txn.DB · sessions
+//	always running              client listener, stores, metadata, replicas, timestamp oracle
+//	while it leads all groups   manager's claim, catalog, txn.DB, sessions
 //
-// A statement needs the leaders of all groups in one place. The upper half, the service, is
-// where they are: it claims the metadata with an epoch above all earlier ones, finishes what the
-// service before has left, and only then takes clients. It closes when its term is over, whatever
-// its statements are doing. Clients who come to another node are passed on to it, and wait a little
-// when there is none.
+// The second set is the SQL coordinator, called the service in the code. A statement needs the
+// leaders of all groups on one node, so only that node runs the coordinator. The coordinator claims
+// the metadata with an epoch above all earlier ones, finishes the work that its predecessor left,
+// and only then accepts clients. It stops when its Raft term ends, even if statements are running.
 //
-// # Several nodes
+// The other nodes proxy their client connections to the coordinator. While there is no coordinator,
+// new connections wait briefly for one.
 //
-// The nodes of a cluster share a secret, from which each makes the certificate that all trust. A new
-// node asks one that it is told of to join, which sends it on to the node that serves. That one gives
-// it an id, a place in the metadata store and, once it is up, a replica in each group, without a vote
-// until there are three nodes. A node is known by its id, which is that of its replicas too, and
-// is never used again.
+// # Joining a cluster
+//
+// The nodes of a cluster share a secret, from which each derives the one TLS certificate that all
+// of them trust. A new node sends its join request to any member, which redirects it to the
+// coordinator. The coordinator assigns a node ID and adds the node to the metadata store. Once the
+// node is running, it gets a replica of each group. Its replicas do not vote until the cluster has
+// three nodes.
+//
+// A node's ID is also the ID of its replicas, and is never reused.
 package node

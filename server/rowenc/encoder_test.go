@@ -312,7 +312,7 @@ func TestNoAllocations(t *testing.T) {
 	}
 }
 
-// The four columns of wire.md §2, 256 rows at a time.
+// The four columns of resultBatch, 256 rows at a time.
 func BenchmarkAppendRows(b *testing.B) {
 	batch, ts := resultBatch(vector.MaxRows)
 	s := value.Default()

@@ -52,7 +52,7 @@ func appendSpecial(dst []byte, f float64) ([]byte, bool) {
 // the edge of the interval too when the mantissa is even, so on an edge this asks
 // for one digit more until it is left: 1e23 is 9.999999999999999e+22 in
 // PostgreSQL. Only integers from 2^53 (2^24) up can have an edge of so few digits,
-// and none above 1e40 (1e18) does (wire.md, decision W8).
+// and none above 1e40 (1e18) does.
 func appendShortest(dst []byte, f float64, bits int) []byte {
 	at := len(dst)
 	dst = strconv.AppendFloat(dst, f, 'e', -1, bits)
