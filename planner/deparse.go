@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/lex"
 )
 
 // deparser prints expressions of a physical plan as PostgreSQL's EXPLAIN does.
@@ -240,15 +241,10 @@ func (d *deparser) name(table, col string) string {
 	return quote(col)
 }
 
-// quote puts an identifier in quotes when it needs them.
+// quote quotes an identifier if necessary. The placeholder name of an unnamed column stays bare.
 func quote(s string) string {
-	plain := s != "" && (s[0] >= 'a' && s[0] <= 'z' || s[0] == '_')
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		plain = plain && (c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '_')
-	}
-	if plain || s == "?column?" {
+	if s == "?column?" {
 		return s
 	}
-	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
+	return lex.QuoteIdent(s)
 }

@@ -151,7 +151,7 @@ func KeyText(dup *txn.DuplicateKeyError, s *value.Settings) string {
 	for i, k := range keys {
 		typ, name := k.Type, k.Expr
 		if k.Column >= 0 {
-			typ, name = t.Columns[k.Column].Type, quoteName(t.Columns[k.Column].Name)
+			typ, name = t.Columns[k.Column].Type, lex.QuoteIdent(t.Columns[k.Column].Name)
 		}
 		names = append(names, name)
 		text := "null"
@@ -161,16 +161,4 @@ func KeyText(dup *txn.DuplicateKeyError, s *value.Settings) string {
 		values = append(values, text)
 	}
 	return "(" + strings.Join(names, ", ") + ")=(" + strings.Join(values, ", ") + ")"
-}
-
-// quoteName writes an identifier as PostgreSQL's quote_identifier does.
-func quoteName(name string) string {
-	plain := name != ""
-	for i, c := range []byte(name) {
-		plain = plain && (c >= 'a' && c <= 'z' || c == '_' || i > 0 && c >= '0' && c <= '9')
-	}
-	if plain && lex.Open(name).Tok().Word.Class() == lex.Unreserved {
-		return name
-	}
-	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }

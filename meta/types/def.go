@@ -67,20 +67,21 @@ func (d *Def) quotedName() string {
 	return quoteName(d.Namespace) + "." + quoteName(d.Name)
 }
 
-// Qualified names a type in a text that is read again: with the namespace of one of the catalog, also
-// when it is public, and those of SQL in which no length means 1 as those without.
-func (t Type) Qualified() string {
+// Qualified names a type in SQL text that is parsed again. A user-defined type gets its namespace,
+// even public. Unbounded char and bit get their internal names, because in SQL a missing length
+// means 1. The caller supplies quote, because this package does not know the reserved words.
+func (t Type) Qualified(quote func(string) string) string {
 	switch {
 	case t.ID == Bpchar && t.Mod < 0:
 		return "bpchar"
 	case t.ID == Bit && t.Mod < 0:
 		return `"bit"`
 	case t.ID.IsArray() && !t.IsVector():
-		return t.Elem().Qualified() + "[]"
+		return t.Elem().Qualified(quote) + "[]"
 	case t.Def == nil || t.Def.Name == "":
 		return t.String()
 	}
-	return quoteName(t.Def.Namespace) + "." + quoteName(t.Def.Name)
+	return quote(t.Def.Namespace) + "." + quote(t.Def.Name)
 }
 
 // quoteName puts a name in quotes unless it reads as itself.

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -134,7 +135,7 @@ func (b *binder) settle(c *ast.Const, t types.Type) {
 	if t.ID != types.Interval { // whose fields say what its numbers mean
 		t = t.Plain()
 	}
-	c.As = t.Plain().Qualified()
+	c.As = t.Plain().Qualified(format.Ident)
 	if c.Kind != ast.String || t.IsString() || t.Def != nil || t.ID.IsReg() || t.ID.IsArray() && t.Elem().ID.IsReg() {
 		return
 	}

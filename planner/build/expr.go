@@ -635,7 +635,7 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	if e.Else == nil && b.literals != nil { // PostgreSQL prints it
-		e.Else = &ast.Const{Kind: ast.Null, As: t.Plain().Qualified()}
+		e.Else = &ast.Const{Kind: ast.Null, As: t.Plain().Qualified(format.Ident)}
 	}
 	b.showCast(&e.Else, ts[0], t)
 	for i := range e.Whens {

@@ -22,6 +22,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -124,6 +125,11 @@ func (s *Session) lockEarly() { s.tx.alone, s.tx.txn.Early = false, true }
 
 // Changed implements write.Keys.
 func (w *watcher) Changed(q *op.Context, old, now []*vector.Vector, rows vector.Rows) error {
+	// PostgreSQL enforces foreign keys with triggers, which do not fire in the replica role. The
+	// setting is read here because a prepared statement keeps its watcher between executions.
+	if w.session.vars.must(replicationRole) == "replica" {
+		return nil
+	}
 	for i := range w.watches {
 		k := &w.watches[i]
 		cols, side, action := now, referring, schema.NoAction
@@ -650,11 +656,11 @@ func rowOf(cols []*vector.Vector, row int) []vector.Datum {
 }
 
 func tableName(t *schema.Table) string {
-	return quoteIdentifier(t.Namespace) + "." + quoteIdentifier(t.Name)
+	return lex.QuoteIdent(t.Namespace) + "." + lex.QuoteIdent(t.Name)
 }
 
 func columnName(t *schema.Table, id schema.ColumnID) string {
-	return quoteIdentifier(t.Columns[t.ColumnByID(id)].Name)
+	return lex.QuoteIdent(t.Columns[t.ColumnByID(id)].Name)
 }
 
 // source is the relation k of keys: columns a0, a1, …, b0, … of what rows have instead, and the number n of each

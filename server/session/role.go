@@ -127,16 +127,37 @@ func isRole(name string) bool {
 	return name == "role" || name == "session_authorization"
 }
 
+// replicationRole is the parameter whose value "replica" turns foreign keys off.
+const replicationRole = "session_replication_role"
+
+// checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
+func (s *Session) checkMaySet(name string) error {
+	if !strings.EqualFold(name, replicationRole) {
+		return nil
+	}
+	a, err := s.authority()
+	if err == nil && !a.superuser {
+		err = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+	}
+	return err
+}
+
 // assign gives a parameter a value, in the layer of SET or SET LOCAL.
 func (s *Session) assign(layer map[string]string, name, text string) error {
 	if isRole(name) {
 		return s.assume(layer, strings.ToLower(name), text)
+	}
+	if err := s.checkMaySet(name); err != nil {
+		return err
 	}
 	return s.vars.set(layer, name, text)
 }
 
 // unassign gives a parameter the value that it had at the start.
 func (s *Session) unassign(layer map[string]string, name string) error {
+	if err := s.checkMaySet(name); err != nil {
+		return err
+	}
 	if !isRole(name) {
 		return s.vars.reset(layer, name)
 	}
@@ -261,6 +282,9 @@ func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
 	name = strings.ToLower(st.Name)
 	if s, ok := a.s.vars.table.byName[name]; ok {
 		name = s.name
+	}
+	if err := a.s.checkMaySet(name); err != nil {
+		return name, "", err
 	}
 	switch {
 	case isRole(name):

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -147,8 +148,9 @@ func TestSearchPath(t *testing.T) {
 func TestQuoteIdentifier(t *testing.T) {
 	for name, want := range map[string]string{
 		"a_1": "a_1", "A": `"A"`, "1a": `"1a"`, "": `""`, `a"b`: `"a""b"`, "ä": `"ä"`, "a b": `"a b"`, "$user": `"$user"`,
+		"user": `"user"`,
 	} {
-		require.Equal(t, want, quoteIdentifier(name))
+		require.Equal(t, want, lex.QuoteIdent(name))
 		names, ok := splitIdentifiers(want)
 		require.True(t, ok)
 		require.Equal(t, []string{name}, names)

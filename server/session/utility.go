@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -122,14 +123,14 @@ func (s *Session) settingText(st *ast.SetVar) (string, error) {
 				word = "false"
 			case ast.String:
 				if path {
-					word = quoteIdentifier(word)
+					word = lex.QuoteIdent(word)
 				}
 			}
 			words = append(words, word)
 		case *ast.ColumnRef:
 			word := strings.Join(e.Parts, ".")
 			if path {
-				word = quoteIdentifier(word)
+				word = lex.QuoteIdent(word)
 			}
 			words = append(words, word)
 		case *ast.Cast:
@@ -169,18 +170,6 @@ func (s *Session) zoneInterval(e *ast.Cast) (string, error) {
 		return "", invalidSetting("TimeZone", c.Raw).WithDetail("Cannot specify months or days in time zone interval.")
 	}
 	return strconv.FormatFloat(float64(v.Micros)/3.6e9, 'g', -1, 64), nil
-}
-
-func quoteIdentifier(s string) string {
-	if s == "" {
-		return `""`
-	}
-	for i, r := range s {
-		if r != '_' && (r < 'a' || r > 'z') && (i == 0 || r < '0' || r > '9') {
-			return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
-		}
-	}
-	return s
 }
 
 func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {

@@ -147,18 +147,8 @@ func (r *Reader) relationName(oid uint32) string {
 	return r.displayName(classRelation, w)
 }
 
-// quote returns an identifier as quote_ident does.
-func quote(name string) string {
-	plain := name != "" && (name[0] < '0' || name[0] > '9')
-	for i := range len(name) {
-		c := name[i]
-		plain = plain && (c == '_' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9')
-	}
-	if plain && lex.Lookup(name).Class() == lex.Unreserved {
-		return name
-	}
-	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-}
+// quote is short for lex.QuoteIdent, which most definitions call several times.
+func quote(name string) string { return lex.QuoteIdent(name) }
 
 func quoteAll(names []string) string {
 	quoted := make([]string, len(names))

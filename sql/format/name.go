@@ -25,19 +25,8 @@ func AppendIdent(dst []byte, name string) []byte {
 	return append(dst, '"')
 }
 
-// isPlain tells whether a name reads as itself without quotes.
-func isPlain(name string) bool {
-	if name == "" || name[0] >= '0' && name[0] <= '9' {
-		return false
-	}
-	for i := range len(name) {
-		if c := name[i]; c != '_' && (c < 'a' || c > 'z') && (c < '0' || c > '9') {
-			return false
-		}
-	}
-	w := lex.Lookup(name)
-	return w.Class() == lex.Unreserved && !isTreacherous(w)
-}
+// isPlain reports whether a name reads as itself without quotes, wherever it stands.
+func isPlain(name string) bool { return !lex.NeedsQuotes(name) && !isTreacherous(lex.Lookup(name)) }
 
 // isTreacherous tells whether an unreserved word is read as a keyword in a place
 // where a name may stand too.
