@@ -155,14 +155,14 @@ func (g *Group) applyAll(msgs []*pb.Message, answer func(*pb.Message)) bool {
 	for _, m := range msgs {
 		if m.Snapshot != nil {
 			if err := g.install(m); err != nil {
-				g.h.fatal(fmt.Errorf("group %d: %w", g.id, err))
+				g.fatal(err)
 				return false
 			}
 			continue
 		}
 		for _, e := range m.Entries {
 			if err := g.apply(e); err != nil {
-				g.h.fatal(fmt.Errorf("group %d: %w", g.id, err))
+				g.fatal(err)
 				return false
 			}
 		}
@@ -231,7 +231,7 @@ func (g *Group) applyMembers(e *pb.Entry) error {
 			r.number = binary.LittleEndian.Uint64(b)
 		}
 		return g.m.setMembers(e.GetIndex(), e.GetTerm(), members, func() { g.applied(r) })
-	case <-g.h.ctx.Done():
+	case <-g.ctx.Done():
 		return errors.New("closed")
 	}
 }

@@ -22,6 +22,10 @@ func Check(log, data *store.Store, report func(error)) (groups []schema.GroupID,
 		return nil, 0, err
 	}
 	for _, id := range ids {
+		if replica, err := storedReplica(log, id); err == nil && replica == 0 {
+			continue // removed; the next start deletes any data that is left
+		}
+		groups = append(groups, id)
 		n, err := checkGroup(log, data, id)
 		if err != nil {
 			report(fmt.Errorf("group %d: %w", id, err))
@@ -41,7 +45,7 @@ func Check(log, data *store.Store, report func(error)) (groups []schema.GroupID,
 			report(fmt.Errorf("group %d has data and no log", id))
 		}
 	}
-	return ids, entries, nil
+	return groups, entries, nil
 }
 
 // groupsIn returns the groups that have a key in a store; keys of both begin with theirs.

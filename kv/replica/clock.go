@@ -23,7 +23,7 @@ func (h *Host) runClock() {
 			return
 		case <-t.C:
 		}
-		for _, g := range h.list {
+		for _, g := range h.list() {
 			g.post(func(in *letters) { in.ticks++ })
 		}
 		h.gather()
@@ -60,7 +60,7 @@ func (f *flushes) check() error {
 	}
 	var applied, durable uint64
 	var bytes int64
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		g.m.mu.Lock()
 		applied += g.m.applied
 		g.m.mu.Unlock()
@@ -88,7 +88,7 @@ func (f *flushes) check() error {
 
 // readDurable learns how far each group is applied on disk.
 func (h *Host) readDurable() error {
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		from, to := keys.KindBounds(g.id, keys.KindApplied)
 		it, err := h.opts.Data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to, OnlyReadGuaranteedDurable: true})
 		if err != nil {

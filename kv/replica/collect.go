@@ -225,11 +225,14 @@ func (g *Group) Forgot(storage schema.TableID) schema.Timestamp {
 	return g.m.collector.forgot[storage]
 }
 
+// Horizon is Host.Horizon for one group.
+func (g *Group) Horizon() schema.Timestamp { return schema.Timestamp(g.m.collector.horizon.Load()) }
+
 // Horizon returns the highest timestamp at which the groups of this node have collected. A snapshot
 // of the data store that was taken before has all that reads at or above it need.
 func (h *Host) Horizon() schema.Timestamp {
 	at := uint64(0)
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		at = max(at, g.m.collector.horizon.Load())
 	}
 	return schema.Timestamp(at)
@@ -243,14 +246,14 @@ func (h *Host) runCollector() {
 			return
 		case <-h.collectable:
 		}
-		for _, g := range h.list {
+		for _, g := range h.list() {
 			g.m.mu.Lock()
 			told, led := g.m.collector.told, g.leader != nil
 			g.m.mu.Unlock()
 			if led || told.All == 0 {
 				continue
 			}
-			if _, err := g.collect(h.ctx, told, func() error { return nil }); err != nil && h.ctx.Err() == nil {
+			if _, err := g.collect(h.ctx, told, func() error { return nil }); err != nil && g.ctx.Err() == nil {
 				h.logger.Warn("old versions are not removed", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
 			}
 		}
@@ -263,6 +266,8 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 	c := &g.m.collector
 	select {
 	case c.turn <- struct{}{}:
+	case <-g.ctx.Done():
+		return 0, g.h.closedOr(ErrNotLeader)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
@@ -276,7 +281,9 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 	c.raise(h.All)
 	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
 	defer func() { err = errors.Join(err, r.batch.Close()) }()
-	if err := errors.Join(r.listed(), r.scan()); err != nil {
+	if err := errors.Join(r.listed(), r.scan()); g.ctx.Err() != nil {
+		return r.removed, g.h.closedOr(ErrNotLeader)
+	} else if err != nil {
 		return r.removed, err
 	}
 	g.m.mu.Lock()

@@ -147,11 +147,11 @@ func (g *Group) runCommitter() {
 	for {
 		select {
 		case <-g.commitWake:
-		case <-g.h.ctx.Done():
+		case <-g.ctx.Done():
 			return
 		}
 		g.committing <- struct{}{}
-		g.commitSome(g.h.ctx)
+		g.commitSome(g.ctx)
 		<-g.committing
 	}
 }

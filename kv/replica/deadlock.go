@@ -105,7 +105,7 @@ func (x *wait) giveUp(circle []*wait) error {
 // waits returns all who wait in the groups of this node.
 func (h *Host) waits() map[*waiter]*wait {
 	all := map[*waiter]*wait{}
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		g.m.mu.Lock()
 		if l := g.leader; l != nil {
 			for hash, q := range l.locks.queues {

@@ -18,7 +18,7 @@ func (h *Host) Gaps() *mvcc.Gaps { return h.gaps }
 // look is mvcc.Gaps': the group's applier begins the watch between two entries, and another
 // goroutine looks, one range at a time.
 func (h *Host) look(from, to []byte) {
-	g := h.groups[schema.GroupID(binary.BigEndian.Uint32(from))]
+	g := h.Group(schema.GroupID(binary.BigEndian.Uint32(from)))
 	if g == nil || !g.looking.CompareAndSwap(false, true) {
 		return
 	}

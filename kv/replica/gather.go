@@ -16,7 +16,7 @@ const nearEntries = 1000
 // gather hands the groups that are led here over to the node that leads the system group;
 // the clock calls it.
 func (h *Host) gather() {
-	sys := h.groups[0]
+	sys := h.Group(0)
 	if h.opts.Beside == nil || sys == nil {
 		return
 	}
@@ -24,7 +24,7 @@ func (h *Host) gather() {
 	if lead == 0 || lead == sys.log.replica {
 		return
 	}
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		if g == sys || g.serving.Load() == 0 {
 			continue
 		}
@@ -52,7 +52,7 @@ func (h *Host) follow() {
 	if h.opts.Beside == nil {
 		return
 	}
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		if g.id == 0 {
 			continue
 		}
@@ -71,7 +71,7 @@ func (h *Host) follow() {
 // nobody has to wait for an election when this Host closes.
 func (h *Host) Leave(ctx context.Context) (err error) {
 	system := h.heir()
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		if g.serving.Load() == 0 {
 			continue
 		}
@@ -92,7 +92,7 @@ func (h *Host) Leave(ctx context.Context) (err error) {
 // heir returns the replica of the system group, led here, on whose node the most groups have
 // nearly all of the log; 0 for none.
 func (h *Host) heir() (id uint64) {
-	sys := h.groups[0]
+	sys := h.Group(0)
 	if sys == nil || sys.serving.Load() == 0 {
 		return 0
 	}
@@ -102,7 +102,7 @@ func (h *Host) heir() (id uint64) {
 			continue
 		}
 		ready[r.ID] = 1
-		for _, g := range h.list {
+		for _, g := range h.list() {
 			to, ok := r.ID, g == sys
 			if !ok && h.opts.Beside != nil {
 				to, ok = h.opts.Beside(g.id, r.ID)

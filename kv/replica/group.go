@@ -30,7 +30,15 @@ type Group struct {
 	w   *worker
 	in  inbox
 
+	// ctx ends when the replica is being removed or the Host stops. running counts the applier and
+	// the committer, and done is closed when a replica that is being removed has stopped.
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	done    chan struct{}
+
 	// The worker's own.
+	stopped    bool // raft must not run any more
 	raft       *raft.RawNode
 	leading    bool
 	leaderTerm uint64 // term of leader, 0 for none
@@ -73,15 +81,14 @@ type Group struct {
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.
-func openGroup(h *Host, id schema.GroupID, boot *store.Batch) (*Group, error) {
+func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, voters []uint64) (*Group, error) {
 	g := &Group{
 		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes),
-		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1),
+		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	g.applyq.init()
 	var err error
-	replica, voters := h.opts.Members(id)
-	cache := cacheBytes / max(1, len(h.opts.Groups))
+	cache := cacheBytes / max(len(h.opts.Groups), len(h.list())+1)
 	if g.log, err = openLog(h.opts.Log, id, cache, boot, replica, voters); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", id, err)
 	}
@@ -128,6 +135,7 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch) (*Group, error) {
 // start gives the group to a worker.
 func (g *Group) start(w *worker) (err error) {
 	g.w = w
+	g.ctx, g.cancel = context.WithCancel(g.h.ctx)
 	if g.raft, err = raft.NewRawNode(g.raftConfig()); err != nil {
 		return fmt.Errorf("group %d: %w", g.id, err)
 	}
@@ -322,7 +330,7 @@ func (g *Group) Info() GroupInfo {
 	g.post(func(in *letters) { in.calls = append(in.calls, func() { ch <- g.replicas() }) })
 	select {
 	case i.Replicas = <-ch:
-	case <-g.h.ctx.Done():
+	case <-g.ctx.Done():
 	}
 	return i
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime"
 	"slices"
 	"sync"
@@ -17,7 +18,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Options opens a Host. Log, Data, Node and Groups are required.
+// Options opens a Host. Log, Data and Node are required.
 type Options struct {
 	// Log is the raft log store of the node, Data its data store. The caller closes
 	// them after the Host.
@@ -25,8 +26,12 @@ type Options struct {
 	// Node is this node, Epoch its boot: above that of every earlier boot.
 	Node  schema.NodeID
 	Epoch uint64
-	// Groups lists the groups with a replica here.
+	// Groups lists groups that must have a replica here. Open also runs the other replicas that
+	// it finds in Log.
 	Groups []schema.GroupID
+	// Struck reports whether a group has dropped a replica for good. Open removes such replicas
+	// before it starts any. Default: none is dropped.
+	Struck func(g schema.GroupID, replica uint64) bool
 	// Members returns, for a group that Log does not know yet, the id of the replica here
 	// and the ids of the group's first members. Without members the replica waits to be
 	// brought in by Group.Change. Default: replica 1, alone.
@@ -85,8 +90,8 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() error {
-	if o.Log == nil || o.Data == nil || len(o.Groups) == 0 {
-		return errors.New("replica: Log, Data and Groups are required")
+	if o.Log == nil || o.Data == nil {
+		return errors.New("replica: Log and Data are required")
 	}
 	if o.Log.Kind() != store.RaftLog || o.Data.Kind() != store.Data {
 		return errors.New("replica: Log or Data is a store of the other kind")
@@ -146,8 +151,11 @@ const cacheBytes = 16 << 20
 type Host struct {
 	opts   Options
 	logger *slog.Logger
-	groups map[schema.GroupID]*Group
-	list   []*Group // ascending
+	set    atomic.Pointer[groupSet]
+	// changing serializes Add, Remove and Close, and guards opened, which counts replicas in
+	// order to deal them out to the workers.
+	changing sync.Mutex
+	opened   int
 
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.
@@ -183,7 +191,8 @@ func Open(o Options) (*Host, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	h := &Host{opts: o, logger: o.Logger, groups: map[schema.GroupID]*Group{}, oracleSet: make(chan struct{}), stopped: make(chan struct{})}
+	h := &Host{opts: o, logger: o.Logger, oracleSet: make(chan struct{}), stopped: make(chan struct{})}
+	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
 	h.collectable = make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.gaps = mvcc.NewGaps(h.look)
@@ -200,31 +209,31 @@ func Open(o Options) (*Host, error) {
 }
 
 func (h *Host) openGroups() error {
+	for range max(1, runtime.GOMAXPROCS(0)/2) {
+		h.workers = append(h.workers, newWorker(h))
+	}
+	stored, err := h.storedReplicas()
+	if err != nil {
+		return err
+	}
+	ids := slices.AppendSeq(slices.Clone(h.opts.Groups), maps.Keys(stored))
+	slices.Sort(ids)
 	boot := h.opts.Log.NewBatch()
 	defer boot.Close()
-	for _, id := range h.opts.Groups {
-		if h.groups[id] != nil {
-			return fmt.Errorf("replica: group %d listed twice", id)
+	for _, id := range slices.Compact(ids) {
+		var voters []uint64
+		replica, ok := stored[id]
+		if !ok {
+			replica, voters = h.opts.Members(id)
 		}
-		g, err := openGroup(h, id, boot)
+		g, err := h.openReplica(id, replica, voters, boot)
 		if err != nil {
 			return err
 		}
-		h.groups[id] = g
-		h.list = append(h.list, g)
+		h.publish(id, g)
 	}
-	slices.SortFunc(h.list, func(a, b *Group) int { return int(a.id) - int(b.id) })
 	if !boot.Empty() {
 		if err := h.opts.Log.Apply(boot, true); err != nil {
-			return err
-		}
-	}
-	n := min(len(h.list), max(1, runtime.GOMAXPROCS(0)/2))
-	for range n {
-		h.workers = append(h.workers, newWorker(h, len(h.list)))
-	}
-	for i, g := range h.list {
-		if err := g.start(h.workers[i%n]); err != nil {
 			return err
 		}
 	}
@@ -237,13 +246,8 @@ func (h *Host) run() {
 		h.wg.Go(func() { w.run(h.ctx.Done()) })
 		h.wg.Go(w.runSync)
 	}
-	for _, g := range h.list {
-		h.wg.Go(g.runApply)
-		h.wg.Go(g.runCommitter)
-		if g.sole.Load() {
-			// No election to wait for.
-			g.post(func(in *letters) { in.calls = append(in.calls, func() { _ = g.raft.Campaign() }) })
-		}
+	for _, g := range h.list() {
+		g.run()
 	}
 	h.wg.Go(h.runClock)
 	h.wg.Go(h.runSweeper)
@@ -252,7 +256,7 @@ func (h *Host) run() {
 
 // awaitServing waits for the groups of which this node is the only voter.
 func (h *Host) awaitServing() error {
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		for g.sole.Load() && g.serving.Load() == 0 {
 			select {
 			case <-h.ctx.Done():
@@ -264,16 +268,10 @@ func (h *Host) awaitServing() error {
 	return nil
 }
 
-// Group returns the group, nil if it has no replica here.
-func (h *Host) Group(id schema.GroupID) *Group { return h.groups[id] }
-
-// Groups lists the groups with a replica here, ascending.
-func (h *Host) Groups() []*Group { return slices.Clone(h.list) }
-
 // Size estimates what the files of the data store have of a table, of all for 0, in bytes. Blocks
 // that it shares with others count whole, and what is in memory alone does not count.
 func (h *Host) Size(t schema.TableID) (size int64, err error) {
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		all, err := h.size(keys.GroupBounds(g.id))
 		if err != nil {
 			return 0, err
@@ -354,17 +352,8 @@ func (h *Host) fatal(err error) {
 // halt makes all callers return.
 func (h *Host) halt() {
 	h.cancel()
-	for _, g := range h.list {
-		g.m.closing.Store(true)
-		g.applyq.close()
-		g.m.mu.Lock()
-		g.endTerm(ErrUnknown)
-		commits := g.commits
-		g.commits = nil
-		for _, c := range commits {
-			c.l.finishCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: ErrClosed} })
-		}
-		g.m.mu.Unlock()
+	for _, g := range h.list() {
+		g.halt(ErrClosed)
 	}
 }
 
@@ -373,6 +362,9 @@ func (h *Host) halt() {
 func (h *Host) Close() error {
 	h.closeOnce.Do(func() {
 		h.halt()
+		h.changing.Lock()
+		defer h.changing.Unlock()
+		h.halt() // a replica that Add has just started
 		h.wg.Wait()
 		close(h.stopped)
 		h.halt() // what came in meanwhile
@@ -385,7 +377,7 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) closeMachines() (err error) {
-	for _, g := range h.list {
+	for _, g := range h.list() {
 		err = errors.Join(err, g.m.close())
 	}
 	return err

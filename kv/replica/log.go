@@ -28,6 +28,7 @@ const (
 	logHard      = 'h' // term, vote, commit
 	logTruncated = 't' // index, term of the last entry dropped
 	logInstalls  = 'i' // index, term of the snapshot that is being installed
+	logRemoved   = 'r' // ID of the last replica that was removed
 )
 
 const (

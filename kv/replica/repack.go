@@ -212,9 +212,9 @@ func (l Local) alone(w *rewrite) error {
 	select {
 	case err := <-done:
 		return err
-	case <-g.h.ctx.Done():
+	case <-g.ctx.Done():
 		if begun.CompareAndSwap(false, true) {
-			return ErrClosed
+			return g.h.closedOr(ErrNotLeader)
 		}
 		return <-done
 	}

@@ -75,10 +75,11 @@ func (h *Host) sendState(g *Group, m *pb.Message) (time.Duration, error) {
 	select {
 	case h.sending <- struct{}{}:
 		defer func() { <-h.sending }()
-	case <-h.ctx.Done():
+	case <-g.ctx.Done():
 		return 0, ErrClosed
 	}
-	began, s := time.Now(), h.opts.Data.NewSnapshot()
+	began := time.Now()
+	s := h.opts.Data.Mark().NewSnapshot(func(id schema.GroupID) bool { return id == g.id })
 	defer s.Close()
 	meta, err := g.snapshotOf(s)
 	if err != nil {
@@ -86,7 +87,7 @@ func (h *Host) sendState(g *Group, m *pb.Message) (time.Duration, error) {
 	}
 	m = proto.Clone(m).(*pb.Message)
 	m.Snapshot = &pb.Snapshot{Metadata: meta}
-	err = h.opts.Transport.SendSnapshot(h.ctx, g.id, m, func(w io.Writer) error { return g.writeState(w, s) })
+	err = h.opts.Transport.SendSnapshot(g.ctx, g.id, m, func(w io.Writer) error { return g.writeState(w, s) })
 	return time.Since(began), err
 }
 
@@ -117,7 +118,7 @@ func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
 		if len(block) < blockTarget {
 			continue
 		}
-		if err := errors.Join(flush(), g.h.ctx.Err()); err != nil {
+		if err := errors.Join(flush(), g.ctx.Err()); err != nil {
 			return err
 		}
 	}
@@ -217,7 +218,7 @@ type incoming struct {
 // ReceiveSnapshot reads a snapshot that the Transport of another node sends, and returns
 // when this replica goes on from it or has refused it.
 func (h *Host) ReceiveSnapshot(ctx context.Context, gid schema.GroupID, m *Message, r io.Reader) (err error) {
-	g := h.groups[gid]
+	g := h.Group(gid)
 	if g == nil || m.GetTo() != g.log.replica || m.GetType() != pb.MsgSnap || raft.IsEmptySnap(m.GetSnapshot()) {
 		return errSnapshotRefused
 	}
@@ -238,6 +239,7 @@ func (h *Host) ReceiveSnapshot(ctx context.Context, gid schema.GroupID, m *Messa
 	case err := <-s.done:
 		return err
 	case <-h.stopped:
+	case <-g.done:
 	}
 	select {
 	case err := <-s.done:
@@ -276,6 +278,9 @@ func (g *Group) readState(r io.Reader, files *store.Import) error {
 		}
 		if n == 0 {
 			return nil
+		}
+		if g.ctx.Err() != nil {
+			return ErrClosed
 		}
 		if size += n; size > smallSnapshot {
 			if err := g.h.opts.Room(); err != nil {

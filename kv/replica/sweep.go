@@ -22,7 +22,7 @@ func (h *Host) runSweeper() {
 	t := time.NewTicker(h.opts.SweepInterval)
 	defer t.Stop()
 	for {
-		for _, g := range h.list {
+		for _, g := range h.list() {
 			if err := g.sweep(h.ctx); err != nil && h.ctx.Err() == nil {
 				h.logger.Warn("sweep", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
 			}

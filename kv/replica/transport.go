@@ -54,7 +54,7 @@ func (h *Host) participant(id schema.GroupID) Participant {
 	if h.opts.Participant != nil {
 		return h.opts.Participant(id)
 	}
-	if g := h.groups[id]; g != nil {
+	if g := h.Group(id); g != nil {
 		return g
 	}
 	return nil
@@ -67,7 +67,7 @@ const inboxMax = 4096
 // Receive takes a message that the Transport of another node has sent. One for a replica
 // that is not here, or not any more, is dropped.
 func (h *Host) Receive(gid schema.GroupID, m *Message) {
-	g := h.groups[gid]
+	g := h.Group(gid)
 	if g == nil || m.GetTo() != g.log.replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
@@ -100,7 +100,7 @@ func (g *Group) send(m *Message) {
 func (g *Group) sendSnapshot(m *Message) {
 	to := m.GetTo()
 	took, err := g.h.sendState(g, m)
-	if err != nil && g.h.ctx.Err() == nil {
+	if err != nil && g.ctx.Err() == nil {
 		g.h.logger.Warn("snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
 		g.snapshotFailed(to, err, took)
 	}

@@ -42,8 +42,9 @@ type worker struct {
 	driven bool
 }
 
-func newWorker(h *Host, groups int) *worker {
-	return &worker{h: h, ready: make(chan *Group, groups), syncs: make(chan syncRequest, syncQueue), busy: make(chan struct{}, 1)}
+func newWorker(h *Host) *worker {
+	// Removed replicas may still be queued, hence the spare room.
+	return &worker{h: h, ready: make(chan *Group, 2*MaxReplicas), syncs: make(chan syncRequest, syncQueue), busy: make(chan struct{}, 1)}
 }
 
 // syncRequest is a batch whose durability answers wait for; batch is nil when
@@ -63,6 +64,7 @@ type answer struct {
 type inbox struct {
 	mu     sync.Mutex
 	queued bool // somebody comes: the group is in its worker's ready channel, or being driven
+	closed bool // the replica has stopped, and nothing is accepted
 	letters
 }
 
@@ -120,10 +122,20 @@ func (g *Group) drive(add func(*letters)) {
 func (in *inbox) put(add func(*letters)) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	if in.closed {
+		return false
+	}
 	add(&in.letters)
 	queued := in.queued
 	in.queued = true
 	return !queued
+}
+
+// close drops the contents of the inbox and everything that is added later.
+func (in *inbox) close() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closed, in.letters = true, letters{}
 }
 
 // leave adds a message that can wait until somebody comes for another reason: for a tick at most.
@@ -282,6 +294,9 @@ type turn struct {
 
 // step feeds the inbox of a group to its raft and takes what comes out.
 func (g *Group) step(t *turn) error {
+	if g.stopped {
+		return nil
+	}
 	in := g.in.take()
 	for range in.ticks {
 		g.raft.Tick()
@@ -329,6 +344,7 @@ func (g *Group) step(t *turn) error {
 	if len(g.held) > 0 || in.ticks == 0 {
 		return nil
 	}
+	g.log.cache.max = cacheBytes / max(1, len(g.h.list())) // replicas come and go
 	return g.truncateLog(t.batch)
 }
 

@@ -16,7 +16,7 @@ func Beside[T interface{ Close() }](r Reader, open func(*Store) T) (beside T) {
 	case *live:
 		s = r.s
 	case *Snapshot:
-		s = r.s
+		s = r.mark.s
 	default:
 		panic("store: a reader of no store")
 	}

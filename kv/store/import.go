@@ -66,25 +66,21 @@ func (i *Import) finish() error {
 	return err
 }
 
-// Install replaces everything in [from, to) by what was set, at once and durably,
+// Install replaces the keys in [from, to) of one group by what was set, at once and durably,
 // together with what was applied to the store before.
 func (i *Import) Install(ctx context.Context, from, to []byte) error {
 	if err := errors.Join(i.s.usable(), i.finish()); err != nil {
 		return err
 	}
-	if err := i.ingest(ctx, pebble.KeyRange{Start: from, End: to}); err != nil {
+	err := i.s.replace(from, to, func() error {
+		_, err := i.s.db.IngestAndExcise(ctx, i.paths, nil, nil, pebble.KeyRange{Start: from, End: to})
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	// Files that overlap a memtable wait behind it for its flush, in memory.
 	return i.s.Flush()
-}
-
-func (i *Import) ingest(ctx context.Context, r pebble.KeyRange) error {
-	i.s.installing.Lock()
-	defer i.s.installing.Unlock()
-	i.s.installs.Add(1)
-	_, err := i.s.db.IngestAndExcise(ctx, i.paths, nil, nil, r)
-	return err
 }
 
 // Drop gives the import up.

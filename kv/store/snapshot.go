@@ -2,46 +2,96 @@ package store
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/meta/schema"
 )
 
-// ErrReplaced is returned by a Snapshot when an Import was installed after it was taken.
+// ErrReplaced is returned to a reader when the keys of a group that it reads were replaced by an
+// Import or removed by Clear.
 var ErrReplaced = errors.New("store: a part was replaced after the snapshot was taken")
 
-// Snapshot is the state of a store when it was taken. An Import that is installed later
-// shows in it, so that it refuses to be read from then on; iterators that it has given
-// before stay whole.
-type Snapshot struct {
-	snap     *pebble.Snapshot
-	s        *Store
-	installs uint64 // of the store before
+// replacements records when the keys of each group were last replaced. Pebble removes an excised
+// range from open snapshots too, so without this record their readers would silently lose rows.
+// A value is never modified after it is published.
+type replacements struct {
+	count  uint64                    // of all replacements since the store was opened
+	latest map[schema.GroupID]uint64 // count after the group's last replacement
 }
 
-var _ Reader = (*Snapshot)(nil)
-
-// NewSnapshot returns the present state for reading. The caller closes it soon:
-// it keeps what is deleted meanwhile from being reclaimed.
-func (s *Store) NewSnapshot() *Snapshot {
-	s.installing.RLock()
-	defer s.installing.RUnlock()
-	return &Snapshot{s.db.NewSnapshot(), s, s.installs.Load()}
+// replace runs f, which replaces the keys in [from, to) of one group.
+func (s *Store) replace(from, to []byte, f func() error) error {
+	group := binary.BigEndian.Uint32(from)
+	if last := binary.BigEndian.Uint32(to); last != group && (last != group+1 || len(to) > 5) {
+		return errors.New("store: a replaced range must lie within one group")
+	}
+	s.installing.Lock()
+	defer s.installing.Unlock()
+	// Publish the record first, so that a reader who sees any effect of f also sees the record.
+	old := s.replaced.Load()
+	next := &replacements{count: old.count + 1, latest: maps.Clone(old.latest)}
+	next.latest[schema.GroupID(group)] = next.count
+	s.replaced.Store(next)
+	return f()
 }
 
-// whole returns ErrReplaced if what was read before may show an Import.
-func (s *Snapshot) whole() error {
-	if s.s.installs.Load() != s.installs {
-		return ErrReplaced
+// Mark is a point in time from which a reader can detect that the keys of a group were replaced.
+// Take it before the read barriers: a replica can be removed between a barrier and the read.
+type Mark struct {
+	s     *Store
+	count uint64
+}
+
+// Mark returns the present point in time. It costs one atomic load.
+func (s *Store) Mark() Mark { return Mark{s, s.replaced.Load().count} }
+
+// Check returns ErrReplaced if a group for which reads returns true has been replaced since the
+// mark. A nil reads selects all groups. Call it after reading from the live store. It calls reads
+// only after a replacement, so reads may be slow.
+func (m Mark) Check(reads func(schema.GroupID) bool) error {
+	r := m.s.replaced.Load()
+	if r.count == m.count {
+		return nil
+	}
+	for g, count := range r.latest {
+		if count > m.count && (reads == nil || reads(g)) {
+			return ErrReplaced
+		}
 	}
 	return nil
 }
 
+// NewSnapshot returns the present state for reading the groups for which reads returns true. The
+// snapshot fails as Check does. reads must be safe for concurrent use.
+func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
+	m.s.installing.RLock()
+	defer m.s.installing.RUnlock()
+	return &Snapshot{m.s.db.NewSnapshot(), m, reads}
+}
+
+// Snapshot is the state of a store when it was taken. It returns ErrReplaced once a group that it
+// reads has been replaced. Iterators that it has returned before are unaffected.
+type Snapshot struct {
+	snap  *pebble.Snapshot
+	mark  Mark
+	reads func(schema.GroupID) bool
+}
+
+var _ Reader = (*Snapshot)(nil)
+
+// NewSnapshot returns the present state for reading all groups. The caller closes it soon,
+// because it keeps deleted keys from being reclaimed.
+func (s *Store) NewSnapshot() *Snapshot { return s.Mark().NewSnapshot(nil) }
+
 // Get is that of Store.
 func (s *Snapshot) Get(key []byte) ([]byte, io.Closer, error) {
 	v, c, err := s.snap.Get(key)
-	if e := s.whole(); e != nil {
+	if e := s.mark.Check(s.reads); e != nil {
 		if err == nil {
 			e = errors.Join(e, c.Close())
 		}
@@ -61,7 +111,7 @@ func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Ite
 	if err != nil {
 		return nil, err
 	}
-	if err := s.whole(); err != nil {
+	if err := s.mark.Check(s.reads); err != nil {
 		return nil, errors.Join(err, it.Close())
 	}
 	return it, nil

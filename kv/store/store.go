@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // The words of Pebble that the rest of kv uses.
@@ -48,10 +50,9 @@ type Store struct {
 	tables  sstable.WriterOptions // of imports
 	reading sstable.ReaderOptions // of Check
 	imports atomic.Uint64
-	// installing is held while an Import takes effect: a Snapshot is of before or after it.
-	// installs counts them from when they begin to.
+	// installing is held while a group's keys are replaced: a Snapshot is of before or after it.
 	installing sync.RWMutex
-	installs   atomic.Uint64
+	replaced   atomic.Pointer[replacements]
 	// failed is the first fatal error (S4).
 	failed atomic.Pointer[error]
 	closed atomic.Bool
@@ -69,6 +70,7 @@ type Store struct {
 // it open, when it was written by a newer format, or when it is damaged.
 func Open(o Options) (*Store, error) {
 	s := &Store{kind: o.Kind}
+	s.replaced.Store(&replacements{latest: map[schema.GroupID]uint64{}})
 	if o.Cache == nil {
 		s.cache = NewCache(ownCache)
 		o.Cache = s.cache
@@ -170,10 +172,20 @@ func (s *Store) Compact(ctx context.Context, from, to []byte) error {
 	return s.db.Compact(ctx, from, to, false)
 }
 
-// Excise removes [from, to) at once, with its space, in about 4 ms. Snapshots
-// taken before no longer see the range.
-func (s *Store) Excise(ctx context.Context, from, to []byte) error {
-	return s.db.Excise(ctx, pebble.KeyRange{Start: from, End: to})
+// Clear durably removes the keys in [from, to) of one group and frees their space. Readers of
+// that group get ErrReplaced.
+func (s *Store) Clear(from, to []byte) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	err := s.replace(from, to, func() error {
+		return s.db.Excise(context.Background(), pebble.KeyRange{Start: from, End: to})
+	})
+	if err != nil {
+		return err
+	}
+	// An excision that overlaps a memtable becomes durable only with the flush of that memtable.
+	return s.Flush()
 }
 
 // DiskUsage estimates the bytes of [from, to) on disk; memtables do not count.

@@ -60,7 +60,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
 		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.client, Address: n.addressOf,
-		NodeOf: func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.NodeID(replica), true },
+		NodeOf: func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
 		Logger: n.log.With("component", "rpc"),
 	})
 	n.onClose(func(context.Context) error { return n.peers.Close() })
