@@ -16,7 +16,7 @@ type entryTable = map[function.ID]Entry
 // bitsOfInteger reports whether a cast makes bits of an integer: it needs the
 // modifier to know which.
 func bitsOfInteger(s *function.Signature) bool {
-	return s.Kind == function.Cast && s.Result == types.Bit && (s.Args[0] == types.Int4 || s.Args[0] == types.Int8)
+	return s.Kind == function.Cast && s.Result.Elem() == types.Bit && (s.Args[0].Elem() == types.Int4 || s.Args[0].Elem() == types.Int8)
 }
 
 func outOfRangeBits(width int) error {

@@ -62,9 +62,11 @@ func (b *binder) coerce(e expr.Expr, to types.Type, ctx function.CastContext, po
 }
 
 // takesModifier reports whether the cast itself applies the modifier of the
-// call's type: those to varchar do, and those of integers to bit.
+// call's type: those to varchar do, and those of integers to bit, also between arrays.
 func takesModifier(sig *function.Signature) bool {
-	return sig.Result == types.Varchar || sig.Result == types.Bit && sig.Args[0] != types.Varbit && sig.Args[0] != types.Bit
+	from := sig.Args[0]
+	return sig.Result == types.Varchar || sig.Result == types.Bit && from != types.Varbit && from != types.Bit ||
+		sig.Result == types.Bit.Array() && (from == types.Int4.Array() || from == types.Int8.Array())
 }
 
 // sameBytes reports whether a value of one string type is one of the other as it

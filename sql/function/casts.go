@@ -151,6 +151,13 @@ func (t *table) addCasts() {
 		s.Context = Assignment
 		t.addCast(s)
 	}
+	// An explicit cast cuts a value to the length of char(n), bit(n) or varbit(n), while an
+	// assignment refuses it. These come before the array casts, which are derived from them.
+	for _, ty := range []string{"bpchar", "bit", "varbit"} {
+		s := t.parseLine("assign(" + ty + ") " + ty)
+		s.Context = Assignment
+		t.addCast(s)
+	}
 	t.addArrayCasts()
 	// Storing a string that is too long fails where the explicit cast cuts, so
 	// the assignment to varchar is a signature of its own.
@@ -197,15 +204,6 @@ func (t *table) addArrayCasts() {
 			}
 		}
 	}
-	// So is the modifier of the other types that cut.
-	for _, ty := range []string{"bpchar", "bit", "varbit"} {
-		s := t.parseLine("assign(" + ty + ") " + ty)
-		s.Context = Assignment
-		s.Kind = Cast
-		s.Args = append(s.Args, s.Result)
-		t.add(s)
-		s.Args = s.Args[:1]
-	}
 }
 
 // addCast adds s under an ID that names source and target.
@@ -219,8 +217,9 @@ func (t *table) addCast(s *Signature) {
 // CastFor returns the cast from one type to another that may stand in ctx, ok
 // false when there is none. The cast of equal types applies the modifier of the
 // call's type (of varchar, numeric, timestamp, timestamptz, interval) and
-// changes nothing without one. To store into a varchar column ask with Assignment: that cast
-// fails on a string that is too long, the explicit one cuts it.
+// changes nothing without one. To store into a column of varchar, char, bit or varbit, or of an
+// array of them, ask with Assignment: that cast fails on a value that is too long, while the
+// explicit one cuts it.
 func CastFor(from, to types.ID, ctx CastContext) (*Signature, bool) {
 	t := signatures()
 	if ctx == Assignment && (to.Elem() == types.Varchar || from == to) {
