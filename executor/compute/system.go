@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -61,16 +60,6 @@ func sessionUser(e *Env) (string, bool)     { return e.Q.Session.SessionUser, tr
 func sessionDatabase(e *Env) (string, bool) { return e.Q.Session.Database, true }
 func sessionVersion(e *Env) (string, bool)  { return e.Q.Session.Version, true }
 func sessionQuery(e *Env) (string, bool)    { return e.Q.Session.Query, e.Q.Session.Query != "" }
-
-// currentSchema is the first of the search path that is a namespace.
-func currentSchema(e *Env) (string, bool) {
-	for _, s := range e.Q.Session.SearchPath {
-		if s != "$user" && s != `"$user"` && !schema.TemporaryNamespace(s) {
-			return s, true
-		}
-	}
-	return "", false
-}
 
 func backendPID(e *Env, out *vector.Vector, _ []*vector.Vector, rows vector.Rows) error {
 	fill(out.I32, rows.N, e.Q.Session.BackendPID)

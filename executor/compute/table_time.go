@@ -125,7 +125,6 @@ func systemEntries() map[function.ID]Entry {
 		"version()":                     row(sessionText(sessionVersion)),
 		"current_database()":            row(sessionText(sessionDatabase)),
 		"current_catalog()":             row(sessionText(sessionDatabase)),
-		"current_schema()":              row(sessionText(currentSchema)),
 		"current_user()":                row(sessionText(currentUser)),
 		"current_role()":                row(sessionText(currentUser)),
 		"session_user()":                row(sessionText(sessionUser)),

@@ -293,10 +293,8 @@ func encoding(text string) (string, error) {
 
 func isolation(text string) (string, error) {
 	switch t := strings.ToLower(text); t {
-	case "read committed", "repeatable read":
-		return t, nil
-	case "read uncommitted":
-		return "read committed", nil
+	case "read uncommitted", "read committed", "repeatable read":
+		return t, nil // READ UNCOMMITTED keeps its name and behaves as READ COMMITTED
 	case "serializable":
 		return "", sqlerr.NotSupported("isolation level SERIALIZABLE")
 	}

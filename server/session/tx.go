@@ -47,9 +47,11 @@ type transaction struct {
 	again bool
 	// behind: a plan wanted an index that is newer than the snapshot; statements are
 	// planned without such from then on.
-	behind    bool
-	isolation string // "" until said
-	readOnly  *bool
+	behind bool
+	// isolation and readOnly start as the session's defaults. A later change of the defaults
+	// concerns only later transactions.
+	isolation string
+	readOnly  bool
 	saved     layers // settings at its beginning
 	// unconfigured are the settings before the statement called set_config, nil while it has not.
 	unconfigured *layers
@@ -64,13 +66,15 @@ type savepoint struct {
 	keys    waitingKeys
 	// statement is the number of the one that made it, in its transaction.
 	statement int
+	// readOnly is the mode to return to when the savepoint is released or rolled back to.
+	readOnly bool
 }
 
 func (t *transaction) isolationName(s *Session) string {
 	switch {
 	case !t.asOf.IsZero():
 		return "repeatable read"
-	case t.isolation != "":
+	case t.status != txNone:
 		return t.isolation
 	}
 	return s.vars.must("default_transaction_isolation")
@@ -97,8 +101,8 @@ func (t *transaction) isReadOnly(s *Session) bool {
 	switch {
 	case !t.asOf.IsZero():
 		return true
-	case t.readOnly != nil:
-		return *t.readOnly
+	case t.status != txNone:
+		return t.readOnly
 	}
 	return s.vars.must("default_transaction_read_only") == "on"
 }
@@ -132,7 +136,10 @@ func (s *Session) Patience() (time.Duration, error) {
 // enter opens an implicit transaction when there is none.
 func (s *Session) enter() {
 	if s.tx.status == txNone {
-		s.tx = transaction{status: txImplicit, start: s.engine.Clock(), saved: s.vars.save()}
+		s.tx = transaction{
+			status: txImplicit, start: s.engine.Clock(), saved: s.vars.save(),
+			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s),
+		}
 	}
 }
 
@@ -239,6 +246,7 @@ func (s *Session) abandon() {
 		s.release()
 		return
 	}
+	s.tx.readOnly = s.tx.points[n-1].readOnly
 	s.closePortalsSince(s.tx.points[n-1].statement)
 	if err := s.tx.txn.RollbackTo(s.tx.points[n-1].mark); err != nil {
 		s.engine.Logger.Warn("rollback to a savepoint failed", "error", err)
@@ -323,13 +331,17 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		if s.tx.catalog == nil {
 			s.tx.catalog = s.engine.Catalog.Begin()
 		}
-		s.tx.points = append(s.tx.points, savepoint{st.Name, t.Savepoint(), s.tx.catalog.Point, s.vars.save(), s.foreign.waitingKeys.clone(), s.tx.statements})
+		s.tx.points = append(s.tx.points, savepoint{
+			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.save(),
+			keys: s.foreign.waitingKeys.clone(), statement: s.tx.statements, readOnly: s.tx.readOnly,
+		})
 		return "SAVEPOINT", nil
 	case *ast.Release:
 		i, err := s.point(st.Name, "RELEASE SAVEPOINT")
 		if err != nil {
 			return "", err
 		}
+		s.tx.readOnly = s.tx.points[i].readOnly
 		s.tx.points = s.tx.points[:i]
 		return "RELEASE", nil
 	case *ast.SetTransaction:
@@ -389,13 +401,19 @@ func (s *Session) modes(ctx context.Context, m ast.TxModes) error {
 		if s.tx.ran > 0 && iso != s.tx.isolationName(s) {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
 		}
+		if len(s.tx.points) > 0 && iso != s.tx.isolationName(s) {
+			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction")
+		}
 		s.tx.isolation = iso
 	}
 	if m.ReadOnly != nil {
-		if s.tx.ran > 0 && !*m.ReadOnly && s.tx.isReadOnly(s) {
+		switch allowsWrites := !*m.ReadOnly && s.tx.isReadOnly(s); {
+		case allowsWrites && len(s.tx.points) > 0:
+			return sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot set transaction read-write mode inside a read-only transaction")
+		case allowsWrites && s.tx.ran > 0:
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "transaction read-write mode must be set before any query")
 		}
-		s.tx.readOnly = m.ReadOnly
+		s.tx.readOnly = *m.ReadOnly
 	}
 	if m.AsOf == nil {
 		return nil
@@ -463,7 +481,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	}
 	s.restore(p.saved.clone())
 	s.foreign.waitingKeys = p.keys.clone()
-	s.tx.status = txBlock
+	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
 	return nil
 }
 

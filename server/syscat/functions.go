@@ -148,6 +148,8 @@ func functionNamed(name string) code {
 			}
 			return vector.NullDatum, nil
 		}
+	case "current_schema":
+		return (*call).currentSchema
 	case "current_schemas":
 		return (*call).currentSchemas
 	case "pg_relation_is_publishable":
@@ -333,6 +335,16 @@ func (c *call) temporaryOID() uint32 {
 		}
 	}
 	return 0
+}
+
+// currentSchema returns the first schema of the search path that exists, or NULL.
+func (c *call) currentSchema() (vector.Datum, error) {
+	for _, name := range c.q.Session.SearchPath {
+		if !schema.TemporaryNamespace(name) && c.namespaceOID(name) != 0 {
+			return vector.StringDatum(name), nil
+		}
+	}
+	return vector.NullDatum, nil
 }
 
 func (c *call) currentSchemas() (vector.Datum, error) {

@@ -135,6 +135,7 @@ pg_current_logfile() text v n
 pg_current_logfile(text) text v n
 pg_reload_conf() bool v
 pg_rotate_logfile() bool v
+current_schema() name s
 current_schemas(bool) _name s
 pg_advisory_unlock_all() void v
 pg_advisory_lock(int8) void v

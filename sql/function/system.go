@@ -14,7 +14,6 @@ current_query() text v n
 version() text s t
 current_database() name s t
 current_catalog() name s t
-current_schema() name s t
 current_user() name s t
 current_role() name s t
 session_user() name s t
