@@ -24,7 +24,7 @@ build: ## the binary, into bin/
 SLOW = ^TestCancelWithin|^TestModel$$
 
 test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when missing
-	GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
+	FASTI_BUILD=release GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
 	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 	$(GO) test -vet=off -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 	_ "time/tzdata" // time zones where the system has none
 
@@ -82,9 +83,9 @@ func start(args []string) int {
 		fmt.Fprintln(os.Stderr, "fasti:", err)
 		return 2
 	}
-	// The garbage collector waits until the heap has doubled. That of a server is small, since the store
-	// keeps its memory outside, and would double many times a second. What counts but is never
-	// touched makes it wait longer, and takes no memory itself.
+	limitHeap()
+	// The garbage collector runs whenever the heap has doubled. A small heap would double many
+	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
 	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
@@ -132,6 +133,15 @@ func start(args []string) int {
 		return 1
 	}
 	return code
+}
+
+// limitHeap makes the garbage collector run before the process exceeds its memory. Without cgo,
+// as the binary is shipped, the stores' cache is on the Go heap, and the heap would otherwise
+// grow to twice the cache plus twice what statements use. GOMEMLIMIT overrides the limit.
+func limitHeap() {
+	if memory := config.AvailableMemory(); memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(memory / 10 * 8) // the rest is for code, socket buffers and the page cache
+	}
 }
 
 // check verifies a data directory.

@@ -2,10 +2,19 @@ package clients
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -35,7 +44,7 @@ func TestLogin(t *testing.T) {
 		return pgx.ConnectConfig(ctx, config)
 	}
 	for _, x := range []struct{ user, password, code, message string }{
-		{"nobody", "", "28000", `role "nobody" does not exist`},
+		{"nobody", "x", "28P01", `password authentication failed for user "nobody"`},
 		{"nologin", "", "28000", `role "nologin" is not permitted to log in`},
 		{"app", "wrong", "28P01", `password authentication failed for user "app"`},
 		{"expired", "x", "28P01", `password authentication failed for user "expired"`},
@@ -44,6 +53,10 @@ func TestLogin(t *testing.T) {
 		var e *pgconn.PgError
 		require.ErrorAs(t, err, &e, x.user)
 		require.Equal(t, [3]string{"FATAL", x.code, x.message}, [3]string{e.Severity, e.Code, e.Message})
+	}
+	for _, line := range []string{`user=nobody .*the role does not exist`, `user=app client=127.0.0.1:.*password authentication failed`, `user=expired .*has expired`} {
+		logged := regexp.MustCompile(`login failed.* ` + line)
+		require.Eventually(t, func() bool { return logged.MatchString(s.Log()) }, time.Minute, 10*time.Millisecond, line)
 	}
 	for _, user := range []string{"postgres", "fasti", "trusted"} {
 		c, err := login(user, "")
@@ -162,4 +175,60 @@ func TestRoleMadeAgain(t *testing.T) {
 	for _, c := range []*pgx.Conn{old, wearer, again} {
 		require.NoError(t, c.Close(ctx))
 	}
+}
+
+// TestUnusualPasswords sets passwords that SASLprep maps, normalizes or refuses, and logs in with
+// each through libpq.
+func TestUnusualPasswords(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	admin := s.Connect(t)
+	for i, password := range []string{
+		"a\u200bb", "a\u2150b", "a\u1806b", "a\u00adb", "\u00ad", "a\u00a0b", "\u2168", "e\u0301", "a\u0340", "\u0627\u00a01", "\u0627\u00a0\u0628", "\U0001f511\u00a0",
+	} {
+		user := fmt.Sprint("u", i)
+		_, err := admin.Exec(t.Context(), fmt.Sprintf("CREATE USER %s PASSWORD '%s'", user, password))
+		require.NoError(t, err)
+		cmd := exec.CommandContext(t.Context(), "psql", "-XAtw", "-c", "SELECT current_user", strings.Replace(s.DSN(), "postgres@", user+"@", 1))
+		cmd.Env = append(os.Environ(), "PGPASSWORD="+password)
+		out, err := cmd.CombinedOutput()
+		assert.NoError(t, err, "%+q: %s", password, out)
+	}
+}
+
+// TestHiddenFromOthers: a role sees neither the shards nor the sequence values of relations that
+// it may not read, and nobody sees the cluster's token in the command line.
+func TestHiddenFromOthers(t *testing.T) {
+	const token = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	s := fastitest.Start(t, "--memory", "--token", token)
+	c := s.Connect(t)
+	run := func(text string) {
+		_, err := c.Exec(t.Context(), text)
+		require.NoError(t, err, text)
+	}
+	shards := func() (n int) {
+		require.NoError(t, c.QueryRow(t.Context(), "SELECT count(*) FROM fasti.shards WHERE table_name = 'm'").Scan(&n))
+		return n
+	}
+	run("CREATE ROLE other; CREATE TABLE m (ts timestamptz NOT NULL, id serial); INSERT INTO m VALUES ('2020-01-01')")
+	all := shards()
+	require.Positive(t, all)
+	run("SET ROLE other")
+	require.Zero(t, shards())
+	var last int
+	const lastValue = "SELECT pg_sequence_last_value('m_id_seq')"
+	require.ErrorContains(t, c.QueryRow(t.Context(), lastValue).Scan(&last), "permission denied for sequence m_id_seq (SQLSTATE 42501)")
+	run("RESET ROLE; GRANT SELECT ON m, m_id_seq TO other; SET ROLE other")
+	require.Equal(t, all, shards())
+	require.NoError(t, c.QueryRow(t.Context(), lastValue).Scan(&last))
+	require.Equal(t, 1, last)
+
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.HTTP+"/debug/pprof/cmdline", nil)
+	require.NoError(t, err)
+	response, err := http.DefaultClient.Do(request)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, response.Body.Close()) }()
+	body, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.Contains(t, string(body), "--memory")
+	require.NotContains(t, string(body), token)
 }

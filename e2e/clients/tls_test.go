@@ -53,4 +53,12 @@ func TestCertificate(t *testing.T) {
 	write(time.Now())
 	connect()
 	require.Contains(t, printed(t, "", "psql", "-X", "-c", `\conninfo`, dsn), "SSL connection")
+
+	// libpq binds the proof of the password to the certificate that it saw, the replaced one.
+	_, err := s.Connect(t).Exec(t.Context(), "CREATE USER app PASSWORD 'secret'")
+	require.NoError(t, err)
+	for _, mode := range []string{"require", "disable"} {
+		bound := strings.Replace(dsn, "postgres@", "app:secret@", 1) + "&channel_binding=" + mode
+		require.Contains(t, printed(t, "", "psql", "-X", "-c", `\conninfo`, bound), `as user "app"`)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -46,6 +47,12 @@ var (
 		bin := filepath.Join(buildDir, "fasti")
 		cmd := exec.Command("go", "build", "-o", bin, "./cmd/fasti")
 		cmd.Dir = root()
+		if os.Getenv("FASTI_BUILD") == "release" {
+			// Like "make build". Without cgo Pebble keeps its cache on the Go heap, so the server
+			// uses memory differently. The default build is quicker, as it shares the tests' cache.
+			cmd.Args = slices.Insert(cmd.Args, 2, "-trimpath")
+			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build fasti: %w\n%s", err, out)
 		}
@@ -54,8 +61,9 @@ var (
 )
 
 // Binary returns the path of the fasti binary, built when first asked for. The
-// environment variable FASTI_BINARY names one to use instead. The package's
-// TestMain is Main, which removes what was built.
+// environment variable FASTI_BINARY names one to use instead, and FASTI_BUILD=release
+// builds it the way it is shipped. The package's TestMain is Main, which removes
+// what was built.
 func Binary() (string, error) {
 	if b := os.Getenv("FASTI_BINARY"); b != "" {
 		return b, nil

@@ -18,8 +18,11 @@ type Cache struct {
 }
 
 // NewCache returns a cache of so many bytes. It is closed after the stores that use it.
-func NewCache(bytes int64) *Cache {
-	return &Cache{bytes: bytes, blocks: pebble.NewCache(bytes), files: pebble.NewFileCache(4, openFiles)}
+func NewCache(bytes int64) *Cache { return NewCacheWithFiles(bytes, openFiles) }
+
+// NewCacheWithFiles is NewCache with another bound on the files that stay open.
+func NewCacheWithFiles(bytes int64, files int) *Cache {
+	return &Cache{bytes: bytes, blocks: pebble.NewCache(bytes), files: pebble.NewFileCache(4, files)}
 }
 
 // Close releases the cache; a nil one has nothing to release.

@@ -6,6 +6,9 @@
 //	GET /readyz        200 when the node serves SQL, else 503
 //	GET /metrics       Prometheus text format
 //	GET /debug/pprof/  Go's profiles
+//
+// Profiles show the inside of the process and can slow it down, so a client on another machine
+// must log in for them as a superuser, with HTTP basic authentication.
 package admin
 
 import (
@@ -13,7 +16,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"strings"
 	"time"
 
@@ -28,8 +30,8 @@ type Server struct {
 }
 
 // Serve answers on l, which it closes, until Close. ready says whether the node
-// serves, troubles what is wrong with it.
-func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string) *Server {
+// serves, troubles what is wrong with it, and login who may read profiles.
+func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, login Login) *Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		lines := troubles()
@@ -46,13 +48,9 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		_, _ = w.Write([]byte("ok\n"))
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+	mux.Handle("GET /debug/pprof/", login.protect(profiles()))
 	s := &Server{
-		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10},
+		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10},
 		done: make(chan error, 1),
 	}
 	go func() { s.done <- s.http.Serve(l) }()

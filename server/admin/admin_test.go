@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,7 +23,7 @@ func TestServe(t *testing.T) {
 	reg.MustRegister(count)
 	ready := false
 	var troubles []string
-	s := Serve(l, reg, func() bool { return ready }, func() []string { return troubles })
+	s := Serve(l, reg, func() bool { return ready }, func() []string { return troubles }, nil)
 
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	get := func(path string) (int, string) {
@@ -46,7 +47,25 @@ func TestServe(t *testing.T) {
 	require.Equal(t, 200, code)
 	_, body = get("/metrics")
 	require.Contains(t, body, "fasti_test_total 0")
+	code, _ = get("/debug/pprof/heap")
+	require.Equal(t, 200, code, "loopback needs no login")
 	code, _ = get("/nothing")
 	require.Equal(t, 404, code)
 	require.NoError(t, s.Close(t.Context()))
+}
+
+// TestProfileLogin calls the handler with requests that claim to come from another machine.
+func TestProfileLogin(t *testing.T) {
+	handler := Login(func(user, password, _ string) bool { return user == "admin" && password == "right" }).protect(profiles())
+	for _, path := range []string{"", "cmdline", "symbol", "goroutine"} {
+		for password, want := range map[string]int{"": 401, "wrong": 401, "right": 200} {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/debug/pprof/"+path, nil)
+			if password != "" {
+				r.SetBasicAuth("admin", password)
+			}
+			w := httptest.NewRecorder()
+			handler.ServeHTTP(w, r)
+			require.Equal(t, want, w.Code, "%q with password %q", path, password)
+		}
+	}
 }

@@ -7,7 +7,10 @@
 package auth
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -17,8 +20,12 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// Mechanism is the only one that is offered.
-const Mechanism = "SCRAM-SHA-256"
+// The SASL mechanisms. MechanismPlus also binds the proof to the server's TLS certificate, so
+// that a man in the middle cannot pass it on.
+const (
+	Mechanism     = "SCRAM-SHA-256"
+	MechanismPlus = "SCRAM-SHA-256-PLUS"
+)
 
 // PostgreSQL's SCRAM_DEFAULT_ITERATIONS and SCRAM_DEFAULT_SALT_LEN.
 const (
@@ -30,29 +37,37 @@ const (
 // ErrFailed is returned when the client does not know the password.
 var ErrFailed = errors.New("auth: password not proved")
 
+// ErrChannelBinding is returned when the client saw another certificate than the server's, or
+// was made to believe that the server has no channel binding.
+var ErrChannelBinding = errors.New("auth: channel binding failed")
+
 // Verifier is what is stored for a password. It is immutable.
 type Verifier struct{ keys scram.StoredCredentials }
 
-// New returns the verifier of a password with a fresh salt. A password that
-// SASLprep refuses counts as the bytes that it is, as in PostgreSQL.
+// New returns the verifier of a password with a fresh salt.
 func New(password string) (*Verifier, error) {
-	client, err := scram.SHA256.NewClient("", password, "")
-	if err != nil {
-		if client, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
-			return nil, fmt.Errorf("auth: %w", err)
-		}
-	}
 	salt := make([]byte, saltBytes)
 	rand.Read(salt)
-	keys, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(salt), Iters: iterations})
+	return derive(password, scram.KeyFactors{Salt: string(salt), Iters: iterations})
+}
+
+func derive(password string, factors scram.KeyFactors) (*Verifier, error) {
+	client, err := scram.SHA256.NewClientUnprepped("", prepare(password), "")
+	if err != nil {
+		return nil, fmt.Errorf("auth: %w", err)
+	}
+	keys, err := client.GetStoredCredentialsWithError(factors)
 	if err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
 	return &Verifier{keys}, nil
 }
 
-// Unknown returns the verifier of a password that nobody knows.
-func Unknown() (*Verifier, error) { return New(rand.Text()) }
+// Matches reports whether v is the verifier of password.
+func (v *Verifier) Matches(password string) bool {
+	other, err := derive(password, v.keys.KeyFactors)
+	return err == nil && hmac.Equal(other.keys.StoredKey, v.keys.StoredKey)
+}
 
 // Parse reads a verifier's text; ok is false for anything else.
 func Parse(text string) (v *Verifier, ok bool) {
@@ -85,27 +100,65 @@ func (v *Verifier) String() string {
 
 // Conversation is one client's proof: two messages, each answered. It belongs to
 // one goroutine.
-type Conversation struct{ c *scram.ServerConversation }
+type Conversation struct {
+	c *scram.ServerConversation
+	// bound says that the client chose MechanismPlus.
+	bound   bool
+	started bool
+}
 
-// Begin starts a proof. The name inside the client's message does not count.
-func (v *Verifier) Begin() (*Conversation, error) {
+// Binding identifies the server's certificate (tls-server-end-point, RFC 5929). The zero value
+// means that the connection has no channel binding.
+type Binding struct{ binding scram.ChannelBinding }
+
+// BindingOf returns the binding of a certificate in DER form. It is the zero Binding if the
+// certificate's signature has no hash function, as with Ed25519.
+func BindingOf(certificate []byte) Binding {
+	leaf, err := x509.ParseCertificate(certificate)
+	if err != nil {
+		return Binding{}
+	}
+	// The library hashes the peer's certificate, since it expects to be called by the client.
+	binding, err := scram.NewTLSServerEndpointBinding(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}})
+	if err != nil {
+		return Binding{}
+	}
+	return Binding{binding}
+}
+
+// Mechanisms returns the mechanisms to offer on a connection, the preferred one first.
+func (b Binding) Mechanisms() []string {
+	if b.binding.IsSupported() {
+		return []string{MechanismPlus, Mechanism}
+	}
+	return []string{Mechanism}
+}
+
+// Begin starts a proof by one of b.Mechanisms. The user name in the client's message is ignored.
+func (v *Verifier) Begin(mechanism string, b Binding) (*Conversation, error) {
 	s, err := scram.SHA256.NewServer(func(string) (scram.StoredCredentials, error) { return v.keys, nil })
 	if err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
-	return &Conversation{s.NewConversation()}, nil
+	return &Conversation{c: s.NewConversationWithChannelBinding(b.binding), bound: mechanism == MechanismPlus}, nil
 }
 
-// Step answers a message. proved says that the password was right and that reply
-// is the last one. It returns ErrFailed for a wrong password, another error for a
-// message that is malformed.
+// Step answers a message. proved says that the password was right and that reply is the last
+// one. It returns ErrFailed for a wrong password, ErrChannelBinding, or another error for a
+// malformed message.
 func (c *Conversation) Step(message string) (reply string, proved bool, err error) {
+	if !c.started && strings.HasPrefix(message, "p=") != c.bound {
+		return "", false, errors.New("auth: the channel binding flag contradicts the mechanism")
+	}
+	c.started = true
 	reply, err = c.c.Step(message)
 	switch {
-	case c.c.Done() && !c.c.Valid() && reply != "":
+	case err == nil:
+		return reply, c.c.Done() && c.c.Valid(), nil
+	case reply == scram.ErrInvalidProof:
 		return "", false, ErrFailed
-	case err != nil:
-		return "", false, fmt.Errorf("auth: %w", err)
+	case reply == scram.ErrChannelBindingsDontMatch, reply == scram.ErrServerDoesSupportChannelBinding:
+		return "", false, ErrChannelBinding
 	}
-	return reply, c.c.Done() && c.c.Valid(), nil
+	return "", false, fmt.Errorf("auth: %w", err)
 }

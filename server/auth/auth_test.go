@@ -12,7 +12,7 @@ func prove(t *testing.T, v *Verifier, password string) error {
 	client, err := scram.SHA256.NewClientUnprepped("", password, "")
 	require.NoError(t, err)
 	conversation := client.NewConversation()
-	c, err := v.Begin()
+	c, err := v.Begin(Mechanism, Binding{})
 	require.NoError(t, err)
 	message, err := conversation.Step("")
 	require.NoError(t, err)
@@ -41,9 +41,53 @@ func TestProof(t *testing.T) {
 		require.NoError(t, prove(t, again, password))
 		require.ErrorIs(t, prove(t, again, password+"x"), ErrFailed)
 	}
-	v, err := Unknown()
+	require.ErrorIs(t, prove(t, Unknown(), ""), ErrFailed)
+}
+
+// TestDecoy: a login that cannot succeed gets a verifier whose salt is stable, like a real one's.
+func TestDecoy(t *testing.T) {
+	salt := func(a Account, user, key string) string {
+		v, refusal := a.Challenge(user, true, []byte(key))
+		require.NotEmpty(t, refusal)
+		require.False(t, v.Matches("secret"))
+		require.Len(t, v.keys.Salt, saltBytes)
+		return v.keys.Salt
+	}
+	require.Equal(t, salt(Account{}, "a", "key"), salt(Account{Exists: true}, "a", "key"))
+	require.NotEqual(t, salt(Account{}, "a", "key"), salt(Account{}, "b", "key"))
+	require.NotEqual(t, salt(Account{}, "a", "key"), salt(Account{}, "a", "other key"))
+	v, err := New("secret")
 	require.NoError(t, err)
-	require.ErrorIs(t, prove(t, v, ""), ErrFailed)
+	require.True(t, v.Matches("secret"))
+	require.Equal(t, v.keys.Salt, salt(Account{Exists: true, Password: v, Expired: true}, "a", "key"))
+}
+
+// TestChannelBinding plays clients that agree and disagree with the server about the certificate.
+func TestChannelBinding(t *testing.T) {
+	binding := func(hash string) scram.ChannelBinding {
+		return scram.ChannelBinding{Type: scram.ChannelBindingTLSServerEndpoint, Data: []byte(hash)}
+	}
+	v, err := New("secret")
+	require.NoError(t, err)
+	client, err := scram.SHA256.NewClient("", "secret", "")
+	require.NoError(t, err)
+	play := func(mechanism string, conversation *scram.ClientConversation) error {
+		c, err := v.Begin(mechanism, Binding{binding("ours")})
+		require.NoError(t, err)
+		for reply, proved := "", false; !proved; {
+			message, err := conversation.Step(reply)
+			require.NoError(t, err)
+			if reply, proved, err = c.Step(message); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	require.NoError(t, play(MechanismPlus, client.NewConversationWithChannelBinding(binding("ours"))))
+	require.NoError(t, play(Mechanism, client.NewConversation()))
+	require.ErrorIs(t, play(MechanismPlus, client.NewConversationWithChannelBinding(binding("theirs"))), ErrChannelBinding)
+	require.ErrorIs(t, play(Mechanism, client.NewConversationAdvertisingChannelBinding()), ErrChannelBinding)
+	require.ErrorContains(t, play(MechanismPlus, client.NewConversation()), "contradicts")
 }
 
 // TestParse shows that a verifier of PostgreSQL's is read, and what is none refused.
@@ -69,7 +113,7 @@ func FuzzStep(f *testing.F) {
 	v, err := New("x")
 	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, first, second string) {
-		c, err := v.Begin()
+		c, err := v.Begin(Mechanism, Binding{})
 		require.NoError(t, err)
 		if _, proved, err := c.Step(first); err == nil {
 			require.False(t, proved)

@@ -8,9 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,7 +76,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
-		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(os.DirFS("/")), Groups: 8, MaxTxnBytes: 1 << 30,
+		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
 	}
 }
 
@@ -86,7 +84,7 @@ func Default() Config {
 func Parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
 	c := Default()
 	set := flag.NewFlagSet("fasti start", flag.ContinueOnError)
-	set.SetOutput(out)
+	set.SetOutput(tokenHider{out})
 	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
 	set.BoolVar(&c.Memory, "memory", false, "keep everything in memory; nothing survives the process")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` for SQL (Postgres protocol)")
@@ -97,6 +95,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.Func("join", "`addresses` (--rpc) of running nodes whose cluster a new node joins, by comma", list(&c.Join))
 	set.UintVar(&c.Replace, "replace", 0, "with --join: `id` of a lost node whose place this one takes")
 	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join: what fasti token prints on its nodes")
+	tokenFile := set.String("token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
 	set.Func("roles", "`roles` of the node, by comma: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
 	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
 	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
@@ -121,12 +120,15 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 		}
 	})
 	if err := set.Parse(args); err != nil {
-		return c, err
+		return c, withoutTokens(err)
 	}
 	if set.NArg() > 0 {
 		errs = append(errs, fmt.Errorf("unexpected argument %q", set.Arg(0)))
 	}
-	return c, errors.Join(append(errs, c.Validate())...)
+	if *tokenFile != "" {
+		errs = append(errs, c.readToken(*tokenFile))
+	}
+	return c, withoutTokens(errors.Join(append(errs, c.Validate())...))
 }
 
 // Validate returns every complaint about the combination, each naming the field
@@ -148,7 +150,7 @@ func (c *Config) Validate() error {
 	if len(c.Join) > 0 {
 		switch {
 		case c.Token == "":
-			complain("--join needs --token: what fasti token prints on a node of the cluster")
+			complain("--join needs --token-file or --token: what fasti token prints on a node of the cluster")
 		case c.Memory:
 			complain("--join with --memory: a node in memory stays alone")
 		case c.RPC == "":
@@ -242,22 +244,4 @@ func Loopback(address string) bool {
 	}
 	ip := net.ParseIP(host)
 	return ip != nil && ip.IsLoopback()
-}
-
-// defaultCache is a quarter of the memory, within [64 MiB, 4 GiB]: of the machine, or of the container if that has less.
-func defaultCache(root fs.FS) int64 {
-	const least, most, unknown = 64 << 20, 4 << 30, 256 << 20
-	info, _ := fs.ReadFile(root, "proc/meminfo")
-	var kb int64
-	if _, err := fmt.Sscanf(string(info), "MemTotal: %d kB", &kb); err != nil {
-		return unknown
-	}
-	memory := kb << 10
-	for _, name := range []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		text, _ := fs.ReadFile(root, name)
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			memory = min(memory, limit)
-		}
-	}
-	return min(max(memory/4, least), most)
 }

@@ -2,9 +2,12 @@ package config
 
 import (
 	"io"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
-	"testing/fstest"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/stretchr/testify/require"
 )
 
@@ -73,17 +76,57 @@ func TestParseSize(t *testing.T) {
 	}
 }
 
+// TestDefaultCache: the cache follows the lowest memory limit that is known.
 func TestDefaultCache(t *testing.T) {
-	for _, c := range []struct {
-		machine, container string
-		want               int64
+	unknown := func() (uint64, error) { return 0, memlimit.ErrNoLimit }
+	for i, c := range []struct {
+		machine, cgroup memlimit.Provider
+		want            int64
 	}{
-		{"", "", 256 << 20},
-		{"MemTotal:        8388608 kB\nMemFree: 1 kB\n", "max\n", 2 << 30},
-		{"MemTotal:       67108864 kB\n", "", 4 << 30},
-		{"MemTotal:       67108864 kB\n", "1073741824\n", 256 << 20},
+		{unknown, unknown, 256 << 20},
+		{memlimit.Limit(8 << 30), unknown, 2 << 30},
+		{memlimit.Limit(64 << 30), unknown, 4 << 30},
+		{memlimit.Limit(64 << 30), memlimit.Limit(1 << 30), 256 << 20},
+		{memlimit.Limit(1 << 30), memlimit.Limit(1 << 62), 256 << 20},
 	} {
-		root := fstest.MapFS{"proc/meminfo": {Data: []byte(c.machine)}, "sys/fs/cgroup/memory.max": {Data: []byte(c.container)}}
-		require.Equal(t, c.want, defaultCache(root), "%+v", c)
+		require.Equal(t, c.want, defaultCache(lowestLimit(c.machine, c.cgroup)), "case %d", i)
 	}
+}
+
+// TestFileLimits: even if every client is proxied, descriptors are left for the node itself.
+func TestFileLimits(t *testing.T) {
+	for _, descriptors := range []int{512, 1024, 4096, 20000, 1 << 20} {
+		l := fileLimits(descriptors)
+		require.Less(t, l.Sessions, l.SQLSockets)
+		require.LessOrEqual(t, 2*l.SQLSockets+l.HTTPSockets+l.StoreFiles, descriptors*15/16, descriptors)
+	}
+	require.Equal(t, FileLimits{SQLSockets: 4096, Sessions: 2000, HTTPSockets: 256, StoreFiles: 4096}, fileLimits(20000))
+}
+
+// TestToken reads the token from a file, and looks for it in everything that is printed.
+func TestToken(t *testing.T) {
+	token := strings.Repeat("0a", 32)
+	file := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(file, []byte(token+"\r\n"), 0o600))
+	noEnv := func(string) (string, bool) { return "", false }
+	c, err := Parse([]string{"--join", "a:1", "--token-file", file}, noEnv, io.Discard)
+	require.NoError(t, err)
+	require.Equal(t, token, c.Token)
+
+	for _, args := range [][]string{
+		{"--token", token, "--token-file", file},
+		{"--token-file", token},
+		{"--token-file", os.DevNull},
+		{"--join", "a:1", token},
+		{"--replace", token},
+		{"--token", token, "--help"},
+	} {
+		var printed strings.Builder
+		_, err := Parse(args, noEnv, &printed)
+		require.Error(t, err, args)
+		require.NotContains(t, err.Error()+printed.String(), token, args)
+	}
+	require.Equal(t,
+		[]string{"fasti", "--token", hidden, "-token=" + hidden, "--data", "d", hidden},
+		RedactArgs([]string{"fasti", "--token", "x", "-token=y", "--data", "d", token}))
 }

@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/dejaq/fasti/kv/store"
@@ -121,9 +122,10 @@ func (w *Watcher) start() error {
 		return fmt.Errorf("free space of %s: %w", w.opts.Dir, err)
 	}
 	path := filepath.Join(w.opts.Dir, ballastFile)
-	_, err = w.opts.FS.Stat(path)
-	w.ballast = err == nil
-	if w.ballast && w.free.Load() < marks.start() {
+	info, err := w.opts.FS.Stat(path)
+	exists := err == nil
+	w.ballast = exists && occupies(info, marks.start())
+	if exists && w.free.Load() < marks.start() {
 		if err := w.opts.FS.Remove(path); err != nil {
 			return fmt.Errorf("remove ballast: %w", err)
 		}
@@ -138,6 +140,14 @@ func (w *Watcher) start() error {
 	}
 	w.look()
 	return nil
+}
+
+// occupies reports whether a file has at least size bytes allocated. The ballast's length is 0,
+// because its blocks lie beyond its end, so a copy of it (cp -a, rsync, tar) reserves nothing.
+func occupies(info fs.FileInfo, size uint64) bool {
+	const blockBytes = 512 // the unit of st_blocks
+	stat, onDisk := info.Sys().(*syscall.Stat_t)
+	return !onDisk || uint64(stat.Blocks)*blockBytes >= size
 }
 
 // measure reads the free space.

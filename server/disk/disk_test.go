@@ -1,7 +1,10 @@
 package disk
 
 import (
+	"os"
+	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,4 +110,24 @@ func TestMarks(t *testing.T) {
 	} {
 		require.Equal(t, want, MarksOf(total))
 	}
+}
+
+// smallDisk is the real file system, reporting a size for which the ballast is 8 MiB.
+type smallDisk struct{ store.FS }
+
+func (smallDisk) GetDiskUsage(string) (store.DiskUsage, error) {
+	return store.DiskUsage{AvailBytes: 32 << 20, TotalBytes: 32 << 20}, nil
+}
+
+// A copied data directory has an empty ballast file, which the next start fills again.
+func TestCopiedBallast(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, ballastFile)
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+	w, err := Watch(Options{Dir: dir, FS: smallDisk{store.DiskFS()}, Stop: func(error) {}})
+	require.NoError(t, err)
+	w.Close()
+	var stat syscall.Stat_t
+	require.NoError(t, syscall.Stat(path, &stat))
+	require.GreaterOrEqual(t, stat.Blocks*512, int64(8<<20))
 }

@@ -125,7 +125,8 @@ func (d *directory) checkFormat() error {
 			return err
 		}
 		for _, e := range entries {
-			if e.Name() != lockFile && e.Name() != formatFile+".tmp" {
+			// mkfs puts lost+found into the root of a new volume.
+			if e.Name() != lockFile && e.Name() != formatFile+".tmp" && e.Name() != "lost+found" {
 				return fmt.Errorf("data directory %s holds %q but no %s file: it is not Fasti's", d.path, e.Name(), formatFile)
 			}
 		}

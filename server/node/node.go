@@ -57,6 +57,7 @@ type Node struct {
 	opts  Options
 	log   *slog.Logger
 	began time.Time
+	files config.FileLimits
 	closers
 
 	sql, http, rpc net.Listener
@@ -121,7 +122,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.OnStop == nil {
 		o.OnStop = o.OnFatal
 	}
-	n := &Node{opts: o, log: o.Logger, began: time.Now(), ready: make(chan struct{})}
+	n := &Node{opts: o, log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
 	n.closing, n.close = context.WithCancel(context.Background())
 	if err := n.start(ctx); err != nil {
 		return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))
@@ -138,7 +139,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	metrics := prometheus.NewRegistry()
 	if n.http != nil {
-		a := admin.Serve(n.http, metrics, n.serves, n.health.troubles)
+		a := admin.Serve(n.http, metrics, n.serves, n.health.troubles, n.isSuperuser)
 		n.onClose(a.Close)
 	}
 
@@ -173,7 +174,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.onClose(func(context.Context) error { w.Close(); return nil })
 	}
 
-	cache := store.NewCache(c.Cache)
+	cache := store.NewCacheWithFiles(c.Cache, n.files.StoreFiles)
 	n.onClose(func(context.Context) error { cache.Close(); return nil })
 	open := func(name string, kind store.Kind) (*store.Store, error) {
 		s, err := store.Open(store.Options{
@@ -299,6 +300,8 @@ func (n *Node) listen() error {
 		}
 		n.onClose(closeListener(n.socket))
 	}
+	limitListeners(n.files.SQLSockets, &n.sql, &n.socket)
+	limitListeners(n.files.HTTPSockets, &n.http)
 	return nil
 }
 
@@ -390,7 +393,10 @@ func (n *Node) DialFunc(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	client, server := net.Pipe()
+	client, server, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
 	n.door.serve(server)
 	return client, nil
 }

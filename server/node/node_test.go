@@ -36,6 +36,12 @@ func TestDirectory(t *testing.T) {
 	_, err = openDirectory(path)
 	require.ErrorContains(t, err, "is damaged")
 
+	volume := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(volume, "lost+found"), 0o700))
+	d, err = openDirectory(volume)
+	require.NoError(t, err)
+	require.NoError(t, d.close())
+
 	foreign := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "letter.txt"), nil, 0o600))
 	_, err = openDirectory(foreign)
@@ -129,7 +135,7 @@ func TestSocket(t *testing.T) {
 	require.NoError(t, conn.Close(t.Context()))
 	_, err = listenSocket(c.Socket, port)
 	require.ErrorContains(t, err, "another server listens on ")
-	n.socket.(*net.UnixListener).SetUnlinkOnClose(false)
+	n.socket.(*limitedListener).Listener.(*net.UnixListener).SetUnlinkOnClose(false)
 	require.NoError(t, n.Close(t.Context()))
 
 	require.FileExists(t, n.socket.Addr().String())

@@ -124,16 +124,26 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	activity := syscat.NewActivity()
 	engine := &session.Engine{
 		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, s.db.Builds, n.began), Activity: activity,
-		Settings: session.NewSettings(Version), Skeletons: skel.NewCache(skeletonBytes),
+		Settings: session.NewSettings(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool, Report: reports.reportAll,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
 	engine.FindIndexes()
 	s.onClose(every(indexesEvery, engine.FinishIndexes))
 	// Also where no address is public: other nodes pass on who comes to theirs.
-	s.wire = pgwire.NewServer(engine.Open, pgwire.Options{Secret: engine.Secret, TLS: n.tls, Guard: !c.Insecure, Logger: n.log.With("component", "pgwire")})
+	s.wire = pgwire.NewServer(engine.Open, pgwire.Options{
+		MaxConnections: n.files.Sessions, Account: engine.Account, DecoyKey: n.self.Secret,
+		TLS: n.tls, Guard: !c.Insecure, Logger: n.log.With("component", "pgwire"),
+	})
 	s.onClose(func(ctx context.Context) error { s.wire.Close(ctx); return nil })
 	return nil
+}
+
+// isSuperuser checks a login for profiles (admin.Login) by the rules for SQL clients of other
+// machines. It refuses everybody while the node has no service, which is what knows the roles.
+func (n *Node) isSuperuser(user, password, client string) bool {
+	s := n.service.Load()
+	return s != nil && s.wire.CheckSuperuser(user, password, client)
 }
 
 // haltAfter is how long a service that ends waits for running statements and for commits of

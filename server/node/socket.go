@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
+	"syscall"
 )
 
 // listenSocket listens in a directory on the Unix socket where libpq, told the directory as its
@@ -24,4 +26,79 @@ func listenSocket(dir string, port int) (net.Listener, error) {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
+}
+
+// socketPair returns the two ends of an in-process connection. net.Pipe would not do, because it
+// has no buffer: a driver that is still writing a large message and a server that is writing the
+// error for its first part would wait for each other forever.
+func socketPair() (client, server net.Conn, err error) {
+	syscall.ForkLock.RLock()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fds[0])
+		syscall.CloseOnExec(fds[1])
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, nil, os.NewSyscallError("socketpair", err)
+	}
+	// FileConn duplicates the descriptors.
+	clientFile, serverFile := os.NewFile(uintptr(fds[0]), "client"), os.NewFile(uintptr(fds[1]), "server")
+	defer func() { _, _ = clientFile.Close(), serverFile.Close() }()
+	if client, err = net.FileConn(clientFile); err != nil {
+		return nil, nil, err
+	}
+	if server, err = net.FileConn(serverFile); err != nil {
+		return nil, nil, errors.Join(err, client.Close())
+	}
+	return client, server, nil
+}
+
+// limitListeners wraps listeners so that together they have at most limit open connections.
+// Further clients are not dropped: they wait in the kernel's listen queue, where they take no
+// file descriptor. Nil listeners are skipped. (netutil.LimitListener cannot share its limit.)
+func limitListeners(limit int, listeners ...*net.Listener) {
+	slots := make(chan struct{}, limit)
+	for _, l := range listeners {
+		if *l != nil {
+			closed := make(chan struct{})
+			*l = &limitedListener{Listener: *l, slots: slots, closed: closed, wake: sync.OnceFunc(func() { close(closed) })}
+		}
+	}
+}
+
+type limitedListener struct {
+	net.Listener
+	slots  chan struct{} // holds one element for each open connection
+	closed chan struct{}
+	wake   func() // closes closed
+}
+
+func (l *limitedListener) Accept() (net.Conn, error) {
+	select {
+	case l.slots <- struct{}{}:
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+	c, err := l.Listener.Accept()
+	if err != nil {
+		<-l.slots
+		return nil, err
+	}
+	return &limitedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
+}
+
+func (l *limitedListener) Close() error {
+	l.wake()
+	return l.Listener.Close()
+}
+
+type limitedConn struct {
+	net.Conn
+	release func()
+}
+
+func (c *limitedConn) Close() error {
+	defer c.release()
+	return c.Conn.Close()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -23,7 +24,8 @@ import (
 type conn struct {
 	server  *Server
 	net     net.Conn
-	tls     *tls.Conn // over net, nil for a plain connection; its deadlines are those of net
+	tls     *tls.Conn    // over net, nil for a plain connection; its deadlines are those of net
+	binding auth.Binding // of the certificate that tls has shown
 	frames  frames
 	out     out
 	handler Handler
@@ -34,11 +36,14 @@ type conn struct {
 	running  running
 	draining atomic.Bool
 	ended    atomic.Bool // by signal: nothing is waited for any more
-	idle     atomic.Bool // waiting for the next message
+	idle     atomic.Bool // waiting for a message after ReadyForQuery
 
 	// skipping drops messages up to Sync after an error in the extended
 	// protocol.
 	skipping bool
+	// unsynced says that a message of the extended protocol has come since the last
+	// ReadyForQuery, so the client does not know the outcome of its statement yet.
+	unsynced bool
 	// failed says that a message since the last Sync or Query has failed.
 	failed bool
 	// owed: the client waits for what is in out.
@@ -82,11 +87,6 @@ func (c *conn) serve() {
 // begin does everything up to the first ReadyForQuery.
 func (c *conn) begin() error {
 	s := c.server
-	if s.starting.Add(1) > int64(s.opts.MaxUnauthenticated) {
-		s.starting.Add(-1)
-		return errSilent
-	}
-	defer s.starting.Add(-1)
 	if err := c.net.SetDeadline(time.Now().Add(s.opts.AuthenticationTimeout)); err != nil {
 		return err
 	}
@@ -106,21 +106,8 @@ func (c *conn) begin() error {
 	if s.closing.Load() {
 		return fatal(sqlerr.CannotConnectNow, "the database system is shutting down")
 	}
-	if s.sessions.Add(1) > int64(s.opts.MaxConnections) {
-		s.sessions.Add(-1)
-		return fatal(sqlerr.TooManyConnections, "sorry, too many clients already")
-	}
-	if err := c.authenticate(startup.User); err != nil {
-		s.sessions.Add(-1)
+	if err := c.login(startup); err != nil {
 		return err
-	}
-	c.out.message(&pgproto3.AuthenticationOk{})
-	c.handler, err = s.open(s.ctx, startup, c.out.status)
-	if err != nil {
-		s.sessions.Add(-1)
-		e := asError(err)
-		e.Severity = "FATAL"
-		return e
 	}
 	started = true
 	c.out.message(&pgproto3.BackendKeyData{ProcessID: c.pid, SecretKey: c.secret})
@@ -168,12 +155,17 @@ func (c *conn) advance() (typ byte, body []byte, err error) {
 			err = errors.Join(err, c.net.SetReadDeadline(time.Time{}))
 		}()
 	}
-	c.idle.Store(true)
-	defer c.idle.Store(false)
-	if c.draining.Load() {
-		return 0, nil, errShutdown()
+	if c.unsynced {
+		// An Execute may have committed already. If the client got FATAL instead of ReadyForQuery,
+		// it would retry the write, so a shutdown waits for the Sync. A connection that was told
+		// to end at once still answers a Sync that has arrived.
+		if c.ended.Load() && c.frames.next() != 'S' {
+			return 0, nil, errShutdown()
+		}
+		typ, body, err = c.frames.advance()
+	} else {
+		typ, body, err = c.awaitStatement()
 	}
-	typ, body, err = c.frames.advance()
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded) && c.draining.Load():
 		err = errShutdown()
@@ -183,6 +175,21 @@ func (c *conn) advance() (typ byte, body []byte, err error) {
 		err = fatal(sqlerr.ProtocolViolation, "invalid frontend message type %d", typ)
 	case errors.Is(err, errLength):
 		err = fatal(sqlerr.ProtocolViolation, "invalid message length")
+	}
+	return typ, body, err
+}
+
+// awaitStatement reads the first frame after ReadyForQuery, unless the server shuts down.
+func (c *conn) awaitStatement() (typ byte, body []byte, err error) {
+	c.idle.Store(true)
+	if !c.draining.Load() {
+		typ, body, err = c.frames.advance()
+	}
+	c.idle.Store(false)
+	// Look again, because drain may have seen idle and set a read deadline after the frame came.
+	// That deadline would break the statement halfway.
+	if c.draining.Load() {
+		return 0, nil, errShutdown()
 	}
 	return typ, body, err
 }
@@ -206,6 +213,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 	case 'p':
 		return fatal(sqlerr.ProtocolViolation, "unexpected message type 0x70")
 	default:
+		c.unsynced = true
 		if err := c.extended(typ, body); err != nil {
 			switch {
 			case final(err):
@@ -395,7 +403,7 @@ func (c *conn) failExtended(err error) {
 
 // ready appends ReadyForQuery.
 func (c *conn) ready() {
-	c.failed = false
+	c.failed, c.unsynced = false, false
 	c.out.message(&pgproto3.ReadyForQuery{TxStatus: c.handler.TxStatus()})
 	c.patience, c.impatient = c.handler.Patience()
 }

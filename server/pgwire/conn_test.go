@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -407,11 +408,34 @@ func TestClose(t *testing.T) {
 	require.Equal(t, "E(FATAL 57P03) .", kinds(read(t, late)))
 }
 
-// TestLimits: one client too many is refused with 53300.
+// TestCloseWaitsForSync: a shutdown that begins between Execute and Sync must not turn a
+// committed statement into an error, which the client would retry.
+func TestCloseWaitsForSync(t *testing.T) {
+	s, dial := serve(t, Options{Drain: time.Minute})
+	c, h := dial()
+	send(t, c, frame('E', "\x00\x00\x00\x00\x00"))
+	require.Eventually(t, func() bool { return len(h.log()) > 0 }, time.Minute, time.Millisecond)
+	s.registry.all()[0].drain()
+	send(t, c, frame('S', ""), query("not run"))
+	require.Equal(t, "C(EXECUTED) Z", kinds(read(t, c)))
+	require.Equal(t, "E(FATAL 57P01) .", kinds(read(t, c)))
+	require.NotContains(t, h.log(), "query not run")
+}
+
+// TestLimits: the last slots are for superusers, and one client too many is refused with 53300.
 func TestLimits(t *testing.T) {
-	s, dial := serve(t, Options{MaxConnections: 1})
-	dial()
-	c := connect(t, s)
-	send(t, c, startupBytes("user\x00u\x00\x00", 3<<16))
-	require.Equal(t, "E(FATAL 53300) .", kinds(read(t, c)))
+	s, _ := serve(t, Options{MaxConnections: 1 + ReservedConnections, Account: func(user string) auth.Account {
+		return auth.Account{Exists: true, Superuser: user == "admin"}
+	}})
+	login := func(user string) string {
+		c := connect(t, s)
+		send(t, c, startupBytes("user\x00"+user+"\x00\x00", 3<<16))
+		return kinds(read(t, c))
+	}
+	require.Equal(t, "R S K Z", login("app"))
+	require.Equal(t, "E(FATAL 53300) .", login("app"))
+	for range ReservedConnections {
+		require.Equal(t, "R S K Z", login("admin"))
+	}
+	require.Equal(t, "E(FATAL 53300) .", login("admin"))
 }

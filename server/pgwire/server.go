@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"log/slog"
 	"net"
@@ -16,26 +17,32 @@ import (
 // DefaultMaxConnections is how many sessions a node has at one time at the most.
 const DefaultMaxConnections = 2000
 
+// ReservedConnections is how many of the last connection slots only superusers may take, so that
+// an administrator can log in when applications have used up the others.
+const ReservedConnections = 3
+
 // Options tunes a Server. The zero value is ready to use.
 type Options struct {
-	// MaxConnections bounds the sessions at one time. Default DefaultMaxConnections.
+	// MaxConnections bounds the sessions at one time. Default DefaultMaxConnections. Connections
+	// that have not logged in yet do not count; the caller bounds them by what it accepts.
 	MaxConnections int
-	// MaxUnauthenticated bounds connections that are still starting. Default 256.
-	MaxUnauthenticated int
 	// AuthenticationTimeout bounds everything up to the first ReadyForQuery.
 	// Default 30 s.
 	AuthenticationTimeout time.Duration
 	// Drain is how long Close waits for running statements before it cancels
 	// them. Default 10 s.
 	Drain time.Duration
-	// Secret returns what a user must prove to know, nil for one who is trusted (or
-	// whom Open refuses). Default: everybody is trusted.
-	Secret func(user string) (*auth.Verifier, error)
+	// Account looks up the role that a client asks for. Default: every name is a superuser
+	// without a password.
+	Account func(user string) auth.Account
+	// DecoyKey is a secret from which the salts of missing roles are derived. It should be the
+	// same on all nodes and after a restart. Default: a random one.
+	DecoyKey []byte
 	// TLS has the certificate for clients that ask for encryption. Default: none gets it.
 	TLS *tls.Config
 	// Guard has clients that are not on this machine come by TLS and with a password.
 	Guard bool
-	// Logger gets one line per failed connection. Default: none.
+	// Logger gets one line per failed login or lost connection. Default: none.
 	Logger *slog.Logger
 }
 
@@ -43,8 +50,11 @@ func (o *Options) ensureDefaults() {
 	if o.MaxConnections == 0 {
 		o.MaxConnections = DefaultMaxConnections
 	}
-	if o.MaxUnauthenticated == 0 {
-		o.MaxUnauthenticated = 256
+	if o.Account == nil {
+		o.Account = func(string) auth.Account { return auth.Account{Exists: true, Superuser: true} }
+	}
+	if o.DecoyKey == nil {
+		o.DecoyKey = []byte(rand.Text())
 	}
 	if o.AuthenticationTimeout == 0 {
 		o.AuthenticationTimeout = 30 * time.Second
@@ -70,7 +80,6 @@ type Server struct {
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	conns    sync.WaitGroup
-	starting atomic.Int64
 	sessions atomic.Int64
 	closing  atomic.Bool
 }
@@ -85,6 +94,21 @@ func NewServer(open Open, o Options) *Server {
 
 // Sessions returns how many connections are past start-up.
 func (s *Server) Sessions() int { return int(s.sessions.Load()) }
+
+// takeSlot counts a new session, or returns 53300 (too_many_connections).
+func (s *Server) takeSlot(superuser bool) error {
+	for {
+		used := s.sessions.Load()
+		switch free := s.opts.MaxConnections - int(used); {
+		case free <= 0:
+			return fatal(sqlerr.TooManyConnections, "sorry, too many clients already")
+		case free <= ReservedConnections && !superuser:
+			return fatal(sqlerr.TooManyConnections, "remaining connection slots are reserved for non-replication superuser connections")
+		case s.sessions.CompareAndSwap(used, used+1):
+			return nil
+		}
+	}
+}
 
 // ServeConn serves one connection, an in-process pipe too, in a goroutine of its
 // own. It takes ownership of c.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -15,12 +16,31 @@ func (c *conn) beginTLS() error {
 	if _, err := c.net.Write([]byte{'S'}); err != nil {
 		return err
 	}
-	c.tls = tls.Server(c.net, c.server.opts.TLS)
+	c.tls = tls.Server(c.net, c.tlsConfig())
 	if err := c.tls.Handshake(); err != nil {
 		return errors.Join(errSilent, err)
 	}
 	c.frames.r, c.out.w = c.tls, c.tls
 	return nil
+}
+
+// tlsConfig returns the server's configuration, changed so that the handshake records which
+// certificate this client saw. The operator may replace the certificate at any time.
+func (c *conn) tlsConfig() *tls.Config {
+	server := c.server.opts.TLS
+	config := server.Clone()
+	config.SessionTicketsDisabled = true // a resumed session shows no certificate
+	config.Certificates = nil
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (certificate *tls.Certificate, err error) {
+		if server.GetCertificate == nil {
+			certificate = &server.Certificates[0]
+		} else if certificate, err = server.GetCertificate(hello); err != nil {
+			return nil, err
+		}
+		c.binding = auth.BindingOf(certificate.Certificate[0])
+		return certificate, nil
+	}
+	return config
 }
 
 // endTLS tells the client that nothing was cut off.
@@ -42,9 +62,4 @@ func (c *conn) guarded() bool {
 
 func errPlain() error {
 	return fatal(sqlerr.InvalidAuthorization, "connections from other machines must use TLS").WithHint("Connect with sslmode=require.")
-}
-
-func errNoPassword(user string) error {
-	return fatal(sqlerr.InvalidAuthorization, "role \"%s\" has no password, which connections from other machines need", user).
-		WithHint("ALTER ROLE … PASSWORD on the node itself gives it one.")
 }

@@ -36,11 +36,11 @@ func testCertificate(t *testing.T) *tls.Config {
 func TestTLS(t *testing.T) {
 	verifier, err := auth.New("secret")
 	require.NoError(t, err)
-	secret := func(user string) (*auth.Verifier, error) {
+	account := func(user string) auth.Account {
 		if user == "known" {
-			return verifier, nil
+			return auth.Account{Exists: true, Password: verifier}
 		}
-		return nil, nil
+		return auth.Account{Exists: user != "missing"}
 	}
 	certificate := testCertificate(t)
 	for _, c := range []struct {
@@ -52,13 +52,14 @@ func TestTLS(t *testing.T) {
 		{"encrypted", "user=u sslmode=require", true, true, true, ""},
 		{"nothing to encrypt with", "user=u sslmode=require", false, false, true, "refused TLS"},
 		{"from elsewhere, plain", "user=known password=secret sslmode=disable", true, true, false, "must use TLS"},
-		{"from elsewhere, without a password", "user=u sslmode=require", true, true, false, `role "u" has no password`},
+		{"from elsewhere, without a password", "user=u sslmode=require", true, true, false, `password authentication failed for user "u"`},
+		{"from elsewhere, missing role", "user=missing sslmode=require", true, true, false, `password authentication failed for user "missing"`},
 		{"from elsewhere, wrong password", "user=known password=x sslmode=require", true, true, false, "password authentication failed"},
 		{"from elsewhere", "user=known password=secret sslmode=require", true, true, false, ""},
 		{"from elsewhere, not guarded", "user=u sslmode=disable", false, false, false, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			o := Options{Guard: c.guard, Secret: secret}
+			o := Options{Guard: c.guard, Account: account}
 			if c.tls {
 				o.TLS = certificate
 			}
@@ -90,5 +91,23 @@ func TestTLS(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, conn.Close(t.Context()))
 		})
+	}
+}
+
+// TestCheckSuperuser: only a superuser's own password passes.
+func TestCheckSuperuser(t *testing.T) {
+	verifier, err := auth.New("secret")
+	require.NoError(t, err)
+	accounts := map[string]auth.Account{
+		"admin":       {Exists: true, Superuser: true, Password: verifier},
+		"app":         {Exists: true, Password: verifier},
+		"expired":     {Exists: true, Superuser: true, Password: verifier, Expired: true},
+		"no password": {Exists: true, Superuser: true},
+		"missing":     {},
+	}
+	s, _ := serve(t, Options{Guard: true, Account: func(user string) auth.Account { return accounts[user] }})
+	for user := range accounts {
+		require.Equal(t, user == "admin", s.CheckSuperuser(user, "secret", "client"), user)
+		require.False(t, s.CheckSuperuser(user, "", "client"), user)
 	}
 }

@@ -198,18 +198,22 @@ func (s *Session) searchPath() []string {
 	return kept
 }
 
-// Secret returns what a user must prove to know before Open, nil for one who has no
-// password. The time of VALID UNTIL that is over makes any password wrong.
-func (e *Engine) Secret(user string) (*auth.Verifier, error) {
+// Account returns what a login needs to know about a role.
+func (e *Engine) Account(user string) auth.Account {
 	o := e.Catalog.View().Object(schema.RoleObject, "", user)
-	if o == nil || o.Role.Password == "" {
-		return nil, nil
+	if o == nil {
+		return auth.Account{}
 	}
-	v, ok := auth.Parse(o.Role.Password)
-	if !ok || e.expired(o.Role.ValidUntil) {
-		return auth.Unknown()
+	// A superuser that may not log in gets neither a reserved connection nor profiles.
+	a := auth.Account{Exists: true, Superuser: o.Role.Superuser && o.Role.Login}
+	if o.Role.Password != "" {
+		var ok bool
+		if a.Password, ok = auth.Parse(o.Role.Password); !ok {
+			a.Password = auth.Unknown()
+		}
+		a.Expired = e.expired(o.Role.ValidUntil)
 	}
-	return v, nil
+	return a
 }
 
 // expired reports whether a time of VALID UNTIL is over.

@@ -32,7 +32,7 @@ type setting struct {
 
 // settingList holds every parameter, by name. What Fasti cannot do differently
 // accepts the one value that is true.
-func settingList(version string, zones *value.Zones) []setting {
+func settingList(version string, maxConnections int, zones *value.Zones) []setting {
 	return []setting{
 		{"application_name", "", true, false, ascii, "Sets the application name to be reported in statistics and logs."},
 		{"bytea_output", "hex", false, false, enum("bytea_output", "escape", "hex"), "Sets the output format for bytea."},
@@ -54,7 +54,7 @@ func settingList(version string, zones *value.Zones) []setting {
 		{"lc_collate", "C", false, true, nil, "Shows the collation order locale."},
 		{"lc_ctype", "C.UTF-8", false, true, nil, "Shows the character classification and case conversion locale."},
 		{"lock_timeout", "0", false, false, milliseconds("lock_timeout"), "Sets the maximum allowed duration of any wait for a lock."},
-		{"max_connections", strconv.Itoa(pgwire.DefaultMaxConnections), false, true, nil, "Sets the maximum number of concurrent connections."},
+		{"max_connections", strconv.Itoa(maxConnections), false, true, nil, "Sets the maximum number of concurrent connections."},
 		{"max_identifier_length", "63", false, true, nil, "Shows the maximum identifier length."},
 		{"max_query_memory", "1GB", false, false, size("max_query_memory"), "Sets the memory one statement may use for sorting, joining and grouping."},
 		{"role", "none", false, false, nil, "Sets the current role."},
@@ -65,6 +65,7 @@ func settingList(version string, zones *value.Zones) []setting {
 		{"session_authorization", "", true, false, nil, "Sets the session user name."},
 		{"standard_conforming_strings", "on", true, false, only("standard_conforming_strings", "on"), "Causes '...' strings to treat backslashes literally."},
 		{"statement_timeout", "0", false, false, milliseconds("statement_timeout"), "Sets the maximum allowed duration of any statement."},
+		{"superuser_reserved_connections", strconv.Itoa(pgwire.ReservedConnections), false, true, nil, "Sets the number of connection slots reserved for superusers."},
 		{"temp_file_limit", "-1", false, false, unlimited("temp_file_limit"), "Limits the total size of all temporary files used by each statement; -1 means no limit."},
 		{"TimeZone", "UTC", true, false, timeZone(zones), "Sets the time zone for displaying and interpreting time stamps."},
 		{"transaction_isolation", "read committed", false, true, nil, "Shows the current transaction's isolation level."},
@@ -82,13 +83,13 @@ type Settings struct {
 }
 
 // NewSettings returns the parameters of a server of this version.
-func NewSettings(version string) *Settings {
+func NewSettings(version string, maxConnections int) *Settings {
 	t := &Settings{byName: map[string]*setting{}, tuning: map[string]bool{}, zones: value.NewZones()}
 	tuning := tuningSettings()
 	for _, s := range tuning {
 		t.tuning[s.name] = true
 	}
-	for _, s := range slices.Concat(settingList(version, t.zones), clientSettings(), tuning) {
+	for _, s := range slices.Concat(settingList(version, maxConnections, t.zones), clientSettings(), tuning) {
 		t.byName[strings.ToLower(s.name)] = &s
 		t.names = append(t.names, strings.ToLower(s.name))
 	}

@@ -13,7 +13,7 @@ import (
 // PostgreSQL 15's, but for the lines marked ours. What e2e/clients plays against a
 // real server in settings.protocol is not repeated.
 func TestSettings(t *testing.T) {
-	table := NewSettings("test")
+	table := NewSettings("test", 100)
 	for _, tc := range []struct{ name, text, want string }{
 		{"statement_timeout", "60000", "1min"},
 		{"statement_timeout", " 7 s ", "7s"},
@@ -78,7 +78,7 @@ func TestSettings(t *testing.T) {
 
 // TestInitial: every parameter's default passes its own check and prints as it is.
 func TestInitial(t *testing.T) {
-	table := NewSettings("test")
+	table := NewSettings("test", 100)
 	for _, name := range table.names {
 		if s := table.byName[name]; s.check != nil {
 			got, err := s.check(s.initial)
@@ -99,7 +99,7 @@ func TestInitial(t *testing.T) {
 // TestLayers: the transaction's value before the session's before that of the start;
 // RESET goes back to the start, and restore to what was saved.
 func TestLayers(t *testing.T) {
-	v := newVariables(NewSettings("test"))
+	v := newVariables(NewSettings("test", 100))
 	const name = "application_name"
 	require.NoError(t, v.set(v.start, name, "start"))
 	saved := v.save()
@@ -126,7 +126,7 @@ func TestLayers(t *testing.T) {
 // TestSearchPath: names in quotes stay as they are, others are lower case; "$user" and
 // repetitions drop out when there is no such user.
 func TestSearchPath(t *testing.T) {
-	v := newVariables(NewSettings("test"))
+	v := newVariables(NewSettings("test", 100))
 	require.Equal(t, []string{"public"}, v.searchPath(""))
 	for text, want := range map[string][]string{
 		``:                   nil,

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -365,6 +366,9 @@ func (c *call) currentSchemas() (vector.Datum, error) {
 
 // sequenceLastValue is pg_sequence_last_value: NULL until nextval has been called.
 func (c *call) sequenceLastValue() (vector.Datum, error) {
+	if o := c.view.ObjectByID(schema.ObjectID(c.oid(0))); o != nil && o.Sequence != nil && !c.allowed(privilege.SequenceCall("currval", o)) {
+		return vector.NullDatum, privilege.Denied("sequence", o.Name)
+	}
 	last, called, err := c.q.Session.Sequences.State(c.q.Go, c.oid(0))
 	if err != nil || !called {
 		return vector.NullDatum, err

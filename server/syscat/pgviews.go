@@ -110,12 +110,10 @@ func (r *Reader) userViewRows(e *emitter) error {
 
 // sequenceViewRows shows a last value only to who may read the sequence.
 func (r *Reader) sequenceViewRows(e *emitter) error {
-	role := r.view.Object(schema.RoleObject, "", r.user)
 	for _, o := range r.view.Objects(schema.SequenceObject) {
 		s := o.Sequence
 		var last any
-		access := privilege.Access{Relation: o.ID, Need: schema.Usage | schema.Select, Any: true}
-		if r.user == "" || role != nil && privilege.Check(r.view, role.ID, []*privilege.Access{&access}) == nil {
+		if r.allowed(privilege.SequenceCall("currval", o)) {
 			v, called, err := r.q.Session.Sequences.State(r.q.Go, uint32(o.ID))
 			if err != nil {
 				return err

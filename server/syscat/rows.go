@@ -125,7 +125,8 @@ const (
 	maxTime = vector.TimeInfinity
 )
 
-func (t *Tables) shardRows() [][]vector.Datum {
+func (r *Reader) shardRows() [][]vector.Datum {
+	t := r.Tables
 	stats := t.stats(0)
 	groups := map[schema.GroupID]group{}
 	for _, g := range t.host.Groups() {
@@ -134,6 +135,9 @@ func (t *Tables) shardRows() [][]vector.Datum {
 	var rows [][]vector.Datum
 	view := t.cluster.View()
 	for _, d := range t.catalog.View().Tables() {
+		if r.view.TableByID(d.ID) == nil || !r.maySeeShards(d) {
+			continue
+		}
 		for _, s := range view.Shards(d.Storage(), minTime, maxTime, true) {
 			state := s.State
 			stat, live := stats[s.ID]

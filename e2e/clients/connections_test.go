@@ -1,0 +1,84 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// TestConnectionBurst opens many sockets before any of them logs in, as a pool does at its start.
+// Every one must be served.
+func TestConnectionBurst(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	config, err := pgconn.ParseConfig(s.DSN())
+	require.NoError(t, err)
+	sockets := make(chan net.Conn, 600)
+	for range cap(sockets) {
+		c, err := config.DialFunc(t.Context(), "tcp", s.SQL)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		sockets <- c
+	}
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return <-sockets, nil }
+	for i := range cap(sockets) {
+		_, err := pgconn.ConnectConfig(t.Context(), config)
+		require.NoError(t, err, "connection %d", i)
+	}
+}
+
+// TestFewFileDescriptors connects more clients at once than the server has file descriptors.
+// Each is either served or told that there are too many, and the server keeps descriptors for
+// its own files.
+func TestFewFileDescriptors(t *testing.T) {
+	const descriptors = 256
+	bin, err := fastitest.Binary()
+	require.NoError(t, err)
+	wrapper := filepath.Join(t.TempDir(), "fasti")
+	script := fmt.Sprintf("#!/bin/sh\nulimit -n %d\nexec '%s' \"$@\"\n", descriptors, bin)
+	require.NoError(t, os.WriteFile(wrapper, []byte(script), 0o700))
+	t.Setenv("FASTI_BINARY", wrapper)
+	s := fastitest.Start(t, "--data", t.TempDir())
+	admin := s.Connect(t)
+	var shown string
+	require.NoError(t, admin.QueryRow(t.Context(), "SHOW max_connections").Scan(&shown))
+	maxConnections, err := strconv.Atoi(shown)
+	require.NoError(t, err)
+	require.Less(t, maxConnections, descriptors/2)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var served atomic.Int64
+	var clients errgroup.Group
+	for range descriptors + 50 {
+		clients.Go(func() error {
+			c, err := pgconn.Connect(ctx, s.DSN())
+			var refusal *pgconn.PgError
+			if errors.As(err, &refusal) && refusal.Code == "53300" {
+				return nil
+			}
+			if err == nil {
+				served.Add(1)
+				t.Cleanup(func() { _ = c.Conn().Close() })
+			}
+			return err
+		})
+	}
+	require.NoError(t, clients.Wait())
+	require.EqualValues(t, maxConnections-1, served.Load())
+	_, err = admin.Exec(ctx, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS n")
+	require.NoError(t, err)
+	s.Stop(t) // which flushes the stores
+}

@@ -1,0 +1,68 @@
+package config
+
+import (
+	"math"
+	"syscall"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// AvailableMemory returns how many bytes of memory the process may use: those of the machine, or
+// the limit of its cgroup or of one above it (a container, systemd's MemoryMax) if that is lower.
+// It returns 0 if neither is known.
+func AvailableMemory() int64 { return lowestLimit(memlimit.FromSystem, memlimit.FromCgroup) }
+
+func lowestLimit(providers ...memlimit.Provider) int64 {
+	var lowest uint64
+	for _, provide := range providers {
+		if limit, err := provide(); err == nil && limit > 0 && (lowest == 0 || limit < lowest) {
+			lowest = limit
+		}
+	}
+	return int64(min(lowest, math.MaxInt64))
+}
+
+// defaultCache returns a quarter of the available memory, within [64 MiB, 4 GiB].
+func defaultCache(memory int64) int64 {
+	if memory == 0 {
+		return 256 << 20
+	}
+	return min(max(memory/4, 64<<20), 4<<30)
+}
+
+// FileLimits divides the file descriptors of the process among their users. Clients must never
+// take them all, because the node has to stop when a store cannot create a file. The descriptors
+// that are not assigned here serve the logs, the metadata, other nodes and temporary files.
+type FileLimits struct {
+	// SQLSockets bounds the accepted SQL connections. Further clients wait in the listen queue.
+	SQLSockets int
+	// Sessions bounds the SQL connections that are logged in (max_connections). It is lower than
+	// SQLSockets, so that a client beyond it is still accepted and told why it is refused.
+	Sessions int
+	// HTTPSockets bounds the accepted HTTP connections.
+	HTTPSockets int
+	// StoreFiles bounds the data files that the stores keep open.
+	StoreFiles int
+}
+
+// ProcessFileLimits returns the limits that follow from RLIMIT_NOFILE. The Go runtime has
+// already raised its soft limit to the hard one.
+func ProcessFileLimits() FileLimits {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return fileLimits(1024)
+	}
+	return fileLimits(int(min(limit.Cur, 1<<20)))
+}
+
+func fileLimits(descriptors int) FileLimits {
+	// A client whose connection is proxied to another node takes two descriptors, so three
+	// eighths of them for sockets can become three quarters.
+	sockets := min(max(descriptors*3/8, 8), 4096)
+	return FileLimits{
+		SQLSockets:  sockets,
+		Sessions:    min(sockets*7/8, 2000),
+		HTTPSockets: min(max(descriptors/32, 4), 256),
+		StoreFiles:  min(max(descriptors/8, (descriptors-2*sockets)/2, 16), 4096),
+	}
+}
