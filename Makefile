@@ -23,6 +23,8 @@ build: ## the binary, into bin/
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel$$
 
+# Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
+test: export RAPID_SEED ?= 1
 test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when missing
 	FASTI_BUILD=release GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
 	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
@@ -46,8 +48,9 @@ fuzz: ## each fuzz target for FUZZTIME
 crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
 
-histories: ## 300 random histories of tables against a model, some over 2,000 slices
-	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks 300 -slices 2000 -count 1 -timeout 60m
+HISTORIES ?= 300
+histories: ## HISTORIES fresh random histories of tables against a model, some over 2,000 slices
+	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks $(HISTORIES) -slices 2000 -count 1 -timeout 60m
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v

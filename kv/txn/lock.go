@@ -280,9 +280,11 @@ func (t *Txn) overtaken(e *ConflictError) error {
 	return e
 }
 
-// removed is overtaken for a key that is free since ts.
+// removed reports a conflict for an insert of a key that was deleted at ts, after the read
+// timestamp. Commit would refuse the insert anyway, but the transaction must not go on until then:
+// its snapshot still has the old row's index entries, which would all lead to the new row.
 func (t *Txn) removed(tbl *schema.Table, ts schema.Timestamp) error {
-	if !t.Early || ts <= t.readTS {
+	if ts <= t.readTS {
 		return nil
 	}
 	return t.overtaken(&ConflictError{Table: tbl, Gone: true})

@@ -452,16 +452,20 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		x.log = append(x.log, modelWrite{id: id, checks: true, at: x.at})
 	}
 	// alone says that Commit judges the key, whatever was there when the statement began.
-	add := func(x *modelTxn, r row, alone bool) (ok bool) {
+	// It returns the error that the write must report, nil for none.
+	add := func(x *modelTxn, r row, alone bool) error {
 		id := m.id(r)
 		w := modelWrite{id: id, row: &r, at: x.at}
 		if len(tbl.Key) > 0 {
 			switch x.own(id) {
 			case keyLive:
-				return false
+				return ErrDuplicateKey
 			case keyUntouched:
 				if _, live := m.rows[id]; live && !alone {
-					return false
+					return ErrDuplicateKey
+				}
+				if m.changed[id] > x.at && !alone {
+					return ErrConflict // the key was deleted after the snapshot
 				}
 				if w.absent, w.checks = true, true; alone {
 					w.at = m.now
@@ -469,18 +473,23 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			}
 		}
 		x.log = append(x.log, w)
-		return true
+		return nil
 	}
-	// wrote ends a write that failed or not, as the model says.
-	wrote := func(x *modelTxn, ok bool, err error) {
-		if ok {
+	// wrote ends a write that failed or not, as the model says. want joins the errors of all rows,
+	// because the rows of a batch are checked in any order.
+	wrote := func(x *modelTxn, want, err error) {
+		if want == nil {
 			require.NoError(t, err)
 			return
 		}
-		require.ErrorIs(t, err, ErrDuplicateKey)
-		var d *DuplicateKeyError
-		require.ErrorAs(t, err, &d)
-		require.Len(t, d.Key, len(tbl.Key))
+		if errors.Is(err, ErrConflict) {
+			require.ErrorIs(t, want, ErrConflict)
+		} else {
+			require.ErrorIs(t, want, ErrDuplicateKey, "got %v", err)
+			var d *DuplicateKeyError
+			require.ErrorAs(t, err, &d)
+			require.Len(t, d.Key, len(tbl.Key))
+		}
 		if len(x.points) == 0 {
 			finish(x, false)
 			return
@@ -556,17 +565,17 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		switch op := rapid.IntRange(0, 9).Draw(t, "op"); {
 		case op <= 3:
 			var batch []row
-			ok := true
+			var want error
 			x.tx.Again = x.tx.bytes == 0 && len(x.points) == 0 && rapid.Bool().Draw(t, "alone")
 			for range rapid.IntRange(1, 7).Draw(t, "rows") {
 				r := drawRow()
 				batch = append(batch, r)
-				ok = ok && add(x, r, x.tx.Again)
+				want = errors.Join(want, add(x, r, x.tx.Again))
 			}
 			if rapid.Bool().Draw(t, "expect") {
 				require.NoError(t, x.tx.Expect(bg, tbl, slices.Values([]*vector.Batch{batchOf(batch[:1]), batchOf(batch)})))
 			}
-			if wrote(x, ok, x.tx.Insert(bg, tbl, batchOf(batch))); ok && x.tx.Again {
+			if wrote(x, want, x.tx.Insert(bg, tbl, batchOf(batch))); want == nil && x.tx.Again {
 				finish(x, true)
 			}
 		case op <= 5 && len(rows) > 0:
@@ -596,17 +605,17 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 				}
 				x.log = append(x.log, modelWrite{id: m.id(r), row: &r, checks: true, at: x.at})
 			}
-			ok := true
+			var want error
 			for _, r := range moved {
-				ok = ok && add(x, r, false)
+				want = errors.Join(want, add(x, r, false))
 			}
 			err := x.tx.Update(bg, tbl, locatorsOf(some), batchOf(batch), batchOf(rowsOf(some)))
-			if errors.Is(err, ErrConflict) { // it is told in the place of a duplicate
+			if errors.Is(err, ErrConflict) && !errors.Is(want, ErrConflict) { // it is told in the place of a duplicate
 				require.True(t, slices.ContainsFunc(some, func(f found) bool { return m.changed[m.id(f.row)] > x.at }), "%v", err)
 				finish(x, false)
 				break
 			}
-			wrote(x, ok, err)
+			wrote(x, want, err)
 		case op <= 6 && len(rows) > 0:
 			var sel []uint16
 			for i, f := range rows {
@@ -664,4 +673,36 @@ func checkShards(t require.TestingT, e *env, tbl *schema.Table, want int) {
 	}
 	require.EqualValues(t, want, rows)
 	require.Zero(t, reserved)
+}
+
+// A transaction cannot insert a key that its snapshot still has and that another transaction has
+// deleted since. TestModel found this history: the insert succeeded, and an index scan then
+// returned the new row twice, once through the old row's entry.
+func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
+	e := newEnv(t, nil)
+	for _, shape := range shapes {
+		tbl := e.table(func(tbl *schema.Table) {
+			shape.change(tbl)
+			tbl.Indexes = testIndexes()
+		})
+		if len(tbl.Key) == 0 {
+			continue
+		}
+		old := row{0, 1, "b", 1}
+		e.insert(tbl, old)
+		reader := e.begin(RepeatableRead)
+
+		deleter := e.begin(ReadCommitted)
+		rows := scan(t, deleter, Spec{Table: tbl})
+		require.NoError(t, deleter.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: 1}, batchOf([]row{old})))
+		require.NoError(t, deleter.Commit(bg))
+
+		before := reader.Savepoint()
+		require.ErrorIs(t, reader.Insert(bg, tbl, batchOf([]row{{0, 1, "", 2}})), ErrConflict, shape.name)
+		require.NoError(t, reader.RollbackTo(before))
+		require.NoError(t, reader.Statement(bg))
+		byHost := Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []IndexRange{{}}}
+		require.Equal(t, []row{old}, rowsOf(scan(t, reader, byHost)), shape.name)
+		require.NoError(t, reader.Commit(bg))
+	}
 }
