@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,10 @@ const emptyTimeout = time.Minute
 // more. It waits for the transactions of this node that write it. Scans of statements that
 // were planned before return ErrTableGone.
 func (db *DB) DropTable(ctx context.Context, id schema.TableID) error {
+	// The last line of defence against a caller that is wrong about the outcome of a commit.
+	if t := db.opts.Table(id); t != nil {
+		return fmt.Errorf("txn: refusing to drop storage %d, which holds the rows of table %s", id, t.Name)
+	}
 	return db.clear(ctx, id, func() {
 		db.codecs.Delete(id)
 		db.gone.note(id)

@@ -360,7 +360,7 @@ func TestDropBesideSealer(t *testing.T) {
 	err := e.db.Seal(asked{bg, func() {
 		if !dropped && written() {
 			dropped = true
-			require.NoError(t, e.db.DropTable(bg, tbl.ID))
+			require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.DropTable(bg, tbl.ID)))
 		}
 	}}, tbl.ID)
 	require.ErrorIs(t, err, ErrTableGone)

@@ -364,6 +364,7 @@ func TestTruncateDrop(t *testing.T) {
 	require.NoError(t, e.db.Recover(bg, func(schema.TableID) bool { return true }))
 	require.Empty(t, e.all(tbl))
 	e.insert(tbl, row{0, 4, "d", 4})
+	require.ErrorContains(t, e.db.DropTable(bg, tbl.ID), "refusing to drop", "the catalog names the storage")
 	require.Len(t, e.all(tbl), 1)
 
 	require.NoError(t, e.catalog.DropTable(bg, tbl.ID))

@@ -429,3 +429,44 @@ func TestIndexNames(t *testing.T) {
 	_, err = c.CreateTable(t.Context(), newTable("j"))
 	require.NoError(t, err)
 }
+
+// A commit that hits etcd's quota may have been stored. Commit finds out, and Rollback hands out the
+// new storage for removal only when the catalog certainly does not name it.
+func TestCommitAtQuota(t *testing.T) {
+	s := openStore(t, t.TempDir())
+	defer func() { require.NoError(t, s.Close()) }()
+	c := newCatalog(t, s)
+	for _, outcome := range []string{"stored", "refused", "unknown"} {
+		tx, table := c.Begin(), newTable(outcome)
+		table.ID = schema.TableID(schema.NewID)
+		_, err := tx.Apply(t.Context(), &schema.Change{At: c.View().DefinitionsRev(), Tables: []*schema.Table{&table}})
+		require.NoError(t, err)
+		drafts, err := tx.Open(t.Context())
+		require.NoError(t, err)
+		require.Len(t, drafts, 1)
+
+		calls := 0
+		c.txn = func(ctx context.Context, txn etcd.Txn) (etcd.TxnResult, error) {
+			if calls++; calls > 1 {
+				return etcd.TxnResult{}, etcd.ErrNoSpace
+			}
+			if outcome != "refused" {
+				_, err := s.Txn(ctx, txn)
+				require.NoError(t, err)
+			}
+			if outcome == "unknown" {
+				_, err := s.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(revisionKey, []byte("another manager"))}})
+				require.NoError(t, err)
+			}
+			return etcd.TxnResult{}, errors.Join(etcd.ErrUncertain, etcd.ErrNoSpace)
+		}
+		_, err = tx.Commit(t.Context(), Rows{})
+		require.ErrorIs(t, err, map[string]error{"refused": etcd.ErrNoSpace, "unknown": etcd.ErrUnavailable}[outcome], outcome)
+		gone, err := tx.Rollback(t.Context())
+		require.NoError(t, err)
+		v, err := c.mirror.WaitNewest(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, outcome != "refused", v.Stores(drafts[0]), outcome)
+		require.Equal(t, outcome == "refused", len(gone) == 1, outcome)
+	}
+}

@@ -22,6 +22,8 @@ type Tx struct {
 	// drafts are the new storages and sequences that are known to the store, with the
 	// descriptor by which a storage gets shards; nil for a sequence.
 	drafts map[schema.ObjectID]*schema.Table
+	// inDoubt is set when a Commit has failed although it may have stored the change.
+	inDoubt bool
 }
 
 // Point is the state of a Tx between two statements. It never changes.
@@ -212,13 +214,15 @@ func (t *Tx) Commit(ctx context.Context, rows Rows) (gone []schema.TableID, err 
 	}
 	ctx = c.halted
 	mark := []byte(rand.Text()) // tells this change from any other after an unknown outcome
-	for a := (attempt{}); ; {
+	var a attempt
+	for {
 		err = c.store.Retry(ctx, func(ctx context.Context) error { return t.commit(ctx, rows, mark, &a) })
 		if !a.uncertain || a.lost || !errors.Is(err, etcd.ErrUnavailable) {
 			break
 		}
 	}
 	if err != nil {
+		t.inDoubt = a.uncertain
 		return nil, fmt.Errorf("catalog: commit: %w", err)
 	}
 	for _, id := range t.change.Drop {
@@ -272,6 +276,7 @@ func (t *Tx) complete(since schema.Timestamp) *schema.Change {
 // attempt is what Commit remembers of what it has tried.
 type attempt struct {
 	uncertain bool  // a transaction may have taken place
+	delayed   bool  // a transaction was not answered, so it may still take place later
 	on        int64 // the revision of revisionKey that it needed
 	lost      bool  // nobody can tell any more
 }
@@ -284,7 +289,11 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 	}
 	if a.uncertain {
 		kv, _, _, err := c.store.Get(ctx, revisionKey)
-		if err != nil || bytes.Equal(kv.Value, mark) {
+		if err != nil {
+			return err
+		}
+		if bytes.Equal(kv.Value, mark) {
+			_, err = c.mirror.Wait(ctx, kv.ModRev)
 			return err
 		}
 		if kv.ModRev != a.on { // this change and then another one, or only that
@@ -295,6 +304,7 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 			a.lost = true
 			return fmt.Errorf("%w: another manager has changed the catalog", etcd.ErrUnavailable)
 		}
+		a.uncertain = a.delayed // otherwise it is now certain that nothing was stored
 	}
 	if err := t.onto(ctx, v); err != nil {
 		return err
@@ -324,6 +334,7 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 	switch {
 	case errors.Is(err, etcd.ErrUncertain):
 		a.uncertain, a.on = true, v.definitionsKeyRev
+		a.delayed = a.delayed || !errors.Is(err, etcd.ErrNoSpace)
 		return err
 	case err != nil && a.uncertain:
 		a.lost = true // the refusal does not speak for the attempts before
@@ -334,6 +345,8 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 	if !res.OK {
 		return etcd.ErrConflict
 	}
+	// The change is stored. If the wait fails, nobody may take that for a refusal.
+	a.uncertain, a.on = true, v.definitionsKeyRev
 	_, err = c.mirror.Wait(ctx, res.Rev)
 	return err
 }
@@ -397,8 +410,13 @@ func (t *Tx) NewIndexID(ctx context.Context) (schema.TableID, error) {
 }
 
 // Rollback gives up the change and returns the storages whose rows are to
-// be removed now. After a Commit that made the change it does nothing.
+// be removed now. After a Commit that made the change it does nothing. Nor does it after a
+// Commit whose outcome is unknown, because the drafts may be the storages and sequences of
+// committed tables; the next start removes those that are not.
 func (t *Tx) Rollback(ctx context.Context) (gone []schema.TableID, err error) {
+	if t.inDoubt {
+		return nil, nil
+	}
 	var ids []schema.ObjectID
 	for id, draft := range t.drafts {
 		if ids = append(ids, id); draft != nil {

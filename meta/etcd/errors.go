@@ -19,7 +19,8 @@ var (
 	// ErrNotManager is returned by a fenced Txn of a Store that has claimed
 	// nothing, or whose claim a newer manager has replaced.
 	ErrNotManager = errors.New("etcd: this node is not the manager")
-	// ErrNoSpace is returned by Txn while the store is full; reads go on.
+	// ErrNoSpace is returned by Txn while the store is full; reads and deletes go on. Unless
+	// the error is ErrUncertain too, nothing was written.
 	ErrNoSpace = errors.New("etcd: metadata store is full")
 	// ErrTooLarge is returned by Txn for more bytes or operations than one
 	// transaction may have.

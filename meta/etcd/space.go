@@ -10,24 +10,32 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// reclaimTimeout bounds the writing anew of a full store.
-const reclaimTimeout = time.Minute
+const (
+	// reclaimTimeout bounds the compaction and defragmentation of a full store.
+	reclaimTimeout = time.Minute
+	// fileCheckInterval is how often a member compares the size of its file with the quota.
+	fileCheckInterval = 250 * time.Millisecond
+)
 
-// reclaim makes room in a store that has reached its quota: it is full of old revisions, of
-// which the automatic compaction keeps ten minutes, and of pages that are free and count all
-// the same. etcd would refuse all writes from then on, also after a start.
-func (s *Store) reclaim(ctx context.Context) error {
+// reclaim makes room for a write of so many bytes in a store that has reached its quota. Such a
+// store is usually full of old revisions, of which the automatic compaction keeps ten minutes, and
+// of free pages, which count against the quota too. Without reclaim, etcd would refuse all writes
+// from then on, even after a restart.
+//
+// The compaction reaches all members, but a defragmentation is local. The other members do theirs
+// in watchFileSize; until then they raise the alarm again, and the writer retries.
+func (s *Store) reclaim(ctx context.Context, bytes int64) error {
 	s.reclaiming.Lock()
 	defer s.reclaiming.Unlock()
+	if !s.full.Load() {
+		return nil // another caller has made room meanwhile
+	}
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
+	defer context.AfterFunc(s.closing, cancel)()
 	now := s.now.Load()
 	client := now.client
-	alarms, err := client.AlarmList(ctx)
-	if err != nil || len(alarms.Alarms) == 0 {
-		return err // somebody else has made room meanwhile
-	}
-	s.opts.Logger.Warn("the metadata store is full: old revisions are removed")
+	s.opts.Logger.Warn("the metadata store is full: removing old revisions")
 	head, err := client.Get(ctx, managerKey)
 	if err != nil {
 		return err
@@ -35,14 +43,49 @@ func (s *Store) reclaim(ctx context.Context) error {
 	if _, err := client.Compact(ctx, head.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !isCompacted(err) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	file := now.server.Server.Backend()
 	if err := now.server.Server.Defragment(); err != nil {
 		return fmt.Errorf("defragment: %w", err)
 	}
-	if file.Size() > s.opts.quota*9/10 {
-		return errors.New("what is in use takes all")
+	size := now.server.Server.Backend().Size()
+	if size+bytes > s.nearlyFull() {
+		return errors.New("the keys in use fill it")
 	}
-	_, err = client.AlarmDisarm(ctx, &clientv3.AlarmMember{})
-	s.opts.Logger.Info("the metadata store has room again", slog.Int64("bytes", file.Size()))
-	return err
+	if _, err := client.AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
+		return fmt.Errorf("disarm the alarm: %w", err)
+	}
+	s.full.Store(false)
+	s.opts.Logger.Info("the metadata store has room again", slog.Int64("bytes", size))
+	return nil
+}
+
+// nearlyFull returns the file size from which a store counts as full.
+func (s *Store) nearlyFull() int64 { return s.opts.quota / 10 * 9 }
+
+// watchFileSize defragments this member's file when it is nearly full and a compaction has freed
+// pages in it. Each member checks the quota against its own file, so a single member with a large
+// file stops the writes of all.
+func (s *Store) watchFileSize() {
+	for s.sleep(s.closing, fileCheckInterval) == nil {
+		if err := s.defragmentIfFull(); err != nil {
+			s.opts.Logger.Warn("failed to defragment the metadata store", slog.Any("error", err))
+			_ = s.sleep(s.closing, reclaimTimeout) // the loop notices the end of the store
+		}
+	}
+}
+
+func (s *Store) defragmentIfFull() error {
+	// Share and Close stop the server while they hold this lock. Close waits for this goroutine, too.
+	if !s.sharing.TryLock() {
+		return nil
+	}
+	defer s.sharing.Unlock()
+	now := s.now.Load()
+	if now.retired.Load() {
+		return nil
+	}
+	file := now.server.Server.Backend()
+	if size := file.Size(); size <= s.nearlyFull() || size-file.SizeInUse() < s.opts.quota/20 {
+		return nil
+	}
+	return now.server.Server.Defragment()
 }

@@ -1,8 +1,12 @@
 package etcd
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -14,8 +18,10 @@ func TestQuota(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	put := func(key string) error {
-		_, err := s.Txn(t.Context(), Txn{Then: []Op{Put(key, make([]byte, 1<<20))}})
-		return err
+		return s.Retry(t.Context(), func(ctx context.Context) error {
+			_, err := s.Txn(ctx, Txn{Then: []Op{Put(key, make([]byte, 1<<20))}})
+			return err
+		})
 	}
 	for range 40 {
 		require.NoError(t, put("/k/same"))
@@ -25,8 +31,59 @@ func TestQuota(t *testing.T) {
 		err = put(fmt.Sprintf("/k/%d", keys))
 	}
 	require.ErrorIs(t, err, ErrNoSpace)
+	require.NotErrorIs(t, err, ErrUncertain, "a store that stays full refuses for certain")
 	require.Greater(t, keys, 5)
 	_, err = s.Txn(t.Context(), Txn{Then: []Op{DeletePrefix("/k/")}})
 	require.NoError(t, err)
 	require.NoError(t, put("/k/same"))
+}
+
+// etcd applies a transaction that passes the quota check on arrival and fails it at apply time, and
+// still answers "no space". Concurrent writers get there. None may be told that nothing was written
+// when its key is in the store.
+func TestQuotaOutcome(t *testing.T) {
+	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: time.Minute})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	var writers sync.WaitGroup
+	for w := range 16 {
+		writers.Go(func() {
+			for i := range 30 {
+				key := fmt.Sprintf("/k/%d/%d", w, i)
+				// Deletes make etcd commit its file at once, so that the size moves between the checks.
+				ops := []Op{Put(key, nil), Put("/ballast", make([]byte, 128<<10)), Delete(fmt.Sprintf("/k/%d/%d", w, i-1))}
+				res, err := s.Txn(t.Context(), Txn{If: []Cond{{Key: key}}, Then: ops})
+				if errors.Is(err, ErrUncertain) {
+					continue
+				}
+				_, stored, _, getErr := s.Get(t.Context(), key)
+				if getErr != nil || stored != res.OK {
+					t.Errorf("%s: Txn returned %+v, %v; stored: %v, %v", key, res, err, stored, getErr)
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
+
+// Members that do not write shrink their files too. Otherwise they would raise the alarm again
+// with every write.
+func TestQuotaOfAllMembers(t *testing.T) {
+	const quota = 4 << 20
+	ca := makeCA(t)
+	a, b := newMember(t, "a", ca), newMember(t, "b", ca)
+	a.opts.quota, b.opts.quota = quota, quota
+	a.opts.RetryFor = time.Minute
+	a.start(nil)
+	members, err := a.Add(t.Context(), "b", b.peer.Address)
+	require.NoError(t, err)
+	b.start(members)
+	for range 24 {
+		require.NoError(t, a.Retry(t.Context(), func(ctx context.Context) error {
+			_, err := a.Txn(ctx, Txn{Then: []Op{Put("/k", make([]byte, quota/16))}})
+			return err
+		}))
+		time.Sleep(10 * time.Millisecond) // etcd measures its file when it commits, ten times a second
+	}
+	require.Eventually(t, func() bool { return b.now.Load().server.Server.Backend().Size() < quota }, 20*time.Second, 10*time.Millisecond)
 }

@@ -13,6 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 )
 
 // Options says how to open a Store. Dir is required.
@@ -82,6 +84,8 @@ type Store struct {
 	now  atomic.Pointer[running] // replaced by Share
 	// reclaiming is held while room is made.
 	reclaiming sync.Mutex
+	// full is set from a transaction that hit the quota until room has been made.
+	full atomic.Bool
 	// sharing is held by Share, and guards opts.Peer.
 	sharing sync.Mutex
 
@@ -131,6 +135,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	s.now.Store(r)
 	s.closing, s.beginEnd = context.WithCancel(context.Background())
 	s.wg.Go(func() { s.watchdog(r) })
+	s.wg.Go(s.watchFileSize)
 	if o.Peer != nil {
 		if err := s.announce(ctx); err != nil {
 			return nil, errors.Join(err, s.Close())
@@ -138,6 +143,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	}
 	return s, nil
 }
+
+// HasStore reports whether dir holds a store. Open creates an empty one where there is none.
+func HasStore(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
 // start starts the server and waits until it answers.
 func start(ctx context.Context, o *Options) (*running, error) {

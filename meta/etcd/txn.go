@@ -3,6 +3,7 @@ package etcd
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -77,6 +78,9 @@ type TxnResult struct {
 // Txn runs t. Besides the result of the comparison it returns ErrUncertain (see
 // R2; run it inside Retry), ErrNotManager, ErrNoSpace, ErrTooLarge or ErrClosed.
 //
+// ErrNoSpace alone means that nothing was written. The transaction that hits the quota returns
+// ErrNoSpace together with ErrUncertain: etcd may have applied it, but will not apply it later.
+//
 // Once sent, a transaction is waited for even if ctx ends, for at most
 // RequestTimeout: a cancelled statement still learns whether it took place.
 func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
@@ -97,17 +101,20 @@ func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 		return TxnResult{}, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	send := func() (*clientv3.TxnResponse, error) {
-		rctx, cancel := s.request(ctx)
-		defer cancel()
-		return s.now.Load().client.Txn(rctx).If(cmps...).Then(ops...).Else(clientv3.OpGet(managerKey)).Commit()
-	}
-	resp, err := send()
-	if classify(ctx, err) == ErrNoSpace { // nothing was done
-		if full := s.reclaim(ctx); full != nil {
-			return TxnResult{}, fmt.Errorf("%w: %w", ErrNoSpace, full)
+	if size := t.putBytes(); size > 0 && s.full.Load() {
+		if err := s.reclaim(ctx, size); err != nil {
+			return TxnResult{}, fmt.Errorf("%w: %w", ErrNoSpace, err)
 		}
-		resp, err = send()
+	}
+	rctx, cancel := s.request(ctx)
+	defer cancel()
+	resp, err := s.now.Load().client.Txn(rctx).If(cmps...).Then(ops...).Else(clientv3.OpGet(managerKey)).Commit()
+	if errors.Is(classify(ctx, err), ErrNoSpace) {
+		// etcd checks its quota before it proposes a transaction and again when it applies it. The
+		// second check applies the transaction all the same, and both return the same error. So the
+		// caller has to read again, and its next attempt makes room first.
+		s.full.Store(true)
+		return TxnResult{}, fmt.Errorf("%w: %w", ErrUncertain, ErrNoSpace)
 	}
 	if err != nil {
 		if s.closing.Err() != nil {
@@ -123,6 +130,16 @@ func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 		}
 	}
 	return TxnResult{OK: resp.Succeeded, Rev: resp.Header.Revision}, nil
+}
+
+// putBytes returns the size of the puts of t. A transaction without any never hits the quota.
+func (t *Txn) putBytes() (size int64) {
+	for _, o := range t.Then {
+		if o.kind == opPut {
+			size += int64(o.Size())
+		}
+	}
+	return size
 }
 
 // build translates t and checks its size.

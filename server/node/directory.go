@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/etcd"
 )
 
 // The data directory:
@@ -155,6 +156,29 @@ func (d *directory) checkWhole() error {
 	for _, name := range []string{"raft", "data"} {
 		if _, err := os.Stat(d.sub(name)); errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("data directory %s has lost its folder %s; in a cluster, --join with --replace and a new directory takes the node's place", d.path, name)
+		}
+	}
+	return nil
+}
+
+// checkMetadata refuses a directory that has logs or rows but has lost its metadata. etcd would
+// start empty, and new tables would get the ids, and so the rows, of the old ones. The stores exist
+// before the metadata does, so empty ones only mean that the first start was interrupted.
+func (d *directory) checkMetadata(stores ...*store.Store) error {
+	if etcd.HasStore(d.sub("etcd")) {
+		return nil
+	}
+	for _, s := range stores {
+		it, err := s.NewIter(nil)
+		if err != nil {
+			return err
+		}
+		used := it.First()
+		if err := it.Close(); err != nil {
+			return err
+		}
+		if used {
+			return fmt.Errorf("data directory %s has lost its folder etcd: restore the directory from a backup; in a cluster, --join with --replace and a new directory takes the node's place", d.path)
 		}
 	}
 	return nil

@@ -197,6 +197,9 @@ func (n *Node) start(ctx context.Context) error {
 	n.health.setStores(raft, n.data)
 	n.onClose(func(context.Context) error { n.health.setStores(); return nil })
 
+	if err := dir.checkMetadata(raft, n.data); err != nil {
+		return err
+	}
 	options := etcd.Options{
 		Dir: dir.sub("etcd"), NodeName: nodeName(n.self.Node),
 		Logger: n.log.With("component", "etcd"), NoSync: c.Memory, OnFatal: n.opts.OnFatal,

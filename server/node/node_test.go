@@ -94,6 +94,15 @@ func TestRestart(t *testing.T) {
 	require.Equal(t, 2, rows)
 	require.NoError(t, conn.Close(t.Context()))
 	require.NoError(t, n.Close(t.Context()))
+
+	// Without its metadata the node refuses to start, whether the folder is missing or empty.
+	meta := filepath.Join(c.Data, "etcd")
+	require.NoError(t, os.RemoveAll(meta))
+	for range 2 {
+		_, err = Start(t.Context(), Options{Config: c})
+		require.ErrorContains(t, err, "has lost its folder etcd")
+		require.NoError(t, os.MkdirAll(meta, 0o700))
+	}
 }
 
 // ends returns what SQL says of the ends of a connection: address and port of the client, the same
