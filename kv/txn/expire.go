@@ -96,7 +96,7 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 // expired returns the shards of a table whose slices end before its retention. An integer
 // time column counts from 1970.
 func (db *DB) expired(t *schema.Table, now time.Time) []schema.ShardID {
-	if t == nil || t.Retention == 0 {
+	if t == nil || t.Retention == 0 || t.RetentionSuspended() {
 		return nil
 	}
 	before := now.UnixMicro() - t.Retention

@@ -94,13 +94,25 @@ func (v *View) AppendShards(dst []schema.Shard, table schema.TableID, lo, hi int
 	return dst
 }
 
-// Slices returns the shards of a table whose slices lie in [from, before), in µs as its
-// time column counts them, but for those that can never go alone: of the infinities, and of
-// the instant 0, which has also the entries of rows without a time.
+// Slices returns the shards of a table whose slices lie in [from, before), in µs as its time column
+// counts them. It leaves out the rows at -infinity and those without a time.
+//
+// The uniqueness shards (ShardID.Index) of the slice of instant 0 also hold the keys that have no
+// time. They are left out if a unique index lacks the time column; such a table cannot drop slices.
+// If they may hold the keys of rows whose time is NULL, the whole slice is left out, because its
+// rows must not be dropped without their keys.
 func (v *View) Slices(t *schema.Table, from, before int64) (ids []schema.ShardID) {
-	zero := t.SliceStart(0)
-	for _, s := range v.AllShards(t.Storage()) {
-		if s.ID.Partition != schema.NullPartition && s.ID.Start != math.MinInt64 && s.ID.Start != zero && s.End != 0 && s.ID.Start >= from && s.End <= before {
+	if !t.Sliced() {
+		return nil
+	}
+	all, zero, timeless := v.AllShards(t.Storage()), t.SliceStart(0), t.TimelessIndex() != ""
+	shared := func(s schema.Shard) bool { return s.ID.Start == zero && s.ID.Index() }
+	keepZero := !timeless && len(v.Slice(t.Storage(), 0, schema.NullPartition)) > 0 && slices.ContainsFunc(all, shared)
+	for _, s := range all {
+		switch {
+		case s.ID.Partition == schema.NullPartition || s.ID.Start == math.MinInt64:
+		case timeless && shared(s), keepZero && s.ID.Start == zero:
+		case s.ID.Start >= from && s.End <= before:
 			ids = append(ids, s.ID)
 		}
 	}

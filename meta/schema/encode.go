@@ -49,6 +49,9 @@ const (
 	tableSortBy      = 53 // packed varints: ordinals, instead of tableOrderBy
 	tableForeignKey  = 54 // message, repeated; foreignkey.go says of what
 	tableReferrers   = 55 // packed varints
+	// The first release stored an unknown unit as microseconds. So microseconds count as named
+	// only with this field.
+	tableMicrosNamed = 56 // varint, 1
 
 	columnID      = 1 // varint
 	columnName    = 2 // string
@@ -125,7 +128,8 @@ func AppendTable(dst []byte, t *Table) []byte {
 		for i := range t.ForeignKeys {
 			b = appendMessage(b, tableForeignKey, appendForeignKey(nil, &t.ForeignKeys[i]))
 		}
-		return appendOrdinals(b, tableReferrers, t.Referrers)
+		b = appendOrdinals(b, tableReferrers, t.Referrers)
+		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
 	})
 }
 
@@ -170,6 +174,7 @@ func DecodeTable(src []byte) (*Table, error) {
 		return nil, fmt.Errorf("table: %w", err)
 	}
 	t := &Table{Time: -1}
+	microsNamed := false
 	err = eachField(body, func(num protowire.Number, f field) error {
 		switch num {
 		case tableID:
@@ -253,12 +258,15 @@ func DecodeTable(src []byte) (*Table, error) {
 			return err
 		case tableReferrers:
 			return setIDs(&t.Referrers, f)
+		case tableMicrosNamed:
+			microsNamed = f.num != 0
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("table: %w", err)
 	}
+	t.UnitUnknown = t.TimeUnit == 1 && !microsNamed
 	if err := t.Validate(); err != nil {
 		return nil, fmt.Errorf("table: %w: %w", ErrCorrupt, err)
 	}

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"strings"
@@ -190,6 +191,7 @@ func drawTable(t *rapid.T) *Table {
 		tbl.Time, tbl.Width = ordinal.Draw(t, "time"), max(tbl.Width, 1)
 		tbl.Columns[tbl.Time].Type = types.Of(types.Int4)
 		tbl.TimeUnit = rapid.SampledFrom([]int64{1, 1000, 1e6, -1000}).Draw(t, "unit")
+		tbl.UnitUnknown = tbl.TimeUnit == 1 && rapid.Bool().Draw(t, "unit unknown")
 	}
 	return tbl
 }
@@ -252,4 +254,24 @@ func FuzzDecodeTable(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, got, again)
 	})
+}
+
+// A record of the first release cannot tell named microseconds from an unknown unit, so it counts as
+// unknown and its retention is suspended.
+func TestUnitOfOldRecord(t *testing.T) {
+	named := &Table{
+		ID: 1, Namespace: "public", Name: "t", Columns: []Column{{ID: 1, Name: "at", Type: types.Of(types.Int8)}},
+		TimeUnit: 1, Width: 86400, Partitions: 1, Retention: 2592000,
+	}
+	record := AppendTable(nil, named)
+	decoded, err := DecodeTable(record)
+	require.NoError(t, err)
+	require.False(t, decoded.RetentionSuspended())
+
+	_, body, err := OpenRecord(record, tableVersion)
+	require.NoError(t, err)
+	body = bytes.TrimSuffix(body, appendBool(nil, tableMicrosNamed, true))
+	decoded, err = DecodeTable(AppendRecord(nil, tableVersion, func(b []byte) []byte { return append(b, body...) }))
+	require.NoError(t, err)
+	require.True(t, decoded.RetentionSuspended())
 }

@@ -119,6 +119,9 @@ type Table struct {
 	// TimeUnit converts an integer time column: µs per unit, or for "ns" -1000
 	// (units per µs). 0 when the column has a date or timestamp type.
 	TimeUnit int64
+	// UnitUnknown says that nobody has named the unit of an integer time column. TimeUnit is 1
+	// then, which is good for slicing but says nothing about the age of a row.
+	UnitUnknown bool
 	// Origin is the instant of creation, and Width the length of a slice, both
 	// in µs (Origin since 2000-01-01 UTC).
 	Origin, Width int64

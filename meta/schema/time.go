@@ -22,3 +22,7 @@ func (t *Table) IntegerTime(v int64) int64 {
 	}
 	return v * t.TimeUnit
 }
+
+// RetentionSuspended reports whether the table has a retention that must not be applied, because the
+// unit of its time column is unknown. Epoch seconds read as microseconds would all be from 1970.
+func (t *Table) RetentionSuspended() bool { return t.Retention != 0 && t.UnitUnknown }

@@ -49,7 +49,11 @@ func (b *binder) alterColumnType(c *change, t *schema.Table, i int, a *ast.Alter
 	}
 	if t.Time == i {
 		var unit int64
-		err = b.layOut(c.rows, func() { col.Type, t.TimeUnit = def.Type, unit }, func() (err error) {
+		err = b.layOut(c.rows, func() {
+			// The unit is unknown if the column had none before, or an unknown one.
+			t.UnitUnknown = unit != 0 && (t.TimeUnit == 0 || t.UnitUnknown)
+			col.Type, t.TimeUnit = def.Type, unit
+		}, func() (err error) {
 			unit, err = retimed(t, def.Type, a.Pos)
 			return err
 		})
@@ -108,7 +112,7 @@ func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
 		if t.TimeUnit == 0 && t.Retention != 0 { // with a wrong guess all rows would expire
 			return 0, sqlerr.NotSupported("type %s of the time column \"%s\" of a table with a retention", to, t.Columns[t.Time].Name).At(pos)
 		}
-		return cmp.Or(t.TimeUnit, 1), nil // µs, as create_hypertable has it
+		return cmp.Or(t.TimeUnit, 1), nil // 1 stands in for an unknown unit
 	}
 	return 0, sqlerr.NotSupported("type %s of the time column \"%s\"", to, t.Columns[t.Time].Name).At(pos)
 }

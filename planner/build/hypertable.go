@@ -133,10 +133,13 @@ func (b *binder) hypertable(f *tableCall) (*Statement, error) {
 	if i := c.Column(*o.timeColumn); i < 0 {
 		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" does not exist", *o.timeColumn)
 	} else if id := c.Columns[i].Type.ID; id >= types.Int2 && id <= types.Int8 && o.timeUnit == "" {
-		// TimescaleDB leaves the unit of an integer column open; slices need one.
-		o.timeUnit = "us"
+		// TimescaleDB leaves the unit of an integer column open.
+		o.timeUnit = unknownUnit
 	}
 	if err := b.applyOptions(&c, &o); err != nil {
+		return nil, err
+	}
+	if err := checkRetentionUnit(&c); err != nil {
 		return nil, err
 	}
 	c.SettleIndexes()

@@ -1,10 +1,14 @@
 package build
 
 import (
+	"cmp"
+
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -57,7 +61,7 @@ func (b *binder) retentionPolicy(f *tableCall) (*Statement, error) {
 	case add:
 		n := c.table(t)
 		if err = b.retention(n, after); err == nil {
-			err = canExpire(n)
+			err = cmp.Or(canExpire(n), checkRetentionUnit(n))
 		}
 	case t.Retention == 0 && !lenient:
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "retention policy not found for hypertable \"%s\"", t.Name)
@@ -71,4 +75,28 @@ func (b *binder) retentionPolicy(f *tableCall) (*Statement, error) {
 	}
 	f.answer(c, st, answer)
 	return st, err
+}
+
+// checkRetentionUnit refuses a retention on an integer time column whose unit nobody has named.
+// With a wrong guess, fresh rows would look decades old.
+func checkRetentionUnit(t *schema.Table) error {
+	if !t.RetentionSuspended() {
+		return nil
+	}
+	return sqlerr.New(sqlerr.InvalidParameterValue, "retention requires the unit of integer time column \"%s\"", t.Columns[t.Time].Name).
+		WithHint("%s", nameUnitHint(t))
+}
+
+// SuspendedRetention returns the warning for a table whose retention is not applied; see
+// schema.Table.RetentionSuspended.
+func SuspendedRetention(t *schema.Table) *sqlerr.Error {
+	w := sqlerr.New(sqlerr.Warning, "retention of \"%s\" is not applied: the unit of time column \"%s\" is unknown", t.Name, t.Columns[t.Time].Name).
+		WithHint("%s", nameUnitHint(t))
+	w.Severity = "WARNING"
+	return w
+}
+
+func nameUnitHint(t *schema.Table) string {
+	return "Name the unit ('s', 'ms', 'us' or 'ns') together with the retention, for example: ALTER TABLE " +
+		format.Ident(t.Namespace) + "." + format.Ident(t.Name) + " SET (time_unit = 's', retention = '30 days')."
 }

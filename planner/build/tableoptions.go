@@ -25,6 +25,9 @@ const (
 	maxReplicas            = 7
 )
 
+// unknownUnit is the time_unit of an integer time column whose unit nobody has named.
+const unknownUnit = "unknown"
+
 // knownOptions are listed when an option is not one of them.
 const knownOptions = "time_column, time_unit, slice, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl"
 
@@ -104,7 +107,13 @@ func (b *binder) tableOptions(st *Statement, t *schema.Table, list []ast.Option)
 	if timescale && !hypertable {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "timescaledb options require tsdb.hypertable")
 	}
-	return b.applyOptions(t, &o)
+	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	if t.RetentionSuspended() { // a dump of such a table must restore
+		st.Notices = append(st.Notices, SuspendedRetention(t))
+	}
+	return nil
 }
 
 // tunesHeap reports whether an option tunes PostgreSQL's storage or its vacuum, and
@@ -187,7 +196,7 @@ func (o *options) set(name string, v *option) error {
 		o.timeColumn = &s
 	case "time_unit":
 		o.timeUnit = strings.ToLower(v.text)
-		if !slices.Contains([]string{"s", "ms", "us", "ns"}, o.timeUnit) {
+		if !slices.Contains([]string{"s", "ms", "us", "ns", unknownUnit}, o.timeUnit) {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"time_unit\": %s", v.text).
 				WithDetail("Valid values are \"s\", \"ms\", \"us\" and \"ns\".").At(v.pos)
 		}
@@ -338,7 +347,9 @@ func layoutOptions(t *schema.Table) []string {
 		add("time_column", "")
 	} else {
 		add("time_column", format.Ident(t.Columns[t.Time].Name))
-		if t.TimeUnit != 0 {
+		if t.UnitUnknown {
+			add("time_unit", unknownUnit)
+		} else if t.TimeUnit != 0 {
 			add("time_unit", map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}[t.TimeUnit])
 		}
 		add("slice", intervalText(t.Width))
@@ -363,27 +374,39 @@ func intervalText(µs int64) string {
 // setOptions binds ALTER TABLE SET (…) and RESET (…).
 func (b *binder) setOptions(st *Statement, r *alterRows, list []ast.Option, reset bool) error {
 	t := r.table
-	var layout []ast.Option
+	was := t.Clone()
+	var layout, others []ast.Option
 	for _, w := range list {
 		if tunesHeap(w.Name) {
 			st.notice("storage parameter \"%s\" has no effect", w.Name)
 			continue
 		}
-		set := b.retention
 		switch w.Name {
 		case "retention":
-			t.Retention = 0
+			t.Retention, others = 0, append(others, w)
 		case "gc_ttl":
-			set, t.History = b.history, 0
-		case "slice", "max_rows", "partitions", "partition_by", "order_by":
+			t.History, others = 0, append(others, w)
+		case "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by":
 			layout = append(layout, w)
-			continue
 		default:
 			return sqlerr.NotSupported("option \"%s\" of a table that exists", w.Name).At(w.Pos)
 		}
-		if reset {
-			continue
+	}
+	// The layout comes first, because a retention that is given as a number counts the new unit.
+	if len(layout) > 0 {
+		if err := b.setLayout(r, layout, reset); err != nil {
+			return err
 		}
+	}
+	if t.Retention != 0 && was.UnitUnknown && t.TimeUnit != was.TimeUnit {
+		// The stored retention may be a count of the column's units or a real interval.
+		return sqlerr.New(sqlerr.InvalidParameterValue, "the retention of \"%s\" was set while its time unit was unknown", t.Name).
+			WithHint("%s", nameUnitHint(t))
+	}
+	if reset {
+		return nil
+	}
+	for _, w := range others {
 		v, err := optionValue(w)
 		if err == nil && v == nil {
 			err = sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", w.Name)
@@ -391,14 +414,19 @@ func (b *binder) setOptions(st *Statement, r *alterRows, list []ast.Option, rese
 		if err != nil {
 			return err
 		}
-		if err := set(t, v); err != nil {
+		if w.Name == "gc_ttl" {
+			err = b.history(t, v)
+		} else if err = b.retention(t, v); err == nil {
+			err = checkRetentionUnit(t)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	if len(layout) == 0 {
-		return nil
+	if !was.UnitUnknown {
+		return checkRetentionUnit(t)
 	}
-	return b.setLayout(r, layout, reset)
+	return nil
 }
 
 // setLayout lays the table out as CREATE TABLE does with the options that it has and those
@@ -428,6 +456,11 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 		if err != nil {
 			return err
 		}
+	}
+	sliceGiven := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "slice" })
+	if was.UnitUnknown && !sliceGiven && was.Width != defaultWidth && o.timeUnit != unknownUnit && o.timeUnit != "us" {
+		// The width was given as a count of the column's units, and a slice keeps that count.
+		o.slice = &option{text: strconv.FormatInt(was.Width, 10), num: true}
 	}
 	t.MaxRows = 0
 	if err := b.applyOptions(t, &o); err != nil {
@@ -510,7 +543,7 @@ func timeColumn(t *schema.Table, o *options) error {
 			}
 		}
 	}
-	t.TimeUnit = 0
+	t.TimeUnit, t.UnitUnknown = 0, false
 	if t.Time < 0 {
 		if o.timeUnit != "" {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "option \"time_unit\" requires an integer time column")
@@ -524,7 +557,8 @@ func timeColumn(t *schema.Table, o *options) error {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "integer time column \"%s\" requires option \"time_unit\"", c.Name).
 				WithHint("Use time_unit = 's', 'ms', 'us' or 'ns'.")
 		}
-		t.TimeUnit = map[string]int64{"s": 1000000, "ms": 1000, "us": 1, "ns": -1000}[o.timeUnit]
+		t.TimeUnit = map[string]int64{"s": 1000000, "ms": 1000, "us": 1, "ns": -1000, unknownUnit: 1}[o.timeUnit]
+		t.UnitUnknown = o.timeUnit == unknownUnit
 	case types.Date, types.Timestamp, types.Timestamptz:
 		if o.timeUnit != "" {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "option \"time_unit\" requires an integer time column").
@@ -549,6 +583,8 @@ func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error
 			return 0, bad("A positive number of units of the time column is expected.")
 		}
 		switch {
+		case t.TimeUnit > 0 && n > math.MaxInt64/t.TimeUnit:
+			return 0, bad("The interval is too long.")
 		case t.TimeUnit > 0:
 			n *= t.TimeUnit
 		case t.TimeUnit < 0:

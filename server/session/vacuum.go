@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -54,6 +55,10 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 	}
 	for _, t := range expire {
 		if t == nil || t.Retention == 0 || !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner) {
+			continue
+		}
+		if t.RetentionSuspended() {
+			s.notice(build.SuspendedRetention(t))
 			continue
 		}
 		_, err := s.engine.DB.Expire(ctx, t.ID, s.engine.Catalog.Table, time.Now())
