@@ -33,6 +33,12 @@ const (
 	redialMax = time.Second
 	// dialTimeout bounds an attempt to connect.
 	dialTimeout = 2 * time.Second
+	// streamsMax bounds the gRPC streams of a connection. Every session may have several calls
+	// waiting for locks, and the calls that release those locks must not queue behind them.
+	streamsMax = 1 << 16
+	// streamWindow and connectionWindow bound the bytes in flight. They are fixed because gRPC's
+	// estimation of the window adds a ping to every small message.
+	streamWindow, connectionWindow = 2 << 20, 32 << 20
 )
 
 // PeersOptions configures Peers. Cluster, Self, Address and NodeOf are required.
@@ -62,6 +68,8 @@ type Peers struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	calls, streams traffic
+
 	mu     sync.Mutex
 	closed bool
 	nodes  map[schema.NodeID]*remote // those that were ever asked for
@@ -71,10 +79,11 @@ var _ replica.Transport = (*Peers)(nil)
 
 // remote is another node.
 type remote struct {
-	p           *Peers
-	id          schema.NodeID
-	conn        *grpc.ClientConn
-	urgent, log *lane
+	p              *Peers
+	id             schema.NodeID
+	conn           *grpc.ClientConn
+	urgent, log    *lane
+	calls, streams pool
 }
 
 // ErrClosed is returned after Close.
@@ -105,11 +114,29 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 	case id == p.opts.Self:
 		return nil, fmt.Errorf("rpc: node %d is this one", id)
 	}
+	r := &remote{p: p, id: id}
+	r.calls.remote, r.calls.traffic = r, &p.calls
+	r.streams.remote, r.streams.traffic = r, &p.streams
+	for _, conn := range []**grpc.ClientConn{&r.conn, &r.calls.conn, &r.streams.conn} {
+		var err error
+		if *conn, err = p.newConn(id); err != nil {
+			return nil, err
+		}
+	}
+	r.urgent, r.log = newLane(r, methodUrgent), newLane(r, methodLog)
+	p.wg.Go(r.urgent.run)
+	p.wg.Go(r.log.run)
+	p.nodes[id] = r
+	return r, nil
+}
+
+// newConn returns a connection to a node, which is established when it is first used.
+func (p *Peers) newConn(id schema.NodeID) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
 	if p.opts.TLS != nil {
 		creds = credentials.NewTLS(p.opts.TLS)
 	}
-	conn, err := grpc.NewClient(fmt.Sprintf("passthrough:///node-%d", id),
+	return grpc.NewClient(fmt.Sprintf("passthrough:///node-%d", id),
 		grpc.WithTransportCredentials(creds),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return p.dial(ctx, id) }),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())),
@@ -120,16 +147,9 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
 		grpc.WithIdleTimeout(0),
+		grpc.WithStaticStreamWindowSize(streamWindow),
+		grpc.WithStaticConnWindowSize(connectionWindow),
 	)
-	if err != nil {
-		return nil, err
-	}
-	r := &remote{p: p, id: id, conn: conn}
-	r.urgent, r.log = newLane(r, methodUrgent), newLane(r, methodLog)
-	p.wg.Go(r.urgent.run)
-	p.wg.Go(r.log.run)
-	p.nodes[id] = r
-	return r, nil
 }
 
 func (p *Peers) dial(ctx context.Context, id schema.NodeID) (net.Conn, error) {
@@ -255,10 +275,14 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// greeting returns the metadata with which every stream to the node begins.
+func (r *remote) greeting() []string {
+	return []string{keyCluster, r.p.opts.Cluster, keyTo, node(r.id)}
+}
+
 // open begins a stream and returns when the node has agreed.
 func (r *remote) open(ctx context.Context, method string, wait grpc.CallOption) (grpc.ClientStream, error) {
-	o := &r.p.opts
-	ctx = metadata.AppendToOutgoingContext(ctx, keyCluster, o.Cluster, keyTo, node(r.id))
+	ctx = metadata.AppendToOutgoingContext(ctx, r.greeting()...)
 	st, err := r.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+raftService.ServiceName+"/"+method, wait)
 	if err != nil {
 		return nil, err
@@ -284,7 +308,7 @@ func (p *Peers) Close() error {
 	p.wg.Wait()
 	var err error
 	for _, r := range p.nodes {
-		err = errors.Join(err, r.conn.Close())
+		err = errors.Join(err, r.conn.Close(), r.calls.conn.Close(), r.streams.conn.Close())
 	}
 	return err
 }

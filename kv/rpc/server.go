@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -30,6 +33,8 @@ import (
 type ServerOptions struct {
 	// Register adds services of other packages. Default: none.
 	Register func(grpc.ServiceRegistrar)
+	// Mux has the handlers of calls from other nodes. Default: none.
+	Mux *wire.Mux
 }
 
 // Server answers other nodes.
@@ -37,6 +42,8 @@ type Server struct {
 	grpc   *grpc.Server
 	health *health.Server
 	served chan error
+	mux    *wire.Mux
+	calls  sync.WaitGroup           // goroutines of serveCalls
 	raft   atomic.Pointer[attached] // nil before Attach
 }
 
@@ -48,12 +55,14 @@ type attached struct {
 
 // Serve answers on l, which it closes, until Close. It says NOT_SERVING until Ready.
 func Serve(l net.Listener, o ServerOptions) *Server {
-	s := &Server{health: health.NewServer(), served: make(chan error, 1)}
+	s := &Server{health: health.NewServer(), served: make(chan error, 1), mux: cmp.Or(o.Mux, new(wire.Mux))}
 	s.grpc = grpc.NewServer(
 		grpc.Creds(handshake{insecure.NewCredentials()}),
 		grpc.ForceServerCodecV2(newCodec()),
 		grpc.MaxRecvMsgSize(frameMax),
-		grpc.MaxConcurrentStreams(1024),
+		grpc.MaxConcurrentStreams(streamsMax),
+		grpc.StaticStreamWindowSize(streamWindow),
+		grpc.StaticConnWindowSize(connectionWindow),
 		grpc.ConnectionTimeout(10*time.Second),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingAfter / 2, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
@@ -95,6 +104,7 @@ func (s *Server) SetFull(full bool) {
 func (s *Server) Close() error {
 	s.health.Shutdown()
 	s.grpc.Stop()
+	s.calls.Wait()
 	return <-s.served
 }
 
@@ -102,6 +112,7 @@ const (
 	methodUrgent   = "Urgent"
 	methodLog      = "Log"
 	methodSnapshot = "Snapshot"
+	methodCall     = "Call"
 )
 
 // raftService is described by hand: its payloads are not of protobuf.
@@ -112,6 +123,9 @@ var raftService = grpc.ServiceDesc{
 		stream(methodUrgent, (*Server).receive),
 		stream(methodLog, (*Server).receive),
 		stream(methodSnapshot, (*Server).receiveSnapshot),
+		{StreamName: methodCall, ClientStreams: true, ServerStreams: true, Handler: func(s any, st grpc.ServerStream) error {
+			return s.(*Server).serveCalls(st)
+		}},
 	},
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tso"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -68,6 +69,7 @@ type Node struct {
 	door           door
 	port           *port // nil without rpc
 	peers          *rpc.Peers
+	mux            wire.Mux // handlers of calls from other nodes
 	data           *store.Store
 	meta           *etcd.Store
 	health         health

@@ -51,7 +51,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 		return err
 	})
 
-	server := rpc.Serve(n.port.grpc, rpc.ServerOptions{})
+	server := rpc.Serve(n.port.grpc, rpc.ServerOptions{Mux: &n.mux})
 	n.onClose(func(context.Context) error { return server.Close() })
 	return server, nil
 }
