@@ -35,11 +35,21 @@ func widthOf(w [2]uint64) (b bucketWidth, err error) {
 		}
 		return bucketWidth{months: int64(iv.Months)}, nil
 	}
-	us := iv.Micros + int64(iv.Days)*value.Day
-	if us <= 0 || iv.Days > 0 && us < iv.Micros {
+	us, ok := dayTimeMicros(iv)
+	if !ok {
+		return b, intervalOutOfRange()
+	}
+	if us <= 0 {
 		return b, periodNotPositive()
 	}
 	return bucketWidth{micros: us}, nil
+}
+
+// dayTimeMicros returns the days and the time of an interval in µs. ok is false on overflow.
+func dayTimeMicros(iv vector.Interval) (us int64, ok bool) {
+	days, overflow := mul64(int64(iv.Days), value.Day)
+	us = days + iv.Micros
+	return us, overflow == 0 && (days^us)&(iv.Micros^us) >= 0
 }
 
 // find returns the bucket [lo, hi) that holds a finite time; origin is the start
@@ -251,11 +261,10 @@ func bindBucketZone(Site) Kernel {
 	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		w, x := args[0], args[1]
 		m, n := mask(w), mask(x)
-		var width bucketWidth
-		// Wall clocks [lo, hi) at offset off are result, unless that lies behind them, for
-		// one width, zone and no further arguments.
-		lo, hi, off, result := int64(1), int64(0), int64(0), int64(0)
+		var b zonedBuckets
 		var last [2]uint64
+		// Without origin and offset, the instants [lo, hi) are known to lie in the bucket result.
+		lo, hi, result := int64(0), int64(0), int64(0)
 		plain := args[3].Form == vector.Const && args[3].IsNull(0) && args[4].Form == vector.Const && args[4].IsNull(0)
 		for _, row := range rows.Selection() {
 			i := int(row)
@@ -267,47 +276,92 @@ func bindBucketZone(Site) Kernel {
 			if err != nil {
 				return err
 			}
-			word := w.W128[i&m]
-			if word != last || hi < lo || zones.fresh {
-				if width, err = widthOf(word); err != nil {
+			if word := w.W128[i&m]; word != last || b.zone == nil || zones.fresh {
+				if b.width, err = widthOf(word); err != nil {
 					return err
 				}
-				last, lo, hi = word, 1, 0
+				b.zone, last, hi = zone, word, lo
 			}
 			us := x.I64[i&n]
 			if isInf(us) {
 				out.I64[i] = us
 				continue
 			}
-			local := zone.ToLocal(us)
-			if plain && local >= lo && local < hi && local-us == off && result <= us {
+			if plain && us >= lo && us < hi {
 				out.I64[i] = result
 				continue
 			}
-			origin := width.defaultOrigin()
+			b.origin, b.shift = b.width.defaultOrigin(), vector.Interval{}
 			if !args[3].IsNull(i) {
-				origin = zone.ToLocal(args[3].I64[i&mask(args[3])])
+				b.origin = zone.ToLocal(args[3].I64[i&mask(args[3])])
 			}
-			var shift vector.Interval
 			if !args[4].IsNull(i) {
-				shift = vector.IntervalOf(args[4].W128[i&mask(args[4])])
+				b.shift = vector.IntervalOf(args[4].W128[i&mask(args[4])])
 			}
-			start, err := bucketShifted(width, local, origin, shift, nil)
-			if err != nil {
+			if result, err = b.start(us); err != nil {
 				return err
 			}
-			if plain {
-				lo, hi, _ = width.find(local, origin)
-				off = local - us
-			}
-			result = zone.ToUTC(start)
-			if out.I64[i] = result; result > us {
-				// The clock shows the start twice or never, and ToUTC has taken the later instant.
-				out.I64[i] = us - (local - start)
+			if out.I64[i] = result; plain {
+				lo, hi = b.sharing(us, result)
 			}
 		}
 		return nil
 	}
+}
+
+// zonedBuckets are buckets whose boundaries lie on the wall clock of a time zone.
+type zonedBuckets struct {
+	zone   *value.ZoneMemo
+	width  bucketWidth
+	origin int64 // a wall clock time
+	shift  vector.Interval
+}
+
+// maxClockJump is more than any zone has ever moved its clocks, in µs.
+const maxClockJump = 2 * value.Day
+
+// start returns the start of the bucket of a finite instant: the last instant up to us at which
+// the wall clock showed a boundary. When the clocks go back they show some boundaries twice, and
+// each time a bucket starts.
+func (b *zonedBuckets) start(us int64) (int64, error) {
+	for {
+		local := b.zone.ToLocal(us)
+		boundary, err := bucketShifted(b.width, local, b.origin, b.shift, nil)
+		if err != nil {
+			return 0, err
+		}
+		changed, _ := b.zone.SameOffset(us)
+		if start := us - (local - boundary); start >= changed {
+			return start, nil
+		}
+		// The offset has changed since the boundary. ToUTC finds the instant if that was long ago,
+		// and it moves a boundary that the clocks have skipped to after the change.
+		start := b.zone.ToUTC(boundary)
+		if us-changed >= maxClockJump || start >= changed && start <= us {
+			return start, nil
+		}
+		us = changed - 1 // no bucket has started since the change
+	}
+}
+
+// sharing returns instants [lo, hi) that lie in the same bucket as us, which begins at start. The
+// buckets must not be shifted. The range may be smaller than the bucket, or empty.
+func (b *zonedBuckets) sharing(us, start int64) (lo, hi int64) {
+	local := b.zone.ToLocal(us)
+	first, end, _ := b.width.find(local, b.origin)
+	lo, hi = b.zone.SameOffset(us)
+	if end < value.EndTimestamp {
+		hi = min(hi, us+(end-local))
+	}
+	switch {
+	case start >= lo:
+		return start, hi
+	case b.zone.ToUTC(first) != start: // a skipped or repeated boundary is near
+		return 0, 0
+	case us-lo >= maxClockJump:
+		return lo + maxClockJump, hi
+	}
+	return us, hi
 }
 
 // bucketInt is time_bucket over integers in [low, high] with an optional offset.
@@ -357,8 +411,8 @@ func dateBin(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows
 		case iv.Months != 0:
 			return sqlerr.New(sqlerr.FeatureNotSupported, "timestamps cannot be binned into intervals containing months or years")
 		}
-		stride := iv.Micros + int64(iv.Days)*value.Day
-		if iv.Days > 0 && stride < iv.Micros {
+		stride, ok := dayTimeMicros(iv)
+		if !ok {
 			return intervalOutOfRange()
 		}
 		if stride <= 0 {

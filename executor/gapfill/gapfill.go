@@ -3,6 +3,8 @@
 package gapfill
 
 import (
+	"math"
+
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/sort"
@@ -12,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // GapFill is the operator. It keeps all rows of its input, which are groups of
@@ -132,6 +135,9 @@ func (g *GapFill) build() error {
 	if n > 0 || len(g.keys) == 0 {
 		g.ends = append(g.ends, uint32(n))
 	}
+	if present, ok := g.n.Present.(expr.Column); ok && n == 1 && g.rows.Columns()[present.Index].IsNull(0) {
+		g.at.row = 1 // skip the placeholder; the fills still read prev and next from it
+	}
 	if err := g.findBuckets(); err != nil {
 		return err
 	}
@@ -175,6 +181,9 @@ func (g *GapFill) findBuckets() error {
 		if err != nil {
 			return 0, err
 		}
+		if cols[0].IsNull(0) { // the width and the time are not NULL
+			return 0, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time_bucket_gapfill argument: timezone cannot be NULL")
+		}
 		return cols[0].Int(0), nil
 	}
 	at, err := start(bounds[0].I)
@@ -193,8 +202,8 @@ func (g *GapFill) findBuckets() error {
 		}
 		next := at
 		for probe := at + jump; next <= at; probe += jump {
-			if probe < at || g.infinite(probe) {
-				return nil // past all times
+			if probe < at || g.pastAllTimes(probe) {
+				return nil
 			}
 			if next, err = start(probe); err != nil {
 				return err
@@ -203,6 +212,21 @@ func (g *GapFill) findBuckets() error {
 		at = next
 	}
 	return nil
+}
+
+// pastAllTimes reports whether x is above the finite values of the time column's type.
+func (g *GapFill) pastAllTimes(x int64) bool {
+	switch g.in[g.n.Time].ID {
+	case types.Int2:
+		return x > math.MaxInt16
+	case types.Int4:
+		return x > math.MaxInt32
+	case types.Timestamp, types.Timestamptz:
+		return x >= value.EndTimestamp
+	case types.Date:
+		return x >= value.EndTimestamp/value.Day
+	}
+	return false
 }
 
 func (g *GapFill) infinite(x int64) bool {
@@ -223,6 +247,9 @@ func jumpOf(iv vector.Interval, days bool) int64 {
 	d := int64(iv.Months)*31 + int64(iv.Days)
 	if days {
 		return max(d+iv.Micros/(24*hour), 1)
+	}
+	if d >= (math.MaxInt64-max(iv.Micros, 0))/(24*hour) {
+		return math.MaxInt64 // wider than the range of timestamps
 	}
 	us := d*24*hour + iv.Micros
 	if d > 0 {

@@ -1,6 +1,8 @@
 package build
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -20,6 +22,8 @@ type gapfilling struct {
 	fills         []physical.Fill
 	out           []logical.Col
 	fillPos       int
+	// present is the column that is NULL in the placeholder row; nil when there is no such row.
+	present expr.Expr
 }
 
 // arguments returns those of the fills.
@@ -37,6 +41,23 @@ func (g *gapfilling) arguments() (args []expr.Expr) {
 
 func gapfillError(format string, args ...any) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidParameterValue, format, args...)
+}
+
+// sameForAllRows reports whether e reads only columns of enclosing queries, if any. Such a value
+// is fixed while the query of sc runs, so it can define the buckets.
+func (sc *scope) sameForAllRows(e expr.Expr) bool {
+	used := logical.Set{}
+	addUntagged(used, e)
+	for id := range used {
+		owner := sc
+		for owner != nil && !owner.has(id) {
+			owner = owner.parent
+		}
+		if owner == nil || owner == sc {
+			return false
+		}
+	}
+	return true
 }
 
 // timeBucketGapfill binds time_bucket_gapfill(width, time [, zone] [, start,
@@ -85,8 +106,12 @@ func (b *binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := x.(expr.Call); !ok || !logical.Constant(x.(expr.Call).Args[0]) {
+	if _, ok := x.(expr.Call); !ok || !sc.sameForAllRows(x.(expr.Call).Args[0]) {
 		return nil, gapfillError("invalid time_bucket_gapfill argument: bucket_width must be a simple expression").At(e.Pos)
+	}
+	if parts[2] != nil && !sc.sameForAllRows(parts[2]) {
+		return nil, sqlerr.NotSupported("time_bucket_gapfill with a time zone from a subquery or a column of its own rows").
+			WithHint("Use a constant, a parameter, or a column of an outer query with LATERAL.").At(e.Pos)
 	}
 	g := sc.gaps
 	if g.bucket != nil && !expr.Equal(clean(g.bucket, sc.level), clean(x, sc.level)) {
@@ -105,7 +130,7 @@ func (b *binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 		if err != nil {
 			return nil, err
 		}
-		if a = clean(a, sc.level); !logical.Constant(a) {
+		if a = clean(a, sc.level); !sc.sameForAllRows(a) {
 			return nil, gapfillError("invalid time_bucket_gapfill argument: %s must be a simple expression", []string{"start", "finish"}[i]).At(e.Pos)
 		}
 		*dst = a
@@ -117,14 +142,12 @@ func (b *binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 // fill binds locf(value [, prev [, treat_null_as_missing]]) and interpolate(value
 // [, prev [, next]]), and returns the column that the GapFill node gives for it.
 func (b *binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
-	inner := *sc
-	inner.guard = nil // other rows are filled with the value
-	args, names, err := b.callArgs(e, &inner)
-	if err != nil {
-		return nil, err
-	}
 	if sc.gaps == nil || sc.inAggregate || sc.clause == inGroupBy {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be used in an aggregation query with time_bucket_gapfill", name).At(e.Pos)
+	}
+	args, names, err := b.fillArguments(name, e, sc)
+	if err != nil {
+		return nil, err
 	}
 	place := map[string]int{"value": 0, "prev": 1, "treat_null_as_missing": 2}
 	if name == "interpolate" {
@@ -163,6 +186,9 @@ func (b *binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error
 		}
 	}
 	f.T = f.Value.Type()
+	if parts[1] != nil {
+		f.T = f.T.Plain() // prev need not fit the length or scale of the value
+	}
 	if f.Interpolate {
 		for i, dst := range [][2]*expr.Expr{{&f.PrevTime, &f.Prev}, {&f.NextTime, &f.Next}} {
 			if *dst[0], *dst[1], err = b.outside(parts[1+i], f.T, e.Pos); err != nil {
@@ -189,6 +215,27 @@ func (b *binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error
 	return col.Ref(), nil
 }
 
+// fillArguments binds the arguments of locf or interpolate. It refuses other fills, window
+// functions and set-returning functions in them, because those are computed after the gaps
+// are filled.
+func (b *binder) fillArguments(name string, e *ast.FuncCall, sc *scope) ([]expr.Expr, []string, error) {
+	inner := *sc
+	inner.guard = nil // other rows are filled with the value
+	inner.windows, inner.sets = &windowing{}, &setCalls{}
+	fills := len(sc.gaps.fills)
+	args, names, err := b.callArgs(e, &inner)
+	switch {
+	case err != nil:
+	case len(sc.gaps.fills) > fills:
+		err = sqlerr.NotSupported("%s inside %s", sc.gaps.out[fills].Name, name).At(e.Pos)
+	case len(inner.windows.calls) > 0:
+		err = sqlerr.NotSupported("a window function inside %s", name).At(e.Pos)
+	case len(inner.sets.calls) > 0:
+		err = sqlerr.NotSupported("a set-returning function inside %s", name).At(e.Pos)
+	}
+	return args, names, err
+}
+
 func isNull(e expr.Expr) bool {
 	c, ok := e.(expr.Const)
 	return ok && c.Value.Null
@@ -206,6 +253,25 @@ func (b *binder) outside(e expr.Expr, t types.Type, pos int) (time, value expr.E
 	return fieldOf(e, 0), value, err
 }
 
+// withPlaceholder makes n, the aggregation, return one row of NULLs when it has no groups. The
+// prev and next arguments of the fills are computed on the groups, but a query that groups by the
+// bucket alone needs them also when its range is empty. The placeholder row carries them then.
+func (b *binder) withPlaceholder(n logical.Node, g *gapfilling, groups *grouping, keys int) (logical.Node, error) {
+	looksOutside := func(f physical.Fill) bool { return f.Prev != nil || f.Next != nil }
+	if g.bucket == nil || keys != 1 || !slices.ContainsFunc(g.fills, looksOutside) {
+		return n, nil
+	}
+	// count(*) tells the placeholder from a group, in which it is never NULL.
+	count, err := function.Resolve("count", nil)
+	if err != nil {
+		return nil, err
+	}
+	col := b.col("count", types.Of(types.Int8))
+	groups.aggs, groups.cols = append(groups.aggs, logical.Agg{Func: count.ID, T: col.T}), append(groups.cols, col)
+	g.present = col.Ref()
+	return &logical.Join{Kind: physical.Left, Left: &logical.Values{Rows: [][]expr.Expr{{}}}, Right: n}, nil
+}
+
 // gapFill puts the GapFill node of g on n, the aggregation. where is the input of
 // the aggregation, whose conditions bound the time.
 func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, sc *scope) (logical.Node, error) {
@@ -216,9 +282,15 @@ func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 		return n, nil
 	}
 	bucket := clean(g.bucket, sc.level).(expr.Call)
-	f := &logical.GapFill{Input: n, Start: g.start, Finish: g.finish, Fills: g.fills, Out: g.out, Step: bucket.Args[0]}
+	f := &logical.GapFill{Input: n, Start: g.start, Finish: g.finish, Fills: g.fills, Out: g.out, Step: bucket.Args[0], Present: g.present}
+	if len(bucket.Args) > 2 {
+		f.Zone = bucket.Args[2]
+	}
 	found := false
 	for _, k := range ck.keys {
+		if uses(k.e, g.out) {
+			return nil, sqlerr.NotSupported("locf or interpolate in GROUP BY").At(g.fillPos)
+		}
 		if expr.Equal(k.e, bucket) {
 			f.Time, found = k.col, true
 			continue
@@ -229,7 +301,7 @@ func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "no top level time_bucket_gapfill in group by clause").At(g.pos)
 	}
 	time := bucket.Args[1]
-	if err := b.inferRange(f, time, where, g.pos); err != nil {
+	if err := b.inferRange(f, time, where, sc, g.pos); err != nil {
 		return nil, err
 	}
 	args := append([]expr.Expr(nil), bucket.Args...)
@@ -241,6 +313,9 @@ func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 		var err error
 		if x.Value, err = ck.fix(x.Value); err != nil {
 			return nil, err
+		}
+		if g.present != nil && !expr.IsTotal(x.Value) { // it must not fail on the placeholder
+			x.Value = onlyIf(expr.IsNull{X: g.present, Not: true}, x.Value)
 		}
 		for _, e := range x.Outside() {
 			if *e == nil {
@@ -263,8 +338,8 @@ func (b *binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 }
 
 // inferRange takes a start or finish that was not given from the comparisons of
-// the time with expressions without columns.
-func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.Node, pos int) error {
+// the time with values that are the same for all rows.
+func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.Node, sc *scope, pos int) error {
 	var conds []expr.Expr
 	for where != nil {
 		switch n := where.(type) {
@@ -295,7 +370,7 @@ func (b *binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.No
 			}
 			op, value = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], call.Args[0]
 		}
-		if !logical.Constant(value) {
+		if !sc.sameForAllRows(value) {
 			continue
 		}
 		value, err := b.cast(value, time.Type(), pos)

@@ -182,6 +182,9 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		if agg.Input, err = attach(agg.Input, g.before, sc, nil); err != nil { // in aggregates of these tests
 			return result{}, err
 		}
+		if node, err = b.withPlaceholder(node, gaps, g, len(ck.keys)); err != nil {
+			return result{}, err
+		}
 		first, subs = needed(subs, gaps.arguments())
 		if node, err = attach(node, first, sc, outer); err != nil {
 			return result{}, err

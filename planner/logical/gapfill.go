@@ -8,11 +8,16 @@ import (
 // GapFill adds the rows of missing buckets; see physical.GapFill. The input's
 // columns pass under their ids, as those of the nullable side of an outer join.
 type GapFill struct {
-	Input         Node
-	Time          Col // of the input
-	Keys          []Col
-	Bucket, Step  expr.Expr // Bucket over the column with index 0
+	Input Node
+	Time  Col // of the input
+	Keys  []Col
+	// Bucket is the call of time_bucket over the column with index 0. Rewrites leave it alone:
+	// lowering replaces its width by Step and its time zone by Zone.
+	Bucket expr.Expr
+	// Step, Zone, Start and Finish read only columns of enclosing queries. Zone may be nil.
+	Step, Zone    expr.Expr
 	Start, Finish expr.Expr
+	Present       expr.Expr       // a column of the input, or nil
 	Fills         []physical.Fill // over the input's columns
 	Out           []Col           // of Fills
 }
@@ -35,8 +40,11 @@ func (n *GapFill) exprs(f func(expr.Expr)) {
 	for _, k := range n.Keys {
 		f(k.Ref())
 	}
-	f(n.Start)
-	f(n.Finish)
+	for _, e := range []expr.Expr{n.Step, n.Zone, n.Start, n.Finish, n.Present} {
+		if e != nil {
+			f(e)
+		}
+	}
 	for _, x := range n.Fills {
 		f(x.Value)
 		for _, e := range x.Outside() {

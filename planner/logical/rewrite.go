@@ -72,6 +72,7 @@ func MapExprs(n Node, f func(expr.Expr) (expr.Expr, error)) (Node, error) {
 	case *GapFill:
 		c := *n
 		c.Step, c.Start, c.Finish = m.one(n.Step), m.one(n.Start), m.one(n.Finish)
+		c.Zone, c.Present = m.one(n.Zone), m.one(n.Present)
 		c.Fills = slices.Clone(n.Fills)
 		for i := range c.Fills {
 			x := &c.Fills[i]

@@ -1,6 +1,8 @@
 package lower
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -13,8 +15,17 @@ func lowerGapFill(n *logical.GapFill, need logical.Set) rel {
 	r := lower(n.Input, need)
 	r = narrow(gather(r, need), need)
 	c := columns{r: r}
+	bucket := n.Bucket.(expr.Call)
+	bucket.Args = slices.Clone(bucket.Args)
+	bucket.Args[0] = n.Step
+	if n.Zone != nil {
+		bucket.Args[2] = n.Zone
+	}
 	g := &physical.GapFill{
-		Time: r.pos[n.Time.ID], Bucket: n.Bucket, Step: n.Step, Start: n.Start, Finish: n.Finish, Out: fields(n.Out),
+		Time: r.pos[n.Time.ID], Bucket: bucket, Step: n.Step, Start: n.Start, Finish: n.Finish, Out: fields(n.Out),
+	}
+	if n.Present != nil {
+		g.Present = c.column(n.Present)
 	}
 	s := &physical.Sort{Limit: -1}
 	for _, k := range n.Keys {

@@ -219,6 +219,7 @@ func (g *gen) node(depth int) Node {
 	case kindGapFill:
 		return &GapFill{
 			Input: in(), Time: g.int(0, 9), Keys: g.exprs(1), Bucket: g.expr(1), Step: g.expr(1), Start: g.expr(1), Finish: g.expr(1), Out: g.fields(),
+			Present: g.optional(1),
 			Fills: drawList(g, func() Fill {
 				return Fill{g.bool(), g.expr(1), g.optional(1), g.optional(1), g.optional(1), g.optional(1), g.bool(), g.typ()}
 			}),

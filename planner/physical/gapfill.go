@@ -21,8 +21,11 @@ type (
 		// Start and Finish have no columns and the type of Time. Buckets begin with
 		// the one of Start and before Finish.
 		Start, Finish expr.Expr
-		Fills         []Fill
-		Out           []Field // of Fills
+		// Present is a column, or nil. If it is NULL in the input's only row, that row is a
+		// placeholder for an empty input: it supplies Prev and Next of the fills and is not output.
+		Present expr.Expr
+		Fills   []Fill
+		Out     []Field // of Fills
 	}
 	// Fill is locf or interpolate of the column Value.
 	Fill struct {
@@ -60,6 +63,7 @@ func (c *coder) gapFill(n *GapFill) {
 	c.expr(&n.Step)
 	c.expr(&n.Start)
 	c.expr(&n.Finish)
+	c.optional(&n.Present)
 	list(c, &n.Fills, func(f *Fill) {
 		c.bool(&f.Interpolate)
 		c.expr(&f.Value)

@@ -163,7 +163,12 @@ func localOffset(zone *time.Location, local int64) int64 {
 // name.
 func abbrevOffset(zone *time.Location, abbrev string, local int64) int64 {
 	off := localOffset(zone, local)
-	at := time.Unix(local-off, 0).In(zone)
+	return abbrevOffsetAt(zone, abbrev, local-off, off)
+}
+
+// abbrevOffsetAt is abbrevOffset for an instant, at which the zone has the offset off.
+func abbrevOffsetAt(zone *time.Location, abbrev string, unix, off int64) int64 {
+	at := time.Unix(unix, 0).In(zone)
 	for t, n := at, 0; n < maxTransitions; n++ {
 		if name, o := t.Zone(); name == abbrev {
 			return int64(o)

@@ -2,6 +2,7 @@ package value
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,7 +118,8 @@ func loadZone(key, name string) *time.Location {
 // last stretch without a change of the offset, so runs of near values are cheap.
 // It belongs to one goroutine.
 type ZoneMemo struct {
-	loc *time.Location
+	loc    *time.Location
+	abbrev string // see UseAbbreviation; upper case, "" for none
 	// Seconds [from, to) since 1970 UTC have the offset off (seconds east).
 	from, to int64
 	off      int64
@@ -126,12 +128,43 @@ type ZoneMemo struct {
 // NewZoneMemo returns a memo of loc.
 func NewZoneMemo(loc *time.Location) ZoneMemo { return ZoneMemo{loc: loc, from: 1} }
 
+// UseAbbreviation must be called before the first conversion, with the name for which Lookup has
+// returned the zone. If that is an abbreviation whose meaning changed over time, the memo converts
+// by that meaning: MSK stays standard time while Moscow is on summer time.
+func (m *ZoneMemo) UseAbbreviation(name string) {
+	if a, ok := findAbbrev(strings.ToLower(name)); ok && a.zone != "" {
+		m.abbrev = strings.ToUpper(name)
+	}
+}
+
 // Offset returns the seconds east of UTC at an instant, in seconds since 1970.
 func (m *ZoneMemo) Offset(unix int64) int64 {
 	if unix < m.from || unix >= m.to {
-		m.off, m.from, m.to = bounds(m.loc, unix)
+		m.load(unix)
 	}
 	return m.off
+}
+
+// load remembers the offset at an instant.
+func (m *ZoneMemo) load(unix int64) {
+	m.off, m.from, m.to = bounds(m.loc, unix)
+	if m.abbrev != "" {
+		m.off = abbrevOffsetAt(m.loc, m.abbrev, unix, m.off)
+	}
+}
+
+// SameOffset returns a range [from, to) of timestamptz values around the finite us in which the
+// offset does not change. It may or may not change at the ends.
+func (m *ZoneMemo) SameOffset(us int64) (from, to int64) {
+	m.Offset(floorDiv(us, Second) + epochSeconds)
+	from, to = math.MinInt64, math.MaxInt64
+	if m.from != minUnix {
+		from = (m.from - epochSeconds) * Second
+	}
+	if m.to-epochSeconds < math.MaxInt64/Second {
+		to = (m.to - epochSeconds) * Second
+	}
+	return from, to
 }
 
 // ToLocal returns the wall clock of a timestamptz as a timestamp; both in µs,
@@ -155,7 +188,11 @@ func (m *ZoneMemo) ToUTC(us int64) int64 {
 	if m.to != 0 && local-secondsPerDay*2 >= m.from && local < m.to-secondsPerDay*2 {
 		return us - m.off*Second
 	}
-	return us - m.localOffset(local)*Second
+	off := m.localOffset(local)
+	if m.abbrev != "" {
+		off = abbrevOffsetAt(m.loc, m.abbrev, local-off, off)
+	}
+	return us - off*Second
 }
 
 // localOffset is PostgreSQL's DetermineTimeZoneOffset: it looks at the first
@@ -196,7 +233,18 @@ func bounds(loc *time.Location, unix int64) (off, from, to int64) {
 		from = start.Unix()
 	}
 	if !end.IsZero() {
-		to = end.Unix()
+		// The time package ends the rule of a leap year one day early.
+		to = max(end.Unix(), unix+1)
+	}
+	// After a zone's last listed transition, the time package takes the start from the zone's
+	// yearly rule, even if that lies before the transition (America/Ciudad_Juarez changed on
+	// 2022-11-30, its rule on 2022-11-06). The ends of earlier periods are right, so follow those.
+	for from != minUnix {
+		_, next := time.Unix(from, 0).In(loc).ZoneBounds()
+		if next.IsZero() || next.Unix() <= from || next.Unix() > unix {
+			break
+		}
+		from = next.Unix()
 	}
 	return int64(o), from, to
 }
