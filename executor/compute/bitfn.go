@@ -110,7 +110,14 @@ func setBitOfBits(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector
 
 func newBitError() error { return sqlerr.New(sqlerr.InvalidParameterValue, "new bit must be 0 or 1") }
 
-func positionOfBits(s, t []byte) int { return bytes.Index(s, t) + 1 }
+// positionOfBits finds nothing in an empty bit string, not even an empty one, unlike position in
+// a text.
+func positionOfBits(s, t []byte) int {
+	if len(s) == 0 {
+		return 0
+	}
+	return bytes.Index(s, t) + 1
+}
 
 // overlayBits is overlay over bit strings, as over text.
 func overlayBits(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {

@@ -213,8 +213,8 @@ func formatRow(e *Env, out *vector.Vector, f []byte, o *operands) error {
 			k := sp.widthArg
 			if k < 0 {
 				k = next
-				next++
 			}
+			next = k + 1
 			if k > o.len() {
 				return tooFewArguments()
 			}

@@ -523,10 +523,11 @@ func (r *regex) find(text []byte, from int) ([]int, error) {
 				return nil, r.err
 			}
 		}
-		if end == len(text) {
+		// Back references have refused these matches. Like PostgreSQL, do not start another search
+		// at the end of the text, although an empty match might be there.
+		if from = end + r.width(end); from >= len(text) {
 			return nil, nil
 		}
-		from = end + r.width(end)
 	}
 }
 

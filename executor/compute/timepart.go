@@ -23,6 +23,8 @@ type fieldValue struct {
 	scale int
 	float float64 // as date_part computes it
 	clock int64   // of a Julian day, µs of the day; else -1
+	// seconds are added to an epoch, whose µs may not fit into n.
+	seconds int64
 }
 
 // monotone reports whether a field of an infinite time is infinite rather than
@@ -56,7 +58,7 @@ func timeField(u timeUnit, local, utc, off int64, zoned bool) (f fieldValue, ok 
 	case unitEpoch:
 		n := utc + unixEpoch
 		if n < utc { // beyond int64: PostgreSQL goes on in floats
-			return fieldValue{n: n, scale: 6, float: (float64(utc) + unixEpoch) / 1e6, clock: -2}, true
+			return fieldValue{n: utc, seconds: unixEpoch / 1e6, scale: 6, float: (float64(utc) + unixEpoch) / 1e6, clock: -1}, true
 		}
 		return fieldValue{n: n, scale: 6, float: float64(n) / 1e6, clock: -1}, true
 	case unitTimezone, unitTimezoneHour, unitTimezoneMinute:
@@ -160,9 +162,11 @@ func putField(out *vector.Vector, i int, f fieldValue) error {
 			return numericError(err)
 		}
 		putNumeric(out, i, part)
-	case f.clock == -2:
-		// n has wrapped around: it is 2^64 too small.
-		sum, err := decimal.FromInt64(f.n - unixEpoch).Add(decimal.FromInt64(unixEpoch))
+	case f.seconds != 0:
+		sum, err := decimal.FromInt64(f.seconds).Mul(decimal.FromInt64(value.Second))
+		if err == nil {
+			sum, err = sum.Add(decimal.FromInt64(f.n))
+		}
 		if err != nil {
 			return numericError(err)
 		}
@@ -370,6 +374,9 @@ func intervalField(u timeUnit, iv vector.Interval) (f fieldValue, ok bool) {
 		x += 365.25 * 86400 * float64(year)
 		x += 30 * 86400 * float64(month)
 		x += 86400 * float64(iv.Days)
+		if math.Abs(x) >= math.MaxInt64/2e6 { // the µs may not fit into 64 bits
+			return fieldValue{n: iv.Micros, seconds: secs, scale: 6, float: x, clock: -1}, true
+		}
 		return fieldValue{n: secs*1e6 + iv.Micros, scale: 6, float: x, clock: -1}, true
 	}
 	return f, false

@@ -192,7 +192,7 @@ func canTrunc(u timeUnit) bool { return u >= unitMicrosecond && u <= unitMillenn
 func bindTrunc(t types.ID) func(Site) Kernel {
 	return func(Site) Kernel {
 		var memo unitMemo
-		var zones zoneArg
+		zones := zoneArg{wholeZone: true}
 		return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 			names, x := spansOf(args[0]), args[1]
 			m := mask(x)

@@ -529,6 +529,8 @@ func (f *numberFormat) numericDigits(d decimal.Decimal) (digits, error) {
 	case f.flags.roman:
 		v, _ := d.Int64()
 		return digits{roman: v}, nil
+	case f.flags.sci && !d.IsFinite():
+		return digits{text: f.scientific(math.NaN())}, nil
 	case f.flags.sci:
 		return digits{text: scientificNumeric(d, f.post)}, nil
 	}
@@ -545,11 +547,8 @@ func (f *numberFormat) numericDigits(d decimal.Decimal) (digits, error) {
 	return splitSign(d.String()), nil
 }
 
-// scientificNumeric writes d with post digits behind the point of the mantissa.
+// scientificNumeric writes d, which is finite, with post digits behind the point of the mantissa.
 func scientificNumeric(d decimal.Decimal, post int) string {
-	if !d.IsFinite() {
-		return " " + d.String()
-	}
 	if d.IsZero() {
 		z := " 0"
 		if post > 0 {

@@ -11,11 +11,13 @@ import (
 
 // zoneArg is the zone of an argument: looked up when it changes.
 type zoneArg struct {
-	east  bool // numbers count east of UTC
-	name  []byte
-	memo  value.ZoneMemo
-	ok    bool
-	fresh bool // the last get looked up another zone
+	east bool // numbers count east of UTC
+	// wholeZone makes an abbreviation such as MSK stand for its zone, summer time included.
+	wholeZone bool
+	name      []byte
+	memo      value.ZoneMemo
+	ok        bool
+	fresh     bool // the last get looked up another zone
 }
 
 // get returns the zone that row i of v names. Errors: 22023.
@@ -34,6 +36,9 @@ func (z *zoneArg) get(e *Env, v *vector.Vector, i int) (*value.ZoneMemo, error) 
 		return nil, err
 	}
 	z.memo, z.ok, z.fresh = value.NewZoneMemo(loc), true, true
+	if !z.wholeZone {
+		z.memo.UseAbbreviation(string(name))
+	}
 	z.name = append(z.name[:0], name...)
 	return &z.memo, nil
 }

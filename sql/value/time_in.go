@@ -157,10 +157,8 @@ func (d *decoder) finishTime() problem {
 		d.hour += 12
 	}
 	dated := d.have&maskDate == maskDate
-	if dated {
-		if p := d.validate(); p != fine {
-			return p
-		}
+	if p := d.validate(); p != fine {
+		return p
 	}
 	switch {
 	case d.hour < 0 || d.minute < 0 || d.minute > 59 || d.second < 0 || d.second > 60 || d.clock() > Day:
@@ -188,6 +186,9 @@ func (d *decoder) finishTime() problem {
 	if fixed {
 		d.west = -localOffset(d.zone, 0)
 		return fine
+	}
+	if !dated && d.have&maskDate != 0 {
+		return badFormat // the offset depends on the date, of which only a part is given
 	}
 	if !dated { // today
 		d.noClock = d.noClock || d.s.Now.IsZero()
