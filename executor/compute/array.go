@@ -306,7 +306,7 @@ func bindStackArrays(s Site) Kernel {
 					return mismatch()
 				}
 				for k := range a.Len() {
-					if err := e.work(1); err != nil {
+					if err := e.Work(1); err != nil {
 						return err
 					}
 					b.AppendElement(&a, k)
@@ -379,13 +379,13 @@ func bindCatArrays(s Site) Kernel {
 			}
 			e.start(&to, kind)
 			for k := range a.Len() {
-				if err := e.work(1); err != nil {
+				if err := e.Work(1); err != nil {
 					return err
 				}
 				to.AppendElement(&a, k)
 			}
 			for k := range b.Len() {
-				if err := e.work(1); err != nil {
+				if err := e.Work(1); err != nil {
 					return err
 				}
 				to.AppendElement(&b, k)
@@ -473,7 +473,7 @@ func bindAppendElement(front bool) func(Site) Kernel {
 					to.AppendRow(args[elem], i)
 				}
 				for k := range a.Len() {
-					if err := e.work(1); err != nil {
+					if err := e.Work(1); err != nil {
 						return err
 					}
 					to.AppendElement(&a, k)

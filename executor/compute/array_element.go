@@ -40,7 +40,7 @@ func (p *perElement) run(e *Env, n int, row func(k int, to []vector.Datum), each
 	p.program.env.Q, p.program.env.Values = e.Q, e.Values
 	for from := 0; from < n; from += vector.MaxRows {
 		size := min(vector.MaxRows, n-from)
-		if err := e.work(size); err != nil {
+		if err := e.Work(size); err != nil {
 			return err
 		}
 		p.batch.Len, p.batch.Cols = size, p.batch.Cols[:0]

@@ -49,7 +49,7 @@ func contains(e *Env, order func(a, b vector.Datum) int, a *nested.Array, d vect
 		if !a.IsNull(i) && order(a.Peek(i), d) == 0 {
 			return true, nil
 		}
-		if err := e.work(1); err != nil {
+		if err := e.Work(1); err != nil {
 			return false, err
 		}
 	}
@@ -121,7 +121,7 @@ func bindPosition(all bool) func(Site) Kernel {
 				found := false
 				e.start(&to, vector.Int32)
 				for k := from; k < a.Len() && !(found && !all); k++ {
-					if err := e.work(1); err != nil {
+					if err := e.Work(1); err != nil {
 						return err
 					}
 					if equals(order, a.Peek(k), want) {
@@ -169,7 +169,7 @@ func bindReplaceElements(remove bool) func(Site) Kernel {
 				changed := false
 				e.start(&to, kind)
 				for k := range a.Len() {
-					if err := e.work(1); err != nil {
+					if err := e.Work(1); err != nil {
 						return err
 					}
 					switch d := a.Peek(k); {

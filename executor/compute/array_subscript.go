@@ -446,7 +446,7 @@ func bindArrayFill(s Site) Kernel {
 			e.start(&to, kind)
 			for range total {
 				to.AppendRow(args[0], i)
-				if err := e.work(1); err != nil {
+				if err := e.Work(1); err != nil {
 					return err
 				}
 			}

@@ -73,7 +73,7 @@ func bindArrayToString(s Site) Kernel {
 				if err := e.fits(out, at); err != nil {
 					return err
 				}
-				if err := e.work(1 + len(sep)); err != nil {
+				if err := e.Work(1 + len(sep)); err != nil {
 					return err
 				}
 			}
@@ -106,7 +106,7 @@ func bindStringToArray(Site) Kernel {
 				} else {
 					to.Append(vector.StringDatum(view(field)))
 				}
-				return e.work(len(field) + 1)
+				return e.Work(len(field) + 1)
 			}
 			if err := splitText(args[0].Bytes(i), args[1], i, put); err != nil {
 				return err

@@ -21,7 +21,7 @@ func bitsOp(word string, f func(x, y byte) byte) Kernel {
 			}
 			at := len(out.Arena)
 			for k := range a {
-				if err := e.work(1); err != nil {
+				if err := e.Work(1); err != nil {
 					return err
 				}
 				out.Arena = append(out.Arena, '0'|f(a[k], b[k])&1)

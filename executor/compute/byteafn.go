@@ -165,7 +165,7 @@ func encode(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows)
 			if s = s[len(part):]; len(s) == 0 {
 				break
 			}
-			if err := e.work(len(part)); err != nil {
+			if err := e.Work(len(part)); err != nil {
 				return err
 			}
 		}
@@ -252,7 +252,7 @@ func isSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\
 func (e *Env) appendHex(dst, s []byte) ([]byte, error) {
 	high, half := byte(0), false
 	for k := 0; k < len(s); k++ {
-		if err := e.work(1); err != nil {
+		if err := e.Work(1); err != nil {
 			return dst, err
 		}
 		c := s[k]
@@ -283,7 +283,7 @@ func (e *Env) appendUnbase64(dst, s []byte) ([]byte, error) {
 	var buf uint32
 	pos, end := 0, 0
 	for k := 0; k < len(s); k++ {
-		if err := e.work(1); err != nil {
+		if err := e.Work(1); err != nil {
 			return dst, err
 		}
 		c := s[k]
@@ -327,7 +327,7 @@ func (e *Env) appendUnbase64(dst, s []byte) ([]byte, error) {
 
 func (e *Env) appendUnescaped(dst, s []byte) ([]byte, error) {
 	for i := 0; i < len(s); i++ {
-		if err := e.work(1); err != nil {
+		if err := e.Work(1); err != nil {
 			return dst, err
 		}
 		if s[i] != '\\' {

@@ -63,7 +63,7 @@
 //   - Arenas that a run has left large are charged as long as the program keeps them, and
 //     given back when a later run does without.
 //
-// Kernels whose work on one value has no small bound count it by Env.work, which sees that
+// Kernels whose work on one value has no small bound count it by Env.Work, which sees that
 // the statement has been cancelled. What packages below do with a long value, as the parser of
 // json, asks Settings.Progress, which is Env.progress: it also charges the memory held meanwhile.
 //

@@ -275,7 +275,7 @@ func factorial(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Ro
 			if f, err = f.Mul(decimal.FromInt64(k)); err != nil {
 				return numericError(err)
 			}
-			if err := e.work(int(k)); err != nil { // about its digits
+			if err := e.Work(int(k)); err != nil { // about its digits
 				return err
 			}
 		}

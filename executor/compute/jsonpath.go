@@ -5,6 +5,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/json/path"
+	"github.com/dejaq/fasti/sql/regex"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -14,7 +15,7 @@ type jsonPaths struct {
 	progress json.Progress
 	text     string
 	path     *path.Path
-	regex    map[regexKey]*regex
+	regex    map[regexKey]*regex.Regexp
 	env      path.Env
 	e        *Env
 }
@@ -30,7 +31,7 @@ const regexesMax = 64
 // newJSONPaths returns what runs the paths of one step; zoned allows what asks for
 // the time zone of the session.
 func newJSONPaths(zoned bool) *jsonPaths {
-	p := &jsonPaths{regex: map[regexKey]*regex{}}
+	p := &jsonPaths{regex: map[regexKey]*regex.Regexp{}}
 	p.env = path.Env{
 		Match: p.match,
 		Double: func(text []byte) (float64, bool) {
@@ -47,20 +48,20 @@ func (p *jsonPaths) match(pattern string, f path.Flags, s []byte) (bool, error) 
 	key := regexKey{pattern, f}
 	re := p.regex[key]
 	if re == nil {
-		var flags regexFlags
-		flags.fold = f&path.IgnoreCase != 0
+		var flags regex.Flags
+		flags.IgnoreCase = f&path.IgnoreCase != 0
 		switch {
 		case f&path.Quote != 0:
-			flags.literal = true
+			flags.Literal = true
 		case f&path.DotAll == 0 && f&path.MultiLine != 0:
-			flags.newline = true
+			flags.NewlineSensitive = true
 		case f&path.DotAll == 0:
-			flags.dot = true
+			flags.DotStopsAtNewline = true
 		case f&path.MultiLine != 0:
-			flags.lines = true
+			flags.LineAnchors = true
 		}
 		var err error
-		if re, err = compileRegex(pattern, flags); err != nil {
+		if re, err = regex.Compile(pattern, flags); err != nil {
 			return false, err
 		}
 		if len(p.regex) == regexesMax {
@@ -68,9 +69,8 @@ func (p *jsonPaths) match(pattern string, f path.Flags, s []byte) (bool, error) 
 		}
 		p.regex[key] = re
 	}
-	re.env = p.e
-	re.forget()
-	return re.matches(s)
+	re.Reset(p.e)
+	return re.Match(s)
 }
 
 // prepare sets the path, the variables and the statement's settings.

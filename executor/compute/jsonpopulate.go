@@ -207,7 +207,7 @@ func (a *populatedArray) read(n jsonNode, level int) error {
 	}
 	empty := true
 	err := n.elements(a.p.e.Values.Progress, func(x jsonNode) error {
-		if err := a.p.e.work(1); err != nil {
+		if err := a.p.e.Work(1); err != nil {
 			return err
 		}
 		empty = false

@@ -117,7 +117,7 @@ func likeMatch(e *Env, s, p []byte, overBytes bool) (bool, error) {
 		if backP < 0 {
 			return false, nil
 		}
-		if err := e.work(i - backS + 1); err != nil {
+		if err := e.Work(i - backS + 1); err != nil {
 			return false, err
 		}
 		if overBytes {
@@ -251,7 +251,7 @@ func appendLikeEscape(e *Env, dst, p, esc []byte) ([]byte, error) {
 			after = false
 		}
 		p = p[n:]
-		if err := e.work(n); err != nil {
+		if err := e.Work(n); err != nil {
 			return dst, err
 		}
 	}

@@ -42,7 +42,7 @@ func (e *Env) normalParts(f norm.Form, s []byte, use func(part []byte) bool) err
 			return nil
 		}
 		s = s[n:]
-		if err := e.work(16 * n); err != nil {
+		if err := e.Work(16 * n); err != nil {
 			return err
 		}
 	}

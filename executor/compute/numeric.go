@@ -54,7 +54,7 @@ func numericOp(op byte) Kernel {
 			if op == '^' || op == 'l' {
 				work += seriesWork(out, int(i))
 			}
-			if err := e.work(work); err != nil {
+			if err := e.Work(work); err != nil {
 				return err
 			}
 		}
@@ -131,7 +131,7 @@ func gcd(e *Env, x, y decimal.Decimal) (decimal.Decimal, error) {
 		if err != nil {
 			return x, err
 		}
-		if err := e.work(workStep / 64); err != nil { // of long numbers a round is some milliseconds
+		if err := e.Work(workStep / 64); err != nil { // of long numbers a round is some milliseconds
 			return x, err
 		}
 		x, y = y, r
@@ -184,7 +184,7 @@ func numericFunc(f func(decimal.Decimal) (decimal.Decimal, error)) Kernel {
 				return numericError(err)
 			}
 			putNumeric(out, int(i), d)
-			if err := e.work(numericStep + 64*len(enc) + seriesWork(out, int(i))); err != nil {
+			if err := e.Work(numericStep + 64*len(enc) + seriesWork(out, int(i))); err != nil {
 				return err
 			}
 		}

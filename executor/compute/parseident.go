@@ -32,7 +32,7 @@ func parseIdent(e *Env, to *nested.Builder, name string, strict bool) error {
 	invalid := sqlerr.New(sqlerr.InvalidParameterValue, "string is not a valid identifier: \"%s\"", name)
 	rest := strings.TrimLeft(name, space)
 	for afterDot := false; ; afterDot = true {
-		if err := e.work(16); err != nil {
+		if err := e.Work(16); err != nil {
 			return err
 		}
 		var part string

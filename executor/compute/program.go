@@ -150,7 +150,7 @@ func (p *Program) run(q *op.Context, b *vector.Batch, cut bool) error {
 		if err := p.step(&p.steps[i], b.Len); err != nil {
 			return err
 		}
-		if err := p.env.work(b.Len); err != nil {
+		if err := p.env.Work(b.Len); err != nil {
 			return err
 		}
 	}

@@ -195,7 +195,7 @@ func formatRow(e *Env, out *vector.Vector, f []byte, o *operands) error {
 			f = f[len(text):]
 			continue
 		}
-		if err := e.work(1); err != nil {
+		if err := e.Work(1); err != nil {
 			return err
 		}
 		f = f[1:]
@@ -280,7 +280,7 @@ func formatRow(e *Env, out *vector.Vector, f []byte, o *operands) error {
 		for fill > 0 {
 			part := min(fill, workStep)
 			out.Arena = appendFill(out.Arena, []byte{' '}, part)
-			if err := e.work(part); err != nil {
+			if err := e.Work(part); err != nil {
 				return err
 			}
 			fill -= part

@@ -5,6 +5,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/regex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -91,13 +92,13 @@ func (r *regexReader) read(e *Env, args []*vector.Vector, i int) (c regexCall, e
 		}
 	}
 	if r.roles[2] == roleReplacement && len(args) == 4 && len(flags) > 0 && flags[0]-'0' <= 9 && r.roles[3] == roleFlags {
-		return c, badFlag(flags[:1]).(*sqlerr.Error).
+		return c, regex.InvalidFlag(flags[:1]).
 			WithHint("If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.")
 	}
 	if _, err = r.memo.get(e, pattern, flags, false, true); err != nil {
 		return c, err
 	}
-	if r.memo.flags.global && !r.global {
+	if r.memo.flags.Global && !r.global {
 		err := sqlerr.New(sqlerr.InvalidParameterValue, `%s() does not support the "global" option`, r.name)
 		if r.name == "regexp_match" {
 			err = err.WithHint("Use the regexp_matches function instead.")
@@ -120,14 +121,14 @@ const matchWork = 64
 // match is as regexp.FindSubmatchIndex gives it.
 func (c *regexCall) each(f func(m []int) (more bool, err error)) error {
 	for from := c.from; from <= len(c.text); {
-		m, err := c.memo.re.find(c.text, from)
+		m, err := c.memo.re.Find(c.text, from)
 		if m == nil || err != nil {
 			return err
 		}
 		if more, err := f(m); !more || err != nil {
 			return err
 		}
-		if err := c.env.work(m[1] - from + matchWork); err != nil {
+		if err := c.env.Work(m[1] - from + matchWork); err != nil {
 			return err
 		}
 		if from = m[1]; m[0] == m[1] {
@@ -212,7 +213,7 @@ func regexEntries() map[function.ID]Entry {
 }
 
 func regexLike(c *regexCall, out *vector.Vector, i, _ int) error {
-	found, err := c.memo.re.matches(c.text)
+	found, err := c.memo.re.Match(c.text)
 	setBit(out, i, found)
 	return err
 }
@@ -251,7 +252,7 @@ func regexSubstr(c *regexCall, out *vector.Vector, i, n int) error {
 // 0th are all.
 func regexReplace(c *regexCall, out *vector.Vector, i, _ int) error {
 	nth := 1
-	if c.memo.flags.global {
+	if c.memo.flags.Global {
 		nth = 0
 	}
 	if c.nth >= 0 {
@@ -381,7 +382,7 @@ func regexMatches(s SetSite) appendRows {
 			appendMatch(&to, c.text, m)
 			buf = to.AppendTo(buf[:0])
 			datum[0] = vector.StringDatum(view(buf))
-			return c.memo.flags.global, e.give(out, datum[:])
+			return c.memo.flags.Global, e.give(out, datum[:])
 		})
 	}
 }
@@ -421,7 +422,7 @@ func bindSimilarPart(Site) Kernel {
 				return err
 			}
 			s := args[0].Bytes(i)
-			m, err := re.find(s, 0)
+			m, err := re.Find(s, 0)
 			if err != nil {
 				return err
 			}

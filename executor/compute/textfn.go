@@ -311,7 +311,7 @@ func longReverse(e *Env, out *vector.Vector, s []byte) error {
 		_, n := utf8.DecodeLastRune(s)
 		out.Arena = append(out.Arena, s[len(s)-n:]...)
 		s = s[:len(s)-n]
-		if err := e.work(n); err != nil {
+		if err := e.Work(n); err != nil {
 			return err
 		}
 	}
@@ -390,7 +390,7 @@ func trimSet(left, right bool) func(e *Env, s, set []byte) (int, int, error) {
 				break
 			}
 			from += n
-			err = e.work(1 + len(set)/searchRate)
+			err = e.Work(1 + len(set)/searchRate)
 		}
 		for right && from < to && err == nil {
 			_, n := utf8.DecodeLastRune(s[from:to])
@@ -398,7 +398,7 @@ func trimSet(left, right bool) func(e *Env, s, set []byte) (int, int, error) {
 				break
 			}
 			to -= n
-			err = e.work(1 + len(set)/searchRate)
+			err = e.Work(1 + len(set)/searchRate)
 		}
 		return from, to, err
 	}
@@ -421,11 +421,11 @@ func trimBytes(left, right bool) func(e *Env, s, set []byte) (int, int, error) {
 		to = len(s)
 		for left && from < to && err == nil && bytes.IndexByte(set, s[from]) >= 0 {
 			from++
-			err = e.work(1 + len(set)/searchRate)
+			err = e.Work(1 + len(set)/searchRate)
 		}
 		for right && from < to && err == nil && bytes.IndexByte(set, s[to-1]) >= 0 {
 			to--
-			err = e.work(1 + len(set)/searchRate)
+			err = e.Work(1 + len(set)/searchRate)
 		}
 		return from, to, err
 	}
@@ -511,7 +511,7 @@ func pad(left bool) Kernel {
 			for missing > 0 {
 				part := min(missing, step)
 				out.Arena = appendFill(out.Arena, fill, part)
-				if err := e.work(part); err != nil {
+				if err := e.Work(part); err != nil {
 					return err
 				}
 				missing -= part
@@ -563,7 +563,7 @@ func repeat(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows)
 					unit = have // twice as much each time
 				}
 				out.Arena = append(out.Arena, out.Arena[at:at+min(unit, total-have)]...)
-				if err := e.work(unit); err != nil {
+				if err := e.Work(unit); err != nil {
 					return err
 				}
 			}
@@ -583,7 +583,7 @@ func appendReplace(e *Env, dst []byte, args [][]byte) ([]byte, error) {
 		if i < 0 {
 			return append(dst, s...), nil
 		}
-		if err := e.work(i + len(from) + len(to)); err != nil {
+		if err := e.Work(i + len(from) + len(to)); err != nil {
 			return dst, err
 		}
 		dst = append(append(dst, s[:i]...), to...)
@@ -614,11 +614,11 @@ func appendTranslate(e *Env, dst []byte, args [][]byte) ([]byte, error) {
 				break
 			}
 			f = f[m:]
-			if err := e.work(1); err != nil {
+			if err := e.Work(1); err != nil {
 				return dst, err
 			}
 		}
-		if err := e.work(n); err != nil {
+		if err := e.Work(n); err != nil {
 			return dst, err
 		}
 		if at < 0 {
@@ -711,7 +711,7 @@ func (e *Env) fieldOf(s, d []byte, n int) (from, to int, err error) {
 			case i < 0:
 				return 0, 0, nil
 			}
-			if err := e.work(end - i); err != nil {
+			if err := e.Work(end - i); err != nil {
 				return 0, 0, err
 			}
 			end = i
@@ -728,7 +728,7 @@ func (e *Env) fieldOf(s, d []byte, n int) (from, to int, err error) {
 		case i < 0:
 			return 0, 0, nil
 		}
-		if err := e.work(i + len(d)); err != nil {
+		if err := e.Work(i + len(d)); err != nil {
 			return 0, 0, err
 		}
 		from += i + len(d)

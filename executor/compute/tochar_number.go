@@ -57,7 +57,7 @@ func parseNumberFormat(e *Env, s string) (*numberFormat, error) {
 	f := &numberFormat{}
 next:
 	for s != "" {
-		if err := e.holds(size, 2*size*cap(f.nodes)); err != nil {
+		if err := e.Hold(size, 2*size*cap(f.nodes)); err != nil {
 			return nil, err
 		}
 		for _, w := range numberWords {

@@ -168,7 +168,7 @@ func parseTimeFormat(e *Env, f string) ([]timeNode, error) {
 	const size = int(unsafe.Sizeof(timeNode{}))
 	var nodes []timeNode
 	for f != "" {
-		if err := e.holds(size, 2*size*cap(nodes)); err != nil {
+		if err := e.Hold(size, 2*size*cap(nodes)); err != nil {
 			return nil, err
 		}
 		fill, words := true, false
@@ -580,7 +580,7 @@ func bindTimeToChar(s Site) Kernel {
 				if out.Arena, err = n.append(out.Arena, &f); err != nil {
 					return err
 				}
-				if err := e.work(1); err != nil {
+				if err := e.Work(1); err != nil {
 					return err
 				}
 			}

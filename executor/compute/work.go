@@ -13,31 +13,31 @@ import (
 // checks for cancellation: some milliseconds of the slowest.
 const workStep = 1 << 20
 
-// work counts n bytes or elements that a kernel handles and returns the reason when the
+// Work counts n bytes or elements that a kernel handles and returns the reason when the
 // statement has been cancelled. Kernels whose work on one value has no small bound call it
 // as they go on.
-func (e *Env) work(n int) error {
+func (e *Env) Work(n int) error {
 	if e.worked += n; e.worked < workStep {
 		return nil
 	}
 	return e.check()
 }
 
-// holds is work over n bytes of memory, which a kernel takes piece by piece and keeps: held so far.
-func (e *Env) holds(n, held int) error {
+// Hold is Work over n bytes of memory, which a kernel takes piece by piece and keeps: held so far.
+func (e *Env) Hold(n, held int) error {
 	if e.worked += n; e.worked < workStep {
 		return nil
 	}
 	return e.progress(held)
 }
 
-// element is holds for one element of a value that may have millions. It also ends the kernel
+// element is Hold for one element of a value that may have millions. It also ends the kernel
 // when a package below has been told to end.
 func (e *Env) element(held int) error {
 	if e.ended != nil {
 		return e.ended
 	}
-	return e.holds(64, held)
+	return e.Hold(64, held)
 }
 
 // progress is work that packages below do on one long value, for which they hold so many bytes
@@ -81,7 +81,7 @@ func (e *Env) stretches(s []byte, f func(part []byte)) error {
 		}
 		f(s[:n])
 		s = s[n:]
-		if err := e.work(n); err != nil {
+		if err := e.Work(n); err != nil {
 			return err
 		}
 	}

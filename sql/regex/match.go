@@ -1,4 +1,4 @@
-package compute
+package regex
 
 import (
 	"bytes"
@@ -9,14 +9,14 @@ import (
 	"unicode/utf8"
 )
 
-// regex is a compiled regular expression. It matches as PostgreSQL's backend/regex does, after
+// Regexp is a compiled regular expression. It matches as PostgreSQL's backend/regex does, after
 // Henry Spencer: an automaton says where the whole matches; then that is divided among the parts
 // that have groups, from the left, by automata for each. Look-ahead and look-behind are questions
 // that the automata ask, and back references are compared when all else agrees. Without them
 // time grows with the text, for a division at worst with its square.
-type regex struct {
-	regexProgram
-	root     *regexPart
+type Regexp struct {
+	program
+	root     *part
 	search   *automaton // of root, beginning anywhere
 	anchored bool       // matches begin with the text only
 	prefix   []byte     // matches begin with it
@@ -38,10 +38,10 @@ const (
 	partRef // a back reference, min to max times
 )
 
-// regexPart is a part of an expression, as PostgreSQL's regcomp.c cuts it up.
-type regexPart struct {
+// part is a part of an expression, as PostgreSQL's regcomp.c cuts it up.
+type part struct {
 	op       partOp
-	subs     []*regexPart
+	subs     []*part
 	plain    []*syntax.Regexp // of partPlain, one after the other
 	min, max int              // max -1: any number
 	group    int              // of partGroup and partRef
@@ -71,12 +71,12 @@ func (p preference) or(q preference) preference {
 
 // newRegex compiles what the translator has written: groups with names stand for what Go does
 // not have. Errors: those of syntax.Parse.
-func newRegex(source string) (*regex, error) {
+func newRegex(source string) (*Regexp, error) {
 	tree, err := syntax.Parse(source, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	c := regexCompiler{r: &regex{}, numbers: map[int]int{}, captures: []*syntax.Regexp{nil}, inner: map[*syntax.Regexp]bool{}, looks: map[*syntax.Regexp]int{}, classes: map[string]int{}}
+	c := compiler{r: &Regexp{}, numbers: map[int]int{}, captures: []*syntax.Regexp{nil}, inner: map[*syntax.Regexp]bool{}, looks: map[*syntax.Regexp]int{}, classes: map[string]int{}}
 	c.number(tree)
 	r := c.r
 	r.groups = len(c.captures) - 1
@@ -112,9 +112,9 @@ func isLook(re *syntax.Regexp) bool {
 	return strings.Contains(re.Name, "Ahead") || strings.Contains(re.Name, "Behind")
 }
 
-// regexCompiler makes a regex.
-type regexCompiler struct {
-	r        *regex
+// compiler makes a Regexp.
+type compiler struct {
+	r        *Regexp
 	numbers  map[int]int      // of groups, by Go's number
 	captures []*syntax.Regexp // groups by number
 	inner    map[*syntax.Regexp]bool
@@ -123,7 +123,7 @@ type regexCompiler struct {
 	large    bool // too many instructions or look-arounds
 }
 
-func (c *regexCompiler) number(re *syntax.Regexp) {
+func (c *compiler) number(re *syntax.Regexp) {
 	switch {
 	case re.Op == syntax.OpCapture && re.Name == "":
 		c.numbers[re.Cap] = len(c.captures)
@@ -137,7 +137,7 @@ func (c *regexCompiler) number(re *syntax.Regexp) {
 }
 
 // divides reports whether re has groups or back references; divisions are for them.
-func (c *regexCompiler) divides(re *syntax.Regexp) bool {
+func (c *compiler) divides(re *syntax.Regexp) bool {
 	is, known := c.inner[re]
 	if !known {
 		is = re.Op == syntax.OpCapture && (re.Name == "" || strings.HasPrefix(re.Name, "Ref")) ||
@@ -179,7 +179,7 @@ func picked(re *syntax.Regexp) (first, all preference) {
 	return own.or(first), all | own
 }
 
-func (c *regexCompiler) part(re *syntax.Regexp) *regexPart {
+func (c *compiler) part(re *syntax.Regexp) *part {
 	if !c.divides(re) {
 		return c.plain(re)
 	}
@@ -188,7 +188,7 @@ func (c *regexCompiler) part(re *syntax.Regexp) *regexPart {
 	case syntax.OpConcat:
 		return c.branch(re.Sub)
 	case syntax.OpAlternate:
-		n := regexPart{op: partAny, picks: picks}
+		n := part{op: partAny, picks: picks}
 		for _, sub := range re.Sub {
 			n.subs = append(n.subs, c.part(sub))
 		}
@@ -196,7 +196,7 @@ func (c *regexCompiler) part(re *syntax.Regexp) *regexPart {
 	case syntax.OpCapture:
 		if number, ok := strings.CutPrefix(re.Name, "Ref"); ok {
 			number, _, _ := strings.Cut(number, "_")
-			n := regexPart{op: partRef, min: 1, max: 1, fold: re.Flags&syntax.FoldCase != 0}
+			n := part{op: partRef, min: 1, max: 1, fold: re.Flags&syntax.FoldCase != 0}
 			n.group, _ = strconv.Atoi(number)
 			c.r.refs = true
 			return n.enclose()
@@ -204,7 +204,7 @@ func (c *regexCompiler) part(re *syntax.Regexp) *regexPart {
 		if _, high := repetitions(re.Sub[0]); re.Name != "" && high > 1 {
 			return c.repetition(re.Sub[0], picks)
 		}
-		n := regexPart{op: partAny, subs: []*regexPart{c.part(re.Sub[0])}, picks: picks}
+		n := part{op: partAny, subs: []*part{c.part(re.Sub[0])}, picks: picks}
 		if re.Name == "" {
 			n.op, n.group = partGroup, c.numbers[re.Cap]
 		}
@@ -213,7 +213,7 @@ func (c *regexCompiler) part(re *syntax.Regexp) *regexPart {
 	return c.repetition(re, picks)
 }
 
-func (c *regexCompiler) repetition(re *syntax.Regexp, picks preference) *regexPart {
+func (c *compiler) repetition(re *syntax.Regexp, picks preference) *part {
 	low, high := repetitions(re)
 	sub := c.part(re.Sub[0])
 	switch {
@@ -229,7 +229,7 @@ func (c *regexCompiler) repetition(re *syntax.Regexp, picks preference) *regexPa
 		n.picks = picks
 		return sequence(n, sub)
 	}
-	n := regexPart{op: partRepeat, min: low, max: high, subs: []*regexPart{sub}, picks: picks}
+	n := part{op: partRepeat, min: low, max: high, subs: []*part{sub}, picks: picks}
 	return n.enclose()
 }
 
@@ -246,8 +246,8 @@ func repetitions(re *syntax.Regexp) (low, high int) {
 	return re.Min, re.Max
 }
 
-func (c *regexCompiler) plain(res ...*syntax.Regexp) *regexPart {
-	n := regexPart{op: partPlain, plain: res}
+func (c *compiler) plain(res ...*syntax.Regexp) *part {
+	n := part{op: partPlain, plain: res}
 	for _, re := range res {
 		picks, _ := picked(re)
 		n.picks = n.picks.or(picks)
@@ -255,14 +255,14 @@ func (c *regexCompiler) plain(res ...*syntax.Regexp) *regexPart {
 	return n.enclose()
 }
 
-func sequence(a, b *regexPart) *regexPart {
-	n := regexPart{op: partSeq, subs: []*regexPart{a, b}, picks: a.picks.or(b.picks)}
+func sequence(a, b *part) *part {
+	n := part{op: partSeq, subs: []*part{a, b}, picks: a.picks.or(b.picks)}
 	return n.enclose()
 }
 
 // branch cuts a sequence up: what comes before the first group, or before another preference,
 // is one part, then comes that, then the rest.
-func (c *regexCompiler) branch(list []*syntax.Regexp) *regexPart {
+func (c *compiler) branch(list []*syntax.Regexp) *part {
 	all := noPreference
 	for i, re := range list {
 		_, own := picked(re)
@@ -282,7 +282,7 @@ func (c *regexCompiler) branch(list []*syntax.Regexp) *regexPart {
 }
 
 // enclose notes the groups inside of n, which is complete.
-func (n regexPart) enclose() *regexPart {
+func (n part) enclose() *part {
 	if n.op == partGroup {
 		n.from, n.to = n.group, n.group+1
 	}
@@ -299,7 +299,7 @@ func (n regexPart) enclose() *regexPart {
 }
 
 // add adds an instruction. The program is written from its end.
-func (c *regexCompiler) add(in inst) int32 {
+func (c *compiler) add(in inst) int32 {
 	if len(c.r.insts) == instsMax {
 		c.large = true
 		return 0
@@ -308,12 +308,12 @@ func (c *regexCompiler) add(in inst) int32 {
 	return int32(len(c.r.insts) - 1)
 }
 
-func (c *regexCompiler) split(a, b int32) int32 {
+func (c *compiler) split(a, b int32) int32 {
 	return c.add(inst{op: instSplit, next: a, other: b})
 }
 
 // repeat writes what body writes low to high times before next.
-func (c *regexCompiler) repeat(low, high int, next int32, body func(next int32) int32) int32 {
+func (c *compiler) repeat(low, high int, next int32, body func(next int32) int32) int32 {
 	start := next
 	if high < 0 {
 		start = c.split(0, next)
@@ -330,7 +330,7 @@ func (c *regexCompiler) repeat(low, high int, next int32, body func(next int32) 
 }
 
 // emitPart writes n before next and notes where it lies: of several copies the last.
-func (c *regexCompiler) emitPart(n *regexPart, next int32) int32 {
+func (c *compiler) emitPart(n *part, next int32) int32 {
 	if c.large {
 		return 0
 	}
@@ -357,7 +357,7 @@ func (c *regexCompiler) emitPart(n *regexPart, next int32) int32 {
 }
 
 // emit writes re before next; bare leaves out what asks about the place.
-func (c *regexCompiler) emit(re *syntax.Regexp, next int32, bare bool) int32 {
+func (c *compiler) emit(re *syntax.Regexp, next int32, bare bool) int32 {
 	if c.large {
 		return 0
 	}
@@ -422,7 +422,7 @@ func (c *regexCompiler) emit(re *syntax.Regexp, next int32, bare bool) int32 {
 }
 
 // look writes the program of a look-around and returns its number.
-func (c *regexCompiler) look(re *syntax.Regexp, behind, not bool) int {
+func (c *compiler) look(re *syntax.Regexp, behind, not bool) int {
 	i, known := c.looks[re]
 	if !known {
 		l := &look{behind: behind, not: not, most: mostOf(re.Sub[0])}
@@ -472,7 +472,7 @@ func mostOf(re *syntax.Regexp) int {
 }
 
 // class writes a character of a set before next.
-func (c *regexCompiler) class(re *syntax.Regexp, next int32) int32 {
+func (c *compiler) class(re *syntax.Regexp, next int32) int32 {
 	key := string(rune(re.Op)) + string(rune(re.Flags&syntax.FoldCase)) + string(re.Rune)
 	i, known := c.classes[key]
 	if !known {
@@ -483,21 +483,23 @@ func (c *regexCompiler) class(re *syntax.Regexp, next int32) int32 {
 }
 
 // begin makes text the one in work.
-func (r *regex) begin(text []byte) {
+func (r *Regexp) begin(text []byte) {
 	r.text, r.err = text, nil
 }
 
-// forget is called when another text comes: a look-behind goes on where it was otherwise.
-func (r *regex) forget() {
+// Reset must be called before the first search in each text, because look-behinds remember their
+// place in the last one. The searches report their work to budget, which may be nil.
+func (r *Regexp) Reset(budget Budget) {
+	r.budget = budget
 	for _, l := range r.looks {
 		l.state = nil
 	}
 }
 
-// matches reports whether text has a match. Errors: those of Env.work.
-func (r *regex) matches(text []byte) (bool, error) {
+// Match reports whether text has a match. Errors come from the Budget.
+func (r *Regexp) Match(text []byte) (bool, error) {
 	if r.refs {
-		m, err := r.find(text, 0)
+		m, err := r.Find(text, 0)
 		return m != nil, err
 	}
 	r.begin(text)
@@ -505,10 +507,10 @@ func (r *regex) matches(text []byte) (bool, error) {
 	return end >= 0, r.err
 }
 
-// find returns the first match at or behind from, a byte between two characters, as
+// Find returns the first match at or behind from, a byte between two characters, as
 // regexp.FindSubmatchIndex does; nil when there is none. It is valid until the next call. What
-// stands before from is seen by ^ and the word boundaries. Errors: those of Env.work.
-func (r *regex) find(text []byte, from int) ([]int, error) {
+// stands before from is seen by ^ and the word boundaries. Errors come from the Budget.
+func (r *Regexp) Find(text []byte, from int) ([]int, error) {
 	r.begin(text)
 	for {
 		begin, end := r.next(from)
@@ -533,7 +535,7 @@ func (r *regex) find(text []byte, from int) ([]int, error) {
 
 // next returns the first end of a match that begins at or behind from, and a place at which or
 // behind which that begins; end is -1 for none.
-func (r *regex) next(from int) (begin, end int) {
+func (r *Regexp) next(from int) (begin, end int) {
 	if r.anchored {
 		if from > 0 {
 			return 0, -1
@@ -568,20 +570,21 @@ func (r *regex) next(from int) (begin, end int) {
 }
 
 // width returns the bytes of the character at i, 1 at the end.
-func (r *regex) width(i int) int {
+func (r *Regexp) width(i int) int {
 	if i == len(r.text) {
 		return 1
 	}
-	return runeLen(r.text[i:])
+	_, n := utf8.DecodeRune(r.text[i:])
+	return n
 }
 
 // before returns the place of the character before i.
-func (r *regex) before(i int) int {
+func (r *Regexp) before(i int) int {
 	_, n := utf8.DecodeLastRune(r.text[:i])
 	return i - n
 }
 
-func (r *regex) automatonOf(n *regexPart) *automaton {
+func (r *Regexp) automatonOf(n *part) *automaton {
 	if n.a == nil {
 		n.a = r.automaton(n.start, n.end, false)
 	}
@@ -589,7 +592,7 @@ func (r *regex) automatonOf(n *regexPart) *automaton {
 }
 
 // matchAt sets caps to the match that begins at a place.
-func (r *regex) matchAt(begin int) bool {
+func (r *Regexp) matchAt(begin int) bool {
 	a, size := r.automatonOf(r.root), len(r.text)
 	short := r.root.picks == shortest
 	end := 0
@@ -616,7 +619,7 @@ func (r *regex) matchAt(begin int) bool {
 	return false
 }
 
-func (r *regex) clear(from, to int) {
+func (r *Regexp) clear(from, to int) {
 	for i := 2 * from; i < 2*to; i++ {
 		r.caps[i] = -1
 	}
@@ -624,7 +627,7 @@ func (r *regex) clear(from, to int) {
 
 // divide gives the groups in n, which matches [i, j) but for back references, what they match;
 // false when these do not agree. As in PostgreSQL each part is divided in one way only.
-func (r *regex) divide(n *regexPart, i, j int) bool {
+func (r *Regexp) divide(n *part, i, j int) bool {
 	switch n.op {
 	case partGroup:
 		if !r.divide(n.subs[0], i, j) {
@@ -632,7 +635,7 @@ func (r *regex) divide(n *regexPart, i, j int) bool {
 		}
 		r.caps[2*n.group], r.caps[2*n.group+1] = i, j
 	case partAny:
-		return slices.ContainsFunc(n.subs, func(sub *regexPart) bool {
+		return slices.ContainsFunc(n.subs, func(sub *part) bool {
 			return r.automatonOf(sub).matches(i, j) && r.divide(sub, i, j)
 		})
 	case partSeq:
@@ -646,7 +649,7 @@ func (r *regex) divide(n *regexPart, i, j int) bool {
 }
 
 // repeats reports whether [i, j) is what the group of n has, as often as n may have it.
-func (r *regex) repeats(n *regexPart, i, j int) bool {
+func (r *Regexp) repeats(n *part, i, j int) bool {
 	if r.caps[2*n.group] < 0 {
 		return false
 	}
@@ -673,7 +676,7 @@ func (r *regex) repeats(n *regexPart, i, j int) bool {
 	return true
 }
 
-func (r *regex) divideSeq(n *regexPart, i, j int) bool {
+func (r *Regexp) divideSeq(n *part, i, j int) bool {
 	a, b := n.subs[0], n.subs[1]
 	first, size := len(r.marks), (j-i)>>6+1
 	r.marks = slices.Grow(r.marks, size)[:first+size]
@@ -703,7 +706,7 @@ func (r *regex) divideSeq(n *regexPart, i, j int) bool {
 
 // divideRepeat finds the ends of the rounds: each takes what it prefers, and another way when
 // the rest does not fit. A round is empty only if there are not enough others.
-func (r *regex) divideRepeat(n *regexPart, i, j int) bool {
+func (r *Regexp) divideRepeat(n *part, i, j int) bool {
 	least, most := max(n.min, 1), max(j-i, n.min, 1)
 	none := n.min == 0 && i == j // no round is a way, with long rounds the last
 	if none && n.subs[0].picks == shortest {
@@ -732,7 +735,7 @@ func (r *regex) divideRepeat(n *regexPart, i, j int) bool {
 		} else if end = a.longest(begin, limit); end == begin && end != j && needless {
 			end = -1
 		}
-		if r.err != nil || r.env != nil && r.holds(8, 16*cap(ends)) != nil {
+		if r.err != nil || r.budget != nil && r.holds(8, 16*cap(ends)) != nil {
 			return false
 		}
 		if end >= 0 {
@@ -778,9 +781,9 @@ func (r *regex) divideRepeat(n *regexPart, i, j int) bool {
 	}
 }
 
-func (r *regex) holds(n, held int) error {
+func (r *Regexp) holds(n, held int) error {
 	if r.err == nil {
-		r.err = r.env.holds(n, held)
+		r.err = r.budget.Hold(n, held)
 	}
 	return r.err
 }

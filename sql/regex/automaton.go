@@ -1,4 +1,4 @@
-package compute
+package regex
 
 import (
 	"encoding/binary"
@@ -11,9 +11,9 @@ import (
 	"unsafe"
 )
 
-// regexProgram is a regular expression as instructions between which parts of it lie, and the
+// program is a regular expression as instructions between which parts of it lie, and the
 // text in work. Automata over it say what the parts match.
-type regexProgram struct {
+type program struct {
 	insts   []inst
 	classes []*syntax.Regexp // sets of characters, by number
 	looks   []*look
@@ -31,9 +31,10 @@ type regexProgram struct {
 	closure  uint32
 	stack    []int32
 
-	env  *Env // whose work this is; nil for nobody's
-	text []byte
-	err  error // that has ended the work; what automata say after it means nothing
+	budget Budget // nil for none
+	steps  int    // not yet reported to budget
+	text   []byte
+	err    error // that has ended the work; what automata say after it means nothing
 }
 
 type instOp uint8
@@ -86,7 +87,7 @@ type look struct {
 
 // automaton recognizes what lies between two instructions, by the states that it has met.
 type automaton struct {
-	p        *regexProgram
+	p        *program
 	start    int32
 	end      int32
 	floating bool // matches may begin at any character
@@ -114,7 +115,7 @@ type state struct {
 	next    []*seed // by color; nil where nobody has been
 }
 
-func (p *regexProgram) automaton(start, end int32, floating bool) *automaton {
+func (p *program) automaton(start, end int32, floating bool) *automaton {
 	a := &automaton{p: p, start: start, end: end, floating: floating}
 	p.automata = append(p.automata, a)
 	a.forget()
@@ -323,16 +324,35 @@ func (a *automaton) close(from []int32, yes uint64, asked func(*inst)) (waiting 
 	return waiting, ends
 }
 
-// work counts n steps; false when the work has ended.
-func (p *regexProgram) work(n int) bool {
-	if p.env != nil && p.err == nil {
-		p.err = p.env.work(n)
+// Budget lets the caller end a long search, for example when the statement is cancelled. The
+// search returns the first error of either method.
+type Budget interface {
+	// Work counts n steps of work.
+	Work(n int) error
+	// Hold is Work for a search that holds the given bytes of extra memory by now.
+	Hold(n, held int) error
+}
+
+// reportSteps is how many steps are reported at once, so that a character costs no call.
+const reportSteps = 1024
+
+// work counts n steps and reports whether the search may go on.
+func (p *program) work(n int) bool {
+	if p.steps += n; p.steps >= reportSteps {
+		p.report()
 	}
 	return p.err == nil
 }
 
+func (p *program) report() {
+	if p.budget != nil && p.err == nil {
+		p.err = p.budget.Work(p.steps)
+	}
+	p.steps = 0
+}
+
 // answer answers a question about place i.
-func (p *regexProgram) answer(question, i int) bool {
+func (p *program) answer(question, i int) bool {
 	switch question {
 	case askTextStart:
 		return i == 0
@@ -377,17 +397,17 @@ func (l *look) endsAt(i int) bool {
 	return l.a.at(l.state, i).ends
 }
 
-func (p *regexProgram) wordBefore(i int) bool {
+func (p *program) wordBefore(i int) bool {
 	c, n := utf8.DecodeLastRune(p.text[:i])
 	return n > 0 && isWordChar(c)
 }
 
-func (p *regexProgram) wordAt(i int) bool {
+func (p *program) wordAt(i int) bool {
 	c, n := utf8.DecodeRune(p.text[i:])
 	return n > 0 && isWordChar(c)
 }
 
-func (p *regexProgram) colorOf(r rune) int {
+func (p *program) colorOf(r rune) int {
 	return int(p.shades[sort.Search(len(p.bounds), func(i int) bool { return p.bounds[i] > r })-1])
 }
 
@@ -395,7 +415,7 @@ func (p *regexProgram) colorOf(r rune) int {
 const paintMax = 1 << 21
 
 // paint gives characters their colors, when all classes are known; false when these are too many.
-func (p *regexProgram) paint() bool {
+func (p *program) paint() bool {
 	ranges := make([][]rune, len(p.classes)) // first and last of each
 	p.bounds = []rune{0}
 	for i, re := range p.classes {

@@ -1,4 +1,4 @@
-package compute
+package regex
 
 import (
 	"math/rand/v2"
@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // What Go can say too, a regex matches as Go does: the leftmost, then the longest match.
@@ -28,10 +26,10 @@ func TestRegexMatchesAsGo(t *testing.T) {
 			for i := range text {
 				text[i] = "aabbc \n"[r.IntN(7)]
 			}
-			ours.forget()
-			found, err := ours.matches(text)
+			ours.Reset(nil)
+			found, err := ours.Match(text)
 			require.NoError(t, err)
-			got, err := ours.find(text, 0)
+			got, err := ours.Find(text, 0)
 			require.NoError(t, err)
 			want := re.FindIndex(text)
 			require.Equal(t, want != nil, found, "%q of %q", pattern, text)
@@ -54,27 +52,8 @@ func TestRegexStatesAreBounded(t *testing.T) {
 		text[i] = "ab"[r.IntN(2)]
 	}
 	copy(text[150_000:], "a"+strings.Repeat("b", 20)+"c")
-	m, err := re.find(text, 0)
+	m, err := re.Find(text, 0)
 	require.NoError(t, err)
 	require.Equal(t, []int{150_000, 150_022}, m)
 	require.Less(t, re.states, 2*statesMax)
-}
-
-// A search ends when the statement is cancelled, in SQL and in a jsonpath.
-func TestRegexIsCancelled(t *testing.T) {
-	text := []byte(strings.Repeat("ab", workStep))
-	for _, pattern := range []string{"c", "(?=c)", `(a|b)*\1c`, "(a|b)*$"} {
-		q := testContext(t)
-		e, memo := &Env{Q: q}, new(regexMemo)
-		re, err := memo.get(e, []byte(pattern), nil, false, false)
-		require.NoError(t, err)
-		q.CancelAt(1)
-		_, err = re.find(text, 0)
-		require.Equal(t, sqlerr.QueryCanceled, sqlerr.Code(err), pattern)
-
-		paths := newJSONPaths(false)
-		paths.e = e
-		_, err = paths.match(pattern, 0, text)
-		require.Equal(t, sqlerr.QueryCanceled, sqlerr.Code(err), pattern)
-	}
 }

@@ -1,4 +1,4 @@
-package compute
+package regex
 
 import (
 	"fmt"
