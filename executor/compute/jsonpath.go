@@ -43,25 +43,13 @@ func newJSONPaths(zoned bool) *jsonPaths {
 	return p
 }
 
-// match finds a pattern of like_regex, with the options of jspConvertRegexFlags.
+// match finds a pattern of like_regex.
 func (p *jsonPaths) match(pattern string, f path.Flags, s []byte) (bool, error) {
 	key := regexKey{pattern, f}
 	re := p.regex[key]
 	if re == nil {
-		var flags regex.Flags
-		flags.IgnoreCase = f&path.IgnoreCase != 0
-		switch {
-		case f&path.Quote != 0:
-			flags.Literal = true
-		case f&path.DotAll == 0 && f&path.MultiLine != 0:
-			flags.NewlineSensitive = true
-		case f&path.DotAll == 0:
-			flags.DotStopsAtNewline = true
-		case f&path.MultiLine != 0:
-			flags.LineAnchors = true
-		}
 		var err error
-		if re, err = regex.Compile(pattern, flags); err != nil {
+		if re, err = f.Compile(pattern); err != nil {
 			return false, err
 		}
 		if len(p.regex) == regexesMax {

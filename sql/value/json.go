@@ -24,8 +24,11 @@ func parseJSONB(text string, s *Settings) (vector.Datum, error) {
 }
 
 // parseJSONPath reads a path; its value is the text that reads back as it.
-func parseJSONPath(text string) (vector.Datum, error) {
+func parseJSONPath(text string, s *Settings) (vector.Datum, error) {
 	p, err := path.Parse(text)
+	if err == nil {
+		err = p.CheckPatterns(s.progress())
+	}
 	if err != nil {
 		return vector.NullDatum, err
 	}

@@ -75,7 +75,7 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 	case types.JSONB:
 		return parseJSONB(text, s)
 	case types.JSONPath:
-		return parseJSONPath(text)
+		return parseJSONPath(text, s)
 	case types.Text, types.Unknown, types.Void:
 		return vector.StringDatum(text), nil
 	case types.Bpchar:

@@ -116,6 +116,8 @@ type Path struct {
 	Expr   *Item
 	// zoned says that a method may ask for the time zone of the session.
 	zoned bool
+	// patterns are the items of kind LikeRegex.
+	patterns []*Item
 }
 
 // isPredicate reports whether an item gives a truth value.

@@ -38,17 +38,18 @@ func Parse(text string) (*Path, error) {
 	if p.tok.kind != tEnd {
 		return nil, p.unexpected()
 	}
-	path.zoned = p.zoned
+	path.zoned, path.patterns = p.zoned, p.patterns
 	return path, check(path.Expr, 0, false)
 }
 
 // parser is a recursive descent over jsonpath_gram.y.
 type parser struct {
 	lexer
-	tok   token
-	depth int
-	steps int // operators and accessors so far
-	zoned bool
+	tok      token
+	depth    int
+	steps    int // operators and accessors so far
+	zoned    bool
+	patterns []*Item // see Path
 }
 
 // step counts an operator or accessor, of which each may be below the one before in the tree:
@@ -241,6 +242,7 @@ func (p *parser) likeRegex(left *Item) (*Item, error) {
 		return nil, p.unexpected()
 	}
 	it := &Item{Kind: LikeRegex, Left: left, Text: p.tok.text}
+	p.patterns = append(p.patterns, it)
 	if err := p.advance(); err != nil || !p.is("flag") {
 		return it, err
 	}
