@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run build test check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
+.PHONY: help run build test test-short check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -30,12 +30,22 @@ test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when
 	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 	$(GO) test -vet=off -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
 
+# Leaves out the simulation, the crash and model tests, and the end-to-end suites that kill servers or start PostgreSQL.
+# With -short, property tests try a fifth of their cases.
+SHORT = $(filter-out %/kv/sim,$(shell $(GO) list ./meta/... ./kv/... ./sql/... ./planner/... ./executor/... ./server/...)) \
+	./e2e/layering ./e2e/logictest ./e2e/manual
+
+test-short: export RAPID_SEED ?= 1
+test-short: deps ## the quick tests, without the race detector, for use while working
+	@$(GO) test -short -vet=off -p 4 -skip '$(SLOW)|^TestCrash$$' $(SHORT)
+
 check: lint test ## what a push needs
 
-lint: ## formatting, go vet, staticcheck
+lint: ## formatting, go vet and staticcheck on all code, golangci-lint on new code
 	@unformatted=$$($(GO) tool gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet $(PKG)
 	$(GO) tool staticcheck $(PKG)
+	GO=$(GO) .ci/golangci-lint $(PKG)
 
 fmt: ## format
 	$(GO) tool gofumpt -w .
