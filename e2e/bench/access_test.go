@@ -57,8 +57,8 @@ func (s *system) accessTables(t *testing.T, rows int, keyed, sliced string) {
 }
 
 // TestAccess: what indexes find, and in which order, equals PostgreSQL's answer. With
-// -bench-report it also prints how long the statements take, at -access-rows 3000000 as
-// README.md has it.
+// -bench-report it also prints how long the statements take; use -access-rows 3000000
+// for a realistic size.
 func TestAccess(t *testing.T) {
 	server, _, systems := start(t)
 	systems[0].accessTables(t, *accessRows, ` WITH (time_column = '')`, ` WITH (time_column = 'due')`)
