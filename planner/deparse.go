@@ -14,17 +14,28 @@ type deparser struct {
 	// qualify puts the table's name before columns: the plan has several tables.
 	qualify bool
 	depth   int
+	// expanded counts the computed columns that the current expression has spelled out.
+	expanded int
 }
 
 // maxText bounds one printed expression; nesting beyond maxTextDepth is cut.
 const (
 	maxText      = 10000
 	maxTextDepth = 200
+	// maxExpanded bounds the work for one expression. A column is printed as its definition, so
+	// the text doubles with each projection of a + a AS a.
+	maxExpanded = 1000
 )
 
 // text prints e, an expression over the output of the nodes in, side by side.
 func (d *deparser) text(e expr.Expr, in ...physical.Node) string {
-	if d.depth++; d.depth > maxTextDepth {
+	if d.depth == 0 {
+		d.expanded = 0
+	}
+	if _, plain := e.(expr.Column); !plain {
+		d.expanded++
+	}
+	if d.depth++; d.depth > maxTextDepth || d.expanded > maxExpanded {
 		d.depth--
 		return "…"
 	}
@@ -85,6 +96,9 @@ func paren(s string) string {
 
 // column prints output column i of n by what it was computed from.
 func (d *deparser) column(n physical.Node, i int) string {
+	if d.depth == 0 {
+		d.expanded = 0
+	}
 	if d.depth++; d.depth > maxTextDepth {
 		d.depth--
 		return "…"

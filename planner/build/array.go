@@ -1,6 +1,7 @@
 package build
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -315,7 +316,8 @@ func (b *binder) record(name string, names []string, args []expr.Expr) expr.Expr
 	for i, a := range args {
 		t := a.Type()
 		d.Fields = append(d.Fields, types.Field{Name: names[i], Type: t})
-		key.WriteString("\x00" + names[i] + "\x00" + t.String())
+		// All anonymous records print alike, so the definition tells nested ones apart.
+		fmt.Fprintf(&key, "\x00%s\x00%s\x00%p", names[i], t, t.Def)
 	}
 	if b.records == nil {
 		b.records = map[string]*types.Def{}
@@ -324,6 +326,7 @@ func (b *binder) record(name string, names []string, args []expr.Expr) expr.Expr
 		d = have
 	} else {
 		b.records[key.String()] = d
+		b.countNestedFields(d)
 	}
 	return expr.Call{Func: "fasti_row(any...)", Args: args, T: types.OfDef(types.Record, d)}
 }

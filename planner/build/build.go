@@ -97,6 +97,8 @@ type binder struct {
 	collations map[int]string
 	entered    int // calls of enter
 	cteRefs    int
+	// copiedNodes and nestedViews count against maxCopiedNodes and maxNestedViews.
+	copiedNodes, nestedViews int
 	// ctes are the WITH queries that may be computed once, each behind those that it
 	// refers to.
 	ctes []*sharedCTE

@@ -53,6 +53,17 @@ func (b *binder) scanCTE(c *cteScope, alias string) *logical.CTEScan {
 	return s
 }
 
+// scanTwice turns an uncorrelated subquery into a WITH query and returns two scans of it.
+func (b *binder) scanTwice(r result) (scans [2]result) {
+	w := logical.With{ID: b.id(), Name: "subquery", Query: r.node, Out: r.cols}
+	b.ctes = append(b.ctes, &sharedCTE{with: w})
+	for i := range scans {
+		s := &logical.CTEScan{ID: w.ID, Name: w.Name, Out: b.renewed(w.Out)}
+		scans[i] = result{s, s.Out}
+	}
+	return scans
+}
+
 // placeCTEs puts the WITH queries of a statement above root, in the order of their
 // dependence: those that PostgreSQL computes once (referred to more than once,
 // MATERIALIZED, volatile) and those that write. One that is referred to

@@ -21,6 +21,14 @@ func (b *binder) bind(e ast.Expr, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	defer b.leave()
+	x, err := b.bindNode(e, sc)
+	if err != nil {
+		return nil, err
+	}
+	return x, b.checkCopies()
+}
+
+func (b *binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Const:
 		return b.constant(e)
@@ -291,11 +299,8 @@ func (b *binder) binary(e *ast.Binary, sc *scope) (expr.Expr, error) {
 // rows compares two row values column by column: equality of all for = and <>,
 // else the first difference decides (manual 9.24.5).
 func (b *binder) rows(op string, l, r []ast.Expr, pos int, sc *scope) (expr.Expr, error) {
-	if len(l) != len(r) {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(pos)
-	}
-	if len(l) == 0 {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot compare rows of zero length").At(pos)
+	if err := checkRowLengths(len(l), len(r), pos); err != nil {
+		return nil, err
 	}
 	left, err := b.bindAll(l, sc)
 	if err != nil {
@@ -306,6 +311,17 @@ func (b *binder) rows(op string, l, r []ast.Expr, pos int, sc *scope) (expr.Expr
 		return nil, err
 	}
 	return b.rowsCompared(op, left, right, pos)
+}
+
+// checkRowLengths checks that two row values can be compared.
+func checkRowLengths(left, right, pos int) error {
+	if left != right {
+		return sqlerr.New(sqlerr.SyntaxError, "unequal number of entries in row expressions").At(pos)
+	}
+	if left == 0 {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot compare rows of zero length").At(pos)
+	}
+	return nil
 }
 
 // rowsCompared compares two bound rows of the same length.
@@ -336,15 +352,17 @@ func (b *binder) rowsCompared(op string, left, right []expr.Expr, pos int) (expr
 		return nil, err
 	}
 	for i := len(left) - 2; i >= 0; i-- {
-		strict, err := pair(op[:1], i)
+		operands := []expr.Expr{left[i], right[i]}
+		let := b.shareLarge(operands)
+		strict, err := b.call(op[:1], operands, pos)
 		if err != nil {
 			return nil, err
 		}
-		eq, err := pair("=", i)
+		eq, err := b.call("=", operands, pos)
 		if err != nil {
 			return nil, err
 		}
-		res = expr.Or{Args: []expr.Expr{strict, expr.And{Args: []expr.Expr{eq, res}}}}
+		res = let(expr.Or{Args: []expr.Expr{strict, expr.And{Args: []expr.Expr{eq, res}}}})
 	}
 	return res, nil
 }
@@ -505,18 +523,26 @@ func (b *binder) between(e *ast.Between, sc *scope) (expr.Expr, error) {
 	if b.literals != nil && format.Expr(lo) == format.Expr(hi) {
 		e.X = lo
 	}
+	repeated := args[:1]
+	if e.Symmetric {
+		repeated = args
+	}
+	let := b.shareLarge(repeated)
 	one, err := within(args[1], args[2])
-	if err != nil || !e.Symmetric {
-		return one, err
+	if err != nil {
+		return nil, err
+	}
+	if !e.Symmetric {
+		return let(one), nil
 	}
 	two, err := within(args[2], args[1])
 	if err != nil {
 		return nil, err
 	}
 	if e.Not {
-		return expr.And{Args: []expr.Expr{one, two}}, nil
+		return let(expr.And{Args: []expr.Expr{one, two}}), nil
 	}
-	return expr.Or{Args: []expr.Expr{one, two}}, nil
+	return let(expr.Or{Args: []expr.Expr{one, two}}), nil
 }
 
 func (b *binder) like(e *ast.Like, sc *scope) (expr.Expr, error) {
@@ -590,7 +616,7 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			}
 		}
 	}
-	arg, let := once(arg)
+	arg, let := evaluateOnce(arg)
 	whens := make([]expr.When, len(e.Whens))
 	branches := make([]expr.Expr, len(e.Whens)+1)
 	for i, w := range e.Whens {
@@ -608,10 +634,11 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			return nil, err
 		}
 		whens[i].Cond = cond
-		if branches[i+1], err = b.bind(w.Then, sc.where(cond)); err != nil {
+		guard := let(cond) // a guard is evaluated outside the CASE, so it needs its own Let
+		if branches[i+1], err = b.bind(w.Then, sc.where(guard)); err != nil {
 			return nil, err
 		}
-		sc = sc.unless(cond, true)
+		sc = sc.unless(guard, true)
 	}
 	branches[0] = expr.Const{Value: vector.NullDatum, T: types.Of(types.Unknown)}
 	if e.Else != nil {
@@ -654,18 +681,6 @@ func (b *binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 		}
 	}
 	return let(expr.Case{Whens: whens, Else: branches[0], T: t}), nil
-}
-
-// once returns what stands for x, which may be nil, in an expression that reads it more than
-// once, and let, which completes that expression so that x is computed once.
-func once(x expr.Expr) (operand expr.Expr, let func(expr.Expr) expr.Expr) {
-	if x == nil || expr.VolatilityOf(x) != function.Volatile {
-		return x, func(e expr.Expr) expr.Expr { return e }
-	}
-	null := expr.Const{Value: vector.NullDatum, T: x.Type()}
-	return expr.Call{Func: function.Operand, Args: []expr.Expr{null}, T: x.Type()}, func(e expr.Expr) expr.Expr {
-		return expr.Call{Func: function.Let, Args: []expr.Expr{e, x}, T: e.Type()}
-	}
 }
 
 func (b *binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {

@@ -284,7 +284,7 @@ func (b *binder) keywordCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr
 			t = types.Of(sig.Args[0])
 		}
 		null := expr.Const{Value: vector.NullDatum, T: t}
-		x, let := once(c.Args[0])
+		x, let := evaluateOnce(c.Args[0])
 		c.Args = []expr.Expr{x, c.Args[1]}
 		return let(expr.Case{Whens: []expr.When{{Cond: c, Then: null}}, Else: x, T: t}), nil
 	}

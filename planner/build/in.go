@@ -15,26 +15,7 @@ func (b *binder) in(e *ast.In, sc *scope) (expr.Expr, error) {
 		return b.inValue(e, sc)
 	}
 	if row, ok := e.X.(*ast.Row); ok {
-		var alternatives []expr.Expr
-		for _, x := range e.List {
-			r, ok := x.(*ast.Row)
-			if !ok {
-				return nil, sqlerr.NotSupported("ROW value").At(loc(x))
-			}
-			eq, err := b.rows("=", row.Elems, r.Elems, e.Pos, sc)
-			if err != nil {
-				return nil, err
-			}
-			alternatives = append(alternatives, eq)
-		}
-		var any expr.Expr = alternatives[0]
-		if len(alternatives) > 1 {
-			any = expr.Or{Args: alternatives}
-		}
-		if e.Not {
-			return expr.Not{X: any}, nil
-		}
-		return any, nil
+		return b.rowIn(row, e, sc)
 	}
 	x, err := b.bind(e.X, sc)
 	if err != nil {
@@ -52,9 +33,55 @@ func (b *binder) in(e *ast.In, sc *scope) (expr.Expr, error) {
 		}
 		b.showCasts("=", []expr.Expr{x, r.List[0]}, &e.X)
 	case expr.Call:
-		b.showCasts("=", []expr.Expr{x, list[0]}, &e.X, &e.List[0])
+		if len(list) == 1 {
+			b.showCasts("=", []expr.Expr{x, list[0]}, &e.X, &e.List[0])
+		}
 	}
 	return r, err
+}
+
+// rowIn binds (a, b) [NOT] IN ((1, 2), …) as one row comparison for each element of the list.
+func (b *binder) rowIn(row *ast.Row, e *ast.In, sc *scope) (expr.Expr, error) {
+	left, err := b.bindAll(row.Elems, sc)
+	if err != nil {
+		return nil, err
+	}
+	let := b.shareLarge(left)
+	var alternatives []expr.Expr
+	for _, x := range e.List {
+		r, ok := x.(*ast.Row)
+		if !ok {
+			return nil, sqlerr.NotSupported("ROW value").At(loc(x))
+		}
+		if err := checkRowLengths(len(left), len(r.Elems), e.Pos); err != nil {
+			return nil, err
+		}
+		right, err := b.bindAll(r.Elems, sc)
+		if err != nil {
+			return nil, err
+		}
+		eq, err := b.rowsCompared("=", left, right, e.Pos)
+		if err != nil {
+			return nil, err
+		}
+		alternatives = append(alternatives, eq)
+		// The next comparison must see the type that this one has given to a parameter.
+		for i, elem := range row.Elems {
+			if p, ok := elem.(*ast.Param); ok {
+				if left[i], err = b.param(p); err != nil {
+					return nil, err
+				}
+			}
+		}
+	}
+	found := alternatives[0]
+	if len(alternatives) > 1 {
+		found = expr.Or{Args: alternatives}
+	}
+	if e.Not {
+		found = expr.Not{X: found}
+	}
+	return let(found), nil
 }
 
 // inList is transformAExprIn: one type for all that has no columns, where there is one, and an equality for
@@ -84,21 +111,23 @@ func (b *binder) inList(x expr.Expr, list []expr.Expr, not bool, pos int, posOf 
 		}
 		return expr.In{X: x, List: items, Eq: eq.(expr.Call).Func, Not: not}, nil
 	}
+	if len(list) == 1 {
+		return b.call(op, []expr.Expr{x, list[0]}, pos)
+	}
+	operand := []expr.Expr{x}
+	let := b.shareLarge(operand)
 	var each []expr.Expr
 	for _, v := range list {
-		c, err := b.call(op, []expr.Expr{x, v}, pos)
+		c, err := b.call(op, []expr.Expr{operand[0], v}, pos)
 		if err != nil {
 			return nil, err
 		}
 		each = append(each, c)
 	}
-	switch {
-	case len(each) == 1:
-		return each[0], nil
-	case not:
-		return expr.And{Args: each}, nil
+	if not {
+		return let(expr.And{Args: each}), nil
 	}
-	return expr.Or{Args: each}, nil
+	return let(expr.Or{Args: each}), nil
 }
 
 // inParts is inList for a list with columns of other types: they do not decide how the others are compared.
@@ -111,22 +140,24 @@ func (b *binder) inParts(x expr.Expr, list []expr.Expr, not bool, pos int, posOf
 		}
 		parts[i] = append(parts[i], v)
 	}
-	first, err := b.inList(x, parts[0], not, pos, posOf)
+	operand := []expr.Expr{x}
+	let := b.shareLarge(operand)
+	first, err := b.inList(operand[0], parts[0], not, pos, posOf)
 	if err != nil {
 		return nil, err
 	}
 	all := []expr.Expr{first}
 	for _, v := range parts[1] {
-		c, err := b.inList(x, []expr.Expr{v}, not, pos, posOf)
+		c, err := b.inList(operand[0], []expr.Expr{v}, not, pos, posOf)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, c)
 	}
 	if not {
-		return expr.And{Args: all}, nil
+		return let(expr.And{Args: all}), nil
 	}
-	return expr.Or{Args: all}, nil
+	return let(expr.Or{Args: all}), nil
 }
 
 func hasColumn(e expr.Expr) bool {

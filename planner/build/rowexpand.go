@@ -35,10 +35,13 @@ func (b *binder) expand(e *ast.Star, sc *scope) ([]target, error) {
 	if t.Def == nil {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "record type has not been registered")
 	}
+	if c, ok := x.(expr.Call); !ok || c.Func != "fasti_row(any...)" { // each field repeats x
+		b.countCopies(x, len(t.Def.Fields)-1)
+	}
 	for i, f := range t.Def.Fields {
 		out = append(out, target{e: fieldOf(x, i), name: f.Name, pos: e.Pos})
 	}
-	return out, nil
+	return out, b.checkCopies()
 }
 
 // wholeRowOf binds t.* where one value is wanted: the row as a record.

@@ -278,10 +278,14 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 		if !ok {
 			break
 		}
-		defs := projected(p)
-		value = replaceColumns(value, defs)
+		inliner := logical.NewInliner(p.Out, p.Exprs)
+		if value, ok = inliner.Inline(value); !ok {
+			return nil, false, nil
+		}
 		for i := range order {
-			order[i].Expr = replaceColumns(order[i].Expr, defs)
+			if order[i].Expr, ok = inliner.Inline(order[i].Expr); !ok {
+				return nil, false, nil
+			}
 		}
 		n = p.Input
 	}
@@ -316,7 +320,7 @@ func (b *binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 				defs[c.ID] = expr.Coalesce{Args: []expr.Expr{c.Ref(), expr.Const{Value: d, T: c.T}}, T: c.T}
 			}
 		}
-		value = replaceColumns(value, defs)
+		value = logical.Substitute(value, defs)
 	case limited:
 		p := &logical.Project{Input: n, Exprs: keys.exprs, Out: keys.cols}
 		for _, c := range n.Cols() {
@@ -362,28 +366,6 @@ func ofNoRows(aggregate function.ID) vector.Datum {
 // onlyIf returns what is e where cond is TRUE, and NULL elsewhere.
 func onlyIf(cond, e expr.Expr) expr.Expr {
 	return expr.Case{Whens: []expr.When{{Cond: cond, Then: e}}, Else: expr.Const{Value: vector.NullDatum, T: e.Type()}, T: e.Type()}
-}
-
-// projected returns what the columns of p stand for.
-func projected(p *logical.Project) map[int]expr.Expr {
-	defs := make(map[int]expr.Expr, len(p.Out))
-	for i, c := range p.Out {
-		defs[c.ID] = p.Exprs[i]
-	}
-	return defs
-}
-
-func replaceColumns(e expr.Expr, defs map[int]expr.Expr) expr.Expr {
-	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
-		c, ok := x.(expr.Column)
-		if !ok {
-			return nil, false
-		}
-		if d, ok := defs[c.Index]; ok {
-			return d, true
-		}
-		return x, true
-	})
 }
 
 // groupColumns are expressions to group by and the columns for them.
@@ -479,15 +461,22 @@ func (b *binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	var r [2]result // one to look values up, one to count them
-	for i := range r {
-		if r[i], err = b.subquery(e.Query, sc); err != nil {
+	before := b.entered
+	if r[0], err = b.subquery(e.Query, sc); err != nil {
+		return nil, err
+	}
+	if err := subqueryWidth(r[0], 1, e.Pos); err != nil {
+		return nil, err
+	}
+	large := b.entered-before > maxCopiedQuery // binding it twice would double with each nested IN
+	switch {
+	case len(logical.Free(r[0].node)) > 0, large && readsWork(r[0].node, nil):
+		return b.anyOf([]expr.Expr{x}, "=", false, e.Not, r[0], sc, e.Pos)
+	case large:
+		r = b.scanTwice(r[0])
+	default:
+		if r[1], err = b.subquery(e.Query, sc); err != nil {
 			return nil, err
-		}
-		if err := subqueryWidth(r[i], 1, e.Pos); err != nil {
-			return nil, err
-		}
-		if len(logical.Free(r[i].node)) > 0 {
-			return b.anyOf([]expr.Expr{x}, "=", false, e.Not, r[i], sc, e.Pos)
 		}
 	}
 	y := r[0].cols[0]

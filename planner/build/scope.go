@@ -337,6 +337,7 @@ func (sc *scope) barredColumn(rel, name string, pos int) error {
 func (b *binder) reference(s *scope, c itemCol, pos int) expr.Expr {
 	c.read()
 	if c.value != nil {
+		b.countCopies(c.value, 1)
 		return b.ifPresent(s, c.present, c.value, pos)
 	}
 	id := c.id

@@ -242,9 +242,14 @@ func (b *binder) rowsOf(x ast.Expr, sc *scope) (cols []logical.Col, ok bool, err
 	if sets, _ := function.Sets(name); !sets {
 		return nil, false, nil
 	}
+	before := b.entered
 	sig, args, err := b.resolve(name, f, sc)
-	if err != nil || len(sig.Outs) < 2 {
+	if err != nil {
 		return nil, false, err
+	}
+	if len(sig.Outs) < 2 {
+		b.copiedNodes += b.entered - before // the caller binds the call again
+		return nil, false, nil
 	}
 	cols, err = b.setColumns(sig, args, f, sc)
 	return cols, err == nil, err

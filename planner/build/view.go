@@ -418,6 +418,9 @@ func (b *binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 		return nil, nil, err
 	}
 	defer b.leave()
+	if err := b.countView(); err != nil {
+		return nil, nil, err
+	}
 	lock, need := b.locking.find(t), schema.Select
 	if lock != nil {
 		need |= schema.Update

@@ -83,13 +83,12 @@ func unproject(j *logical.Join) *logical.Join {
 		if !ok {
 			return &c
 		}
-		defs := map[int]expr.Expr{}
-		for i, o := range p.Out {
-			defs[o.ID] = p.Exprs[i]
-		}
+		inliner := logical.NewInliner(p.Out, p.Exprs)
 		on := make([]expr.Expr, len(c.On))
 		for i, e := range c.On {
-			on[i] = substitute(e, defs)
+			if on[i], ok = inliner.Inline(e); !ok {
+				return &c
+			}
 		}
 		c.On, c.Right = on, p.Input
 	}
@@ -133,7 +132,7 @@ func Parametrize(n logical.Node, next *int) logical.Node {
 				*next++
 			}
 		}
-		c.Right, _ = logical.MapExprs(j.Right, func(e expr.Expr) (expr.Expr, error) { return substitute(e, params), nil })
+		c.Right, _ = logical.MapExprs(j.Right, func(e expr.Expr) (expr.Expr, error) { return logical.Substitute(e, params), nil })
 		n = &c
 	}
 	in := n.Inputs()

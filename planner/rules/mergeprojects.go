@@ -49,7 +49,7 @@ func MergeProjects(n logical.Node) logical.Node {
 	}
 	merged := &logical.Project{Input: inner.Input, Out: outer.Out}
 	for _, e := range outer.Exprs {
-		merged.Exprs = append(merged.Exprs, substitute(e, defs))
+		merged.Exprs = append(merged.Exprs, logical.Substitute(e, defs))
 	}
 	return merged
 }

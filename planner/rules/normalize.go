@@ -45,32 +45,37 @@ func Normalize(n logical.Node) logical.Node {
 }
 
 func normalizeAll(conds []expr.Expr) []expr.Expr {
-	var out []expr.Expr
+	var out condList
 	for _, c := range conds {
-		for _, x := range logical.Conjuncts(nil, positive(logical.Uncast(c))) {
-			out = addCond(out, x)
-		}
+		out.add(logical.Conjuncts(nil, positive(logical.Uncast(c)))...)
 	}
-	return out
+	return out.conds
 }
 
-// dedupeMax bounds the conjuncts among which repetitions are looked for, since
-// each is compared with all.
-const dedupeMax = 64
+// condList is a list of conjuncts without TRUE and without repetitions. Rules that derive
+// conditions at every join rely on it, because the list would otherwise double each time.
+type condList struct {
+	conds []expr.Expr
+	keys  map[string]bool // of conds; nil until there is a second one to compare
+}
 
-// addCond appends a conjunct unless it is TRUE or there.
-func addCond(conds []expr.Expr, c expr.Expr) []expr.Expr {
-	if isTrue(c) {
-		return conds
-	}
-	if len(conds) < dedupeMax && expr.VolatilityOf(c) != function.Volatile {
-		for _, have := range conds {
-			if expr.Equal(have, c) {
-				return conds
-			}
+func (l *condList) add(conds ...expr.Expr) {
+	for _, c := range conds {
+		if isTrue(c) {
+			continue
 		}
+		if len(l.conds) > 0 && expr.VolatilityOf(c) != function.Volatile {
+			if l.keys == nil {
+				l.keys = map[string]bool{expr.Key(l.conds[0]): true}
+			}
+			key := expr.Key(c)
+			if l.keys[key] {
+				continue
+			}
+			l.keys[key] = true
+		}
+		l.conds = append(l.conds, c)
 	}
-	return append(conds, c)
 }
 
 func isTrue(e expr.Expr) bool {

@@ -100,17 +100,12 @@ func (s estimator) want(n logical.Node, keys []physical.SortKey, rows float64, g
 		return x.With([]logical.Node{s.want(x.Input, keys, rows/share(x.Conds), 0)})
 	case *logical.Project:
 		below := make([]physical.SortKey, 0, len(keys))
+		inliner := logical.NewInliner(x.Out, x.Exprs)
 		for _, k := range keys {
-			k.Expr = logical.Rewrite(k.Expr, func(e expr.Expr) (expr.Expr, bool) {
-				if c, ok := e.(expr.Column); ok {
-					for i, o := range x.Out {
-						if o.ID == c.Index {
-							return x.Exprs[i], true
-						}
-					}
-				}
-				return nil, false
-			})
+			var ok bool
+			if k.Expr, ok = inliner.Inline(k.Expr); !ok {
+				return n
+			}
 			below = append(below, k)
 		}
 		return x.With([]logical.Node{s.want(x.Input, below, rows, groups)})

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -77,11 +79,13 @@ func filter(n logical.Node, conds []expr.Expr) logical.Node {
 
 // mergeConds returns first and then, without repeating.
 func mergeConds(first, then []expr.Expr) []expr.Expr {
-	out := append([]expr.Expr(nil), first...)
-	for _, c := range then {
-		out = addCond(out, c)
+	if len(then) == 0 {
+		return slices.Clone(first)
 	}
-	return out
+	var out condList
+	out.add(first...)
+	out.add(then...)
+	return out.conds
 }
 
 // split parts conditions by ok. Volatile ones are never ok: how often they are
@@ -114,55 +118,45 @@ func pushScan(n *logical.Scan, conds []expr.Expr) logical.Node {
 
 // pushProject replaces the projection's columns by what they stand for.
 func pushProject(n *logical.Project, conds []expr.Expr) logical.Node {
-	defs := make(map[int]expr.Expr, len(n.Out))
-	for i, c := range n.Out {
-		defs[c.ID] = n.Exprs[i]
-	}
-	below, above := split(conds, func(c expr.Expr) bool {
-		return !expr.Any(c, func(x expr.Expr) bool {
-			col, ok := x.(expr.Column)
-			return ok && expr.VolatilityOf(defs[col.Index]) == function.Volatile
-		})
-	})
-	for i, c := range below {
-		below[i] = substitute(c, defs)
-	}
+	below, above := inlineConds(conds, n.Out, n.Exprs)
 	c := *n
-	c.Input = push(n.Input, normalizeAll(below))
+	c.Input = push(n.Input, below)
 	return filter(&c, above)
 }
 
-// substitute replaces columns by their definitions.
-func substitute(e expr.Expr, defs map[int]expr.Expr) expr.Expr {
-	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+// inlineConds rewrites conditions over cols in terms of their definitions. A condition stays above
+// if it reads another column, is or would become volatile, or would grow too large.
+func inlineConds(conds []expr.Expr, cols []logical.Col, defs []expr.Expr) (below, above []expr.Expr) {
+	if len(conds) == 0 {
+		return nil, nil
+	}
+	inliner := logical.NewInliner(cols, defs)
+	undefined := func(x expr.Expr) bool {
 		c, ok := x.(expr.Column)
-		if !ok {
-			return nil, false
+		return ok && inliner.Definition(c.Index) == nil
+	}
+	for _, c := range conds {
+		if !expr.Any(c, undefined) {
+			if x, ok := inliner.Inline(c); ok && expr.VolatilityOf(x) != function.Volatile {
+				below = append(below, x)
+				continue
+			}
 		}
-		if d, ok := defs[c.Index]; ok {
-			return d, true
-		}
-		return x, true
-	})
+		above = append(above, c)
+	}
+	return normalizeAll(below), above
 }
 
 // pushAggregate pushes what speaks of grouping keys only. Without keys there is
 // one row whatever the input, so nothing may move.
 func pushAggregate(n *logical.Aggregate, conds []expr.Expr) logical.Node {
-	defs := make(map[int]expr.Expr, len(n.KeyCols))
-	keys := logical.Set{}
-	for i, c := range n.KeyCols {
-		if expr.VolatilityOf(n.Keys[i]) != function.Volatile {
-			defs[c.ID] = n.Keys[i]
-			keys.Add(c.ID)
-		}
-	}
-	below, above := split(conds, func(c expr.Expr) bool { return len(n.Keys) > 0 && keys.Covers(c) })
-	for i, c := range below {
-		below[i] = substitute(c, defs)
+	var below []expr.Expr
+	above := conds
+	if len(n.Keys) > 0 {
+		below, above = inlineConds(conds, n.KeyCols, n.Keys)
 	}
 	c := *n
-	c.Input = push(n.Input, normalizeAll(below))
+	c.Input = push(n.Input, below)
 	return filter(&c, above)
 }
 
@@ -178,7 +172,7 @@ func pushAppend(n *logical.Append, conds []expr.Expr) logical.Node {
 		}
 		var own []expr.Expr
 		for _, x := range below {
-			own = append(own, substitute(x, defs))
+			own = append(own, logical.Substitute(x, defs))
 		}
 		c.All[i] = push(in, own)
 	}
@@ -259,7 +253,7 @@ func simplify(kind physical.JoinKind, conds []expr.Expr, left, right logical.Set
 // follows b > 5, which may prune shards of b's table. Only comparisons with
 // constants are copied.
 func transfer(conds []expr.Expr) []expr.Expr {
-	out := conds
+	var implied []expr.Expr
 	for _, c := range conds {
 		a, b, ok := equalColumns(c)
 		if !ok {
@@ -272,12 +266,12 @@ func transfer(conds []expr.Expr) []expr.Expr {
 			for _, swap := range [2][2]expr.Column{{a, b}, {b, a}} {
 				from, to := swap[0], swap[1]
 				if one := (logical.Set{from.Index: {}}); one.Covers(x) {
-					out = addCond(out, substitute(x, map[int]expr.Expr{from.Index: to}))
+					implied = append(implied, logical.Substitute(x, map[int]expr.Expr{from.Index: to}))
 				}
 			}
 		}
 	}
-	return out
+	return mergeConds(conds, implied)
 }
 
 // equalColumns recognises a = b over two columns of one type.

@@ -142,6 +142,13 @@ func (f *formatter) inEach(e In) {
 	if e.Not {
 		op, sep = " <> ", " AND "
 	}
+	// Repeating the operand would double the text with each nested IN.
+	const maxRepeated = 64
+	if Larger(e.X, maxRepeated) {
+		f.joined("(", []Expr{e.X}, "", not(" ", e.Not, "IN "))
+		f.joined("(", e.List, ", ", "))")
+		return
+	}
 	f.WriteByte('(')
 	for i, x := range e.List {
 		if i > 0 {

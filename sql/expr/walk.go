@@ -114,6 +114,18 @@ func Any(e Expr, f func(Expr) bool) bool {
 	return found
 }
 
+// Size returns the number of nodes of e. A subtree that is used twice counts twice.
+func Size(e Expr) int {
+	n := 0
+	Walk(e, func(Expr) bool { n++; return true })
+	return n
+}
+
+// Larger reports whether Size(e) > limit, without walking all of a large tree.
+func Larger(e Expr, limit int) bool {
+	return Any(e, func(Expr) bool { limit--; return limit < 0 })
+}
+
 // Rewrite returns e with f applied to every node, operands first. Nodes whose
 // operands f leaves alone are shared with e.
 func Rewrite(e Expr, f func(Expr) Expr) Expr {

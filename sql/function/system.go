@@ -29,8 +29,8 @@ fasti_currval(oid) int8 v
 fasti_lastval() int8 v
 fasti_setval(oid,int8) int8 v
 fasti_setval(oid,int8,bool) int8 v
-fasti_let(any,any) any v n t
-fasti_operand(any) any v n t
+fasti_let(any,any) any n t
+fasti_operand(any) any n t
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
 `
@@ -55,9 +55,9 @@ approximate_row_count time_weight candlestick_agg
 	return out
 }
 
-// Let and Operand are for a volatile value that is read in several places and computed once.
-// Let(e, x) is e, in which Operand(NULL), with the NULL of x's type, is the value of x: that of
-// the nearest Let around it.
+// Let and Operand compute a volatile or large expression once although several places read it.
+// Let(e, x) is e, in which Operand(NULL), with the NULL of x's type, is the value of x of the
+// nearest enclosing Let. An Operand looks like a constant, so it must never be moved out of its Let.
 const (
 	Let     ID = "fasti_let(any,any)"
 	Operand ID = "fasti_operand(any)"
