@@ -111,10 +111,12 @@ func (m *machine) openShards(body []byte) (func(), error) {
 		return nil, err
 	}
 	var fresh []*shard
+	seen := make(map[schema.ShardID]bool, len(shards))
 	for _, o := range shards {
-		if m.shards[o.ID] != nil || slices.ContainsFunc(fresh, func(s *shard) bool { return s.id == o.ID }) {
+		if m.shards[o.ID] != nil || seen[o.ID] {
 			continue
 		}
+		seen[o.ID] = true
 		s := &shard{id: o.ID, maxRows: o.MaxRows, openRev: rev}
 		fresh = append(fresh, s)
 		if err := m.putShard(s); err != nil {

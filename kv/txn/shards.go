@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,12 +30,14 @@ func (t *Txn) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*v
 		needed = append(needed[:len(needed):len(needed)], tbl.Time)
 	}
 	var unknown []*target
+	listed := make(map[*target]bool)
 	for b := range batches {
 		for _, o := range needed {
 			cols[o] = flat[o].Flatten(b.Cols[o], b.Rows())
 		}
 		for _, u := range w.route.route(cols, b.Rows().Selection()) {
-			if !u.to.resolved && !slices.Contains(unknown, u.to) {
+			if !u.to.resolved && !listed[u.to] {
+				listed[u.to] = true
 				unknown = append(unknown, u.to)
 			}
 		}

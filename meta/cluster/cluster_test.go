@@ -388,18 +388,17 @@ func TestUnknownOutcome(t *testing.T) {
 	// Every first attempt of this plan is made known as uncertain.
 	attempts := 0
 	plan := func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		b := batch{}
-		if err := planShards(&b, v, tbl, []schema.ShardID{{Table: tbl.ID, Start: 20}}, 0); err != nil {
-			return nil, err
-		}
+		txn, _, err := planShards(v, tbl, []schema.ShardID{{Table: tbl.ID, Start: 20}}, 0)
+		require.NoError(t, err)
 		if attempts++; attempts == 1 {
-			b.txns[0].Fenced = true
-			res, err := store.Txn(t.Context(), b.txns[0])
+			txn.Fenced = true
+			res, err := store.Txn(t.Context(), txn)
 			require.NoError(t, err)
 			require.True(t, res.OK)
 			return nil, etcd.ErrUncertain
 		}
-		return b.txns, nil
+		require.Empty(t, txn.Then, "the shard is there")
+		return nil, nil
 	}
 	rev, err := c.update(t.Context(), plan)
 	require.NoError(t, err)

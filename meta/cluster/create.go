@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,19 +35,22 @@ func (c *Cluster) CreateShards(ctx context.Context, t *schema.Table, want []sche
 	if !t.Sliced() || t.Partitions != 1 || slices.ContainsFunc(want, func(id schema.ShardID) bool { return runOf(t, id) != runOf(t, want[0]) }) {
 		beside = 0
 	}
-	rev, err = c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
-		var b batch
-		if err := planShards(&b, v, t, want, beside); err != nil || len(b.txns) == 0 {
-			return nil, err
+	// Each transaction is planned from the view that shows the one before it.
+	for first := true; first || len(want) > 0; first = false {
+		var rest []schema.ShardID
+		rev, err = c.update(ctx, func(ctx context.Context, v *View) (_ []etcd.Txn, err error) {
+			var txn etcd.Txn
+			if txn, rest, err = planShards(v, t, want, beside); err != nil || len(txn.Then) == 0 {
+				return nil, err
+			}
+			unchanged, err := c.layoutStands(ctx, t)
+			txn.If = append(txn.If, unchanged)
+			return []etcd.Txn{txn}, err
+		})
+		if err != nil {
+			return 0, fmt.Errorf("cluster: create shards of table %d: %w", t.ID, err)
 		}
-		unchanged, err := c.layoutStands(ctx, t)
-		for i := range b.txns {
-			b.txns[i].If = append(b.txns[i].If, unchanged)
-		}
-		return b.txns, err
-	})
-	if err != nil {
-		return 0, fmt.Errorf("cluster: create shards of table %d: %w", t.ID, err)
+		want = rest
 	}
 	return rev, nil
 }
@@ -99,40 +103,64 @@ func checkShard(t *schema.Table, id schema.ShardID) error {
 	return fmt.Errorf("cluster: table %d: shard %+v: %w: %s", t.ID, id, ErrInvalidShard, why)
 }
 
-// planShards adds to b what creates those of the wanted shards, which are in
-// order, that v does not have.
-func planShards(b *batch, v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID) error {
-	ts := v.tables[t.Storage()]
-	if ts == nil {
-		ts = &tableShards{ordered: true}
-	}
-	// Wanted shards of one run are neighbours, except where rows without a
-	// time, whose start is 0, come between: hence a map, in order of creation.
-	edits := make(map[runID]*runEdit)
-	var order []*runEdit
-	for _, id := range want {
+// One transaction creates at most maxCreatedShards shards, next to those of at most maxCreatedBeside
+// stored runs. That keeps it well within etcd's limits on operations and bytes.
+const (
+	maxCreatedShards = 8192
+	maxCreatedBeside = 64
+)
+
+// planShards returns a transaction that creates the first of the wanted shards that v lacks, and the
+// wanted shards that it leaves to the next transaction. want is sorted.
+func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (txn etcd.Txn, rest []schema.ShardID, err error) {
+	ts := cmp.Or(v.tables[t.Storage()], &tableShards{})
+	// The shards that belong under one key are neighbours, except where those of rows without a
+	// time, whose start is 0, come between. Hence a map, and a list in the order of creation.
+	missing := make(map[runID][]schema.ShardID)
+	var owners []runID
+	count := 0
+	for i, id := range want {
 		if s, _, ok := v.locate(id); ok {
 			if !s.State.Live() {
-				return fmt.Errorf("shard %+v: %w", id, ErrDropping)
+				return txn, nil, fmt.Errorf("shard %+v: %w", id, ErrDropping)
 			}
 			continue
 		}
-		rid := runOf(t, id)
-		e := edits[rid]
-		if e == nil {
-			e = editRun(t.Storage(), rid, ts.get(rid))
-			edits[rid] = e
-			order = append(order, e)
+		owner := ts.owner(runOf(t, id))
+		if count == maxCreatedShards || missing[owner] == nil && len(owners) == maxCreatedBeside {
+			rest = want[i:]
+			break
 		}
-		if err := e.create(v, t, id, beside); err != nil {
-			return err
+		if missing[owner] == nil {
+			owners = append(owners, owner)
+		}
+		missing[owner] = append(missing[owner], id)
+		count++
+	}
+	if count == 0 {
+		return txn, nil, nil
+	}
+	limit := sharedKeyLimit(ts.live + count + len(rest))
+	for _, owner := range owners {
+		for _, k := range assignKeys(t, ts.get(owner), missing[owner], limit) {
+			for _, id := range k.created {
+				if err := k.edit.create(v, t, id, beside); err != nil {
+					return txn, nil, err
+				}
+			}
+			conds, ops := k.edit.changes()
+			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 	}
-	for _, e := range order {
-		e.finish(b)
-	}
-	return nil
+	// Which key a shard belongs under depends on the keys that exist. A plan from an old view could
+	// store it a second time, under a key whose condition still holds.
+	txn.If = append(txn.If, etcd.Cond{Key: creationKey, ModRev: v.Rev(), AtMost: true})
+	txn.Then = append(txn.Then, etcd.Put(creationKey, nil))
+	return txn, rest, nil
 }
+
+// creationKey is written by every transaction that creates shards. Only its revision matters.
+const creationKey = "/shards-created"
 
 // create adds a shard to the run and chooses its group.
 func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID) error {

@@ -11,6 +11,7 @@
 //	/gs/<gid>/<page>      row and byte counts of up to 1024 shards
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
+//	/shards-created       empty; its revision is that of the last creation of shards
 //
 // Numbers in keys are decimal, and values are records in the encoding of meta/schema.
 //
@@ -21,6 +22,10 @@
 // One key holds up to chunkShards shards of a run, because etcd lists few large values much faster
 // than many small ones. Listing 300,000 shards took 30 ms from 3,000 keys and 7.5 s from one key
 // for each shard.
+//
+// For the same reason, neighbouring runs with few shards share a key once a table has 128 shards. A
+// key is responsible for all runs from its own number up to the next key's. It is split when it has
+// grown too large or one of its runs has become dense (sparse.go).
 //
 // # The record of a run, version 1
 //
@@ -38,7 +43,8 @@
 // Weighted rendezvous hashing of (table, run, partition, overflow number) proposes a group, so all
 // slices of one run and partition share a group. The choice is stored and does not change when
 // groups are added or removed. The partitions of a run are spread evenly over the groups, and an
-// overflow shard avoids the group of the full shard before it.
+// overflow shard avoids the group of the full shard before it. Sparse runs that share a key are
+// placed as one run, so that a scan reads them as one range of the store.
 //
 // Two exceptions let small transactions commit in one phase. All tables that have neither a time
 // column nor partition columns share one group. And when a table with one partition starts a new

@@ -125,7 +125,8 @@ func parseRunKey(key string) (table schema.TableID, r runID, n int, err error) {
 	return schema.TableID(t), r, n, nil
 }
 
-// run is the shards of one run: the chunks as stored, and all of them in order.
+// run is the shards that are stored under the keys of one run: the chunks as stored, and all of
+// them in order. Those of a sparse run may be followed by the shards of later runs (see sparse.go).
 // It never changes.
 type run struct {
 	id     runID

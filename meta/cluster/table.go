@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -23,29 +24,43 @@ type tableShards struct {
 	ordered bool
 }
 
-// with returns the table after chunk c of run id has been replaced.
-func (t *tableShards) with(id runID, c chunk) *tableShards {
-	nt := *t
-	list := nt.list(id)
-	i, found := findRun(*list, id)
-	var old *run
-	if found {
-		old = (*list)[i]
+// tableEdit collects the changes of a table's runs, so that any number of them cost one copy of the
+// table's lists.
+type tableEdit struct {
+	old     *tableShards
+	changed map[runID]*run // nil for a run that is gone
+}
+
+// set replaces chunk c of a run.
+func (e *tableEdit) set(id runID, c chunk) {
+	r, ok := e.changed[id]
+	if !ok {
+		r = e.old.get(id)
 	}
-	r := old.with(id, c)
-	runs := make([]*run, 0, len(*list)+1)
-	runs = append(runs, (*list)[:i]...)
-	if r != nil {
-		runs = append(runs, r)
-		nt.live += r.live
+	e.changed[id] = r.with(id, c)
+}
+
+// finish returns the table with the changes.
+func (e *tableEdit) finish() *tableShards {
+	t := &tableShards{live: e.old.live, sliced: make([]*run, 0, len(e.old.sliced)+len(e.changed))}
+	rest := *e.old // the runs that have not been copied yet
+	for _, id := range slices.Sorted(maps.Keys(e.changed)) {
+		from, to := rest.list(id), t.list(id)
+		i, found := findRun(*from, id)
+		*to = append(*to, (*from)[:i]...)
+		if found {
+			t.live -= (*from)[i].live
+			i++
+		}
+		*from = (*from)[i:]
+		if r := e.changed[id]; r != nil {
+			*to = append(*to, r)
+			t.live += r.live
+		}
 	}
-	if found {
-		nt.live -= old.live
-		i++
-	}
-	*list = append(runs, (*list)[i:]...)
-	nt.ordered = isOrdered(nt.sliced)
-	return &nt
+	t.sliced, t.keyed, t.null = append(t.sliced, rest.sliced...), append(t.keyed, rest.keyed...), append(t.null, rest.null...)
+	t.ordered = isOrdered(t.sliced)
+	return t
 }
 
 func (t *tableShards) empty() bool { return len(t.sliced)+len(t.keyed)+len(t.null) == 0 }

@@ -115,14 +115,19 @@ func (e *runEdit) own(i int) *chunk {
 	return c
 }
 
-// finish adds the change to b. It is conditioned on all chunks of the run, since
-// a shard is in one of them only.
+// finish adds the change to b.
 func (e *runEdit) finish(b *batch) {
-	if len(e.changed) == 0 {
-		return
+	if conds, ops := e.changes(); len(ops) > 0 {
+		b.add(conds, ops)
 	}
-	var conds []etcd.Cond
-	var ops []etcd.Op
+}
+
+// changes returns the operations that store the change. They are conditioned on all chunks of the
+// run, since a shard is in one of them only.
+func (e *runEdit) changes() (conds []etcd.Cond, ops []etcd.Op) {
+	if len(e.changed) == 0 {
+		return nil, nil
+	}
 	for _, c := range e.chunks {
 		key := runKey(e.table, e.id, c.n)
 		conds = append(conds, etcd.Cond{Key: key, ModRev: c.modRev})
@@ -134,5 +139,5 @@ func (e *runEdit) finish(b *batch) {
 			ops = append(ops, etcd.Put(key, appendRun(nil, c.shards)))
 		}
 	}
-	b.add(conds, ops)
+	return conds, ops
 }

@@ -224,6 +224,7 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			return nil, fmt.Errorf("cluster: %s: %w", events[i].Key, err)
 		}
 	}
+	e.finishTables()
 	e.finish()
 	v := e.View
 	return &v, nil
@@ -232,7 +233,9 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 // edit is a view in the making. It copies a collection before the first change.
 type edit struct {
 	View
-	ownGroups, ownNodes, ownTables bool
+	ownGroups, ownNodes bool
+	// tableEdits holds the tables whose shards have changed.
+	tableEdits map[schema.TableID]*tableEdit
 	// ownStatus holds the groups whose status has changed.
 	ownStatus map[schema.GroupID]bool
 }
@@ -292,22 +295,31 @@ func (e *edit) shardEvent(ev *etcd.Event) error {
 			return err
 		}
 	}
-	if !e.ownTables {
-		e.tables, e.ownTables = maps.Clone(e.tables), true
-		if e.tables == nil {
-			e.tables = make(map[schema.TableID]*tableShards)
+	t := e.tableEdits[table]
+	if t == nil {
+		if e.tableEdits == nil {
+			e.tableEdits = make(map[schema.TableID]*tableEdit)
+		}
+		t = &tableEdit{old: cmp.Or(e.tables[table], &tableShards{}), changed: make(map[runID]*run)}
+		e.tableEdits[table] = t
+	}
+	t.set(id, c)
+	return nil
+}
+
+// finishTables puts the changed tables into a copy of the view's map.
+func (e *edit) finishTables() {
+	if len(e.tableEdits) == 0 {
+		return
+	}
+	tables := make(map[schema.TableID]*tableShards, len(e.tables)+len(e.tableEdits))
+	maps.Copy(tables, e.tables)
+	for id, change := range e.tableEdits {
+		if tables[id] = change.finish(); tables[id].empty() {
+			delete(tables, id)
 		}
 	}
-	t := e.tables[table]
-	if t == nil {
-		t = &tableShards{ordered: true}
-	}
-	if t = t.with(id, c); t.empty() {
-		delete(e.tables, table)
-	} else {
-		e.tables[table] = t
-	}
-	return nil
+	e.tables = tables
 }
 
 func (e *edit) statusEvent(ev *etcd.Event) error {

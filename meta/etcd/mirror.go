@@ -17,6 +17,8 @@ import (
 // every write, also those that do not concern it.
 const rootPrefix = "/"
 
+var errMirrorLags = fmt.Errorf("%w: its watch has not delivered a write in time", ErrUnavailable)
+
 // Event is the change of one key.
 type Event struct {
 	Key     string
@@ -107,9 +109,9 @@ func (m *Mirror[V]) WaitNewest(ctx context.Context) (V, error) {
 }
 
 // Settle is Wait for the revision of a write that has taken place: it goes on
-// when ctx ends, for at most Options.RequestTimeout.
+// when ctx ends, for at most Options.RetryFor, and then returns ErrUnavailable.
 func (m *Mirror[V]) Settle(ctx context.Context, rev int64) (V, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.store.opts.RequestTimeout)
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), m.store.opts.RetryFor, errMirrorLags)
 	defer cancel()
 	return m.Wait(ctx, rev)
 }

@@ -35,6 +35,8 @@ type Cond struct {
 	// Prefix makes the condition one on all keys that begin with Key. With
 	// ModRev 0: there are none.
 	Prefix bool
+	// AtMost lets the condition hold for an older revision too, and for a key that does not exist.
+	AtMost bool
 }
 
 // Exists as Cond.ModRev asks that the key exists, whatever its value.
@@ -152,6 +154,9 @@ func (t *Txn) build(fence *claim) ([]clientv3.Cmp, []clientv3.Op, error) {
 		cmp := clientv3.Compare(clientv3.ModRevision(c.Key), "=", c.ModRev)
 		if c.ModRev == Exists {
 			cmp = clientv3.Compare(clientv3.CreateRevision(c.Key), ">", 0)
+		}
+		if c.AtMost {
+			cmp = clientv3.Compare(clientv3.ModRevision(c.Key), "<", c.ModRev+1)
 		}
 		if c.Prefix {
 			cmp = cmp.WithPrefix()
