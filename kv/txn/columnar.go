@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -187,7 +188,7 @@ func (c *columnar) sources(u *unit, dst []source) ([]source, error) {
 	if len(c.scan.spec.Key) > 0 {
 		dst = append(dst, source{kind: fromParts, from: u.from, to: u.to})
 	} else {
-		dst, err = c.stored(u, dst)
+		dst, err = c.blocks(u, dst)
 	}
 	for i := range dst {
 		if err != nil || dst[i].kind != fromParts {
@@ -201,7 +202,38 @@ func (c *columnar) sources(u *unit, dst []source) ([]source, error) {
 	return dst, err
 }
 
-// stored is sources without the rows that have versions beside parts.
+// blocks is sources without the rows that have versions beside parts. Most blocks of a sparse unit
+// have no segment, so it seeks from one segment to the next instead of asking for each block.
+func (c *columnar) blocks(u *unit, dst []source) ([]source, error) {
+	if !u.sparse {
+		return c.stored(u, dst)
+	}
+	t := c.scan.spec.Table
+	for rest := u.shards; len(rest) > 0; {
+		id := segment.ID{Group: u.group, Table: t.Storage(), Block: segment.Block(t, rest[0].Start)}
+		next, found, err := c.reader.NextBlock(id)
+		if err != nil {
+			return nil, err
+		}
+		n := len(rest)
+		if found && next == id.Block {
+			n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) > next })
+			block := unit{group: u.group, first: rest[0], last: rest[n-1], block: next, shards: rest[:n]}
+			if dst, err = c.stored(&block, dst); err != nil {
+				return nil, err
+			}
+		} else {
+			if found {
+				n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) >= next })
+			}
+			dst = c.unsealed(dst, u.group, rest[0], rest[n-1])
+		}
+		rest = rest[n:]
+	}
+	return dst, nil
+}
+
+// stored is blocks for a unit within one block.
 func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 	id := segment.ID{Group: u.group, Table: c.scan.spec.Table.Storage(), Block: u.block}
 	var h *segment.Header
@@ -216,13 +248,7 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 		h = c.header
 	}
 	if h == nil || !c.scan.has(h, c.scan.spec.Columns) { // a damaged one is as good as none: rows have it all
-		if c.parts == nil {
-			return append(dst, source{from: u.from, to: u.to}), nil
-		}
-		for _, sh := range u.shards {
-			dst = c.unsealed(dst, u.group, sh)
-		}
-		return dst, nil
+		return c.unsealed(dst, u.group, u.first, u.last), nil
 	}
 	x, err := c.find(u, id, h)
 	if err != nil {
@@ -234,13 +260,13 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 		p := c.places[i]
 		prev := len(dst) - 1
 		if p.number < 0 || c.last[i] > c.scan.at || c.last[i] != x.last(h, p.number) {
-			dst = c.unsealed(dst, u.group, sh)
+			dst = c.unsealed(dst, u.group, sh, sh)
 			continue
 		}
 		c.scan.columnar.Add(1)
 		n := int(h.Shards[p.number].Rows)
 		rows += n
-		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].end == p.row {
+		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].end == p.row {
 			dst[prev].end += n
 		} else if n > 0 {
 			dst = append(dst, source{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
@@ -257,13 +283,14 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 	return append(dst, c.added...), nil
 }
 
-// unsealed adds a shard that no segment serves to the sources.
-func (c *columnar) unsealed(dst []source, g schema.GroupID, sh schema.ShardID) []source {
+// unsealed adds neighbouring shards that no segment serves to the sources.
+func (c *columnar) unsealed(dst []source, g schema.GroupID, first, last schema.ShardID) []source {
 	kind := fromVersions
 	if c.parts != nil {
 		kind = fromParts
 	}
-	from, to := keys.ShardBounds(g, sh)
+	from, _ := keys.ShardBounds(g, first)
+	_, to := keys.ShardBounds(g, last)
 	if prev := len(dst) - 1; prev >= 0 && dst[prev].kind == kind {
 		dst[prev].to = to
 		return dst

@@ -106,7 +106,7 @@ func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 			}
 			kept[sh.ID] = struct{}{}
 		}
-		sc.addUnits(shards, 1)
+		sc.addUnits(shards, 1, 1)
 	}
 	sc.kept = len(kept)
 	// Neighbours share blocks of the store.

@@ -102,8 +102,9 @@ type unit struct {
 	skip        int  // of a merge: the bytes of a key that have no part in the order
 	count       int  // shards
 
-	block  int64            // of a scan that may read segments: the one that all of it lies in
-	shards []schema.ShardID // of such a scan
+	block  int64            // of the first shard; only a sparse unit goes beyond it
+	sparse bool             // it has few shards in its first block, and goes on in later ones
+	shards []schema.ShardID // of a scan that may read segments or parts
 }
 
 // Scan prepares a read. The scan must be closed before the transaction's
@@ -172,7 +173,7 @@ func (t *Txn) prepareScan(ctx context.Context, sc *Scan) error {
 			if err = t.look(&r, sc.own[sh.Group], sh); err == nil {
 				sc.row = &r
 			} else {
-				sc.addUnits(shards, 1)
+				sc.addUnits(shards, 1, 1)
 				err = sc.damaged(0, err)
 			}
 			return err
@@ -187,9 +188,9 @@ func (t *Txn) prepareScan(ctx context.Context, sc *Scan) error {
 	switch sc.spec.Order.By {
 	case SliceOrder:
 		o := sc.spec.Order
-		sc.cutSlices(shards, o.Desc, o.NullsFirst, func(shards []schema.Shard) { sc.addUnits(shards, t.db.opts.UnitShards) })
+		sc.cutSlices(shards, o.Desc, o.NullsFirst, func(shards []schema.Shard) { sc.addUnits(shards, t.db.opts.UnitShards, t.db.opts.UnitShards) })
 	case KeyOrder:
-		sc.addStretch(func() { sc.addUnits(shards, 1) })
+		sc.addStretch(func() { sc.addUnits(shards, 1, 1) })
 	default:
 		sc.stretches = nil
 		sc.cut(shards, t.db.opts.UnitShards)
@@ -314,39 +315,57 @@ func (t *Txn) keepHome(ctx context.Context, sc *Scan, sp *spread, at place) ([]s
 // cut makes units of the shards, which are in order.
 func (s *Scan) cut(shards []schema.Shard, most int) {
 	if s.spec.KeyLo != nil || s.spec.KeyHi != nil {
-		most = 1 // the range is one of each shard
+		s.addUnits(shards, 1, 1) // the range is one of each shard
+		return
 	}
 	// Small enough that all workers find work until the end, large enough that
 	// seeking does not show.
-	s.addUnits(shards, max(1, min(most, len(shards)/64)))
+	s.addUnits(shards, max(1, min(most, len(shards)/64)), max(1, min(sparseUnitShards, len(shards)/16)))
 }
 
-// addUnits adds units of at most so many of the shards, which are in order.
-func (s *Scan) addUnits(shards []schema.Shard, most int) {
+const (
+	// A unit that has fewer than sparseBlockShards shards at the end of its block goes on in the
+	// following blocks, up to sparseUnitShards. Otherwise a series with one row a day would cost
+	// several seeks and a morsel for each row.
+	sparseBlockShards = 48
+	sparseUnitShards  = 1024
+)
+
+// addUnits adds units of the shards, which are in order. A unit takes at most most shards, and a
+// sparse one at most mostSparse.
+func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
 	before := len(s.units)
 	prefix := s.codec.AppendKeyPrefix(nil, s.spec.Key)
 	byGroup := make(map[schema.GroupID]int) // open unit
 	null := schema.ShardID{Table: s.spec.Table.Storage(), Partition: schema.NullPartition}
 	columns := s.readsColumns()
-	for j, sh := range shards {
-		i, ok := byGroup[sh.Group]
-		block := segment.Block(s.spec.Table, sh.ID.Start)
-		if ok && columns && s.units[i].block != block {
-			ok = false
+	open := 0 // the unit of the shard before
+	for j := range shards {
+		sh := &shards[j]
+		ok := j > 0 && shards[j-1].Group == sh.Group
+		// Going back to an earlier unit loses the order; where partitions alternate, keeping it would
+		// cost too much.
+		if !ok && s.spec.Table.Partitions > 1 {
+			open, ok = byGroup[sh.Group]
 		}
-		if s.spec.Table.Partitions <= 1 && j > 0 && shards[j-1].Group != sh.Group {
-			ok = false // keeps the order; where partitions alternate, it would cost too much
-		}
-		if ok && s.units[i].count < most && len(s.spec.Key) == 0 && s.joins(s.units[i].last, sh.ID, null) {
-			s.units[i].last = sh.ID
-			s.units[i].count++
-			if columns {
-				s.units[i].shards = append(s.units[i].shards, sh.ID)
+		if ok && len(s.spec.Key) == 0 && s.joins(s.units[open].last, sh.ID, null) {
+			u := &s.units[open]
+			if !u.sparse && segment.Block(s.spec.Table, sh.ID.Start) == u.block {
+				ok = u.count < most
+			} else if ok = u.count < mostSparse && (u.sparse || u.count < sparseBlockShards); ok {
+				u.sparse = true
 			}
-			continue
+			if ok {
+				u.last = sh.ID
+				u.count++
+				if columns {
+					u.shards = append(u.shards, sh.ID)
+				}
+				continue
+			}
 		}
-		byGroup[sh.Group] = len(s.units)
-		u := unit{group: sh.Group, first: sh.ID, last: sh.ID, block: block, count: 1}
+		open, byGroup[sh.Group] = len(s.units), len(s.units)
+		u := unit{group: sh.Group, first: sh.ID, last: sh.ID, block: segment.Block(s.spec.Table, sh.ID.Start), count: 1}
 		if columns {
 			u.shards = append(make([]schema.ShardID, 0, min(most, len(shards)-j)), sh.ID)
 		}
