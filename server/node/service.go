@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/skel"
 )
@@ -124,7 +125,7 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	activity := syscat.NewActivity()
 	engine := &session.Engine{
 		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, s.db.Builds, n.began), Activity: activity,
-		Settings: session.NewSettings(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
+		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool, Report: reports.reportAll,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}

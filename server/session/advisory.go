@@ -4,7 +4,6 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/replica"
@@ -72,11 +71,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 			ok, err := a.Lock(q.Go, t, key, shared, replica.SkipLocked, 0)
 			return vector.BoolDatum(ok), err
 		}
-		ms, _ := f.s.settingNow("lock_timeout")
-		timeout, err := parseMilliseconds(ms)
-		if err == nil {
-			_, err = a.Lock(q.Go, t, key, shared, replica.WaitForLock, time.Duration(timeout)*time.Millisecond)
-		}
+		_, err := a.Lock(q.Go, t, key, shared, replica.WaitForLock, f.s.vars.Values().LockTimeout)
 		return none, q.Explain(err)
 	}
 }

@@ -76,10 +76,7 @@ func (s *Session) systemTime(e ast.Expr, now time.Time) (time.Time, error) {
 		return now, sqlerr.New(sqlerr.SyntaxError,
 			"AS OF SYSTEM TIME: only constant times, intervals or follower_read_timestamp are allowed").At(ast.Start(e))
 	}
-	values, err := s.valuesNow()
-	if err != nil {
-		return now, err
-	}
+	values := s.valuesNow()
 	d, err := value.Parse(types.Of(types.Timestamptz), c.Raw, values)
 	if err == nil && d.I != vector.TimeInfinity && d.I != vector.TimeNegInfinity {
 		return time.UnixMicro(d.I + vector.EpochUnixMicro), nil

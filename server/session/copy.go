@@ -98,11 +98,8 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 // What is wrong with the options or the table is said before the client is asked
 // for data. Of the rows some may be committed, with copy_from_atomic = off.
 func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, options copyio.Options, w *pgwire.Writer) (rows, committed int64, err error) {
-	values, err := s.valuesNow()
-	if err != nil {
-		return 0, 0, err
-	}
-	source := &copySource{inPieces: s.vars.must("copy_from_atomic") == "off"}
+	values := s.valuesNow()
+	source := &copySource{inPieces: !s.vars.Values().CopyFromAtomic}
 	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
 		return 0, 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
@@ -204,10 +201,7 @@ func (s *copySource) Close() error { return nil }
 
 // copyTo sends the rows of the plan, a query.
 func (s *Session) copyTo(ctx context.Context, plan *plan, options copyio.Options, w *pgwire.Writer) (int64, error) {
-	values, err := s.valuesNow()
-	if err != nil {
-		return 0, err
-	}
+	values := s.valuesNow()
 	out, err := copyio.NewWriter(options, copyColumns(plan.Fields), values)
 	if err != nil {
 		return 0, err

@@ -22,7 +22,7 @@ func (s *Session) translate(err error) error {
 	if err == nil || errors.As(err, &e) {
 		return err
 	}
-	if values, failed := s.settings(); failed == nil && errors.As(write.Error(err, values), &e) {
+	if errors.As(write.Error(err, s.valueFormat()), &e) {
 		return e
 	}
 	var large *txn.TooLargeError

@@ -53,3 +53,12 @@ func TestBecause(t *testing.T) {
 		require.Equal(t, err, s.because(ctx, err))
 	}
 }
+
+// TestCharacters: positions of errors count characters from 1; none stays none.
+func TestCharacters(t *testing.T) {
+	const text = "aäb€c"
+	for pos, want := range map[int]int{0: 0, -1: 0, 1: 1, 2: 2, 4: 3, 5: 4, 8: 5, 9: 6, 10: 0} {
+		require.Equal(t, want, characters(text, pos), "byte %d", pos)
+	}
+	require.Equal(t, 1, characters("", 1))
+}

@@ -127,7 +127,7 @@ func (s *Session) lockEarly() { s.tx.alone, s.tx.txn.Early = false, true }
 func (w *watcher) Changed(q *op.Context, old, now []*vector.Vector, rows vector.Rows) error {
 	// PostgreSQL enforces foreign keys with triggers, which do not fire in the replica role. The
 	// setting is read here because a prepared statement keeps its watcher between executions.
-	if w.session.vars.must(replicationRole) == "replica" {
+	if w.session.vars.Values().ReplicaRole {
 		return nil
 	}
 	for i := range w.watches {
@@ -230,11 +230,7 @@ func (s *Session) noteKeys(k *keyWatch, t *schema.Table, of side, action schema.
 func (s *Session) accountKeys() error {
 	f := &s.foreign
 	if f.memory == nil {
-		limits, err := s.bounds()
-		if err != nil {
-			return err
-		}
-		f.memory = op.NewAccount(s.engine.Memory, limits.statement).Child("foreign keys")
+		f.memory = op.NewAccount(s.engine.Memory, s.vars.Values().MaxQueryMemory).Child("foreign keys")
 	}
 	var used int64
 	for _, list := range [][]*keySet{f.now, f.later} {
@@ -624,10 +620,7 @@ func (s *Session) notPresent(from, to *schema.Table, k *schema.ForeignKey, key [
 // those who may not read them.
 func (s *Session) violation(e *sqlerr.Error, from *schema.Table, k *schema.ForeignKey, t *schema.Table, columns []schema.ColumnID, key []vector.Datum, what string) error {
 	e.Schema, e.Table, e.Constraint = from.Namespace, from.Name, k.Name
-	values, err := s.valuesNow()
-	if err != nil {
-		return err
-	}
+	values := s.valuesNow()
 	if !s.mayRead(t, columns) {
 		return e.WithDetail("Key %s.", what)
 	}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -42,11 +44,11 @@ func (s *Session) authority() (*authority, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", name)
 	}
 	var err error
-	if a.session, err = find(s.vars.must("session_authorization")); err != nil {
+	if a.session, err = find(s.vars.Values().SessionUser); err != nil {
 		return nil, err
 	}
 	a.current = a.session
-	if name := s.vars.must("role"); name != "none" {
+	if name := s.vars.Values().Role; name != "" {
 		if a.current, err = find(name); err != nil {
 			return nil, err
 		}
@@ -73,15 +75,10 @@ func (s *Session) known(view *catalog.View, name string) *schema.Object {
 }
 
 // userName is the name of the current role.
-func (s *Session) userName() string {
-	if name := s.vars.must("role"); name != "none" {
-		return name
-	}
-	return s.vars.must("session_authorization")
-}
+func (s *Session) userName() string { return s.vars.Values().CurrentUser() }
 
 // assume checks SET ROLE and SET SESSION AUTHORIZATION, and stores the role's name.
-func (s *Session) assume(layer map[string]string, name, role string) error {
+func (s *Session) assume(scope settings.Scope, name, role string) error {
 	view := s.view()
 	login := s.known(view, s.user)
 	o := view.Object(schema.RoleObject, "", role)
@@ -92,23 +89,20 @@ func (s *Session) assume(layer map[string]string, name, role string) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "role \"%s\" does not exist", role)
 	}
 	if name == "role" {
-		session := s.known(view, s.vars.must("session_authorization"))
+		session := s.known(view, s.vars.Values().SessionUser)
 		if o != nil && (session == nil || !privilege.Member(view, session.ID, o.ID)) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role \"%s\"", role)
 		}
 		if o != nil {
 			s.assumed[role] = o.ID
 		}
-		layer[name] = role
-		return nil
+		return s.vars.Set(scope, name, role)
 	}
 	if role != s.user && (login == nil || !login.Role.Superuser) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization \"%s\"", role)
 	}
 	s.assumed[role] = o.ID
-	delete(s.vars.local, "role") // which layer may be
-	layer[name], layer["role"] = role, "none"
-	return nil
+	return errors.Join(s.vars.Set(scope, name, role), s.vars.Set(scope, "role", "none"))
 }
 
 // permitted checks that the current role may do what a plan does, and the owners of
@@ -119,12 +113,6 @@ func (s *Session) permitted(plan *planner.Prepared) error {
 		return err
 	}
 	return privilege.Check(a.view, a.current.ID, plan.Access)
-}
-
-// isRole reports whether a parameter says whose rights the session has.
-func isRole(name string) bool {
-	name = strings.ToLower(name)
-	return name == "role" || name == "session_authorization"
 }
 
 // replicationRole is the parameter whose value "replica" turns foreign keys off.
@@ -142,32 +130,27 @@ func (s *Session) checkMaySet(name string) error {
 	return err
 }
 
-// assign gives a parameter a value, in the layer of SET or SET LOCAL.
-func (s *Session) assign(layer map[string]string, name, text string) error {
-	if isRole(name) {
-		return s.assume(layer, strings.ToLower(name), text)
+// assign gives a parameter a value, if the current role may.
+func (s *Session) assign(scope settings.Scope, name, text string) error {
+	if settings.IsRole(name) {
+		return s.assume(scope, strings.ToLower(name), text)
 	}
 	if err := s.checkMaySet(name); err != nil {
 		return err
 	}
-	return s.vars.set(layer, name, text)
+	return s.vars.Set(scope, name, text)
 }
 
 // unassign gives a parameter the value that it had at the start.
-func (s *Session) unassign(layer map[string]string, name string) error {
+func (s *Session) unassign(scope settings.Scope, name string) error {
 	if err := s.checkMaySet(name); err != nil {
 		return err
 	}
-	if !isRole(name) {
-		return s.vars.reset(layer, name)
+	if !settings.IsRole(name) {
+		return s.vars.Reset(scope, name)
 	}
-	name = strings.ToLower(name)
-	delete(s.vars.local, name)
-	value, ok := s.vars.start[name]
-	if !ok {
-		value = "none"
-	}
-	return s.assume(layer, name, value)
+	role, _ := s.vars.ResetValue(name)
+	return s.assume(scope, strings.ToLower(name), role)
 }
 
 // searchPath returns the schemas in which unqualified names are looked for: those of
@@ -181,7 +164,7 @@ func (s *Session) searchPath() []string {
 	if a.path != nil {
 		return a.path
 	}
-	path := s.vars.searchPath(a.current.Name)
+	path := s.vars.Values().SearchPath(a.current.Name)
 	kept := make([]string, 0, len(path))
 	for _, name := range path {
 		if name == a.current.Name && a.view.Object(schema.NamespaceObject, "", name) == nil && name != "public" {
@@ -282,22 +265,21 @@ func (a accounts) Verifier(password string) (string, error) {
 
 // Setting is build.Accounts': the value is checked as SET does.
 func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
-	scratch := map[string]string{}
 	name = strings.ToLower(st.Name)
-	if s, ok := a.s.vars.table.byName[name]; ok {
-		name = s.name
+	if def := a.s.engine.Settings.Lookup(name); def != nil {
+		name = def.Name
 	}
 	if err := a.s.checkMaySet(name); err != nil {
 		return name, "", err
 	}
 	switch {
-	case isRole(name):
+	case settings.IsRole(name):
 		return name, "", sqlerr.NotSupported("ALTER ROLE … SET %s", name)
 	case st.Default:
-		return name, "", a.s.vars.reset(scratch, name)
+		return name, "", a.s.vars.Reset(settings.DryRun, name)
 	}
 	if text, err = a.s.settingText(st); err != nil {
 		return name, "", err
 	}
-	return name, text, a.s.vars.set(scratch, name, text)
+	return name, text, a.s.vars.Set(settings.DryRun, name, text)
 }

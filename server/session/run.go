@@ -48,35 +48,27 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 
 // read parses a text, which counts as its first statement's time.
 func (s *Session) read(ctx context.Context, text string) ([]parse.Statement, error) {
-	_, over, err := s.within(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer over()
+	_, done := s.withStatementTimeout(ctx)
+	defer done()
 	return parse.Parse(text, s.parseOptions())
 }
 
-// within returns ctx with the end that statement_timeout sets to the statement at work, which
-// may come in several messages: the first one starts its time. Reading and planning end with
-// it too, until over is called.
-func (s *Session) within(ctx context.Context) (_ context.Context, over func(), err error) {
-	ms, err := parseMilliseconds(s.vars.must("statement_timeout"))
-	if err != nil {
-		return nil, nil, err
-	}
+// withStatementTimeout returns ctx with the deadline that statement_timeout sets. A statement may
+// come in several messages, and its time starts with the first. Until done is called, parsing and
+// planning also end with the returned context.
+func (s *Session) withStatementTimeout(ctx context.Context) (_ context.Context, done func()) {
 	cancel := func() {}
-	switch {
-	case ms == 0:
+	if timeout := s.vars.Values().StatementTimeout; timeout == 0 {
 		s.due = time.Time{}
-	default:
+	} else {
 		if s.due.IsZero() {
-			s.due = time.Now().Add(time.Duration(ms) * time.Millisecond)
+			s.due = time.Now().Add(timeout)
 		}
 		ctx, cancel = context.WithDeadlineCause(ctx, s.due, sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout"))
 	}
 	before := s.running
 	s.running = ctx
-	return ctx, func() { s.running = before; cancel() }, nil
+	return ctx, func() { s.running = before; cancel() }
 }
 
 // interrupted returns why reading and planning have to end, nil while they need not.
@@ -134,13 +126,10 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.tx.alone = last && s.tx.status == txImplicit && s.tx.statements == 1
 	s.tx.taken, s.tx.shown = false, nil
 	s.active(p.statement.text)
-	ctx, over, err := s.within(ctx)
-	if err != nil {
-		return err
-	}
-	defer over()
+	ctx, done := s.withStatementTimeout(ctx)
+	defer done()
 	defer s.sendNotices(w)
-	err = s.because(ctx, s.dispatch(ctx, p, limit, last, w))
+	err := s.because(ctx, s.dispatch(ctx, p, limit, last, w))
 	if p.done {
 		s.due = time.Time{}
 	}
@@ -203,7 +192,7 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 		p.close()
 		s.notices = s.notices[:0]
 		if l := s.tx.unconfigured; l != nil {
-			s.restore(l.clone())
+			s.restore(*l)
 		}
 		if err := errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err != nil {
 			return err
@@ -373,10 +362,7 @@ func (s *Session) shape(c *cursor, columns []pgwire.Column, formats []int16) (er
 
 // encoder returns the encoder of rows with these columns.
 func (s *Session) encoder(columns []pgwire.Column, formats []int16) (*rowenc.Encoder, error) {
-	values, err := s.valuesNow()
-	if err != nil {
-		return nil, err
-	}
+	values := s.valuesNow()
 	ts := make([]types.Type, len(columns))
 	for i := range columns {
 		ts[i] = columns[i].Type

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/skel"
@@ -48,7 +48,7 @@ type Engine struct {
 	DB       *txn.DB
 	System   *syscat.Tables
 	Activity *syscat.Activity
-	Settings *Settings
+	Settings *settings.Registry
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.
@@ -77,7 +77,7 @@ type Session struct {
 	// assumed are the roles that the session has been, by name: one of the same name
 	// that is made later is another. It grows with the roles that SET ROLE names.
 	assumed map[string]schema.ObjectID
-	vars    variables
+	vars    *settings.Variables
 	// configuring guards vars between the goroutines of a statement that calls
 	// set_config.
 	configuring sync.Mutex
@@ -86,7 +86,6 @@ type Session struct {
 	epoch  uint64
 	values *value.Settings // of vars, nil when a setting has changed
 	dated  *value.Settings // what valuesNow has made of them last
-	limits *bounds         // of vars, as values
 	// told has the reported settings as the client knows them; untold says that
 	// some may have changed.
 	told   map[string]string
@@ -120,7 +119,7 @@ var _ pgwire.Handler = (*Session)(nil)
 func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
 	s := &Session{
 		engine: e, user: st.User, database: st.Database, pid: st.PID,
-		vars:       newVariables(e.Settings),
+		vars:       e.Settings.NewVariables(),
 		statements: map[string]*statement{},
 		portals:    map[string]*portal{},
 	}
@@ -139,32 +138,7 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 		return nil, err
 	}
 	s.assumed = map[string]schema.ObjectID{role.Name: role.ID}
-	s.vars.start["session_authorization"] = st.User
-	for _, setting := range e.settingsOf(role) {
-		name, text, _ := strings.Cut(setting, "=")
-		if err := s.vars.set(s.vars.start, name, text); err != nil {
-			return nil, err
-		}
-	}
-	set := func(name, text string) error {
-		layer := s.vars.start
-		if strings.EqualFold(name, "session_authorization") {
-			layer = map[string]string{} // as in PostgreSQL, checked only: it is who logged in
-		}
-		return s.assign(layer, name, text)
-	}
-	if err := startupOptions(st.Parameters["options"], set); err != nil {
-		return nil, err
-	}
-	for name, text := range st.Parameters {
-		if name == "options" {
-			continue
-		}
-		if err := set(name, text); err != nil {
-			return nil, err
-		}
-	}
-	if _, err := s.settings(); err != nil {
+	if err := s.applyStartupSettings(role, st.Parameters); err != nil {
 		return nil, err
 	}
 	s.told = s.reported()
@@ -178,9 +152,48 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 	}
 	s.backend = &syscat.Backend{PID: s.pid, User: s.user, Database: s.database, Client: st.Client, Start: e.Clock(), Interrupt: st.Interrupt}
 	s.server = st.Server
-	s.backend.SetApplication(s.vars.must("application_name"))
+	s.backend.SetApplication(s.vars.Values().ApplicationName)
 	e.Activity.Add(s.backend)
 	return s, nil
+}
+
+// applyStartupSettings sets the role's default parameters, and then those that the client sent.
+func (s *Session) applyStartupSettings(role *schema.Object, parameters map[string]string) error {
+	for _, setting := range append([]string{"session_authorization=" + s.user}, s.engine.settingsOf(role)...) {
+		name, text, _ := strings.Cut(setting, "=")
+		if err := s.vars.Set(settings.Startup, name, text); err != nil {
+			return err
+		}
+	}
+	set := func(name, text string) error {
+		if strings.EqualFold(name, "session_authorization") {
+			return s.assign(settings.DryRun, name, text) // as in PostgreSQL, it stays who logged in
+		}
+		return s.assign(settings.Startup, name, text)
+	}
+	if err := settings.ParseStartupOptions(parameters["options"], set); err != nil {
+		return err
+	}
+	for name, text := range parameters {
+		if name == "options" {
+			continue
+		}
+		if err := set(name, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reported returns the parameters that clients are told of, as SHOW names them.
+func (s *Session) reported() map[string]string {
+	r := map[string]string{}
+	for _, def := range s.engine.Settings.All() {
+		if def.Reported {
+			r[def.Name], _ = s.setting(def.Name)
+		}
+	}
+	return r
 }
 
 // Close rolls back what is open.
@@ -192,62 +205,48 @@ func (s *Session) Close() {
 	s.engine.Activity.Remove(s.backend)
 }
 
-// settings returns the settings that change the text of values.
-func (s *Session) settings() (*value.Settings, error) {
+// valueFormat returns the settings that change the text of values.
+func (s *Session) valueFormat() *value.Settings {
 	if s.values == nil {
-		v, err := s.vars.values()
-		if err != nil {
-			return nil, err
-		}
+		v := s.vars.Values().Format
 		v.Names = s.engine.System.Names(s.view, s.path(), s.userName())
-		s.values = v
+		s.values = &v
 	}
-	return s.values, nil
+	return s.values
 }
 
-// valuesNow returns the settings with the transaction's time, for the words now
-// and today in dates, by which long values are read and written until the statement is interrupted.
-// They are shared, and must not be changed.
-func (s *Session) valuesNow() (*value.Settings, error) {
-	if s.dated != nil && s.dated.Now.Equal(s.tx.now()) {
-		return s.dated, nil
+// valuesNow is valueFormat with the transaction's time, for the words now and today in dates, and
+// with a check that ends the reading or writing of a long value when the statement is canceled.
+// The result is shared and must not be changed.
+func (s *Session) valuesNow() *value.Settings {
+	if s.dated == nil || !s.dated.Now.Equal(s.tx.now()) {
+		v := *s.valueFormat()
+		v.Now = s.tx.now()
+		v.Progress = func(int) error { return s.check() }
+		s.dated = &v
 	}
-	v, err := s.settings()
-	if err != nil {
-		return nil, err
-	}
-	c := *v
-	c.Now = s.tx.now()
-	c.Progress = func(int) error { return s.check() }
-	s.dated = &c
-	return s.dated, nil
+	return s.dated
 }
 
 // changed must follow every change of a setting.
 func (s *Session) changed() {
-	s.values, s.dated, s.limits = nil, nil, nil
+	s.values, s.dated = nil, nil
 	s.epoch++
 	s.untold = true
-	s.backend.SetApplication(s.vars.must("application_name"))
+	s.backend.SetApplication(s.vars.Values().ApplicationName)
 }
 
 // opContext makes the context of one statement's execution.
 func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Context, error) {
-	values, err := s.valuesNow()
-	if err != nil {
-		return nil, err
-	}
-	memory, err := s.bounds()
-	if err != nil {
-		return nil, err
-	}
+	values := s.valuesNow()
+	limits := s.vars.Values()
 	rights, err := s.authority()
 	if err != nil {
 		return nil, err
 	}
 	q := op.NewContext(ctx, op.Options{
-		BatchRows: memory.batch, Workers: s.engine.Workers, Memory: s.engine.Memory, MemoryLimit: memory.statement,
-		WorkMem: memory.work, Spool: s.engine.Spool.Space(memory.files), Values: values,
+		BatchRows: limits.BatchRows, Workers: s.engine.Workers, Memory: s.engine.Memory, MemoryLimit: limits.MaxQueryMemory,
+		WorkMem: limits.WorkMem, Spool: s.engine.Spool.Space(limits.TempFileLimit), Values: values,
 		Now: s.tx.now(), Clock: s.statementTime(), Params: params, Notice: s.notice,
 		Session: op.Session{
 			User: rights.current.Name, SessionUser: rights.session.Name, Database: s.database, Version: s.version(), SearchPath: s.path(),
@@ -257,37 +256,6 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	})
 	s.holds(q.Memory)
 	return q, nil
-}
-
-// bounds is what the settings allow a statement, in bytes; batch in rows.
-type bounds struct {
-	statement, work, files int64
-	batch                  int
-}
-
-func (s *Session) bounds() (b bounds, err error) {
-	if s.limits != nil {
-		return *s.limits, nil
-	}
-	if b.statement, err = parseSize(s.vars.must("max_query_memory")); err != nil {
-		return b, err
-	}
-	if b.work, err = parseSize(s.vars.must("work_mem")); err != nil {
-		return b, err
-	}
-	if s.vars.must("fasti.spill") == "on" {
-		b.work = 1
-	}
-	b.files = -1
-	if limit := s.vars.must("temp_file_limit"); limit != "-1" {
-		if b.files, err = parseSize(limit); err != nil {
-			return b, err
-		}
-	}
-	if b.batch, err = strconv.Atoi(s.vars.must("fasti.batch_rows")); err == nil {
-		s.limits = &b
-	}
-	return b, err
 }
 
 // notice remembers a notice until the statement completes or fails: one that is
@@ -330,27 +298,24 @@ func (s *Session) tell(w *pgwire.Writer) {
 		return
 	}
 	s.untold = false
-	for _, name := range s.vars.table.names {
-		def := s.vars.table.byName[name]
-		if !def.report {
+	for _, def := range s.engine.Settings.All() {
+		if !def.Reported {
 			continue
 		}
-		if v, _ := s.setting(name); s.told[def.name] != v {
-			s.told[def.name] = v
-			w.Status(def.name, v)
+		if v, _ := s.setting(def.Name); s.told[def.Name] != v {
+			s.told[def.Name] = v
+			w.Status(def.Name, v)
 		}
 	}
 }
 
 // wants applies client_min_messages.
 func (s *Session) wants(n *sqlerr.Error) bool {
-	switch s.vars.must("client_min_messages") {
-	case "error":
-		return false
-	case "warning":
-		return n.Severity == "WARNING"
+	severity := settings.Notice
+	if n.Severity == "WARNING" {
+		severity = settings.Warning
 	}
-	return true
+	return severity >= s.vars.Values().ClientMinMessages
 }
 
 func (s *Session) parseOptions() parse.Options {
@@ -368,11 +333,11 @@ func (s *Session) setting(name string) (string, bool) {
 		return s.tx.isolationName(s), true
 	case "is_superuser":
 		a, err := s.authority()
-		return onOff(err == nil && a.superuser), true
+		return settings.OnOff(err == nil && a.superuser), true
 	case "transaction_read_only":
-		return onOff(s.tx.isReadOnly(s)), true
+		return settings.OnOff(s.tx.isReadOnly(s)), true
 	}
-	return s.vars.get(name)
+	return s.vars.Get(name)
 }
 
 // fail ends the transaction after an error and gives the error its final form:
@@ -401,7 +366,7 @@ func (s *Session) failed() {
 		if n := len(s.tx.points); n > 0 {
 			saved = s.tx.points[n-1].saved
 		}
-		s.restore(saved.clone())
+		s.restore(saved)
 	case txImplicit:
 		s.abandon()
 	}

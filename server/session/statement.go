@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -72,10 +71,7 @@ func (s *Session) prepared(st *statement) (*plan, error) {
 	if p := st.plan; p != nil && p.catalog == view.Rev() && p.epoch == s.epoch && !s.tx.behind {
 		return p, nil
 	}
-	values, err := s.valuesNow()
-	if err != nil {
-		return nil, err
-	}
+	values := s.valuesNow()
 	stmt := st.ast
 	if d, ok := stmt.(*ast.Declare); ok {
 		stmt = d.Query
@@ -123,7 +119,7 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 	return planner.Options{
 		Catalog: tables{s.engine, view, s.snapshot()}, SearchPath: s.path(), Database: s.database,
 		Params: given, Values: values, Rows: s.engine.rows, View: view,
-		User: s.userName(), SessionUser: s.vars.must("session_authorization"), Accounts: accounts{s},
+		User: s.userName(), SessionUser: s.vars.Values().SessionUser, Accounts: accounts{s},
 		Temporary: s.temporaryOptions(),
 		Check:     s.check,
 	}
@@ -200,8 +196,8 @@ func (s *Session) columns(st *statement) ([]pgwire.Column, error) {
 			}, nil
 		}
 		name := a.Name
-		if def := s.vars.table.byName[strings.ToLower(name)]; def != nil {
-			name = def.name
+		if def := s.engine.Settings.Lookup(name); def != nil {
+			name = def.Name
 		}
 		return text(name), nil
 	case *ast.Execute:
@@ -241,11 +237,8 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		return s.fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
 	delete(s.statements, "")
-	_, over, err := s.within(ctx)
-	if err != nil {
-		return s.fail(err, text)
-	}
-	defer over()
+	_, done := s.withStatementTimeout(ctx)
+	defer done()
 	list, err := parse.Parse(text, s.parseOptions())
 	if err != nil {
 		return s.fail(err, text)
@@ -310,11 +303,8 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	if err != nil {
 		return s.fail(err, "")
 	}
-	_, over, err := s.within(ctx)
-	if err != nil {
-		return s.fail(err, st.text)
-	}
-	defer over()
+	_, done := s.withStatementTimeout(ctx)
+	defer done()
 	if err := s.allowed(st.ast); err != nil || (st.ast == nil && s.tx.status == txFailed) {
 		return s.fail(errAborted(), "")
 	}
@@ -353,10 +343,7 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 		return sqlerr.New(sqlerr.ProtocolViolation,
 			"bind message supplies %d parameters, but prepared statement %q requires %d", len(b.Values), b.Statement, len(params))
 	}
-	values, err := s.valuesNow()
-	if err != nil {
-		return err
-	}
+	values := s.valuesNow()
 	p.params = make([]vector.Datum, len(params))
 	for i, raw := range b.Values {
 		if raw == nil {
@@ -426,11 +413,8 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 	if err != nil {
 		return nil, nil, s.fail(err, "")
 	}
-	_, over, err := s.within(ctx)
-	if err != nil {
-		return nil, nil, s.fail(err, st.text)
-	}
-	defer over()
+	_, done := s.withStatementTimeout(ctx)
+	defer done()
 	plan, err := s.prepared(st)
 	if err != nil {
 		return nil, nil, s.fail(err, st.text)
@@ -463,11 +447,8 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 	if !ok {
 		return nil, nil, s.fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
 	}
-	_, over, err := s.within(ctx)
-	if err != nil {
-		return nil, nil, s.fail(err, p.statement.text)
-	}
-	defer over()
+	_, done := s.withStatementTimeout(ctx)
+	defer done()
 	columns, err := s.described(p.statement)
 	return columns, p.results, err
 }

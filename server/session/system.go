@@ -1,12 +1,12 @@
 package session
 
 import (
-	"slices"
 	"sort"
 	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 )
 
@@ -26,25 +26,16 @@ func (s *Session) Settings() []syscat.Setting {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
 	var list []syscat.Setting
-	for _, key := range s.vars.table.names {
-		if isRole(key) {
+	for _, def := range s.engine.Settings.All() {
+		if settings.IsRole(def.Name) {
 			continue
 		}
-		def := s.vars.table.byName[key]
-		value, _ := s.setting(key)
-		_, session := s.vars.session[key]
-		_, local := s.vars.local[key]
-		reset, ok := s.vars.start[key]
-		if !ok {
-			reset = def.initial
-		}
+		value, _ := s.setting(def.Name)
+		reset, _ := s.vars.ResetValue(def.Name)
 		list = append(list, syscat.Setting{
-			Name: def.name, Value: value, Boot: def.initial, Reset: reset, Changed: session || local, Description: def.describe,
+			Name: def.Name, Value: value, Boot: def.Default, Reset: reset, Changed: s.vars.IsChanged(def.Name), Description: def.Description,
 		})
 	}
-	slices.SortFunc(list, func(a, b syscat.Setting) int {
-		return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
-	})
 	return list
 }
 
@@ -55,19 +46,17 @@ func (s *Session) Configure(name string, value *string, local bool) (string, err
 	defer s.configuring.Unlock()
 	defer s.changed()
 	if s.tx.unconfigured == nil {
-		s.tx.unconfigured = new(s.vars.save())
+		s.tx.unconfigured = new(s.vars.Save())
 	}
-	layer := s.vars.session
+	scope := settings.Session
 	if local {
-		layer = s.vars.local
+		scope = settings.Local
 	}
 	var err error
 	if value == nil {
-		err = s.unassign(layer, name)
+		err = s.unassign(scope, name)
 	} else {
-		if err = s.assign(layer, name, *value); err == nil && !local {
-			delete(s.vars.local, strings.ToLower(name))
-		}
+		err = s.assign(scope, name, *value)
 	}
 	if err != nil {
 		return "", err

@@ -2,13 +2,13 @@ package session
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -52,9 +52,9 @@ type transaction struct {
 	// concerns only later transactions.
 	isolation string
 	readOnly  bool
-	saved     layers // settings at its beginning
+	saved     settings.Snapshot // settings at its beginning
 	// unconfigured are the settings before the statement called set_config, nil while it has not.
-	unconfigured *layers
+	unconfigured *settings.Snapshot
 	points       []savepoint
 }
 
@@ -62,7 +62,7 @@ type savepoint struct {
 	name    string
 	mark    txn.Mark
 	catalog catalog.Point
-	saved   layers
+	saved   settings.Snapshot
 	keys    waitingKeys
 	// statement is the number of the one that made it, in its transaction.
 	statement int
@@ -77,7 +77,7 @@ func (t *transaction) isolationName(s *Session) string {
 	case t.status != txNone:
 		return t.isolation
 	}
-	return s.vars.must("default_transaction_isolation")
+	return s.vars.Values().DefaultIsolation
 }
 
 // now is what now() gives.
@@ -104,7 +104,7 @@ func (t *transaction) isReadOnly(s *Session) bool {
 	case t.status != txNone:
 		return t.readOnly
 	}
-	return s.vars.must("default_transaction_read_only") == "on"
+	return s.vars.Values().DefaultReadOnly
 }
 
 // TxStatus is the byte of ReadyForQuery.
@@ -120,24 +120,24 @@ func (s *Session) TxStatus() byte {
 
 // Patience is idle_in_transaction_session_timeout or idle_session_timeout.
 func (s *Session) Patience() (time.Duration, error) {
-	name, code, text := "idle_session_timeout", sqlerr.IdleSessionTimeout, "idle-session"
+	limits := s.vars.Values()
+	timeout, code, text := limits.IdleSessionTimeout, sqlerr.IdleSessionTimeout, "idle-session"
 	if s.tx.status == txBlock || s.tx.status == txFailed {
-		name, code, text = "idle_in_transaction_session_timeout", sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
+		timeout, code, text = limits.IdleInTransactionTimeout, sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
 	}
-	ms, err := parseMilliseconds(s.vars.must(name))
-	if err != nil || ms == 0 {
-		return 0, nil // what is set has been checked
+	if timeout == 0 {
+		return 0, nil
 	}
 	e := sqlerr.New(code, "terminating connection due to %s timeout", text)
 	e.Severity = "FATAL"
-	return time.Duration(ms) * time.Millisecond, e
+	return timeout, e
 }
 
 // enter opens an implicit transaction when there is none.
 func (s *Session) enter() {
 	if s.tx.status == txNone {
 		s.tx = transaction{
-			status: txImplicit, start: s.engine.Clock(), saved: s.vars.save(),
+			status: txImplicit, start: s.engine.Clock(), saved: s.vars.Save(),
 			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s),
 		}
 	}
@@ -153,12 +153,8 @@ func (s *Session) transaction() (*txn.Txn, error) {
 		}
 		s.tx.txn = s.engine.DB.Begin(iso)
 	}
-	timeout, err := parseMilliseconds(s.vars.must("lock_timeout"))
-	if err != nil {
-		return nil, err
-	}
 	s.tx.txn.Locking = txn.Locking{
-		Session: replica.SessionID(s.pid), Early: !s.tx.alone, Again: s.tx.again, Timeout: time.Duration(timeout) * time.Millisecond,
+		Session: replica.SessionID(s.pid), Early: !s.tx.alone, Again: s.tx.again, Timeout: s.vars.Values().LockTimeout,
 	}
 	return s.tx.txn, nil
 }
@@ -224,8 +220,7 @@ func (s *Session) commit(ctx context.Context) error {
 		s.rollback()
 		return s.translate(err)
 	}
-	if len(s.vars.local) > 0 {
-		clear(s.vars.local)
+	if s.vars.EndTransaction() {
 		s.changed()
 	}
 	s.tx = transaction{}
@@ -266,9 +261,8 @@ func (s *Session) rollback() {
 }
 
 // restore puts settings back.
-func (s *Session) restore(l layers) {
-	if !maps.Equal(l.session, s.vars.session) || !maps.Equal(l.local, s.vars.local) {
-		s.vars.restore(l)
+func (s *Session) restore(l settings.Snapshot) {
+	if s.vars.Restore(l) {
 		s.changed()
 	}
 }
@@ -332,7 +326,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 			s.tx.catalog = s.engine.Catalog.Begin()
 		}
 		s.tx.points = append(s.tx.points, savepoint{
-			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.save(),
+			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),
 			keys: s.foreign.waitingKeys.clone(), statement: s.tx.statements, readOnly: s.tx.readOnly,
 		})
 		return "SAVEPOINT", nil
@@ -394,7 +388,7 @@ func (s *Session) modes(ctx context.Context, m ast.TxModes) error {
 		return sqlerr.New(sqlerr.SyntaxError, "AS OF SYSTEM TIME specified with READ WRITE mode")
 	}
 	if m.Isolation != "" {
-		iso, err := isolation(m.Isolation)
+		iso, err := settings.Isolation(m.Isolation)
 		if err != nil {
 			return err
 		}
@@ -434,12 +428,12 @@ func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) er
 	}
 	defer s.changed()
 	if st.Modes.Isolation != "" {
-		if err := s.vars.set(s.vars.session, "default_transaction_isolation", st.Modes.Isolation); err != nil {
+		if err := s.vars.Set(settings.Session, "default_transaction_isolation", st.Modes.Isolation); err != nil {
 			return err
 		}
 	}
 	if st.Modes.ReadOnly != nil {
-		return s.vars.set(s.vars.session, "default_transaction_read_only", onOff(*st.Modes.ReadOnly))
+		return s.vars.Set(settings.Session, "default_transaction_read_only", settings.OnOff(*st.Modes.ReadOnly))
 	}
 	return nil
 }
@@ -479,7 +473,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	if s.tx.catalog.Rewind(p.catalog) {
 		s.changed()
 	}
-	s.restore(p.saved.clone())
+	s.restore(p.saved)
 	s.foreign.waitingKeys = p.keys.clone()
 	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
 	return nil

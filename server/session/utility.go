@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -73,32 +74,29 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 }
 
 func (s *Session) set(p *portal, st *ast.SetVar) (string, error) {
-	layer := s.vars.session
+	scope := settings.Session
 	if st.Local {
 		s.wantBlock("SET LOCAL")
-		layer = s.vars.local
+		scope = settings.Local
 	}
 	defer s.changed()
 	switch {
 	case st.Default && st.Name == "":
-		s.vars.resetAll()
+		s.vars.ResetAll()
 		return "RESET", nil
 	case st.Default:
 		tag := "SET"
 		if text := p.statement.text[st.Pos:]; len(text) >= 5 && strings.EqualFold(text[:5], "RESET") {
 			tag = "RESET" // RESET x is SET x TO DEFAULT but for its tag
 		}
-		return tag, s.unassign(layer, st.Name)
+		return tag, s.unassign(scope, st.Name)
 	}
 	text, err := s.settingText(st)
 	if err != nil {
 		return "", err
 	}
-	if !st.Local {
-		delete(s.vars.local, strings.ToLower(st.Name))
-	}
-	err = s.assign(layer, st.Name, text)
-	if name := strings.ToLower(st.Name); err == nil && s.vars.table.tuning[name] {
+	err = s.assign(scope, st.Name, text)
+	if name := strings.ToLower(st.Name); err == nil && s.engine.Settings.HasNoEffect(name) {
 		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
 	}
 	return "SET", err
@@ -157,17 +155,14 @@ func (s *Session) zoneInterval(e *ast.Cast) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	values, err := s.settings()
-	if err != nil {
-		return "", err
-	}
+	values := s.valueFormat()
 	d, err := value.Parse(t, c.Raw, values)
 	if err != nil {
 		return "", err
 	}
 	v := vector.IntervalOf(d.W)
 	if t.ID != types.Interval || v.Months != 0 || v.Days != 0 {
-		return "", invalidSetting("TimeZone", c.Raw).WithDetail("Cannot specify months or days in time zone interval.")
+		return "", settings.Invalid("TimeZone", c.Raw).WithDetail("Cannot specify months or days in time zone interval.")
 	}
 	return strconv.FormatFloat(float64(v.Micros)/3.6e9, 'g', -1, 64), nil
 }
@@ -175,19 +170,18 @@ func (s *Session) zoneInterval(e *ast.Cast) (string, error) {
 func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 	if st.Name == "all" {
 		var rows [][]string
-		for _, name := range s.vars.table.names {
-			v, _ := s.setting(name)
-			if isRole(name) {
+		for _, def := range s.engine.Settings.All() {
+			if settings.IsRole(def.Name) {
 				continue // as PostgreSQL's GUC_NO_SHOW_ALL
 			}
-			def := s.vars.table.byName[name]
-			rows = append(rows, []string{def.name, v, def.describe})
+			v, _ := s.setting(def.Name)
+			rows = append(rows, []string{def.Name, v, def.Description})
 		}
 		return s.sendText(p, w, rows, "SHOW")
 	}
 	v, ok := s.setting(strings.ToLower(st.Name))
 	if !ok {
-		return unknownSetting(st.Name)
+		return settings.Unknown(st.Name)
 	}
 	return s.sendText(p, w, [][]string{{v}}, "SHOW")
 }
@@ -231,11 +225,8 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 		if err := s.advisory.UnlockAll(); err != nil {
 			return "", err
 		}
-		s.vars.resetAll()
-		for _, layer := range []map[string]string{s.vars.session, s.vars.local} {
-			delete(layer, "role")
-			delete(layer, "session_authorization")
-		}
+		s.vars.ResetAll()
+		s.vars.ResetRoles()
 		s.changed()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
@@ -304,10 +295,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 	if len(args) == 0 {
 		return nil, nil
 	}
-	values, err := s.settings()
-	if err != nil {
-		return nil, err
-	}
+	values := s.valueFormat()
 	row := &ast.Select{}
 	for i, arg := range args {
 		name := ast.TypeName{Pos: arg.Offset(), Name: ast.Name{Parts: []string{to[i].Udt()}}}

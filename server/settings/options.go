@@ -1,4 +1,4 @@
-package session
+package settings
 
 import (
 	"strings"
@@ -6,10 +6,10 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// startupOptions reads the startup parameter "options", what PGOPTIONS and options in a
+// ParseStartupOptions reads the startup parameter "options", what PGOPTIONS and options in a
 // connection string hold: "-c name=value", "--name=value" and "-S" for work_mem, as for the
 // command postgres. It calls set for each.
-func startupOptions(text string, set func(name, value string) error) error {
+func ParseStartupOptions(text string, set func(name, value string) error) error {
 	invalid := func(word string) error {
 		return sqlerr.New(sqlerr.SyntaxError, "invalid command-line argument for server process: %s", word)
 	}

@@ -1,4 +1,4 @@
-package session
+package settings
 
 import (
 	"math"
@@ -10,10 +10,10 @@ import (
 
 // tuningSettings are parameters by which people tune PostgreSQL's planner and its
 // maintenance. They keep what they are set to and change nothing, which SET says.
-func tuningSettings() []setting {
-	var list []setting
+func tuningSettings() []Definition {
+	var list []Definition
 	add := func(name, initial string, check func(string) (string, error), describe string) {
-		list = append(list, setting{name: name, initial: initial, check: check, describe: describe})
+		list = append(list, Definition{Name: name, Default: initial, check: check, Description: describe})
 	}
 	for _, plan := range strings.Fields("async_append bitmapscan gathermerge hashagg hashjoin incremental_sort indexonlyscan indexscan material memoize " +
 		"mergejoin nestloop parallel_append parallel_hash partition_pruning seqscan sort tidscan") {
@@ -52,7 +52,7 @@ func tuningSettings() []setting {
 // commitLevel checks synchronous_commit.
 func commitLevel(text string) (string, error) {
 	if b, ok := parseBool(text); ok {
-		return onOff(b), nil
+		return OnOff(b), nil
 	}
 	return enum("synchronous_commit", "local", "remote_write", "remote_apply", "on", "off")(text)
 }
@@ -62,7 +62,7 @@ func cost(name string) func(string) (string, error) {
 	return func(text string) (string, error) {
 		number, unit, err := split(text)
 		if err != nil || unit != "" {
-			return "", invalidSetting(name, text)
+			return "", Invalid(name, text)
 		}
 		shown := strconv.FormatFloat(number, 'g', 6, 64)
 		if number < 0 {

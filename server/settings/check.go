@@ -1,4 +1,4 @@
-package session
+package settings
 
 import (
 	"cmp"
@@ -14,11 +14,13 @@ import (
 
 // The checks of settingList: each returns the value as SHOW prints it.
 
-func unknownSetting(name string) error {
+// Unknown returns the error for a parameter that does not exist.
+func Unknown(name string) error {
 	return sqlerr.New(sqlerr.UndefinedObject, "unrecognized configuration parameter %q", name)
 }
 
-func invalidSetting(name, text string) *sqlerr.Error {
+// Invalid returns the error for a value that a parameter does not accept.
+func Invalid(name, text string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for parameter %q: %q", name, text)
 }
 
@@ -27,7 +29,7 @@ func only(name, want string) func(string) (string, error) {
 	return func(text string) (string, error) {
 		got := strings.ToLower(text)
 		if b, ok := parseBool(text); ok && (want == "on" || want == "off") {
-			got = onOff(b)
+			got = OnOff(b)
 		}
 		if got != want {
 			return "", sqlerr.NotSupported("setting parameter %q to %q", name, text)
@@ -43,7 +45,7 @@ func enum(name string, values ...string) func(string) (string, error) {
 				return v, nil
 			}
 		}
-		return "", invalidSetting(name, text).WithHint("Available values: %s.", strings.Join(values, ", "))
+		return "", Invalid(name, text).WithHint("Available values: %s.", strings.Join(values, ", "))
 	}
 }
 
@@ -53,7 +55,7 @@ func boolean(name string) func(string) (string, error) {
 		if !ok {
 			return "", sqlerr.New(sqlerr.InvalidParameterValue, "parameter %q requires a Boolean value", name)
 		}
-		return onOff(b), nil
+		return OnOff(b), nil
 	}
 }
 
@@ -70,7 +72,8 @@ func parseBool(text string) (value, ok bool) {
 	return false, false
 }
 
-func onOff(b bool) string {
+// OnOff returns a Boolean as SHOW prints it.
+func OnOff(b bool) string {
 	if b {
 		return "on"
 	}
@@ -84,9 +87,9 @@ func integer(name string, lo, hi int64) func(string) (string, error) {
 		number, unit, err := split(text)
 		switch {
 		case err != nil || unit != "":
-			return "", invalidSetting(name, text)
+			return "", Invalid(name, text)
 		case math.Abs(number) > math.MaxInt32:
-			return "", invalidSetting(name, text).WithHint("Value exceeds integer range.")
+			return "", Invalid(name, text).WithHint("Value exceeds integer range.")
 		}
 		n := int64(math.RoundToEven(number))
 		if n < lo || n > hi {
@@ -144,11 +147,11 @@ func milliseconds(name string) func(string) (string, error) {
 		ms, err := parseMilliseconds(text)
 		switch {
 		case errors.Is(err, errUnit):
-			return "", invalidSetting(name, text).WithHint(`Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".`)
+			return "", Invalid(name, text).WithHint(`Valid units for this parameter are "us", "ms", "s", "min", "h", and "d".`)
 		case err != nil:
-			return "", invalidSetting(name, text)
+			return "", Invalid(name, text)
 		case ms > math.MaxInt32 || ms < -math.MaxInt32:
-			return "", invalidSetting(name, text).WithHint("Value exceeds integer range.")
+			return "", Invalid(name, text).WithHint("Value exceeds integer range.")
 		case ms < 0:
 			return "", sqlerr.New(sqlerr.InvalidParameterValue,
 				"%d ms is outside the valid range for parameter %q (0 .. %d)", ms, name, math.MaxInt32)
@@ -190,9 +193,9 @@ func size(name string) func(string) (string, error) {
 		b, err := parseSize(text)
 		switch {
 		case errors.Is(err, errUnit):
-			return "", invalidSetting(name, text).WithHint(`Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`)
+			return "", Invalid(name, text).WithHint(`Valid units for this parameter are "B", "kB", "MB", "GB", and "TB".`)
 		case err != nil:
-			return "", invalidSetting(name, text)
+			return "", Invalid(name, text)
 		case b < 64<<10 || b > 1<<50:
 			return "", sqlerr.New(sqlerr.InvalidParameterValue,
 				"%d B is outside the valid range for parameter %q (64 kB .. 1024 TB)", b, name)
@@ -220,7 +223,7 @@ func unlimited(name string) func(string) (string, error) {
 // identifiers accepts a list of names.
 func identifiers(text string) (string, error) {
 	if _, ok := splitIdentifiers(text); !ok {
-		return "", invalidSetting("search_path", text).WithDetail("List syntax is invalid.")
+		return "", Invalid("search_path", text).WithDetail("List syntax is invalid.")
 	}
 	return text, nil
 }
@@ -288,17 +291,18 @@ func encoding(text string) (string, error) {
 	case "SQLASCII", "LATIN1", "WIN1252", "LATIN9", "EUCJP", "SJIS", "GBK", "BIG5", "KOI8R", "WIN1251":
 		return "", sqlerr.NotSupported("client encoding %q", text)
 	}
-	return "", invalidSetting("client_encoding", text)
+	return "", Invalid("client_encoding", text)
 }
 
-func isolation(text string) (string, error) {
+// Isolation checks the name of an isolation level and returns it in lower case.
+func Isolation(text string) (string, error) {
 	switch t := strings.ToLower(text); t {
 	case "read uncommitted", "read committed", "repeatable read":
 		return t, nil // READ UNCOMMITTED keeps its name and behaves as READ COMMITTED
 	case "serializable":
 		return "", sqlerr.NotSupported("isolation level SERIALIZABLE")
 	}
-	return "", invalidSetting("default_transaction_isolation", text).
+	return "", Invalid("default_transaction_isolation", text).
 		WithHint("Available values: serializable, repeatable read, read committed, read uncommitted.")
 }
 
@@ -330,11 +334,11 @@ func dateStyle(text string) (string, error) {
 		case w == "DEFAULT":
 			rest = true
 		default:
-			return "", invalidSetting("DateStyle", text).WithDetail(`Unrecognized key word: "%s".`, word)
+			return "", Invalid("DateStyle", text).WithDetail(`Unrecognized key word: "%s".`, word)
 		}
 	}
 	if conflict {
-		return "", invalidSetting("DateStyle", text).WithDetail(`Conflicting "datestyle" specifications.`)
+		return "", Invalid("DateStyle", text).WithDetail(`Conflicting "datestyle" specifications.`)
 	}
 	if style == value.German.String() {
 		order = cmp.Or(order, "DMY")
@@ -357,13 +361,13 @@ func timeZone(zones *value.Zones) func(string) (string, error) {
 	return func(text string) (string, error) {
 		if hours, err := strconv.ParseFloat(text, 64); err == nil {
 			if math.Abs(hours) >= 168 {
-				return "", invalidSetting("TimeZone", text).WithDetail("UTC timezone offset is out of range.")
+				return "", Invalid("TimeZone", text).WithDetail("UTC timezone offset is out of range.")
 			}
-			return value.FixedZone(int(hours * 3600)).String(), nil
+			text = value.FixedZone(int(hours * 3600)).String()
 		}
 		zone, ok := zones.Load(text)
 		if !ok {
-			return "", invalidSetting("TimeZone", text)
+			return "", Invalid("TimeZone", text)
 		}
 		return zone.String(), nil
 	}

@@ -1,19 +1,19 @@
-package session
+package settings
 
 // clientSettings are parameters that clients and the scripts of pg_dump set,
 // although Fasti has nothing that would differ: either value is the same then, or
 // only the true one is taken.
-func clientSettings() []setting {
-	either := func(name, initial, describe string) setting {
-		return setting{name: name, initial: initial, check: boolean(name), describe: describe}
+func clientSettings() []Definition {
+	either := func(name, initial, describe string) Definition {
+		return Definition{Name: name, Default: initial, check: boolean(name), Description: describe}
 	}
-	one := func(name, value, describe string) setting {
-		return setting{name: name, initial: value, check: only(name, value), describe: describe}
+	one := func(name, value, describe string) Definition {
+		return Definition{Name: name, Default: value, check: only(name, value), Description: describe}
 	}
-	shown := func(name, value, describe string) setting {
-		return setting{name: name, initial: value, fixed: true, describe: describe}
+	shown := func(name, value, describe string) Definition {
+		return Definition{Name: name, Default: value, Fixed: true, Description: describe}
 	}
-	return []setting{
+	return []Definition{
 		shown("block_size", "8192", "Shows the size of a disk block."),
 		either("check_function_bodies", "on", "Check routine bodies during CREATE FUNCTION and CREATE PROCEDURE."),
 		one("default_table_access_method", "heap", "Sets the default table access method for new tables."),
@@ -31,14 +31,14 @@ func clientSettings() []setting {
 		one("quote_all_identifiers", "off", "When generating SQL fragments, quote all identifiers."),
 		either("row_security", "on", "Enable row security."),
 		{
-			name: "session_replication_role", initial: "origin", check: enum("session_replication_role", "origin", "replica", "local"),
-			describe: "Sets the session's behavior for triggers and rewrite rules.",
+			Name: "session_replication_role", Default: "origin", check: enum("session_replication_role", "origin", "replica", "local"),
+			Description: "Sets the session's behavior for triggers and rewrite rules.",
 		},
 		either("synchronize_seqscans", "on", "Enable synchronized sequential scans."),
 		one("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
 		{
-			name: "xmloption", initial: "content", check: enum("xmloption", "content", "document"),
-			describe: "Sets whether XML data in implicit parsing and serialization operations is to be considered as documents or content fragments.",
+			Name: "xmloption", Default: "content", check: enum("xmloption", "content", "document"),
+			Description: "Sets whether XML data in implicit parsing and serialization operations is to be considered as documents or content fragments.",
 		},
 	}
 }

@@ -1,4 +1,4 @@
-package session
+package settings
 
 import (
 	"testing"
@@ -22,7 +22,7 @@ func TestStartupOptions(t *testing.T) {
 		{"--foo", "", "--foo requires a value"},
 	} {
 		got := ""
-		err := startupOptions(c.text, func(name, value string) error {
+		err := ParseStartupOptions(c.text, func(name, value string) error {
 			got += name + "=" + value + ";"
 			return nil
 		})

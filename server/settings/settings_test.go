@@ -1,7 +1,8 @@
-package session
+package settings
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,7 +14,7 @@ import (
 // PostgreSQL 15's, but for the lines marked ours. What e2e/clients plays against a
 // real server in settings.protocol is not repeated.
 func TestSettings(t *testing.T) {
-	table := NewSettings("test", 100)
+	table := NewRegistry("test", 100)
 	for _, tc := range []struct{ name, text, want string }{
 		{"statement_timeout", "60000", "1min"},
 		{"statement_timeout", " 7 s ", "7s"},
@@ -45,6 +46,7 @@ func TestSettings(t *testing.T) {
 		{"datestyle", "post", `22023 invalid value for parameter "DateStyle": "post"`},
 		{"TimeZone", "europe/london", "Europe/London"},
 		{"TimeZone", "-7", "<-07>+07"},
+		{"TimeZone", "167.99", "<+167:59:24>-167:59:24"},
 		{"synchronous_commit", "true", "on"},
 		{"synchronous_commit", "Remote_Write", "remote_write"},
 		{"synchronous_commit", "never", `22023 invalid value for parameter "synchronous_commit": "never"`},
@@ -63,14 +65,14 @@ func TestSettings(t *testing.T) {
 		{"my.own", "any text", "any text"},
 		{"nope", "1", `42704 unrecognized configuration parameter "nope"`},
 	} {
-		v := newVariables(table)
+		v := table.NewVariables()
 		got := ""
-		if err := v.set(v.session, tc.name, tc.text); err != nil {
+		if err := v.Set(Session, tc.name, tc.text); err != nil {
 			var e *sqlerr.Error
 			require.ErrorAs(t, err, &e, tc.name)
 			got = e.Code + " " + e.Message
 		} else {
-			got, _ = v.get(tc.name)
+			got, _ = v.Get(tc.name)
 		}
 		require.Equal(t, tc.want, got, "set %s = %q", tc.name, tc.text)
 	}
@@ -78,20 +80,19 @@ func TestSettings(t *testing.T) {
 
 // TestInitial: every parameter's default passes its own check and prints as it is.
 func TestInitial(t *testing.T) {
-	table := NewSettings("test", 100)
-	for _, name := range table.names {
-		if s := table.byName[name]; s.check != nil {
-			got, err := s.check(s.initial)
+	table := NewRegistry("test", 100)
+	for _, s := range table.All() {
+		if name := s.Name; s.check != nil {
+			got, err := s.check(s.Default)
 			require.NoError(t, err, name)
-			if name == "datestyle" {
+			if name == "DateStyle" {
 				continue // without an order, none is given
 			}
-			require.Equal(t, s.initial, got, name)
+			require.Equal(t, s.Default, got, name)
 		}
 	}
-	v := newVariables(table)
-	values, err := v.values()
-	require.NoError(t, err)
+	v := table.NewVariables()
+	values := v.Values().Format
 	require.Equal(t, "UTC", values.Zone.String())
 	require.Equal(t, "MDY", values.DateOrder)
 }
@@ -99,35 +100,35 @@ func TestInitial(t *testing.T) {
 // TestLayers: the transaction's value before the session's before that of the start;
 // RESET goes back to the start, and restore to what was saved.
 func TestLayers(t *testing.T) {
-	v := newVariables(NewSettings("test", 100))
+	v := NewRegistry("test", 100).NewVariables()
 	const name = "application_name"
-	require.NoError(t, v.set(v.start, name, "start"))
-	saved := v.save()
-	require.NoError(t, v.set(v.session, name, "session"))
-	require.NoError(t, v.set(v.local, name, "local"))
-	require.Equal(t, "local", v.must(name))
-	require.NoError(t, v.reset(v.session, name))
-	require.Equal(t, "start", v.must(name))
-	require.NoError(t, v.set(v.session, name, "again"))
-	v.restore(saved)
-	require.Equal(t, "start", v.must(name))
-	require.NoError(t, v.set(v.session, name, "later"))
+	require.NoError(t, v.Set(Startup, name, "start"))
+	saved := v.Save()
+	require.NoError(t, v.Set(Session, name, "session"))
+	require.NoError(t, v.Set(Local, name, "local"))
+	require.Equal(t, "local", v.text(name))
+	require.NoError(t, v.Reset(Session, name))
+	require.Equal(t, "start", v.text(name))
+	require.NoError(t, v.Set(Session, name, "again"))
+	v.Restore(saved)
+	require.Equal(t, "start", v.text(name))
+	require.NoError(t, v.Set(Session, name, "later"))
 	require.Empty(t, saved.local)
 
-	require.NoError(t, v.reset(v.session, "a.b"))
-	_, ok := v.get("a.b")
+	require.NoError(t, v.Reset(Session, "a.b"))
+	_, ok := v.Get("a.b")
 	require.False(t, ok)
-	require.NoError(t, v.set(v.session, "DateStyle", "dmy"))
-	require.NoError(t, v.set(v.session, "datestyle", "iso"))
-	require.NoError(t, v.set(v.session, "datestyle", ""))
-	require.Equal(t, "ISO, DMY", v.must("datestyle"), "a style without an order keeps the order")
+	require.NoError(t, v.Set(Session, "DateStyle", "dmy"))
+	require.NoError(t, v.Set(Session, "datestyle", "iso"))
+	require.NoError(t, v.Set(Session, "datestyle", ""))
+	require.Equal(t, "ISO, DMY", v.text("datestyle"), "a style without an order keeps the order")
 }
 
 // TestSearchPath: names in quotes stay as they are, others are lower case; "$user" and
 // repetitions drop out when there is no such user.
 func TestSearchPath(t *testing.T) {
-	v := newVariables(NewSettings("test", 100))
-	require.Equal(t, []string{"public"}, v.searchPath(""))
+	v := NewRegistry("test", 100).NewVariables()
+	require.Equal(t, []string{"public"}, v.Values().SearchPath(""))
 	for text, want := range map[string][]string{
 		``:                   nil,
 		`""`:                 nil,
@@ -136,11 +137,11 @@ func TestSearchPath(t *testing.T) {
 		`"$user",x`:          {"x"},
 		"x,\ty\n":            {"x", "y"},
 	} {
-		require.NoError(t, v.set(v.session, "search_path", text))
-		require.Equal(t, want, v.searchPath(""), text)
+		require.NoError(t, v.Set(Session, "search_path", text))
+		require.Equal(t, want, v.Values().SearchPath(""), text)
 	}
 	for _, bad := range []string{`a b`, `"a`, `a,`, `,a`, `"a"b`} {
-		require.Error(t, v.set(v.session, "search_path", bad), bad)
+		require.Error(t, v.Set(Session, "search_path", bad), bad)
 	}
 }
 
@@ -157,11 +158,26 @@ func TestQuoteIdentifier(t *testing.T) {
 	}
 }
 
-// TestCharacters: positions of errors count characters from 1; none stays none.
-func TestCharacters(t *testing.T) {
-	const text = "aäb€c"
-	for pos, want := range map[int]int{0: 0, -1: 0, 1: 1, 2: 2, 4: 3, 5: 4, 8: 5, 9: 6, 10: 0} {
-		require.Equal(t, want, characters(text, pos), "byte %d", pos)
+// TestValues: the typed values follow SET, SET LOCAL, rollbacks and RESET ALL.
+func TestValues(t *testing.T) {
+	v := NewRegistry("test", 100).NewVariables()
+	defaults := *v.Values()
+	require.NoError(t, v.Set(Session, "statement_timeout", "1.5s"))
+	require.NoError(t, v.Set(Session, "fasti.batch_rows", "7"))
+	saved := v.Save()
+	require.False(t, v.Restore(saved))
+	for range 2 {
+		require.NoError(t, v.Set(Local, "statement_timeout", "1min"))
+		require.NoError(t, v.Set(Session, "work_mem", "1024"))
+		require.NoError(t, v.Set(DryRun, "work_mem", "1GB"))
+		require.Equal(t, time.Minute, v.Values().StatementTimeout)
+		require.True(t, v.EndTransaction())
+		require.Equal(t, 1500*time.Millisecond, v.Values().StatementTimeout)
+		require.EqualValues(t, 1<<20, v.Values().WorkMem)
+		require.True(t, v.Restore(saved))
+		require.Equal(t, defaults.WorkMem, v.Values().WorkMem)
+		require.Equal(t, "256MB", v.text("work_mem"))
 	}
-	require.Equal(t, 1, characters("", 1))
+	v.ResetAll()
+	require.Equal(t, defaults, *v.Values())
 }

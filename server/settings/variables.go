@@ -1,0 +1,198 @@
+package settings
+
+import (
+	"maps"
+	"strings"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Scope says how long a new value lasts.
+type Scope uint8
+
+// The scopes; see the package comment.
+const (
+	Session Scope = iota
+	Local
+	Startup
+	// DryRun checks the value without storing it.
+	DryRun
+)
+
+// Variables are the parameter values of one session. Values may be called concurrently with
+// anything; the caller must serialize all other methods.
+type Variables struct {
+	registry *Registry
+	// The maps are keyed by lower-case name.
+	startup, session, local map[string]string
+	// shared says that a Snapshot refers to session and local, so they are copied before a
+	// change. Every transaction takes a snapshot, and few change a parameter.
+	shared bool
+	values atomic.Pointer[Values]
+}
+
+// NewVariables returns the parameters of a new session, all at their defaults.
+func (r *Registry) NewVariables() *Variables {
+	v := &Variables{registry: r, startup: map[string]string{}, session: map[string]string{}, local: map[string]string{}}
+	v.rebuild()
+	return v
+}
+
+// Values returns the current values in typed form. The caller must not change them.
+func (v *Variables) Values() *Values { return v.values.Load() }
+
+// Get returns the value of a parameter as SHOW prints it. ok is false if there is no such
+// parameter.
+func (v *Variables) Get(name string) (text string, ok bool) {
+	key := strings.ToLower(name)
+	for _, scope := range []map[string]string{v.local, v.session} {
+		if text, ok := scope[key]; ok {
+			return text, true
+		}
+	}
+	return v.ResetValue(key)
+}
+
+// ResetValue returns the value that RESET gives a parameter.
+func (v *Variables) ResetValue(name string) (text string, ok bool) {
+	key := strings.ToLower(name)
+	if text, ok := v.startup[key]; ok {
+		return text, true
+	}
+	if d := v.registry.byName[key]; d != nil {
+		return d.Default, true
+	}
+	return "", false
+}
+
+// IsChanged reports whether a parameter has been set since the session began.
+func (v *Variables) IsChanged(name string) bool {
+	key := strings.ToLower(name)
+	_, session := v.session[key]
+	_, local := v.local[key]
+	return session || local
+}
+
+// Set checks a value and stores it. A name with a dot that is not defined is a placeholder for
+// an application's own parameter, and accepts any text.
+func (v *Variables) Set(scope Scope, name, text string) error {
+	d, err := v.changeable(name)
+	if err != nil {
+		return err
+	}
+	if d != nil && d.check != nil {
+		if text, err = d.check(text); err != nil {
+			return err
+		}
+		if d.Name == "DateStyle" {
+			text = completed(text, v.text("datestyle"))
+		}
+	}
+	v.store(scope, name, text)
+	return nil
+}
+
+// Reset returns a parameter to its value at the start of the session.
+func (v *Variables) Reset(scope Scope, name string) error {
+	if _, err := v.changeable(name); err != nil {
+		return err
+	}
+	// A placeholder that was never set stays unknown. One that was set becomes the empty string.
+	if _, known := v.Get(name); known {
+		text, _ := v.ResetValue(name)
+		v.store(scope, name, text)
+	}
+	return nil
+}
+
+// changeable returns the definition of a parameter that may be changed, or nil for a placeholder.
+func (v *Variables) changeable(name string) (*Definition, error) {
+	d := v.registry.Lookup(name)
+	switch {
+	case d == nil && !strings.Contains(name, "."):
+		return nil, Unknown(name)
+	case d != nil && d.Fixed:
+		return nil, sqlerr.New(sqlerr.CantChangeRuntimeParam, "parameter %q cannot be changed", d.Name)
+	}
+	return d, nil
+}
+
+func (v *Variables) store(scope Scope, name, text string) {
+	key := strings.ToLower(name)
+	switch scope {
+	case DryRun:
+		return
+	case Startup:
+		v.startup[key] = text
+	case Local:
+		v.unshare()
+		v.local[key] = text
+	case Session:
+		v.unshare()
+		v.session[key] = text
+		delete(v.local, key)
+	}
+	v.rebuild()
+}
+
+// ResetAll is RESET ALL: it resets all parameters except those that name the session's roles.
+func (v *Variables) ResetAll() {
+	v.unshare()
+	for _, scope := range []map[string]string{v.local, v.session} {
+		for key := range scope {
+			if IsRole(key) {
+				continue
+			}
+			delete(scope, key)
+			if _, hasResetValue := v.ResetValue(key); !hasResetValue {
+				v.session[key] = "" // a placeholder stays known
+			}
+		}
+	}
+	v.rebuild()
+}
+
+// ResetRoles returns the session to the roles that it started with.
+func (v *Variables) ResetRoles() {
+	v.unshare()
+	for _, scope := range []map[string]string{v.local, v.session} {
+		delete(scope, "role")
+		delete(scope, "session_authorization")
+	}
+	v.rebuild()
+}
+
+// EndTransaction drops the values of SET LOCAL, and reports whether there were any.
+func (v *Variables) EndTransaction() bool {
+	if len(v.local) == 0 {
+		return false
+	}
+	v.local = map[string]string{}
+	v.rebuild()
+	return true
+}
+
+// Snapshot is the state that a rollback restores. It can be restored any number of times.
+type Snapshot struct {
+	session, local map[string]string
+	values         *Values
+}
+
+// Save returns the current state, without copying it.
+func (v *Variables) Save() Snapshot {
+	v.shared = true
+	return Snapshot{session: v.session, local: v.local, values: v.Values()}
+}
+
+// Restore returns to a saved state, and reports whether a parameter was set since.
+func (v *Variables) Restore(s Snapshot) bool {
+	v.session, v.local, v.shared = s.session, s.local, true
+	return v.values.Swap(s.values) != s.values
+}
+
+func (v *Variables) unshare() {
+	if v.shared {
+		v.session, v.local, v.shared = maps.Clone(v.session), maps.Clone(v.local), false
+	}
+}
