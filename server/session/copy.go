@@ -45,7 +45,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 		return err
 	}
 	s.tx.ran++
-	s.foreign.now = nil
+	s.foreign.BeginStatement()
 	var rows, committed int64
 	defer func() {
 		if err != nil && committed > 0 {
@@ -61,7 +61,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 		err = txn.ErrConflict
 	}
 	if err == nil {
-		err = s.enforce(ctx)
+		err = s.foreign.Enforce(ctx)
 	}
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (s *Session) commitPiece(ctx context.Context) error {
 	if s.outdated() { // its rows cannot come again
 		return txn.ErrConflict
 	}
-	if err := s.enforce(ctx); err != nil {
+	if err := s.foreign.Enforce(ctx); err != nil {
 		return err
 	}
 	return s.commit(ctx)
@@ -148,7 +148,8 @@ func (s *Session) commitPiece(ctx context.Context) error {
 // nextPiece begins the transaction of the next piece, and returns its plan.
 func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*plan, error) {
 	s.enter()
-	s.tx.statements, s.tx.ran, s.tx.alone, s.foreign.now = 1, 1, true, nil
+	s.tx.statements, s.tx.ran, s.tx.alone = 1, 1, true
+	s.foreign.BeginStatement()
 	p, err := s.settled(ctx, st, last)
 	if err != nil {
 		return nil, err

@@ -142,7 +142,7 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 	}
 	profile := executor.NewProfile()
 	began := time.Now()
-	s.foreign.now = nil
+	s.foreign.BeginStatement()
 	c, err := s.start(ctx, plan.Prepared, p.params, nil, profile)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
-	if err := s.enforce(ctx); err != nil {
+	if err := s.foreign.Enforce(ctx); err != nil {
 		return nil, err
 	}
 	o.execution, o.memory, o.files = time.Since(began), c.q.Memory.Peak(), c.q.Spool.Written()

@@ -36,7 +36,7 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 }
 
 func (s *Session) env(t *executor.Bound, input op.Operator) *executor.Env {
-	return &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.system().Scan, Keys: s.watch, Input: input}
+	return &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.system().Scan, Keys: s.foreign.Watch, Input: input}
 }
 
 // little reports whether the operators have met little text in a run: they hold some of it until the next.

@@ -244,7 +244,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if err := s.alone(p.statement.ast); err != nil {
 		return err
 	}
-	s.foreign.now = nil
+	s.foreign.BeginStatement()
 	plan, err := s.begin(ctx, p.statement)
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return err
 	}
 	if plan.DDL {
-		if err := s.pendingKeys(plan); err != nil {
+		if err := s.foreign.CheckNotPending(plan.Plan, plan.Tag); err != nil {
 			return err
 		}
 	}
@@ -287,8 +287,8 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		if s.outdated() {
 			return txn.ErrConflict
 		}
-		if len(s.foreign.now) > 0 {
-			if err := errors.Join(p.cursor.end(), s.enforce(ctx)); err != nil {
+		if s.foreign.HasChanges() {
+			if err := errors.Join(p.cursor.end(), s.foreign.Enforce(ctx)); err != nil {
 				return err
 			}
 		}
@@ -313,11 +313,11 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
-	if err := s.enforce(ctx); err != nil {
+	if err := s.foreign.Enforce(ctx); err != nil {
 		return err
 	}
 	for _, k := range plan.Validate {
-		if err := s.validate(ctx, k); err != nil {
+		if err := s.foreign.Validate(ctx, k); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
@@ -109,7 +110,8 @@ type Session struct {
 	sequences  sequences
 	temporary  temporary
 	advisory   *txn.Advisory
-	foreign    foreignKeys
+	foreign    *foreignkey.Enforcer
+	internal   map[string]*statement // the server's own statements, by text and parameter types
 	random     op.Random
 }
 
@@ -124,6 +126,7 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 		portals:    map[string]*portal{},
 	}
 	s.sequences.session = s
+	s.foreign = foreignkey.New(keySession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID))
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
 	switch {

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
@@ -63,7 +64,7 @@ type savepoint struct {
 	mark    txn.Mark
 	catalog catalog.Point
 	saved   settings.Snapshot
-	keys    waitingKeys
+	keys    foreignkey.Deferred
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// readOnly is the mode to return to when the savepoint is released or rolled back to.
@@ -205,7 +206,7 @@ func (s *Session) Sync(ctx context.Context, failed bool, w *pgwire.Writer) error
 // commit commits what is open; after an error it is rolled back.
 func (s *Session) commit(ctx context.Context) error {
 	t := s.tx
-	err := s.settle(ctx, true)
+	err := s.foreign.CheckAtCommit(ctx)
 	if err == nil {
 		err = s.keepHeld(ctx)
 	}
@@ -214,7 +215,7 @@ func (s *Session) commit(ctx context.Context) error {
 		return s.translate(err)
 	}
 	s.closePortals()
-	s.forgetKeys()
+	s.foreign.EndTransaction()
 	s.tx.txn, s.tx.catalog = nil, nil
 	if err := s.commitRows(ctx, t.txn, t.catalog); err != nil {
 		s.rollback()
@@ -254,7 +255,7 @@ func (s *Session) rollback() {
 		return
 	}
 	s.closePortals()
-	s.forgetKeys()
+	s.foreign.EndTransaction()
 	s.release()
 	s.restore(s.tx.saved)
 	s.tx = transaction{}
@@ -327,7 +328,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		}
 		s.tx.points = append(s.tx.points, savepoint{
 			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),
-			keys: s.foreign.waitingKeys.clone(), statement: s.tx.statements, readOnly: s.tx.readOnly,
+			keys: s.foreign.Save(), statement: s.tx.statements, readOnly: s.tx.readOnly,
 		})
 		return "SAVEPOINT", nil
 	case *ast.Release:
@@ -474,7 +475,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 		s.changed()
 	}
 	s.restore(p.saved)
-	s.foreign.waitingKeys = p.keys.clone()
+	s.foreign.Restore(p.keys)
 	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
 	return nil
 }

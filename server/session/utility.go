@@ -31,7 +31,8 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Extension:
 		tag, err = s.extension(st)
 	case *ast.SetConstraints:
-		tag, err = "SET CONSTRAINTS", s.setConstraints(ctx, st)
+		s.wantBlock("SET CONSTRAINTS")
+		tag, err = "SET CONSTRAINTS", s.foreign.SetConstraints(ctx, st)
 	case *ast.LockTable:
 		tag, err = "LOCK TABLE", s.lock(ctx, st)
 	case *ast.Prepare:

@@ -1,0 +1,182 @@
+package foreignkey
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/executor/hash"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/build"
+)
+
+// keySet are different keys of one foreign key, without NULLs: what rows have got in its columns,
+// or what rows that it may refer to have there no more.
+type keySet struct {
+	of    build.ForeignKey
+	side  side
+	gone  schema.Action // what is to become of those who refer to them
+	types []types.Type
+	keys  *hash.Table
+	to    *vector.Builder // what the rows have instead of each; nil for none
+}
+
+type side uint8
+
+const (
+	referring side = iota // rows of the table with the foreign key
+	deleted               // rows of the other one
+	updated
+)
+
+// Watch returns the observer of an operator that writes t, which has foreign keys or is
+// referenced by one.
+func (f *Enforcer) Watch(t *schema.Table) write.Keys {
+	w := &watcher{enforcer: f, table: t}
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		w.add(keyWatch{build.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
+	}
+	view := f.session.View()
+	for _, id := range t.Referrers {
+		from := view.TableByID(id)
+		for i := 0; from != nil && i < len(from.ForeignKeys); i++ {
+			if k := &from.ForeignKeys[i]; k.Table == t.ID {
+				w.add(keyWatch{build.ForeignKey{Table: id, ID: k.ID}, k, false, t.Ordinals(k.Referenced)})
+			}
+		}
+	}
+	return w
+}
+
+// watcher is a write.Keys.
+type watcher struct {
+	enforcer *Enforcer
+	table    *schema.Table
+	watches  []keyWatch
+	columns  []int
+	sel      []uint16
+}
+
+// keyWatch is one end of a foreign key in a table, own for the one that refers.
+type keyWatch struct {
+	of      build.ForeignKey
+	key     *schema.ForeignKey
+	own     bool
+	columns []int
+}
+
+func (w *watcher) add(k keyWatch) {
+	w.watches = append(w.watches, k)
+	w.columns = append(w.columns, k.columns...)
+}
+
+// Columns implements write.Keys.
+func (w *watcher) Columns() []int { return w.columns }
+
+// Begin implements write.Keys: what is looked at afterwards has to be locked by then.
+func (w *watcher) Begin() { w.enforcer.session.LockEagerly() }
+
+// Changed implements write.Keys.
+func (w *watcher) Changed(q *op.Context, old, now []*vector.Vector, rows vector.Rows) error {
+	// PostgreSQL enforces foreign keys with triggers, which do not fire in the replica role. The
+	// setting is read here because a prepared statement keeps its watcher between executions.
+	if w.enforcer.session.Settings().ReplicaRole {
+		return nil
+	}
+	for i := range w.watches {
+		k := &w.watches[i]
+		cols, side, action := now, referring, schema.NoAction
+		if !k.own {
+			if cols, side, action = old, updated, k.key.OnUpdate; now == nil {
+				side, action = deleted, k.key.OnDelete
+			}
+		}
+		if cols == nil {
+			continue
+		}
+		sel, err := w.touched(k, old, now, cols, rows)
+		if err != nil {
+			return q.Explain(err)
+		}
+		if len(sel) == 0 {
+			continue
+		}
+		var to []*vector.Vector
+		if side == updated && action == schema.Cascade {
+			to = pick(now, k.columns)
+		}
+		if err := w.enforcer.noteKeys(k, w.table, side, action, pick(cols, k.columns), to, vector.Rows{N: rows.N, Sel: sel}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func pick(all []*vector.Vector, columns []int) []*vector.Vector {
+	cols := make([]*vector.Vector, len(columns))
+	for i, c := range columns {
+		cols[i] = all[c]
+	}
+	return cols
+}
+
+// touched returns the rows that have got a new key in cols, or have lost it, in which nothing is NULL.
+func (w *watcher) touched(k *keyWatch, old, now, cols []*vector.Vector, rows vector.Rows) ([]uint16, error) {
+	w.sel = w.sel[:0]
+	for _, r := range rows.Selection() {
+		nulls, changed := 0, old == nil || now == nil
+		for _, c := range k.columns {
+			if cols[c].IsNull(int(r)) {
+				nulls++
+			}
+			changed = changed || !sameValue(vector.At(old[c], int(r)), vector.At(now[c], int(r)))
+		}
+		switch {
+		case !changed:
+		case nulls == 0:
+			w.sel = append(w.sel, r)
+		case nulls < len(k.columns) && k.own && k.key.Full:
+			return nil, mixedKey(w.table, k.key)
+		}
+	}
+	return w.sel, nil
+}
+
+func sameValue(a, b vector.Datum) bool { return a == b || a.F != a.F && b.F != b.F }
+
+// noteKeys adds keys to those that the statement has changed.
+func (f *Enforcer) noteKeys(k *keyWatch, t *schema.Table, of side, action schema.Action, cols, to []*vector.Vector, rows vector.Rows) error {
+	i := slices.IndexFunc(f.now, func(o *keySet) bool { return o.of == k.of && o.side == of })
+	if i < 0 {
+		ts := make([]types.Type, len(k.columns))
+		kinds := make([]vector.Kind, len(k.columns))
+		for i, c := range k.columns {
+			ts[i], kinds[i] = t.Columns[c].Type, vector.KindOf(t.Columns[c].Type)
+		}
+		n := &keySet{of: k.of, side: of, gone: action, types: ts, keys: hash.New(ts)}
+		if to != nil {
+			n.to = vector.NewBuilder(kinds...)
+		}
+		i, f.now = len(f.now), append(f.now, n)
+	}
+	set := f.now[i]
+	if f.ids == nil {
+		f.ids = make([]uint32, vector.MaxRows)
+	}
+	if err := set.keys.Map(f.ids, cols, rows); err != nil {
+		return err
+	}
+	if fresh := set.keys.Fresh(); set.to != nil && len(fresh) > 0 {
+		sel := make([]uint16, len(fresh))
+		for i, r := range fresh {
+			sel[i] = uint16(r)
+		}
+		if err := set.to.Append(&vector.Batch{Len: rows.N, Sel: sel, Cols: to}); err != nil {
+			return err
+		}
+	}
+	return f.accountKeys()
+}

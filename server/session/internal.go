@@ -1,0 +1,142 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// innerStatements bounds the plans that a session keeps of the server's own statements.
+const innerStatements = 64
+
+// keySession is the session as its foreignkey.Enforcer sees it.
+type keySession struct{ s *Session }
+
+var _ foreignkey.Session = keySession{}
+
+func (k keySession) View() *catalog.View          { return k.s.view() }
+func (k keySession) Txn() *txn.Txn                { return k.s.tx.txn }
+func (k keySession) LockEagerly()                 { k.s.lockEagerly() }
+func (k keySession) Settings() *settings.Values   { return k.s.vars.Values() }
+func (k keySession) ValueFormat() *value.Settings { return k.s.valuesNow() }
+
+func (k keySession) EstimateRows(t *schema.Table) (int64, bool) { return k.s.engine.rows(t) }
+
+func (k keySession) MayRead(t *schema.Table, columns []schema.ColumnID) bool {
+	return k.s.mayRead(t, columns)
+}
+
+func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
+	x, err := k.s.transaction()
+	if err != nil {
+		return err
+	}
+	return x.LockTable(ctx, t.Storage(), txn.Share, true)
+}
+
+func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {
+	s := k.s
+	for {
+		each(nil)
+		view := s.view()
+		sql := statement()
+		if sql.Text == "" {
+			return nil
+		}
+		st, err := s.innerStatement(sql.Text, sql.Types)
+		if err != nil {
+			return err
+		}
+		plan, err := s.begin(ctx, st)
+		if s.view().DefinitionsRev() != view.DefinitionsRev() && ctx.Err() == nil {
+			continue // something may have another name
+		}
+		if err == nil {
+			err = s.runOnce(ctx, plan, sql.Params, each)
+		}
+		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind {
+			s.tx.behind = true
+		} else if !s.outdated() {
+			return err
+		}
+		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
+			return err
+		}
+	}
+}
+
+// lockEagerly makes the transaction lock rows as it writes them, even in autocommit.
+func (s *Session) lockEagerly() { s.tx.alone, s.tx.txn.Early = false, true }
+
+func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, each func(*vector.Batch)) error {
+	if err := s.mayUseSequences(p); err != nil {
+		return err
+	}
+	if err := s.openDrafts(ctx); err != nil {
+		return err
+	}
+	t, err := s.data(ctx)
+	if err != nil {
+		return err
+	}
+	s.lockEagerly()
+	q, err := s.opContext(ctx, params)
+	if err != nil {
+		return err
+	}
+	defer q.Close()
+	root, err := executor.Build(p.Plan, s.env(executor.Over(t), nil))
+	if err != nil {
+		return err
+	}
+	return executor.Run(q, root, func(b *vector.Batch) error {
+		if b.Count() > 0 {
+			each(b)
+		}
+		return nil
+	})
+}
+
+// mayUseSequences checks the sequences that SET DEFAULT calls, for the owner of the table that it changes.
+func (s *Session) mayUseSequences(p *plan) error {
+	view, owner := s.view(), schema.BootstrapRole
+	var calls []*privilege.Access
+	for _, a := range p.Access {
+		if t := view.TableByID(schema.TableID(a.Relation)); t == nil {
+			calls = append(calls, a)
+		} else if len(a.Updated) > 0 {
+			owner = cmp.Or(t.Owner, owner)
+		}
+	}
+	return privilege.Check(view, owner, calls)
+}
+
+// innerStatement returns a statement of the server's own, with the plan that it had the last time.
+func (s *Session) innerStatement(text string, given []types.Type) (*statement, error) {
+	key := fmt.Sprint(text, given)
+	if st := s.internal[key]; st != nil {
+		return st, nil
+	}
+	list, err := parse.Parse(text, s.parseOptions())
+	if err != nil {
+		return nil, err
+	}
+	if s.internal == nil || len(s.internal) >= innerStatements {
+		s.internal = map[string]*statement{}
+	}
+	s.internal[key] = &statement{text: text, ast: list[0].AST, given: given, inner: true}
+	return s.internal[key], nil
+}
