@@ -1,35 +1,29 @@
-// Package session is what stands behind one connection: settings, prepared
-// statements, portals, and the state of the transaction. It implements
-// pgwire.Handler: text comes in, parse, planner and executor do their part, and
-// the results go to pgwire.Writer.
+// Package session holds the state behind one connection: its prepared statements, portals and
+// transaction. Session implements pgwire.Handler. It passes SQL text through the parser, the
+// planner and the executor, and writes the results to a pgwire.Writer. Run-time parameters are in
+// package settings, and foreign keys are enforced by package foreignkey.
 //
 // # Transactions
 //
-// The first statement outside a block opens an implicit transaction, which ends
-// at Sync (or at the end of a simple Query string); BEGIN opens a block. A
-// statement that is alone in its implicit transaction is committed before its
-// CommandComplete, and is run again, with a new snapshot, when it met a
-// concurrent write and nothing of its result has been sent. In a block a statement that
-// was overtaken is undone and begins again with the locks that it has.
+// BEGIN opens an explicit transaction. Any other statement outside one opens an implicit
+// transaction, which ends at Sync or at the end of the query string. A statement that is the only
+// one in its implicit transaction (autocommit) is committed before its CommandComplete is sent.
 //
-// DDL belongs to the transaction: its statements are planned over Session.view, the
-// committed catalog with what the transaction has changed, and lock the tables that they
-// change. Nobody else sees any of it before the commit.
+// A statement that conflicts with a concurrent write is rerun if none of its result has been
+// sent yet. retry.go describes the states of that loop.
 //
-// # Foreign keys
-//
-// The operators that write tell which keys of foreign keys have changed. When the statement is over, or the
-// transaction if they are deferred, statements of the server's own look for them: who refers to a row locks it, and
-// who removes one looks, behind its lock, for those who refer to it, at all that is committed by then.
+// DDL is transactional. Statements are planned over Session.view, which is the committed catalog
+// plus the transaction's own changes. DDL locks the tables that it changes, and other sessions
+// see nothing of it before the commit.
 //
 // # Cursors
 //
-// DECLARE makes a portal, which FETCH reads and the transaction's end closes. It
-// goes forward only, except with SCROLL: then it keeps the rows taken so far. WITH
-// HOLD takes the rows that are left when the transaction commits.
+// A cursor (cursor.go) is a running plan. DECLARE makes a portal with a cursor, which FETCH reads
+// and the end of the transaction closes. The cursor moves forward only, unless it was declared
+// with SCROLL and therefore keeps the rows read so far. A cursor WITH HOLD reads its remaining
+// rows into memory when the transaction commits.
 //
 // # Concurrency
 //
-// A Session belongs to the goroutine of its connection. Engine is shared and
-// immutable.
+// A Session belongs to the goroutine of its connection. All sessions of a node share one Engine.
 package session
