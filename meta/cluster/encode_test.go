@@ -59,7 +59,7 @@ func FuzzDecode(f *testing.F) {
 	shards := []schema.Shard{{ID: schema.ShardID{Table: 5, Start: -10}, Group: 3}, {ID: schema.ShardID{Table: 5, Start: 10, Sequence: 1}, End: 20, State: schema.ShardFull}}
 	for i, record := range [][]byte{
 		appendRun(nil, shards),
-		appendGroup(nil, &Group{Generation: 1, Replicas: []Replica{{1, 1, false}}}),
+		appendGroup(nil, &Group{Generation: 1, Replicas: []Replica{{ID: 1, Node: 1}}}),
 		appendNode(nil, &Node{Name: "a", Epoch: 300}),
 		appendStatus(nil, &GroupStatus{Leader: 1, Replicas: []ReplicaStatus{{1, 1, 1, 1}}}),
 		appendCounts(nil, []ShardCount{{ID: shards[1].ID, Rows: 5}}),

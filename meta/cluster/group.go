@@ -36,42 +36,61 @@ type Group struct {
 	Replicas   []Replica
 }
 
-// Replica is one copy of a group. Its id is unique in the group for ever: a
-// replica that was removed never comes back under the same id.
+// Replica is one copy of a group.
 type Replica struct {
+	// ID is made by schema.ReplicaID, and is never reused in the group.
 	ID   uint64
 	Node schema.NodeID
 	// Learner is set while the replica has no vote.
 	Learner bool
+	// Leaving tells the leader to remove the replica from Raft. Its node keeps it until the
+	// descriptor no longer lists it.
+	Leaving bool
+	// Replaces is the ID of the voter that leaves when this learner gets its vote, 0 for none.
+	Replaces uint64
 }
 
-const groupVersion = 1
+// Voter reports whether the replica is meant to vote.
+func (r Replica) Voter() bool { return !r.Learner && !r.Leaving }
 
-// appendGroup appends the record of g: uvarints state, generation, number of
-// replicas, and of each replica id, node, learner (0 or 1).
+// ReplicaOn returns the replica of the group on a node.
+func (g *Group) ReplicaOn(node schema.NodeID) (Replica, bool) {
+	for _, r := range g.Replicas {
+		if r.Node == node {
+			return r, true
+		}
+	}
+	return Replica{}, false
+}
+
+// groupVersion 2 adds Leaving and Replaces to each replica.
+const groupVersion = 2
+
+// appendGroup appends the record of g as uvarints: state, generation, number of replicas, and for
+// each replica its ID, node, learner (0 or 1), leaving (0 or 1) and the ID that it replaces.
 func appendGroup(dst []byte, g *Group) []byte {
 	return schema.AppendRecord(dst, groupVersion, func(b []byte) []byte {
 		b = appendUvarints(b, uint64(g.State), g.Generation, uint64(len(g.Replicas)))
 		for _, r := range g.Replicas {
-			b = appendUvarints(b, r.ID, uint64(r.Node), bit(r.Learner))
+			b = appendUvarints(b, r.ID, uint64(r.Node), bit(r.Learner), bit(r.Leaving), r.Replaces)
 		}
 		return b
 	})
 }
 
 func decodeGroup(id schema.GroupID, src []byte) (*Group, error) {
-	_, b, err := schema.OpenRecord(src, groupVersion)
+	version, b, err := schema.OpenRecord(src, groupVersion)
 	if err != nil {
 		return nil, err
 	}
 	r := reader{b: b}
 	g := &Group{ID: id, State: GroupState(r.uvarint(uint64(GroupSystem))), Generation: r.uvarint(maxUint)}
 	for n := r.uvarint(uint64(len(r.b)) / 3); n > 0 && r.err == nil; n-- {
-		g.Replicas = append(g.Replicas, Replica{
-			ID:      r.uvarint(maxUint),
-			Node:    schema.NodeID(r.uvarint(maxNode)),
-			Learner: r.uvarint(1) == 1,
-		})
+		replica := Replica{ID: r.uvarint(maxUint), Node: schema.NodeID(r.uvarint(maxNode)), Learner: r.uvarint(1) == 1}
+		if version > 1 {
+			replica.Leaving, replica.Replaces = r.uvarint(1) == 1, r.uvarint(maxUint)
+		}
+		g.Replicas = append(g.Replicas, replica)
 	}
 	return g, r.close()
 }
