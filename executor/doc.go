@@ -1,8 +1,8 @@
-// Package executor runs physical plans: Build makes the operators of a plan, one
-// switch over its nodes, and Run drives them.
+// Package executor runs physical plans. Build creates an operator for each node of a plan, and Run
+// pulls batches from the top operator.
 //
 // # Concurrency
 //
-// The operators of a plan belong to one goroutine, but for the part below a
-// Gather, of which each worker has a copy of its own.
+// The operators of a plan run on one goroutine. The exception is the part below a Gather, of which
+// each worker runs its own copy.
 package executor

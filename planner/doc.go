@@ -2,8 +2,7 @@
 //
 //	ast ─ build ─▶ logical ─ rules ─▶ logical ─ lower ─▶ physical
 //
-// It does no I/O and reads no clock: what a statement may name comes from one
-// immutable catalog view, what literals mean from the session's settings, how
-// many rows a table has from a callback. Equal inputs give equal plans. Plan may
-// be called by any number of goroutines.
+// The planner does no I/O and reads no clock, so equal inputs give equal plans. It resolves names
+// in one immutable catalog view, interprets literals by the session's settings, and gets table
+// sizes from a callback. Plan is safe for concurrent use.
 package planner

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,11 +105,10 @@ func TestLinks(t *testing.T) {
 func TestReadme(t *testing.T) {
 	readme := read(t, "README.md")
 	require.LessOrEqual(t, strings.Count(readme, "\n"), 130, "README.md is too long: move details to docs/")
-	for _, page := range pages(t) {
-		if page != "README.md" {
-			require.True(t, strings.Contains(readme, "]("+page+")"), "README.md does not link to %s", page)
-		}
-	}
+	unlisted := slices.DeleteFunc(pages(t), func(page string) bool {
+		return page == "README.md" || strings.Contains(readme, "]("+page+")")
+	})
+	require.Empty(t, unlisted, "README.md does not link to these pages")
 }
 
 // TestFlags checks that the configuration page names every flag that fasti start --help prints.
@@ -119,9 +119,13 @@ func TestFlags(t *testing.T) {
 	flags := flagInUsage.FindAllStringSubmatch(usage.String(), -1)
 	require.NotEmpty(t, flags)
 	page := read(t, "docs/configuration.md")
+	var missing []string
 	for _, match := range flags {
-		require.True(t, strings.Contains(page, "`--"+match[1]+"`"), "docs/configuration.md lacks --%s", match[1])
+		if !strings.Contains(page, "`--"+match[1]+"`") {
+			missing = append(missing, match[1])
+		}
 	}
+	require.Empty(t, missing, "docs/configuration.md lacks these flags")
 }
 
 // pages returns the Markdown files in the root and in docs/, relative to the root.

@@ -1,10 +1,12 @@
 // Package agg groups rows and computes aggregates.
 //
-// The keys of a batch become group numbers (executor/hash); each aggregate keeps
-// its states for all groups as columns and is updated column by column, so that
-// no loop calls anything per row. Rows that come in runs of one group, or all when there
-// are no keys, are added to it in one call (oneState). A partial result is a batch: the keys, then
-// the columns of the states, which a Final merges.
+// Package executor/hash turns the keys of a batch into group numbers. Each aggregate stores the
+// states of all groups as columns and updates them a batch at a time, so there is no function call
+// for each row. A run of rows of one group is added in a single call (oneState), and so is a whole
+// batch if there are no keys.
+//
+// Parallel workers produce partial results, which a Final operator merges. A partial result is a
+// batch with the key columns, followed by the state columns of each aggregate:
 //
 //	aggregate                          columns of a partial state
 //	count                              Int64 rows
@@ -23,29 +25,29 @@
 //	corr, covar_*, regr_*              Float64 rows, Sx, Sxx, Sy, Syy, Sxy
 //	string_agg                         Bytes of delimiter and value, in turn; Int64 length of the first delimiter, NULL for no rows
 //
-// # Beyond memory
+// # Spilling
 //
-// When the groups exceed the memory of an operator, a Partial gives those it has
-// and begins anew; the others keep the groups that they have, and send rows of
-// further ones to files by the hash of their keys, which are aggregated after.
+// When a Partial exceeds its memory, it emits its groups and starts again. The other operators keep
+// the groups that they have. They write the rows of any new groups to files, partitioned by the
+// hash of the keys, and aggregate those files afterwards.
 //
 // # Sums of floats
 //
-// The sum of float8 is defined by the values, not by their order:
-// a value that is a decimal of at most ten places, as measured data are, is
-// added exactly as an integer of 10^-10 in 128 bits; the others are added by
-// two-sum. So 0.1 + 0.2 is 0.3, and workers may finish in any order.
+// A sum of float8 does not depend on the order of its values, so workers may finish in any order. A
+// value with at most ten decimal places, as is typical for measurements, is added exactly as a
+// 128-bit count of 10^-10. Other values are added with compensated (two-sum) addition. As a result,
+// the sum of 0.1 and 0.2 is 0.3.
 //
-// # Order
+// # Ordered aggregates
 //
-// A call with ORDER BY whose result depends on it, and an ordered-set aggregate,
-// keeps its rows and sorts them when the first result is asked for (sorted); it
-// has no partial state, and so is computed in one place. When memory is short the rows
-// go to a file, and through a sort back to ordinary states group by group (outside).
+// An ordered-set aggregate, or an aggregate whose ORDER BY affects its result, keeps its input rows
+// and sorts them when the first result is requested (type sorted). It has no partial state, so it
+// cannot be split over workers. If memory runs short, the rows go to a file. They are then sorted
+// and fed to ordinary states, one group at a time (type outside).
 //
 // # Invariants
 //
-//   - A1: update sees only rows that count, in which no argument of a strict
-//     aggregate is NULL, and Flat vectors.
-//   - A2: a group's state is made when its number is; states are empty then.
+//   - A1: update receives only Flat vectors and selected rows. For a strict aggregate, no argument
+//     of those rows is NULL.
+//   - A2: a group's state is created, empty, when the group gets its number.
 package agg

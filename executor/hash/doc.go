@@ -1,33 +1,32 @@
-// Package hash numbers the distinct keys of rows: the table below GROUP BY,
-// DISTINCT and hash joins.
+// Package hash assigns consecutive numbers to the distinct keys of rows. It is the hash table
+// behind GROUP BY, DISTINCT and hash joins.
 //
-// A Table is a ladder of open-addressing tables. Each key column becomes words:
+// A Table consists of several open-addressing tables. It first turns each key column into a fixed
+// number of bits:
 //
-//	bool, int2, int4, date, oid    1 or 32 bits, and one for NULL
-//	int8, timestamp(tz), float     64 bits, and one for NULL
-//	text, bytea, numeric           31 bits: the number of the value in a table
-//	uuid, interval                 of the column's own
+//	bool, int2, int4, date, oid    1 or 32 bits, plus one for NULL
+//	int8, timestamp(tz), float     64 bits, plus one for NULL
+//	text, bytea, numeric,          31 bits: the value's number in a separate table for that
+//	uuid, interval                 column
 //
-// The words are packed, first into 64, then into 128 bits, and looked up in a
-// word table (the key in its slot) or a pair table (hash and number in the slot,
-// keys beside). What does not fit 128 bits is numbered in steps: the number of
-// the first columns is a word of the next step. A single column needs no packing.
+// A key that packs into 64 bits is looked up in a word table, whose slots hold the keys. A key of
+// up to 128 bits uses a pair table, whose slots hold a hash and a number, with the keys stored
+// separately. A longer key is numbered in steps: the number of its first columns becomes one input
+// of the next step. A single column needs no packing.
 //
-// Values of up to 7 bytes live in a word table and values of up to 15 in a pair
-// table too; only longer ones are compared in an arena.
+// The per-column tables work the same way. Values of up to 7 bytes go into a word table and values
+// of up to 15 bytes into a pair table. Only longer values are compared in an arena. Each value of a
+// dictionary vector is looked up once, and its codes then map directly to numbers.
 //
-// The values of a dictionary are looked up once each; its codes lead to their numbers.
+// Sorted input has runs of equal keys. Map looks up only the first row of each run, and Runs
+// reports where the runs end. If a key column arrives as vector.Runs and all other key columns are
+// constant, the runs need not be searched for. Otherwise Map expands that column.
 //
-// Rows that come in the order of a table or an index have runs of equal keys: Map looks up the
-// first row of each, and Runs tells where they end. A key that comes as vector.Runs beside constants spares the
-// search for them; beside other keys Map unpacks it.
-//
-// Keys are equal as GROUP BY has it: NULL equals NULL, NaN equals NaN, -0 is 0,
-// 1.10 is 1.1, and 24 hours are one day. The key that was seen first represents
-// its group.
+// Keys are compared as in GROUP BY: NULL equals NULL, NaN equals NaN, -0 equals 0, 1.10 equals 1.1,
+// and 24 hours equal one day. The first key seen represents its group.
 //
 // # Concurrency
 //
-// A Table belongs to one goroutine. Find changes only scratch memory; to look up
-// from several, each uses a Finder of its own.
+// A Table is used by one goroutine. Find changes only scratch memory, so several goroutines can
+// search one table if each has its own Finder.
 package hash

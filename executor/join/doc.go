@@ -1,33 +1,35 @@
-// Package join combines the rows of two inputs. Where the right one depends on the
-// left row, Apply makes it anew for each. Where both come in the order of their keys,
-// Merge reads them side by side and keeps the right rows of one key and the rest of a
-// batch. Else Join does what follows.
+// Package join combines the rows of two inputs. It has three operators:
 //
-// The right side is built: its rows are kept in columns, its keys numbered (executor/hash),
-// if they are columns in a table made in the right size when all rows are there, and the
-// rows of each key listed one behind the other. The left side
-// streams through: the number of its key names the rows to pair it with. Without
-// keys every pair is looked at (nested loop).
+//   - Apply runs the right input again for each left row, for a right side that depends on the
+//     left.
+//   - Merge reads two inputs that are sorted by their keys. It keeps only the right rows of the
+//     current key and the rest of one batch.
+//   - Join handles all other cases, as a hash join or, without keys, as a nested loop.
 //
-// When every key on the right occurs once, as in a dimension table, the number of a
-// key is that of its row. If nothing else decides, a left batch keeps its columns and
-// gets those of the right side beside them, where a right column that is a key is the
-// left key itself; else pairs are gathered, a batch at a time, and the residual is
-// evaluated on them.
+// # Hash joins
 //
-// An ASOF join lists the rows of each key by time, and looks up each left row's
-// time among those of its key: it has one partner at most.
+// Join first builds the right side. It stores the rows in columns, numbers their keys
+// (executor/hash), and lists the rows of each key together. If the keys are plain columns, the hash
+// table is created at its final size after all rows have arrived. The left side then streams
+// through, and the number of each left key selects the matching right rows.
 //
-// A NULL key equals nothing. NOT IN (AntiNull) asks more: a row passes only when
-// it differs for certain from every row of the right side.
+// If every right key is unique, as in a dimension table, a key's number is also its row's number.
+// If the keys alone decide the match, the left batch is then kept as it is and the right columns
+// are attached to it. A right key column simply reuses the left one. In all other cases the
+// matching pairs are gathered into batches, and the remaining join condition is evaluated on them.
 //
-// A right side that does not fit in memory goes to files by the hash of its keys
-// (executor/hash, Partitions), and so does the left side of each Join; then every
-// pair of files is a join of its own, which may do the same again.
+// An ASOF join sorts the right rows of each key by time and searches them for each left row's time.
+// A left row has at most one match.
+//
+// A NULL key matches nothing. NOT IN (AntiNull) is stricter: a left row passes only if it is
+// certain to differ from every right row.
+//
+// If the right side does not fit in memory, both sides are partitioned into files by the hash of
+// their keys (hash.Partitions). Each pair of files is then joined separately, and may be
+// partitioned again.
 //
 // # Concurrency
 //
-// The Joins of several workers may share a Build; the first that asks builds it.
-// Right and Full joins may not be shared: they remember which right rows have
-// found a partner.
+// The Join operators of several workers may share one Build, which the first worker to need it
+// fills. Right and full joins cannot share it, because they record which right rows have matched.
 package join

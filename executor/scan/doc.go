@@ -1,9 +1,9 @@
-// Package scan reads a table. It filters while it reads: the columns that the
-// filter needs are decoded first, the others only for the rows that it kept
-// (late materialisation). Of the filter, equalities come first: batches in
-// which no row passes them end there.
+// Package scan implements the operator that reads a table. It filters while it reads: it decodes
+// the filter's columns first, and the other columns only for the rows that pass (late
+// materialization). Equality conditions are evaluated first, and a batch in which no row passes
+// them is skipped.
 //
-// A Source is one scan of one table; the Scan operators of several workers may
-// share it, and each row is seen by one of them. What a Source reads from is
-// declared here as an interface, which kv/txn implements and tests too.
+// A Source is one scan of one table. The Scan operators of several workers may share a Source, and
+// each row goes to exactly one of them. A Source reads through an interface that this package
+// declares, and that kv/txn and the tests implement.
 package scan

@@ -1,34 +1,32 @@
-// Package sort orders rows.
+// Package sort orders rows. The sort is stable.
 //
-// Rows are kept in columns; what is sorted are their numbers. A key column gives words
-// whose unsigned order is its order:
+// Rows stay in their columns, and only row numbers are sorted. Each key column is converted to
+// 64-bit words whose unsigned order matches the SQL order. For DESC the words are inverted.
 //
-//	bool, integers, times   the value, its sign bit inverted
+//	bool, integers, times   the value with its sign bit inverted
 //	oid                     the value
-//	floats                  the bits, all inverted when negative, else the sign; -0 as 0, NaN above all
-//	uuid, interval          two words; an interval's are its length in µs
-//	text, bytea, numeric    7 bytes and how many of them count, 8 when more follow; then the next 7 …
+//	floats                  all bits inverted if negative, else the sign bit; -0 as 0; NaN last
+//	uuid, interval          two words; for an interval, its length in µs
+//	text, bytea, numeric    7 bytes and their count (8 if more follow), then the next 7, and so on
 //
-// and their complements for DESC. What the words of all rows have in common says nothing: only
-// the bits in which they differ, or the differences to the least one, of as many words and
-// keys as fit, stand above the number of the row in 64 bits, which are sorted: by radix where there
-// are many. Rows that are equal in these bits are sorted by what follows. Texts that occur
-// many times are replaced by their places among the distinct ones, unless a first word tells them
-// apart. The order is stable: rows with equal keys stay as they came.
+// Bits that are the same in all rows cannot affect the order. The sort therefore keeps only the
+// bits that differ, or each word's distance from the minimum. It packs as many of those as fit into
+// 64 bits above the row number, and sorts these integers, by radix sort if there are many. Rows
+// that tie are then sorted by the following words. Frequently repeated strings are replaced by
+// their rank among the distinct strings, unless their first words already distinguish them.
 //
-// With a limit (top-n) few more rows than that are kept: whenever there are too many
-// they are sorted and cut, and the last row's first word becomes a threshold. A loop
-// compares the values of a batch with it as they lie there, codes of a sorted
-// dictionary too, and most batches end there. Of a batch that has many rows below the
-// threshold only the best are kept, which lower it.
+// With a limit (top-n), the sort keeps only a few more rows than the limit. Whenever it has too
+// many, it sorts and truncates them, and the first word of the last row becomes a threshold. Each
+// new batch is compared with the threshold in its existing form, including the codes of a sorted
+// dictionary, and most batches are discarded there. If many rows of a batch pass, only the best are
+// kept, which lowers the threshold.
 //
-// What does not fit in memory goes to temporary files as sorted runs, in blocks of
-// the column stream, and is merged, fanIn runs at once, by comparing rows.
+// Input that does not fit in memory is written to temporary files as sorted runs. The runs are then
+// merged, fanIn at a time, by comparing rows.
 //
-// An Incremental sort does so piece by piece, where the input comes in pieces that
-// are in order: stretches of slices of the time column, or rows equal in the first
-// keys.
+// An Incremental sort handles partly sorted input, such as the scan windows of a time column or
+// rows that are already ordered by the first keys. It sorts each piece separately.
 //
-// Values are looked up among others in the same order by Finders of Values. Ordered
-// compares the keys of rows that are in order already.
+// Values and its Finders search for values in the same order. Ordered compares the keys of rows
+// that are already sorted.
 package sort

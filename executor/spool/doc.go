@@ -1,20 +1,22 @@
-// Package spool keeps rows in temporary files, for operators that may not keep
-// them in memory.
+// Package spool stores rows in temporary files for operators that exceed their memory.
 //
-// A Dir is the node's folder of such files, a Space what one statement may have
-// there, a File a sequence of batches: written once, front to back, then read by
-// any number of Readers. Files hold blocks of the column stream (kv/vector,
-// stream.go), written in pieces of PieceSize. A file has no name: it is unlinked
-// at creation, so that it ends with its File or with the process. A File that
-// never fills a piece stays in memory and makes no file.
+// A Dir is the node's directory of temporary files, and a Space is one statement's quota in it. A
+// File is a sequence of batches that is written once and can then be read by any number of Readers.
+// It holds blocks in the column stream format (kv/vector/stream.go), written PieceSize bytes at a
+// time.
+//
+// A file is unlinked as soon as it is created, so it disappears when it is closed or the process
+// ends. A File that stays smaller than PieceSize is kept in memory.
 //
 // # Errors
 //
-// A full disk is 53100, more than the statement may have 53400, any other failure
-// of the file system 58030, a block that does not pass its checksum XX001.
+//	53100 (disk_full)                      the disk is full
+//	53400 (configuration_limit_exceeded)   the statement has exceeded its quota
+//	58030 (io_error)                       any other failure of the file system
+//	XX001 (data_corrupted)                 a block has the wrong checksum
 //
 // # Concurrency
 //
-// A Dir and a Space are shared. A File belongs to its writer until Finish; then
-// its Readers may run in several goroutines, each in one.
+// A Dir or a Space may be shared. A File belongs to its writer until Finish. After that its Readers
+// may run concurrently, each on one goroutine.
 package spool

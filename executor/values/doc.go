@@ -1,4 +1,3 @@
-// Package values holds the operators that have rows without a table: VALUES,
-// system tables, and UNION ALL and WITH RECURSIVE, which have those of their
-// inputs.
+// Package values implements the operators that produce rows without scanning a stored table:
+// VALUES, system tables, UNION ALL and WITH RECURSIVE.
 package values

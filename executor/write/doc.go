@@ -1,7 +1,6 @@
-// Package write holds the operators that change rows: Insert, Update, Delete.
+// Package write implements the operators that change rows: Insert, Update and Delete.
 //
-// Each reads all of its input, checks NOT NULL, hands the rows to the
-// transaction and counts them. With RETURNING it computes the results as it goes
-// and gives them out afterwards: the statement has done all it does before its
-// first batch, however many rows the client fetches.
+// Each operator reads all its input, checks NOT NULL, passes the rows to the transaction and counts
+// them. RETURNING rows are computed along the way but returned only at the end. The statement has
+// therefore made all its changes before its first result row, however few rows the client fetches.
 package write

@@ -1,16 +1,15 @@
-// Package decimal is SQL's numeric: exact decimal numbers with a display scale,
-// NaN and the infinities, with the result scales of PostgreSQL 15.
+// Package decimal implements SQL's numeric type: exact decimal numbers with a display scale, plus
+// NaN and the infinities. We do not use a decimal library, because libraries fix the precision of a
+// result, while PostgreSQL fixes its scale. Result scales match PostgreSQL 15.
 //
-// A finite Decimal is coefficient / 10^scale. The coefficient is an Int128 while
-// it fits (all the fast paths) and a big.Int otherwise; the scale, 0..16383, is
-// also how many digits are printed behind the point: 1.10 and 1.1 are equal but
-// not the same. All operations are this package's own, because PostgreSQL fixes the
-// scale of a result where libraries fix its precision.
+// A finite Decimal is coefficient / 10^scale. The coefficient is an Int128 if it fits, which is the
+// fast path, and a big.Int otherwise. The scale, 0 to 16383, is also the number of digits printed
+// after the point. So 1.10 and 1.1 compare equal but print differently.
 //
 // # Encoding
 //
-// Encode is the value of a numeric column in vectors and rows. It keeps the
-// scale, and is canonical: two Decimals that print alike have the same bytes.
+// Encode produces the form that vectors and rows store. It keeps the scale, and two Decimals that
+// print the same have the same bytes.
 //
 //	offset  bytes  field
 //	0       1      00..3f  finite, the scale itself
@@ -21,10 +20,10 @@
 //	1 or 3  var    coefficient, two's complement, big-endian, as few bytes as
 //	               hold it; none for zero
 //
-// The empty string, which stands under a NULL, decodes to 0 as well.
+// Decoding the empty string gives 0, because vectors store it in place of a NULL.
 //
-// EncodeKey is the order-preserving form; values that compare equal have the
-// same bytes, so the scale is lost. It ends itself: keys may follow.
+// EncodeKey produces the order-preserving form. Values that compare equal have the same bytes, so
+// the scale is lost. The encoding is self-terminating, so other key columns may follow it.
 //
 //	10                             -Infinity
 //	20 ^exponent ^digits… ff       negative: all but the tag complemented
@@ -33,17 +32,16 @@
 //	50                             Infinity
 //	60                             NaN, above all, as in PostgreSQL
 //
-// where value = 0.d1d2d3… × 10^exponent with d1 ≠ 0, the exponent is 3 bytes,
-// big-endian, biased by 2^23, and each digits byte holds two digits plus one.
+// Here the value is 0.d1d2d3… × 10^exponent with d1 ≠ 0. The exponent takes 3 bytes, big-endian,
+// biased by 2^23. Each digits byte holds a two-digit number plus one.
 //
 // # Invariants
 //
-//   - D1: big is nil exactly when the coefficient fits Int128.
-//   - D2: a finite value has at most 131072 digits before the point and a scale
-//     of at most 16383; everything that would make a larger one returns
-//     ErrOverflow.
+//   - D1: the field big is nil exactly when the coefficient fits in an Int128.
+//   - D2: a finite value has at most 131072 digits before the point and a scale of at most 16383.
+//     An operation that would exceed either limit returns ErrOverflow.
 //
 // # Concurrency
 //
-// A Decimal is immutable and may be shared; the zero Decimal is 0.
+// A Decimal is immutable and may be shared. The zero Decimal is 0.
 package decimal

@@ -1,37 +1,37 @@
-// Package nested is the value encoding of arrays and records: how a Bytes vector
-// holds them and how rows store them. It knows layout only; sql/value has the
-// text and binary forms, kv/keys the order-preserving form.
+// Package nested encodes arrays and records as bytes, for both vectors and stored rows. It defines
+// only that layout. Package sql/value has their text and wire formats, and kv/keys has their
+// order-preserving encoding.
 //
-// # An array
+// # Arrays
 //
 //	bytes   field
-//	1       number of dimensions 0..6, and the Kind of the elements << 4
-//	        (nothing follows without dimensions: the empty array)
-//	var     per dimension: uvarint length ≥ 1, varint lower bound
-//	1       1 when some element is NULL, else 0
-//	(n+7)/8 only then: bit i%8 of byte i/8 is set when element i is NULL
-//	var     n elements in row-major order, n the product of the lengths:
-//	        fixed width, little-endian: bool 1, Int32 4, Int64 and Float64 8,
-//	        Word128 16 bytes, zero under NULL; or for Bytes n uint32 offsets of
-//	        the ends of the elements, from the end of the last offset on, and then
-//	        the elements
+//	1       number of dimensions (0 to 6) | the elements' Kind << 4; with 0 dimensions the
+//	        array is empty and nothing follows
+//	var     for each dimension: uvarint length ≥ 1, varint lower bound
+//	1       1 if any element is NULL, else 0
+//	(n+7)/8 only after a 1: bit i%8 of byte i/8 is set if element i is NULL
+//	var     the n elements in row-major order, where n is the product of the lengths
 //
-// # A record
+// Fixed-width elements are little-endian and zero if NULL: bool takes 1 byte, Int32 4, Int64 and
+// Float64 8, and Word128 16. For kind Bytes, n uint32 end offsets come first, followed by the
+// elements' bytes. The offsets count from the start of those bytes.
+//
+// # Records
 //
 //	bytes   field
 //	var     uvarint number of fields
-//	var     per field: uvarint types.ID, uvarint 0 for NULL or length+1, the value
-//	        as an element of an array
+//	var     for each field: uvarint types.ID; uvarint 0 for NULL, or the length + 1; the value,
+//	        encoded like an array element
 //
 // # Invariants
 //
-//   - N1: equal arrays whose elements have equal bytes have equal bytes.
-//   - N2: element i of an array is found without looking at others.
-//   - N3: OpenArray and OpenRecord check what they are given; what they return is
-//     safe to read.
+//   - N1: two equal arrays have the same encoding if their elements do.
+//   - N2: any element of an array can be found without reading the others.
+//   - N3: OpenArray and OpenRecord validate their input, so the values that they return are safe to
+//     read.
 //
 // # Concurrency
 //
-// An Array and a Record alias the bytes they were opened on and never change. A
-// builder belongs to one goroutine.
+// An Array or a Record aliases the bytes that it was opened on and never changes. A builder is used
+// by one goroutine.
 package nested

@@ -1,49 +1,50 @@
-// Package segment stores and reads columnar copies of rows.
+// Package segment stores the rows of idle shards by column, and reads them.
 //
-// A segment holds the rows of some shards of one table in one group, those whose
-// ranges lie in one block of time, as of each shard's newest commit. A reader who finds a newer
-// commit than the one that the segment names looks at the row versions for what has changed. It
-// is the same in all replicas: for a shard whose rows have parts or
-// versions too it is a copy; of others it alone has them (mvcc.Sealed).
+// A segment holds the shards of one table that are in the same replication group and the same slice
+// group (Block). For each shard it records the newest commit that it includes. If the shard has a
+// newer commit, a reader must find the changes in the row versions.
+//
+// For a shard that still has its parts or versions, the segment is only a copy. Once the shard's
+// parts are sealed (mvcc.Sealed), the segment is the only place that has its rows. All replicas
+// have identical segments.
 //
 // # Format
 //
-// The header, under keys.Segment, little endian:
+// The header is stored under keys.Segment. Its integers are little-endian.
 //
 //	offset  bytes  field
 //	0       2      magic "TS"
-//	2       1      version 3; in 2 no shard is sorted and there is no order
+//	2       1      version 3; version 2 has no sorted shards and no sort order
 //	3       1      0
 //	4       4      generation
-//	8       4      shards
-//	12      2      columns
-//	14      2      row groups
-//	16      28·…   shards in order: 16 bytes as keys.AppendShard, newest commit u64, rows u31,
-//	               whether they are sorted u1
-//	…       4·…    columns: id u16, type u16; id 0 are the row ids of a table without a
+//	8       4      number of shards
+//	12      2      number of columns
+//	14      2      number of row groups
+//	16      28·…   shards in order: ID in 16 bytes (keys.AppendShard), newest commit u64,
+//	               rows u31, whether the rows are sorted u1
+//	…       4·…    columns: ID u16, type u16; column 0 has the row IDs of a table without a
 //	               primary key
-//	…       10·…   row groups: rows u32, generation that wrote it u32, number in that u16
-//	…       2+2·…  order: how many columns, the id of each
-//	…       4      crc32c of all before
+//	…       10·…   row groups: rows u32, the generation that wrote it u32, its number within
+//	               that generation u16
+//	…       2+2·…  sort order: the number of columns, then the ID of each
+//	…       4      crc32c of all preceding bytes
 //
-// The rows stand in the order of shards, sorted within one or not, cut into row groups, which need
-// not end where shards do. Every column of every row group is a chunk (package
-// encoding) under keys.AppendColumn.
+// Rows are stored shard after shard, and are divided into row groups that may span shards. Each
+// column of each row group is one chunk (package encoding), stored under keys.AppendColumn.
 //
-// A column of text of which no value is NULL, and few are different, has a domain: a chunk of
-// its values, sorted, under the number 65535 in place of a row group's. It may have some that
-// are there no more.
+// A string column with no NULLs and few distinct values also has a domain: a chunk with its sorted
+// distinct values, stored under row group number 65535. The domain may include values that no row
+// has any more.
 //
 // # Writing
 //
-// A Writer takes over the row groups of shards that have not changed, writes the others as
-// a new generation, in batches, and then, in one batch, the header and the removal of what
-// it does not name: readers with a
-// snapshot see either one whole or the other. The data store has no log of its own
-// but keeps the order of batches, so after a crash a header's chunks are there.
+// A Writer keeps the row groups of unchanged shards and writes the others as a new generation, in
+// several batches. One final batch writes the header and deletes the chunks that it no longer
+// names. A reader with a snapshot therefore sees either the old or the new segment. The data store
+// preserves the order of batches in a crash, so a header never survives without its chunks.
 //
 // # Reading
 //
-// Scans view chunks where the store has them. Who looks for single rows takes them from a Cache, which
-// the readers of a store share.
+// Scans read chunks in place, in the store's memory. Lookups of single rows get chunks from a
+// Cache, which all readers of a store share.
 package segment

@@ -1,32 +1,30 @@
-// Package store is the door to Pebble: the only package that imports it. A node
-// has two stores, which differ in everything but their engine:
+// Package store wraps Pebble and is the only package that imports it. A node has two stores, which
+// are configured very differently:
 //
-//	Kind     holds                        key order             durability
-//	Data     the state of all groups      cockroachkvs: prefix  no write-ahead log; the raft log
-//	         (package keys draws it)      bytewise, versions    is its log, and a crash keeps a
-//	                                      newest first          prefix of the applied batches
-//	RaftLog  entries and hard states of   bytewise              write-ahead log, synced on demand
-//	         all groups
+//	Kind     contents                key order                durability
+//	Data     the state of all        cockroachkvs: prefixes   no write-ahead log; a crash keeps
+//	         groups (package keys)   bytewise, then versions  a prefix of the applied batches,
+//	                                 newest first             and the Raft log has the rest
+//	RaftLog  the log entries and     bytewise                 write-ahead log, synced on demand
+//	         hard states of all
+//	         groups
 //
 // # Invariants
 //
-//   - S1: every key and every bound given to a Data store ends as the suffix
-//     rules of package keys say. Pebble panics on one that does not.
-//   - S2: a batch is applied whole or not at all, also across a crash. Batches of
-//     a Data store survive in the order of their application: if one survived,
-//     so did all before it.
-//   - S3: what an iterator with IterOptions.OnlyReadGuaranteedDurable sees
-//     survives a crash.
-//   - S4: after a failed write of the log, of the manifest, or in the background,
-//     the store accepts nothing more: OnFatal is called once, and every later
-//     Apply returns the error. A failed fsync is never repeated. A disk that does not
-//     finish an operation within 30 s has failed too.
-//   - S5: damaged bytes of a Data store are an error of the reads that need them, which
-//     Damage explains. Those of a RaftLog store end it (S4).
+//   - S1: every key and bound passed to a Data store ends with one of the suffixes that package
+//     keys defines. Pebble panics otherwise.
+//   - S2: a batch is applied atomically, even across a crash. If a batch of a Data store survives a
+//     crash, so do all batches applied before it.
+//   - S3: everything that an iterator with IterOptions.OnlyReadGuaranteedDurable sees survives a
+//     crash.
+//   - S4: after a failed write to the log or the manifest, or a failed background write, the store
+//     accepts no more writes. It calls OnFatal once, and every later Apply returns the error. A
+//     failed fsync is never retried. A disk operation that takes more than 30 s counts as failed.
+//   - S5: corruption in a Data store fails only the reads that need the corrupt bytes, and Damage
+//     describes such an error. Corruption in a RaftLog store is fatal, as in S4.
 //
 // # Concurrency
 //
-// A Store may be used by any number of goroutines; a Batch and an Iterator by one
-// at a time. Iterators and snapshots must be closed before the Store is, else
-// Close fails.
+// A Store is safe for concurrent use. A Batch or an Iterator is used by one goroutine at a time.
+// Close all iterators and snapshots before the Store, or Close fails.
 package store

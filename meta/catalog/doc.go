@@ -1,46 +1,48 @@
-// Package catalog knows which tables exist. It turns DDL into compare-and-set
-// transactions on the metadata store, and keeps an immutable view in memory that
-// the store's watch replaces.
+// Package catalog records which tables and other SQL objects exist. It turns DDL into
+// compare-and-set transactions on the metadata store. Readers use an immutable in-memory View,
+// which a watch on the store replaces after each change.
 //
 // # Keys
 //
-//	/t/<id>                  record of schema.AppendTable; id in decimal
-//	/tn/<namespace>/<name>   id in decimal, of a table, index, view or sequence; both names path-escaped
-//	/o/<id>                  record of schema.AppendObject
-//	/on/<kind>/<namespace>/<name>  id of an object that is not a relation
-//	/id/table                the last id handed out, in decimal
-//	/td/<id>                 draft of a storage or sequence: record of its descriptor
-//	/ddl                     rewritten with every change: the revision of the catalog
-//	/decision                what the last commit with rows has decided: Rows.Decision
-//	/seq/<id>/<epoch>        where a sequence stands since its last RESTART: "last used"
+//	/t/<id>                        table descriptor (schema.AppendTable)
+//	/tn/<namespace>/<name>         ID of a table, index, view or sequence
+//	/o/<id>                        descriptor of another object (schema.AppendObject)
+//	/on/<kind>/<namespace>/<name>  ID of an object that is not a relation
+//	/id/table                      the last ID assigned
+//	/td/<id>                       draft: the uncommitted descriptor of a storage or a sequence
+//	/ddl                           rewritten by every change; its revision is the catalog's
+//	/decision                      the last transaction with both DDL and rows (Rows.Decision)
+//	/seq/<id>/<epoch>              a sequence's counter since its last RESTART: "last used"
+//
+// IDs are decimal, and names are path-escaped.
+//
+// A few objects exist without a stored record: the schema public, the bootstrap role and the
+// database. Changing or dropping one of them stores a record under its ID, which overrides the
+// built-in definition. The schemas fasti, pg_catalog and information_schema are virtual; package
+// server/syscat computes their relations.
 //
 // # Invariants
 //
-//   - I1: a descriptor and its name are written, renamed and removed in one
-//     transaction, so a view never shows one without the other.
-//   - I2: an id is handed out once and never again, to a table or another object. It
-//     begins at FirstTableID, where PostgreSQL begins the OIDs of users' objects, and is
-//     used as one.
-//   - I3: Version grows with each change of a descriptor; of two changes that started
-//     from the same version one fails with ErrChanged.
-//   - I4: what a method has done, the view shows when it returns.
-//   - I5: the layout of a table (schema.Table.SameLayout) does not change while
-//     there is a shard of its storage, nor does a shard appear for an outdated layout.
-//     A table gets another storage together with the layout that it was filled by.
-//   - I6: every write is fenced by the manager's claim.
-//   - I7: a change is committed upon a catalog in which all that it is about is as it was
-//     when it was made: one at a time changes /ddl, and Tx.Commit makes all of it or
-//     nothing. So what it refers to is there, whatever others do. Sequences move without it.
-//   - I8: a draft is stored from before its storage has shards until the change that has it
-//     is committed, which removes it, or rolled back; the next start removes what is left.
-//
-// A few objects exist without a record (fixed): the namespace public, the bootstrap
-// role, the database. A record with their id stands for them once they are changed,
-// and hides them once they are dropped. The namespaces fasti, pg_catalog and
-// information_schema are virtual: the server makes their relations.
+//   - I1: a descriptor and its name are written, renamed and removed in one transaction, so a view
+//     never shows one without the other.
+//   - I2: an ID is never assigned twice, whether to a table or to another object. IDs also serve as
+//     OIDs, so they start at FirstTableID, where PostgreSQL starts the OIDs of user objects.
+//   - I3: a descriptor's Version grows with each change. If two changes start from the same
+//     version, one fails with ErrChanged.
+//   - I4: when a method that writes returns, the view shows the write.
+//   - I5: a table's layout (schema.Table.SameLayout) does not change while its storage has a shard,
+//     and no shard is created for an outdated layout. A rewritten table gets its new storage and
+//     the matching layout together.
+//   - I6: every write is fenced by the cluster manager's claim.
+//   - I7: a change commits only if every object that it touches or depends on is unchanged since
+//     the change was made. Commits are serialized on /ddl, and Tx.Commit is atomic. A committed
+//     object therefore never refers to a missing one. Sequence counters advance without touching
+//     /ddl.
+//   - I8: a draft is stored before its storage gets any shards, and is removed when its change
+//     commits or rolls back. The next start removes any drafts that a crash has left.
 //
 // # Concurrency
 //
-// A Catalog may be used by any number of goroutines, a Tx by one at a time. A View and
-// all it returns never change.
+// A Catalog is safe for concurrent use. A Tx is used by one goroutine at a time. A View and the
+// values that it returns never change.
 package catalog

@@ -1,5 +1,4 @@
-// Package schema holds the descriptors of what exists: tables, columns, shards,
-// and the ids by which everything else names them. Values are immutable once
-// published. The encoding of descriptors is in encode.go; readers accept every
-// older version.
+// Package schema defines the descriptors of tables, columns, shards and other objects, and the IDs
+// by which the rest of Fasti refers to them. A descriptor is immutable once it is published. The
+// stored encoding is in encode.go, and its decoder accepts every older version.
 package schema

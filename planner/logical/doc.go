@@ -1,25 +1,23 @@
-// Package logical is the relational tree between the binder and the physical
-// plan: what a statement means, before anything is said about how to do it.
-// planner/build makes it, planner/rules rewrite it, planner/lower turns it into
-// planner/physical.
+// Package logical defines the logical plan: a tree of relational operators that says what a
+// statement means but not how to run it. The binder builds it, planner/rules rewrites it, and
+// planner/lower turns it into a physical plan.
 //
 // # Columns
 //
-// A column is named by an id that is unique in the statement, whatever node it
-// passes through: in expressions of this tree, expr.Column.Index is such an id,
-// not a position. So a predicate may move through the tree unchanged, and the
-// output of a node is a set: lower chooses the order. Ids begin at 1.
+// Each column has an ID, starting at 1, that is unique in the statement and stays the same through
+// all nodes. In a logical plan, expr.Column.Index is such an ID and not a position. A predicate can
+// therefore move through the tree unchanged. A node's output is an unordered set of columns;
+// planner/lower chooses their order.
 //
 // # Invariants
 //
-//   - L1: a node's expressions use columns of its inputs only, and on the right
-//     side of a lateral join those of the left side, until Parametrize has put
-//     parameters there (see Free).
-//   - L2: an id is defined by one node. An outer join passes the columns of its
-//     nullable side under the same ids, an Aggregate may give a key, and an
-//     Append of grouping sets a column, the id of what it is made of.
-//   - L3: expressions hold no value of unknown type.
+//   - L1: a node's expressions use only columns of its inputs. The right side of a lateral join may
+//     also use columns of the left side, until Parametrize replaces them with parameters (see
+//     Free).
+//   - L2: each ID is defined by one node. An outer join passes on the columns of its nullable side
+//     under their own IDs. An Aggregate may give a grouping key the ID of its source column, and so
+//     may the Append of grouping sets.
+//   - L3: no expression contains a value of unknown type.
 //
-// Trees are immutable for everyone but the package that is building or
-// rewriting them; rules return new nodes.
+// Only the package that is building or rewriting a tree may modify it. Rules return new nodes.
 package logical

@@ -1,25 +1,23 @@
-// Package lower turns a logical tree into a physical plan: ids of columns become
-// positions, equalities become join keys, the conditions of a scan become
-// bounds of its time column and keys of its rows, aggregates are split where
-// workers can do the first half.
+// Package lower turns a logical plan into a physical plan. It replaces column IDs with positions,
+// turns equalities into join keys, and derives time bounds and row keys from a scan's conditions.
+// It also splits an aggregate in two where parallel workers can compute the first half.
 //
-// # Order of columns
+// # Column order
 //
-// The columns of a physical node stand in an order that lower chooses and keeps
-// in rel. Projects that only rename or reorder vanish into it; columns that
-// nobody needs are dropped before operators that copy rows (sort, join,
-// exchange).
+// This package chooses the order of each physical node's columns and tracks it in the type rel. A
+// projection that only renames or reorders columns changes the rel and produces no node. Unused
+// columns are dropped before operators that copy rows: sort, join and exchange.
 //
 // # Merge joins
 //
-// Where rows are wanted in the order of join keys (planner/rules asks for it), and both
-// sides can be read in it, they are merged: a LIMIT then ends the reading, and neither
-// side is kept in memory. One that cannot be makes it a hash join.
+// Package planner/rules may ask for a join's rows in the order of its keys. If both inputs can be
+// read in that order, the join becomes a merge join. It keeps neither input in memory, and a LIMIT
+// ends it early. Otherwise the join becomes a hash join.
 //
-// # Workers
+// # Parallel workers
 //
-// Filters, projections and the left sides of joins over table scans, and UNION
-// ALL of such, can run on several workers: a chain. It stays open (rel.chain) until an operator that reads all of its
-// input closes it with a Gather; an aggregate or a top-n puts its first half
-// below the Gather.
+// A chain is a part of a plan that several workers can run: table scans, the filters, projections
+// and left sides of joins above them, and a UNION ALL of chains. A chain stays open (rel.chain)
+// until it meets an operator that reads all its input, which closes it with a Gather. An aggregate
+// or a top-n puts its first half below the Gather.
 package lower

@@ -1,5 +1,4 @@
-// Package physical is the plan as plain data: what planner decides and executor
-// runs. A plan holds no pointer into the session, reads no clock and can be
-// encoded (Encode, Decode); the statement's time, parameters and settings come
-// with its execution.
+// Package physical defines the physical plan, which the planner produces and the executor runs. A
+// plan is plain data. It has no pointers into the session and can be serialized (Encode, Decode).
+// The current time, the parameters and the settings are supplied each time the plan runs.
 package physical

@@ -1,12 +1,12 @@
-// Package privilege says what roles may do, over one catalog view: who is a member
-// of whom, what an access control list gives, and whether a statement may run.
+// Package privilege answers questions about access control from one catalog view: which roles a
+// role is a member of, which privileges an access control list grants, and whether a statement may
+// run.
 //
-// A list that is empty stands for the default of its kind of object (Target.List). A
-// list from which everything has been revoked has one entry without privileges.
+// An empty list stands for the default privileges of its kind of object (Target.List). A list from
+// which everything has been revoked therefore keeps one entry without privileges.
 //
-// The owner of an object stands in lists as any other role; that it can always
-// grant, and a superuser do everything, is added here. Owner 0 is
-// schema.BootstrapRole.
+// An object's owner appears in lists like any other role. This package adds two rules: an owner may
+// always grant, and a superuser may do everything. The owner ID 0 means schema.BootstrapRole.
 //
-// All functions are pure and may be called at once.
+// All functions are pure and may be called concurrently.
 package privilege

@@ -1,6 +1,7 @@
-// Package rules rewrites logical trees into cheaper ones that mean the same. One
-// rule is one file and one function from tree to tree; Apply runs them in a
-// fixed order. A rule never makes an error appear that PostgreSQL would not
-// raise: conditions move towards the scans, where they see fewer columns but no
-// more rows than PostgreSQL's own planner lets them see.
+// Package rules rewrites a logical plan into an equivalent, cheaper one. Each rule is a function
+// from tree to tree in its own file, and Apply runs the rules in a fixed order.
+//
+// A rule must not cause an error that PostgreSQL would not raise. For example, a condition may move
+// towards a scan only if that exposes it to no more rows than it would see in PostgreSQL's plan,
+// because an extra row could make it divide by zero.
 package rules

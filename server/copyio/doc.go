@@ -1,32 +1,31 @@
-// Package copyio is the data of COPY: it reads the bytes that clients send with
-// COPY FROM STDIN into batches, and writes batches as the lines of COPY TO STDOUT,
-// in the formats text, csv and binary of PostgreSQL 15. It knows no sockets and
-// no messages: a Reader pulls pieces of bytes from a function, a Writer appends to
-// the caller's.
+// Package copyio reads and writes the data of COPY in PostgreSQL 15's text, CSV and binary formats.
+// A Reader parses the bytes of COPY FROM STDIN into batches, and a Writer formats batches for COPY
+// TO STDOUT. The package does no I/O: a Reader pulls pieces of input from a function, and a Writer
+// appends to the caller's slice.
 //
 //	pieces ─▶ Reader.fill ─▶ buffer of whole lines ─▶ fields ─▶ columns ─▶ Batch
 //	           UTF-8 check     lines.go, one line      csv.go    column.go
 //	                           at a time               text.go
 //
-// Pieces may be cut anywhere, also inside a character, a line end or the header of
-// the binary format. A line without quotes, backslashes and carriage returns takes
-// the fast way: bytes.IndexByte for its end and for each delimiter, and a parser of
-// the usual layout per type. Everything else, every error included, goes the slow
-// way, which follows PostgreSQL's CopyReadLineText and CopyReadAttributes byte by
-// byte: what is wrong, and with which words, is decided there alone.
+// A piece may end anywhere, even inside a character, a line ending or the binary header.
+//
+// A line without quotes, backslashes or carriage returns takes the fast path, which finds
+// delimiters with bytes.IndexByte and parses only the usual layout of each type. All other input
+// takes the slow path, which behaves like PostgreSQL's CopyReadLineText and CopyReadAttributes.
+// Only the slow path reports errors.
 //
 // # Invariants
 //
-//   - C1: batches come in the order of the data, and an error comes behind the
-//     batch of the rows before it.
-//   - C2: the fast way accepts only what the slow way accepts, with the same
-//     values (TestFastMatchesSlow, FuzzText, FuzzCSV).
-//   - C3: how the data is cut into pieces changes nothing (TestSplits).
-//   - C4: a Reader holds at most the larger of 256 KiB and twice the longest line,
-//     lines at most 64 MiB, and one batch.
+//   - C1: batches are returned in input order. An error is returned after the batch with the rows
+//     that precede it.
+//   - C2: the fast path accepts only input that the slow path accepts, and produces the same values
+//     (TestFastMatchesSlow, FuzzText, FuzzCSV).
+//   - C3: the result does not depend on how the input is split into pieces (TestSplits).
+//   - C4: a Reader holds one batch and a buffer of at most 256 KiB or twice the longest line,
+//     whichever is larger. A line has at most 64 MiB.
 //
 // # Concurrency
 //
-// A Reader and a Writer belong to one goroutine. The batch of Next and the values
-// in it are valid until the next call.
+// A Reader or a Writer is used by one goroutine. The batch that Next returns, and its values, are
+// valid until the next call.
 package copyio

@@ -1,28 +1,29 @@
-// Package pgwire speaks the Postgres wire protocol 3.0 to one client per
-// connection. It knows messages and no SQL; what a message means is the
-// Handler's business. It is the door of github.com/jackc/pgproto3/v2.
+// Package pgwire implements the server side of PostgreSQL's wire protocol 3.0. It handles messages
+// and knows nothing about SQL; a Handler gives the messages their meaning. It is the only package
+// that imports github.com/jackc/pgproto3/v2.
 //
 //	client ─bytes→ frames ─checked frame→ pgproto3 decoder ─message→ conn.serve ─call→ Handler
 //	client ←bytes─ out ←appended replies────────────────────────────────── Writer
 //
-// # Why frames stand before the decoders
+// # Why messages are checked before they are decoded
 //
-// The decoders of pgproto3/v2 panic on hostile bytes (five message types, all
-// reachable before authentication) and its reader allocates whatever length is
-// announced. So every frame is read whole, within the bound of its type and
-// growing only as bytes arrive, and passes guard before it is decoded.
+// The decoders of pgproto3/v2 panic on some malformed input, in five message types that a client
+// can send before it authenticates. Its reader also allocates whatever length a message announces.
+// This package therefore reads each message (frame) itself. It limits the length by message type,
+// grows the buffer only as bytes arrive, and validates the frame with guard before decoding it.
 //
 // # Invariants
 //
-//   - P1: a frame reaches a pgproto3 decoder only whole, within its bound, and
-//     past guard.
-//   - P2: every byte to the client passes through out; one goroutine writes.
-//   - P3: ReadyForQuery follows the end of the statement's transaction.
-//   - P4: nothing decoded from a frame is kept after the next frame is read,
-//     except strings, which are copies.
+//   - P1: a pgproto3 decoder receives only complete frames that are within their limit and have
+//     passed guard.
+//   - P2: all output to the client passes through the type out, and only one goroutine writes it.
+//   - P3: ReadyForQuery is sent only after the statement's transaction has ended, unless a
+//     transaction block is open.
+//   - P4: nothing decoded from a frame is kept after the next frame is read, except strings, which
+//     are copies.
 //
 // # Concurrency
 //
-// A connection belongs to its goroutine. Others may only cancel its running
+// Each connection is served by one goroutine. Other goroutines may only cancel its running
 // statement (registry) or end it (Startup.Interrupt, Server.Close).
 package pgwire

@@ -1,6 +1,5 @@
-// Package rowenc turns the rows of a batch into DataRow messages, and the values
-// of a Bind message into datums. It knows no sockets: it appends to the caller's
-// bytes and reads the caller's.
+// Package rowenc encodes the rows of a batch as DataRow messages, and decodes the parameter values
+// of a Bind message. It does no I/O and works only on the caller's byte slices.
 //
 //	offset  bytes  DataRow
 //	0       1      'D'
@@ -9,16 +8,15 @@
 //	7       4      length of the first value, -1 for NULL
 //	11      var    the value, in its column's format, and so on
 //
-// Fields is the part that COPY TO shares: the values of a batch one at a time, as
-// text or binary, whatever the form of the vectors.
+// Fields encodes the values of a batch one at a time, as text or binary, for any form of vector.
+// COPY TO uses it too.
 //
 // # Invariants
 //
-//   - R1: appending a row allocates nothing but what dst grows by.
+//   - R1: appending a row allocates no memory, except to grow dst.
 //
 // # Concurrency
 //
-// An Encoder and a Fields remember the last day and zone of each column, so one
-// belongs to one result and one goroutine. Between calls it holds on to the last
-// batch.
+// An Encoder or a Fields caches the last day and time zone of each column, so it serves one result
+// on one goroutine. It keeps a reference to the last batch between calls.
 package rowenc

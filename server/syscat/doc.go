@@ -1,6 +1,6 @@
-// Package syscat computes the system tables and the functions over them. They have
-// no rows in storage: a query gets what the catalog view holds, what PostgreSQL 15
-// says of its built-in objects, and live figures.
+// Package syscat computes the system tables and the functions that read them. System tables have no
+// stored rows. Their rows come from the catalog view, from PostgreSQL 15's description of its
+// built-in objects, and from live statistics.
 //
 //	fasti.tables   tables, their time column and options, rows and bytes
 //	fasti.shards   time range, sequence, group, state, rows, bytes, leader, replicas
@@ -12,31 +12,28 @@
 //
 // # Relations
 //
-// The archive postgres.zip, which gen.go makes from a PostgreSQL 15, lists the
-// relations with their columns, and has the rows of the catalogs for built-in
-// objects: types, functions, operators, casts, the catalogs themselves. A source
-// (catalogSources and its like) adds the rows for what users have made. A relation
-// without a source has only the rows of the archive, or none.
+// The archive postgres.zip, which gen.go generates from a PostgreSQL 15 server, lists the system
+// relations and their columns. It also has their rows for built-in objects: types, functions,
+// operators, casts and the catalogs themselves. A source (see catalogSources) adds the rows for
+// user objects. A relation without a source has only the archive's rows, if any.
 //
-// Rows that follow from the catalog view are made once per view, column by column,
-// and shared by all statements that have this view; so a join of catalogs reads
-// vectors that are there. Sources marked live are asked at each scan:
-// figures, and texts that depend on the search path.
+// Rows derived from the catalog view are built once for each view, by column, and shared by all
+// statements that use that view. Sources marked live are computed at each scan instead. Those
+// provide statistics, and strings that depend on the search path.
 //
 // # OIDs
 //
-// Built-in objects have PostgreSQL's. What has a record in meta/catalog has the id
-// of its record, from 16384 on. What has none, as the index of a primary key or the
-// type of a table's rows, has a derived one with bit 31 set; see derived.
+// Built-in objects have PostgreSQL's OIDs. An object with a record in meta/catalog uses the
+// record's ID, which is 16384 or higher. An object without a record, such as a primary key's index
+// or a table's row type, has a derived OID with bit 31 set (see derived).
 //
 // # Functions
 //
-// A function looks rows of the catalogs up by their indexes (rowset.index), as
-// PostgreSQL's look into its system caches, and so treats built-in and users'
-// objects alike. A pg_node_tree is the SQL text of the expression.
+// System functions find catalog rows through in-memory indexes (rowset.index), so they treat
+// built-in and user objects alike. A pg_node_tree value is simply the SQL text of the expression.
 //
 // # Concurrency
 //
-// Tables is shared by all sessions, a Reader by the goroutines of one statement.
-// Rowsets never change.
+// All sessions share one Tables, and the goroutines of one statement share a Reader. Rowsets are
+// immutable.
 package syscat

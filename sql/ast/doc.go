@@ -1,14 +1,13 @@
-// Package ast is the syntax tree of Postgres SQL: what a statement says, before
-// names and types are looked up. sql/parse makes it, sql/format prints it,
-// planner/build consumes it.
+// Package ast defines the syntax tree of PostgreSQL's SQL, before names and types are resolved.
+// Package sql/parse produces it, sql/format prints it, and the planner's binder consumes it. A tree
+// is immutable once it is parsed.
 //
-// Every node carries Pos, the 0-based byte offset in the text given to
-// parse.Parse at which PostgreSQL would point. Names are folded, unquoted and
-// cut to 63 bytes. Trees are immutable once parsed.
+// Every node has a Pos: the 0-based byte offset in the parsed text at which PostgreSQL would report
+// an error about that node. For an operator, Pos is the position of the operator itself. Start
+// gives the beginning of a whole expression, where PostgreSQL reports type errors.
 //
-// Expr, Stmt, Query and TableExpr always hold pointers: *Const, *Select. Parts
-// of a tree may share one allocation, so keeping one node may keep its tree.
+// Names are case-folded, unquoted and truncated to 63 bytes.
 //
-// Pos of an operator is where the operator stands; where an expression begins,
-// which is where PostgreSQL points for its type, is Start.
+// The interfaces Expr, Stmt, Query and TableExpr always hold pointers, such as *Const or *Select.
+// The nodes of a tree may share one allocation, so keeping one node may keep the whole tree alive.
 package ast

@@ -1,5 +1,5 @@
-// Package expr is the typed expression: what the binder makes of ast
-// expressions, what plans carry and executor/compute compiles. Names, overloads
-// and implicit casts are resolved; evaluation follows PostgreSQL's rules on
-// which operand is evaluated when (manual 4.2.14).
+// Package expr defines typed expressions. The binder makes them from syntax trees, plans contain
+// them, and executor/compute compiles them. In a typed expression all names, overloads and implicit
+// casts are resolved. The order of evaluation follows PostgreSQL's rules (section 4.2.14 of its
+// manual).
 package expr

@@ -1,12 +1,13 @@
-// Package format prints syntax trees as Postgres text. Parsing the text gives the
-// same tree, but for positions and the source texts that trees keep.
+// Package format prints syntax trees as PostgreSQL's SQL. Parsing the output gives the same tree
+// again, apart from positions and any source text that the tree keeps.
 //
-// Operators are put into parentheses always, so precedence never decides, and
-// names are quoted as PostgreSQL's quote_identifier does, plus the few words that
-// the grammar takes for something else in the places where names stand.
+// Every operator is parenthesized, so precedence never matters. Names are quoted like PostgreSQL's
+// quote_identifier does. A few more words are quoted because our grammar would otherwise read them
+// as keywords.
 //
-// View and Condition print as PostgreSQL's ruleutils.c does for people and for pg_dump:
-// with its lines, its indents and, when pretty, only its parentheses.
+// View and Condition instead imitate PostgreSQL's ruleutils.c, whose output users and pg_dump see.
+// They use its line breaks and indentation and, in pretty mode, only the parentheses that it
+// prints.
 //
 // # Concurrency
 //

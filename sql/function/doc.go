@@ -1,26 +1,29 @@
-// Package function is the table of signatures: every operator, cast, function
-// and aggregate, with PostgreSQL's names, types, volatility and strictness, and
-// the overload resolution over it (PostgreSQL 15 manual, chapter 10). It
-// computes nothing: executor/compute and executor/agg pair each ID with code,
-// and their tests check that no ID lacks it.
+// Package function lists the signature of every operator, cast, function and aggregate, with
+// PostgreSQL's names, types, volatility and strictness. It also resolves overloads (chapter 10 of
+// PostgreSQL 15's manual). It computes nothing: the executor pairs each signature's ID with an
+// implementation, and its tests check that none is missing.
 //
 // # The table
 //
-// Signatures are written as text, one a line, in the files named for a family
-// (operators.go, casts.go, math.go, text.go, time.go, system.go, aggregates.go, sets.go):
+// Signatures are written as text, one on each line, in a file for each family, such as
+// operators.go, casts.go and aggregates.go:
 //
 //	name(argument types) result flags
 //
-// with PostgreSQL's short type names, "any" for any type (as a result: the type
-// of the first argument), for a set-returning function with several columns
-// name:type,name:type as the result, "..." behind a last argument that repeats, and the
-// flags s (stable), v (volatile), n (not strict) and t (total). The table is
-// built at the first look-up and never changes.
+// The notation is:
+//
+//   - Types have PostgreSQL's short names. "any" accepts every type; as a result, it means the type
+//     of the first argument.
+//   - "..." after the last argument means that the argument repeats.
+//   - A set-returning function with several columns has the result name:type,name:type.
+//   - The flags are s (stable), v (volatile), n (not strict) and t (total: it never fails).
+//
+// The table is built at the first lookup and never changes.
 //
 // # Resolution
 //
-// Resolve and ResolveOperator follow func_select_candidate of PostgreSQL's
-// parse_func.c and oper of parse_oper.c step by step, over the types that Fasti
-// has. A literal without a type has types.Unknown. Each variadic signature has a
-// twin, Spread, that a call with VARIADIC means: it takes the array of the arguments.
+// Resolve and ResolveOperator apply the steps of PostgreSQL's func_select_candidate (parse_func.c)
+// and oper (parse_oper.c) to the types that Fasti has. An untyped literal has the type
+// types.Unknown. Each variadic signature has a twin, Spread, for calls with the keyword VARIADIC;
+// the twin takes the arguments as one array.
 package function

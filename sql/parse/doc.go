@@ -1,13 +1,14 @@
-// Package parse is the entry to the language: the text of Postgres statements in,
-// syntax trees out. SQL text ends here.
+// Package parse turns the text of PostgreSQL statements into syntax trees. It is the entry point of
+// the SQL parser; later layers work only with the trees.
 //
-// A text is cut into tokens once (sql/lex). Queries and data-changing statements
-// go through sql/translate, all others through sql/utility. Errors are
-// *sqlerr.Error with PostgreSQL's message, SQLSTATE and position, which counts
-// bytes from 1; the session turns it into characters. As in PostgreSQL, a syntax
-// error anywhere in the text means that no statement of it runs.
+// The text is tokenized once (sql/lex). Queries and data-changing statements go to sql/translate,
+// and all others go to sql/utility. As in PostgreSQL, a syntax error anywhere in the text prevents
+// all its statements from running.
+//
+// Errors are *sqlerr.Error values with PostgreSQL's message, SQLSTATE and position. The position
+// counts bytes from 1, and the session converts it to characters.
 //
 // # Concurrency
 //
-// The functions may be called by many goroutines at once, with the same Options.
+// The functions may be called concurrently with the same Options.
 package parse

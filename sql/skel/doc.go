@@ -1,23 +1,23 @@
-// Package skel parses skeletons, the texts that sql/shape makes of Postgres
-// statements. It is the only door to the TiDB parser: everything else sees Tree.
+// Package skel parses skeletons, the placeholder texts that sql/shape makes from SQL statements. It
+// is the only package that imports the TiDB parser; other packages see only Tree.
 //
 // # Trees
 //
-// TiDB's tree of a skeleton is reduced at once to a Tree: clauses, calls and the
-// numbers N of its tN and fN. A Tree depends on the skeleton alone, which has no
-// text of the user in it, so it is immutable and shared by all statements of the
-// same shape. Cache keeps the trees of recent skeletons.
+// TiDB's syntax tree is immediately reduced to a Tree, which has only clauses, calls and the
+// numbers of the placeholders tN and fN. A skeleton contains none of the user's names or literals,
+// so all statements of the same shape can share one immutable Tree. Cache keeps the trees of recent
+// skeletons.
 //
 // # Invariants
 //
-//   - I1: a skeleton uses only the letters of Alphabet. Parse checks it: nothing
-//     else ever reaches TiDB.
-//   - I2: every form of TiDB's tree that the conversion does not expect is an
-//     internal error (XX000) and never dropped: a clause must not get lost.
+//   - I1: a skeleton uses only the characters of Alphabet. Parse checks this, so no other text ever
+//     reaches TiDB.
+//   - I2: an unexpected node in TiDB's tree is an internal error (XX000). It is never skipped,
+//     because that could silently lose a clause.
 //
 // # Concurrency
 //
-// A Cache may be used by many goroutines; a nil *Cache parses without keeping.
-// TiDB's parser takes the constructors of literal values from global variables
-// of its ast package; they are set once, before the first parse.
+// A Cache is safe for concurrent use, and a nil *Cache parses without caching. TiDB's parser reads
+// the constructors of literals from global variables in its ast package. This package sets them
+// once, before the first parse.
 package skel

@@ -1,17 +1,16 @@
-// Package translate makes syntax trees: sql/shape encodes what stands at a
-// cursor, sql/skel parses the skeleton, and the operands found there are put into
-// the nodes of the side table. sql/parse and sql/utility read expressions, queries
-// and data-changing statements through it.
+// Package translate builds the syntax trees of expressions, queries and data-changing statements,
+// for sql/parse and sql/utility. It works in three steps. Package sql/shape turns the tokens at a
+// cursor into a skeleton and a side table of nodes. Package sql/skel parses the skeleton. This
+// package then follows the parsed skeleton to attach each node's operands.
 //
 // # Invariants
 //
-//   - I1: every entry of the side table is used exactly once. What a skeleton's
-//     tree does not mention, or mentions twice, is an internal error (XX000) and
-//     not a statement with a part missing.
-//   - I2: the trees of sql/skel are shared and only read; all nodes of the result
-//     come from the side table, which is fresh.
+//   - I1: every entry of the side table is used exactly once. An unused or repeated entry is an
+//     internal error (XX000), so a statement never silently loses a part.
+//   - I2: the trees of sql/skel are shared and never modified. All nodes of the result come from
+//     the side table, which is new for each statement.
 //
 // # Concurrency
 //
-// A Reader may be shared; cursors may not.
+// A Reader may be shared. A cursor may not.
 package translate

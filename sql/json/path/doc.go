@@ -1,19 +1,19 @@
-// Package path is the SQL/JSON path language (manual 9.16.2): the type
-// jsonpath. Parse reads a path as the input function does, String prints it as
-// the output function does, and Run walks it over jsonb values.
+// Package path implements the jsonpath type, the SQL/JSON path language (section 9.16.2 of
+// PostgreSQL's manual). Parse reads a path, String prints it as PostgreSQL does, and Run evaluates
+// it on a jsonb value.
 //
-// A jsonpath value is the text that Source gives: it reads back as the same
-// path, where what the output function prints may not, since PostgreSQL leaves
-// parentheses out that an accessor behind an operator needs.
+// A jsonpath value is stored as the text that Source returns, which always parses back to the same
+// path. The output of String may not, because PostgreSQL omits the parentheses that an accessor
+// needs after an operator.
 //
-// # Running
+// # Evaluation
 //
-// Run follows jsonpath_exec.c of PostgreSQL. In lax mode, which is the default,
-// arrays are unwrapped where one element is wanted, single values are wrapped
-// where an array is, and a missing member is an empty sequence; in strict mode
-// these are errors. Inside a filter an error is the unknown truth value.
+// Run behaves like PostgreSQL's jsonpath_exec.c. Lax mode, the default, unwraps an array where one
+// element is expected, wraps a single value where an array is expected, and treats a missing member
+// as an empty sequence. In strict mode those cases are errors. Inside a filter, an error gives the
+// truth value unknown.
 //
 // # Concurrency
 //
-// A Path never changes and may be shared.
+// A Path is immutable and may be shared.
 package path
