@@ -94,7 +94,7 @@ func TestFullDisk(t *testing.T) {
 	hog.leave(0)
 	hog.pause()
 	s = fastitest.Start(t, "--data", data)
-	require.Contains(t, s.Log(), "its ballast is removed")
+	require.Contains(t, s.Log(), "removed the ballast file")
 	c = s.Connect(t)
 	require.EqualValues(t, 1000, count(t, c, "SELECT count(*) FROM fill"))
 	require.Empty(t, run("DROP TABLE fill"))

@@ -131,7 +131,7 @@ func created(q *op.Context, n *physical.CreateHypertable, migrate op.Operator) (
 
 func notEmpty(t *schema.Table) error {
 	return sqlerr.New(sqlerr.FeatureNotSupported, "table \"%s\" is not empty", t.Name).
-		WithHint("Create the hypertable before inserting data.")
+		WithHint("Pass migrate_data => true, or create the hypertable before inserting data.")
 }
 
 // hypertableRow is TimescaleDB's result: of the function in FROM its columns, in

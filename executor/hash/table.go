@@ -19,7 +19,7 @@ const keysMax = 1<<codeBits - 1
 
 // tooMany is the error of a table that would number more than keysMax keys.
 func tooMany() error {
-	return sqlerr.New(sqlerr.ProgramLimitExceeded, "a statement can tell apart at most %d keys", keysMax)
+	return sqlerr.New(sqlerr.ProgramLimitExceeded, "a statement can have at most %d distinct grouping or join keys", keysMax)
 }
 
 // Table numbers distinct keys 0, 1, 2 … in order of first sight.

@@ -104,7 +104,7 @@ func (l *lane) run() {
 			last, wait = "", 0 // a connection that breaks should not cost an election
 		}
 		if s := err.Error(); s != last && l.method == methodUrgent { // the same again is no news
-			l.r.p.opts.Logger.Warn("node out of reach", slog.Int("node", int(l.r.id)), slog.String("error", s))
+			l.r.p.opts.Logger.Warn("failed to reach a node", slog.Int("node", int(l.r.id)), slog.String("error", s))
 			last = s
 		}
 		wait = min(2*wait+10*time.Millisecond, redialMax)
@@ -131,7 +131,7 @@ func (l *lane) stream(ctx context.Context) (opened bool, err error) {
 	l.setOpen(true)
 	defer l.setOpen(false)
 	if l.method == methodUrgent {
-		l.r.p.opts.Logger.Info("node in reach", slog.Int("node", int(l.r.id)))
+		l.r.p.opts.Logger.Info("node is reachable", slog.Int("node", int(l.r.id)))
 	}
 	var f frame
 	for {

@@ -292,7 +292,7 @@ func (r *remote) open(ctx context.Context, method string, wait grpc.CallOption) 
 	} else if len(md.Get(keyTo)) == 0 {
 		err := st.RecvMsg(&frame{})
 		if err == nil || errors.Is(err, io.EOF) {
-			err = errors.New("rpc: this is no node of ours")
+			err = errors.New("rpc: the peer is not a node of this cluster")
 		}
 		return nil, err
 	}

@@ -129,7 +129,7 @@ func TestStalledDisk(t *testing.T) {
 			require.Empty(t, fatal)
 			if fails {
 				time.Sleep(20 * time.Second)
-				require.ErrorContains(t, <-fatal, "disk stalls: syncdata of ")
+				require.ErrorContains(t, <-fatal, "disk is stalled: syncdata of ")
 			}
 			stall.Store(nil)
 			close(c)

@@ -161,7 +161,7 @@ func (c *checker) row(i uint16, at *located) error {
 	c.rows[at.shard]++
 	count(c.versions, segment.Block(w.tbl, at.shard.Start), c.rowHash(int(i)))
 	if c.key = w.appendRowKey(c.key[:0], int(i), c.ids(i, at)); string(c.key) != string(at.rowKey) {
-		c.report(fmt.Errorf("a row of %s lies at key %x, its columns say %x", shardText(w.tbl, at.shard), at.rowKey, c.key))
+		c.report(fmt.Errorf("a row of %s is stored under key %x, but its columns give key %x", shardText(w.tbl, at.shard), at.rowKey, c.key))
 	}
 	if p := w.route.placeOf(w.enc.Columns(), int(i), place{}, math.MinInt64); p.start != at.shard.Start || len(w.route.hashed) > 0 && p.partition != at.shard.Partition {
 		c.report(fmt.Errorf("the row at key %x of %s belongs to another shard", at.rowKey, shardText(w.tbl, at.shard)))
@@ -241,7 +241,7 @@ func (c *checker) checkShards() error {
 			if known, ok := c.t.view.Shard(s.ID); !ok || known.Group != g.ID() {
 				c.report(fmt.Errorf("group %d has %s, which does not belong there", g.ID(), shardText(c.w.tbl, s.ID)))
 			} else if n := c.rows[s.ID]; n != s.Rows {
-				c.report(fmt.Errorf("%s has %d rows and counts %d", shardText(c.w.tbl, s.ID), n, s.Rows))
+				c.report(fmt.Errorf("%s has %d rows, but its stored row count is %d", shardText(c.w.tbl, s.ID), n, s.Rows))
 			}
 		}
 	}
@@ -395,7 +395,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 		}
 		if want != have {
 			wrong[id] = checkNamed
-			c.report(fmt.Errorf("%s has %d entries that do not agree with the %d that its rows ask for", c.name(id), have.n, want.n))
+			c.report(fmt.Errorf("%s has %d entries, which do not match the %d that its rows require", c.name(id), have.n, want.n))
 		}
 	}
 	if len(wrong) == 0 {

@@ -100,7 +100,7 @@ func (c *collector) start(db *DB) {
 			if _, err := db.Collect(ctx); err == nil {
 				done = at
 			} else if ctx.Err() == nil {
-				db.opts.Logger.Warn("old versions are not removed", slog.Any("error", err))
+				db.opts.Logger.Warn("failed to garbage-collect old row versions", slog.Any("error", err))
 			}
 		}
 	})

@@ -179,7 +179,7 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 		}
 	}
 	if err := t.db.release(ctx, t.id, groups); err != nil {
-		t.db.opts.Logger.Debug("transaction is released later", "txn", t.id.String(), "error", err)
+		t.db.opts.Logger.Debug("failed to release a transaction's staged writes", "txn", t.id.String(), "error", err)
 	}
 }
 

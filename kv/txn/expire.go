@@ -16,7 +16,7 @@ import (
 )
 
 // ErrBusy is returned by Expire when transactions write the table for longer than it waits.
-var ErrBusy = errors.New("txn: the table is being written")
+var ErrBusy = errors.New("txn: another transaction is writing the table")
 
 // Expire removes the slices of a table that are older than its retention says, and returns
 // how many shards that were. Rows at the infinities and without a time stay. current returns
@@ -76,7 +76,7 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 	}
 	id := t.Storage()
 	if name := t.TimelessIndex(); name != "" { // it has entries of all slices together
-		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s is without its time column", t.Name, name)
+		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s does not include the time column", t.Name, name)
 	}
 	if err := db.settle(ctx, db.groupsOf(id)); err != nil {
 		return nil, err

@@ -101,7 +101,7 @@ func (r *resolver) run(j resolution) {
 			return
 		}
 		if try == resolveTries || errors.Is(err, replica.ErrClosed) || ctx.Err() != nil {
-			r.db.opts.Logger.Debug("transaction is resolved later", "txn", j.txn.String(), "error", err)
+			r.db.opts.Logger.Debug("failed to resolve a transaction; the sweeper will retry", "txn", j.txn.String(), "error", err)
 			return
 		}
 		time.Sleep(resolvePause)
@@ -135,7 +135,7 @@ func (db *DB) abort(txn replica.TxnID, anchor *replica.Group, groups []*replica.
 			return
 		}
 		if errors.Is(err, replica.ErrClosed) || ctx.Err() != nil {
-			db.opts.Logger.Warn("transaction could not be aborted", "txn", txn.String(), "error", err)
+			db.opts.Logger.Warn("failed to abort a transaction", "txn", txn.String(), "error", err)
 			return
 		}
 		time.Sleep(resolvePause)

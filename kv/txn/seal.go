@@ -97,12 +97,12 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 				err = errors.Join(err, s.pass(ctx, g, quiet, 0))
 			}
 			if err != nil && ctx.Err() == nil {
-				s.db.opts.Logger.Warn("segments are not written", "group", g.ID(), "error", err)
+				s.db.opts.Logger.Warn("failed to write columnar segments", "group", g.ID(), "error", err)
 			}
 		}
 		for _, id := range s.worthCompacting(quiet) {
 			if err := s.db.compact(ctx, id, keys.KindRow, keys.KindPart); err != nil && ctx.Err() == nil {
-				s.db.opts.Logger.Warn("the room of sealed rows is not given back", "storage", uint32(id), "error", err)
+				s.db.opts.Logger.Warn("failed to compact sealed rows", "storage", uint32(id), "error", err)
 			}
 		}
 	}

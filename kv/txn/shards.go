@@ -287,7 +287,7 @@ func (k *stateKeeper) flush() {
 			}
 		}
 		if _, err := k.db.opts.Cluster.SetShardState(ctx, ids, schema.ShardOpen+schema.ShardState(i)); err != nil {
-			k.db.opts.Logger.Debug("states of shards are not written", "shards", len(ids), "error", err)
+			k.db.opts.Logger.Debug("failed to record shard states", "shards", len(ids), "error", err)
 		}
 	}
 }

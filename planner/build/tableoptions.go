@@ -389,7 +389,7 @@ func (b *binder) setOptions(st *Statement, r *alterRows, list []ast.Option, rese
 		case "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by":
 			layout = append(layout, w)
 		default:
-			return sqlerr.NotSupported("option \"%s\" of a table that exists", w.Name).At(w.Pos)
+			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
 		}
 	}
 	// The layout comes first, because a retention that is given as a number counts the new unit.

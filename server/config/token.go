@@ -19,7 +19,7 @@ var tokenPattern = regexp.MustCompile(`[0-9a-fA-F]{64,}`)
 // readToken sets Token from the file that --token-file names.
 func (c *Config) readToken(path string) error {
 	if c.Token != "" {
-		return errors.New("--token and --token-file exclude each other")
+		return errors.New("--token and --token-file cannot be used together")
 	}
 	f, err := os.Open(path)
 	if err != nil {

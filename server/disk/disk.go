@@ -130,13 +130,13 @@ func (w *Watcher) start() error {
 			return fmt.Errorf("remove ballast: %w", err)
 		}
 		w.ballast = false
-		w.opts.Logger.Warn("the disk is full: its ballast is removed, so that data can be deleted")
+		w.opts.Logger.Warn("the disk is full: removed the ballast file so that the node can start; delete data or enlarge the disk")
 		if marks, err = w.measure(); err != nil {
 			return err
 		}
 	}
 	if w.free.Load() < marks.Last {
-		return fmt.Errorf("the disk of %s is full: %s are free, a start needs %s", w.opts.Dir, size(w.free.Load()), size(marks.Last))
+		return fmt.Errorf("the disk of %s is full: %s are free, but the node needs %s to start", w.opts.Dir, size(w.free.Load()), size(marks.Last))
 	}
 	w.look()
 	return nil
@@ -165,21 +165,21 @@ func (w *Watcher) measure() (Marks, error) {
 func (w *Watcher) look() {
 	marks, err := w.measure()
 	if err != nil {
-		w.opts.Logger.Warn("free space is unknown", slog.Any("error", err))
+		w.opts.Logger.Warn("failed to read the free disk space", slog.Any("error", err))
 		return
 	}
 	free := w.free.Load()
 	if !w.ballast && free >= marks.Low+marks.start() {
 		if err := w.makeBallast(int64(marks.start())); err != nil {
-			w.opts.Logger.Warn("no ballast", slog.Any("error", err))
+			w.opts.Logger.Warn("failed to create the ballast file", slog.Any("error", err))
 		}
 		w.ballast = true // it is not tried again each time
 	}
 	if full := free < marks.Low; w.full.Swap(full) != full {
 		if full {
-			w.opts.Logger.Error("the disk is nearly full: writes that make data grow are refused", slog.Uint64("free_bytes", free), slog.Uint64("needed_bytes", marks.Low))
+			w.opts.Logger.Error("the disk is nearly full: writes that add data are refused; delete data or enlarge the disk", slog.Uint64("free_bytes", free), slog.Uint64("needed_bytes", marks.Low))
 		} else {
-			w.opts.Logger.Info("the disk has space again", slog.Uint64("free_bytes", free))
+			w.opts.Logger.Info("the disk has free space again", slog.Uint64("free_bytes", free))
 		}
 	}
 	if free < marks.Last && !w.stopped {
@@ -204,7 +204,7 @@ func (w *Watcher) makeBallast(bytes int64) error {
 }
 
 // Hint tells who is refused what helps.
-const Hint = "Free space with DELETE, TRUNCATE, DROP TABLE or a shorter retention, or enlarge the disk. Writes go on by themselves then."
+const Hint = "Free space with DELETE, TRUNCATE, DROP TABLE or a shorter retention, or enlarge the disk. Writes then resume automatically."
 
 // Room returns nil while data may grow, else the error that a statement gets which would
 // let it.
@@ -213,7 +213,7 @@ func (w *Watcher) Room() error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.DiskFull, "the disk is nearly full").
-		WithDetail("%s of %s are free; data may grow again from %s on.", size(w.free.Load()), size(w.total.Load()), size(MarksOf(w.total.Load()).Low)).
+		WithDetail("%s of %s are free. Writes resume when %s are free.", size(w.free.Load()), size(w.total.Load()), size(MarksOf(w.total.Load()).Low)).
 		WithHint("%s", Hint)
 }
 

@@ -82,7 +82,7 @@ func TestWatch(t *testing.T) {
 		require.Error(t, <-stopped)
 		w.Close()
 		_, err = watch()
-		require.ErrorContains(t, err, "95 MiB are free, a start needs 96 MiB")
+		require.ErrorContains(t, err, "95 MiB are free, but the node needs 96 MiB to start")
 
 		d.free.Store(marks.Last)
 		w, err = watch()

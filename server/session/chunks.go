@@ -28,7 +28,7 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 		t := f.s.view().TableByID(schema.TableID(args[0].I))
 		if t == nil || !t.Sliced() {
-			return sqlerr.New(sqlerr.UndefinedTable, "relation is not a hypertable").WithHint("It needs a time column.")
+			return sqlerr.New(sqlerr.UndefinedTable, "relation is not a hypertable").WithHint("Only a table with a time column has chunks.")
 		}
 		from, before, err := slicesWithin(q, t, sig, args)
 		if err != nil {

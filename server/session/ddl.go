@@ -157,7 +157,7 @@ func (s *Session) giveUp(c *catalog.Tx) {
 	defer cancel()
 	gone, err := c.Rollback(ctx)
 	if err != nil {
-		s.engine.Logger.Warn("drafts stay until the next start", "error", err)
+		s.engine.Logger.Warn("failed to remove uncommitted descriptors; the next start will remove them", "error", err)
 		return
 	}
 	s.remove(gone)
@@ -175,7 +175,7 @@ func (s *Session) remove(storages []schema.TableID) {
 	defer cancel()
 	for _, id := range storages {
 		if err := s.engine.DB.DropTable(ctx, id); err != nil {
-			s.engine.Logger.Warn("rows of a dropped table stay until the next start", "storage", uint32(id), "error", err)
+			s.engine.Logger.Warn("failed to delete the rows of a dropped table; the next start will delete them", "storage", uint32(id), "error", err)
 		}
 	}
 }

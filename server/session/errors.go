@@ -55,17 +55,17 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.NotSupported("AS OF SYSTEM TIME before relation \"%s\" was created or altered", past.Table.Name)
 	case errors.As(err, &past):
 		e = sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old").
-			WithDetail("Rows of relation \"%s\" have been changed since.", past.Table.Name).
-			WithHint("Option gc_ttl of a table says for how long it keeps what its rows were.")
+			WithDetail("The row versions of relation \"%s\" from that time have been removed.", past.Table.Name).
+			WithHint("Set the table option gc_ttl to keep old row versions longer.")
 	case errors.Is(err, replica.ErrTooOld):
 		e = sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old")
 	case errors.As(err, &large) && large.What != "":
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "%s is too big: size %d, maximum size %d", large.What, large.Size, large.Limit)
 	case errors.As(err, &large):
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction exceeds the limit of %d bytes", large.Limit).
-			WithHint("The server's --max-txn-bytes sets it. With copy_from_atomic = off, COPY commits piece by piece.")
+			WithHint("Split the transaction, or raise the server's --max-txn-bytes. With copy_from_atomic = off, COPY commits in batches.")
 	case errors.Is(err, etcd.ErrTooLarge):
-		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction changes too many objects of the catalog")
+		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "transaction changes too many catalog objects")
 	case errors.As(err, &damaged):
 		e = sqlerr.New(sqlerr.DataCorrupted, "data of table \"%s\" is damaged", damaged.Table.Name).WithDetail("%v", damaged)
 	case store.Damage(err) != nil:

@@ -11,10 +11,10 @@ const ownExtension = "fasti"
 // builtIn are extensions of PostgreSQL with which schema files begin, and what Fasti has of
 // them from the start.
 var builtIn = map[string]string{
-	"pgcrypto":    "Fasti has gen_random_uuid() of it.",
-	"plpgsql":     "Fasti has no functions of users, in any language.",
-	"timescaledb": "Fasti has hypertables, time_bucket() and others of it.",
-	"uuid-ossp":   "Fasti has uuid_generate_v4() of it.",
+	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
+	"plpgsql":     "Fasti does not support user-defined functions.",
+	"timescaledb": "Hypertables, time_bucket() and some of its other functions are built into Fasti.",
+	"uuid-ossp":   "Its function uuid_generate_v4() is built into Fasti.",
 }
 
 // extension is CREATE and DROP EXTENSION: there is nothing to load, but files that ask for what
@@ -34,7 +34,7 @@ func (s *Session) extension(st *ast.Extension) (tag string, err error) {
 			return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", st.Schema)
 		case ok:
 			if st.Schema != "" && st.Schema != "pg_catalog" && st.Schema != "public" {
-				detail += " It is found without a schema, and not in \"" + st.Schema + "\"."
+				detail += " Do not qualify the functions with the schema \"" + st.Schema + "\"."
 			}
 			note(sqlerr.SuccessfulCompletion, "extension \""+name+"\" has no effect", detail)
 		case !st.Lenient:

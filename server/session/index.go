@@ -100,7 +100,7 @@ func (e *Engine) FinishIndexes(ctx context.Context) {
 			continue
 		}
 		work.drop = work.drop || hopeless(err)
-		e.Logger.Warn("an index is not finished", "table", uint32(work.table), "index", uint32(work.index), "drop", work.drop, "error", err)
+		e.Logger.Warn("failed to finish building or dropping an index", "table", uint32(work.table), "index", uint32(work.index), "drop", work.drop, "error", err)
 		e.indexes.add(work)
 	}
 }

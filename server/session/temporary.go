@@ -147,6 +147,6 @@ func (s *Session) closeTemporary() {
 	ctx, cancel := s.aside(temporaryTimeout)
 	defer cancel()
 	if err := s.discardTemporary(ctx); err != nil {
-		s.engine.Logger.Warn("temporary tables stay until the next start", "namespace", s.temporary.namespace, "error", err)
+		s.engine.Logger.Warn("failed to drop temporary tables; the next start will drop them", "namespace", s.temporary.namespace, "error", err)
 	}
 }

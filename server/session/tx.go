@@ -227,7 +227,7 @@ func (s *Session) commit(ctx context.Context) error {
 	s.tx = transaction{}
 	if t.status == txBlock || t.wrote || len(s.temporary.pending) > 0 {
 		if err := s.commitTemporary(ctx); err != nil {
-			s.engine.Logger.Warn("temporary tables are not emptied", "error", err)
+			s.engine.Logger.Warn("failed to empty temporary tables after a commit", "error", err)
 		}
 	}
 	return nil
@@ -245,7 +245,7 @@ func (s *Session) abandon() {
 	s.tx.readOnly = s.tx.points[n-1].readOnly
 	s.closePortalsSince(s.tx.points[n-1].statement)
 	if err := s.tx.txn.RollbackTo(s.tx.points[n-1].mark); err != nil {
-		s.engine.Logger.Warn("rollback to a savepoint failed", "error", err)
+		s.engine.Logger.Warn("failed to roll back to a savepoint", "error", err)
 	}
 }
 
@@ -277,7 +277,7 @@ func (s *Session) release() {
 		ctx, cancel := s.aside(10 * time.Second)
 		defer cancel()
 		if err := t.Rollback(ctx); err != nil {
-			s.engine.Logger.Warn("rollback failed", "error", err)
+			s.engine.Logger.Warn("failed to roll back a transaction", "error", err)
 		}
 	}
 	s.giveUp(c)
