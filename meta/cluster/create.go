@@ -39,6 +39,11 @@ func (c *Cluster) CreateShards(ctx context.Context, t *schema.Table, want []sche
 	for first := true; first || len(want) > 0; first = false {
 		var rest []schema.ShardID
 		rev, err = c.update(ctx, func(ctx context.Context, v *View) (_ []etcd.Txn, err error) {
+			if unpartitioned(t) && v.home(t.Storage()) == 0 && v.Spread() {
+				if beside, err = c.relativesHome(ctx, v, t); err != nil {
+					return nil, err
+				}
+			}
 			var txn etcd.Txn
 			if txn, rest, err = planShards(v, t, want, beside); err != nil || len(txn.Then) == 0 {
 				return nil, err
@@ -140,11 +145,12 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 	if count == 0 {
 		return txn, nil, nil
 	}
+	spread := newSpreader(v, t)
 	limit := sharedKeyLimit(ts.live + count + len(rest))
 	for _, owner := range owners {
 		for _, k := range assignKeys(t, ts.get(owner), missing[owner], limit) {
 			for _, id := range k.created {
-				if err := k.edit.create(v, t, id, beside); err != nil {
+				if err := k.edit.create(v, t, id, beside, spread); err != nil {
 					return txn, nil, err
 				}
 			}
@@ -163,8 +169,8 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 const creationKey = "/shards-created"
 
 // create adds a shard to the run and chooses its group.
-func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID) error {
-	group, err := e.choose(v, t, id, beside)
+func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader) error {
+	group, err := e.choose(v, t, id, beside, spread)
 	if err != nil {
 		return err
 	}
@@ -187,8 +193,8 @@ func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside sch
 	return nil
 }
 
-// choose returns the group of a new shard.
-func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID) (schema.GroupID, error) {
+// choose returns the group of a new shard. spread is nil if one node leads all groups.
+func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader) (schema.GroupID, error) {
 	p := placement{table: id.Table, run: e.id, partition: id.Partition, sequence: id.Sequence}
 	if id.Sequence > 0 {
 		before := id
@@ -200,34 +206,38 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 		if !ok {
 			return 0, fmt.Errorf("shard %+v: %w: the sequence before it does not exist", id, ErrInvalidShard)
 		}
+		if spread != nil {
+			return spread.overflow(e, p, prev.Group)
+		}
 		return place(v.groups, p, prev.Group, nil)
 	}
-	// Stay where the partition's other slices are, even if the hash has come
-	// to prefer a group that is new. Partitions spread evenly over the groups.
 	home, partition := e.homes(), id.Partition
-	together := !t.Sliced() && len(t.PartitionBy) == 0
-	if together {
-		// Transactions over any such tables are of one group, and commit in one phase.
-		p, partition = placement{}, 0
+	if unpartitioned(t) && len(home) > 0 {
+		return e.chunks[0].shards[0].Group, nil // the table's home, even if it is sealed
 	}
+	// Stay where the partition's other slices are, even if another group would be preferred now.
 	if group, ok := home[partition]; ok {
 		beside = group
 	}
-	if g := v.Group(beside); beside != 0 && g != nil && g.State == GroupOpen {
-		home[partition] = beside
-		return beside, nil
-	}
-	load := make(map[schema.GroupID]int)
-	if !together {
+	var err error
+	switch g := v.Group(beside); {
+	case beside != 0 && g != nil && g.State == GroupOpen:
+	case spread != nil:
+		beside, err = spread.choose(e, p, nil)
+	case unpartitioned(t):
+		// All such tables of a single node share a group, so that transactions commit in one phase.
+		beside, err = place(v.groups, placement{}, noGroup, nil)
+	default:
+		load := make(map[schema.GroupID]int)
 		for _, g := range home {
 			load[g]++
 		}
+		beside, err = place(v.groups, p, noGroup, load)
 	}
-	group, err := place(v.groups, p, noGroup, load)
 	if err == nil {
-		home[partition] = group
+		home[partition] = beside
 	}
-	return group, err
+	return beside, err
 }
 
 // homes returns the group of each partition's first sequence in the run.

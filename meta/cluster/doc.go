@@ -40,15 +40,20 @@
 //
 // # Placement
 //
-// Weighted rendezvous hashing of (table, run, partition, overflow number) proposes a group, so all
-// slices of one run and partition share a group. The choice is stored and does not change when
-// groups are added or removed. The partitions of a run are spread evenly over the groups, and an
-// overflow shard avoids the group of the full shard before it. Sparse runs that share a key are
-// placed as one run, so that a scan reads them as one range of the store.
+// All slices of one run and partition share a group. The choice is stored and does not change when
+// groups are added or removed. Sparse runs that share a key are placed as one run, so that a scan
+// reads them as one range of the store.
 //
-// Two exceptions let small transactions commit in one phase. All tables that have neither a time
-// column nor partition columns share one group. And when a table with one partition starts a new
-// run, the run is placed in a group that the writing transaction has already written to.
+// While one node leads all groups, rendezvous hashing of (table, run, partition, overflow number)
+// picks the group. The partitions of a run are spread evenly over the groups, and an overflow shard
+// avoids the group of the full shard before it. In a larger cluster a new run goes to the node that
+// leads the fewest runs of its table, and an overflow shard to a group with another leader
+// (spread.go).
+//
+// Two exceptions let small transactions commit in one phase. A table with neither a time column nor
+// partition columns stays in one group, its home. On a single node all such tables have the same
+// home, and in a cluster those do that are tied by foreign keys. And when a table with one partition
+// starts a new run, the run is placed in a group that the writing transaction has already written to.
 //
 // # Invariants
 //

@@ -128,7 +128,7 @@ type Table struct {
 	// MaxRows is the row cap of a shard; 0 means none.
 	MaxRows int64
 	// Partitions ≥ 1; PartitionBy lists the ordinals that are hashed. Without any, a keyed
-	// table hashes its key, and lies in one group with all other such tables.
+	// table hashes its key, and all its partitions lie in one group.
 	Partitions  int
 	PartitionBy []int
 	// OrderBy lists the ordinals by which the rows of a table without a primary key are sorted
