@@ -35,7 +35,7 @@ var order = []string{
 	"executor/exchange", "executor",
 
 	"server/config", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/syscat",
-	"server/settings", "server/foreignkey", "server/session", "server/admin", "server/disk", "server/node",
+	"server/settings", "server/foreignkey", "server/session", "server/admin", "server/disk", "server/balancer", "server/node",
 
 	"cmd/fasti",
 

@@ -24,11 +24,18 @@ var errChanging = errors.New("replica: another change of members")
 // (joint consensus), and returns when they are in charge. A new replica should be a learner
 // until Info shows that its log has caught up. It returns ErrNoQuorum if too few of the
 // voters to be are alive for the group to go on.
-func (g *Group) Change(ctx context.Context, want Members) error {
-	for {
+func (g *Group) Change(ctx context.Context, want Members) error { return g.ChangeInTerm(ctx, 0, want) }
+
+// ChangeInTerm is Change on behalf of the leader of one term, or of any for 0. It returns
+// ErrNotLeader once that term is over, because another leader may have made a newer change.
+func (g *Group) ChangeInTerm(ctx context.Context, term uint64, want Members) error {
+	for pause := g.h.opts.Tick / 16; ; pause = min(2*pause, g.h.opts.Tick) {
 		l, err := g.current(ctx)
 		if err != nil {
 			return err
+		}
+		if term != 0 && l.term != term {
+			return ErrNotLeader
 		}
 		done, err := l.change(ctx, want)
 		if done || err != nil && !errors.Is(err, errChanging) {
@@ -36,7 +43,7 @@ func (g *Group) Change(ctx context.Context, want Members) error {
 		}
 		// A change has begun: it ends by itself.
 		select {
-		case <-time.After(g.h.opts.Tick):
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -125,6 +132,31 @@ func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) 
 		return false, errChanging // raft puts an empty entry in the place of a change that it refuses
 	}
 	return false, nil
+}
+
+// Changing reports whether the group is in the middle of a change of its members.
+func (g *Group) Changing() bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return len(g.m.members.GetVotersOutgoing()) > 0
+}
+
+// HasLocks reports whether transactions hold locks that a change of leader would take from them.
+func (g *Group) HasLocks() bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return g.leader != nil && len(g.leader.locks.lasting) > 0
+}
+
+// Bytes returns the size of the group's live rows and index entries before compression. Unlike
+// the size on disk it is the same on all replicas, and does not change with compactions.
+func (g *Group) Bytes() (total int64) {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	for _, s := range g.m.shards {
+		total += s.stat().Bytes
+	}
+	return total
 }
 
 // Transfer hands the leadership over to another replica, and returns when this one has
