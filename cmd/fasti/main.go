@@ -21,7 +21,8 @@ import (
 const usage = `fasti is a distributed SQL time-series store that speaks the Postgres protocol.
 
   fasti start [flags]   run a node; fasti start --help lists the flags
-  fasti token [flags]   print what other nodes need to join the cluster of --data
+  fasti init [flags]    found a cluster from nodes that were started with --join
+  fasti token [flags]   print the token of the cluster of --data, or a new one with --new
   fasti check [flags]   verify the data directory of a node that does not run
   fasti version         print the version
 
@@ -42,6 +43,8 @@ func run(args []string) int {
 	switch command {
 	case "start":
 		return start(args[1:])
+	case "init":
+		return initCluster(args[1:])
 	case "token":
 		return token(args[1:])
 	case "check":
@@ -60,7 +63,12 @@ func run(args []string) int {
 func token(args []string) int {
 	set := flag.NewFlagSet("fasti token", flag.ExitOnError)
 	data := set.String("data", config.Default().Data, "data `directory` of a node")
+	fresh := set.Bool("new", false, "print a new token, for a cluster that does not exist yet")
 	_ = set.Parse(args)
+	if *fresh {
+		fmt.Println(node.NewToken())
+		return 0
+	}
 	t, err := node.Token(*data)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "fasti:", err)
@@ -68,6 +76,39 @@ func token(args []string) int {
 	}
 	fmt.Println(t)
 	return 0
+}
+
+// initCluster founds a cluster. Repeating it is harmless, so that a deployment script may.
+func initCluster(args []string) int {
+	c, timeout, err := config.ParseInit(args, os.LookupEnv, os.Stderr)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		return 0
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "fasti:", err)
+		return 2
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	founded, err := node.Init(ctx, c.Join, c.Token)
+	switch {
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "fasti:", err)
+		return 1
+	case founded:
+		fmt.Println("founded the cluster")
+	default:
+		fmt.Println("the cluster exists already")
+	}
+	return 0
+}
+
+// ignoreProxy keeps the traffic between nodes away from the HTTP proxy that the environment may
+// name. The embedded etcd would use it, and has no option against that.
+func ignoreProxy() {
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
+		_ = os.Unsetenv(name)
+	}
 }
 
 func start(args []string) int {
@@ -83,6 +124,7 @@ func start(args []string) int {
 		fmt.Fprintln(os.Stderr, "fasti:", err)
 		return 2
 	}
+	ignoreProxy()
 	limitHeap()
 	// The garbage collector runs whenever the heap has doubled. A small heap would double many
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
@@ -107,6 +149,10 @@ func start(args []string) int {
 		case s := <-signals:
 			logger.Info("stopping", slog.String("signal", s.String()))
 		case err := <-full:
+			if errors.Is(err, node.ErrLeftCluster) { // the operator asked for it
+				logger.Info("stopping", slog.Any("reason", err))
+				break
+			}
 			logger.Error("stopping", slog.Any("error", err))
 			code = 1
 		}

@@ -2,11 +2,14 @@ package fastitest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
+	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,9 +19,24 @@ import (
 	"github.com/dejaq/fasti/kv/rpc/rpctest"
 )
 
-// Cluster is three processes that share their data. Other nodes reach each of them through
-// a proxy that a test can break.
-type Cluster struct{ Nodes []*ClusterNode }
+// Cluster is several processes that form one cluster. Other nodes reach each of them through a
+// proxy that a test can break.
+type Cluster struct {
+	// Nodes are in the order in which they joined, so Nodes[i] has the ID i+1. Nodes that have left
+	// the cluster stay in the list.
+	Nodes []*ClusterNode
+	// Token is the cluster's token.
+	Token string
+}
+
+// NodeSpec says how a node of a Cluster is started. The zero value is a node with the roles data
+// and meta.
+type NodeSpec struct {
+	// Roles and Zone are the values of --roles and --zone.
+	Roles, Zone string
+	// Args are further flags.
+	Args []string
+}
 
 // ClusterNode is one process of a Cluster, and after Restart the next one with its data.
 type ClusterNode struct {
@@ -34,53 +52,91 @@ type ClusterNode struct {
 // StartCluster starts three nodes, and returns when any of them may be lost.
 func StartCluster(t testing.TB) *Cluster {
 	t.Helper()
+	return StartNodes(t, make([]NodeSpec, 3)...)
+}
+
+// StartNodes starts a cluster with one node for each spec, and calls Await. The first node must
+// have the roles data and meta. For five such nodes and a gateway:
+//
+//	StartNodes(t, append(make([]NodeSpec, 5), NodeSpec{Roles: "gateway"})...)
+func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
+	t.Helper()
 	c := &Cluster{}
-	var join []string
-	for range 3 {
-		n := &ClusterNode{}
-		n.Link = rpctest.NewProxy(t, func() string {
-			if a := n.rpc.Load(); a != nil {
-				return *a
-			}
-			return ""
-		})
-		n.Dir = t.TempDir()
-		n.args = append([]string{"--data", n.Dir, "--advertise", n.Link.Addr(), "--cache", "64MiB"}, join...)
-		n.start(t)
-		c.Nodes = append(c.Nodes, n)
-		if join == nil {
-			bin, err := Binary()
-			require.NoError(t, err)
-			token, err := exec.Command(bin, "token", "--data", n.Dir).Output()
-			require.NoError(t, err)
-			join = []string{"--join", n.Link.Addr(), "--token", strings.TrimSpace(string(token))}
-		}
+	for _, spec := range specs {
+		c.Add(t, spec)
 	}
 	c.Await(t)
-	c.eventually(t, "three votes in the metadata store", func(context.Context) error {
-		if n := strings.Count(c.Nodes[0].Log(), "a node votes from now on"); n < 2 {
-			return fmt.Errorf("%d nodes got one", n)
-		}
-		return nil
-	})
 	return c
 }
 
-func (n *ClusterNode) start(t testing.TB) {
+// Add starts a further node and returns when it has joined. It may have no replicas yet.
+func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
-	n.Server = Start(t, n.args...)
-	n.rpc.Store(&n.RPC)
+	n := &ClusterNode{Dir: t.TempDir()}
+	n.Link = rpctest.NewProxy(t, func() string {
+		if a := n.rpc.Load(); a != nil {
+			return *a
+		}
+		return ""
+	})
+	n.args = []string{"--data", n.Dir, "--advertise", n.Link.Addr(), "--cache", "64MiB", "--zone", spec.Zone}
+	if spec.Roles != "" {
+		n.args = append(n.args, "--roles", spec.Roles)
+	}
+	if len(c.Nodes) > 0 {
+		var join []string
+		for _, other := range c.Nodes {
+			join = append(join, other.Link.Addr())
+		}
+		n.args = append(n.args, "--join", strings.Join(join, ","), "--token", c.Token)
+	}
+	n.args = append(n.args, spec.Args...)
+	n.Restart(t)
+	if c.Nodes = append(c.Nodes, n); c.Token == "" {
+		var err error
+		c.Token, err = Run(t, "token", "--data", n.Dir)
+		require.NoError(t, err, c.Token)
+	}
+	return n
 }
 
-// Restart starts the node anew, under the same addresses, after Kill or Stop.
-func (n *ClusterNode) Restart(t testing.TB) {
+// Launch starts the node's process anew, under the same addresses, after Kill or Stop. The caller
+// then calls AwaitReady. Nodes that wait for each other are restarted this way. args are added to
+// the node's flags.
+func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 	t.Helper()
-	n.args = append(n.args, "--sql", n.SQL, "--http", n.HTTP)
-	n.start(t)
+	// The RPC port is chosen here, because the proxy must find it before the node is ready.
+	rpc := FreeAddress(t)
+	n.args = append(n.args, args...)
+	if n.Server != nil && n.SQL != "" {
+		n.args = append(n.args, "--sql", n.SQL, "--http", n.HTTP)
+	}
+	n.rpc.Store(&rpc)
+	n.Server = Launch(t, append(slices.Clip(n.args), "--rpc", rpc)...)
 }
 
-// DSN returns a connection string with all nodes, in any order: each passes clients on to
-// the one that serves.
+// Restart is Launch and AwaitReady.
+func (n *ClusterNode) Restart(t testing.TB, args ...string) {
+	t.Helper()
+	n.Launch(t, args...)
+	require.NoError(t, n.AwaitReady())
+}
+
+// FreeAddress returns a loopback address that nobody listens on. Its port is below the range from
+// which the kernel assigns ports, so that no other socket of the tests takes it by chance.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	for {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10000+rand.IntN(22000)))
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			require.NoError(t, err)
+			require.NoError(t, l.Close())
+			return l.Addr().String()
+		}
+	}
+}
+
+// DSN returns a connection string with all nodes, in random order.
 func (c *Cluster) DSN() string {
 	hosts := make([]string, len(c.Nodes))
 	for to, from := range rand.Perm(len(hosts)) {
@@ -93,7 +149,7 @@ func (c *Cluster) DSN() string {
 func (c *Cluster) Connect(t testing.TB) *pgx.Conn {
 	t.Helper()
 	var conn *pgx.Conn
-	c.eventually(t, "a connection", func(ctx context.Context) (err error) {
+	eventually(t, "a connection", func(ctx context.Context) (err error) {
 		conn, err = pgx.Connect(ctx, c.DSN())
 		return err
 	})
@@ -105,20 +161,54 @@ func (c *Cluster) Connect(t testing.TB) *pgx.Conn {
 	return conn
 }
 
-// Await waits until all three nodes have all data and a vote.
+// Await waits until the cluster can lose any one node; see AwaitReplicas.
 func (c *Cluster) Await(t testing.TB) {
 	t.Helper()
-	c.eventually(t, "three replicas of all groups", func(ctx context.Context) error {
-		conn, err := pgx.Connect(ctx, c.DSN())
+	AwaitReplicas(t, c.DSN())
+}
+
+// AwaitReplicas waits until the metadata store has three voters, and each group has three voting
+// replicas on nodes that are up. It asks less of a cluster that has too few nodes for that.
+func AwaitReplicas(t testing.TB, dsn string) {
+	t.Helper()
+	eventually(t, "three replicas of everything", func(ctx context.Context) error {
+		conn, err := pgx.Connect(ctx, dsn)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = conn.Close(ctx) }()
+		var data, meta, voters int
+		err = conn.QueryRow(ctx, `SELECT count(*) FILTER (WHERE roles LIKE '%data%'), count(*) FILTER (WHERE roles LIKE '%meta%'),
+			count(*) FILTER (WHERE metadata = 'voter') FROM fasti.nodes WHERE state <> 'dead'`).Scan(&data, &meta, &voters)
+		if err != nil {
+			return err
+		}
+		if meta >= 3 && voters != 3 {
+			return fmt.Errorf("the metadata store has %d voters", voters)
+		}
 		var bad string
-		err = conn.QueryRow(ctx, `SELECT coalesce(min(replicas), '') FROM fasti.groups
-			WHERE replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%'`).Scan(&bad)
+		err = conn.QueryRow(ctx, `SELECT coalesce(min(group_id || ': ' || replicas), '') FROM fasti.groups
+			WHERE CASE WHEN group_id = 0 THEN $1::bool ELSE $2::bool END
+			AND (replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%')`, meta >= 3, data >= 3).Scan(&bad)
 		if err == nil && bad != "" {
-			err = fmt.Errorf("a group has %s", bad)
+			err = fmt.Errorf("group %s", bad)
+		}
+		return err
+	})
+}
+
+// AwaitValue waits until a query, on a new connection to dsn, returns want as text.
+func AwaitValue(t testing.TB, dsn, sql, want string) {
+	t.Helper()
+	eventually(t, sql, func(ctx context.Context) error {
+		conn, err := pgx.Connect(ctx, dsn)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close(ctx) }()
+		var got string
+		if err = conn.QueryRow(ctx, sql, pgx.QueryExecModeSimpleProtocol).Scan(&got); err == nil && got != want {
+			err = fmt.Errorf("got %q, want %q", got, want)
 		}
 		return err
 	})
@@ -127,7 +217,7 @@ func (c *Cluster) Await(t testing.TB) {
 // Serving returns the index of the node that serves.
 func (c *Cluster) Serving(t testing.TB) (i int) {
 	t.Helper()
-	c.eventually(t, "a node serves", func(ctx context.Context) error {
+	eventually(t, "a node serves", func(ctx context.Context) error {
 		conn, err := pgx.Connect(ctx, c.DSN())
 		if err != nil {
 			return err
@@ -138,19 +228,22 @@ func (c *Cluster) Serving(t testing.TB) (i int) {
 	return i
 }
 
-func (c *Cluster) eventually(t testing.TB, what string, f func(context.Context) error) {
+func eventually(t testing.TB, what string, f func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
-	for {
+	for last := error(nil); ; {
 		err := f(ctx)
 		if err == nil {
 			return
 		}
+		if ctx.Err() == nil || last == nil { // an attempt that the deadline cut short says nothing
+			last = err
+		}
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			require.NoError(t, err, "never: %s", what)
+			require.NoError(t, last, "never: %s", what)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -86,9 +87,14 @@ type Server struct {
 	SQL, HTTP, RPC string
 	// Ready is the line the process printed when it could serve.
 	Ready string
-	cmd   *exec.Cmd
-	log   *lockedBuffer
-	exit  chan error
+	// ID is the node's ID and ClusterID its cluster's, as that line says.
+	ID        int
+	ClusterID string
+
+	firstLine chan string
+	cmd       *exec.Cmd
+	log       *lockedBuffer
+	exit      chan error
 }
 
 var ready = regexp.MustCompile(`^fasti ready sql=(\S+) http=(\S+) rpc=(\S+) node=(\d+) cluster=(\S+)$`)
@@ -105,6 +111,16 @@ func Start(t testing.TB, args ...string) *Server {
 // TryStart is Start for a process that may refuse: the error then holds what it
 // wrote to stderr.
 func TryStart(t testing.TB, args ...string) (*Server, error) {
+	t.Helper()
+	s := Launch(t, args...)
+	if err := s.AwaitReady(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Launch is Start without the wait. The addresses are set by AwaitReady.
+func Launch(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, err := Binary()
 	require.NoError(t, err)
@@ -123,27 +139,46 @@ func TryStart(t testing.TB, args ...string) (*Server, error) {
 			t.Logf("server log:\n%s", s.log)
 		}
 	})
-	lines := make(chan string, 1)
+	s.firstLine = make(chan string, 1)
 	go func() {
 		r := bufio.NewReader(stdout)
 		line, _ := r.ReadString('\n')
-		lines <- strings.TrimSpace(line)
+		s.firstLine <- strings.TrimSpace(line)
 		_, _ = io.Copy(io.Discard, r)
 		s.exit <- s.cmd.Wait()
 	}()
+	return s
+}
+
+// AwaitReady waits until a launched process serves. If it does not, the error holds its log.
+func (s *Server) AwaitReady() error {
 	select {
-	case s.Ready = <-lines:
+	case s.Ready = <-s.firstLine:
 	case <-time.After(60 * time.Second):
 		s.Kill()
-		return nil, fmt.Errorf("not ready after 60 s; log:\n%s", s.log)
+		return fmt.Errorf("not ready after 60 s; log:\n%s", s.log)
 	}
 	m := ready.FindStringSubmatch(s.Ready)
 	if m == nil {
 		err := s.Wait(10 * time.Second)
-		return nil, fmt.Errorf("not ready: %q, exit %w; log:\n%s", s.Ready, err, s.log)
+		return fmt.Errorf("not ready: %q, exit %w; log:\n%s", s.Ready, err, s.log)
 	}
 	s.SQL, s.HTTP, s.RPC = m[1], m[2], m[3]
-	return s, nil
+	var err error
+	s.ID, err = strconv.Atoi(m[4])
+	s.ClusterID = m[5]
+	return err
+}
+
+// Run runs a fasti command to its end, and returns what it wrote to stdout and stderr.
+func Run(t testing.TB, args ...string) (string, error) {
+	t.Helper()
+	bin, err := Binary()
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, bin, args...).CombinedOutput()
+	return strings.TrimSpace(string(out)), err
 }
 
 // DSN returns a connection string for pgx and psql.

@@ -19,8 +19,6 @@ const (
 	statusPrefix = "/gs/"
 	shardPrefix  = "/s/"
 
-	clusterVersion = 1
-
 	// maxEpoch keeps a boot epoch in the 48 bits that a transaction id has.
 	maxEpoch = 1<<48 - 1
 )
@@ -40,6 +38,8 @@ type Options struct {
 	Now func() time.Time
 	// NewID makes the cluster's id at the first boot. Default: a random uuid.
 	NewID func() string
+	// Levels are those that this node's program supports. Default: MinLevel to MaxLevel.
+	Levels Levels
 }
 
 // maxGroups bounds Options.Groups: the first boot writes all in one transaction.
@@ -54,6 +54,9 @@ func (o *Options) ensureDefaults() error {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Levels == (Levels{}) {
+		o.Levels = Levels{MinLevel, MaxLevel}
 	}
 	if o.NewID == nil {
 		o.NewID = uuid.NewString
@@ -101,11 +104,7 @@ func Open(ctx context.Context, store *etcd.Store, o Options) (*Cluster, error) {
 // boot writes what has to be there before this node does anything.
 func (c *Cluster) boot(ctx context.Context) error {
 	return c.store.Retry(ctx, func(ctx context.Context) error {
-		v, err := c.mirror.WaitNewest(ctx)
-		if err != nil {
-			return err
-		}
-		txn, err := c.bootTxn(ctx, v)
+		txn, err := c.bootTxn(ctx)
 		if err != nil {
 			return err
 		}
@@ -123,35 +122,51 @@ func (c *Cluster) boot(ctx context.Context) error {
 	})
 }
 
-func (c *Cluster) bootTxn(ctx context.Context, v *View) (etcd.Txn, error) {
+// bootTxn returns the transaction that records this boot. It also creates the cluster at its very
+// first boot, and upgrades a cluster of level 1.
+func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
+	record, founded, _, err := c.store.Get(ctx, clusterKey)
+	if err != nil {
+		return etcd.Txn{}, err
+	}
 	key := nodeKey(c.opts.Node)
 	kv, exists, _, err := c.store.Get(ctx, key)
 	if err != nil {
 		return etcd.Txn{}, err
 	}
 	n := c.opts.Info
-	n.ID, n.State, n.Epoch = c.opts.Node, NodeActive, 1
+	n.ID, n.State, n.Epoch, n.Level = c.opts.Node, NodeActive, 1, c.opts.Levels.Max
 	n.StartedUs = c.opts.Now().UnixMicro() - postgresEpochUs
-	n.MetaMember = v.id == "" // the founder
+	n.MetaMember, n.MetaVoter = !founded, !founded
 	if exists {
 		old, err := decodeNode(n.ID, kv.Value)
 		if err != nil {
 			return etcd.Txn{}, err
 		}
+		if old.State == NodeDead {
+			return etcd.Txn{}, ErrNodeDead
+		}
 		n.Epoch = old.Epoch + 1
 		n.State, n.StateSinceUs, n.StateWork = old.State, old.StateSinceUs, old.StateWork
-		n.Down, n.Full, n.MetaMember = old.Down, old.Full, old.MetaMember
+		n.Down, n.Full, n.MetaMember, n.MetaVoter = old.Down, old.Full, old.MetaMember, old.MetaVoter
 	}
 	c.self = n
 	txn := etcd.Txn{
-		If:   []etcd.Cond{{Key: key, ModRev: kv.ModRev}},
+		If:   []etcd.Cond{{Key: key, ModRev: kv.ModRev}, {Key: clusterKey, ModRev: record.ModRev}},
 		Then: []etcd.Op{etcd.Put(key, appendNode(nil, &n))},
 	}
-	if v.id != "" {
-		return txn, nil
+	if founded {
+		id, level, err := decodeCluster(record.Value)
+		if err != nil {
+			return etcd.Txn{}, err
+		}
+		if level < firstRollingLevel {
+			level = firstRollingLevel
+			txn.Then = append(txn.Then, etcd.Put(clusterKey, appendCluster(nil, id, level)))
+		}
+		return txn, c.opts.Levels.check(level)
 	}
-	txn.If = append(txn.If, etcd.Cond{Key: clusterKey})
-	txn.Then = append(txn.Then, etcd.Put(clusterKey, appendClusterID(nil, c.opts.NewID())))
+	txn.Then = append(txn.Then, etcd.Put(clusterKey, appendCluster(nil, c.opts.NewID(), c.opts.Levels.Max)))
 	for id := range schema.GroupID(c.opts.Groups + 1) {
 		g := Group{ID: id, Generation: 1, Replicas: []Replica{{ID: 1, Node: n.ID}}}
 		if id == schema.SystemGroup {
@@ -197,6 +212,9 @@ func (c *Cluster) Epoch() uint64 { return c.self.Epoch }
 // View returns the current view.
 func (c *Cluster) View() *View { return c.mirror.View() }
 
+// Newest returns a view that shows every write that was acknowledged before the call.
+func (c *Cluster) Newest(ctx context.Context) (*View, error) { return c.mirror.WaitNewest(ctx) }
+
 // WaitRev returns a view of the revision rev or a later one.
 func (c *Cluster) WaitRev(ctx context.Context, rev int64) (*View, error) {
 	return c.mirror.Wait(ctx, rev)
@@ -207,13 +225,3 @@ func nodeKey(id schema.NodeID) string { return nodePrefix + strconv.FormatUint(u
 func groupKey(id schema.GroupID) string { return groupPrefix + strconv.FormatUint(uint64(id), 10) }
 
 func statusKey(id schema.GroupID) string { return statusPrefix + strconv.FormatUint(uint64(id), 10) }
-
-// appendClusterID appends the record of the cluster's id: its text.
-func appendClusterID(dst []byte, id string) []byte {
-	return schema.AppendRecord(dst, clusterVersion, func(b []byte) []byte { return append(b, id...) })
-}
-
-func decodeClusterID(src []byte) (string, error) {
-	_, b, err := schema.OpenRecord(src, clusterVersion)
-	return string(b), err
-}

@@ -20,6 +20,7 @@ func TestRoundTrip(t *testing.T) {
 			Data: rapid.Bool().Draw(t, "data"), Meta: rapid.Bool().Draw(t, "meta"),
 			Level: rapid.Uint32().Draw(t, "level"), StateSinceUs: rapid.Int64().Draw(t, "since"), StateWork: rapid.Uint32().Draw(t, "work"),
 			Down: rapid.Bool().Draw(t, "down"), Full: rapid.Bool().Draw(t, "full"), MetaMember: rapid.Bool().Draw(t, "member"),
+			MetaVoter: rapid.Bool().Draw(t, "voter"),
 		}
 		gotNode, err := decodeNode(3, appendNode(nil, n))
 		require.NoError(t, err)

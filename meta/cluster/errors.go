@@ -14,10 +14,10 @@ var (
 	// ErrNoGroup is returned when no group may take new shards, or by
 	// ReportGroup for a group that does not exist.
 	ErrNoGroup = errors.New("cluster: no such group")
-	// ErrNoNode is returned by SetNodeState for a node that does not exist.
+	// ErrNoNode is returned for a node that does not exist.
 	ErrNoNode = errors.New("cluster: no such node")
-	// ErrNodeExists is returned by AddNode for the address of a node that has booted.
-	ErrNodeExists = errors.New("cluster: node exists")
+	// ErrNodeDead is returned by Open on a node that was decommissioned or replaced.
+	ErrNodeDead = errors.New("cluster: this node has left the cluster")
 	// ErrInvalidShard is returned by CreateShards for an id that its table
 	// cannot have, or a sequence whose predecessor does not exist.
 	ErrInvalidShard = errors.New("cluster: invalid shard")

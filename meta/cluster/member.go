@@ -9,32 +9,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// AddNode makes room for a node that is to join, and returns its id: one that no node has ever
-// had, unless a node with this rpc address has got one and has not booted yet. ErrNodeExists when
-// it has.
-func (c *Cluster) AddNode(ctx context.Context, rpc string) (id schema.NodeID, err error) {
-	_, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		for _, n := range v.nodes {
-			id = max(id, n.ID)
-			switch {
-			case n.RPC != rpc || n.State == NodeDead:
-			case n.Epoch > 0:
-				return nil, fmt.Errorf("node %d has the address %s: %w", n.ID, rpc, ErrNodeExists)
-			default:
-				id = n.ID
-				return nil, nil
-			}
-		}
-		id++
-		n := Node{ID: id, RPC: rpc, MetaMember: true}
-		return []etcd.Txn{{If: []etcd.Cond{{Key: nodeKey(id)}}, Then: []etcd.Op{etcd.Put(nodeKey(id), appendNode(nil, &n))}}}, nil
-	})
-	if err != nil {
-		return 0, fmt.Errorf("cluster: add node: %w", err)
-	}
-	return id, nil
-}
-
 // SetNodeState sets the state of a node unconditionally, as the manager.
 func (c *Cluster) SetNodeState(ctx context.Context, id schema.NodeID, state NodeState) error {
 	return c.UpdateNode(ctx, id, func(n *Node) { n.State = state })

@@ -76,6 +76,8 @@ type Node struct {
 	// MetaMember is set while the node runs, or is about to run, a member of the metadata store.
 	// The system group belongs on the same nodes: see View.MetaMembers.
 	MetaMember bool
+	// MetaVoter is set while that member votes. It only reports what the metadata store says.
+	MetaVoter bool
 }
 
 // Leaving reports whether the node is being decommissioned or is dead already.
@@ -94,7 +96,8 @@ func (v *View) MetaMembers() []*Node {
 	return members
 }
 
-// nodeVersion 2 appends Level, StateSinceUs, StateWork, Down, Full and MetaMember to version 1.
+// nodeVersion 2 appends Level, StateSinceUs, StateWork, Down, Full, MetaMember and MetaVoter to
+// version 1.
 const nodeVersion = 2
 
 // appendNode appends the record of n. Numbers are uvarints; a string is its length and its bytes.
@@ -104,7 +107,8 @@ func appendNode(dst []byte, n *Node) []byte {
 		for _, s := range []string{n.Name, n.Zone, n.Version, n.SQL, n.RPC} {
 			b = append(appendUvarints(b, uint64(len(s))), s...)
 		}
-		return appendUvarints(b, uint64(n.Level), uint64(n.StateSinceUs), uint64(n.StateWork), bit(n.Down), bit(n.Full), bit(n.MetaMember))
+		b = appendUvarints(b, uint64(n.Level), uint64(n.StateSinceUs), uint64(n.StateWork))
+		return appendUvarints(b, bit(n.Down), bit(n.Full), bit(n.MetaMember), bit(n.MetaVoter))
 	})
 }
 
@@ -127,6 +131,8 @@ func decodeNode(id schema.NodeID, src []byte) (*Node, error) {
 	}
 	n.Level = uint32(r.uvarint(math.MaxUint32))
 	n.StateSinceUs, n.StateWork = int64(r.uvarint(maxUint)), uint32(r.uvarint(math.MaxUint32))
-	n.Down, n.Full, n.MetaMember = r.uvarint(1) == 1, r.uvarint(1) == 1, r.uvarint(1) == 1
+	for _, flag := range []*bool{&n.Down, &n.Full, &n.MetaMember, &n.MetaVoter} {
+		*flag = r.uvarint(1) == 1
+	}
 	return n, r.close()
 }

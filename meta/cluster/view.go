@@ -18,6 +18,7 @@ import (
 type View struct {
 	rev    int64
 	id     string
+	level  uint32
 	groups []*Group // by id
 	nodes  []*Node  // by id
 	status map[schema.GroupID]*status
@@ -278,7 +279,7 @@ func (e *edit) event(ev *etcd.Event) error {
 		e.nodes = replace(e.nodes, schema.NodeID(id), n, func(n *Node) schema.NodeID { return n.ID })
 	case ev.Key == clusterKey && !ev.Deleted:
 		var err error
-		e.id, err = decodeClusterID(ev.Value)
+		e.id, e.level, err = decodeCluster(ev.Value)
 		return err
 	}
 	return nil

@@ -25,9 +25,9 @@ const (
 	quotaBytes = 2 << 30
 )
 
-// config returns the configuration of a store without listeners: those who share it
-// come through Options.Peer.
-func config(o *Options) *embed.Config {
+// config returns the configuration of a member without listeners: other nodes reach it through
+// p.Handler. p is nil for a store that is alone. members is only given to a member that joins.
+func config(o *Options, p *Peer, members []Member) *embed.Config {
 	// The address of a store that is alone is a placeholder: nobody dials it.
 	self := Member{Name: o.NodeName, Address: "127.0.0.1:1"}
 	cfg := embed.NewConfig()
@@ -35,13 +35,13 @@ func config(o *Options) *embed.Config {
 	cfg.ClusterState = embed.ClusterStateFlagNew
 	cfg.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: self.Address}}
 	cfg.InitialCluster = self.Name + "=http://" + self.Address
-	if p := o.Peer; p != nil {
+	if p != nil {
 		cfg.TickMs, cfg.ElectionMs = tickMs, electionMs
 		cfg.AdvertisePeerUrls = []url.URL{{Scheme: "https", Host: p.Address}}
 		cfg.InitialCluster = self.Name + "=" + peerURL(p.Address)
-		if len(p.Members) > 0 {
+		if len(members) > 0 {
 			cfg.ClusterState = embed.ClusterStateFlagExisting
-			cfg.InitialCluster = initialCluster(p.Members)
+			cfg.InitialCluster = initialCluster(members)
 		}
 		cfg.PeerTLSInfo = transport.TLSInfo{
 			CertFile: p.Cert, KeyFile: p.Key, TrustedCAFile: p.CA, ClientCertAuth: true, ServerName: p.ServerName,

@@ -7,10 +7,20 @@
 //   - a fence, which rejects the writes of a former cluster manager;
 //   - mirrors, which watch a key range and keep an immutable copy of it in memory.
 //
-// On a single node, etcd has one voter and no listener, and is reached by function calls. Share
-// turns the store into a member of a cluster. Members reach each other through a Handler that the
-// node serves on its RPC port, and each node reads, writes and watches through its own member.
 // Ordinary reads, commits and the elections of data groups never wait for etcd.
+//
+// # Members and clients
+//
+// On a single node, etcd has one voter and no listener, and is reached by function calls. Share
+// makes that member reachable through a Handler, which the node serves on its RPC port. Every other
+// node opens its Store as a client of the members. A client becomes a member with Join, and a
+// member that is removed becomes a client again. Mirrors and claims survive both changes.
+//
+// A shared Store sends all requests and watches to one member at a time, its route. It prefers its
+// own member. Twice a second, and after each failed request, it probes the route with a linearizable
+// read. If the member is slow to answer and another is not, the route moves there: open requests end
+// with an unknown outcome, and watches resume at their revision. So a node whose own member is cut
+// off from the leader keeps working as long as it reaches any member that is not.
 //
 // # Keys
 //

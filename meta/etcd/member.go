@@ -2,39 +2,40 @@ package etcd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
+	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
-	"go.uber.org/zap"
 )
 
-// maxLearners lets the second and the third member come before either votes: two voters are
-// less than one, since both are needed.
+// maxLearners lets the second and the third member join before either votes. Two voters would be
+// worse than one, because a write needs both.
 const maxLearners = 2
 
-// Peer is how a store is shared by several nodes. They speak HTTP/1.1 over TLS, and prove who
-// they are by certificates.
+// Peer says how a store is shared by several nodes. Members talk to each other in HTTP/1.1 over
+// TLS, and authenticate with certificates.
 type Peer struct {
-	// Address is where others reach Handler, as HOST:PORT.
+	// Address is where other nodes reach Handler, as HOST:PORT.
 	Address string
-	// Handler answers them; the caller serves it before Open, which waits for them.
+	// Handler answers them. The caller serves it before Open, which may wait for them.
 	Handler *Handler
-	// CA, Cert and Key are PEM files, ServerName the name in every member's certificate.
+	// CA, Cert and Key are PEM files. ServerName is the name in every member's certificate.
 	CA, Cert, Key string
 	ServerName    string
-	// Members are those whom a new store joins, itself among them, as Add has returned them.
-	// A store that exists knows its members.
-	Members []Member
+	// Dial returns an authenticated connection that the node at address passes to its
+	// Handler.ServeClient.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Seeds are the addresses at which Open looks for members. One that answers is enough.
+	Seeds []string
+	// OnMembers, unless nil, is called with the member list when it has changed, so that the caller
+	// can store the Seeds of the next start. Calls do not overlap.
+	OnMembers func([]Member)
 }
 
-// Member is a node that has the store.
+// Member is a node that has a copy of the store.
 type Member struct {
 	ID      uint64
 	Name    string // "" until it has started once
@@ -43,155 +44,113 @@ type Member struct {
 	Learner bool
 }
 
-// Handler answers the other members of a store; the zero value refuses them until a store
-// is there.
-type Handler struct{ to atomic.Pointer[http.Handler] }
-
-// ServeHTTP implements http.Handler. Its answers may be without an end: no timeout of writing
-// fits them.
-func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if to := h.to.Load(); to != nil {
-		(*to).ServeHTTP(w, r)
-		return
-	}
-	http.Error(w, "the metadata store is not there yet", http.StatusServiceUnavailable)
-}
-
-// serve makes a store reachable.
-func (p *Peer) serve(r *running, lg *zap.Logger) {
-	h := etcdhttp.NewPeerHandler(lg, r.server.Server)
-	p.Handler.to.Store(&h)
-}
-
-// Share makes a store that was alone reachable for others. Requests wait for the second that
-// it takes to begin anew with the patience that several members need.
-func (s *Store) Share(ctx context.Context, p Peer) error {
-	s.sharing.Lock()
-	defer s.sharing.Unlock()
-	if s.opts.Peer != nil {
-		return s.announce(ctx)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.closing, cancel)()
-	old := s.now.Load()
-	old.retired.Store(true)
-	_ = old.close()
-	o := s.opts
-	o.Peer = &p
-	r, err := start(ctx, &o)
-	if err != nil {
-		if s.closing.Err() != nil {
-			return ErrClosed
-		}
-		s.fatal(fmt.Errorf("share the metadata store: %w", err))
-		return err
-	}
-	s.opts.Peer = &p
-	s.now.Store(r)
-	s.wg.Go(func() { s.watchdog(r) })
-	return s.announce(ctx)
-}
-
-// announce tells the members where this one is reached, if they know something else.
-func (s *Store) announce(ctx context.Context) error {
-	return s.Retry(ctx, func(ctx context.Context) error {
-		members, err := s.Members(ctx)
-		if err != nil {
-			return err
-		}
-		self := uint64(s.now.Load().server.Server.MemberID())
-		i := slices.IndexFunc(members, func(m Member) bool { return m.ID == self })
-		if i < 0 {
-			return errors.New("etcd: this node is not a member any more")
-		}
-		if members[i].Address == s.opts.Peer.Address {
-			return nil
-		}
-		rctx, cancel := s.request(ctx)
-		defer cancel()
-		_, err = s.now.Load().client.MemberUpdate(rctx, self, []string{peerURL(s.opts.Peer.Address)})
-		return classify(ctx, err)
-	})
-}
-
-// Members lists the members of the store.
+// Members lists the members of the store. It is linearizable.
 func (s *Store) Members(ctx context.Context) (members []Member, err error) {
 	err = s.Retry(ctx, func(ctx context.Context) error {
 		rctx, cancel := s.request(ctx)
 		defer cancel()
-		resp, err := s.now.Load().client.MemberList(rctx)
-		if err == nil {
-			members = membersOf(resp.Members)
-		}
+		members, err = listMembers(rctx, s.client())
 		return classify(ctx, err)
 	})
 	return members, err
 }
 
-// Add makes room for a member at an address, as a learner, and returns what its Peer.Members
-// must be. Its Name there is name. Adding it again changes nothing.
-func (s *Store) Add(ctx context.Context, name, address string) (members []Member, err error) {
-	err = s.Retry(ctx, func(ctx context.Context) error {
-		if members, err = s.Members(ctx); err != nil {
-			return err
+func listMembers(ctx context.Context, c *clientv3.Client) ([]Member, error) {
+	resp, err := c.MemberList(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return membersOf(resp.Members), nil
+}
+
+// Answers reports whether a member completes a linearizable read in time. Such a member is up,
+// reaches the leader, and has applied the whole log.
+func (s *Store) Answers(ctx context.Context, m Member) bool {
+	c := s.clientOf(m)
+	if c == nil {
+		return false
+	}
+	ctx, cancel := s.request(ctx)
+	defer cancel()
+	_, err := listMembers(ctx, c)
+	return err == nil
+}
+
+// clientOf returns the client of a particular member, or nil if this node cannot connect to it.
+func (s *Store) clientOf(m Member) *clientv3.Client {
+	if r := s.local.Load(); r != nil && r.id() == m.ID {
+		return r.client
+	}
+	for _, e := range s.remotes.endpoints(m.Address) {
+		if e.address == m.Address {
+			return e.client
 		}
-		at := func(m Member) bool { return m.Address == address }
-		if !slices.ContainsFunc(members, at) {
-			rctx, cancel := s.request(ctx)
-			defer cancel()
-			resp, err := s.now.Load().client.MemberAddAsLearner(rctx, []string{peerURL(address)})
-			if err != nil {
-				return classify(ctx, err)
-			}
-			members = membersOf(resp.Members)
-		}
-		members[slices.IndexFunc(members, at)].Name = name
-		return nil
-	})
-	return members, err
+	}
+	return nil
 }
 
 // Promote gives a learner its vote. It fails while the learner is far behind.
 func (s *Store) Promote(ctx context.Context, id uint64) error {
-	return s.change(ctx, func(ctx context.Context, c *clientv3.Client) error {
-		_, err := c.MemberPromote(ctx, id)
-		return err
-	})
-}
-
-// Remove takes a member out. It stops when it hears of it, and never comes back with its
-// directory.
-func (s *Store) Remove(ctx context.Context, id uint64) error {
-	return s.change(ctx, func(ctx context.Context, c *clientv3.Client) error {
-		_, err := c.MemberRemove(ctx, id)
-		return err
-	})
-}
-
-func (s *Store) change(ctx context.Context, f func(context.Context, *clientv3.Client) error) error {
 	rctx, cancel := s.request(ctx)
 	defer cancel()
-	if err := f(rctx, s.now.Load().client); err != nil {
-		return fmt.Errorf("etcd: members: %w", err)
+	if _, err := s.client().MemberPromote(rctx, id); err != nil {
+		return fmt.Errorf("etcd: promote member %x: %w", id, err)
 	}
 	return nil
+}
+
+// Remove takes a member out of the store. Its node, if it is up, deletes its copy and goes on as a
+// client. etcd refuses a removal that would leave the live voters without a majority.
+func (s *Store) Remove(ctx context.Context, id uint64) error {
+	members, err := s.Members(ctx)
+	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
+	if err != nil || i < 0 {
+		return err
+	}
+	s.moveLeadership(ctx, members[i], members)
+	rctx, cancel := s.request(ctx)
+	defer cancel()
+	if _, err := s.client().MemberRemove(rctx, id); err != nil {
+		return fmt.Errorf("etcd: remove member %x: %w", id, err)
+	}
+	return nil
+}
+
+// moveLeadership asks a member to hand its leadership over, which spares the store an election
+// timeout when the member is removed. A member that does not lead refuses, and that is fine.
+func (s *Store) moveLeadership(ctx context.Context, from Member, members []Member) {
+	c := s.clientOf(from)
+	if c == nil || from.Learner {
+		return
+	}
+	for _, to := range members {
+		if to.ID != from.ID && !to.Learner && s.Answers(ctx, to) {
+			rctx, cancel := s.request(ctx)
+			_, _ = c.MoveLeader(rctx, to.ID)
+			cancel()
+			return
+		}
+	}
 }
 
 func membersOf(list []*etcdserverpb.Member) []Member {
 	members := make([]Member, len(list))
 	for i, m := range list {
-		members[i] = Member{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
-		if len(m.PeerURLs) > 0 {
-			_, members[i].Address, _ = strings.Cut(m.PeerURLs[0], "://")
-		}
+		members[i] = Member{ID: m.ID, Name: m.Name, Address: addressOf(m.PeerURLs), Learner: m.IsLearner}
 	}
 	return members
 }
 
+func addressOf(peerURLs []string) (address string) {
+	if len(peerURLs) > 0 {
+		_, address, _ = strings.Cut(peerURLs[0], "://")
+	}
+	return address
+}
+
 func peerURL(address string) string { return "https://" + address }
 
-// initialCluster names the members as etcd reads them.
+// initialCluster formats the members as etcd's configuration wants them.
 func initialCluster(members []Member) string {
 	parts := make([]string, len(members))
 	for i, m := range members {

@@ -10,53 +10,143 @@ import (
 	"fmt"
 	"log"
 	"math/big"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// member is a node of a test that shares the store: its door stays open while it is down, as
-// an address that nobody else takes.
+// member is a node of a test that shares the store. Its port stays open while it is down, so that
+// nobody else takes the address.
 type member struct {
-	t       *testing.T
-	opts    Options
-	peer    Peer
-	handler *Handler
-	http    *http.Server
-	served  chan error
+	t    *testing.T
+	opts Options
+	peer Peer
 	*Store
+
+	mu sync.Mutex
+	// deafTo is the ID of a member whose requests are dropped, and conns has the connections by the
+	// ID of the member that opened them.
+	deafTo string
+	conns  map[string][]net.Conn
+	// frozen holds the addresses from which this node's client receives nothing.
+	frozen sync.Map
+	known  []Member // as OnMembers has last reported them
 }
 
-// newMember makes the certificate of a node, which is its own authority, and serves its door.
+type connKey struct{}
+
+// clientPath is where a test's Dial switches a connection over to the client API.
+const clientPath = "/client"
+
+// newMember serves the port of a node whose certificate is in the directory ca.
 func newMember(t *testing.T, name, ca string) *member {
-	dir := t.TempDir()
 	cert := filepath.Join(ca, "node.pem")
-	m := &member{t: t, opts: Options{Dir: filepath.Join(dir, "etcd"), NodeName: name, NoSync: true}, handler: new(Handler), served: make(chan error, 1)}
+	m := &member{t: t, conns: map[string][]net.Conn{}}
+	m.opts = Options{Dir: filepath.Join(t.TempDir(), "etcd"), NodeName: name, NoSync: true, RetryFor: time.Minute}
+	m.opts.OnFatal = func(err error) { t.Errorf("%s: %v", name, err) }
 	pair, err := tls.LoadX509KeyPair(cert, cert)
 	require.NoError(t, err)
 	trusted := x509.NewCertPool()
 	pemCA, err := os.ReadFile(filepath.Join(ca, "ca.pem"))
 	require.NoError(t, err)
 	require.True(t, trusted.AppendCertsFromPEM(pemCA))
-	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
-		Certificates: []tls.Certificate{pair}, ClientCAs: trusted, ClientAuth: tls.RequireAndVerifyClientCert,
-	})
+	config := &tls.Config{
+		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ServerName: "fasti", ClientCAs: trusted, ClientAuth: tls.RequireAndVerifyClientCert,
+	}
+	l, err := tls.Listen("tcp", "127.0.0.1:0", config)
 	require.NoError(t, err)
-	m.peer = Peer{Address: l.Addr().String(), Handler: m.handler, CA: filepath.Join(ca, "ca.pem"), Cert: cert, Key: cert, ServerName: "fasti"}
-	m.http = &http.Server{Handler: m.handler, ErrorLog: log.New(testWriter{}, "", 0)}
-	go func() { m.served <- m.http.Serve(l) }()
+	m.peer = Peer{
+		Address: l.Addr().String(), Handler: new(Handler), CA: filepath.Join(ca, "ca.pem"), Cert: cert, Key: cert, ServerName: "fasti",
+		Dial: func(ctx context.Context, address string) (net.Conn, error) { return m.dial(ctx, config, address) },
+		OnMembers: func(members []Member) {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.known = members
+		},
+	}
+	server := &http.Server{
+		Handler: m, ErrorLog: log.New(testWriter{}, "", 0),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+	}
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(l) }()
 	t.Cleanup(func() {
 		if m.Store != nil {
 			require.NoError(t, m.Close())
 		}
-		require.NoError(t, m.http.Close())
-		<-m.served
+		require.NoError(t, server.Close())
+		<-served
 	})
 	return m
+}
+
+func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == clientPath {
+		c, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		if _, err := c.Write([]byte{0}); err != nil || !m.peer.Handler.ServeClient(c) {
+			_ = c.Close()
+		}
+		return
+	}
+	from := r.Header.Get("X-Server-From")
+	m.mu.Lock()
+	deaf := from != "" && from == m.deafTo
+	m.conns[from] = append(m.conns[from], r.Context().Value(connKey{}).(net.Conn))
+	m.mu.Unlock()
+	if deaf {
+		panic(http.ErrAbortHandler)
+	}
+	m.peer.Handler.ServeHTTP(w, r)
+}
+
+func (m *member) dial(ctx context.Context, config *tls.Config, address string) (net.Conn, error) {
+	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: fasti\r\n\r\n", clientPath); err == nil {
+		_, err = c.Read(make([]byte, 1))
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	return freezable{c, func() bool { _, is := m.frozen.Load(address); return is }}, nil
+}
+
+// freezable is a connection that receives nothing while its other end counts as frozen.
+type freezable struct {
+	net.Conn
+	frozen func() bool
+}
+
+func (c freezable) Read(p []byte) (int, error) {
+	for {
+		if n, err := c.Conn.Read(p); err != nil || !c.frozen() {
+			return n, err
+		}
+	}
+}
+
+// ignore cuts the link from another member to m, both for Raft and for m's client.
+func (m *member) ignore(other *member) {
+	m.frozen.Store(other.peer.Address, true)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.deafTo = fmt.Sprintf("%x", other.local.Load().id())
+	for _, c := range m.conns[m.deafTo] {
+		_ = c.Close()
+	}
 }
 
 type testWriter struct{}
@@ -84,24 +174,70 @@ func makeCA(t *testing.T) string {
 	return dir
 }
 
-// start opens the store of a member that has one, or joins those whom members names.
-func (m *member) start(members []Member) {
+// found creates a store and shares it.
+func (m *member) found() {
+	m.t.Helper()
+	var err error
+	m.Store, err = Open(m.t.Context(), m.opts)
+	require.NoError(m.t, err)
+	require.NoError(m.t, m.Share(m.t.Context(), m.peer))
+}
+
+// start opens the store of a node that looks for members at the seeds.
+func (m *member) start(seeds ...*member) {
 	m.t.Helper()
 	o, p := m.opts, m.peer
-	p.Members = members
+	for _, s := range seeds {
+		p.Seeds = append(p.Seeds, s.peer.Address)
+	}
 	o.Peer = &p
-	ctx, cancel := context.WithTimeout(m.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
 	defer cancel()
 	s, err := Open(ctx, o)
 	require.NoError(m.t, err)
 	m.Store = s
 }
 
+// join makes a new node a learner.
+func (m *member) join(seed *member) {
+	m.t.Helper()
+	m.start(seed)
+	require.False(m.t, m.IsMember())
+	eventually(m.t, "joined", func() bool { return m.Join(m.t.Context()) == nil })
+}
+
+// promote gives a learner its vote.
+func (m *member) promote(learner *member) {
+	m.t.Helper()
+	eventually(m.t, "promoted", func() bool {
+		_ = m.Promote(m.t.Context(), learner.local.Load().id())
+		members, err := m.Members(m.t.Context())
+		return err == nil && slices.ContainsFunc(members, func(x Member) bool { return x.Name == learner.opts.NodeName && !x.Learner })
+	})
+}
+
 func (m *member) stop() {
 	m.t.Helper()
 	require.NoError(m.t, m.Close())
 	m.Store = nil
-	m.handler.to.Store(nil)
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	require.Eventually(t, holds, time.Minute, 20*time.Millisecond, what)
+}
+
+// leaderFirst moves the member that leads to the front.
+func leaderFirst(t *testing.T, all []*member) {
+	eventually(t, "a leader", func() bool {
+		for i, m := range all {
+			if server := m.local.Load().server.Server; server.Leader() == server.MemberID() {
+				all[0], all[i] = all[i], all[0]
+				return true
+			}
+		}
+		return false
+	})
 }
 
 // put writes a key, however often that takes.
@@ -120,6 +256,7 @@ func (m *member) put(key string) int64 {
 // TestMembers makes a store that was alone one of three: mirrors of before go on, every member
 // reads and writes, and when the one that leads is gone, the others go on until a second goes.
 func TestMembers(t *testing.T) {
+	t.Parallel()
 	ca := makeCA(t)
 	a, b, c := newMember(t, "node", ca), newMember(t, "node2", ca), newMember(t, "node3", ca)
 	var err error
@@ -132,12 +269,8 @@ func TestMembers(t *testing.T) {
 	require.NoError(t, a.Share(t.Context(), a.peer), "a second time")
 
 	for i, m := range []*member{b, c} {
-		members, err := a.Add(t.Context(), m.opts.NodeName, m.peer.Address)
-		require.NoError(t, err)
-		again, err := a.Add(t.Context(), m.opts.NodeName, m.peer.Address)
-		require.NoError(t, err)
-		require.Equal(t, members, again)
-		m.start(members)
+		m.join(a)
+		require.NoError(t, m.Join(t.Context()), "a second time")
 		m.put(fmt.Sprint("/k/", i+1)) // a learner's write
 	}
 	members, err := b.Members(t.Context())
@@ -145,10 +278,9 @@ func TestMembers(t *testing.T) {
 	require.Len(t, members, 3)
 	for _, m := range members {
 		require.Equal(t, m.Address != a.peer.Address, m.Learner)
-		if m.Learner {
-			require.Eventually(t, func() bool { return c.Promote(t.Context(), m.ID) == nil }, 10*time.Second, 50*time.Millisecond)
-		}
 	}
+	c.promote(b)
+	c.promote(c)
 
 	for i, m := range []*member{a, b, c} {
 		mirror, err := NewMirror(t.Context(), m.Store, counting("/k/"))
@@ -176,15 +308,10 @@ func TestMembers(t *testing.T) {
 
 	// Whoever leads is lost, comes back, and has what it missed.
 	all := []*member{a, b, c}
-	for i, m := range all {
-		if server := m.now.Load().server.Server; server.Leader() == server.MemberID() {
-			all[0], all[i] = all[i], all[0]
-			break
-		}
-	}
+	leaderFirst(t, all)
 	all[0].stop()
 	rev := all[1].put("/k/lost")
-	all[0].start(nil)
+	all[0].start()
 	mirror, err := NewMirror(t.Context(), all[0].Store, counting("/k/"))
 	require.NoError(t, err)
 	v, err := mirror.Wait(t.Context(), rev)
@@ -195,7 +322,6 @@ func TestMembers(t *testing.T) {
 	// Without a majority nothing is answered.
 	all[0].stop()
 	all[1].stop()
-	all[2].opts.RetryFor = 0
 	_, err = all[2].Txn(t.Context(), Txn{Then: []Op{Put("/x", nil)}})
 	require.ErrorIs(t, err, ErrUncertain)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -191,7 +191,10 @@ func (m *Mirror[V]) follow(ctx context.Context) error {
 func (m *Mirror[V]) watch(ctx context.Context, rev int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ch := m.store.now.Load().client.Watch(ctx, rootPrefix, clientv3.WithPrefix(), clientv3.WithRev(rev), clientv3.WithProgressNotify())
+	// A member that is cut off keeps its watches open and silent, so the watch follows the route.
+	route := m.store.route.Load()
+	defer context.AfterFunc(route.abandoned, cancel)()
+	ch := route.client.Watch(ctx, rootPrefix, clientv3.WithPrefix(), clientv3.WithRev(rev), clientv3.WithProgressNotify())
 	for resp := range ch {
 		if resp.CompactRevision != 0 {
 			return rpctypes.ErrCompacted

@@ -134,7 +134,7 @@ func TestMirrorCompacted(t *testing.T) {
 	require.NoError(t, m.reload(t.Context()))
 	put(t, s, Delete("/a/old"), Put("/a/1", []byte("one")))
 	last := put(t, s, Put("/a/2", []byte("two")))
-	_, err := s.now.Load().client.Compact(t.Context(), last)
+	_, err := s.client().Compact(t.Context(), last)
 	require.NoError(t, err)
 	require.Equal(t, first, m.View().rev)
 

@@ -103,7 +103,7 @@ func (s *Store) get(ctx context.Context, key string, opts ...clientv3.OpOption) 
 		}
 		rctx, cancel := s.request(ctx)
 		defer cancel()
-		resp, err = s.now.Load().client.Get(rctx, key, opts...)
+		resp, err = s.client().Get(rctx, key, opts...)
 		if isCompacted(err) {
 			return err
 		}

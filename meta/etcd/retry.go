@@ -41,6 +41,7 @@ func (s *Store) Retry(ctx context.Context, f func(ctx context.Context) error) er
 			}
 			continue
 		}
+		s.suspectRoute()
 		if err := s.sleep(ctx, pause); err != nil {
 			return err
 		}

@@ -33,8 +33,7 @@ func (s *Store) reclaim(ctx context.Context, bytes int64) error {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
 	defer context.AfterFunc(s.closing, cancel)()
-	now := s.now.Load()
-	client := now.client
+	client := s.client()
 	s.opts.Logger.Warn("the metadata store is full: removing old revisions")
 	head, err := client.Get(ctx, managerKey)
 	if err != nil {
@@ -43,18 +42,30 @@ func (s *Store) reclaim(ctx context.Context, bytes int64) error {
 	if _, err := client.Compact(ctx, head.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !isCompacted(err) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	if err := now.server.Server.Defragment(); err != nil {
-		return fmt.Errorf("defragment: %w", err)
-	}
-	size := now.server.Server.Backend().Size()
-	if size+bytes > s.nearlyFull() {
-		return errors.New("the keys in use fill it")
+	if err := s.shrinkFile(ctx, bytes); err != nil {
+		return err
 	}
 	if _, err := client.AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
 		return fmt.Errorf("disarm the alarm: %w", err)
 	}
 	s.full.Store(false)
-	s.opts.Logger.Info("the metadata store has room again", slog.Int64("bytes", size))
+	s.opts.Logger.Info("the metadata store has room again")
+	return nil
+}
+
+// shrinkFile defragments this node's file, and fails if there is still no room for so many bytes.
+// A node without a file gives the members time to shrink theirs.
+func (s *Store) shrinkFile(ctx context.Context, bytes int64) error {
+	r := s.local.Load()
+	if r == nil {
+		return s.sleep(ctx, 2*fileCheckInterval)
+	}
+	if err := r.server.Server.Defragment(); err != nil {
+		return fmt.Errorf("defragment: %w", err)
+	}
+	if r.server.Server.Backend().Size()+bytes > s.nearlyFull() {
+		return errors.New("the keys in use fill it")
+	}
 	return nil
 }
 
@@ -74,18 +85,18 @@ func (s *Store) watchFileSize() {
 }
 
 func (s *Store) defragmentIfFull() error {
-	// Share and Close stop the server while they hold this lock. Close waits for this goroutine, too.
-	if !s.sharing.TryLock() {
+	// Share and Close stop the server while they hold this lock.
+	if !s.lifecycle.TryLock() {
 		return nil
 	}
-	defer s.sharing.Unlock()
-	now := s.now.Load()
-	if now.retired.Load() {
+	defer s.lifecycle.Unlock()
+	r := s.local.Load()
+	if r == nil || r.stopped() {
 		return nil
 	}
-	file := now.server.Server.Backend()
+	file := r.server.Server.Backend()
 	if size := file.Size(); size <= s.nearlyFull() || size-file.SizeInUse() < s.opts.quota/20 {
 		return nil
 	}
-	return now.server.Server.Defragment()
+	return r.server.Server.Defragment()
 }

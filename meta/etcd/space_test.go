@@ -74,10 +74,8 @@ func TestQuotaOfAllMembers(t *testing.T) {
 	a, b := newMember(t, "a", ca), newMember(t, "b", ca)
 	a.opts.quota, b.opts.quota = quota, quota
 	a.opts.RetryFor = time.Minute
-	a.start(nil)
-	members, err := a.Add(t.Context(), "b", b.peer.Address)
-	require.NoError(t, err)
-	b.start(members)
+	a.found()
+	b.join(a)
 	for range 24 {
 		require.NoError(t, a.Retry(t.Context(), func(ctx context.Context) error {
 			_, err := a.Txn(ctx, Txn{Then: []Op{Put("/k", make([]byte, quota/16))}})
@@ -85,5 +83,5 @@ func TestQuotaOfAllMembers(t *testing.T) {
 		}))
 		time.Sleep(10 * time.Millisecond) // etcd measures its file when it commits, ten times a second
 	}
-	require.Eventually(t, func() bool { return b.now.Load().server.Server.Backend().Size() < quota }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return b.local.Load().server.Server.Backend().Size() < quota }, 20*time.Second, 10*time.Millisecond)
 }

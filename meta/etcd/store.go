@@ -10,9 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 )
@@ -78,16 +75,26 @@ func (o *Options) ensureDefaults() error {
 	return nil
 }
 
-// Store is the embedded metadata store and its client.
+// Store is the metadata store as one node sees it: the node's own member, if it has one, and a
+// client that finds a member that works.
 type Store struct {
 	opts Options
-	now  atomic.Pointer[running] // replaced by Share
+
+	// lifecycle is held while the node's own member is started, stopped or defragmented.
+	lifecycle sync.Mutex
+	local     atomic.Pointer[localMember] // nil while the node is only a client
+	peer      atomic.Pointer[Peer]        // nil until the store is shared
+	announced atomic.Bool                 // it is shared, and the others know this node's address
+
+	route     atomic.Pointer[route]
+	remotes   remotes
+	suspect   chan struct{} // asks maintainRoute for a probe
+	reachable atomic.Bool
+
 	// reclaiming is held while room is made.
 	reclaiming sync.Mutex
 	// full is set from a transaction that hit the quota until room has been made.
 	full atomic.Bool
-	// sharing is held by Share, and guards opts.Peer.
-	sharing sync.Mutex
 
 	// claim is what this store has claimed at managerKey; nil before.
 	claim atomic.Pointer[claim]
@@ -97,94 +104,66 @@ type Store struct {
 	beginEnd  context.CancelFunc
 	closeOnce sync.Once
 	fatalOnce sync.Once
-	wg        sync.WaitGroup // watchdog and fatal callback
+	wg        sync.WaitGroup // of the background goroutines
 }
 
-// running is one life of the server, and its client.
-type running struct {
-	server  *embed.Etcd
-	client  *clientv3.Client
-	retired atomic.Bool // it has been asked to end
-	once    sync.Once
-}
-
-// close ends it, once.
-func (r *running) close() (err error) {
-	r.once.Do(func() {
-		err = r.client.Close()
-		if errors.Is(err, context.Canceled) {
-			err = nil // the in-process client reports its own end
-		}
-		r.server.Close()
-	})
-	return err
-}
-
-// Open starts the store in o.Dir and returns when it answers: with a Peer that is when a
-// majority of the members is there, however long it takes them. One process at a time may have
-// the directory open: the caller guards that.
+// Open opens the store and returns when it answers. Without a Peer it starts the only member in
+// o.Dir, and creates it if need be. With a Peer it starts the member in o.Dir if there is one, and
+// is a client otherwise; then it waits for a majority of the members, however long that takes.
+// The caller must ensure that no other process has the directory open.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
 	}
-	r, err := start(ctx, &o)
-	if err != nil {
-		return nil, err
-	}
-	s := &Store{opts: o}
-	s.now.Store(r)
+	s := &Store{opts: o, remotes: remotes{logger: o.Logger}, suspect: make(chan struct{}, 1)}
 	s.closing, s.beginEnd = context.WithCancel(context.Background())
-	s.wg.Go(func() { s.watchdog(r) })
-	s.wg.Go(s.watchFileSize)
-	if o.Peer != nil {
-		if err := s.announce(ctx); err != nil {
-			return nil, errors.Join(err, s.Close())
-		}
+	open := s.openShared
+	if o.Peer == nil {
+		open = s.openAlone
 	}
+	if err := open(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.reachable.Store(true)
+	if r := s.local.Load(); r != nil {
+		s.wg.Go(func() { s.watchdog(r) })
+	}
+	s.wg.Go(s.watchFileSize)
 	return s, nil
 }
 
-// HasStore reports whether dir holds a store. Open creates an empty one where there is none.
-func HasStore(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
-
-// start starts the server and waits until it answers.
-func start(ctx context.Context, o *Options) (*running, error) {
-	server, err := embed.StartEtcd(config(o))
+func (s *Store) openAlone(ctx context.Context) error {
+	r, err := startSoleMember(ctx, &s.opts, nil)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: start in %s: %w", o.Dir, err)
+		return err
 	}
-	r := &running{server: server}
-	timeout := time.NewTimer(o.StartTimeout)
-	defer timeout.Stop()
-	if o.Peer != nil {
-		o.Peer.serve(r, server.GetLogger())
-		timeout.Stop()
-	}
-	select {
-	case <-server.Server.ReadyNotify():
-		r.client = v3client.New(server.Server)
-		return r, nil
-	case <-server.Server.StopNotify():
-		err = errors.New("it stopped while it started")
-	case <-timeout.C:
-		err = fmt.Errorf("it was not ready within %v", o.StartTimeout)
-	case <-ctx.Done():
-		err = context.Cause(ctx)
-	}
-	server.Close()
-	return nil, fmt.Errorf("etcd: the store in %s: %w", o.Dir, err)
+	s.local.Store(r)
+	s.useEndpoint(endpoint{client: r.client}, 0)
+	return nil
 }
 
-// watchdog reports when the server stops without having been asked to.
-func (s *Store) watchdog(r *running) {
-	select {
-	case <-s.closing.Done():
-	case <-r.server.Server.StopNotify():
-		if s.closing.Err() == nil && !r.retired.Load() {
-			s.fatal(errors.New("etcd: the metadata store has stopped by itself"))
+func (s *Store) openShared(ctx context.Context) error {
+	p := s.opts.Peer
+	s.peer.Store(p)
+	s.remotes.open(p)
+	if HasStore(s.opts.Dir) {
+		r, err := startMember(&s.opts, p, nil)
+		if err != nil {
+			return err
 		}
+		s.local.Store(r)
 	}
+	if err := s.awaitRoute(ctx); err != nil {
+		return err
+	}
+	s.wg.Go(s.maintainRoute)
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	return s.announce(ctx)
 }
+
+// HasStore reports whether dir holds a member of a store.
+func HasStore(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
 // fatal tells the owner that the process cannot go on.
 func (s *Store) fatal(err error) {
@@ -200,18 +179,21 @@ func (s *Store) Close() error {
 	var err error
 	s.closeOnce.Do(func() {
 		s.beginEnd()
-		s.sharing.Lock() // Share ends soon now
-		defer s.sharing.Unlock()
-		err = s.now.Load().close()
+		s.lifecycle.Lock() // Share and Join end soon now
+		if r := s.local.Load(); r != nil {
+			err = r.close()
+		}
+		s.lifecycle.Unlock()
 		s.wg.Wait()
+		s.remotes.close()
 	})
 	return err
 }
 
-// request returns a context for one request: it ends with ctx, after
-// RequestTimeout, or when the store closes.
+// request returns a context for one request: it ends with ctx, after RequestTimeout, when the
+// member that takes requests is given up, or when the store closes.
 func (s *Store) request(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.RequestTimeout)
-	stop := context.AfterFunc(s.closing, cancel)
+	stop := context.AfterFunc(s.route.Load().abandoned, cancel)
 	return ctx, func() { stop(); cancel() }
 }

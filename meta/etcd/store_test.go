@@ -223,7 +223,7 @@ func TestFence(t *testing.T) {
 
 	// Another node, on the same store.
 	other := &Store{opts: s.opts, closing: s.closing}
-	other.now.Store(s.now.Load())
+	other.route.Store(s.route.Load())
 	_, err = other.Claim(ctx, Manager{Node: 2, Epoch: 1})
 	require.ErrorIs(t, err, ErrNotManager, "an epoch belongs to one node")
 	m = Manager{Node: 2, Epoch: 2}
@@ -347,7 +347,7 @@ func TestClosed(t *testing.T) {
 func TestFatal(t *testing.T) {
 	fatal := make(chan error, 2)
 	s := open(t, func(o *Options) { o.OnFatal = func(err error) { fatal <- err } })
-	s.now.Load().server.Server.HardStop()
+	s.local.Load().server.Server.HardStop()
 	select {
 	case err := <-fatal:
 		require.ErrorContains(t, err, "stopped by itself")

@@ -110,7 +110,7 @@ func (s *Store) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	}
 	rctx, cancel := s.request(ctx)
 	defer cancel()
-	resp, err := s.now.Load().client.Txn(rctx).If(cmps...).Then(ops...).Else(clientv3.OpGet(managerKey)).Commit()
+	resp, err := s.client().Txn(rctx).If(cmps...).Then(ops...).Else(clientv3.OpGet(managerKey)).Commit()
 	if errors.Is(classify(ctx, err), ErrNoSpace) {
 		// etcd checks its quota before it proposes a transaction and again when it applies it. The
 		// second check applies the transaction all the same, and both return the same error. So the

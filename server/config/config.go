@@ -8,10 +8,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -42,8 +44,9 @@ type Config struct {
 	// Socket is a directory in which SQL clients of this machine find a Unix socket, which costs
 	// less than TCP; it is named after the port of SQL. Default: none.
 	Socket string
-	// Join names running nodes of a cluster, by their RPC addresses, that a node with a new data
-	// directory joins; later starts do not need it. Token is what they know, and nobody else.
+	// Join lists RPC addresses of nodes of a cluster, and may include this node's own. A node with a
+	// new data directory waits until one of them admits it, or until node.Init founds the cluster.
+	// Later starts do not need it. Token is the secret that the nodes of the cluster share.
 	Join  []string
 	Token string
 	// Replace is the id of a node of that cluster that is lost for good, whose place this one takes.
@@ -92,7 +95,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` for health and metrics")
 	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` for other nodes")
 	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default that of --rpc)")
-	set.Func("join", "`addresses` (--rpc) of running nodes whose cluster a new node joins, by comma", list(&c.Join))
+	set.Func("join", "`addresses` (--rpc) of nodes whose cluster a new node joins, by comma; may include its own", list(&c.Join))
 	set.UintVar(&c.Replace, "replace", 0, "with --join: `id` of a lost node whose place this one takes")
 	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join: what fasti token prints on its nodes")
 	tokenFile := set.String("token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
@@ -110,6 +113,29 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with its key")
 	set.BoolVar(&c.Insecure, "insecure", false, "let SQL clients of other machines in without TLS and passwords")
 
+	err := parseFlags(set, args, env, &c, tokenFile)
+	return c, err
+}
+
+// ParseInit reads the flags and environment of fasti init. It returns a Config whose Join and Token
+// are set, and how long to wait for the nodes.
+func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (Config, time.Duration, error) {
+	c := Default()
+	set := flag.NewFlagSet("fasti init", flag.ContinueOnError)
+	set.SetOutput(tokenHider{out})
+	set.Func("join", "`addresses` (--rpc) of the nodes that wait for a cluster, by comma", list(&c.Join))
+	set.StringVar(&c.Token, "token", "", "the `token` that they were started with")
+	tokenFile := set.String("token-file", "", "`file` that contains the token")
+	timeout := set.Duration("timeout", time.Minute, "how long to wait for the nodes")
+	err := parseFlags(set, args, env, &c, tokenFile)
+	if err == nil && len(c.Join) == 0 {
+		err = errors.New("fasti init needs the --join and the token that the nodes were started with")
+	}
+	return c, *timeout, err
+}
+
+// parseFlags fills c through the flags of set, first from the environment and then from args.
+func parseFlags(set *flag.FlagSet, args []string, env func(string) (string, bool), c *Config, tokenFile *string) error {
 	var errs []error
 	set.VisitAll(func(f *flag.Flag) {
 		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
@@ -120,7 +146,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 		}
 	})
 	if err := set.Parse(args); err != nil {
-		return c, withoutTokens(err)
+		return withoutTokens(err)
 	}
 	if set.NArg() > 0 {
 		errs = append(errs, fmt.Errorf("unexpected argument %q", set.Arg(0)))
@@ -128,7 +154,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	if *tokenFile != "" {
 		errs = append(errs, c.readToken(*tokenFile))
 	}
-	return c, withoutTokens(errors.Join(append(errs, c.Validate())...))
+	return withoutTokens(errors.Join(append(errs, c.Validate())...))
 }
 
 // Validate returns every complaint about the combination, each naming the field
@@ -156,6 +182,14 @@ func (c *Config) Validate() error {
 		case c.RPC == "":
 			complain("--join needs --rpc: an address for other nodes")
 		}
+	}
+	for _, address := range c.Join {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			complain("--join=%q: %w", address, err)
+		}
+	}
+	if c.Replace > math.MaxUint16 {
+		complain("--replace=%d: there is no such node", c.Replace)
 	}
 	for _, r := range c.Roles {
 		if r != RoleData && r != RoleMeta && r != RoleGateway {

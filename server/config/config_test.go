@@ -40,6 +40,8 @@ func TestParse(t *testing.T) {
 		{[]string{"--sql", "", "--socket", "/tmp"}, "--socket"},
 		{[]string{"--join", "a:1"}, "--token"},
 		{[]string{"--join", "a:1", "--token", "x", "--memory"}, "--memory"},
+		{[]string{"--join", "a", "--token", "x"}, `--join="a"`},
+		{[]string{"--replace", "65537"}, "--replace=65537"},
 		{[]string{"--advertise", "a"}, "--advertise"},
 		{[]string{"--roles", ""}, "--roles is empty"},
 		{[]string{"--zone", "a\nb"}, "--zone"},

@@ -20,13 +20,13 @@ import (
 //	BALLAST space in reserve for a full disk (package disk)
 //	NODE    which node this is, and the secret of its cluster
 //	tls.*   the cluster's certificate and its key, made from the secret
-//	etcd/   metadata
+//	etcd/   metadata, on the nodes that store it
 //	raft/   the replication groups' logs
 //	data/   rows
 const (
 	formatFile    = "FASTI"
 	lockFile      = "LOCK"
-	formatVersion = 1
+	formatVersion = 2
 )
 
 // directory is a locked data directory.
@@ -34,6 +34,7 @@ type directory struct {
 	path      string
 	lock      *os.File
 	temporary bool // removed on close
+	format    int  // as its format file says
 }
 
 // openDirectory makes or checks the directory and locks it.
@@ -131,7 +132,7 @@ func (d *directory) checkFormat() error {
 				return fmt.Errorf("data directory %s holds %q but no %s file: it is not Fasti's", d.path, e.Name(), formatFile)
 			}
 		}
-		return writeSynced(d.path, formatFile, fmt.Sprintf("fasti %d\n", formatVersion))
+		return d.upgrade()
 	}
 	if err != nil {
 		return err
@@ -144,13 +145,25 @@ func (d *directory) checkFormat() error {
 	case version > formatVersion:
 		return fmt.Errorf("data directory %s has format %d, this version of Fasti knows formats up to %d", d.path, version, formatVersion)
 	}
+	d.format = version
 	return nil
 }
 
-// checkWhole refuses a directory that has lost its logs or rows, which are there before the metadata
-// is: a node that has forgotten its votes must not vote again.
-func (d *directory) checkWhole() error {
-	if _, err := os.Stat(d.sub("etcd")); err != nil || d.temporary {
+// upgrade marks the directory as having the current format, so that older releases refuse it. It
+// must be called before anything else is written. Format 2 reads all files of format 1 as they are.
+func (d *directory) upgrade() error {
+	if d.format == formatVersion {
+		return nil
+	}
+	d.format = formatVersion
+	return writeSynced(d.path, formatFile, fmt.Sprintf("fasti %d\n", formatVersion))
+}
+
+// checkWhole refuses a directory that has lost its logs or rows, because a node that has forgotten
+// its votes must not vote again. The stores must exist if hadStores is set, or if the metadata
+// exists, which is created after them.
+func (d *directory) checkWhole(hadStores bool) error {
+	if _, err := os.Stat(d.sub("etcd")); err != nil && !hadStores || d.temporary {
 		return nil // its first start was cut off, or its stores are elsewhere
 	}
 	for _, name := range []string{"raft", "data"} {

@@ -24,10 +24,12 @@
 // # Joining a cluster
 //
 // The nodes of a cluster share a secret, from which each derives the one TLS certificate that all
-// of them trust. A new node sends its join request to any member, which redirects it to the
-// coordinator. The coordinator assigns a node ID and adds the node to the metadata store. Once the
-// node is running, it gets a replica of each group. Its replicas do not vote until the cluster has
-// three nodes.
+// of them trust. A node with a new data directory and --join opens its RPC port and asks the listed
+// nodes for their status (join.go). Any running node of a cluster can admit it, by registering it in
+// the metadata under an ID that is never reused (admit.go). If none of them has a cluster, it waits
+// until Init tells one of them to found it (init.go).
 //
-// A node's ID is also the ID of its replicas, and is never reused.
+// A new node is a client of the metadata store. The manager appoints up to three nodes with the meta
+// role as members. An appointed node starts its member, and the manager gives it a vote once there
+// are three (membership.go).
 package node

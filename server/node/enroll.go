@@ -19,8 +19,7 @@ const (
 )
 
 // enroller gives the nodes that have joined a replica of each group, and a vote once there are
-// three of them: with two votes both nodes would be needed, which is less than one alone. The
-// metadata store follows the groups.
+// three of them: with two votes both nodes would be needed, which is less than one alone.
 type enroller struct {
 	n *Node
 	// settled are the nodes that have their part.
@@ -63,9 +62,6 @@ func (e *enroller) enroll(ctx context.Context) error {
 		}
 		view = e.n.cluster.View()
 	}
-	if err := e.promote(ctx); err != nil {
-		return err
-	}
 	e.settled = nodes
 	return nil
 }
@@ -78,20 +74,6 @@ func (e *enroller) change(ctx context.Context, g *replica.Group, have, want []cl
 		return err
 	}
 	return e.n.cluster.SetReplicas(ctx, g.ID(), want)
-}
-
-// promote gives all members of the metadata store a vote.
-func (e *enroller) promote(ctx context.Context) error {
-	all, err := e.n.meta.Members(ctx)
-	for _, m := range all {
-		if m.Learner {
-			if err := e.n.meta.Promote(ctx, m.ID); err != nil {
-				return err
-			}
-			e.n.log.Info("a node votes from now on", slog.String("node", m.Name))
-		}
-	}
-	return err
 }
 
 // liveNodes returns the nodes that have not been given up.

@@ -1,213 +1,142 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"net"
 	"net/http"
-	"slices"
-	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
 )
 
-const (
-	joinPath = "/fasti/join"
-	// joinTimeout bounds one request, joinPause lies between two.
-	joinTimeout, joinPause = 30 * time.Second, time.Second
-	// nodesMax is how many nodes a cluster takes: each has everything.
-	nodesMax = 3
-)
+// joinPause lies between two attempts to join.
+const joinPause = 250 * time.Millisecond
 
-// application is what a node says that wants to join, admission what it is told.
-type (
-	application struct {
-		Version string        `json:"version"`
-		Address string        `json:"address"`           // where others reach it
-		Replace schema.NodeID `json:"replace,omitempty"` // whose place it takes
-	}
-	admission struct {
-		Node    schema.NodeID `json:"node"`
-		Members []etcd.Member `json:"members"`
-	}
-)
+// joining is how far a node has come on its way into a cluster. Other nodes ask for it.
+type joining struct {
+	current atomic.Pointer[nodeStatus]
+	// inits passes the requests of fasti init to Node.join, each as the channel for its result.
+	inits chan chan error
+	// joined is closed when the node has an ID.
+	joined chan struct{}
+}
 
-// errRefused ends the attempts to join.
-var errRefused = errors.New("the cluster does not take this node")
+func (j *joining) init(id schema.NodeID) {
+	j.inits, j.joined = make(chan chan error), make(chan struct{})
+	j.current.Store(&nodeStatus{Process: rand.Text()})
+	j.set(id, false)
+}
 
-// askToJoin asks the nodes of the configuration, one after the other, until one of them has an
-// answer, and fills in i what this node becomes.
-func (n *Node) askToJoin(ctx context.Context, i *identity) error {
-	c, err := i.Secret.tls()
-	if err != nil {
-		return err
+func (j *joining) status() nodeStatus { return *j.current.Load() }
+
+func (j *joining) set(id schema.NodeID, founding bool) {
+	j.current.Store(&nodeStatus{Process: j.status().Process, Node: id, Founding: founding})
+	if id != 0 {
+		close(j.joined)
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: c}, Timeout: joinTimeout}
-	defer client.CloseIdleConnections()
+}
+
+// join gives a node with a new data directory its ID. It waits until a node of --join admits it, or
+// until fasti init tells it to found the cluster. It never founds one by itself: the node may be an
+// old one that has lost its disk.
+func (n *Node) join(ctx context.Context) error {
+	var failure repeatedFailure
 	for {
-		for _, address := range n.opts.Config.Join {
-			a, err := n.apply(ctx, client, address)
-			if err == nil {
-				i.Node, i.Members = a.Node, a.Members
-				return nil
-			}
-			if errors.Is(err, errRefused) {
-				return err
-			}
-			n.log.Warn("cannot join yet", slog.String("node", address), slog.Any("error", err))
+		err := n.tryJoin(ctx)
+		if err == nil || isRefusal(err) {
+			return err
 		}
+		failure.note(ctx, n.log, "waiting to join a cluster; if it is a new one, run fasti init", err)
 		select {
 		case <-time.After(joinPause):
+		case result := <-n.joining.inits:
+			err := n.found(ctx)
+			if result <- err; err == nil {
+				return nil
+			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-func (n *Node) apply(ctx context.Context, client *http.Client, address string) (*admission, error) {
-	body, err := json.Marshal(application{Version, n.advertised(), schema.NodeID(n.opts.Config.Replace)})
-	if err != nil {
-		return nil, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+address+joinPath, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	resp, err := client.Do(req) // follows to the node that serves
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	switch text := strings.TrimSpace(string(answer)); {
-	case err != nil:
-		return nil, err
-	case resp.StatusCode == http.StatusConflict:
-		return nil, fmt.Errorf("%w: %s", errRefused, text)
-	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s: %s", resp.Status, text)
-	}
-	a := new(admission)
-	return a, json.Unmarshal(answer, a)
+// surveyed is the answer of one address of --join.
+type surveyed struct {
+	address string
+	nodeStatus
+	err error
 }
 
-// serveJoin answers a node that wants to join.
-func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
-	if n.service.Load() == nil {
-		if a := n.servingAddress(); a != "" {
-			http.Redirect(w, r, "https://"+a+joinPath, http.StatusTemporaryRedirect)
-			return
-		}
-		http.Error(w, "no node serves at the moment", http.StatusServiceUnavailable)
-		return
+// survey asks all nodes of --join for their status. It leaves this node out, and reports whether
+// it was among them.
+func (n *Node) survey(ctx context.Context) (others []surveyed, listed bool) {
+	all := make([]surveyed, len(n.opts.Config.Join))
+	var requests sync.WaitGroup
+	for i, address := range n.opts.Config.Join {
+		requests.Go(func() {
+			status, err := askStatus(ctx, n.port.client, address)
+			all[i] = surveyed{address, status, err}
+		})
 	}
-	var a application
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 4<<10)).Decode(&a); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	if from := net.ParseIP(hostOf(r.RemoteAddr)); config.Loopback(a.Address) && !from.IsLoopback() {
-		http.Error(w, a.Address+" cannot be reached from other machines: give --rpc or --advertise", http.StatusConflict)
-		return
-	}
-	// What has begun is carried through, whether the node waits or not.
-	ctx, cancel := context.WithTimeout(n.closing, joinTimeout)
-	defer cancel()
-	answer, err := n.admit(ctx, a)
-	switch {
-	case errors.Is(err, errRefused):
-		http.Error(w, strings.TrimPrefix(err.Error(), errRefused.Error()+": "), http.StatusConflict)
-	case err != nil:
-		n.log.Warn("a node could not join", slog.String("address", a.Address), slog.Any("error", err))
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	default:
-		n.log.Info("a node joins", slog.Int("node", int(answer.Node)), slog.String("address", a.Address))
-		_ = json.NewEncoder(w).Encode(answer)
-	}
-}
-
-func hostOf(address string) string {
-	host, _, _ := net.SplitHostPort(address)
-	return host
-}
-
-// admit makes room for a node: a second time has the same result.
-func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
-	n.admitting.Lock()
-	defer n.admitting.Unlock()
-	view := n.cluster.View()
-	nodes, lost := liveNodes(view), view.Node(a.Replace)
-	asked := slices.ContainsFunc(nodes, func(x *cluster.Node) bool { return x.RPC == a.Address && x.Epoch == 0 })
-	switch {
-	case n.opts.Config.Memory:
-		return nil, fmt.Errorf("%w: this one is in memory, and stays alone", errRefused)
-	case a.Version != Version:
-		return nil, fmt.Errorf("%w: it has version %s, the cluster %s", errRefused, a.Version, Version)
-	case asked:
-	case a.Replace != 0 && lost == nil:
-		return nil, fmt.Errorf("%w: there is no node %d to be replaced", errRefused, a.Replace)
-	case len(nodes) >= nodesMax && (lost == nil || lost.State == cluster.NodeDead):
-		return nil, fmt.Errorf("%w: it has %d nodes already, and more are not supported yet; --replace takes the place of one that is lost", errRefused, len(nodes))
-	case lost != nil:
-		if err := n.dismiss(ctx, lost); err != nil {
-			return nil, err
+	requests.Wait()
+	for _, s := range all {
+		if s.Process == n.joining.status().Process {
+			listed = true
+		} else {
+			others = append(others, s)
 		}
 	}
-	id, err := n.cluster.AddNode(ctx, a.Address)
-	if errors.Is(err, cluster.ErrNodeExists) {
-		return nil, fmt.Errorf("%w: %w", errRefused, err)
-	} else if err != nil {
-		return nil, err
-	}
-	if err := n.share(ctx); err != nil {
-		return nil, err
-	}
-	members, err := n.meta.Add(ctx, nodeName(id), a.Address)
-	return &admission{Node: id, Members: members}, err
+	return others, listed
 }
 
-// dismiss takes a node that is lost for good out of the cluster. Its replicas go when others have
-// come for them.
-func (n *Node) dismiss(ctx context.Context, lost *cluster.Node) error {
-	group := n.host.Group(schema.SystemGroup).Info()
-	switch {
-	case !group.Leading:
-		return errors.New("this node does not lead any more")
-	case slices.ContainsFunc(group.Replicas, func(r replica.ReplicaInfo) bool { return r.ID == uint64(lost.ID) && r.Active }):
-		return fmt.Errorf("%w: node %d is up and cannot be replaced", errRefused, lost.ID)
+// tryJoin applies to each node of --join that belongs to a cluster, until one admits or refuses it.
+func (n *Node) tryJoin(ctx context.Context) error {
+	c := &n.opts.Config
+	request := application{
+		Levels: cluster.Levels{Min: cluster.MinLevel, Max: cluster.MaxLevel}, Address: n.advertised(),
+		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace),
 	}
-	if err := n.cluster.SetNodeState(ctx, lost.ID, cluster.NodeDead); err != nil {
+	others, _ := n.survey(ctx)
+	failures := []error{errors.New("no node has admitted this one yet")}
+	var wrongToken error
+	tokenWorks := false
+	for _, other := range others {
+		err := other.err
+		tokenWorks = tokenWorks || err == nil
+		switch {
+		case errors.Is(err, errWrongToken):
+			wrongToken = refuse("cannot join %s: %v; fasti token prints the right one on a node of the cluster", other.address, err)
+		case err == nil && other.Node == 0:
+			err = errors.New("it waits for a cluster too")
+		case err == nil:
+			var a admission
+			if err = ask(ctx, n.port.client, http.MethodPost, other.address, joinPath, request, &a); err == nil {
+				return n.becomeNode(a.Node, a.Members)
+			} else if isRefusal(err) {
+				return fmt.Errorf("the cluster does not take this node: %w", err)
+			}
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", other.address, err))
+	}
+	// If any node knows our token, it is the other one that is misconfigured.
+	if wrongToken != nil && !tokenWorks {
+		return wrongToken
+	}
+	return errors.Join(failures...)
+}
+
+// becomeNode stores the identity that the node keeps from now on.
+func (n *Node) becomeNode(id schema.NodeID, members []etcd.Member) error {
+	if err := n.self.update(n.dir.path, func() { n.self.Node, n.self.Members = id, members }); err != nil {
 		return err
 	}
-	n.log.Info("a node is given up", slog.Int("node", int(lost.ID)))
-	members, err := n.meta.Members(ctx)
-	for _, m := range members {
-		if m.Name == nodeName(lost.ID) || m.Name == "" && m.Address == lost.RPC {
-			err = errors.Join(err, n.meta.Remove(ctx, m.ID))
-		}
-	}
-	return err
-}
-
-// share lets others into the metadata store.
-func (n *Node) share(ctx context.Context) error {
-	// Noted first: a store that has other members must never again believe that it is alone.
-	i := *n.self
-	if i.Members == nil {
-		i.Members = []etcd.Member{{Name: nodeName(i.Node), Address: n.advertised()}}
-		if err := i.write(n.dir.path); err != nil {
-			return err
-		}
-	}
-	return n.meta.Share(ctx, *n.metaPeer())
+	n.joining.set(id, false)
+	return nil
 }

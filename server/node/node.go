@@ -44,7 +44,7 @@ type Options struct {
 	// failed fsync for instance. The process must end then. Default: panic.
 	OnFatal func(error)
 	// OnStop is called when the node should be closed in good order and not go on: its disk
-	// is full. It must not call Close itself. Default: OnFatal.
+	// is full, or it has left the cluster (ErrLeftCluster). It must not call Close itself. Default: OnFatal.
 	OnStop func(error)
 	// inspect, unless nil, is called instead of serving.
 	inspect inspector
@@ -85,7 +85,7 @@ type Node struct {
 	lastTerm, attempts uint64
 	partial            time.Time // since when it leads the system group without the others; of runLead
 
-	admitting sync.Mutex // one node joins at a time
+	joining joining
 
 	closing context.Context // ends when Close begins
 	close   context.CancelFunc
@@ -151,9 +151,13 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.dir = dir
 	n.onClose(func(context.Context) error { return dir.close() })
-	if n.self, err = n.identify(ctx, dir); err != nil {
+	if err := dir.upgrade(); err != nil {
+		return fmt.Errorf("upgrade data directory %s: %w", dir.path, err)
+	}
+	if n.self, err = n.identify(dir); err != nil {
 		return err
 	}
+	n.joining.init(n.self.Node)
 	if n.tls, err = clientTLS(c, n.log); err != nil {
 		return err
 	}
@@ -161,6 +165,12 @@ func (n *Node) start(ctx context.Context) error {
 	var server *rpc.Server
 	if n.rpc != nil {
 		if server, err = n.openPort(); err != nil {
+			return err
+		}
+	}
+
+	if n.self.Node == 0 {
+		if err := n.join(ctx); err != nil {
 			return err
 		}
 	}
@@ -199,33 +209,9 @@ func (n *Node) start(ctx context.Context) error {
 	n.health.setStores(raft, n.data)
 	n.onClose(func(context.Context) error { n.health.setStores(); return nil })
 
-	if err := dir.checkMetadata(raft, n.data); err != nil {
+	if err := n.openMetadata(ctx, raft); err != nil {
 		return err
 	}
-	options := etcd.Options{
-		Dir: dir.sub("etcd"), NodeName: nodeName(n.self.Node),
-		Logger: n.log.With("component", "etcd"), NoSync: c.Memory, OnFatal: n.opts.OnFatal,
-	}
-	if n.self.Members != nil {
-		options.Peer = n.metaPeer()
-		n.log.Info("a majority of the nodes has to be up")
-	}
-	n.meta, err = etcd.Open(ctx, options)
-	if err != nil {
-		return fmt.Errorf("open metadata: %w", err)
-	}
-	n.onClose(func(context.Context) error { return n.meta.Close() })
-	n.cluster, err = cluster.Open(ctx, n.meta, cluster.Options{
-		Node: n.self.Node, Groups: c.Groups,
-		Info: cluster.Node{
-			Name: nodeName(n.self.Node), Version: Version, SQL: address(n.sql), RPC: n.advertised(),
-			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta),
-		},
-	})
-	if err != nil {
-		return fmt.Errorf("open cluster metadata: %w", err)
-	}
-	n.onClose(func(context.Context) error { return n.cluster.Close() })
 
 	var groups []schema.GroupID
 	for _, g := range n.cluster.View().Groups() {
@@ -276,6 +262,9 @@ func (n *Node) start(ctx context.Context) error {
 	if server != nil {
 		server.Ready()
 		n.onClose(every(roomEvery, func(context.Context) { server.SetFull(n.health.disk.Load().Room() != nil) }))
+	}
+	if n.port != nil && !c.Memory {
+		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	close(n.ready)
 	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.path,

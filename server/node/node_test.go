@@ -31,7 +31,7 @@ func TestDirectory(t *testing.T) {
 	format := filepath.Join(path, formatFile)
 	require.NoError(t, os.WriteFile(format, []byte("fasti 99\n"), 0o600))
 	_, err = openDirectory(path)
-	require.EqualError(t, err, "data directory "+path+" has format 99, this version of Fasti knows formats up to 1")
+	require.EqualError(t, err, "data directory "+path+" has format 99, this version of Fasti knows formats up to 2")
 	require.NoError(t, os.WriteFile(format, []byte("xyz"), 0o600))
 	_, err = openDirectory(path)
 	require.ErrorContains(t, err, "is damaged")

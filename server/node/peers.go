@@ -10,7 +10,6 @@ import (
 	"os"
 
 	"github.com/dejaq/fasti/kv/rpc"
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -32,11 +31,11 @@ func (n *Node) openPort() (*rpc.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.port = servePort(n.closing, n.rpc, config, n.door.servePassed)
+	n.port = servePort(n.closing, n.rpc, config, n.metaHandler.ServeClient, n.door.servePassed)
 	n.onClose(n.port.close)
 
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST "+joinPath, n.serveJoin)
+	n.handleJoining(mux)
 	mux.Handle("/", &n.metaHandler)
 	web := &http.Server{
 		Handler: mux, ReadHeaderTimeout: handshakeTimeout, ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelWarn),
@@ -64,15 +63,6 @@ func (n *Node) openPeers() {
 		Logger: n.log.With("component", "rpc"),
 	})
 	n.onClose(func(context.Context) error { return n.peers.Close() })
-}
-
-// metaPeer is how this node shares the metadata store.
-func (n *Node) metaPeer() *etcd.Peer {
-	cert := n.dir.sub(certFile)
-	return &etcd.Peer{
-		Address: n.advertised(), Handler: &n.metaHandler, CA: cert, Cert: cert, Key: n.dir.sub(keyFile), ServerName: serverName,
-		Members: n.self.Members,
-	}
 }
 
 // firstMembers returns the replica of a group that is new here: the first node begins the group,

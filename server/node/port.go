@@ -12,7 +12,8 @@ import (
 // The protocols of the port for other nodes, as ALPN names them. Any other is HTTP/1.1.
 const (
 	protocolGRPC = "h2"
-	protocolSQL  = "fasti-sql" // a client's bytes, passed on by a node that does not serve
+	protocolMeta = "fasti-meta" // the client API of the metadata store
+	protocolSQL  = "fasti-sql"  // a client's bytes, passed on by a node that does not serve
 )
 
 const (
@@ -28,6 +29,7 @@ type port struct {
 	closing        context.Context // ends what has not proved who it is
 	client, server *tls.Config
 	grpc, http     *inlet
+	meta           func(net.Conn) bool // takes a client of the metadata store over, unless it returns false
 	sql            func(net.Conn) bool // takes a client over, unless it returns false
 
 	room chan struct{}
@@ -35,11 +37,11 @@ type port struct {
 }
 
 // servePort serves l until close.
-func servePort(closing context.Context, l net.Listener, c *tls.Config, sql func(net.Conn) bool) *port {
+func servePort(closing context.Context, l net.Listener, c *tls.Config, meta, sql func(net.Conn) bool) *port {
 	server := c.Clone()
-	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolSQL}
+	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta, protocolSQL}
 	p := &port{
-		l: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), sql: sql,
+		l: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta, sql: sql,
 		room: make(chan struct{}, handshakesMax),
 	}
 	p.wg.Go(func() { accept(l, p.serve) })
@@ -68,6 +70,8 @@ func (p *port) give(c *tls.Conn) bool {
 	switch c.ConnectionState().NegotiatedProtocol {
 	case protocolGRPC:
 		return p.grpc.put(c)
+	case protocolMeta:
+		return p.meta(c)
 	case protocolSQL:
 		return p.sql(c)
 	}

@@ -29,7 +29,8 @@ func TestPort(t *testing.T) {
 		_ = c.Close()
 	}
 	closing, end := context.WithCancel(t.Context())
-	p := servePort(closing, l, config, func(c net.Conn) bool { answer(c, "sql"); return true })
+	p := servePort(closing, l, config, func(c net.Conn) bool { answer(c, "meta"); return true },
+		func(c net.Conn) bool { answer(c, "sql"); return true })
 	defer func() { end(); require.NoError(t, p.close(t.Context())) }()
 	go accept(p.grpc, func(c net.Conn) { answer(c, "grpc") })
 	go accept(p.http, func(c net.Conn) { answer(c, "http") })
@@ -44,10 +45,12 @@ func TestPort(t *testing.T) {
 		return string(b)
 	}
 	require.Equal(t, "sql", get(p, protocolSQL))
+	require.Equal(t, "meta", get(p, protocolMeta))
 	require.Equal(t, "grpc", get(p, protocolGRPC))
 	require.Equal(t, "http", get(p, "http/1.1"))
 	anonymous := &port{client: &tls.Config{RootCAs: config.RootCAs, ServerName: serverName}}
 	require.Empty(t, get(anonymous, protocolGRPC))
+	require.Empty(t, get(anonymous, protocolMeta))
 	require.Empty(t, get(anonymous, protocolSQL))
 	other, err := newSecret().tls()
 	require.NoError(t, err)

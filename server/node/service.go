@@ -116,6 +116,7 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	}
 	reports := newReporter(n.cluster, n.host, n.log)
 	s.onClose(every(reportEvery, reports.run))
+	s.onClose(every(manageMembersEvery, (&membershipManager{n: n}).run))
 	s.onClose(every(expireEvery, (&expirer{catalog: tables, db: s.db, log: n.log}).run))
 	s.onClose(every(enrollEvery, (&enroller{n: n}).run))
 	if n.peers != nil {

@@ -6,6 +6,7 @@
 //	fasti.shards   time range, sequence, group, state, rows, bytes, leader, replicas
 //	fasti.groups   leader, term, log positions, replicas and how far each has followed
 //	fasti.nodes    addresses, roles and state of the nodes
+//	fasti.jobs     progress of the nodes that are drained or decommissioned
 //	fasti.queries  statements that run, with their duration and memory
 //	pg_catalog, information_schema  every relation of PostgreSQL 15
 //	timescaledb_information         TimescaleDB's views of hypertables, chunks and dimensions

@@ -31,7 +31,8 @@ func fastiTables() []fastiTable {
 			name{catalog.Fasti, "groups"}, (*Reader).groupRows, "group_id int4, state text, leader int4, term int8, last_index int8, committed_index int8, " +
 				"applied_index int8, durable_index int8, log_bytes int8, shards int4, prepared int4, replicas text",
 		},
-		{name{catalog.Fasti, "nodes"}, (*Reader).nodeRows, "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4"},
+		{name{catalog.Fasti, "nodes"}, (*Reader).nodeRows, nodeColumns},
+		{name{catalog.Fasti, "jobs"}, (*Reader).jobRows, jobColumns},
 	}
 }
 
@@ -216,44 +217,6 @@ func (t *Tables) groupRows() [][]vector.Datum {
 		rows = append(rows, []vector.Datum{
 			number(info.ID), text(state.String()), g.leader, number(info.Term), number(info.Last), number(info.Committed),
 			number(info.Applied), number(info.Durable), number(info.LogBytes), number(info.Shards), number(info.Prepared), g.replicas,
-		})
-	}
-	return rows
-}
-
-func (t *Tables) nodeRows() [][]vector.Datum {
-	led := map[schema.NodeID]int{}
-	heard := map[schema.NodeID]bool{}
-	for _, h := range t.host.Groups() {
-		g := h.Info()
-		for _, r := range g.Replicas {
-			node := schema.NodeID(r.ID)
-			heard[node] = heard[node] || r.Active
-			if r.ID == g.Leader {
-				led[node]++
-			}
-		}
-	}
-	var rows [][]vector.Datum
-	for _, n := range t.cluster.View().Nodes() {
-		var roles []string
-		if n.Data {
-			roles = append(roles, "data")
-		}
-		if n.Meta {
-			roles = append(roles, "meta")
-		}
-		state := n.State.String()
-		switch {
-		case n.State == cluster.NodeDead:
-		case n.Epoch == 0:
-			state = "joining"
-		case !heard[n.ID]:
-			state = "down"
-		}
-		rows = append(rows, []vector.Datum{
-			number(n.ID), text(n.Name), text(state), text(n.Version), text(n.SQL), text(n.RPC),
-			text(strings.Join(roles, ",")), number(n.Epoch), number(led[n.ID]),
 		})
 	}
 	return rows

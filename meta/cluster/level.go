@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A cluster's level says which messages and stored formats its nodes may use. A program supports a
+// range of levels, and only runs in a cluster whose level is in that range. The level rises when
+// the programs of all nodes support a higher one, so nodes can be upgraded one at a time. Code that
+// introduces a new message or format raises MaxLevel, and uses it only once View.Level has got there.
+//
+// Level 1 stands for the releases before levels existed. They cannot run beside later ones, so the
+// first node that boots with a later release takes the cluster to level 2 at once.
+const (
+	// MinLevel and MaxLevel are the range of levels that this program supports.
+	MinLevel, MaxLevel = 2, 2
+
+	firstRollingLevel = 2
+)
+
+// Levels is the range of levels that a program supports.
+type Levels struct{ Min, Max uint32 }
+
+// check returns a *RefusedError unless the program can run in a cluster of the level.
+func (l Levels) check(level uint32) error {
+	switch {
+	case level > l.Max:
+		return refuse("the cluster is at level %d, and this node's release supports levels up to %d: upgrade the node", level, l.Max)
+	case level < l.Min:
+		return refuse("the cluster is at level %d, and this node's release needs level %d: upgrade all nodes to a release in between first", level, l.Min)
+	}
+	return nil
+}
+
+// Level returns the cluster's level.
+func (v *View) Level() uint32 { return v.level }
+
+// RaiseLevel raises the cluster's level to the highest that all live nodes support, as the manager.
+func (c *Cluster) RaiseLevel(ctx context.Context) error {
+	if v := c.View(); commonLevel(v.Nodes()) <= v.level {
+		return nil
+	}
+	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
+		// A node may boot with an older release meanwhile. Then the conditions fail.
+		nodes, unchanged, err := c.readNodes(ctx)
+		level := commonLevel(nodes)
+		if err != nil || level <= v.level {
+			return nil, err
+		}
+		return []etcd.Txn{{If: unchanged, Then: []etcd.Op{etcd.Put(clusterKey, appendCluster(nil, v.id, level))}}}, nil
+	})
+	if err != nil {
+		return fmt.Errorf("cluster: raise the level: %w", err)
+	}
+	return nil
+}
+
+// commonLevel returns the highest level that all live nodes support, or 0 if there are none.
+func commonLevel(nodes []*Node) uint32 {
+	level, found := uint32(math.MaxUint32), false
+	for _, n := range nodes {
+		if n.State != NodeDead {
+			level, found = min(level, n.Level), true
+		}
+	}
+	if !found {
+		return 0
+	}
+	return level
+}
+
+// clusterVersion 1 is the cluster's ID as text. Version 2 puts the level before it, as a uvarint.
+const clusterVersion = 2
+
+func appendCluster(dst []byte, id string, level uint32) []byte {
+	return schema.AppendRecord(dst, clusterVersion, func(b []byte) []byte { return append(appendUvarints(b, uint64(level)), id...) })
+}
+
+func decodeCluster(src []byte) (id string, level uint32, err error) {
+	version, b, err := schema.OpenRecord(src, clusterVersion)
+	if err != nil || version == 1 {
+		return string(b), 1, err
+	}
+	r := reader{b: b}
+	level = uint32(r.uvarint(math.MaxUint32))
+	return string(r.b), level, r.err
+}

@@ -1,0 +1,123 @@
+package etcd
+
+import (
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+)
+
+// Handler answers other nodes on behalf of this node's member. It refuses them while the node has
+// no member. The zero value is ready to use. The caller must have authenticated the other nodes.
+type Handler struct{ to atomic.Pointer[apis] }
+
+// ServeHTTP answers another member. Some of the answers are endless streams, so the HTTP server
+// must not have a write timeout.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if a := h.running(); a != nil {
+		a.peers.ServeHTTP(w, r)
+		return
+	}
+	http.Error(w, "this node has no member of the metadata store", http.StatusServiceUnavailable)
+}
+
+// ServeClient serves etcd's client API on c, which another node has opened with Peer.Dial. It
+// reports whether it has taken the connection over.
+func (h *Handler) ServeClient(c net.Conn) bool {
+	a := h.running()
+	if a == nil {
+		return false
+	}
+	select {
+	case a.listener.conns <- c:
+		return true
+	case <-a.listener.closed:
+		return false
+	}
+}
+
+// running returns the interfaces of the member, or nil if there is none or it stops. Requests to a
+// member that has closed its database would hang.
+func (h *Handler) running() *apis {
+	a := h.to.Load()
+	if a == nil {
+		return nil
+	}
+	select {
+	case <-a.stopping:
+		return nil
+	default:
+		return a
+	}
+}
+
+// apis are the two interfaces of a running member.
+type apis struct {
+	stopping <-chan struct{}
+	peers    http.Handler
+	listener *connListener // of the client API
+}
+
+// serve makes a member reachable, until the function that it returns is called.
+func (h *Handler) serve(e *embed.Etcd) (stop func()) {
+	a := &apis{
+		stopping: e.Server.StoppingNotify(),
+		peers:    etcdhttp.NewPeerHandler(e.GetLogger(), e.Server),
+		listener: &connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
+	}
+	// The server of v3rpc.Server would refuse clients while the member is a learner, although a
+	// learner forwards reads and writes as any follower does.
+	clients := grpc.NewServer(
+		grpc.MaxRecvMsgSize(2*maxRequestBytes), // the member enforces its own, smaller limit
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingAfter / 2, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.ConnectionTimeout(dialTimeout),
+		grpc.WaitForHandlers(true),
+	)
+	etcdserverpb.RegisterKVServer(clients, v3rpc.NewQuotaKVServer(e.Server))
+	etcdserverpb.RegisterWatchServer(clients, v3rpc.NewWatchServer(e.Server))
+	etcdserverpb.RegisterLeaseServer(clients, v3rpc.NewQuotaLeaseServer(e.Server))
+	etcdserverpb.RegisterClusterServer(clients, v3rpc.NewClusterServer(e.Server))
+	etcdserverpb.RegisterMaintenanceServer(clients, v3rpc.NewMaintenanceServer(e.Server, nil))
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = clients.Serve(a.listener) }) // it only fails because it is stopped
+	h.to.Store(a)
+	return func() {
+		_ = a.listener.Close()
+		clients.Stop()
+		serving.Wait()
+	}
+}
+
+// connListener is a net.Listener for connections that were accepted elsewhere.
+type connListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+// Accept implements net.Listener.
+func (l *connListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (l *connListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (*connListener) Addr() net.Addr { return &net.TCPAddr{} }

@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/server/config"
+)
+
+// nodesMax is how many nodes a cluster takes.
+const nodesMax = 3
+
+// handleJoining registers the requests of nodes that join, and of fasti init.
+func (n *Node) handleJoining(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+statusPath, func(w http.ResponseWriter, _ *http.Request) { reply(w, n.joining.status(), nil) })
+	mux.HandleFunc("POST "+joinPath, n.serveJoin)
+	mux.HandleFunc("POST "+initPath, n.serveInit)
+}
+
+// serveJoin answers a node that wants to join. Every running node of the cluster can.
+func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
+	if !n.started() {
+		reply(w, nil, errors.New("the node is starting"))
+		return
+	}
+	var a application
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 4<<10)).Decode(&a); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if from := net.ParseIP(hostOf(r.RemoteAddr)); config.Loopback(a.Address) && !from.IsLoopback() {
+		reply(w, nil, refuse("%s cannot be reached from other machines: give --rpc or --advertise", a.Address))
+		return
+	}
+	// An admission that has begun is completed, whether or not the applicant still waits.
+	ctx, cancel := context.WithTimeout(n.closing, joinTimeout)
+	defer cancel()
+	answer, err := n.admit(ctx, a)
+	if err != nil {
+		n.log.Warn("failed to admit a node", slog.String("address", a.Address), slog.Any("error", err))
+	} else {
+		n.log.Info("a node joins", slog.Int("node", int(answer.Node)), slog.String("address", a.Address))
+	}
+	reply(w, answer, err)
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// admit registers a node. Repeating the application has the same result. The new node starts as a
+// client of the metadata store; the manager decides later whether it becomes a member.
+func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
+	switch _, _, err := net.SplitHostPort(a.Address); {
+	case n.opts.Config.Memory:
+		return nil, refuse("this one is in memory, and stays alone")
+	case a.Levels.Max == 0:
+		return nil, refuse("it runs a release that is too old for this cluster")
+	case err != nil:
+		return nil, refuse("%v", err)
+	}
+	if lost := n.cluster.View().Node(a.Replace); lost != nil && lost.State != cluster.NodeDead {
+		if status, err := askStatus(ctx, n.port.client, lost.RPC); err == nil && status.Node == lost.ID {
+			return nil, refuse("node %d is up and cannot be replaced", lost.ID)
+		}
+	}
+	if err := n.share(ctx); err != nil {
+		return nil, err
+	}
+	id, err := n.cluster.AddNode(ctx, cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, Replace: a.Replace}, nodesMax)
+	if err != nil {
+		return nil, err
+	}
+	members, err := n.meta.Members(ctx)
+	return &admission{Node: id, Members: members}, err
+}
+
+// refuse returns an error after which the other side does not try again.
+func refuse(format string, args ...any) error {
+	return &cluster.RefusedError{Reason: fmt.Sprintf(format, args...)}
+}
+
+func isRefusal(err error) bool { return errors.As(err, new(*cluster.RefusedError)) }

@@ -1,0 +1,113 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
+)
+
+const (
+	// manageMembersEvery is how often the manager checks the members of the metadata store.
+	manageMembersEvery = 500 * time.Millisecond
+	// followEvery is how often a node looks at its own descriptor.
+	followEvery = 250 * time.Millisecond
+)
+
+// repeatedFailure logs the failures of a periodic job, but the same one only once in a row.
+type repeatedFailure struct{ last string }
+
+func (r *repeatedFailure) note(ctx context.Context, log *slog.Logger, message string, err error) {
+	switch {
+	case err == nil:
+		r.last = ""
+	case ctx.Err() == nil && err.Error() != r.last:
+		r.last = err.Error()
+		log.Warn(message, slog.Any("error", err))
+	}
+}
+
+// membershipManager is the manager's job that keeps three voters in the metadata store, and raises
+// the cluster's level after an upgrade. cluster.NextMetaStep makes the decisions.
+type membershipManager struct {
+	n       *Node
+	failure repeatedFailure
+}
+
+func (m *membershipManager) run(ctx context.Context) {
+	err := m.n.cluster.RaiseLevel(ctx)
+	if err == nil {
+		err = m.reconcile(ctx)
+	}
+	m.failure.note(ctx, m.n.log, "failed to update the cluster's membership; trying again", err)
+}
+
+// reconcile takes steps until none is left or one fails.
+func (m *membershipManager) reconcile(ctx context.Context) error {
+	n := m.n
+	if nodes := n.cluster.View().Nodes(); len(nodes) == 1 && nodes[0].MetaVoter {
+		return nil // spares a single node the reads
+	}
+	for {
+		members, err := n.meta.Members(ctx)
+		if err != nil {
+			return err
+		}
+		view, err := n.cluster.Newest(ctx)
+		if err != nil {
+			return err
+		}
+		step := cluster.NextMetaStep(view.Nodes(), members, func(x etcd.Member) bool { return n.meta.Answers(ctx, x) })
+		if step.Action == cluster.MetaNothing {
+			return nil
+		}
+		if err := m.take(ctx, step); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *membershipManager) take(ctx context.Context, step cluster.MetaStep) (err error) {
+	n := m.n
+	switch step.Action {
+	case cluster.MetaAppoint, cluster.MetaDismiss:
+		return n.cluster.UpdateNode(ctx, step.Node.ID, func(x *cluster.Node) { x.MetaMember = step.Action == cluster.MetaAppoint })
+	case cluster.MetaRecord:
+		return n.cluster.UpdateNode(ctx, step.Node.ID, func(x *cluster.Node) { x.MetaVoter = step.Voter() })
+	case cluster.MetaPromote:
+		if err = n.meta.Promote(ctx, step.Member.ID); err == nil {
+			n.log.Info("a node votes from now on", slog.String("node", step.Member.Name))
+		}
+	case cluster.MetaRemove:
+		if err = n.meta.Remove(ctx, step.Member.ID); err == nil {
+			n.log.Info("removed a member of the metadata store", slog.String("node", step.Member.Name), slog.String("address", step.Member.Address))
+		}
+	}
+	return err
+}
+
+// membershipFollower is every node's job that acts on the node's own descriptor. It starts a member
+// of the metadata store when the node is appointed, and stops the node when it is dead.
+type membershipFollower struct {
+	n       *Node
+	failure repeatedFailure
+	stopped bool
+}
+
+func (f *membershipFollower) run(ctx context.Context) {
+	n := f.n
+	switch self := n.cluster.View().Node(n.self.Node); {
+	case f.stopped:
+	case self.State == cluster.NodeDead && !self.MetaMember: // a voter stays until its successor votes
+		f.stopped = true
+		n.opts.OnStop(n.leaveCluster())
+	case self.MetaMember && !self.Leaving() && !n.meta.IsMember():
+		err := n.meta.Join(ctx)
+		if err == nil {
+			n.log.Info("this node stores the metadata from now on")
+		}
+		f.failure.note(ctx, n.log, "failed to become a member of the metadata store; trying again", err)
+	}
+}

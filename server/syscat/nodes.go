@@ -1,0 +1,109 @@
+package syscat
+
+import (
+	"strings"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
+	"zone text, replicas int4, metadata text, disk_full bool, level int4"
+
+func (t *Tables) nodeRows() [][]vector.Datum {
+	view := t.cluster.View()
+	replicas := map[schema.NodeID]int{}
+	for _, g := range view.Groups() {
+		for _, r := range g.Replicas {
+			replicas[r.Node]++
+		}
+	}
+	led := map[schema.NodeID]int{}
+	heard := map[schema.NodeID]bool{}
+	for _, h := range t.host.Groups() {
+		g := h.Info()
+		for _, r := range g.Replicas {
+			node := schema.ReplicaNode(r.ID)
+			heard[node] = heard[node] || r.Active
+			if r.ID == g.Leader {
+				led[node]++
+			}
+		}
+	}
+	var rows [][]vector.Datum
+	for _, n := range view.Nodes() {
+		state := n.State.String()
+		switch {
+		case n.State == cluster.NodeDead:
+		case n.Epoch == 0:
+			state = "joining"
+		case n.Down || replicas[n.ID] > 0 && !heard[n.ID]:
+			state = "down"
+		}
+		rows = append(rows, []vector.Datum{
+			number(n.ID), text(n.Name), text(state), text(n.Version), text(n.SQL), text(n.RPC),
+			text(roleNames(n)), number(n.Epoch), number(led[n.ID]),
+			orNull(n.Zone == "", text(n.Zone)), number(replicas[n.ID]), text(metadataRole(n)), vector.BoolDatum(n.Full), number(n.Level),
+		})
+	}
+	return rows
+}
+
+// roleNames returns the node's roles as --roles takes them.
+func roleNames(n *cluster.Node) string {
+	var roles []string
+	if n.Data {
+		roles = append(roles, "data")
+	}
+	if n.Meta {
+		roles = append(roles, "meta")
+	}
+	if roles == nil {
+		return "gateway"
+	}
+	return strings.Join(roles, ",")
+}
+
+// metadataRole returns the node's part in the metadata store.
+func metadataRole(n *cluster.Node) string {
+	switch {
+	case n.MetaVoter:
+		return "voter"
+	case n.MetaMember:
+		return "learner"
+	}
+	return "client"
+}
+
+const jobColumns = "kind text, node_id int4, state text, started timestamptz, groups_total int4, groups_left int4"
+
+// jobRows has a row for each node that is or was drained or decommissioned. The row of a drain
+// disappears when the drain is undone.
+func (t *Tables) jobRows() [][]vector.Datum {
+	view := t.cluster.View()
+	var rows [][]vector.Datum
+	for _, n := range view.Nodes() {
+		left := view.WorkLeft(n)
+		var kind string
+		var done bool
+		switch {
+		case n.State == cluster.NodeDraining:
+			kind, done = "drain", left == 0
+		case n.State == cluster.NodeDecommissioning:
+			kind = "decommission"
+		case n.State == cluster.NodeDead && n.StateSinceUs != 0: // a replaced node has no job
+			kind, done = "decommission", !n.MetaMember
+		default:
+			continue
+		}
+		state := "running"
+		if done {
+			state = "done"
+		}
+		rows = append(rows, []vector.Datum{
+			text(kind), number(n.ID), text(state), number(n.StateSinceUs), number(max(int(n.StateWork), left)), number(left),
+		})
+	}
+	return rows
+}
