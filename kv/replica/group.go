@@ -282,10 +282,11 @@ func (g *Group) Shard(id schema.ShardID) (ShardStat, bool) {
 func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
+	next := 0
 	for i, id := range ids {
 		dst[i] = 0
-		if s := g.m.shards[id]; s != nil {
-			dst[i] = s.lastTS
+		if at, ok := g.m.order.findNear(id, next); ok {
+			dst[i], next = g.m.order[at].lastTS, at+1
 		}
 	}
 }
@@ -293,23 +294,28 @@ func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
 // Shards returns the figures of the shards of a table in the group, in order of
 // their ids; table 0 stands for all.
 func (g *Group) Shards(table schema.TableID) []ShardStat {
-	return g.shards(func(s *shard) bool { return table == 0 || s.id.Table == table })
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	shards := g.m.order
+	if table != 0 {
+		shards = shards.ofTable(table)
+	}
+	out := slices.Grow([]ShardStat(nil), len(shards))
+	for _, s := range shards {
+		out = append(out, s.shard.stat())
+	}
+	return out
 }
 
 // Written is Shards for those of all tables that have a commit above a timestamp.
-func (g *Group) Written(since schema.Timestamp) []ShardStat {
-	return g.shards(func(s *shard) bool { return s.lastTS > since })
-}
-
-func (g *Group) shards(want func(*shard) bool) (out []ShardStat) {
+func (g *Group) Written(since schema.Timestamp) (out []ShardStat) {
 	g.m.mu.Lock()
-	for _, s := range g.m.shards {
-		if want(s) {
-			out = append(out, s.stat())
+	defer g.m.mu.Unlock()
+	for _, s := range g.m.order {
+		if s.lastTS > since {
+			out = append(out, s.shard.stat())
 		}
 	}
-	g.m.mu.Unlock()
-	slices.SortFunc(out, func(a, b ShardStat) int { return a.ID.Compare(b.ID) })
 	return out
 }
 

@@ -73,6 +73,7 @@ type replicated struct {
 	floorOne    schema.Timestamp // of one-phase commits, see dropRecords
 	floorTwo    schema.Timestamp // of two-phase commits
 	shards      map[schema.ShardID]*shard
+	order       shardOrder // of the same shards
 	preps       map[TxnID]*prep
 	staged      map[TxnID]*chunkSet
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
@@ -219,7 +220,7 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 			return errors.New("length of a shard's key")
 		}
 		s, err := decodeShard(keys.Shard(key), v)
-		m.shards[s.id] = s
+		m.addShards(s)
 		return err
 	case kindPrep:
 		p, _, err := decodePrep(v)

@@ -123,11 +123,7 @@ func (m *machine) openShards(body []byte) (func(), error) {
 			return nil, err
 		}
 	}
-	return func() {
-		for _, s := range fresh {
-			m.shards[s.id] = s
-		}
-	}, nil
+	return func() { m.addShards(fresh...) }, nil
 }
 
 // dropTable removes a table's rows and shards: body is the table as uvarint.
@@ -138,10 +134,8 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 		return nil, err
 	}
 	var gone []schema.ShardID
-	for id := range m.shards {
-		if id.Table == table {
-			gone = append(gone, id)
-		}
+	for _, s := range m.order.ofTable(table) {
+		gone = append(gone, s.id)
 	}
 	m.mu.Lock()
 	_, collected := m.collector.forgot[table] // it stays when all shards have expired
@@ -156,9 +150,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 		}
 	}
 	return func() {
-		for _, id := range gone {
-			delete(m.shards, id)
-		}
+		m.removeShards(gone)
 		delete(m.collector.forgot, table)
 	}, nil
 }
@@ -188,11 +180,7 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 			return nil, err
 		}
 	}
-	return func() {
-		for _, id := range gone {
-			delete(m.shards, id)
-		}
-	}, nil
+	return func() { m.removeShards(gone) }, nil
 }
 
 // span is all shards of a group from the first to the last. Their keys are removed together: after each removed
@@ -208,17 +196,14 @@ func (s span) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
 // spans returns the fewest that have these shards, which it sorts, and no others.
 func (m *machine) spans(ids []schema.ShardID) (all []span) {
 	slices.SortFunc(ids, schema.ShardID.Compare)
-	begins := make([]bool, len(ids)+1)
-	if len(ids) > 1 {
-		for id := range m.shards {
-			if i, among := slices.BinarySearchFunc(ids, id, schema.ShardID.Compare); !among {
-				begins[i] = true
-			}
-		}
-	}
+	next := 0 // the position after that of the shard before
 	for i, id := range ids {
-		if i == 0 || begins[i] {
+		at, ok := m.order.findNear(id, next)
+		if i == 0 || at > next {
 			all = append(all, span{first: id})
+		}
+		if next = at; ok {
+			next++
 		}
 		all[len(all)-1].last = id
 	}
@@ -232,11 +217,8 @@ func (m *machine) dropIndex(body []byte) error {
 	if err := r.done(); err != nil {
 		return err
 	}
-	for id := range m.shards {
-		if id.Table != table {
-			continue
-		}
-		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, id), index))
+	for _, s := range m.order.ofTable(table) {
+		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, s.id), index))
 		if err := m.batch.DeleteRange(from, to, nil); err != nil {
 			return err
 		}
@@ -312,6 +294,7 @@ func (m *machine) putShards() error {
 
 func (m *machine) publishShards() {
 	m.rows.publish()
+	at := -1
 	for _, s := range m.touched {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
 		n := s.after()
@@ -321,6 +304,8 @@ func (m *machine) publishShards() {
 		}
 		s.addTop, s.addInside, s.addUnnoted = s.addTop[:0], false, false
 		s.full, s.rows, s.bytes, s.lastTS, s.supersededTS = n.full, n.rows, n.bytes, n.lastTS, n.supersededTS
+		at, _ = m.order.findNear(s.id, at+1)
+		m.order[at].lastTS = s.lastTS
 		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.addUntold, s.touched = 0, 0, 0, 0, 0, 0, false
 	}
 	m.touched = m.touched[:0]

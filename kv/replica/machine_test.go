@@ -260,7 +260,7 @@ func FuzzDecode(f *testing.F) {
 func TestStaleEntry(t *testing.T) {
 	r := openReplica(t, store.MemFS(), 0)
 	defer r.close()
-	r.m.shards[sh(1, 0)] = &shard{id: sh(1, 0)}
+	r.m.addShards(&shard{id: sh(1, 0)})
 	commit := func(eval uint64) []byte {
 		b := binary.AppendUvarint(appendHeader(nil, cmdCommit, eval, 1), 1)
 		return appendCommitItem(b, &commitItem{NewTxnID(1, 1, 1), 5, 0, set(sh(1, 0), 1, insert("a", "1"))})

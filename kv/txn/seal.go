@@ -45,9 +45,29 @@ type sealer struct {
 	headers map[segment.ID]*segment.Header
 	settled map[schema.GroupID]uint64 // applied index up to which there is nothing to do
 	failed  map[segment.ID]failure    // blocks that could not be sealed
+	// finished holds the state in which a block needed no more work. While that is unchanged,
+	// background passes skip the block, so that writes to one slice do not cost a look at all others.
+	finished map[segment.ID]blockState
+	storages map[schema.TableID]bool // that have blocks in headers, failed or finished
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[schema.ShardID]schema.Timestamp
 	freed            map[schema.TableID]freedRows
+}
+
+// blockState changes with the table's descriptor and with every commit in a block, and when one of
+// its shards comes or goes.
+type blockState struct {
+	version uint32
+	shards  int
+	commits uint64 // the sum of the shards' newest commit timestamps
+}
+
+func stateOfBlock(t *schema.Table, shards []replica.ShardStat) blockState {
+	state := blockState{version: t.Version, shards: len(shards)}
+	for i := range shards {
+		state.commits += uint64(shards[i].LastTS)
+	}
+	return state
 }
 
 // freedRows counts the rows of a storage that were left to segments since it was compacted; at is when the last were.
@@ -67,7 +87,8 @@ func (s *sealer) start(db *DB) {
 	s.db, s.cancel, s.state = db, cancel, map[schema.GroupID]replica.Local{}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
-	s.freed = map[schema.TableID]freedRows{}
+	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
+	s.storages = map[schema.TableID]bool{}
 	if db.opts.SealQuiet < 0 {
 		return
 	}
@@ -184,8 +205,7 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	if quiet >= 0 && s.settled[g.ID()] == applied {
 		return nil
 	}
-	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return s.db.gone.has(id.Table) })
-	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return s.db.gone.has(id.Table) })
+	s.forgetDropped()
 	settled := true
 	var failures error
 	var tbl *schema.Table
@@ -200,6 +220,7 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 				shards, settled = shards[n:], false
 				continue
 			}
+			s.storages[storage] = true
 		}
 		id := segment.ID{Group: g.ID(), Table: storage, Block: segment.Block(tbl, shards[0].ID.Start)}
 		for n < len(shards) && shards[n].ID.Table == storage && segment.Block(tbl, shards[n].ID.Start) == id.Block {
@@ -207,6 +228,10 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 		}
 		block := shards[:n]
 		shards = shards[n:]
+		state := stateOfBlock(tbl, block)
+		if quiet >= 0 && s.finished[id] == state {
+			continue
+		}
 		if quiet >= 0 && time.Now().Before(s.failed[id].at) {
 			settled = false
 			continue
@@ -224,6 +249,11 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 			delete(s.failed, id)
 		}
 		settled = settled && done && err == nil
+		if done && err == nil {
+			s.finished[id] = state
+		} else {
+			delete(s.finished, id)
+		}
 		if worked && quiet >= 0 {
 			select {
 			case <-ctx.Done():
@@ -238,11 +268,24 @@ func (s *sealer) pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	return failures
 }
 
+// forgetDropped forgets the blocks of storages that were dropped. It looks only when there is one.
+func (s *sealer) forgetDropped() {
+	before := len(s.storages)
+	maps.DeleteFunc(s.storages, func(id schema.TableID, _ bool) bool { return s.db.gone.has(id) })
+	if len(s.storages) == before {
+		return
+	}
+	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return !s.storages[id.Table] })
+	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return !s.storages[id.Table] })
+	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return !s.storages[id.Table] })
+}
+
 // renew forgets what is known of an earlier term of a group: a snapshot may have brought other segments.
 func (s *sealer) renew(g *replica.Group) {
 	if state := g.Local(); s.state[g.ID()] != state {
 		s.state[g.ID()] = state
 		clear(s.headers)
+		clear(s.finished)
 		clear(s.packed)
 		clear(s.released)
 	}
@@ -258,6 +301,8 @@ func (s *sealer) clear(ctx context.Context, table schema.TableID) error {
 		}
 	}
 	defer s.mu.Unlock()
+	// Blocks may have lost all their shards, and then no pass comes to them again.
+	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
 	view := s.db.opts.Cluster.View()
 	for _, g := range s.db.opts.Host.Groups() {
 		local := g.Local()
@@ -325,7 +370,8 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			}
 			rests = !only
 		}
-		if packs && rests && !full && c.PacksIn(sh.ID) {
+		few := sh.Rows > 0 && sh.Rows < int64(s.db.opts.packRows) // they stay versions
+		if packs && rests && !full && !few && c.PacksIn(sh.ID) {
 			// What a history may be asked for stays as it was written.
 			if keeps := c.Table().History > 0 && sh.LastTS > past(c.Table(), limit); keeps {
 				done = false

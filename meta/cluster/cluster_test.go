@@ -490,6 +490,12 @@ func TestReportLimits(t *testing.T) {
 	require.True(t, ok)
 	require.EqualValues(t, 1e6*len(s.Shards), rows)
 	s.Shards = append(s.Shards, ShardCount{ID: schema.ShardID{Table: 1}})
+	require.NoError(t, w.ReportGroup(t.Context(), s))
+	summed, _, _ := w.View().TableRows(math.MaxUint32)
+	require.Equal(t, rows, summed, "more shards than a status holds are summed by table")
+	for i := range s.Shards {
+		s.Shards[i].ID.Table = schema.TableID(i)
+	}
 	require.ErrorIs(t, w.ReportGroup(t.Context(), s), ErrTooManyShards)
 	s.Shards = s.Shards[:1]
 	require.NoError(t, w.ReportGroup(t.Context(), s))

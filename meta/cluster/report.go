@@ -12,12 +12,16 @@ import (
 
 // ReportGroup publishes the status of a group in place of the one before, as its
 // leader does seldom: on a change of leader, members or
-// health, else at most each 30 s. s.Shards may be in any order and at most 24,576.
+// health, else at most each 30 s. s.Shards may be in any order. Of more than 24,576,
+// only the sum for each table is stored.
 // Nothing is written if nothing has changed. It returns ErrNoGroup,
 // ErrTooManyShards, or ErrStaleTerm when a leader of a later term has reported.
 func (c *Cluster) ReportGroup(ctx context.Context, s *GroupStatus) error {
 	counts := slices.Clone(s.Shards)
 	slices.SortFunc(counts, func(a, b ShardCount) int { return a.ID.Compare(b.ID) })
+	if len(counts) > maxStatusPages*statusPageShards {
+		counts = sumByTable(counts)
+	}
 	pages := slices.Collect(slices.Chunk(counts, statusPageShards))
 	if len(pages) > maxStatusPages {
 		return fmt.Errorf("cluster: group %d: %w: %d, at most %d", s.Group, ErrTooManyShards, len(counts), maxStatusPages*statusPageShards)
@@ -59,6 +63,21 @@ func (c *Cluster) ReportGroup(ctx context.Context, s *GroupStatus) error {
 		return fmt.Errorf("cluster: status of group %d: %w", s.Group, err)
 	}
 	return nil
+}
+
+// sumByTable replaces the sorted counts of each table's shards by their sum, under the ID of the
+// first shard.
+func sumByTable(counts []ShardCount) (sums []ShardCount) {
+	for _, c := range counts {
+		if len(sums) == 0 || sums[len(sums)-1].ID.Table != c.ID.Table {
+			sums = append(sums, c)
+			continue
+		}
+		sum := &sums[len(sums)-1]
+		sum.Rows, sum.Bytes = sum.Rows+c.Rows, sum.Bytes+c.Bytes
+		sum.MinTime, sum.MaxTime = min(sum.MinTime, c.MinTime), max(sum.MaxTime, c.MaxTime)
+	}
+	return sums
 }
 
 // changedPages returns what turns the stored pages into the new ones.

@@ -31,7 +31,11 @@ type status struct {
 	modRev int64        // of the head's key
 	pages  [maxStatusPages][]ShardCount
 	whole  *GroupStatus
+	totals map[schema.TableID]tableTotal // of whole
 }
+
+// tableTotal sums the counts of a table's shards in one group.
+type tableTotal struct{ rows, bytes int64 }
 
 // Rev returns the revision of the metadata store that the view shows.
 func (v *View) Rev() int64 { return v.rev }
@@ -192,16 +196,8 @@ func (v *View) locate(id schema.ShardID) (s schema.Shard, in *run, ok bool) {
 // leaders of the groups; ok is false when nothing has been reported.
 func (v *View) TableRows(table schema.TableID) (rows, bytes int64, ok bool) {
 	for _, s := range v.status {
-		if s.whole == nil {
-			continue
-		}
-		counts := s.whole.Shards
-		from, _ := slices.BinarySearchFunc(counts, table, func(c ShardCount, id schema.TableID) int { return cmp.Compare(c.ID.Table, id) })
-		for _, c := range counts[from:] {
-			if c.ID.Table != table {
-				break
-			}
-			rows, bytes, ok = rows+c.Rows, bytes+c.Bytes, true
+		if total, reported := s.totals[table]; reported {
+			rows, bytes, ok = rows+total.rows, bytes+total.bytes, true
 		}
 	}
 	return rows, bytes, ok
@@ -373,7 +369,11 @@ func (e *edit) finish() {
 		}
 		whole := *s.head
 		whole.Shards = slices.Concat(s.pages[:]...)
-		s.whole = &whole
+		s.whole, s.totals = &whole, make(map[schema.TableID]tableTotal)
+		for _, c := range whole.Shards {
+			total := s.totals[c.ID.Table]
+			s.totals[c.ID.Table] = tableTotal{total.rows + c.Rows, total.bytes + c.Bytes}
+		}
 	}
 }
 
