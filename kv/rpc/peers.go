@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
@@ -169,16 +168,6 @@ func (p *Peers) Conn(id schema.NodeID) (*grpc.ClientConn, error) {
 		return nil, err
 	}
 	return r.conn, nil
-}
-
-// Full asks another node whether its disk is nearly full: what its Server was told by SetFull.
-func (p *Peers) Full(ctx context.Context, id schema.NodeID) (bool, error) {
-	conn, err := p.Conn(id)
-	if err != nil {
-		return false, err
-	}
-	r, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{Service: diskService})
-	return r.GetStatus() == healthpb.HealthCheckResponse_NOT_SERVING, err
 }
 
 // Alive reports whether a node takes messages: of one that was lost without a word it is

@@ -87,18 +87,6 @@ func (s *Server) Attach(cluster string, self schema.NodeID, h *replica.Host) {
 // Ready makes the health service say SERVING.
 func (s *Server) Ready() { s.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING) }
 
-// diskService is the name under which the health service says whether the node's disk has room.
-const diskService = "disk"
-
-// SetFull tells other nodes whether this one's disk is nearly full.
-func (s *Server) SetFull(full bool) {
-	status := healthpb.HealthCheckResponse_SERVING
-	if full {
-		status = healthpb.HealthCheckResponse_NOT_SERVING
-	}
-	s.health.SetServingStatus(diskService, status)
-}
-
 // Close tells watchers that the node goes down, ends all streams and waits for their
 // handlers.
 func (s *Server) Close() error {

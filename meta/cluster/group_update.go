@@ -64,6 +64,3 @@ func (v *View) Struck(id schema.GroupID, replica uint64) bool {
 func (v *View) removed(id schema.GroupID) bool {
 	return len(v.groups) > 0 && id < v.groups[len(v.groups)-1].ID
 }
-
-// NewestView returns a view that shows every write that was acknowledged before the call.
-func (c *Cluster) NewestView(ctx context.Context) (*View, error) { return c.mirror.WaitNewest(ctx) }

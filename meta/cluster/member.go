@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -41,27 +40,6 @@ func (c *Cluster) UpdateNode(ctx context.Context, id schema.NodeID, change func(
 	})
 	if err != nil {
 		return fmt.Errorf("cluster: node %d: %w", id, err)
-	}
-	return nil
-}
-
-// SetReplicas notes the replicas that a group has.
-func (c *Cluster) SetReplicas(ctx context.Context, id schema.GroupID, replicas []Replica) error {
-	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
-		old := v.Group(id)
-		switch {
-		case old == nil:
-			return nil, ErrNoGroup
-		case slices.Equal(old.Replicas, replicas):
-			return nil, nil
-		}
-		g := *old
-		g.Generation++
-		g.Replicas = replicas
-		return []etcd.Txn{{Then: []etcd.Op{etcd.Put(groupKey(id), appendGroup(nil, &g))}}}, nil
-	})
-	if err != nil {
-		return fmt.Errorf("cluster: replicas of group %d: %w", id, err)
 	}
 	return nil
 }

@@ -514,3 +514,17 @@ func TestPlan100(t *testing.T) {
 	}
 	grow(100)
 }
+
+func TestWarnings(t *testing.T) {
+	w := settled(t, 2)
+	warnings := func() []string { return Warnings(w.nodes, w.state().Groups[:3]) }
+	require.Empty(t, warnings())
+	w.grow(1)
+	require.Equal(t, []string{"groups with fewer than three live replicas: 0, 1, 2"}, warnings())
+	w.settle()
+	require.Empty(t, warnings())
+	w.node(2).Down = true
+	require.Equal(t, []string{"node 2 is down", "groups with fewer than three live replicas: 0, 1, 2"}, warnings())
+	w.node(3).State = cluster.NodeDead
+	require.Equal(t, []string{"node 2 is down", "groups that have lost their majority and are unavailable: 0, 1, 2"}, warnings())
+}

@@ -101,7 +101,7 @@ func (a *Agent) changeMembers(ctx context.Context, l *leadership, desc *cluster.
 	change, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	// This node's view may be older than the descriptor that the previous leader has followed.
-	view, err := a.opts.Cluster.NewestView(change)
+	view, err := a.opts.Cluster.Newest(change)
 	if err != nil {
 		return 0, err
 	}

@@ -60,6 +60,9 @@ type Config struct {
 	// Zone names the node's failure domain, such as a rack or an availability zone. The replicas of
 	// a group avoid sharing one. Default: none.
 	Zone string
+	// RepairAfter is how long another node must be down before its replicas are rebuilt elsewhere.
+	// The value of the node that manages the cluster counts. Default, and for 0, 5 minutes.
+	RepairAfter time.Duration
 	// Cache is what the store may keep in memory, in bytes: blocks, memtables, and what has
 	// changed since segments were written. Statements may use as much again. Default a quarter
 	// of the machine's memory, at most 4 GiB.
@@ -80,6 +83,7 @@ func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
 		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
+		RepairAfter: 5 * time.Minute,
 	}
 }
 
@@ -101,6 +105,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	tokenFile := set.String("token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
 	set.Func("roles", "`roles` of the node, by comma: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
 	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
+	set.DurationVar(&c.RepairAfter, "repair-after", c.RepairAfter, "`duration` for which a node must be down before its replicas are rebuilt elsewhere")
 	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
 		c.Cache, err = ParseSize(s)
 		return err
@@ -201,6 +206,9 @@ func (c *Config) Validate() error {
 	}
 	if len(c.Zone) > maxZoneBytes || !utf8.ValidString(c.Zone) || strings.ContainsFunc(c.Zone, unicode.IsControl) {
 		complain("--zone=%q: at most %d bytes of printable text", c.Zone, maxZoneBytes)
+	}
+	if c.RepairAfter != 0 && c.RepairAfter < time.Second {
+		complain("--repair-after=%s: at least 1s", c.RepairAfter)
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		complain("--tls-cert and --tls-key belong together")

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -225,6 +226,15 @@ func (w *Watcher) Reserve() error {
 		return fmt.Errorf("the disk is nearly full: %s are free", size(free))
 	}
 	return nil
+}
+
+// Spare returns how many bytes are left until the disk is nearly full. It is negative from then on.
+func (w *Watcher) Spare() int64 {
+	if w == nil {
+		return math.MaxInt64
+	}
+	free, total := w.Space()
+	return int64(min(free, math.MaxInt64)) - int64(MarksOf(total).Low)
 }
 
 // Space returns the free bytes of the disk and all that it has, 0 when there is none.

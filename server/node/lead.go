@@ -62,8 +62,8 @@ func (n *Node) yield(ctx context.Context) {
 	system := n.host.Group(schema.SystemGroup)
 	var to uint64
 	for _, g := range n.host.Groups() {
-		if l := g.Leader(); g.Serving() == 0 && l != 0 && l != uint64(n.self.Node) {
-			to = l
+		if l := g.Leader(); g.Serving() == 0 && l != 0 && l != g.Replica() {
+			to, _ = n.replicaBeside(schema.SystemGroup, l)
 		}
 	}
 	switch {
@@ -85,8 +85,8 @@ func (n *Node) yield(ctx context.Context) {
 // leads returns the term of the system group in which this node leads all groups, 0 if there
 // is one that it does not lead: a statement needs their leaders in one place.
 func (n *Node) leads() uint64 {
-	for _, g := range n.host.Groups() {
-		if g.Serving() == 0 {
+	for _, listed := range n.cluster.View().Groups() {
+		if g := n.host.Group(listed.ID); g == nil || g.Serving() == 0 {
 			return 0
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/balancer"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/server/session"
@@ -76,6 +77,7 @@ type Node struct {
 	metaHandler    etcd.Handler
 	cluster        *cluster.Cluster
 	host           *replica.Host
+	reporter       *balancer.Reporter
 	oracle         *tso.Oracle
 	spool          *spool.Dir
 
@@ -213,19 +215,16 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 
-	var groups []schema.GroupID
-	for _, g := range n.cluster.View().Groups() {
-		groups = append(groups, g.ID)
-	}
 	host := replica.Options{
-		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), Groups: groups, Members: n.firstMembers,
+		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(),
 		Gone: n.gone, Committed: n.committed, Room: n.health.disk.Load().Reserve,
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
+	balancer.Configure(&host, n.cluster.View())
 	if n.port != nil {
 		n.openPeers()
 		host.Transport = n.peers
-		host.Beside = func(_ schema.GroupID, system uint64) (uint64, bool) { return system, true }
+		host.Beside = n.replicaBeside
 	}
 	if n.host, err = replica.Open(host); err != nil {
 		if d := store.Damage(err); d != nil {
@@ -241,6 +240,10 @@ func (n *Node) start(ctx context.Context) error {
 	})
 	if server != nil {
 		server.Attach(n.cluster.ID(), n.self.Node, n.host)
+	}
+	n.startAgent()
+	if err := n.awaitSystemGroup(ctx); err != nil {
+		return err
 	}
 	n.oracle = tso.New(n.host.Group(schema.SystemGroup), time.Now)
 	n.onClose(func(context.Context) error { n.oracle.Close(); return nil })
@@ -261,14 +264,13 @@ func (n *Node) start(ctx context.Context) error {
 	n.onClose(func(context.Context) error { lead.Wait(); return nil })
 	if server != nil {
 		server.Ready()
-		n.onClose(every(roomEvery, func(context.Context) { server.SetFull(n.health.disk.Load().Room() != nil) }))
 	}
 	if n.port != nil && !c.Memory {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	close(n.ready)
 	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.path,
-		"memory", c.Memory, "cache_bytes", c.Cache, "groups", len(groups), "cluster", n.cluster.ID(), "version", Version)
+		"memory", c.Memory, "cache_bytes", c.Cache, "groups", len(n.host.Groups()), "cluster", n.cluster.ID(), "version", Version)
 	return nil
 }
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -217,7 +216,7 @@ func TestCascadeOnce(t *testing.T) {
 	require.NoError(t, err)
 	var rows int
 	require.NoError(t, conn.QueryRow(t.Context(), `SELECT count(*) FROM child`).Scan(&rows)) // when all groups have them
-	newReporter(n.cluster, n.host, slog.Default()).run(t.Context())
+	require.NoError(t, n.reporter.ReportAll(t.Context()))
 	_, err = conn.Exec(t.Context(), `UPDATE parent SET id = id % 1100 + 1`)
 	require.NoError(t, err)
 	require.NoError(t, conn.QueryRow(t.Context(), `SELECT count(*) FROM child WHERE parent = n % 1100 + 1`).Scan(&rows))

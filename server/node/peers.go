@@ -65,15 +65,6 @@ func (n *Node) openPeers() {
 	n.onClose(func(context.Context) error { return n.peers.Close() })
 }
 
-// firstMembers returns the replica of a group that is new here: the first node begins the group,
-// others wait until they are brought in. The id of a replica is that of its node.
-func (n *Node) firstMembers(schema.GroupID) (replica uint64, voters []uint64) {
-	if n.self.Node == 1 {
-		voters = []uint64{1}
-	}
-	return uint64(n.self.Node), voters
-}
-
 func nodeName(id schema.NodeID) string { return fmt.Sprintf("node%d", id) }
 
 // advertised returns where other nodes reach this one, "" if they do not.
@@ -104,7 +95,7 @@ func (n *Node) servingAddress() string {
 	if !n.started() {
 		return ""
 	}
-	id := schema.NodeID(n.host.Group(schema.SystemGroup).Leader())
+	id := schema.ReplicaNode(n.host.Group(schema.SystemGroup).Leader())
 	if id == 0 || id == n.self.Node {
 		return ""
 	}

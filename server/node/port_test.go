@@ -8,10 +8,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/schema"
 )
 
 // TestPort: a connection goes where its protocol belongs. Who does not know the secret gets nothing.
@@ -55,32 +51,4 @@ func TestPort(t *testing.T) {
 	other, err := newSecret().tls()
 	require.NoError(t, err)
 	require.Contains(t, get(&port{client: other}, protocolSQL), "certificate")
-}
-
-// TestReplicas: what a group gets next as nodes come, catch up and go.
-func TestReplicas(t *testing.T) {
-	r := func(id uint64, learner bool) cluster.Replica {
-		return cluster.Replica{ID: id, Node: schema.NodeID(id), Learner: learner}
-	}
-	one := []cluster.Replica{r(1, false)}
-	three := []cluster.Replica{r(1, false), r(2, true), r(3, true)}
-	whole := []cluster.Replica{r(1, false), r(2, false), r(3, false)}
-	nodes := []schema.NodeID{1, 2, 3}
-	require.Equal(t, one, replicas(one, nodes[:1], false))
-	require.Equal(t, three, replicas(one, nodes, false))
-	require.Equal(t, whole, replicas(three, nodes, true))
-	require.Equal(t, whole, replicas(whole, nodes, false), "a vote stays")
-	require.Equal(t, []cluster.Replica{r(1, false), r(3, false), r(4, true)}, replicas(whole, []schema.NodeID{1, 3, 4}, false))
-
-	info := func(match ...uint64) (i replica.GroupInfo) {
-		i.Last = 1000
-		for n, m := range match {
-			i.Replicas = append(i.Replicas, replica.ReplicaInfo{ID: uint64(n + 1), Match: m, Active: m > 0})
-		}
-		return i
-	}
-	require.True(t, near(three, info(1000, 990, 1000)))
-	require.False(t, near(three, info(1000, 1000, 5)), "one is behind")
-	require.False(t, near(three, info(1000, 1000)), "one is not there yet")
-	require.True(t, near(whole, info(1000, 1000, 0)), "one that votes may be away")
 }

@@ -114,20 +114,15 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	if n.opts.inspect != nil {
 		return n.opts.inspect(ctx, tables, s.db)
 	}
-	reports := newReporter(n.cluster, n.host, n.log)
-	s.onClose(every(reportEvery, reports.run))
 	s.onClose(every(manageMembersEvery, (&membershipManager{n: n}).run))
 	s.onClose(every(expireEvery, (&expirer{catalog: tables, db: s.db, log: n.log}).run))
-	s.onClose(every(enrollEvery, (&enroller{n: n}).run))
-	if n.peers != nil {
-		s.onClose(every(roomEvery, n.watchOthers))
-	}
+	s.onClose(background(n.balance))
 
 	activity := syscat.NewActivity()
 	engine := &session.Engine{
 		Catalog: tables, Cluster: n.cluster, DB: s.db, System: syscat.New(tables, n.cluster, n.host, n.oracle, activity, s.db.Builds, n.began), Activity: activity,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
-		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool, Report: reports.reportAll,
+		Memory: op.NewAccount(nil, queryMemory(c.Cache)), Spool: n.spool, Report: n.reporter.ReportAll,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
 	engine.FindIndexes()

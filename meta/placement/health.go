@@ -1,0 +1,80 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// LiveVoters returns how many of a group's voters are on nodes that are neither down nor dead, and
+// how many it should have: three, or one in a cluster that has never had three nodes for it.
+func LiveVoters(nodes []*cluster.Node, g *cluster.Group) (have, want int) {
+	homes, voters := 0, 0
+	for _, n := range nodes {
+		if (&node{Node: *n}).belongs(&group{Group: *g}) {
+			homes++
+		}
+		if r, ok := g.ReplicaOn(n.ID); ok && r.Voter() {
+			voters++
+			if !n.Down && n.State != cluster.NodeDead {
+				have++
+			}
+		}
+	}
+	if homes >= Replicas || voters > 1 {
+		return have, Replicas
+	}
+	return have, 1
+}
+
+// Warnings returns a line for each problem of the cluster that an operator should look at.
+func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
+	for _, n := range nodes {
+		switch {
+		case n.State == cluster.NodeDead:
+		case n.Down:
+			lines = append(lines, fmt.Sprintf("node %d is down", n.ID))
+		case n.Full:
+			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: writes that make its data grow are refused", n.ID))
+		}
+	}
+	var short, lost []schema.GroupID
+	for _, g := range groups {
+		voters := 0
+		for _, r := range g.Replicas {
+			if r.Voter() {
+				voters++
+			}
+		}
+		switch have, want := LiveVoters(nodes, g); {
+		case 2*have <= voters:
+			lost = append(lost, g.ID)
+		case have < want:
+			short = append(short, g.ID)
+		}
+	}
+	if len(short) > 0 {
+		lines = append(lines, "groups with fewer than three live replicas: "+listGroups(short))
+	}
+	if len(lost) > 0 {
+		lines = append(lines, "groups that have lost their majority and are unavailable: "+listGroups(lost))
+	}
+	return lines
+}
+
+// maxListed limits the groups that one warning names.
+const maxListed = 20
+
+func listGroups(ids []schema.GroupID) string {
+	var names []string
+	for _, id := range ids[:min(len(ids), maxListed)] {
+		names = append(names, fmt.Sprint(id))
+	}
+	list := strings.Join(names, ", ")
+	if len(ids) > maxListed {
+		list += fmt.Sprintf(" and %d more", len(ids)-maxListed)
+	}
+	return list
+}

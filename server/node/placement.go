@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/balancer"
+)
+
+// startAgent lets the manager give this node replicas and leaders, and publishes the groups that
+// it leads. The agent stops before the layers that were started earlier.
+func (n *Node) startAgent() {
+	log := n.log.With("component", "balancer")
+	n.health.cluster.Store(n.cluster)
+	n.reporter = balancer.NewReporter(n.cluster, n.host, log)
+	if n.opts.inspect != nil {
+		return
+	}
+	n.onClose(background(n.reporter.Run))
+	agent := balancer.StartAgent(balancer.AgentOptions{
+		Cluster: n.cluster, Host: n.host, Mux: &n.mux, Room: n.health.disk.Load().Spare, Logger: log,
+	})
+	n.onClose(func(context.Context) error { agent.Close(); return nil })
+}
+
+// balance is the manager's job that places replicas and leaders. It returns when ctx ends.
+func (n *Node) balance(ctx context.Context) {
+	var others wire.Network
+	if n.peers != nil {
+		others = n.peers
+	}
+	balancer.Manage(ctx, balancer.ManagerOptions{
+		Cluster: n.cluster, Network: wire.WithSelf(n.self.Node, &n.mux, others), Logger: n.log.With("component", "balancer"),
+		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter, Gathered: true},
+	})
+}
+
+// awaitSystemGroup waits until the manager has given a new node its replica of the system group.
+func (n *Node) awaitSystemGroup(ctx context.Context) error {
+	for n.host.Group(schema.SystemGroup) == nil {
+		select {
+		case <-time.After(leadEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// replicaBeside returns the replica of a group on the node of a replica of the system group.
+func (n *Node) replicaBeside(id schema.GroupID, system uint64) (uint64, bool) {
+	g := n.cluster.View().Group(id)
+	if g == nil {
+		return 0, false
+	}
+	r, ok := g.ReplicaOn(schema.ReplicaNode(system))
+	return r.ID, ok
+}
+
+// background runs f in a goroutine until the returned function is called, which waits for it.
+func background(f func(context.Context)) (end func(context.Context) error) {
+	return every(time.Hour, f)
+}
