@@ -25,7 +25,7 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/txn", "kv/sim",
 
 	"sql/sqlerr", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
-	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/function", "sql/expr",
+	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
 
 	"planner/privilege", "planner/physical", "planner/logical", "planner/build", "planner/rules", "planner/lower", "planner",
 

@@ -9,12 +9,8 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// julianEpoch is the Julian day of 2000-01-01; unixEpoch is 2000-01-01 in µs
-// since 1970.
-const (
-	julianEpoch = 2451545
-	unixEpoch   = vector.EpochUnixMicro
-)
+// unixEpoch is 2000-01-01 in µs since 1970.
+const unixEpoch = vector.EpochUnixMicro
 
 // fieldValue is the value of a field: n / 10^scale, to which a Julian day adds
 // the part of the day that has passed.
@@ -83,11 +79,11 @@ func timeField(u timeUnit, local, utc, off int64, zoned bool) (f fieldValue, ok 
 func dayField(u timeUnit, day int64) (n int64, ok bool) {
 	switch u {
 	case unitJulian:
-		return day + julianEpoch, true
+		return value.JulianDay(day), true
 	case unitDow:
-		return mod(day+6, 7), true // 2000-01-01 was a Saturday
+		return value.Weekday(day), true
 	case unitIsodow:
-		return mod(day+5, 7) + 1, true
+		return value.ISOWeekday(day), true
 	}
 	y, m, d := value.Civil(day)
 	switch u {
@@ -105,16 +101,16 @@ func dayField(u timeUnit, day int64) (n int64, ok bool) {
 		}
 		return -((8 - (y - 1)) / 10), true
 	case unitCentury:
-		return century(y, 100), true
+		return value.Century(y, 100), true
 	case unitMillennium:
-		return century(y, 1000), true
+		return value.Century(y, 1000), true
 	case unitDoy:
 		return day - value.Days(y, 1, 1) + 1, true
 	case unitWeek:
-		_, w := isoWeek(day)
+		_, w := value.ISOWeek(day)
 		return int64(w), true
 	case unitIsoyear:
-		iy, _ := isoWeek(day)
+		iy, _ := value.ISOWeek(day)
 		return noYearZero(iy), true
 	}
 	return 0, false
@@ -128,22 +124,6 @@ func noYearZero(y int64) int64 {
 		return y - 1
 	}
 	return y
-}
-
-// century counts spans of years that begin with year 1, backwards before it.
-func century(y, years int64) int64 {
-	if y > 0 {
-		return (y + years - 1) / years
-	}
-	return -((years - 1 - (y - 1)) / years)
-}
-
-// isoWeek returns the year and week of ISO 8601: week 1 has the year's first
-// Thursday.
-func isoWeek(day int64) (year int64, week int) {
-	thursday := day - mod(day+5, 7) + 3
-	year, _, _ = value.Civil(thursday)
-	return year, int(thursday-value.Days(year, 1, 1))/7 + 1
 }
 
 // putField writes a field as float8 or numeric.

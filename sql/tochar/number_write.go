@@ -1,4 +1,4 @@
-package compute
+package tochar
 
 import (
 	"fmt"
@@ -8,9 +8,8 @@ import (
 	"unsafe"
 
 	"github.com/dejaq/fasti/kv/decimal"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // to_char over numbers, after NUM_processor in formatting.c of PostgreSQL 15 in
@@ -35,8 +34,8 @@ type numberNode struct {
 	text string
 }
 
-// numberFormat is a parsed format.
-type numberFormat struct {
+// NumberFormat is a parsed format for numbers.
+type NumberFormat struct {
 	nodes              []numberNode
 	flags              numberFlags
 	pre, post          int // digits before and behind the point
@@ -52,12 +51,13 @@ func formatError(format string, args ...any) error {
 	return sqlerr.New(sqlerr.SyntaxError, format, args...)
 }
 
-func parseNumberFormat(e *Env, s string) (*numberFormat, error) {
+// ParseNumberFormat parses a format such as 999G990D00.
+func ParseNumberFormat(budget Budget, s string) (*NumberFormat, error) {
 	const size = int(unsafe.Sizeof(numberNode{}))
-	f := &numberFormat{}
+	f := &NumberFormat{}
 next:
 	for s != "" {
-		if err := e.Hold(size, 2*size*cap(f.nodes)); err != nil {
+		if err := budget.Hold(size, 2*size*cap(f.nodes)); err != nil {
 			return nil, err
 		}
 		for _, w := range numberWords {
@@ -81,7 +81,7 @@ next:
 }
 
 // add takes a pattern into account: NUMDesc_prepare.
-func (f *numberFormat) add(word string) error {
+func (f *NumberFormat) add(word string) error {
 	g := &f.flags
 	if g.sci && word != "EEEE" {
 		return formatError(`"EEEE" must be the last pattern used`)
@@ -177,11 +177,11 @@ type digits struct {
 }
 
 // write appends the number in the format: NUM_processor.
-func (f *numberFormat) write(dst []byte, d digits) []byte {
+func (f *NumberFormat) write(dst []byte, d digits) []byte {
 	if f.flags.sci {
 		return append(dst, d.text...)
 	}
-	p := numberWriter{numberFormat: *f, out: dst, negative: d.negative, end: -1}
+	p := numberWriter{NumberFormat: *f, out: dst, negative: d.negative, end: -1}
 	p.pre += p.multi
 	whole := strings.IndexByte(d.text, '.')
 	if whole < 0 {
@@ -208,7 +208,7 @@ func (f *numberFormat) write(dst []byte, d digits) []byte {
 
 // numberWriter is the state of NUM_processor.
 type numberWriter struct {
-	numberFormat
+	NumberFormat
 	out      []byte
 	negative bool
 	number   string
@@ -460,7 +460,7 @@ func splitSign(s string) digits {
 }
 
 // intDigits prepares an integer.
-func (f *numberFormat) intDigits(v int64) (digits, error) {
+func (f *NumberFormat) intDigits(v int64) (digits, error) {
 	switch {
 	case f.flags.roman:
 		return digits{roman: v}, nil
@@ -468,11 +468,10 @@ func (f *numberFormat) intDigits(v int64) (digits, error) {
 		return digits{text: f.scientific(float64(v))}, nil
 	}
 	for range f.multi {
-		p, over := mul64(v, 10)
-		if over != 0 {
-			return digits{}, outOfRange(types.Int8)
+		if v > math.MaxInt64/10 || v < math.MinInt64/10 {
+			return digits{}, sqlerr.New(sqlerr.NumericValueOutOfRange, "bigint out of range")
 		}
-		v = p
+		v *= 10
 	}
 	d := splitSign(strconv.FormatInt(v, 10))
 	if f.post > 0 {
@@ -482,7 +481,7 @@ func (f *numberFormat) intDigits(v int64) (digits, error) {
 }
 
 // scientific is C's %+.*e with a blank for the plus.
-func (f *numberFormat) scientific(v float64) string {
+func (f *NumberFormat) scientific(v float64) string {
 	if math.IsInf(v, 0) || v != v {
 		return " " + strings.Repeat("#", f.pre) + "." + strings.Repeat("#", f.post+4)
 	}
@@ -494,7 +493,7 @@ func (f *numberFormat) scientific(v float64) string {
 }
 
 // floatDigits prepares a float; of its digits as many are meant as the type has.
-func (f *numberFormat) floatDigits(v float64, precision int) digits {
+func (f *NumberFormat) floatDigits(v float64, precision int) digits {
 	switch {
 	case f.flags.roman:
 		r := math.RoundToEven(v)
@@ -524,7 +523,7 @@ func (f *numberFormat) floatDigits(v float64, precision int) digits {
 	return splitSign(s)
 }
 
-func (f *numberFormat) numericDigits(d decimal.Decimal) (digits, error) {
+func (f *NumberFormat) numericDigits(d decimal.Decimal) (digits, error) {
 	switch {
 	case f.flags.roman:
 		v, _ := d.Int64()
@@ -537,12 +536,12 @@ func (f *numberFormat) numericDigits(d decimal.Decimal) (digits, error) {
 	for range f.multi {
 		var err error
 		if d, err = d.Mul(decimal.FromInt64(10)); err != nil {
-			return digits{}, numericError(err)
+			return digits{}, value.NumericError(err)
 		}
 	}
 	d, err := d.Round(f.post)
 	if err != nil {
-		return digits{}, numericError(err)
+		return digits{}, value.NumericError(err)
 	}
 	return splitSign(d.String()), nil
 }
@@ -590,58 +589,29 @@ func scientificNumeric(d decimal.Decimal, post int) string {
 	return fmt.Sprintf("%s%se%+03d", sign, text, exp)
 }
 
-// numberFormatMemo is the format parsed last.
-type numberFormatMemo struct {
-	source []byte
-	format *numberFormat
+// AppendInt appends an integer in this format.
+func (f *NumberFormat) AppendInt(dst []byte, v int64) ([]byte, error) {
+	own := *f // preparing and writing the digits changes the format
+	d, err := own.intDigits(v)
+	if err != nil {
+		return dst, err
+	}
+	return own.write(dst, d), nil
 }
 
-func (m *numberFormatMemo) get(e *Env, f []byte) (*numberFormat, error) {
-	if m.format == nil || string(m.source) != string(f) {
-		n, err := parseNumberFormat(e, string(f))
-		if err != nil {
-			return nil, err
-		}
-		m.source, m.format = append(m.source[:0], f...), n
-	}
-	return m.format, nil
+// AppendFloat appends a float of a type that has precision significant digits.
+func (f *NumberFormat) AppendFloat(dst []byte, v float64, precision int) []byte {
+	own := *f
+	d := own.floatDigits(v, precision)
+	return own.write(dst, d)
 }
 
-// bindNumberToChar returns the kernels of to_char over numbers.
-func bindNumberToChar(s Site) Kernel {
-	var memo numberFormatMemo
-	t := s.Sig.Args[0]
-	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-		formats := spansOf(args[1])
-		for _, row := range rows.Selection() {
-			i := int(row)
-			parsed, err := memo.get(e, formats.get(i))
-			if err != nil {
-				return err
-			}
-			f := *parsed
-			var d digits
-			switch t {
-			case types.Int4, types.Int8:
-				d, err = f.intDigits(args[0].Int(i))
-			case types.Float4:
-				d = f.floatDigits(args[0].Float(i), 6)
-			case types.Float8:
-				d = f.floatDigits(args[0].Float(i), 15)
-			default:
-				var n decimal.Decimal
-				if n, err = decimal.Decode(args[0].Bytes(i)); err != nil {
-					return numericError(err)
-				}
-				d, err = f.numericDigits(n)
-			}
-			if err != nil {
-				return err
-			}
-			at := len(out.Arena)
-			out.Arena = f.write(out.Arena, d)
-			appendSpan(out, i, at)
-		}
-		return nil
+// AppendNumeric appends a numeric in this format.
+func (f *NumberFormat) AppendNumeric(dst []byte, v decimal.Decimal) ([]byte, error) {
+	own := *f
+	d, err := own.numericDigits(v)
+	if err != nil {
+		return dst, err
 	}
+	return own.write(dst, d), nil
 }

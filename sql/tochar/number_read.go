@@ -1,10 +1,9 @@
-package compute
+package tochar
 
 import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/decimal"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -13,7 +12,7 @@ import (
 // numberReader is the state of NUM_processor in formatting.c of PostgreSQL 15
 // when it reads a number.
 type numberReader struct {
-	*numberFormat
+	*NumberFormat
 	in        string
 	at        int    // next byte of in
 	sign      byte   // ' ' until one was read
@@ -33,7 +32,7 @@ func (r *numberReader) next() byte {
 }
 
 // skipRune passes a character.
-func (r *numberReader) skipRune() { r.at += runeLen([]byte(r.in[r.at:min(len(r.in), r.at+4)])) }
+func (r *numberReader) skipRune() { r.at += runeLen(r.in[r.at:]) }
 
 // skipText passes up to n characters that no number has.
 func (r *numberReader) skipText(n int) {
@@ -129,7 +128,7 @@ func (r *numberReader) place(word string) {
 	taken := false
 	switch c := r.next(); {
 	case isDigit(c):
-		if r.point && r.post == r.numberFormat.post {
+		if r.point && r.post == r.NumberFormat.post {
 			return
 		}
 		r.digits = append(r.digits, c)
@@ -160,33 +159,9 @@ func (r *numberReader) place(word string) {
 	}
 }
 
-// bindToNumber returns the kernel of to_number(text, text).
-func bindToNumber(Site) Kernel {
-	var memo numberFormatMemo
-	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-		texts, formats := spansOf(args[0]), spansOf(args[1])
-		for _, i := range rows.Selection() {
-			if len(formats.get(int(i))) == 0 {
-				setNull(out, int(i), rows.N)
-				continue
-			}
-			f, err := memo.get(e, formats.get(int(i)))
-			if err != nil {
-				return err
-			}
-			d, err := f.read(string(texts.get(int(i))), e.Values)
-			if err != nil {
-				return err
-			}
-			putNumeric(out, int(i), d)
-		}
-		return nil
-	}
-}
-
-// read returns the number that text has in this format.
-func (f *numberFormat) read(text string, s *value.Settings) (d decimal.Decimal, err error) {
-	r := numberReader{numberFormat: f, in: text}
+// Read returns the number that text has in this format.
+func (f *NumberFormat) Read(text string, s *value.Settings) (d decimal.Decimal, err error) {
+	r := numberReader{NumberFormat: f, in: text}
 	digits, err := r.read()
 	if err != nil {
 		return d, err
@@ -203,7 +178,7 @@ func (f *numberFormat) read(text string, s *value.Settings) (d decimal.Decimal, 
 		}
 	}
 	if err != nil {
-		return d, numericError(err)
+		return d, value.NumericError(err)
 	}
 	return d, nil
 }

@@ -1,11 +1,9 @@
-package compute
+package tochar
 
 import (
 	"math"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -94,7 +92,7 @@ func (r *fieldReader) skipSpace() (n int) {
 // skipRune passes a character.
 func (r *fieldReader) skipRune() {
 	if !r.end() {
-		r.at += runeLen([]byte(r.text[r.at:min(len(r.text), r.at+4)]))
+		r.at += runeLen(r.text[r.at:])
 	}
 }
 
@@ -446,18 +444,18 @@ func (r *fieldReader) weekdayName(n *timeNode, names []string) error {
 	return nil
 }
 
-// wallClock is what the fields of a text say: do_to_timestamp.
-type wallClock struct {
+// WallClock is the date and time that TimeFormat.Read has found in a text.
+type WallClock struct {
 	year       int64 // 0 is 1 BC
 	month, day int
-	clock      int64 // µs of the day
-	precision  int   // of the seconds, 0 when not said
-	zoned      bool
-	offset     int64 // µs east of UTC
+	Clock      int64 // µs of the day
+	Precision  int   // digits of the seconds' fraction, 0 when not given
+	Zoned      bool  // the text has an offset
+	Offset     int64 // µs east of UTC
 }
 
 // resolve turns the fields into a day and a time; text is the source, for errors.
-func (f *readFields) resolve(text string) (w wallClock, err error) {
+func (f *readFields) resolve(text string) (w WallClock, err error) {
 	overflow := func() error {
 		return sqlerr.New(sqlerr.DatetimeFieldOverflow, `date/time field value out of range: "%s"`, text)
 	}
@@ -488,7 +486,7 @@ func (f *readFields) resolve(text string) (w wallClock, err error) {
 		hasYear, hasMonth, hasDay = true, true, true
 	}
 	if f.julian != 0 {
-		civil(int64(f.julian) - julianEpoch)
+		civil(int64(f.julian) - value.JulianDay(0))
 	}
 	yearDay, day := int64(f.yearDay), int64(f.day)
 	if f.week != 0 {
@@ -549,14 +547,14 @@ func (f *readFields) resolve(text string) (w wallClock, err error) {
 	if hour < 0 || hour >= 24 || minute < 0 || minute >= 60 || second < 0 || second >= 60 || frac < 0 || frac >= value.Second {
 		return w, overflow()
 	}
-	w.clock = int64(hour)*value.Hour + int64(minute)*value.Minute + int64(second)*value.Second + frac
-	w.precision = f.precision
+	w.Clock = int64(hour)*value.Hour + int64(minute)*value.Minute + int64(second)*value.Second + frac
+	w.Precision = f.precision
 	if f.zoneSign != 0 {
 		if f.zoneHour < 0 || f.zoneHour > 15 || f.zoneMinute < 0 || f.zoneMinute >= 60 {
 			return w, sqlerr.New(sqlerr.InvalidTimeZoneDisplacement, `time zone displacement out of range: "%s"`, text)
 		}
-		w.zoned = true
-		w.offset = int64(f.zoneSign) * (int64(f.zoneHour)*value.Hour + int64(f.zoneMinute)*value.Minute)
+		w.Zoned = true
+		w.Offset = int64(f.zoneSign) * (int64(f.zoneHour)*value.Hour + int64(f.zoneMinute)*value.Minute)
 	}
 	return w, nil
 }
@@ -598,11 +596,11 @@ func (f *readFields) resolveYear() int64 {
 // isoWeekStart returns the Monday of a week of an ISO year.
 func isoWeekStart(year, week int64) int64 {
 	jan4 := value.Days(year, 1, 4)
-	return (week-1)*7 + jan4 - mod(jan4+5, 7)
+	return (week-1)*7 + jan4 - value.ISOWeekday(jan4) + 1
 }
 
-// days returns the date; ok is false outside of the calendar.
-func (w *wallClock) days() (d int64, ok bool) {
+// Days returns the date as days since 2000-01-01. ok is false when it is out of range.
+func (w *WallClock) Days() (d int64, ok bool) {
 	const first, last = -4713, 5874898
 	if w.year < first || w.year == first && w.month < 11 || w.year > last || w.year == last && w.month >= 6 {
 		return 0, false
@@ -610,73 +608,11 @@ func (w *wallClock) days() (d int64, ok bool) {
 	return value.Days(w.year, w.month, w.day), true
 }
 
-// timeReader reads texts by the template seen last.
-type timeReader struct{ memo timeFormatMemo }
-
-func (t *timeReader) read(e *Env, text, format []byte) (wallClock, error) {
-	nodes, err := t.memo.get(e, format)
-	if err != nil {
-		return wallClock{}, err
+// Read reads a date and time in this format.
+func (t *TimeFormat) Read(text string) (WallClock, error) {
+	r := fieldReader{text: text}
+	if err := r.read(t.nodes); err != nil {
+		return WallClock{}, err
 	}
-	r := fieldReader{text: string(text)}
-	if err := r.read(nodes); err != nil {
-		return wallClock{}, err
-	}
-	return r.fields.resolve(r.text)
-}
-
-// bindToDate returns the kernel of to_date(text, text).
-func bindToDate(Site) Kernel {
-	var t timeReader
-	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-		texts, formats := spansOf(args[0]), spansOf(args[1])
-		for _, i := range rows.Selection() {
-			text := texts.get(int(i))
-			w, err := t.read(e, text, formats.get(int(i)))
-			if err != nil {
-				return err
-			}
-			d, ok := w.days()
-			if !ok || d < value.MinDate || d >= value.EndDate {
-				return sqlerr.New(sqlerr.DatetimeFieldOverflow, `date out of range: "%s"`, text)
-			}
-			out.I32[i] = int32(d)
-		}
-		return nil
-	}
-}
-
-// bindToTimestamp returns the kernel of to_timestamp(text, text).
-func bindToTimestamp(Site) Kernel {
-	var t timeReader
-	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-		texts, formats := spansOf(args[0]), spansOf(args[1])
-		zone := e.sessionZone()
-		for _, i := range rows.Selection() {
-			w, err := t.read(e, texts.get(int(i)), formats.get(int(i)))
-			if err != nil {
-				return err
-			}
-			d, ok := w.days()
-			if !ok || d > value.EndTimestamp/value.Day+1 {
-				return timestampOutOfRange()
-			}
-			us := d*value.Day + w.clock
-			if w.zoned {
-				us -= w.offset
-			} else {
-				us = zone.ToUTC(us)
-			}
-			if us < value.MinTimestamp || us >= value.EndTimestamp {
-				return timestampOutOfRange()
-			}
-			if w.precision > 0 {
-				if us, err = value.TimestampTypmod(types.Type{ID: types.Timestamptz, Mod: int32(w.precision)}, us); err != nil {
-					return err
-				}
-			}
-			out.I64[i] = us
-		}
-		return nil
-	}
+	return r.fields.resolve(text)
 }

@@ -1,14 +1,14 @@
-package compute
+package tochar
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 	"unsafe"
 
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -163,12 +163,31 @@ func cutWord(f string) (n timeNode, length int, ok bool) {
 	return n, 0, false
 }
 
-// parseTimeFormat splits a format into nodes.
-func parseTimeFormat(e *Env, f string) ([]timeNode, error) {
+// TimeFormat is a parsed format for timestamps and intervals.
+type TimeFormat struct{ nodes []timeNode }
+
+// Append appends a time in this format.
+func (t *TimeFormat) Append(budget Budget, dst []byte, f *Fields) ([]byte, error) {
+	for nodes := range slices.Chunk(t.nodes, 1024) { // a format may have millions of nodes
+		for _, n := range nodes {
+			var err error
+			if dst, err = n.append(dst, f); err != nil {
+				return dst, err
+			}
+		}
+		if err := budget.Work(len(nodes)); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+// ParseTimeFormat parses a format such as YYYY-MM-DD HH24:MI.
+func ParseTimeFormat(budget Budget, f string) (*TimeFormat, error) {
 	const size = int(unsafe.Sizeof(timeNode{}))
 	var nodes []timeNode
 	for f != "" {
-		if err := e.Hold(size, 2*size*cap(nodes)); err != nil {
+		if err := budget.Hold(size, 2*size*cap(nodes)); err != nil {
 			return nil, err
 		}
 		fill, words := true, false
@@ -207,7 +226,7 @@ func parseTimeFormat(e *Env, f string) ([]timeNode, error) {
 			nodes = append(nodes, timeNode{text: text, quoted: quoted})
 		}
 	}
-	return nodes, nil
+	return &TimeFormat{nodes}, nil
 }
 
 // cutLiteral takes quoted text, or one character, from the front of a format.
@@ -231,8 +250,8 @@ func cutLiteral(f string) (text, rest string) {
 	return f[:n], f[n:]
 }
 
-// clockFields are a time split up for to_char; year 0 is 1 BC, weekday 0 Sunday.
-type clockFields struct {
+// Fields are a time split up for to_char; year 0 is 1 BC, weekday 0 Sunday.
+type Fields struct {
 	interval         bool
 	year             int64
 	month, day       int
@@ -248,23 +267,33 @@ type clockFields struct {
 	zone             string
 }
 
-func timestampFields(local int64) clockFields {
+// TimestampFields splits a finite timestamp without time zone.
+func TimestampFields(local int64) Fields {
 	d, clock := value.SplitTimestamp(local)
-	f := clockFields{
+	f := Fields{
 		hour: clock / value.Hour, minute: int(clock / value.Minute % 60),
-		second: int(clock / value.Second % 60), micros: int(clock % value.Second), julian: d + julianEpoch,
+		second: int(clock / value.Second % 60), micros: int(clock % value.Second), julian: value.JulianDay(d),
 	}
 	f.year, f.month, f.day = value.Civil(d)
-	f.weekday = mod(d+6, 7)
+	f.weekday = value.Weekday(d)
 	f.yearDay = d - value.Days(f.year, 1, 1) + 1
-	f.isoYear, f.isoWeek = isoWeek(d)
-	f.isoDay = int(mod(d+5, 7)) + 1
+	f.isoYear, f.isoWeek = value.ISOWeek(d)
+	f.isoDay = int(value.ISOWeekday(d))
 	f.isoYearDay = int64(f.isoWeek-1)*7 + int64(f.isoDay)
 	return f
 }
 
-func intervalFields(iv vector.Interval) clockFields {
-	f := clockFields{interval: true, year: int64(iv.Months / 12), month: int(iv.Months % 12), day: int(iv.Days)}
+// ZonedFields splits the finite instant us, at which the wall clock of zone shows local.
+func ZonedFields(us, local int64, zone *time.Location) Fields {
+	f := TimestampFields(local)
+	f.offset = (local - us) / value.Second
+	f.zone, _ = time.UnixMicro(us + vector.EpochUnixMicro).In(zone).Zone()
+	return f
+}
+
+// IntervalFields splits an interval.
+func IntervalFields(iv vector.Interval) Fields {
+	f := Fields{interval: true, year: int64(iv.Months / 12), month: int(iv.Months % 12), day: int(iv.Days)}
 	f.hour = iv.Micros / value.Hour
 	f.minute = int(iv.Micros % value.Hour / value.Minute)
 	f.second = int(iv.Micros % value.Minute / value.Second)
@@ -280,7 +309,7 @@ var (
 )
 
 // append writes the node's part of a time.
-func (n *timeNode) append(dst []byte, f *clockFields) ([]byte, error) {
+func (n *timeNode) append(dst []byte, f *Fields) ([]byte, error) {
 	width := func(w int) int {
 		if !n.fill {
 			return 0
@@ -425,7 +454,7 @@ func (n *timeNode) append(dst []byte, f *clockFields) ([]byte, error) {
 	case tpCC:
 		c := f.year / 100
 		if !f.interval {
-			c = century(f.year, 100)
+			c = value.Century(f.year, 100)
 		}
 		if c > 99 || c < -99 {
 			return number(c, 0), nil
@@ -456,7 +485,7 @@ func (n *timeNode) append(dst []byte, f *clockFields) ([]byte, error) {
 }
 
 // shownYear counts years before Christ without a sign.
-func (f *clockFields) shownYear(y int64) int64 {
+func (f *Fields) shownYear(y int64) int64 {
 	if !f.interval && y <= 0 {
 		return -(y - 1)
 	}
@@ -524,68 +553,4 @@ func abs64(x int64) int64 {
 		return -x
 	}
 	return x
-}
-
-// timeFormatMemo is the format parsed last.
-type timeFormatMemo struct {
-	source []byte
-	nodes  []timeNode
-	ok     bool
-}
-
-func (m *timeFormatMemo) get(e *Env, f []byte) ([]timeNode, error) {
-	if !m.ok || string(m.source) != string(f) {
-		nodes, err := parseTimeFormat(e, string(f))
-		if err != nil {
-			return nil, err
-		}
-		m.source, m.nodes, m.ok = append(m.source[:0], f...), nodes, true
-	}
-	return m.nodes, nil
-}
-
-// bindTimeToChar returns the kernels of to_char over timestamp, timestamptz and
-// interval.
-func bindTimeToChar(s Site) Kernel {
-	var memo timeFormatMemo
-	t := s.Sig.Args[0]
-	return func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-		formats, m := spansOf(args[1]), mask(args[0])
-		for _, i := range rows.Selection() {
-			format := formats.get(int(i))
-			k := int(i) & m
-			if len(format) == 0 || t != types.Interval && isInf(args[0].I64[k]) {
-				setNull(out, int(i), rows.N)
-				continue
-			}
-			var f clockFields
-			switch t {
-			case types.Interval:
-				f = intervalFields(vector.IntervalOf(args[0].W128[k]))
-			case types.Timestamp:
-				f = timestampFields(args[0].I64[k])
-			default:
-				us := args[0].I64[k]
-				local := e.sessionZone().ToLocal(us)
-				f = timestampFields(local)
-				f.offset = (local - us) / value.Second
-				f.zone, _ = time.UnixMicro(us + vector.EpochUnixMicro).In(e.Values.Zone).Zone()
-			}
-			nodes, err := memo.get(e, format)
-			if err != nil {
-				return err
-			}
-			at := len(out.Arena)
-			for _, n := range nodes {
-				if out.Arena, err = n.append(out.Arena, &f); err != nil {
-					return err
-				}
-				if err := e.Work(1); err != nil {
-					return err
-				}
-			}
-			appendSpan(out, int(i), at)
-		}
-		return nil
-	}
 }
