@@ -29,7 +29,10 @@ var order = []string{
 
 	"planner/privilege", "planner/physical", "planner/logical", "planner/build", "planner/rules", "planner/lower", "planner",
 
-	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/compute", "executor/hash", "executor/filter",
+	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
+	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
+	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast",
+	"executor/builtin", "executor/compute", "executor/hash", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/write", "executor/ddl",
 	"executor/exchange", "executor",

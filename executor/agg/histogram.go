@@ -3,7 +3,7 @@ package agg
 import (
 	"math"
 
-	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/builtin/numeric"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -33,7 +33,7 @@ func (h *histogram) update(gids []uint32, args []*vector.Vector, sel []uint16) e
 		case n > bucketsMax:
 			return sqlerr.New(sqlerr.ProgramLimitExceeded, "a histogram can have at most %d buckets", bucketsMax)
 		}
-		b, err := compute.WidthBucket(args[0].F64[r], lo, hi, n)
+		b, err := numeric.WidthBucket(args[0].F64[r], lo, hi, n)
 		if err != nil {
 			return err
 		}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/executor/sort"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
@@ -107,7 +107,7 @@ func (p *percentile) at(f float64, v *vector.Vector, rows []uint32, i int, out *
 		out.v.W128[i] = v.W128[lo]
 		return nil
 	}
-	iv, err := compute.IntervalBetween(vector.IntervalOf(v.W128[lo]), vector.IntervalOf(v.W128[hi]), part)
+	iv, err := datetime.IntervalBetween(vector.IntervalOf(v.W128[lo]), vector.IntervalOf(v.W128[hi]), part)
 	out.v.W128[i] = iv.Word()
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/vector"
@@ -153,7 +154,7 @@ func TestEffectsHappenOnce(t *testing.T) {
 		require.Equal(t, 40, part.Count())
 		require.Equal(t, 40*round, seq.given)
 		require.Equal(t, int64(40*round), cols[0].I64[39])
-		require.Greater(t, q.Text.Used(), int64(textFree), "what passes the budget is charged")
+		require.Greater(t, q.Text.Used(), int64(kernel.MaxUncharged), "what passes the budget is charged")
 		part, _, err = p.Next(q)
 		require.NoError(t, err)
 		require.Nil(t, part)

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/executor/builtin"
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -56,10 +58,24 @@ func compile(s source) (*Program, error) {
 	return p, err
 }
 
-// compileNow is Compile for kernels, which may run without a statement.
-func compileNow(exprs []expr.Expr, in []types.Type) (*Program, error) {
-	s := source{exprs: exprs, in: in}
-	return s.compile(func() error { return nil })
+// compileNow is the Compiler of kernels, which may run without a statement.
+func compileNow(e expr.Expr, in []types.Type) (kernel.Subprogram, error) {
+	s := source{exprs: []expr.Expr{e}, in: in}
+	p, err := s.compile(func() error { return nil })
+	return subprogram{p}, err
+}
+
+// subprogram is a program of one expression that a kernel runs.
+type subprogram struct{ p *Program }
+
+func (s subprogram) Eval(caller *kernel.Env, b *vector.Batch) (*vector.Vector, error) {
+	p := s.p
+	p.env.Attach(caller.Q)
+	p.env.Values = caller.Values
+	if err := p.run(caller.Q, b, false); err != nil {
+		return nil, err
+	}
+	return p.regs[p.outs[0]].flatten(p.batch, p.rows), nil
 }
 
 // ready compiles what has been left to the first run.
@@ -173,7 +189,7 @@ type compiler struct {
 	operand *val // of the nearest function.Let, nil outside
 	ids     int  // given so far
 	defs    map[*types.Def]int
-	folder  *Env // nil before fold
+	folder  *runner // nil before fold
 	check   func() error
 	nodes   int // counted by tick
 }
@@ -337,7 +353,7 @@ func (c *compiler) emit(st *cstep, t types.Type) *val {
 // call compiles a function call.
 func (c *compiler) call(e expr.Call, s *scope) (*val, error) {
 	sig := function.ByID(e.Func)
-	entry, ok := entryOf(e.Func)
+	entry, ok := builtin.Lookup(e.Func)
 	if sig == nil || !ok {
 		return nil, noKernel(e.Func)
 	}
@@ -400,23 +416,23 @@ func (c *compiler) castModifier(sig *function.Signature, e expr.Call, args []*va
 	if !ok || second == nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "cast %s to %s has no kernel", sig.ID, e.T)
 	}
-	f, _ := entryOf(first.ID)
+	f, _ := builtin.Lookup(first.ID)
 	v, err := c.apply(first, f, plain, args, s, e.Pos)
 	if err != nil {
 		return nil, err
 	}
-	g, _ := entryOf(second.ID)
+	g, _ := builtin.Lookup(second.ID)
 	return c.apply(second, g, e.T, []*val{v}, s, e.Pos)
 }
 
 // apply returns the value of a signature over values.
-func (c *compiler) apply(sig *function.Signature, entry Entry, t types.Type, args []*val, s *scope, pos int) (*val, error) {
+func (c *compiler) apply(sig *function.Signature, entry kernel.Entry, t types.Type, args []*val, s *scope, pos int) (*val, error) {
 	return c.applyAs(sig, entry, t, args, nil, s, pos)
 }
 
 // applyAs is apply for arguments of which some are taken for values of another type: those
 // that as names.
-func (c *compiler) applyAs(sig *function.Signature, entry Entry, t types.Type, args []*val, as []types.Type, s *scope, pos int) (*val, error) {
+func (c *compiler) applyAs(sig *function.Signature, entry kernel.Entry, t types.Type, args []*val, as []types.Type, s *scope, pos int) (*val, error) {
 	if entry.Same && (sig.Kind != function.Cast || t.Mod < 0) {
 		return args[0], nil
 	}
@@ -434,7 +450,7 @@ func (c *compiler) applyAs(sig *function.Signature, entry Entry, t types.Type, a
 			args[i] = c.convert(conv, args[i])
 		}
 	}
-	site := Site{Sig: sig, Type: t, Compile: compileNow, Args: make([]types.Type, len(args))}
+	site := kernel.Site{Sig: sig, Type: t, Compile: compileNow, Args: make([]types.Type, len(args))}
 	constant := true
 	for i, a := range args {
 		site.Args[i] = a.typ
@@ -509,7 +525,7 @@ func (c *compiler) everywhere(args []*val) bool {
 }
 
 // convert applies a conversion to a value whose kind is not there yet.
-func (c *compiler) convert(conv *Conversion, v *val) *val {
+func (c *compiler) convert(conv *kernel.Conversion, v *val) *val {
 	t := types.Of(conv.To)
 	if v.konst != nil && v.konst.Null {
 		return c.constant(vector.NullDatum, t)
@@ -546,10 +562,10 @@ func (c *compiler) fold(st *cstep, t types.Type) (d vector.Datum, ok bool) {
 	s.outKind = vector.KindOf(t)
 	out := register{built: new(built)}
 	if c.folder == nil {
-		c.folder = new(Env)
-		c.folder.use(value.Default())
+		c.folder = new(runner)
+		c.folder.UseSettings(value.Default())
 	}
-	c.folder.text = text{budget: foldMax, cut: true}
+	c.folder.Text = kernel.TextBudget{Limit: foldMax, CanSplit: true}
 	if err := c.folder.call(&s, &out, argv, vector.Rows{N: 1}); err != nil {
 		return d, false
 	}
@@ -557,7 +573,7 @@ func (c *compiler) fold(st *cstep, t types.Type) (d vector.Datum, ok bool) {
 }
 
 // unary compiles a bulk operation that cannot fail over any value.
-func (c *compiler) unary(x expr.Expr, s *scope, name string, k Kernel, strict bool) (*val, error) {
+func (c *compiler) unary(x expr.Expr, s *scope, name string, k kernel.Func, strict bool) (*val, error) {
 	v, err := c.compile(x, s)
 	if err != nil {
 		return nil, err
@@ -567,7 +583,7 @@ func (c *compiler) unary(x expr.Expr, s *scope, name string, k Kernel, strict bo
 
 // plain returns the value of a bulk kernel that no signature has, is total and
 // depends on nothing but its arguments.
-func (c *compiler) plain(name string, k Kernel, t types.Type, strict bool, s *scope, args ...*val) *val {
+func (c *compiler) plain(name string, k kernel.Func, t types.Type, strict bool, s *scope, args ...*val) *val {
 	key := c.key(name, t, args...)
 	if v, ok := s.find(key).(*val); ok {
 		return v
@@ -644,4 +660,10 @@ func (c *compiler) merge(s *scope, t types.Type, branches []branch) (*val, error
 		st.sets = append(st.sets, b.scope.set)
 	}
 	return c.emit(st, t), nil
+}
+
+// bitsOfInteger reports whether a cast makes bits of an integer: it needs the
+// modifier to know which.
+func bitsOfInteger(s *function.Signature) bool {
+	return s.Kind == function.Cast && s.Result.Elem() == types.Bit && (s.Args[0].Elem() == types.Int4 || s.Args[0].Elem() == types.Int8)
 }

@@ -1,6 +1,9 @@
 package compute
 
-import "github.com/dejaq/fasti/kv/vector"
+import (
+	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/vector"
+)
 
 // dictMax bounds the dictionaries whose results a step remembers: the parts of a
 // scan bring few at a time.
@@ -31,7 +34,7 @@ func (p *Program) callDict(s *step, out *register, rows vector.Rows) bool {
 	n := rows.N
 	v := out.prepare(s.outKind, n)
 	if a.Nulls != nil {
-		out.own.Nulls = grow(out.own.Nulls, (n+63)/64)
+		out.own.Nulls = kernel.Resize(out.own.Nulls, (n+63)/64)
 		copy(out.own.Nulls, a.Nulls)
 		v.Nulls = out.own.Nulls
 	}

@@ -1,7 +1,8 @@
 // Package compute evaluates typed expressions over batches. Compile turns a list
 // of them into a Program, a straight line of steps over registers that each hold
-// one vector; Run executes it on a batch. One kernel computes one signature of
-// sql/function for a whole batch; table.go pairs them.
+// one vector; Run executes it on a batch. Most steps call a kernel, which
+// computes one signature of sql/function for a whole batch. executor/kernel defines the contract
+// of kernels, and executor/builtin has them.
 //
 // # Programs
 //
@@ -28,44 +29,18 @@
 // whose set is empty is skipped. Calls that are free (total and computed in
 // bulk) do not depend on sets and are shared by all.
 //
-// # Kernels
-//
-// Two kinds, by Entry.Rows:
-//
-//   - Bulk kernels compute all N rows in loops without branches, on whatever
-//     stands in slots that are NULL or do not count. If one may fail it looks,
-//     after the loop has seen a suspect, for a guilty row that does count.
-//   - Row kernels visit the selected rows; of a strict function the program has
-//     taken the NULL rows out of the selection.
-//
-// For a strict function the program ORs the null bitmaps before the call and
-// zeroes slots under NULL after it; other functions do both themselves.
-//
-// Numerics are bytes, each with its scale. Where all of a vector have one scale, arithmetic,
-// comparisons, rounding and casts have a second kernel, in bulk over 64-bit coefficients
-// (Entry.Scaled). It says when something does not fit, and the first one then does the work:
-// results and errors are the same. Its results stay vector.Scaled; other kernels get bytes.
-//
 // # Memory of texts
 //
-// Columns of fixed width take what their rows take; texts take what an expression makes of
-// them: repeat over a batch may ask for terabytes. So a run has a budget,
-// op.Context.TextBudget, for the text that all its steps make:
+// An expression can produce any amount of text, so a run has a budget for it,
+// op.Context.TextBudget:
 //
-//   - A kernel whose results may be longer than its arguments calls Env.room before
-//     it appends one, one whose results are about as long Env.fits after one or a few.
-//     Both are a comparison as long as the budget lasts.
-//   - A step that passes it returns errCut, and the program is run again on a quarter
-//     of the rows, down to one. Feed and Next hide this: Next gives a batch in parts,
+//   - A step that exceeds the budget returns kernel.ErrBatchTooLarge, and the program runs again on
+//     a quarter of the rows, down to one. Feed and Next hide this: Next returns a batch in parts,
 //     and remembers how many rows have fit, so that only the first batch is run in vain.
 //   - What cannot be cut is charged to the statement, and may fail with 53200: the text of one
 //     row, of a constant, and of a program that writes (nextval), which is never run twice.
 //   - Arenas that a run has left large are charged as long as the program keeps them, and
 //     given back when a later run does without.
-//
-// Kernels whose work on one value has no small bound count it by Env.Work, which sees that
-// the statement has been cancelled. What packages below do with a long value, as the parser of
-// json, asks Settings.Progress, which is Env.progress: it also charges the memory held meanwhile.
 //
 // Run evaluates all rows at once: it is for keys and bounds, and for callers that
 // have cut their batches.
@@ -108,11 +83,6 @@
 //
 // # Differences from PostgreSQL
 //
-//   - Text compares by bytes (collation "C"); lower, upper, initcap and ILIKE map
-//     Unicode characters one to one.
-//   - Regular expressions may not nest {m,n} so that their product is above 1000.
-//   - exp, ln, power and the trigonometric functions of float8 may differ in the
-//     last digit, as they do between C libraries.
 //   - An operand of AND or OR that cannot fail may be evaluated before one that
 //     can, which PostgreSQL leaves open too.
 //   - Constants are folded only where no error comes of it: 1/0 in a branch that

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/dejaq/fasti/executor/builtin/compare"
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // inList compiles IN over a list: constants as a set, the others as equalities
@@ -130,11 +133,11 @@ func (c *compiler) inSet(x *val, consts []vector.Datum, s *scope) *val {
 		for _, d := range consts {
 			set[d.W] = struct{}{}
 		}
-		st.kernel, st.rowwise = func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-			m := mask(args[0])
+		st.kernel, st.rowwise = func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+			m := kernel.Mask(args[0])
 			for _, i := range rows.Selection() {
 				_, ok := set[args[0].W128[int(i)&m]]
-				setBit(out, int(i), ok)
+				kernel.SetBit(out, int(i), ok)
 			}
 			return nil
 		}, true
@@ -144,11 +147,11 @@ func (c *compiler) inSet(x *val, consts []vector.Datum, s *scope) *val {
 			set[d.S] = struct{}{}
 		}
 		st.perValue = true
-		st.kernel, st.rowwise = func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-			x := spansOf(args[0])
+		st.kernel, st.rowwise = func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+			x := kernel.SpansOf(args[0])
 			for _, i := range rows.Selection() {
-				_, ok := set[string(x.get(int(i)))]
-				setBit(out, int(i), ok)
+				_, ok := set[string(x.Get(int(i)))]
+				kernel.SetBit(out, int(i), ok)
 			}
 			return nil
 		}, true
@@ -158,16 +161,16 @@ func (c *compiler) inSet(x *val, consts []vector.Datum, s *scope) *val {
 			n, _ := decimal.Decode(d.S)
 			set[string(n.EncodeKey(nil))] = struct{}{}
 		}
-		st.kernel, st.rowwise = func(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-			x := spansOf(args[0])
+		st.kernel, st.rowwise = func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+			x := kernel.SpansOf(args[0])
 			for _, i := range rows.Selection() {
-				n, err := decimal.Decode(x.get(int(i)))
+				n, err := decimal.Decode(x.Get(int(i)))
 				if err != nil {
-					return numericError(err)
+					return value.NumericError(err)
 				}
-				e.buf = n.EncodeKey(e.buf[:0])
-				_, ok := set[string(e.buf)]
-				setBit(out, int(i), ok)
+				e.Buf = n.EncodeKey(e.Buf[:0])
+				_, ok := set[string(e.Buf)]
+				kernel.SetBit(out, int(i), ok)
 			}
 			return nil
 		}, true
@@ -218,34 +221,34 @@ func (s *intSet) has(x int64) bool { return s.used[s.slot(x)] }
 // table is faster (see BenchmarkIn).
 const fewInts = 4
 
-func inInts(consts []vector.Datum, k vector.Kind) Kernel {
+func inInts(consts []vector.Datum, k vector.Kind) kernel.Func {
 	if k == vector.Int32 {
 		return inIntsOf[int32](consts)
 	}
 	return inIntsOf[int64](consts)
 }
 
-func inIntsOf[T integer](consts []vector.Datum) Kernel {
+func inIntsOf[T kernel.Integer](consts []vector.Datum) kernel.Func {
 	if len(consts) <= fewInts {
 		list := make([]T, len(consts))
 		for i, d := range consts {
 			list[i] = T(d.I)
 		}
 		one := make([]uint64, vector.MaxRows/64)
-		return func(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 			x := vector.Values[T](args[0])[:rows.N]
 			for _, c := range list {
 				w := one[:len(out.Bits)]
-				eqVC(w, x, c)
+				compare.EqualsConst(w, x, c)
 				vector.OrBits(out.Bits, w)
 			}
 			return nil
 		}
 	}
 	set := newIntSet(consts)
-	return func(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		for i, x := range vector.Values[T](args[0])[:rows.N] {
-			setBit(out, i, set.has(int64(x)))
+			kernel.SetBit(out, i, set.has(int64(x)))
 		}
 		return nil
 	}
@@ -263,15 +266,15 @@ func floatKey(f float64) int64 {
 	return int64(math.Float64bits(f))
 }
 
-func inFloats(consts []vector.Datum) Kernel {
+func inFloats(consts []vector.Datum) kernel.Func {
 	keys := make([]vector.Datum, len(consts))
 	for i, d := range consts {
 		keys[i].I = floatKey(d.F)
 	}
 	set := newIntSet(keys)
-	return func(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		for i, x := range args[0].F64[:rows.N] {
-			setBit(out, i, set.has(floatKey(x)))
+			kernel.SetBit(out, i, set.has(floatKey(x)))
 		}
 		return nil
 	}

@@ -1,6 +1,9 @@
 package compute
 
 import (
+	"github.com/dejaq/fasti/executor/builtin"
+	"github.com/dejaq/fasti/executor/builtin/compare"
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
@@ -15,7 +18,7 @@ func free(e expr.Expr) bool {
 		return true
 	case expr.Call:
 		sig := function.ByID(e.Func)
-		entry, ok := entryOf(e.Func)
+		entry, ok := builtin.Lookup(e.Func)
 		if !ok || !sig.Total || entry.Rows && !entry.Same || sig.Volatility == function.Volatile {
 			return false
 		}
@@ -65,7 +68,7 @@ func (c *compiler) or(args []expr.Expr, s *scope) (*val, error) {
 	return c.chain(args, s, notTrue, "or", kernelOr)
 }
 
-func (c *compiler) chain(args []expr.Expr, s *scope, more truth, name string, k Kernel) (*val, error) {
+func (c *compiler) chain(args []expr.Expr, s *scope, more truth, name string, k kernel.Func) (*val, error) {
 	var acc *val
 	args, n, err := c.freeFirst(args)
 	if err != nil {
@@ -135,7 +138,7 @@ func (c *compiler) distinct(e expr.Distinct, s *scope) (*val, error) {
 // applyID applies a signature that the binder names beside an operand.
 func (c *compiler) applyID(id function.ID, t types.Type, args []*val, s *scope) (*val, error) {
 	sig := function.ByID(id)
-	entry, ok := entryOf(id)
+	entry, ok := builtin.Lookup(id)
 	if sig == nil || !ok {
 		return nil, noKernel(id)
 	}
@@ -217,46 +220,16 @@ func (c *compiler) extreme(e expr.Extreme, s *scope) (*val, error) {
 		return v, nil
 	}
 	st := &cstep{args: args}
-	st.kind, st.name, st.set, st.kernel, st.rowwise = stepCall, name, s.set, kernelExtreme(e.T, e.Max), true
+	st.kind, st.name, st.set, st.kernel, st.rowwise = stepCall, name, s.set, compare.Extreme(e.T, e.Max), true
 	v := c.emit(st, e.T)
 	s.known[key] = v
 	return v, nil
 }
 
-// words reads a Bool argument a word at a time; a Const gives the same word.
-type words struct {
-	bits, nulls []uint64
-	konst       bool
-	t, n        uint64 // of a constant
-}
-
-func wordsOf(v *vector.Vector) words {
-	if v.Form != vector.Const {
-		return words{bits: v.Bits, nulls: v.Nulls}
-	}
-	w := words{konst: true, t: -(v.Bits[0] & 1)}
-	if v.Nulls != nil {
-		w.n = -(v.Nulls[0] & 1)
-	}
-	w.t &^= w.n
-	return w
-}
-
-// get returns the TRUE and the NULL bits of word k.
-func (w *words) get(k int) (t, n uint64) {
-	if w.konst {
-		return w.t, w.n
-	}
-	if w.nulls != nil {
-		n = w.nulls[k]
-	}
-	return w.bits[k] &^ n, n
-}
-
-func kernelNot(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := wordsOf(args[0])
+func kernelNot(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		t, _ := w.get(k)
+		t, _ := w.Get(k)
 		out.Bits[k] = ^t
 	}
 	return nil
@@ -264,11 +237,11 @@ func kernelNot(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows)
 
 // kernelAnd is AND in three-valued logic: FALSE where one side is FALSE, else
 // NULL where one is NULL.
-func kernelAnd(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-	a, b := wordsOf(args[0]), wordsOf(args[1])
+func kernelAnd(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	a, b := kernel.BoolWordsOf(args[0]), kernel.BoolWordsOf(args[1])
 	for k := range out.Bits {
-		at, an := a.get(k)
-		bt, bn := b.get(k)
+		at, an := a.Get(k)
+		bt, bn := b.Get(k)
 		out.Bits[k] = at & bt
 		out.Nulls[k] = (an | bn) & (at | an) & (bt | bn)
 	}
@@ -277,11 +250,11 @@ func kernelAnd(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Ro
 }
 
 // kernelOr is OR: TRUE where one side is TRUE, else NULL where one is NULL.
-func kernelOr(_ *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-	a, b := wordsOf(args[0]), wordsOf(args[1])
+func kernelOr(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	a, b := kernel.BoolWordsOf(args[0]), kernel.BoolWordsOf(args[1])
 	for k := range out.Bits {
-		at, an := a.get(k)
-		bt, bn := b.get(k)
+		at, an := a.Get(k)
+		bt, bn := b.Get(k)
 		out.Bits[k] = at | bt
 		out.Nulls[k] = (an | bn) &^ (at | bt)
 	}
@@ -300,67 +273,67 @@ func nullWord(v *vector.Vector, k int) uint64 {
 	return v.Nulls[k]
 }
 
-func kernelIsNull(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+func kernelIsNull(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
 	for k := range out.Bits {
 		out.Bits[k] = nullWord(args[0], k)
 	}
 	return nil
 }
 
-func kernelNotNull(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+func kernelNotNull(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
 	for k := range out.Bits {
 		out.Bits[k] = ^nullWord(args[0], k)
 	}
 	return nil
 }
 
-func kernelIsTrue(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := wordsOf(args[0])
+func kernelIsTrue(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		out.Bits[k], _ = w.get(k)
+		out.Bits[k], _ = w.Get(k)
 	}
 	return nil
 }
 
-func kernelIsNotTrue(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := wordsOf(args[0])
+func kernelIsNotTrue(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		t, _ := w.get(k)
+		t, _ := w.Get(k)
 		out.Bits[k] = ^t
 	}
 	return nil
 }
 
-func kernelIsFalse(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := wordsOf(args[0])
+func kernelIsFalse(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		t, n := w.get(k)
+		t, n := w.Get(k)
 		out.Bits[k] = ^(t | n)
 	}
 	return nil
 }
 
-func kernelIsNotFalse(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := wordsOf(args[0])
+func kernelIsNotFalse(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		t, n := w.get(k)
+		t, n := w.Get(k)
 		out.Bits[k] = t | n
 	}
 	return nil
 }
 
 // kernelDistinct is IS DISTINCT FROM over (l = r, l, r).
-func kernelDistinct(_ *Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	eq := wordsOf(args[0])
+func kernelDistinct(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
+	eq := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
-		t, _ := eq.get(k)
+		t, _ := eq.Get(k)
 		l, r := nullWord(args[1], k), nullWord(args[2], k)
 		out.Bits[k] = (l ^ r) | ^(l | t)
 	}
 	return nil
 }
 
-func kernelNotDistinct(e *Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+func kernelNotDistinct(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	err := kernelDistinct(e, out, args, rows)
 	for k := range out.Bits {
 		out.Bits[k] = ^out.Bits[k]

@@ -1,6 +1,9 @@
 package compute
 
-import "github.com/dejaq/fasti/kv/vector"
+import (
+	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/vector"
+)
 
 // merge puts the branches of s together: row i has the value of the argument
 // whose set holds i. Rows in no set are zero, or dirty when fixed.
@@ -32,7 +35,7 @@ func (p *Program) merge(s *step, set *rowSet, n int) error {
 		}
 		a := p.regs[r].flatten(p.batch, p.rows)
 		rows := from.sel
-		m := mask(a)
+		m := kernel.Mask(a)
 		switch s.outKind {
 		case vector.Bool:
 			for _, i := range rows {

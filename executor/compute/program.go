@@ -3,6 +3,7 @@ package compute
 import (
 	"errors"
 
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -21,7 +22,7 @@ type Program struct {
 	outs []int // register of each expression
 	outv []*vector.Vector
 
-	env   Env
+	env   runner
 	batch uint64      // number of the running batch
 	rows  vector.Rows // of it
 
@@ -35,6 +36,12 @@ type Program struct {
 	fed   *vector.Batch // what Next takes rows of; nil: none are left
 	left  vector.Batch  // rows of a fed batch
 	given vector.Batch  // what Next has returned
+}
+
+// runner calls kernels. It handles NULL for them and accounts for the text that they make.
+type runner struct {
+	kernel.Env
+	sel []uint16 // rows of the running step that are selected and not NULL
 }
 
 // rowSet is a set of rows of the running batch. Set 0 is what counts of it.
@@ -64,8 +71,8 @@ type step struct {
 	argv []*vector.Vector // scratch of call
 
 	// Of call.
-	kernel   Kernel
-	scaled   ScaledKernel // nil for none
+	kernel   kernel.Func
+	scaled   kernel.ScaledFunc // nil for none
 	outKind  vector.Kind
 	strict   bool
 	rowwise  bool
@@ -131,7 +138,7 @@ func (p *Program) Filter(q *op.Context, b *vector.Batch, sel []uint16) ([]uint16
 	}
 }
 
-// run evaluates the rows of b that count; cut says that it may return errCut.
+// run evaluates the rows of b that count; cut says that it may return kernel.ErrBatchTooLarge.
 func (p *Program) run(q *op.Context, b *vector.Batch, cut bool) error {
 	p.batch++
 	p.rows = b.Rows()
@@ -160,8 +167,8 @@ func (p *Program) run(q *op.Context, b *vector.Batch, cut bool) error {
 // start takes up a statement: what steps have remembered may depend on settings
 // and parameters of the one before.
 func (p *Program) start(q *op.Context) {
-	p.env.Q, p.env.account = q, nil
-	p.env.use(q.Values)
+	p.env.Attach(q)
+	p.env.UseSettings(q.Values)
 	if p.env.Values.Now.IsZero() {
 		p.env.Values.Now = q.Now
 	}
@@ -228,24 +235,24 @@ func (p *Program) call(s *step, rows vector.Rows) error {
 		}
 		return p.env.call(s, out, s.argv, rows)
 	}
-	t := &p.env.text
-	made, cut := t.made, t.cut
-	t.cut = false // fewer rows would have it too
+	t := &p.env.Text
+	made, cut := t.Made, t.CanSplit
+	t.CanSplit = false // fewer rows would have it too
 	err := p.env.call(s, out, s.argv, vector.Rows{N: 1})
-	t.made, t.cut = made, cut
+	t.Made, t.CanSplit = made, cut
 	out.v.Form, out.v.Len = vector.Const, rows.N
 	return err
 }
 
 // call runs the kernel over args into out and handles NULL for it.
-func (e *Env) call(s *step, out *register, args []*vector.Vector, rows vector.Rows) error {
+func (e *runner) call(s *step, out *register, args []*vector.Vector, rows vector.Rows) error {
 	v := out.prepare(s.outKind, rows.N)
 	if s.outKind == vector.Bytes {
-		e.text.most = max(0, e.text.budget-e.text.made)
+		e.Text.ArenaLimit = max(0, e.Text.Limit-e.Text.Made)
 	}
 	if !s.strict {
 		v.Nulls = out.nulls(rows.N)
-		if err := e.run(s.kernel, v, args, rows); err != nil {
+		if err := e.Env.Call(s.kernel, v, args, rows); err != nil {
 			return err
 		}
 		if !vector.AnyBit(v.Nulls) {
@@ -268,7 +275,7 @@ func (e *Env) call(s *step, out *register, args []*vector.Vector, rows vector.Ro
 			return nil
 		}
 	}
-	if err := e.run(s.kernel, v, args, rows); err != nil {
+	if err := e.Env.Call(s.kernel, v, args, rows); err != nil {
 		return err
 	}
 	if v.Nulls != nil {
@@ -277,17 +284,8 @@ func (e *Env) call(s *step, out *register, args []*vector.Vector, rows vector.Ro
 	return e.keep(s, out)
 }
 
-// run calls a kernel. The error of progress comes first: what else went wrong may be due to it.
-func (e *Env) run(k Kernel, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-	err := k(e, out, args, rows)
-	if e.ended != nil {
-		err, e.ended = e.ended, nil
-	}
-	return err
-}
-
 // keep remembers what a kernel has grown in the register's memory.
-func (e *Env) keep(s *step, out *register) error {
+func (e *runner) keep(s *step, out *register) error {
 	if s.alias {
 		return nil
 	}
@@ -300,7 +298,7 @@ func (e *Env) keep(s *step, out *register) error {
 }
 
 // notNull returns the rows without those that are set in nulls.
-func (e *Env) notNull(nulls []uint64, rows vector.Rows) []uint16 {
+func (e *runner) notNull(nulls []uint64, rows vector.Rows) []uint16 {
 	e.sel = e.sel[:0]
 	if rows.Sel != nil {
 		for _, i := range rows.Sel {
@@ -332,7 +330,7 @@ func orNulls(r *register, v *vector.Vector, args []*vector.Vector, n int) (all, 
 		}
 		words := (n + 63) / 64
 		if none {
-			r.own.Nulls = grow(r.own.Nulls, words)
+			r.own.Nulls = kernel.Resize(r.own.Nulls, words)
 			copy(r.own.Nulls, a.Nulls[:words])
 			v.Nulls = r.own.Nulls
 			none = false
@@ -401,4 +399,30 @@ func holds(v *vector.Vector, i int, t truth) bool {
 		return !b || null
 	}
 	return b || null
+}
+
+// callScaled runs the scaled kernel of s; false when its Kernel must.
+func (p *Program) callScaled(s *step, out *register, rows vector.Rows) bool {
+	constant := true
+	for i, r := range s.args {
+		reg := &p.regs[r]
+		if reg.cur.Kind != vector.Bytes {
+			s.argv[i] = reg.flatten(p.batch, p.rows)
+		} else if s.argv[i] = reg.scale(p.batch, p.rows); s.argv[i] == nil {
+			return false
+		}
+		constant = constant && s.argv[i].Form == vector.Const
+	}
+	if constant {
+		return false
+	}
+	v := out.prepareScaled(s.outKind, rows.N)
+	all, none := orNulls(out, v, s.argv, rows.N)
+	if all || !s.scaled(&p.env.Env, v, s.argv, rows) {
+		return false
+	}
+	if !none {
+		zeroNulls(v)
+	}
+	return true
 }

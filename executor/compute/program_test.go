@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/vector/vectortest"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/stretchr/testify/require"
 )
 
 // TestPrograms compiles expressions over the columns a, b int8, f, g float8,
@@ -85,7 +87,7 @@ func TestProgramServesSeveralStatements(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 5+n, out[0].Int(0))
 		require.Equal(t, want, string(out[1].Bytes(0)))
-		require.Equal(t, micros(q.Now), out[2].Int(0))
+		require.Equal(t, datetime.Micros(q.Now), out[2].Int(0))
 	}
 	q := op.NewContext(context.Background(), op.Options{})
 	_, err = p.Run(q, b)

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/vector"
@@ -14,7 +17,6 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/value"
-	"github.com/stretchr/testify/require"
 )
 
 // reference evaluates e on one row, operand by operand as PostgreSQL does, but
@@ -216,7 +218,7 @@ func newGenerator(seed uint64, s *value.Settings) *generator {
 // name: arrays, records, polymorphic ones. Other tests are theirs.
 func generic(s *function.Signature) bool {
 	for _, t := range append(slices.Clone(s.Args), s.Result) {
-		if isNested(t) || t.IsPolymorphic() {
+		if kernel.IsNested(t) || t.IsPolymorphic() {
 			return true
 		}
 	}

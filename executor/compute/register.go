@@ -1,6 +1,9 @@
 package compute
 
-import "github.com/dejaq/fasti/kv/vector"
+import (
+	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/vector"
+)
 
 // register holds one vector of a program.
 type register struct {
@@ -28,38 +31,29 @@ type built struct {
 // hold makes v what the register holds, and forgets what it was in other forms.
 func (r *register) hold(v *vector.Vector) { r.cur, r.flattened, r.scaled = v, 0, 0 }
 
-// grow returns s with n elements, dirty, in memory that it keeps.
-func grow[T any](s []T, n int) []T {
-	if cap(s) < n {
-		// Whole words of bitmaps, and room for the next batch.
-		return make([]T, n, (n+63)&^63)
-	}
-	return s[:n]
-}
-
 // prepare makes the register a Flat vector of n rows over its own memory,
 // without nulls; spans are zero, the arena is empty.
 func (r *register) prepare(k vector.Kind, n int) *vector.Vector {
 	r.v = vector.Vector{Kind: k, Len: n}
 	switch k {
 	case vector.Bool:
-		r.own.Bits = grow(r.own.Bits, (n+63)/64)
+		r.own.Bits = kernel.Resize(r.own.Bits, (n+63)/64)
 		clear(r.own.Bits)
 		r.v.Bits = r.own.Bits
 	case vector.Int32:
-		r.own.I32 = grow(r.own.I32, n)
+		r.own.I32 = kernel.Resize(r.own.I32, n)
 		r.v.I32 = r.own.I32
 	case vector.Int64:
-		r.own.I64 = grow(r.own.I64, n)
+		r.own.I64 = kernel.Resize(r.own.I64, n)
 		r.v.I64 = r.own.I64
 	case vector.Float64:
-		r.own.F64 = grow(r.own.F64, n)
+		r.own.F64 = kernel.Resize(r.own.F64, n)
 		r.v.F64 = r.own.F64
 	case vector.Word128:
-		r.own.W128 = grow(r.own.W128, n)
+		r.own.W128 = kernel.Resize(r.own.W128, n)
 		r.v.W128 = r.own.W128
 	case vector.Bytes:
-		r.own.Spans = grow(r.own.Spans, n)
+		r.own.Spans = kernel.Resize(r.own.Spans, n)
 		clear(r.own.Spans)
 		r.v.Spans = r.own.Spans
 		r.v.Arena = r.own.Arena[:0]
@@ -73,7 +67,7 @@ func (r *register) prepareScaled(k vector.Kind, n int) *vector.Vector {
 	if k != vector.Bytes {
 		return r.prepare(k, n)
 	}
-	r.own.I64 = grow(r.own.I64, n)
+	r.own.I64 = kernel.Resize(r.own.I64, n)
 	r.v = vector.Vector{Kind: k, Form: vector.Scaled, Len: n, I64: r.own.I64}
 	r.hold(&r.v)
 	return &r.v
@@ -81,7 +75,7 @@ func (r *register) prepareScaled(k vector.Kind, n int) *vector.Vector {
 
 // nulls returns a zero bitmap of the register's own for n rows.
 func (r *register) nulls(n int) []uint64 {
-	r.own.Nulls = grow(r.own.Nulls, (n+63)/64)
+	r.own.Nulls = kernel.Resize(r.own.Nulls, (n+63)/64)
 	clear(r.own.Nulls)
 	return r.own.Nulls
 }

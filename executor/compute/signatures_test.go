@@ -10,13 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/value"
-	"github.com/stretchr/testify/require"
 )
 
 // edgeValues are values of each type at which kernels go wrong.
@@ -90,7 +92,7 @@ func skipped(s *function.Signature) bool {
 	}
 	for _, a := range append(slices.Clone(s.Args), s.Result) {
 		a = map[bool]types.ID{true: types.Int4, false: a}[a == function.Any || a.IsPolymorphic() && a != types.Anyenum]
-		if edgeValues[a] == nil && (isNested(a) || a.IsPolymorphic()) {
+		if edgeValues[a] == nil && (kernel.IsNested(a) || a.IsPolymorphic()) {
 			return true // enumerations, records, arrays over all else
 		}
 	}

@@ -3,11 +3,12 @@ package compute
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/value"
-	"github.com/stretchr/testify/require"
 )
 
 // Goal: time_bucket is TimescaleDB's. Method: cases of its documentation and of

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -75,7 +75,7 @@ func slicesWithin(q *op.Context, t *schema.Table, sig *function.Signature, args 
 			continue
 		case kind == types.Interval:
 			now := q.Now.UnixMicro() - vector.EpochUnixMicro
-			if a.I, err = compute.Ago(now, vector.IntervalOf(a.W), q.Values.Zone); err != nil {
+			if a.I, err = datetime.Ago(now, vector.IntervalOf(a.W), q.Values.Zone); err != nil {
 				return 0, 0, err
 			}
 		}

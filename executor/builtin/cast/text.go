@@ -1,0 +1,111 @@
+package cast
+
+import (
+	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// toText is the output function of a type as a cast, a row kernel.
+func toText(t types.ID) kernel.Func {
+	ty := types.Of(t)
+	return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		a := args[0]
+		for _, i := range rows.Selection() {
+			at := len(out.Arena)
+			out.Arena = kernel.AppendText(out.Arena, ty, a, int(i), e.Values)
+			kernel.EndValue(out, int(i), at)
+		}
+		return nil
+	}
+}
+
+// boolToText is the cast, which differs from the output function.
+func boolToText(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	const both = "truefalse"
+	out.Arena = append(out.Arena, both...)
+	for i := range rows.N {
+		out.Spans[i] = vector.Span{Off: 4, Len: 5}
+		if args[0].Bool(i) {
+			out.Spans[i] = vector.Span{Off: 0, Len: 4}
+		}
+	}
+	return nil
+}
+
+// fromText is the input function of a type as a cast, a row kernel.
+func fromText(t types.ID) kernel.Func {
+	ty := types.Of(t)
+	return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		x := kernel.SpansOf(args[0])
+		for _, i := range rows.Selection() {
+			b := x.Get(int(i))
+			if t == types.Int8 {
+				if v, ok := value.ParseInt64Fast(b); ok {
+					out.I64[i] = v
+					continue
+				}
+			}
+			d, err := value.Parse(ty, kernel.StringView(b), e.Values)
+			if err != nil {
+				return err
+			}
+			put(out, int(i), d)
+		}
+		return nil
+	}
+}
+
+// put sets row i to d, which is not NULL.
+func put(out *vector.Vector, i int, d vector.Datum) {
+	switch out.Kind {
+	case vector.Bool:
+		kernel.SetBit(out, i, d.I != 0)
+	case vector.Int32:
+		out.I32[i] = int32(d.I)
+	case vector.Int64:
+		out.I64[i] = d.I
+	case vector.Float64:
+		out.F64[i] = d.F
+	case vector.Word128:
+		out.W128[i] = d.W
+	case vector.Bytes:
+		at := len(out.Arena)
+		out.Arena = append(out.Arena, d.S...)
+		kernel.EndValue(out, i, at)
+	}
+}
+
+// AddDefaults adds to t the casts of scalar types that it lacks. A type becomes itself
+// unchanged, and becomes a string, or is made of one, by its output or input function.
+func AddDefaults(t kernel.Table) {
+	for _, s := range function.All() {
+		if s.Kind != function.Cast || s.Name != "cast" {
+			continue
+		}
+		from, to := s.Args[0], s.Result
+		if _, known := t[s.ID]; known || kernel.IsNested(from) || kernel.IsNested(to) {
+			continue
+		}
+		fromString, toString := types.Of(from).IsString(), types.Of(to).IsString()
+		switch {
+		case from == to:
+			t[s.ID] = kernel.Identity
+		case from == types.Bool && to != types.Name && toString:
+			t[s.ID] = kernel.Bulk(boolToText)
+		case toString:
+			t[s.ID] = kernel.Row(toText(from))
+		case fromString:
+			t[s.ID] = kernel.PerValue(fromText(to))
+		}
+	}
+	// An assignment to varchar differs from the cast only in its modifier, which the compiler
+	// applies in a second step.
+	for _, s := range function.All() {
+		if s.Name == "assign" && s.Result == types.Varchar && s.Args[0] != types.Varchar && !kernel.IsNested(s.Args[0]) {
+			t[s.ID] = t[kernel.BinaryID("cast", s.Args[0], types.Varchar)]
+		}
+	}
+}
