@@ -24,3 +24,14 @@ func (v *View) Index(namespace, name string) (*schema.Table, *schema.Index) {
 	}
 	return nil, nil
 }
+
+// TableByKeyName returns the table whose primary key has the name, or nil. Earlier releases
+// allowed several such tables; it then returns the first.
+func (v *View) TableByKeyName(namespace, name string) *schema.Table {
+	for _, t := range v.byName {
+		if t.Namespace == namespace && len(t.Key) > 0 && t.KeyName == name {
+			return t
+		}
+	}
+	return nil
+}

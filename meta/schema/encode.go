@@ -68,6 +68,7 @@ const (
 	columnMissing   = 24 // bytes; absent for NULL
 	columnComment   = 25 // string
 	columnGrant     = 26 // message, repeated
+	columnCollation = 27 // string
 
 	checkName     = 1 // string
 	checkText     = 2 // string
@@ -153,7 +154,8 @@ func appendColumn(b []byte, c *Column) []byte {
 		b = appendMessage(b, columnMissing, c.Missing)
 	}
 	b = appendString(b, columnComment, c.Comment)
-	return appendGrants(b, columnGrant, c.ACL)
+	b = appendGrants(b, columnGrant, c.ACL)
+	return appendString(b, columnCollation, c.Collation)
 }
 
 func appendCheck(b []byte, c *Check) []byte {
@@ -312,6 +314,8 @@ func decodeColumn(f field) (Column, error) {
 			return setString(&c.Comment, f)
 		case columnGrant:
 			return addGrant(&c.ACL, f)
+		case columnCollation:
+			return setString(&c.Collation, f)
 		}
 		return nil
 	})

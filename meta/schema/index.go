@@ -32,6 +32,10 @@ type Index struct {
 	// an older one must not use the index. It says nothing while the index is built.
 	Since   Timestamp
 	Comment string
+	// ConstraintComment describes the UNIQUE constraint, whereas Comment describes the index.
+	ConstraintComment string
+	// Hash records that the index was declared USING hash. It is stored like any other index.
+	Hash bool
 }
 
 // Referable reports whether a foreign key could refer to the keys of the index.
@@ -47,6 +51,9 @@ type IndexKey struct {
 	// Type is the type of the expression; of a column it is not used.
 	Type             types.Type
 	Desc, NullsFirst bool
+	// Class and Collation are the operator class and the collation that the definition names, or
+	// "". They only show in the system catalogs and do not change the order of the entries.
+	Class, Collation string
 }
 
 // IndexState is where an index stands in its life.
@@ -142,6 +149,11 @@ func (t *Table) IndexNamed(name string) *Index {
 		}
 	}
 	return nil
+}
+
+// HasIndexName reports whether an index of t, or its primary key, has the name.
+func (t *Table) HasIndexName(name string) bool {
+	return len(t.Key) > 0 && t.KeyName == name || t.IndexNamed(name) != nil
 }
 
 // Columns returns the ordinals of the keys, -1 for expressions.
@@ -270,6 +282,8 @@ const (
 	indexState            = 9  // varint
 	indexSince            = 10 // varint
 	indexComment          = 11 // string
+	indexConstraintNote   = 12 // string: Index.ConstraintComment
+	indexHash             = 13 // varint, 1
 
 	keyColumn     = 1 // varint: IndexKey.Column + 1
 	keyExpr       = 2 // string
@@ -277,6 +291,8 @@ const (
 	keyMod        = 4 // zigzag: types.Type.Mod
 	keyDesc       = 5 // varint, 1
 	keyNullsFirst = 6 // varint, 1
+	keyClass      = 7 // string
+	keyCollation  = 8 // string
 )
 
 func appendIndex(b []byte, x *Index) []byte {
@@ -295,13 +311,17 @@ func appendIndex(b []byte, x *Index) []byte {
 		m = appendInt(m, keyMod, int64(k.Type.Mod))
 		m = appendFlag(m, keyDesc, k.Desc)
 		m = appendFlag(m, keyNullsFirst, k.NullsFirst)
+		m = appendString(m, keyClass, k.Class)
+		m = appendString(m, keyCollation, k.Collation)
 		b = protowire.AppendBytes(b, m)
 	}
 	b = appendOrdinals(b, indexInclude, x.Include)
 	b = appendString(b, indexPredicate, x.Predicate)
 	b = appendUint(b, indexState, uint64(x.State))
 	b = appendUint(b, indexSince, uint64(x.Since))
-	return appendString(b, indexComment, x.Comment)
+	b = appendString(b, indexComment, x.Comment)
+	b = appendString(b, indexConstraintNote, x.ConstraintComment)
+	return appendFlag(b, indexHash, x.Hash)
 }
 
 func decodeIndex(f field) (Index, error) {
@@ -335,6 +355,10 @@ func decodeIndex(f field) (Index, error) {
 			x.Since = Timestamp(f.num)
 		case indexComment:
 			return setString(&x.Comment, f)
+		case indexConstraintNote:
+			return setString(&x.ConstraintComment, f)
+		case indexHash:
+			x.Hash = f.num != 0
 		}
 		return nil
 	})
@@ -362,6 +386,10 @@ func decodeIndexKey(f field) (IndexKey, error) {
 			k.Desc = f.num != 0
 		case keyNullsFirst:
 			k.NullsFirst = f.num != 0
+		case keyClass:
+			return setString(&k.Class, f)
+		case keyCollation:
+			return setString(&k.Collation, f)
 		}
 		return nil
 	})

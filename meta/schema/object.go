@@ -146,6 +146,9 @@ type View struct {
 	Check string
 	// Refs are the relations that Text names.
 	Refs []ViewRef
+	// GroupedKeys lists the tables whose primary key the query relies on, because it groups by
+	// the key and selects other columns of the table.
+	GroupedKeys []TableID
 }
 
 // ViewRef says what a table reference in the text of a view stands for.
@@ -211,6 +214,7 @@ func (o *Object) Clone() *Object {
 	if o.View != nil {
 		v := *o.View
 		v.Columns, v.Options, v.Refs = slices.Clone(v.Columns), slices.Clone(v.Options), slices.Clone(v.Refs)
+		v.GroupedKeys = slices.Clone(v.GroupedKeys)
 		c.View = &v
 	}
 	if o.Sequence != nil {
@@ -285,6 +289,7 @@ const (
 	viewOption = 3 // string, repeated
 	viewCheck  = 4 // string
 	viewRef    = 5 // message, repeated
+	viewKeys   = 6 // packed varints: View.GroupedKeys
 
 	refPos     = 1 // varint
 	refID      = 2 // varint
@@ -382,7 +387,7 @@ func appendView(b []byte, v *View) []byte {
 		}
 		b = appendMessage(b, viewRef, m)
 	}
-	return b
+	return appendOrdinals(b, viewKeys, v.GroupedKeys)
 }
 
 func appendSequence(b []byte, s *Sequence) []byte {
@@ -541,6 +546,8 @@ func (v *View) field(num protowire.Number, f field) error {
 		return addString(&v.Options, f)
 	case viewCheck:
 		return setString(&v.Check, f)
+	case viewKeys:
+		return setIDs(&v.GroupedKeys, f)
 	case viewRef:
 		var r ViewRef
 		err := f.message(r.field)

@@ -64,6 +64,9 @@ type Column struct {
 	Name    string
 	Type    types.Type
 	NotNull bool
+	// Collation is the name of an explicit collation, "" for the type's default. It only shows in
+	// the system catalogs, because every supported collation sorts by bytes.
+	Collation string
 	// Default is the SQL text of the default expression, "" for none. Of a
 	// generated column (Generated) it is the expression over the other columns.
 	Default   string

@@ -5,26 +5,40 @@ import (
 
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// aggregateOwner returns the scope of the query that an aggregate call belongs to:
-// the innermost one of whose columns its arguments have any, this one when they
-// have none.
-func (sc *scope) aggregateOwner(a logical.Agg) *scope {
+// aggregateOwner returns the scope of the query that an aggregate call belongs to, and checks that
+// the call is allowed there. That query is the innermost one whose columns or aggregates the call
+// reads, directly or through the subqueries subs. A call that reads none belongs to sc.
+func (sc *scope) aggregateOwner(a logical.Agg, subs []attachment, pos int) (*scope, error) {
 	used := logical.Set{}
-	see := func(e expr.Expr) expr.Expr {
+	mapAgg(a, func(e expr.Expr) expr.Expr {
 		addUntagged(used, e)
 		return e
+	})
+	for _, sub := range subs {
+		sub.reads(used)
 	}
-	mapAgg(a, see)
 	for s := sc; s != nil; s = s.parent {
-		for id := range used {
-			if s.has(id) {
-				return s
-			}
+		if s.group != nil && slices.ContainsFunc(s.group.cols, func(c logical.Col) bool { return used.Has(c.ID) }) {
+			return nil, sqlerr.New(sqlerr.GroupingError, "aggregate function calls cannot be nested").At(pos)
+		}
+		if s.hasAny(used) {
+			return s, noAggregate(s, pos)
 		}
 	}
-	return sc
+	return sc, noAggregate(sc, pos)
+}
+
+// hasAny reports whether one of the columns belongs to the level itself.
+func (sc *scope) hasAny(ids logical.Set) bool {
+	for id := range ids {
+		if sc.has(id) {
+			return true
+		}
+	}
+	return false
 }
 
 // cleanAgg removes the tags of a level and of those inside it from a call.

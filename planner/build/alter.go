@@ -63,7 +63,7 @@ func (b *binder) alterOther(c *change, o *schema.Object, actions []ast.AlterActi
 			if err := b.onSchema(n.Namespace, schema.Create); err != nil {
 				return err
 			}
-			if b.view().Relation(n.Namespace, a.To) != 0 {
+			if b.relationExists(n.Namespace, a.To) {
 				return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", a.To)
 			}
 			n.Name = a.To
@@ -110,7 +110,7 @@ func (b *binder) moveTo(to, from, name string) error {
 		}
 		return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", to)
 	}
-	if to != from && b.view().Relation(to, name) != 0 {
+	if to != from && b.relationExists(to, name) {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists in schema \"%s\"", name, to)
 	}
 	return nil
@@ -141,7 +141,7 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 		if err := b.onSchema(t.Namespace, schema.Create); err != nil {
 			return err
 		}
-		if b.view().Relation(t.Namespace, a.To) != 0 {
+		if b.relationExists(t.Namespace, a.To) {
 			return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", a.To)
 		}
 		t.Name = a.To
@@ -163,6 +163,16 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 	case "SET SCHEMA":
 		if err := b.moveTo(a.To, t.Namespace, t.Name); err != nil {
 			return err
+		}
+		if len(t.Key) > 0 {
+			if err := b.moveTo(a.To, t.Namespace, t.KeyName); err != nil {
+				return err
+			}
+		}
+		for i := range t.Indexes {
+			if err := b.moveTo(a.To, t.Namespace, t.Indexes[i].Name); err != nil {
+				return err
+			}
 		}
 		for _, o := range c.view.Objects(schema.SequenceObject) {
 			if o.Sequence.OwnerTable == schema.ObjectID(t.ID) {
@@ -281,10 +291,24 @@ func (b *binder) alterTable(c *change, st *Statement, t *schema.Table, a *ast.Al
 		if _, err := column(); err != nil {
 			return err
 		}
-		st.notice("%s of a column has no effect", a.To)
+		for _, o := range a.Options {
+			if a.To == "SET" && o.Name != "n_distinct" && o.Name != "n_distinct_inherited" {
+				return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
+			}
+			st.notice("%s of a column has no effect", o.Name)
+		}
+		if len(a.Options) == 0 {
+			st.notice("%s of a column has no effect", a.To)
+		}
+	case "CLUSTER ON", "REPLICA IDENTITY":
+		if a.Name != "" && !t.HasIndexName(a.Name) {
+			return sqlerr.New(sqlerr.UndefinedObject, "index \"%s\" for table \"%s\" does not exist", a.Name, t.Name)
+		}
+		st.notice("%s has no effect", a.Kind)
 	case "SET UNLOGGED":
 		st.notice("UNLOGGED has no effect")
-	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
+	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD",
+		"DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
 		// Every table is so.
 	case "SET", "RESET":
 		return b.setOptions(st, c.rows, a.Options, a.Kind == "RESET")
@@ -322,7 +346,7 @@ func (b *binder) addTableConstraint(c *change, st *Statement, t *schema.Table, k
 		st.validate(t, n)
 	case "UNIQUE":
 		if k.Name == "" { // with one it is made even if another constraint says the same
-			k.Name = b.freeName(t, t.Namespace, slices.Concat(k.Cols, k.Include), "key")
+			k.Name = b.freeName(t, slices.Concat(k.Cols, k.Include), "key")
 		}
 		c.rows.anew = true
 		return b.uniqueConstraint(t, k, k.Cols)
@@ -331,11 +355,8 @@ func (b *binder) addTableConstraint(c *change, st *Statement, t *schema.Table, k
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", t.Name)
 		}
 		keyed := t.Clone()
-		if err := primaryKey(keyed, &ast.CreateTable{Constraints: []ast.Constraint{k}}); err != nil {
+		if err := b.primaryKey(st, keyed, &ast.CreateTable{Constraints: []ast.Constraint{k}}); err != nil {
 			return err
-		}
-		if keyed.KeyName != k.Using && b.relationExists(t.Namespace, keyed.KeyName) {
-			return relationTaken(keyed.KeyName)
 		}
 		return b.layOut(c.rows, func() {
 			t.Key, t.KeyName = keyed.Key, keyed.KeyName
@@ -380,6 +401,9 @@ func (b *binder) constraintUsing(c *change, st *Statement, t *schema.Table, k as
 		if b.relationExists(t.Namespace, k.Name) {
 			return relationTaken(k.Name)
 		}
+	}
+	if HasConstraint(t, k.Name) {
+		return constraintTaken(t, k.Name)
 	}
 	if k.Kind == "UNIQUE" {
 		x.Name, x.Constraint = k.Name, true
@@ -498,7 +522,7 @@ func (b *binder) renameConstraint(t *schema.Table, a *ast.AlterAction) error {
 		return relationTaken(a.To)
 	}
 	if HasConstraint(t, a.To) {
-		return sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", a.To, t.Name)
+		return constraintTaken(t, a.To)
 	}
 	for i := range t.Checks {
 		if t.Checks[i].Name == a.Name {

@@ -337,15 +337,23 @@ func (b *binder) wholeRow(s *scope, it *item, pos int) expr.Expr {
 	if it.scalar {
 		return b.reference(s, it.cols[0], pos)
 	}
-	names, args := make([]string, len(it.cols)), make([]expr.Expr, len(it.cols))
-	for i, c := range it.cols {
+	cols := it.cols
+	if it.current != nil {
+		cols = it.current
+	}
+	names, args := make([]string, len(cols)), make([]expr.Expr, len(cols))
+	for i, c := range cols {
 		names[i], args[i] = c.name, b.reference(s, c, pos)
 	}
 	name := it.name
 	if it.table != "" {
 		name = it.table
 	}
-	return b.ifPresent(s, it.present, b.record(name, names, args), pos)
+	row := b.record(name, names, args)
+	if it.current != nil {
+		b.noteCreationFields(row.Type().Def, it)
+	}
+	return b.ifPresent(s, it.present, row, pos)
 }
 
 // ifPresent returns what has the value e in the rows that an item has, by item.present, and is NULL in others.
@@ -368,10 +376,7 @@ func (b *binder) field(e *ast.Field, sc *scope) (expr.Expr, error) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type", e.Name, t.Plain()).At(ast.Start(e.X))
 	}
 	if t.Def != nil {
-		for i, f := range t.Def.Fields {
-			if f.Name != e.Name {
-				continue
-			}
+		if i := b.fieldIndex(t.Def, e.Name); i >= 0 {
 			return fieldOf(x, i), nil
 		}
 		if _, row := x.(expr.Call); row {

@@ -93,7 +93,7 @@ type binder struct {
 	depth  int
 	// collated gets what has a COLLATE clause, inside COLLATION FOR; else nil.
 	collated *[]collated
-	// collations has the collations of the columns of subqueries that have a COLLATE clause.
+	// collations has, by id, the explicit collations of the columns of tables and subqueries.
 	collations map[int]string
 	entered    int // calls of enter
 	cteRefs    int
@@ -113,6 +113,8 @@ type binder struct {
 	inDefault bool
 	paramPos  map[int]paramUse
 	records   map[string]*types.Def // types of rows, by name and fields
+	// creationFields has the fields that whole rows in stored views had at their creation.
+	creationFields map[*types.Def][]rowField
 	// depends, unless nil, collects what an expression names that is not a column.
 	depends *[]schema.Dependency
 	// naming, unless nil, collects what the text of a stored expression names.
@@ -239,6 +241,8 @@ func (b *binder) statement(stmt ast.Stmt) (*Statement, error) {
 		return b.renameIndex(stmt)
 	case *ast.Reindex:
 		return b.reindex(stmt)
+	case *ast.Statistics:
+		return b.statistics(stmt)
 	case *ast.Unsupported:
 		return nil, sqlerr.NotSupported("%s", stmt.What)
 	}

@@ -62,6 +62,20 @@ func (c *change) object(o *schema.Object) *schema.Object {
 	return n
 }
 
+// objectByID returns an object as the change has left it so far; it may be a new one.
+func (c *change) objectByID(id schema.ObjectID) *schema.Object {
+	return cmp.Or(c.objects[id], c.view.ObjectByID(id))
+}
+
+// dropObject drops an object, or takes back its creation if the same change created it.
+func (c *change) dropObject(id schema.ObjectID) {
+	delete(c.objects, id)
+	c.plan.Change.Objects = slices.DeleteFunc(c.plan.Change.Objects, func(o *schema.Object) bool { return o.ID == id })
+	if id < schema.NewID {
+		c.plan.Change.Drop = append(c.plan.Change.Drop, id)
+	}
+}
+
 // id returns a placeholder for something new.
 func (c *change) id() schema.ObjectID {
 	c.next++
@@ -392,6 +406,10 @@ func (b *binder) commentConstraint(c *change, s *ast.Comment, text string) error
 		t := c.table(r.table)
 		if len(t.Key) > 0 && t.KeyName == s.Constraint {
 			t.KeyComment = text
+			return nil
+		}
+		if x := t.IndexNamed(s.Constraint); x != nil && x.Constraint {
+			x.ConstraintComment = text
 			return nil
 		}
 		for i := range t.Checks {

@@ -60,6 +60,9 @@ func (b *binder) checks(t *schema.Table) ([]physical.Check, error) {
 
 // addCheck adds a CHECK constraint to t and returns its bound condition.
 func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) {
+	if err := refuseSubqueries(k.Expr, inCheck); err != nil {
+		return nil, err
+	}
 	e, err := b.checkExpr(k.Expr, t)
 	if err != nil {
 		return nil, err
@@ -82,7 +85,7 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 		if t.ID == 0 && slices.ContainsFunc(t.Checks, func(k schema.Check) bool { return k.Name == c.Name }) {
 			return nil, sqlerr.New(sqlerr.DuplicateObject, "check constraint \"%s\" already exists", c.Name)
 		}
-		return nil, sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", c.Name, t.Name)
+		return nil, constraintTaken(t, c.Name)
 	}
 	t.Checks = append(t.Checks, c)
 	return e, nil
@@ -160,6 +163,9 @@ func (b *binder) generate(p *logical.Project, t *schema.Table, row *item) (logic
 
 // setGenerated makes column i of t GENERATED ALWAYS AS (tree) STORED.
 func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
+	if err := refuseSubqueries(tree, inGenerated); err != nil {
+		return err
+	}
 	row := b.rowItem(t, "")
 	e, err := b.generatedExpr(tree, t, i, row)
 	if err != nil {

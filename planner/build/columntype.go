@@ -61,7 +61,7 @@ func (b *binder) alterColumnType(c *change, t *schema.Table, i int, a *ast.Alter
 			return err
 		}
 	}
-	col.Type = def.Type
+	col.Type, col.Collation = def.Type, def.Collation
 	if err := b.rebind(t, i); err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (b *binder) retypeValue(c *change, t *schema.Table, i int, to types.Type) e
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
 		}
-		if o := c.view.ObjectByID(col.Sequence); o != nil {
+		if o := c.objectByID(col.Sequence); o != nil {
 			as := ast.SequenceOption{Kind: "AS", Type: ast.TypeName{Name: ast.Name{Parts: []string{kind.name}}}}
 			return sequenceOptions(c.object(o).Sequence, []ast.SequenceOption{as}, to.ID, false)
 		}

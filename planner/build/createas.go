@@ -31,7 +31,7 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*Statement, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "too many column names were specified")
 	}
 	for i, o := range st.Out {
-		c := schema.Column{ID: schema.ColumnID(i + 1), Name: o.Name, Type: o.T}
+		c := schema.Column{ID: schema.ColumnID(i + 1), Name: o.Name, Type: o.T, Collation: b.collations[o.ID]}
 		if i < len(s.AsCols) {
 			c.Name = s.AsCols[i]
 		}
@@ -79,7 +79,7 @@ func (b *binder) newTable(s *ast.CreateTable) (t *schema.Table, exists *Statemen
 	} else if s.OnCommit != ast.NoOnCommit {
 		return nil, nil, sqlerr.New(sqlerr.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
 	}
-	if have, _ := b.o.Catalog.Table(t.Namespace, t.Name); have != nil || b.view().Relation(t.Namespace, t.Name) != 0 {
+	if b.relationExists(t.Namespace, t.Name) {
 		if !s.IfNotExists {
 			return nil, nil, sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", t.Name)
 		}

@@ -52,7 +52,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*Statement, error) {
 		c.ID = schema.ColumnID(i + 1)
 		t.Columns = append(t.Columns, c)
 	}
-	if err := primaryKey(t, s); err != nil {
+	if err := b.primaryKey(st, t, s); err != nil {
 		return nil, err
 	}
 	for i, src := range sources {
@@ -133,8 +133,8 @@ func (b *binder) cockroachElements(st *Statement, t *schema.Table, list []ast.Co
 				return err
 			}
 			if x.Name == "" {
-				x.Name = b.freeName(t, t.Namespace, names, "idx")
-			} else if b.relationExists(t.Namespace, x.Name) || t.IndexNamed(x.Name) != nil {
+				x.Name = b.freeName(t, names, "idx")
+			} else if b.indexNameTaken(t, x.Name) {
 				return relationTaken(x.Name)
 			}
 			t.Indexes = append(t.Indexes, x)
@@ -329,11 +329,14 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 		return c, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
 	}
 	if d.Collation != nil {
-		name := d.Collation.Parts[len(d.Collation.Parts)-1]
-		if name != "C" && name != "POSIX" && name != "default" {
-			return c, sqlerr.New(sqlerr.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", dotted(d.Collation.Parts)).At(d.Collation.Pos)
+		name, err := collationName(*d.Collation, d.Collation.Pos)
+		if err != nil {
+			return c, err
 		}
-		if !c.Type.IsString() {
+		if name != "default" {
+			c.Collation = name
+		}
+		if !c.Type.Elem().IsString() {
 			return c, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", c.Type.Plain()).At(d.Collation.Pos)
 		}
 	}
@@ -361,7 +364,7 @@ func unsupportedConstraint(k ast.Constraint) error {
 }
 
 // primaryKey finds the primary key among the constraints.
-func primaryKey(t *schema.Table, s *ast.CreateTable) error {
+func (b *binder) primaryKey(st *Statement, t *schema.Table, s *ast.CreateTable) error {
 	found := false
 	set := func(k ast.Constraint, cols []string) error {
 		switch k.Kind {
@@ -375,6 +378,7 @@ func primaryKey(t *schema.Table, s *ast.CreateTable) error {
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", t.Name).At(k.Pos)
 		}
 		found = true
+		keyName, nameErr := b.primaryKeyName(st, t, k.Name) // while t has no key
 		for _, name := range cols {
 			i := t.Column(name)
 			if i < 0 {
@@ -389,11 +393,8 @@ func primaryKey(t *schema.Table, s *ast.CreateTable) error {
 			t.Key = append(t.Key, i)
 			t.Columns[i].NotNull = true
 		}
-		t.KeyName = k.Name
-		if t.KeyName == "" {
-			t.KeyName = objectName(t.Name, "pkey")
-		}
-		return nil
+		t.KeyName = keyName
+		return nameErr
 	}
 	for _, d := range s.Columns {
 		for _, k := range d.Constraints {

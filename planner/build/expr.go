@@ -45,7 +45,7 @@ func (b *binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 		return b.binary(e, sc)
 	case *ast.Unary:
 		if e.Schema != "" && e.Schema != "pg_catalog" {
-			return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", e.Schema).At(e.Pos)
+			return nil, b.missingOperator(e.Schema, e.Op, []ast.Expr{e.X}, e.Pos, sc)
 		}
 		x, err := b.bind(e.X, sc)
 		if err != nil {
@@ -278,7 +278,7 @@ func isComparison(op string) bool {
 
 func (b *binder) binary(e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if e.Schema != "" && e.Schema != "pg_catalog" {
-		return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", e.Schema).At(e.Pos)
+		return nil, b.missingOperator(e.Schema, e.Op, []ast.Expr{e.L, e.R}, e.Pos, sc)
 	}
 	l, lrow := e.L.(*ast.Row)
 	r, rrow := e.R.(*ast.Row)
@@ -711,11 +711,9 @@ func (b *binder) collate(e *ast.Collate, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := e.Collation.Parts[len(e.Collation.Parts)-1]
-	switch name {
-	case "C", "POSIX", "default", "ucs_basic":
-	default:
-		return nil, sqlerr.New(sqlerr.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", dotted(e.Collation.Parts)).At(e.Pos)
+	name, err := collationName(e.Collation, e.Pos)
+	if err != nil {
+		return nil, err
 	}
 	if !x.Type().IsString() {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", x.Type().Plain()).At(e.Pos)
@@ -731,6 +729,26 @@ func (b *binder) collate(e *ast.Collate, sc *scope) (expr.Expr, error) {
 	x = expr.Coalesce{Args: []expr.Expr{x}, T: x.Type()} // the same value, and unlike others
 	*b.collated = append(*b.collated, collated{x, name, e.Pos})
 	return x, nil
+}
+
+// collationName returns the unqualified name of a collation. Only those that sort by bytes exist.
+func collationName(n ast.Name, pos int) (string, error) {
+	switch name := n.Parts[len(n.Parts)-1]; name {
+	case "C", "POSIX", "default", "ucs_basic":
+		return name, nil
+	}
+	return "", sqlerr.New(sqlerr.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", dotted(n.Parts)).At(pos)
+}
+
+// setCollation notes the collation of a column, unless name is "".
+func (b *binder) setCollation(id int, name string) {
+	if name == "" {
+		return
+	}
+	if b.collations == nil {
+		b.collations = map[int]string{}
+	}
+	b.collations[id] = name
 }
 
 // collated is an expression with a COLLATE clause.

@@ -60,6 +60,9 @@ func (b *binder) addForeignKey(c *change, t *schema.Table, k ast.Constraint) (*s
 	if n.Referenced, err = foreignColumns(p, ref.Cols); err != nil {
 		return nil, err
 	}
+	if len(withoutRepeats(n.Referenced)) < len(n.Referenced) {
+		return nil, sqlerr.New(sqlerr.InvalidForeignKey, "foreign key referenced-columns list must not contain duplicates")
+	}
 	_, identified := p.Identifier(n.Referenced)
 	switch {
 	case len(ref.Cols) == 0 && len(p.Key) == 0:
@@ -75,6 +78,7 @@ func (b *binder) addForeignKey(c *change, t *schema.Table, k ast.Constraint) (*s
 	if n.Sets, err = foreignColumns(t, ref.Sets); err != nil {
 		return nil, err
 	}
+	n.Sets = withoutRepeats(n.Sets)
 	for _, id := range n.Sets {
 		if !slices.Contains(n.Columns, id) {
 			return nil, sqlerr.New(sqlerr.InvalidColumnReference, "column \"%s\" referenced in ON DELETE SET action must be part of foreign key",
@@ -87,7 +91,7 @@ func (b *binder) addForeignKey(c *change, t *schema.Table, k ast.Constraint) (*s
 	if n.Name == "" {
 		n.Name = b.constraintName(t, k.Cols, "fkey")
 	} else if HasConstraint(t, n.Name) {
-		return nil, sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", n.Name, t.Name)
+		return nil, constraintTaken(t, n.Name)
 	}
 	if err := b.implementable(t, p, &n); err != nil {
 		return nil, err
@@ -147,12 +151,20 @@ func foreignColumns(t *schema.Table, names []string) ([]schema.ColumnID, error) 
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "system columns cannot be used in foreign keys")
 		case i < 0:
 			return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" referenced in foreign key constraint does not exist", name)
-		case slices.Contains(ids, t.Columns[i].ID):
-			return nil, sqlerr.New(sqlerr.InvalidForeignKey, "foreign key referenced-columns list must not contain duplicates")
 		}
 		ids = append(ids, t.Columns[i].ID)
 	}
 	return ids, nil
+}
+
+// withoutRepeats returns the first occurrence of each id, in order.
+func withoutRepeats(ids []schema.ColumnID) (out []schema.ColumnID) {
+	for _, id := range ids {
+		if !slices.Contains(out, id) {
+			out = append(out, id)
+		}
+	}
+	return out
 }
 
 func action(words string) schema.Action {
@@ -198,7 +210,7 @@ func (b *binder) implementable(t, p *schema.Table, k *schema.ForeignKey) error {
 		if from.Type.ID.IsArray() || to.Type.ID.IsArray() {
 			return sqlerr.NotSupported("foreign key over an array")
 		}
-		if sameFamily(from.Type.ID, to.Type.ID) {
+		if sameFamily(from.Type.ID, to.Type.ID) && from.Type.Def == to.Type.Def { // two enum types differ
 			continue
 		}
 		_, ok, err := b.coerce(expr.Column{T: from.Type}, to.Type, function.Implicit, -1)
@@ -280,13 +292,15 @@ func (d *dropper) lostKeys(t *schema.Table, on string) {
 }
 
 // dropKeyed ends what drops the key or the index of t that is called name: with it go, by CASCADE, the
-// foreign keys that need it.
+// foreign keys and views that need it.
 func (b *binder) dropKeyed(c *change, st *Statement, t *schema.Table, what, name string, cascade bool) error {
-	if len(t.Referrers) == 0 {
-		return nil
-	}
 	d := &dropper{change: c, b: b, gone: map[schema.ObjectID]string{}}
 	d.targets = []string{what}
+	for _, o := range c.view.Objects(schema.ViewObject) {
+		if len(t.Key) == 0 && slices.Contains(o.View.GroupedKeys, t.ID) && !slices.Contains(c.plan.Change.Drop, o.ID) {
+			d.blockedBy(o.ID, d.describe(o), what)
+		}
+	}
 	d.lostKeys(t, "index "+format.Ident(name))
 	made, err := d.finish(st.Tag, cascade, nil)
 	if err == nil {

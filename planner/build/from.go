@@ -119,7 +119,9 @@ func (b *binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 	}
 	for i, c := range t.Columns {
 		s.Ordinals = append(s.Ordinals, i)
-		s.Out = append(s.Out, b.col(c.Name, c.Type))
+		col := b.col(c.Name, c.Type)
+		b.setCollation(col.ID, c.Collation)
+		s.Out = append(s.Out, col)
 	}
 	if !virtual && !locator { // for ctid
 		s.Ordinals = append(s.Ordinals, physical.LocatorColumn)

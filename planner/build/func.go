@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,18 +16,44 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// functionName returns the name without pg_catalog or public, or information_schema
-// for the functions of that schema, all of which begin with _pg_, or fasti for compact.
-func functionName(n ast.Name) (string, error) {
-	if len(n.Parts) > 1 {
-		ns := n.Parts[len(n.Parts)-2]
-		helper := ns == "information_schema" && strings.HasPrefix(n.Parts[len(n.Parts)-1], "_pg_")
-		ours := ns == "fasti" && n.Parts[len(n.Parts)-1] == "compact"
-		if ns != "pg_catalog" && ns != "public" && !helper && !ours {
-			return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
-		}
+// functionName returns the unqualified name of a called function. All functions are in pg_catalog
+// and public, except the _pg_ helpers of information_schema and fasti.compact.
+func (b *binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
+	n := e.Name
+	name := n.Parts[len(n.Parts)-1]
+	if len(n.Parts) == 1 {
+		return name, nil
 	}
-	return n.Parts[len(n.Parts)-1], nil
+	switch ns := n.Parts[len(n.Parts)-2]; {
+	case ns == "pg_catalog", ns == "public",
+		ns == "information_schema" && strings.HasPrefix(name, "_pg_"),
+		ns == "fasti" && name == "compact":
+		return name, nil
+	case !b.isNamespace(ns):
+		return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
+	}
+	args, _, err := b.callArgs(e, sc) // the message names their types
+	if err = cmp.Or(err, at(b.usable(n), n.Pos)); err != nil {
+		return "", err
+	}
+	return "", function.NotFound(dotted(n.Parts), typesOf(args)).
+		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.").At(n.Pos)
+}
+
+// missingOperator is the error of OPERATOR(namespace.op) outside pg_catalog, which has them all.
+func (b *binder) missingOperator(namespace, op string, operands []ast.Expr, pos int, sc *scope) error {
+	if !b.isNamespace(namespace) {
+		return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespace).At(pos)
+	}
+	args, err := b.bindAll(operands, sc)
+	if err != nil {
+		return err
+	}
+	text := namespace + "." + op + " " + args[len(args)-1].Type().Plain().String()
+	if len(args) == 2 {
+		text = args[0].Type().Plain().String() + " " + text
+	}
+	return sqlerr.New(sqlerr.UndefinedFunction, "operator does not exist: %s", text).At(pos)
 }
 
 // qualifiedName puts the namespace that the user or the grammar gave before the
@@ -41,7 +68,7 @@ func qualifiedName(err error, n ast.Name) error {
 
 // function binds a call of any kind.
 func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
-	name, err := functionName(e.Name)
+	name, err := b.functionName(e, sc)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +109,7 @@ func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x, ok := fieldCall(name, e, args); ok {
+	if x, ok := b.fieldCall(name, e, args); ok {
 		return x, nil
 	}
 	sig, args, err := b.resolveBound(name, e, args, names)
@@ -103,12 +130,12 @@ func (b *binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 
 // fieldCall binds name(row) as the row's field of that name, unless a function takes the
 // row; a cast does not (manual 8.16.5).
-func fieldCall(name string, e *ast.FuncCall, args []expr.Expr) (x expr.Expr, ok bool) {
+func (b *binder) fieldCall(name string, e *ast.FuncCall, args []expr.Expr) (x expr.Expr, ok bool) {
 	if len(args) != 1 || args[0].Type().ID != types.Record || args[0].Type().Def == nil ||
 		len(e.Name.Parts) > 1 || e.Args[0].Name != "" || e.Variadic || e.Distinct || len(e.OrderBy) > 0 || e.Filter != nil {
 		return nil, false
 	}
-	i := slices.IndexFunc(args[0].Type().Def.Fields, func(f types.Field) bool { return f.Name == name })
+	i := b.fieldIndex(args[0].Type().Def, name)
 	if sig, err := function.Resolve(name, typesOf(args)); i < 0 || err == nil && sig.Kind != function.Cast {
 		return nil, false
 	}
@@ -342,9 +369,8 @@ func (c clause) noAggregates() string {
 func (b *binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	inner := *sc
 	inner.inAggregate, inner.noSets, inner.guard = true, "", nil
-	if sc.group != nil {
-		inner.scalars = &sc.group.before
-	}
+	var subs []attachment // they go to the query that the aggregate turns out to belong to
+	inner.scalars = &subs
 	args, names, err := b.callArgs(e, &inner)
 	if err != nil {
 		return nil, err
@@ -388,14 +414,11 @@ func (b *binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 		return nil, err
 	}
 	agg := logical.Agg{Func: sig.ID, Args: args, Distinct: e.Distinct, Filter: filter, T: t, Order: order}
-	owner := sc.aggregateOwner(agg)
-	if owner != sc {
-		agg = cleanAgg(agg, owner.level)
-	}
-	if err := noAggregate(owner, e.Pos); err != nil {
+	owner, err := sc.aggregateOwner(agg, subs, e.Pos)
+	if err != nil {
 		return nil, err
 	}
-	return b.addAggregate(owner.group, name, agg), nil
+	return b.addAggregate(sc, owner, name, agg, subs), nil
 }
 
 // aggregateOrder binds ORDER BY in an aggregate call whose arguments are args. It

@@ -29,7 +29,7 @@ func (b *binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 	name := ""
 	funcs, scalar := severalArrays(t), false
 	for _, f := range funcs {
-		fname, err := functionName(f.Name)
+		fname, err := b.functionName(f, fsc)
 		if err != nil {
 			return nil, nil, err
 		}

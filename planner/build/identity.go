@@ -43,12 +43,12 @@ func (b *binder) alterIdentity(c *change, st *Statement, t *schema.Table, i int,
 		if len(a.Sequence) == 0 {
 			return nil
 		}
-		return b.alterSequence(c, c.view.ObjectByID(col.Sequence), a.Sequence)
+		return b.alterSequence(c, c.objectByID(col.Sequence), a.Sequence)
 	case "DROP IDENTITY":
 		if col.Identity == schema.NoIdentity {
 			return absent("is not an identity column")
 		}
-		c.plan.Change.Drop = append(c.plan.Change.Drop, col.Sequence)
+		c.dropObject(col.Sequence)
 		col.Identity, col.Sequence = schema.NoIdentity, 0
 	case "DROP EXPRESSION":
 		if !col.Generated {

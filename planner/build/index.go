@@ -42,7 +42,7 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*Statement, error) {
 		return nil, err
 	}
 	if x.Name == "" {
-		x.Name = b.freeName(t, t.Namespace, names, "idx")
+		x.Name = b.freeName(t, names, "idx")
 	} else if b.relationExists(t.Namespace, x.Name) {
 		if !s.IfNotExists {
 			return nil, relationTaken(x.Name)
@@ -67,11 +67,14 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*Statement, error) {
 // newIndex returns the index of t that s describes, the expressions in it, and what its
 // name is made of if s has none.
 func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, derived []expr.Expr, names []string, err error) {
-	x = schema.Index{Name: s.Name, Unique: s.Unique, NullsNotDistinct: s.NullsNotDistinct, State: schema.IndexReady}
+	x = schema.Index{Name: s.Name, Unique: s.Unique, NullsNotDistinct: s.NullsNotDistinct, State: schema.IndexReady, Hash: s.Method == "hash"}
 	row := b.rowItem(t, "")
 	for _, k := range s.Keys {
 		ref, ok := k.Expr.(*ast.ColumnRef)
 		if !ok || len(ref.Parts) != 1 {
+			if err := refuseSubqueries(k.Expr, inIndex); err != nil {
+				return x, nil, nil, err
+			}
 			e, err := b.indexExpr(k.Expr, row)
 			if err != nil {
 				return x, nil, nil, err
@@ -86,6 +89,9 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			key := schema.IndexKey{Column: -1, Desc: k.Desc, NullsFirst: k.NullsFirst}
 			if c, ok := e.(expr.Column); ok {
 				key.Column = c.Index // (a), which is a
+				if collate, ok := k.Expr.(*ast.Collate); ok {
+					key.Collation = collate.Collation.Parts[len(collate.Collation.Parts)-1]
+				}
 			} else {
 				if key.Expr, err = b.textOf(t, k.Expr); err != nil {
 					return x, nil, nil, err
@@ -108,6 +114,9 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		if err := operatorClass(k.Class, s.Method, t.KeyType(&x, i)); err != nil {
 			return x, nil, nil, err
 		}
+		if k.Class != nil {
+			x.Keys[i].Class = k.Class.Parts[len(k.Class.Parts)-1]
+		}
 	}
 	for _, n := range s.Include {
 		o := t.Column(n.Parts[0])
@@ -121,6 +130,9 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		return x, nil, nil, sqlerr.New(sqlerr.TooManyColumns, "cannot use more than %d columns in an index", schema.MaxIndexKeys)
 	}
 	if s.Where != nil {
+		if err := refuseSubqueries(s.Where, inPredicate); err != nil {
+			return x, nil, nil, err
+		}
 		e, err := b.indexPredicate(s.Where, row)
 		if err != nil {
 			return x, nil, nil, err
@@ -137,10 +149,6 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 	return x, derived, names, nil
 }
 
-func relationTaken(name string) error {
-	return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", name)
-}
-
 // indexMethod accepts what an ordered index can stand for.
 func indexMethod(s *ast.CreateIndex) error {
 	switch s.Method {
@@ -152,6 +160,12 @@ func indexMethod(s *ast.CreateIndex) error {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support unique indexes")
 		case len(s.Keys) > 1:
 			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support multicolumn indexes")
+		case len(s.Include) > 0:
+			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support included columns")
+		case s.Keys[0].Desc:
+			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support ASC/DESC options")
+		case s.Keys[0].NullsFirst:
+			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support NULLS FIRST/LAST options")
 		}
 		return nil
 	case "gin", "gist", "spgist", "brin":
@@ -243,22 +257,16 @@ func indexable(t types.Type) error {
 	return sqlerr.NotSupported("index on a column of type %s", t)
 }
 
-// relationExists reports whether a name of a namespace is taken.
-func (b *binder) relationExists(namespace, name string) bool {
-	t, _ := b.o.Catalog.Table(namespace, name)
-	return t != nil || b.view().Relation(namespace, name) != 0
-}
-
 // freeName is ChooseRelationName: table_columns_label, with a number behind it when
 // the name is taken, by a relation or by an index of t, which may be new.
-func (b *binder) freeName(t *schema.Table, namespace string, columns []string, label string) string {
+func (b *binder) freeName(t *schema.Table, columns []string, label string) string {
 	for pass := 0; ; pass++ {
 		l := label
 		if pass > 0 {
 			l += strconv.Itoa(pass)
 		}
 		name := relationName(t.Name, strings.Join(columns, "_"), l)
-		if !b.relationExists(namespace, name) && t.IndexNamed(name) == nil && name != t.Name && name != t.KeyName {
+		if !b.indexNameTaken(t, name) && (label == "idx" || !HasConstraint(t, name)) {
 			return name
 		}
 	}
@@ -320,9 +328,9 @@ func (b *binder) uniqueConstraint(t *schema.Table, k ast.Constraint, cols []stri
 		if slices.ContainsFunc(t.Indexes, same) || slices.Equal(t.Key, x.Columns()) && len(x.Include) == 0 {
 			return nil
 		}
-		x.Name = b.freeName(t, t.Namespace, slices.Concat(cols, k.Include), "key")
-	} else if b.relationExists(t.Namespace, x.Name) || t.IndexNamed(x.Name) != nil || x.Name == t.Name || x.Name == t.KeyName {
-		return relationTaken(x.Name)
+		x.Name = b.freeName(t, slices.Concat(cols, k.Include), "key")
+	} else if err := b.checkConstraintIndexName(t, x.Name); err != nil {
+		return err
 	}
 	t.Indexes = append(t.Indexes, x)
 	return nil
@@ -358,10 +366,8 @@ func (b *binder) lookupIndex(n ast.Name) (t *schema.Table, x *schema.Index, err 
 		if t, x := b.view().Index(ns, name); x != nil {
 			return t, x, nil
 		}
-		for _, t := range b.view().Tables() {
-			if t.Namespace == ns && len(t.Key) > 0 && t.KeyName == name {
-				return t, nil, nil
-			}
+		if t := b.view().TableByKeyName(ns, name); t != nil {
+			return t, nil, nil
 		}
 		if b.relationExists(ns, name) {
 			err := sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not an index", name)
@@ -427,6 +433,8 @@ func (b *binder) renameIndex(s *ast.RenameIndex) (*Statement, error) {
 		return nil, b.onSchema(t.Namespace, schema.Create)
 	case b.relationExists(t.Namespace, s.To):
 		return nil, relationTaken(s.To)
+	case (x == nil || x.Constraint) && HasConstraint(t, s.To):
+		return nil, constraintTaken(t, s.To)
 	}
 	nt := c.table(t)
 	if x == nil {

@@ -68,7 +68,7 @@ func (b *binder) insert(s *ast.Insert) (*Statement, error) {
 	case nil:
 		node = oneRow()
 	case *ast.Values:
-		if q.With == nil && len(q.Tail.OrderBy) == 0 && q.Tail.Limit == nil && q.Tail.Offset == nil {
+		if q.With == nil && len(q.Tail.OrderBy) == 0 && q.Tail.Limit == nil && q.Tail.Offset == nil && !slices.ContainsFunc(q.Rows, hasStar) {
 			node, err = b.insertValues(t, v, q, cols, pos, s, source, sc)
 			width = len(q.Rows[0])
 			break

@@ -90,7 +90,7 @@ func (b *binder) newColumn(t *schema.Table, d ast.ColumnDef, l *likeColumn) (sch
 	if l.source == nil {
 		return b.columnDef(t, d)
 	}
-	c := schema.Column{Name: d.Name, Type: l.source.Type, NotNull: l.source.NotNull}
+	c := schema.Column{Name: d.Name, Type: l.source.Type, NotNull: l.source.NotNull, Collation: l.source.Collation}
 	if l.include&ast.LikeComments != 0 {
 		c.Comment = l.source.Comment
 	}
@@ -136,7 +136,7 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 	ordinal := func(o int) int { return t.Column(src.Columns[o].Name) }
 	for _, x := range src.Indexes {
 		n := x
-		n.ID, n.State, n.Since = 0, schema.IndexReady, 0
+		n.ID, n.State, n.Since, n.ConstraintComment = 0, schema.IndexReady, 0, ""
 		n.Keys, n.Include = slices.Clone(x.Keys), slices.Clone(x.Include)
 		var names []string
 		for k := range n.Keys {
@@ -155,7 +155,7 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 		if n.Constraint {
 			label = "key"
 		}
-		n.Name = b.freeName(t, t.Namespace, names, label)
+		n.Name = b.freeName(t, names, label)
 		t.Indexes = append(t.Indexes, n)
 	}
 }
@@ -164,7 +164,7 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 func likeChecks(t, src *schema.Table, include ast.LikeOptions) error {
 	for _, k := range src.Checks {
 		if HasConstraint(t, k.Name) {
-			return sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for relation \"%s\" already exists", k.Name, t.Name)
+			return constraintTaken(t, k.Name)
 		}
 		n := schema.Check{Name: k.Name, Text: k.Text}
 		for _, id := range k.Columns {

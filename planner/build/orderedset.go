@@ -16,18 +16,16 @@ import (
 // Aggregate node will give for it.
 func (b *binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	dsc := *sc // direct arguments are evaluated below the aggregation, too
-	if sc.group != nil {
-		dsc.scalars, dsc.guard = &sc.group.before, nil
-	}
+	var subs []attachment
+	dsc.scalars, dsc.guard = &subs, nil
 	direct, _, err := b.callArgs(e, &dsc)
 	if err != nil {
 		return nil, err
 	}
 	inner := *sc
 	inner.inAggregate = true
-	if sc.group != nil {
-		inner.scalars, inner.guard = &sc.group.before, nil
-	}
+	inner.scalars, inner.guard = &subs, nil
+	directSubs := len(subs)
 	all := slices.Clone(direct)
 	var keys []physical.SortKey
 	for _, o := range e.OrderBy {
@@ -46,12 +44,24 @@ func (b *binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 	if err != nil {
 		return nil, err
 	}
-	if err := noAggregate(sc, e.Pos); err != nil {
+	// The direct arguments have no say in which query the aggregate belongs to.
+	owner, err := sc.aggregateOwner(logical.Agg{Args: all[len(direct):], Filter: filter}, subs[directSubs:], e.Pos)
+	if err != nil {
 		return nil, err
 	}
 	for i, d := range direct {
-		if uses(d, sc.group.cols) {
+		if uses(d, owner.group.cols) {
 			return nil, sqlerr.New(sqlerr.GroupingError, "aggregate function calls cannot be nested").At(loc(e.Args[i].Expr))
+		}
+		read := logical.Set{}
+		addUntagged(read, d)
+		for _, sub := range subs[:directSubs] {
+			sub.reads(read)
+		}
+		for s := sc; s != owner; s = s.parent {
+			if s.hasAny(read) {
+				return nil, sqlerr.New(sqlerr.GroupingError, "outer-level aggregate cannot contain a lower-level variable in its direct arguments").At(loc(e.Args[i].Expr))
+			}
 		}
 	}
 	b.showArguments(sig, all, e)
@@ -73,10 +83,10 @@ func (b *binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 	}
 	agg.Order = keys
 	for _, d := range all[:len(direct)] {
-		sc.group.direct = append(sc.group.direct, d)
-		agg.Direct = append(agg.Direct, clean(d, sc.level))
+		owner.group.direct = append(owner.group.direct, d)
+		agg.Direct = append(agg.Direct, clean(d, owner.level))
 	}
-	return b.addAggregate(sc.group, name, agg), nil
+	return b.addAggregate(sc, owner, name, agg, subs), nil
 }
 
 // orderedSignature resolves a call with so many direct and ordered arguments.
@@ -128,9 +138,14 @@ func noAggregate(sc *scope, pos int) error {
 	return nil
 }
 
-// addAggregate adds a call to those of a level, unless it is there, and returns
-// its column.
-func (b *binder) addAggregate(g *grouping, name string, agg logical.Agg) expr.Expr {
+// addAggregate adds a call written in sc, and its subqueries, to the query owner, unless the query
+// has an equal call. It returns the column of the result.
+func (b *binder) addAggregate(sc, owner *scope, name string, agg logical.Agg, subs []attachment) expr.Expr {
+	if owner != sc {
+		agg = cleanAgg(agg, owner.level)
+	}
+	g := owner.group
+	g.before = append(g.before, subs...)
 	key, stable := aggKey(agg)
 	if i, ok := g.byKey[key]; ok && stable {
 		return g.cols[i].Ref()

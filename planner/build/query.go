@@ -325,8 +325,8 @@ func (b *binder) limit(n logical.Node, t *ast.Tail, sc *scope) (logical.Node, er
 // orderOf returns the columns of the ORDER BY that stands on top of n.
 func orderOf(n logical.Node) (keys []expr.Expr) {
 	switch n := n.(type) {
-	case *logical.DistinctOn:
-		return orderOf(n.Input)
+	case *logical.DistinctOn, *logical.Project, *logical.ProjectSet: // the last two come from postpone
+		return orderOf(n.Inputs()[0])
 	case *logical.Sort:
 		for _, k := range n.Keys {
 			keys = append(keys, k.Expr)
@@ -339,12 +339,7 @@ func orderOf(n logical.Node) (keys []expr.Expr) {
 func usesColumns(e expr.Expr, sc *scope) bool {
 	used := logical.Set{}
 	used.AddExpr(e)
-	for id := range used {
-		if sc.has(id) {
-			return true
-		}
-	}
-	return false
+	return sc.hasAny(used)
 }
 
 // columnPos finds where the first column of an expression was written.

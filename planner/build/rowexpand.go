@@ -1,6 +1,8 @@
 package build
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
@@ -38,10 +40,39 @@ func (b *binder) expand(e *ast.Star, sc *scope) ([]target, error) {
 	if c, ok := x.(expr.Call); !ok || c.Func != "fasti_row(any...)" { // each field repeats x
 		b.countCopies(x, len(t.Def.Fields)-1)
 	}
-	for i, f := range t.Def.Fields {
-		out = append(out, target{e: fieldOf(x, i), name: f.Name, pos: e.Pos})
+	for _, f := range b.visibleFields(t.Def) {
+		out = append(out, target{e: fieldOf(x, f.index), name: f.name, pos: e.Pos})
 	}
 	return out, b.checkCopies()
+}
+
+// bindExpanded binds a list of expressions in which t.* and (x).* stand for their columns.
+func (b *binder) bindExpanded(list []ast.Expr, sc *scope) ([]expr.Expr, error) {
+	out := make([]expr.Expr, 0, len(list))
+	for _, e := range list {
+		star, ok := e.(*ast.Star)
+		if !ok {
+			x, err := b.bind(e, sc)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, x)
+			continue
+		}
+		columns, err := b.expand(star, sc)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range columns {
+			out = append(out, c.e)
+		}
+	}
+	return out, nil
+}
+
+// hasStar reports whether a row of VALUES has t.* or (x).*.
+func hasStar(row []ast.Expr) bool {
+	return slices.ContainsFunc(row, func(e ast.Expr) bool { _, ok := e.(*ast.Star); return ok })
 }
 
 // wholeRowOf binds t.* where one value is wanted: the row as a record.

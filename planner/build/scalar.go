@@ -152,24 +152,46 @@ func attach(n logical.Node, subs []attachment, sc *scope, fix func(expr.Expr) (e
 	return n, nil
 }
 
+// checkSubqueryAllowed refuses a subquery in the expressions that are stored or that COPY evaluates.
+func (c clause) checkSubqueryAllowed(pos int) error {
+	switch c {
+	case inDefault:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in DEFAULT expression").At(pos)
+	case inCopyWhere:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").At(pos)
+	case inCheck:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in check constraint").At(pos)
+	case inGenerated:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in column generation expression").At(pos)
+	case inIndex:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index expression").At(pos)
+	case inPredicate:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index predicate").At(pos)
+	case inTransform:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in transform expression").At(pos)
+	}
+	return nil
+}
+
+// refuseSubqueries checks an expression that is about to be stored. Binding alone lets (SELECT
+// column) pass, because it becomes the column itself, and must go on doing so for the expressions
+// that earlier releases have stored.
+func refuseSubqueries(tree ast.Expr, c clause) (err error) {
+	ast.Walk(tree, func(n any) bool {
+		if q, ok := n.(*ast.Subquery); ok && err == nil {
+			err = c.checkSubqueryAllowed(q.Pos)
+		}
+		return err == nil
+	})
+	return err
+}
+
 // scalar registers an attachment with the clause being bound.
 func (b *binder) scalar(a attachment, sc *scope, pos int) error {
-	switch {
-	case sc.clause == inDefault:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in DEFAULT expression").At(pos)
-	case sc.clause == inCopyWhere:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").At(pos)
-	case sc.clause == inCheck:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in check constraint").At(pos)
-	case sc.clause == inGenerated:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in column generation expression").At(pos)
-	case sc.clause == inIndex:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index expression").At(pos)
-	case sc.clause == inPredicate:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index predicate").At(pos)
-	case sc.clause == inTransform:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in transform expression").At(pos)
-	case sc.scalars == nil:
+	if err := sc.clause.checkSubqueryAllowed(pos); err != nil {
+		return err
+	}
+	if sc.scalars == nil {
 		return sqlerr.NotSupported("subquery in %s", sc.clause.words()).At(pos)
 	}
 	if cols := sc.sets.columns(); cols != nil {

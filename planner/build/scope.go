@@ -72,6 +72,11 @@ type item struct {
 	// sure is a column that is never NULL, if one is known; present is one that is NULL
 	// only where an outer join has found no row, nil where none can miss one.
 	sure, present *itemCol
+
+	// Inside a stored view, cols are the columns from the time of its creation, and current the
+	// columns of today, which a whole row has. cols[i] is current[currentPlaces[i]].
+	current       []itemCol
+	currentPlaces []int
 }
 
 type itemCol struct {
@@ -282,7 +287,7 @@ func (sc *scope) has(id int) bool {
 
 // find returns the column with an id, nil for none.
 func (it *item) find(id int) *itemCol {
-	for _, cols := range [][]itemCol{it.cols, it.system} {
+	for _, cols := range [][]itemCol{it.cols, it.system, it.current} {
 		for i := range cols {
 			if cols[i].id == id {
 				return &cols[i]

@@ -2,7 +2,6 @@ package build
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -139,7 +138,7 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			}
 		}
 		for _, k := range keys {
-			for _, i := range k.constants {
+			for _, i := range k.targets {
 				targets[i].e = k.col.Ref()
 			}
 		}
@@ -224,7 +223,14 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if node, err = attach(windowNodes(node, w.calls, windows), late, sc, outer); err != nil {
 		return result{}, err
 	}
-	node = projectSets(node, sets.calls)
+	// With DISTINCT ON and ORDER BY, set-returning calls expand the rows that are kept, unless a
+	// key needs their results.
+	readsSets := func(i int) bool { return uses(targets[i].e, sets.columns()) }
+	lateSets := len(on) > 0 && len(order) > 0 && len(sets.calls) > 0 && !slices.ContainsFunc(on, readsSets) &&
+		!slices.ContainsFunc(order, func(o orderKey) bool { return readsSets(o.target) })
+	if !lateSets {
+		node = projectSets(node, sets.calls)
+	}
 	p := &logical.Project{Input: node}
 	r := result{}
 	cols := make([]logical.Col, len(targets))
@@ -247,12 +253,7 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 				t.collation = b.collations[c.Index]
 			}
 		}
-		if t.collation != "" {
-			if b.collations == nil {
-				b.collations = map[int]string{}
-			}
-			b.collations[cols[i].ID] = t.collation
-		}
+		b.setCollation(cols[i].ID, t.collation)
 		p.Exprs, p.Out = append(p.Exprs, t.e), append(p.Out, cols[i])
 		if !t.hidden {
 			r.cols = append(r.cols, cols[i])
@@ -287,6 +288,9 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		}
 		r.node = d
 	}
+	if lateSets {
+		r.node = postpone(r.node, p, readsSets, sets.calls)
+	}
 	if r.node, err = b.lockRows(lock, s, r.node, p, grouped, len(w.calls) > 0, len(sets.calls) > 0); err != nil {
 		return result{}, err
 	}
@@ -298,20 +302,22 @@ func (b *binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		if l, ok := r.node.(*logical.Limit); ok && l.Offset != nil {
 			below = &l.Input // rows that are skipped count
 		}
-		*below = postpone(*below, p, order)
+		// nextval must number the rows of the result, in their order.
+		*below = postpone(*below, p, func(i int) bool {
+			return expr.VolatilityOf(p.Exprs[i]) == function.Volatile &&
+				!slices.ContainsFunc(order, func(o orderKey) bool { return o.target == i })
+		}, nil)
 	}
 	return r, nil
 }
 
-// postpone moves the volatile outputs of p that are no sort keys above n, which sorts and
-// limits p's rows: nextval numbers the rows of the result, in their order
-// (make_sort_input_target).
-func postpone(n logical.Node, p *logical.Project, order []orderKey) logical.Node {
-	late := func(i int) bool {
-		return expr.VolatilityOf(p.Exprs[i]) == function.Volatile &&
-			!slices.ContainsFunc(order, func(o orderKey) bool { return o.target == i })
+// postpone moves the late outputs of p, and the set-returning calls that they read, above n, which
+// sorts and drops p's rows. It follows PostgreSQL's make_sort_input_target.
+func postpone(n logical.Node, p *logical.Project, late func(output int) bool, calls []logical.SetCall) logical.Node {
+	above, below, needed := &logical.Project{Input: projectSets(n, calls), Out: p.Out}, logical.Project{Input: p.Input}, logical.Set{}
+	for _, e := range argumentsOf(calls) {
+		needed.AddExpr(e)
 	}
-	above, below, needed := &logical.Project{Input: n, Out: p.Out}, logical.Project{Input: p.Input}, logical.Set{}
 	for i, e := range p.Exprs {
 		if late(i) {
 			needed.AddExpr(e)
@@ -321,7 +327,7 @@ func postpone(n logical.Node, p *logical.Project, order []orderKey) logical.Node
 		}
 		above.Exprs = append(above.Exprs, e)
 	}
-	if len(below.Out) == len(p.Out) {
+	if len(below.Out) == len(p.Out) && len(calls) == 0 {
 		return n
 	}
 	passed := logical.Columns(&below)
@@ -631,225 +637,4 @@ func (b *binder) distinctOn(s *ast.Select, sc *scope, targets *[]target, order *
 		}
 	}
 	return on, nil
-}
-
-// groupKey is one GROUP BY expression, without tags, and the column that the
-// Aggregate node gives for it.
-type groupKey struct {
-	e   expr.Expr
-	key string // of e
-	col logical.Col
-	// constants are the targets that the key names, when it is constant: they too are
-	// NULL in the sets without it, other constants like it are not.
-	constants []int
-}
-
-// groupKeys binds GROUP BY: its keys, and of which of them each set consists.
-func (b *binder) groupKeys(s *ast.Select, sc, tsc *scope, targets *[]target) ([]groupKey, [][]int, error) {
-	var keys []groupKey
-	hidden := 0 // keys that are no targets
-	gsc := sc.in(inGroupBy)
-	gsc.gaps = tsc.gaps
-	gsc.scalars, gsc.sets = &tsc.group.before, tsc.sets
-	var bindOne func(e ast.Expr) ([]int, error)
-	bindOne = func(e ast.Expr) ([]int, error) {
-		if row, ok := e.(*ast.Row); ok && !row.Explicit {
-			var all []int
-			for _, x := range row.Elems {
-				k, err := bindOne(x)
-				if err != nil {
-					return nil, err
-				}
-				all = union(all, k)
-			}
-			return all, nil
-		}
-		n := len(*targets)
-		i, err := b.outputItem(e, gsc, targets, "GROUP BY")
-		if err != nil {
-			return nil, err
-		}
-		t := (*targets)[i]
-		x := clean(t.e, sc.level)
-		*targets = (*targets)[:n] // an expression of its own is a key, not a target
-		if uses(x, tsc.group.cols) {
-			return nil, sqlerr.New(sqlerr.GroupingError, "%s", inGroupBy.noAggregates()).At(t.pos)
-		}
-		for _, c := range tsc.windows.calls {
-			if uses(x, []logical.Col{c.col}) {
-				return nil, sqlerr.New(sqlerr.WindowingError, "%s", inGroupBy.noWindows()).At(t.pos)
-			}
-		}
-		if x.Type().ID == types.Unknown {
-			if x, err = b.known(x, types.Of(types.Text), loc(e)); err != nil {
-				return nil, err
-			}
-		}
-		if err := groupable(x.Type(), loc(e)); err != nil {
-			return nil, err
-		}
-		var constant []int
-		if _, ok := x.(expr.Const); ok && i < n {
-			constant = []int{i}
-		}
-		key := expr.Key(logical.Uncast(x))
-		for i := range keys {
-			if k := &keys[i]; k.key == key {
-				k.constants = append(k.constants, constant...)
-				return []int{i}, nil
-			}
-		}
-		if i == n {
-			if hidden++; n+hidden > maxColumns {
-				return nil, tooManyTargets()
-			}
-		}
-		k := groupKey{e: x, key: key, constants: constant}
-		if c, ok := x.(expr.Column); ok && sc.has(c.Index) {
-			k.col = logical.Col{ID: c.Index, Name: outputName(e), T: c.T}
-		} else {
-			k.col = b.col(outputName(e), x.Type())
-		}
-		keys = append(keys, k)
-		return []int{len(keys) - 1}, nil
-	}
-	sets, err := expandSets(s.GroupBy, bindOne)
-	if s.GroupByDistinct {
-		sets = distinctSets(sets)
-	}
-	return keys, sets, err
-}
-
-// argumentsOf returns those of calls.
-func argumentsOf(calls []logical.SetCall) (args []expr.Expr) {
-	for _, c := range calls {
-		args = append(args, c.Args...)
-	}
-	return args
-}
-
-// uses reports whether e reads one of cols.
-func uses(e expr.Expr, cols []logical.Col) bool {
-	set := logical.Set{}
-	set.AddExpr(e)
-	for _, c := range cols {
-		if set.Has(c.ID) {
-			return true
-		}
-	}
-	return false
-}
-
-// groupCheck replaces grouping expressions by the columns of the Aggregate node
-// and refuses what is left: parseCheckAggregates.
-type groupCheck struct {
-	b    *binder
-	sc   *scope
-	keys []groupKey
-	// several: there is more than one grouping set, so that no column depends on
-	// the keys of one.
-	several bool
-}
-
-func (g *groupCheck) exprs() []expr.Expr {
-	var out []expr.Expr
-	for _, k := range g.keys {
-		out = append(out, k.e)
-	}
-	return out
-}
-
-func (g *groupCheck) cols() []logical.Col {
-	var out []logical.Col
-	for _, k := range g.keys {
-		out = append(out, k.col)
-	}
-	return out
-}
-
-func (g *groupCheck) fix(e expr.Expr) (expr.Expr, error) {
-	var err error
-	e = logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
-		if _, ok := x.(expr.Const); ok || err != nil {
-			return x, true
-		}
-		plain := clean(x, g.sc.level)
-		if len(g.keys) > 0 {
-			key := expr.Key(logical.Uncast(plain))
-			for i := range g.keys {
-				if k := &g.keys[i]; k.key == key {
-					return k.col.Ref(), true
-				}
-			}
-		}
-		c, ok := x.(expr.Column)
-		if !ok {
-			return nil, false
-		}
-		id, pos, level := untag(c.Index)
-		if pos < 0 || level < min(g.sc.level, tagLevels-1) || g.depends(id, c.T) {
-			return plain, true
-		}
-		err = sqlerr.New(sqlerr.GroupingError, "column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", g.name(id)).At(pos)
-		return x, true
-	})
-	return e, err
-}
-
-// outer is fix for the conditions of a correlated subquery.
-func (g *groupCheck) outer(e expr.Expr) (expr.Expr, error) {
-	r, err := g.fix(e)
-	if x, ok := err.(*sqlerr.Error); ok && x.Code == sqlerr.GroupingError {
-		x.Message = strings.Replace(x.Message, "column", "subquery uses ungrouped column", 1)
-		x.Message = strings.Replace(x.Message, "must appear in the GROUP BY clause or be used in an aggregate function", "from outer query", 1)
-	}
-	return r, err
-}
-
-// depends reports whether column id is a function of the grouping columns
-// because they hold the primary key of its table; it becomes a key then.
-func (g *groupCheck) depends(id int, t types.Type) bool {
-	o, ok := g.b.origin[id]
-	// A subquery's columns have the ids of its table's, whose key counts there only.
-	here := slices.ContainsFunc(g.sc.entries, func(it *item) bool {
-		return it.stored && it.find(id) != nil
-	})
-	if !ok || !here || g.several || len(o.scan.Table.Key) == 0 {
-		return false
-	}
-	for _, k := range o.scan.Table.Key {
-		has := false
-		for _, key := range g.keys {
-			if c, ok := key.e.(expr.Column); ok {
-				ko, ok := g.b.origin[c.Index]
-				has = has || ok && ko.scan == o.scan && ko.ordinal == k
-			}
-		}
-		if !has {
-			return false
-		}
-	}
-	c := logical.Col{ID: id, T: t}
-	if o.ordinal >= 0 {
-		c.Name = o.scan.Table.Columns[o.ordinal].Name
-	}
-	g.keys = append(g.keys, groupKey{e: c.Ref(), key: expr.Key(c.Ref()), col: c})
-	return true
-}
-
-// name is how the grouping error calls a column.
-func (g *groupCheck) name(id int) string {
-	for _, join := range []bool{false, true} {
-		for _, it := range g.sc.entries {
-			if it.join != join {
-				continue
-			}
-			if c := it.find(id); c != nil && it.name != "" {
-				return it.name + "." + c.name
-			} else if c != nil {
-				return c.name
-			}
-		}
-	}
-	return "?"
 }

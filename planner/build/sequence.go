@@ -235,8 +235,8 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*Statement, error) {
 	}
 	c := b.change()
 	st := c.statement("CREATE SEQUENCE")
-	b.temporary(st, ns, name, ast.NoOnCommit, b.view().Relation(ns, name) != 0)
-	if b.view().Relation(ns, name) != 0 {
+	b.temporary(st, ns, name, ast.NoOnCommit, b.relationExists(ns, name))
+	if b.relationExists(ns, name) {
 		if !s.IfNotExists {
 			return nil, sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", name)
 		}
@@ -260,7 +260,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*Statement, error) {
 func (b *binder) ownSequence(c *change, t *schema.Table, i int, options []ast.SequenceOption, identity bool) (*schema.Object, error) {
 	col := &t.Columns[i]
 	name := freeName(joinNames(t.Name, col.Name, "seq"), func(n string) bool {
-		if b.view().Relation(t.Namespace, n) != 0 {
+		if b.relationExists(t.Namespace, n) {
 			return true
 		}
 		for _, o := range c.plan.Change.Objects {

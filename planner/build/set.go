@@ -235,7 +235,7 @@ func (b *binder) rowsOf(x ast.Expr, sc *scope) (cols []logical.Col, ok bool, err
 	if !ok {
 		return nil, false, nil
 	}
-	name, err := functionName(f.Name)
+	name, err := b.functionName(f, sc)
 	if err != nil {
 		return nil, false, err
 	}

@@ -292,22 +292,22 @@ func (b *binder) values(v *ast.Values, sc *scope) (result, error) {
 	subs := make([][]attachment, len(v.Rows))
 	rows := make([][]expr.Expr, len(v.Rows))
 	for i, r := range v.Rows {
-		if len(r) != len(v.Rows[0]) {
-			return result{}, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(loc(r[0]))
-		}
 		var err error
 		vsc.scalars = &subs[i]
-		if rows[i], err = b.bindAll(r, vsc); err != nil {
+		if rows[i], err = b.bindExpanded(r, vsc); err != nil {
 			return result{}, err
+		}
+		if len(rows[i]) != len(rows[0]) {
+			return result{}, sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(loc(r[0]))
 		}
 	}
 	var cols []logical.Col
-	for c := range v.Rows[0] {
+	for c := range rows[0] {
 		list := make([]expr.Expr, len(rows))
 		for i := range rows {
 			list[i] = rows[i][c]
 		}
-		list, t, err := b.unify(list, "VALUES", func(i int) int { return loc(v.Rows[i][c]) })
+		list, t, err := b.unify(list, "VALUES", func(i int) int { return loc(v.Rows[i][min(c, len(v.Rows[i])-1)]) })
 		if err != nil {
 			return result{}, err
 		}

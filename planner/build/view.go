@@ -26,6 +26,8 @@ type viewing struct {
 	record bool
 	refs   []schema.ViewRef
 	scans  []*logical.Scan // of tables, while record is set
+	// groupedKeys becomes schema.View.GroupedKeys, while record is set.
+	groupedKeys []schema.TableID
 }
 
 // records reports whether a view is being made.
@@ -79,7 +81,7 @@ func (b *binder) createView(s *ast.CreateView) (*Statement, error) {
 		return nil, err
 	}
 	o := &schema.Object{Kind: schema.ViewObject, Namespace: ns, Name: name, Owner: b.user(), ACL: b.defaultACL("TABLES", b.user(), ns), View: &schema.View{}}
-	if err := viewColumns(o.View, r.cols, s.Cols); err != nil {
+	if err := b.viewColumns(o.View, r.cols, s.Cols); err != nil {
 		return nil, err
 	}
 	o.View.Check = strings.ToLower(s.Check)
@@ -113,7 +115,7 @@ func (b *binder) createView(s *ast.CreateView) (*Statement, error) {
 		o.Namespace = ns
 		st.notice("view \"%s\" will be a temporary view", name)
 	}
-	b.temporary(st, ns, name, ast.NoOnCommit, b.view().Relation(ns, name) != 0)
+	b.temporary(st, ns, name, ast.NoOnCommit, b.relationExists(ns, name))
 	have := b.view().Object(schema.ViewObject, ns, name)
 	switch {
 	case have != nil && s.Replace:
@@ -121,7 +123,7 @@ func (b *binder) createView(s *ast.CreateView) (*Statement, error) {
 			return nil, err
 		}
 		return st, replaceView(c.object(have), o)
-	case b.view().Relation(ns, name) == 0:
+	case !b.relationExists(ns, name):
 		c.addObject(o)
 		return st, nil
 	case s.Replace:
@@ -149,7 +151,7 @@ func recursiveView(s *ast.CreateView) *ast.CreateView {
 
 // viewColumns names the columns of a view: those of the query, the first of them
 // as the list says.
-func viewColumns(v *schema.View, cols []logical.Col, names []string) error {
+func (b *binder) viewColumns(v *schema.View, cols []logical.Col, names []string) error {
 	if len(names) > len(cols) {
 		return sqlerr.New(sqlerr.SyntaxError, "CREATE VIEW specifies more column names than columns")
 	}
@@ -164,7 +166,7 @@ func viewColumns(v *schema.View, cols []logical.Col, names []string) error {
 		if named := c.T.Def != nil && c.T.Def.Name != ""; c.T.ID.IsPseudo() && !named {
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", name, c.T)
 		}
-		v.Columns = append(v.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: name, Type: c.T})
+		v.Columns = append(v.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: name, Type: c.T, Collation: b.collations[c.ID]})
 	}
 	return nil
 }
@@ -224,7 +226,7 @@ func (b *binder) viewText(o *schema.Object, q ast.Query) error {
 			break
 		}
 	}
-	v.Refs = seen.refs
+	v.Refs, v.GroupedKeys = seen.refs, seen.groupedKeys
 	used := logical.Set{}
 	for _, c := range r.cols {
 		used.Add(c.ID)
@@ -291,8 +293,12 @@ func (b *binder) spelled(list []ast.Target, sc *scope) []ast.Target {
 	var out []ast.Target
 	for _, t := range list {
 		star, ok := t.Expr.(*ast.Star)
-		if !ok || star.Of != nil {
-			if _, column := t.Expr.(*ast.ColumnRef); t.Alias == "" && !column && !ok {
+		if ok && star.Of != nil {
+			out = append(out, b.spellFields(t, star, sc)...)
+			continue
+		}
+		if !ok {
+			if _, column := t.Expr.(*ast.ColumnRef); t.Alias == "" && !column {
 				t.Alias = outputName(t.Expr)
 			}
 			out = append(out, t)
@@ -467,7 +473,7 @@ func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Colum
 	}
 	it.name, it.namespace = t.Name.Parts[len(t.Name.Parts)-1], shown.Namespace
 	all := it.cols
-	it.cols = nil
+	it.cols, it.current, it.currentPlaces = nil, all, nil
 	for k, s := range shown.Columns {
 		i := slices.IndexFunc(cols, func(c schema.Column) bool { return c.ID == s.ID })
 		if i >= 0 {
@@ -475,7 +481,7 @@ func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Colum
 			if c.name = s.Name; k < len(alias.Cols) { // by its place of then
 				c.name = alias.Cols[k]
 			}
-			it.cols = append(it.cols, c)
+			it.cols, it.currentPlaces = append(it.cols, c), append(it.currentPlaces, i)
 		}
 	}
 	alias.Cols = nil

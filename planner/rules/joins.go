@@ -41,10 +41,31 @@ func (o *joinOrder) visit(n logical.Node) logical.Node {
 	}
 	n = n.With(out)
 	// A left join whose right side is much larger builds the left one instead.
-	if j, ok := n.(*logical.Join); ok && j.Kind == physical.Left && !j.Lateral && !j.Asof && o.est.of(j.Right) > 2*o.est.of(j.Left) {
+	if j, ok := n.(*logical.Join); ok && j.Kind == physical.Left && !j.Lateral && !j.Asof && o.est.of(j.Right) > 2*o.est.of(j.Left) && !readsCatalogOnly(j) {
 		return &logical.Join{Kind: physical.Right, Left: j.Right, Right: j.Left, On: j.On}
 	}
 	return n
+}
+
+// readsCatalogOnly reports whether system tables are the only source of rows of the nodes.
+//
+// A join of system tables streams the table that was written first, so that its order survives.
+// Tools such as GORM list a table's columns without ORDER BY and expect them in table order.
+// System tables are small and have no row counts, so no better choice is lost.
+func readsCatalogOnly(nodes ...logical.Node) bool {
+	for _, n := range nodes {
+		switch n := n.(type) {
+		case *logical.Scan:
+			if !n.Virtual {
+				return false
+			}
+		default:
+			if in := n.Inputs(); len(in) == 0 || !readsCatalogOnly(in...) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // collect lists the inputs and the conditions of nested inner joins.
@@ -66,6 +87,9 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 		if size[i] = o.est.of(l); size[i] > size[first] {
 			first = i
 		}
+	}
+	if readsCatalogOnly(leaves...) {
+		first = 0
 	}
 	done := make([]bool, len(leaves))
 	done[first] = true

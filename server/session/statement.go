@@ -171,7 +171,7 @@ func planned(stmt ast.Stmt) bool {
 	case *ast.CreateTable:
 		return stmt.Execute == nil
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
-		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex,
+		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:
 		return true

@@ -10,6 +10,7 @@ const (
 	oidBootstrapRole = 10
 	oidHeap          = 2   // pg_am
 	oidBtree         = 403 // pg_am
+	oidHash          = 405 // pg_am
 	oidDefaultSpace  = 1663
 	oidByDefault     = 100  // pg_collation
 	oidDefaultParser = 3722 // pg_ts_parser

@@ -71,6 +71,7 @@ type column struct {
 	typ                          types.Type
 	notNull, hasDefault, dropped bool
 	identity, generated          string
+	collation                    string
 	acl                          []schema.Grant
 }
 
@@ -170,6 +171,7 @@ func (r *Reader) classRows(e *emitter) error {
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
 			index.oid, index.name, index.columns = uint32(x.ID), x.Name, len(x.Keys)+len(x.Include)
+			index.am = accessMethod(x)
 			r.addClass(e, index)
 		}
 	}
@@ -196,13 +198,13 @@ func (r *Reader) attributeRows(e *emitter) error {
 	add := func(relation uint32, c column) {
 		f := r.typeFacts(c.typ)
 		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, c.typ.Mod, f.byValue, f.align, f.storage,
-			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, f.collation, r.acl(c.acl))
+			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, r.collation(c.collation, c.typ), r.acl(c.acl))
 	}
 	for _, t := range slices.Concat(r.own, r.view.Tables()) {
 		for _, c := range t.Columns {
 			d := column{
 				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
-				identity: [...]string{"", "a", "d"}[c.Identity], acl: c.ACL,
+				identity: [...]string{"", "a", "d"}[c.Identity], acl: c.ACL, collation: c.Collation,
 			}
 			if c.Generated {
 				d.generated = "s"
@@ -214,7 +216,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 		}
 		for i, o := range t.Key {
 			c := t.Columns[o]
-			add(derived(tableOID(t), partKeyIndex, 0), column{number: i + 1, name: c.Name, typ: c.Type})
+			add(derived(tableOID(t), partKeyIndex, 0), column{number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation})
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
@@ -230,7 +232,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 					name = base + number10(n)
 				}
 				used[name] = true
-				add(uint32(x.ID), column{number: k + 1, name: name, typ: t.KeyType(x, k)})
+				add(uint32(x.ID), column{number: k + 1, name: name, typ: t.KeyType(x, k), collation: keyCollationName(t, &x.Keys[k])})
 			}
 			for k, o := range x.Include {
 				c := t.Columns[o]
@@ -240,7 +242,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
 		for i, c := range o.View.Columns {
-			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type})
+			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation})
 		}
 	}
 	for _, o := range r.view.Objects(schema.SequenceObject) {
@@ -372,8 +374,8 @@ func (r *Reader) indexRows(e *emitter) error {
 		if len(t.Key) > 0 {
 			var collations, classes []int
 			for _, o := range t.Key {
-				collations = append(collations, int(r.typeFacts(t.Columns[o].Type).collation))
-				classes = append(classes, int(r.opclass(t.Columns[o].Type)))
+				collations = append(collations, int(r.collation(t.Columns[o].Collation, t.Columns[o].Type)))
+				classes = append(classes, int(r.opclass(oidBtree, "", t.Columns[o].Type)))
 			}
 			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.Key), len(t.Key), true, false, true, true, true, true, true,
 				ids(t, t.Key), collations, classes, make([]int, len(t.Key)), nil, nil)
@@ -398,8 +400,8 @@ func (r *Reader) indexRows(e *emitter) error {
 					option |= 2
 				}
 				keys, options = append(keys, number), append(options, option)
-				collations = append(collations, int(r.typeFacts(t.KeyType(x, k)).collation))
-				classes = append(classes, int(r.opclass(t.KeyType(x, k))))
+				collations = append(collations, int(r.collation(keyCollationName(t, key), t.KeyType(x, k))))
+				classes = append(classes, int(r.opclass(accessMethod(x), key.Class, t.KeyType(x, k))))
 			}
 			keys = append(keys, ids(t, x.Include)...)
 			ready := x.State != schema.IndexBuilding
@@ -420,15 +422,48 @@ func textOrNil(s string) any {
 	return s
 }
 
-// opclass returns the default operator class of btree for a type.
-func (r *Reader) opclass(t types.Type) uint32 {
-	want := operandOID(t)
-	for _, w := range r.find("pg_opclass", "opcintype", want) {
-		if w.oid("opcmethod") == oidBtree && w.bool("opcdefault") {
+// accessMethod returns the OID of the method that an index was declared with.
+func accessMethod(x *schema.Index) uint32 {
+	if x.Hash {
+		return oidHash
+	}
+	return oidBtree
+}
+
+// opclass returns the OID of the named operator class of an access method. Without a name it
+// returns the method's default class for the type.
+func (r *Reader) opclass(method uint32, name string, t types.Type) uint32 {
+	var byDefault uint32
+	for _, w := range r.find("pg_opclass", "opcintype", operandOID(t)) {
+		switch {
+		case w.oid("opcmethod") != method:
+		case w.text("opcname") == name:
 			return w.oid("oid")
+		case w.bool("opcdefault"):
+			byDefault = w.oid("oid")
 		}
 	}
-	return 0
+	return byDefault
+}
+
+// collation returns the OID of the named collation, or without a name that of the type.
+func (r *Reader) collation(name string, t types.Type) uint32 {
+	if name != "" {
+		for _, w := range r.find("pg_collation", "collnamespace", oidPgCatalog) {
+			if w.text("collname") == name {
+				return w.oid("oid")
+			}
+		}
+	}
+	return r.typeFacts(t).collation
+}
+
+// keyCollationName returns the collation that an index key names or inherits from its column.
+func keyCollationName(t *schema.Table, k *schema.IndexKey) string {
+	if k.Collation == "" && k.Column >= 0 {
+		return t.Columns[k.Column].Collation
+	}
+	return k.Collation
 }
 
 // operandOID is the OID of the type for which PostgreSQL has the operators of t.

@@ -166,6 +166,7 @@ func (r *Reader) descriptionRows(e *emitter) error {
 		}
 		for _, x := range t.Indexes {
 			add(uint32(x.ID), relations, 0, x.Comment)
+			add(derived(uint32(x.ID), partUnique, 0), constraints, 0, x.ConstraintComment)
 		}
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
@@ -298,6 +299,9 @@ func (r *Reader) dependRows(e *emitter) error {
 		e.add(relations, id, 0, namespaces, r.namespaceOID(o.Namespace), 0, "n")
 		e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
 		e.add(rules, rule, 0, relations, id, 0, "i")
+		for _, table := range o.View.GroupedKeys { // pg_dump must restore the key before the view
+			e.add(rules, rule, 0, constraints, derived(uint32(table), partConstraint, 0), 0, "n")
+		}
 		for _, d := range o.Depends {
 			if r.view.TableByID(schema.TableID(d.ID)) != nil || r.view.ObjectByID(d.ID) != nil && r.view.ObjectByID(d.ID).Kind.Relation() {
 				e.add(rules, rule, 0, relations, uint32(d.ID), int(d.Column), "n")

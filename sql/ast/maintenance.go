@@ -12,3 +12,14 @@ type Vacuum struct {
 }
 
 func (*Vacuum) stmt() {}
+
+// Statistics is CREATE, ALTER or DROP STATISTICS.
+type Statistics struct {
+	Pos    int
+	Tag    string // the command tag
+	Table  Name   // of CREATE only
+	Exprs  []Expr // of CREATE only
+	Source string
+}
+
+func (*Statistics) stmt() {}

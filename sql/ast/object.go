@@ -104,7 +104,9 @@ type Alter struct {
 //	"RENAME COLUMN", "RENAME CONSTRAINT"  Name, To
 //	"OWNER", "SET SCHEMA"  To
 //	"TRIGGER"          Name, "" for ALL and USER: ENABLE or DISABLE
-//	"TUNE COLUMN"      Name, To "STATISTICS" or "STORAGE"
+//	"TUNE COLUMN"      Name, To "STATISTICS", "STORAGE" or "COMPRESSION"; or To "SET" or "RESET" and Options
+//	"CLUSTER ON", "REPLICA IDENTITY"  Name of the index, if any
+//	"SET ACCESS METHOD" to heap
 //	"SET", "RESET"     Options
 //	"SET LOGGED", "SET UNLOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE" to pg_default
 //	"DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY"

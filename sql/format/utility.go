@@ -85,7 +85,9 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		dst = appendIf(appendNameList(append(dst, "TRUNCATE TABLE "...), s.Names), s.Restart, " RESTART IDENTITY")
 		return appendIf(dst, s.Cascade, " CASCADE")
 	case *ast.NoOp:
-		return append(dst, "UNLISTEN *"...)
+		return appendIf(append(dst, s.Tag...), s.Tag == "UNLISTEN", " *")
+	case *ast.Statistics:
+		return append(dst, s.Source...)
 	case *ast.Declare:
 		return appendDeclare(dst, s)
 	case *ast.Fetch:

@@ -25,6 +25,7 @@ func (p *parser) name(at int32) operand {
 			if p.Is(lex.Dot) || p.Is(lex.LBracket) {
 				p.improperStar()
 			}
+			p.stars++
 			return p.leafOperand(at, &ast.Star{Node: ast.Node{Pos: pos}, Qualifier: parts})
 		}
 		parts = append(parts, p.Label())

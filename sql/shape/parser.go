@@ -75,6 +75,7 @@ type parser struct {
 	params []Param
 	later  *sqlerr.Error
 	depth  int
+	stars  int // how often t.* or (x).* has been read
 	steps  int
 	bExpr  bool // inside PostgreSQL's b_expr: no AND, OR, NOT, IN, LIKE, …
 	// inSubstring: SIMILAR without TO ends the expression.

@@ -359,6 +359,7 @@ func (p *parser) indirection(o operand) operand {
 			p.Next()
 			n := ast.Node{Pos: int(t.Pos)}
 			if p.AcceptOp("*") {
+				p.stars++
 				o = p.postfix(o, &ast.Star{Node: n})
 				o.form = primary
 				return o

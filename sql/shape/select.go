@@ -180,6 +180,7 @@ func (p *parser) valuesBlock(pos int, allowDefault bool) int32 {
 	p.emit("SELECT ")
 	p.open(Values{node})
 	height, written, columns := int32(0), false, 0
+	stars := p.stars
 	var cells []ast.Expr // the rows are slices of it
 	for {
 		p.Expect(lex.LParen)
@@ -193,7 +194,7 @@ func (p *parser) valuesBlock(pos int, allowDefault bool) int32 {
 		p.Expect(lex.RParen)
 		if columns == 0 {
 			columns = len(row)
-		} else if len(row) != columns {
+		} else if len(row) != columns && p.stars == stars { // only the binder knows how wide t.* is
 			p.raiseLater(sqlerr.New(sqlerr.SyntaxError, "VALUES lists must all be the same length").At(p.rowStart(row)))
 		}
 		if len(row) <= cap(cells)-len(cells) {

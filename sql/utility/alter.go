@@ -115,6 +115,19 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 	case p.AcceptWord(lex.KwSet, lex.KwTablespace):
 		a.Kind = "SET TABLESPACE"
 		return a, p.ColID() == "pg_default"
+	case p.AcceptWord(lex.KwSet, lex.KwAccess, lex.KwMethod):
+		a.Kind = "SET ACCESS METHOD"
+		return a, p.ColID() == "heap"
+	case p.AcceptWord(lex.KwCluster, lex.KwOn):
+		a.Kind, a.Name = "CLUSTER ON", p.ColID()
+		return a, true
+	case p.AcceptWord(lex.KwReplica, lex.KwIdentity):
+		a.Kind = "REPLICA IDENTITY"
+		if !p.AcceptWord(lex.KwDefault) && !p.AcceptWord(lex.KwFull) && !p.AcceptWord(lex.KwNothing) {
+			p.ExpectWord(lex.KwUsing, lex.KwIndex)
+			a.Name = p.ColID()
+		}
+		return a, true
 	}
 	from := p.I
 	ok = p.AcceptWord(lex.KwSet, lex.KwLogged) || p.AcceptWord(lex.KwSet, lex.KwUnlogged) ||
@@ -179,6 +192,14 @@ func (p *parser) alterColumn(a ast.AlterAction) (ast.AlterAction, bool) {
 	case p.IsWord(lex.KwSet) && p.WordAhead(1, lex.KwData):
 		p.ExpectWord(lex.KwSet, lex.KwData, lex.KwType)
 		return p.newType(a), true
+	case (p.IsWord(lex.KwSet) || p.IsWord(lex.KwReset)) && p.Ahead(1).Kind == lex.LParen:
+		a.Kind, a.To = "TUNE COLUMN", strings.ToUpper(p.Next().Text)
+		a.Options = p.relOptions()
+		return a, true
+	case p.AcceptWord(lex.KwSet, lex.KwCompression):
+		p.compressionMethod()
+		a.Kind, a.To = "TUNE COLUMN", "COMPRESSION"
+		return a, true
 	case p.AcceptWord(lex.KwSet):
 		if p.AcceptWord(lex.KwDefault) {
 			a.Kind, a.Expr = "SET DEFAULT", p.expr()

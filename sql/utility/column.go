@@ -17,11 +17,8 @@ func (p *parser) column(t *table) ast.ColumnDef {
 	if name := c.Type.Name.Parts; len(name) == 1 && (name[0] == "string" || name[0] == "bytes") {
 		t.cockroach = true
 	}
-	if pos := p.Pos(); p.AcceptWord(lex.KwCompression) {
-		t.refuse(pos, "COMPRESSION of a column")
-		if !p.AcceptWord(lex.KwDefault) {
-			p.ColID()
-		}
+	if p.AcceptWord(lex.KwCompression) {
+		p.compressionMethod()
 	}
 	name, namePos := "", -1
 	for {
@@ -37,6 +34,16 @@ func (p *parser) column(t *table) ast.ColumnDef {
 			return c
 		}
 		name, namePos = "", -1
+	}
+}
+
+// compressionMethod reads one of PostgreSQL's methods. Fasti chooses its own encodings.
+func (p *parser) compressionMethod() {
+	if p.AcceptWord(lex.KwDefault) {
+		return
+	}
+	if name := p.ColID(); name != "pglz" && name != "lz4" {
+		p.later(sqlerr.New(sqlerr.InvalidParameterValue, "invalid compression method \"%s\"", name))
 	}
 }
 

@@ -71,6 +71,9 @@ func (p *parser) statement() ast.Stmt {
 	}
 	switch p.Tok().Word {
 	case lex.KwCreate, lex.KwDrop, lex.KwAlter, lex.KwReindex:
+		if !p.IsWord(lex.KwReindex) && p.WordAhead(1, lex.KwStatistics) {
+			return p.statistics()
+		}
 		if stmt := p.indexStatement(); stmt != nil {
 			return stmt
 		}

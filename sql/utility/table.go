@@ -137,10 +137,8 @@ func (p *parser) tableOptions(t *table, columns bool) {
 			p.brackets()
 		}
 	}
-	if p.IsWord(lex.KwUsing) {
-		t.refuse(p.Pos(), "USING in CREATE TABLE")
-		p.Next()
-		p.ColID()
+	if pos := p.Pos(); p.AcceptWord(lex.KwUsing) && p.ColID() != "heap" {
+		t.refuse(pos, "USING in CREATE TABLE")
 	}
 	switch {
 	case p.AcceptWord(lex.KwWithout):

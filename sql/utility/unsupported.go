@@ -52,7 +52,7 @@ func (p *parser) unsupported() ast.Stmt {
 	case "CREATE", "ALTER", "DROP":
 		return p.object(pos, command)
 	case "CHECKPOINT":
-		return &ast.Unsupported{Pos: pos, What: command}
+		return &ast.NoOp{Pos: pos, Tag: command} // every commit is durable already
 	case "CLUSTER":
 		p.skip()
 	case "LISTEN":
