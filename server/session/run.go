@@ -17,22 +17,26 @@ import (
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
 	delete(s.statements, "")
 	s.ClosePortal("")
-	list, err := s.read(ctx, text)
+	script, err := s.read(ctx, text)
 	if err != nil {
 		return s.fail(err, text)
 	}
-	if len(list) == 0 {
+	if script.Len == 0 {
 		w.Empty()
 		return nil
 	}
-	for _, n := range list[0].Notices {
+	for _, n := range script.Notices {
 		s.notice(n)
 	}
-	s.several = len(list) > 1
+	s.several = script.Len > 1
 	defer func() { s.several = false }()
-	for i := range list {
-		p := &portal{statement: &statement{text: text, ast: list[i].AST}}
-		last := i == len(list)-1
+	for i := range script.Len {
+		next, err := script.Next()
+		if err != nil {
+			return s.fail(err, text)
+		}
+		p := &portal{statement: &statement{text: text, ast: next.AST}}
+		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
 			return s.fail(err, text)
 		}
@@ -41,10 +45,10 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 }
 
 // read parses a text, which counts as its first statement's time.
-func (s *Session) read(ctx context.Context, text string) ([]parse.Statement, error) {
+func (s *Session) read(ctx context.Context, text string) (parse.Script, error) {
 	_, done := s.withStatementTimeout(ctx)
 	defer done()
-	return parse.Parse(text, s.parseOptions())
+	return parse.NewScript(text, s.parseOptions())
 }
 
 // withStatementTimeout returns ctx with the deadline that statement_timeout sets. A statement may

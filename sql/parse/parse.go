@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"math"
 	"slices"
 	"sync"
 
@@ -84,37 +85,9 @@ func withCursor(sql string, check func() *sqlerr.Error, read func(c *lex.Cursor)
 
 // Parse returns the statements of sql, which semicolons separate. A text without
 // a statement gives an empty slice.
-func Parse(sql string, o Options) (stmts []Statement, err error) {
-	r := o.reader()
-	var later *sqlerr.Error
-	err = withCursor(sql, o.Check, func(c *lex.Cursor) error {
-		for {
-			for c.Accept(lex.Semicolon) {
-			}
-			if c.Is(lex.EOF) {
-				break
-			}
-			s, res, err := statement(c, &r)
-			if err != nil {
-				return err
-			}
-			if later == nil {
-				later = res.Later
-			}
-			stmts = append(stmts, s)
-		}
-		if len(stmts) > 0 {
-			stmts[0].Notices = c.Notices
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
-		return nil, err
-	case later != nil:
-		return nil, later
-	}
-	return stmts, nil
+func Parse(sql string, o Options) ([]Statement, error) {
+	script, err := parseScript(sql, o, math.MaxInt)
+	return script.parsed, err
 }
 
 // statement reads one statement, and checks that it ends.

@@ -15,7 +15,7 @@ const slabMax = 512
 func (p *parser) constant(pos int, kind ast.ConstKind, raw string) *ast.Const {
 	if len(p.consts) == cap(p.consts) {
 		// In long lists every second token is a literal.
-		p.consts = make([]ast.Const, 0, min(max((len(p.Toks)-p.I)/2, 2), slabMax))
+		p.consts = make([]ast.Const, 0, max(p.tokensLeft(2*slabMax)/2, 2))
 	}
 	p.consts = append(p.consts, ast.Const{Node: ast.Node{Pos: pos}, Kind: kind, Raw: raw})
 	return &p.consts[len(p.consts)-1]
@@ -174,4 +174,17 @@ func (p *parser) values(list []ast.Expr, closing lex.Kind, allowDefault, comma b
 			return list, height
 		}
 	}
+}
+
+// tokensLeft returns how many tokens the current statement has left, counting at most limit.
+// Allocations are sized by it. They must not follow the length of the whole text, or each of many
+// short statements would get a large one.
+func (p *parser) tokensLeft(limit int) int {
+	rest := p.Toks[p.I:min(len(p.Toks), p.I+limit)]
+	for i := range rest {
+		if rest[i].Kind == lex.Semicolon {
+			return i
+		}
+	}
+	return len(rest)
 }

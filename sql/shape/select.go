@@ -185,7 +185,7 @@ func (p *parser) valuesBlock(pos int, allowDefault bool) int32 {
 	for {
 		p.Expect(lex.LParen)
 		if cap(cells)-len(cells) < columns {
-			cells = make([]ast.Expr, 0, min(max(columns*16, len(p.Toks)-p.I), columns*512)/2+columns)
+			cells = make([]ast.Expr, 0, max(columns*16, p.tokensLeft(columns*512))/2+columns)
 		}
 		from := len(p.outs[p.cur].text)
 		row, h := p.values(cells[len(cells):], lex.RParen, allowDefault, written)
