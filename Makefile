@@ -25,7 +25,7 @@ SLOW = ^TestCancelWithin|^TestModel$$
 
 # Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
 test: export RAPID_SEED ?= 1
-test: deps ## every test, race detector on; installs psql and PostgreSQL 15 when missing
+test: deps ## every test, race detector on; installs psql, PostgreSQL 15 and Python drivers when missing
 	FASTI_BUILD=release GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
 	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 	$(GO) test -vet=off -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -81,4 +82,27 @@ func TestFewFileDescriptors(t *testing.T) {
 	_, err = admin.Exec(ctx, "CREATE TABLE t AS SELECT generate_series(1, 1000) AS n")
 	require.NoError(t, err)
 	s.Stop(t) // which flushes the stores
+}
+
+// TestManyStatements sends one query string with 250,000 statements. The server must not hold the
+// syntax trees of all at once, and must still run none if the last one has a syntax error.
+func TestManyStatements(t *testing.T) {
+	const statements = 250_000
+	s := fastitest.Start(t, "--memory")
+	c := s.Connect(t).PgConn()
+	before := s.MaxRSS(t)
+	count := func(text string) (n int, err error) {
+		results := c.Exec(t.Context(), text)
+		for ; results.NextResult(); n++ {
+			_, _ = results.ResultReader().Close() // Close below returns the error too
+		}
+		return n, results.Close()
+	}
+	n, err := count(strings.Repeat("select 1;", statements))
+	require.NoError(t, err)
+	require.Equal(t, statements, n)
+	require.Less(t, s.MaxRSS(t)-before, int64(300<<20))
+	n, err = count(strings.Repeat("select 1;", 5000) + "selec")
+	require.ErrorContains(t, err, "syntax error")
+	require.Zero(t, n)
 }

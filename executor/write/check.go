@@ -38,14 +38,31 @@ func checkNotNull(t *schema.Table, cols []*vector.Vector, rows vector.Rows, s *v
 	name := t.Columns[column].Name
 	e := sqlerr.New(sqlerr.NotNullViolation, "null value in column \"%s\" of relation \"%s\" violates not-null constraint", name, t.Name).
 		WithDetail("Failing row contains (%s).", rowText(t, cols, row, s))
-	e.Schema, e.Table, e.Column, e.Cause = t.Namespace, t.Name, name, failingRow{t}
+	e.Schema, e.Table, e.Column, e.Cause = t.Namespace, t.Name, name, failingRow{t, row}
 	return e
 }
 
 // failingRow is the cause of an error that shows a row of the table.
-type failingRow struct{ table *schema.Table }
+type failingRow struct {
+	table *schema.Table
+	row   int // position in its batch
+}
 
 func (f failingRow) Error() string { return "a row of " + f.table.Name + " fails a constraint" }
+
+// FailingRow returns the position, in the last batch of an Insert's input, of the row that
+// violated a constraint. ok is false if err is no such error.
+func FailingRow(err error) (row int, ok bool) {
+	var failing failingRow
+	var dup *txn.DuplicateKeyError
+	switch {
+	case errors.As(err, &failing):
+		return failing.row, true
+	case errors.As(err, &dup):
+		return dup.Row, dup.InBatch
+	}
+	return 0, false
+}
 
 // Shown returns the columns whose values the detail of err, an error of this package, shows,
 // and their table; nil if it shows none. They are not for those who may not read them.

@@ -68,6 +68,6 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 		e = sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, name)
 		e.Schema, e.Table, e.Constraint = t.Namespace, t.Name, name
 	}
-	e.Cause = failingRow{t}
+	e.Cause = failingRow{t, row}
 	return e.WithDetail("Failing row contains (%s).", rowText(t, cols, row, q.Values))
 }

@@ -345,7 +345,7 @@ func (w *table) entryTaken(x *index, cols []*vector.Vector, row int, others bool
 	if others && w.inserting && w.arbiters[x.ID] {
 		return w.t.overtaken(&ConflictError{Table: w.tbl})
 	}
-	return &DuplicateKeyError{Table: w.tbl, Index: x.Index, Key: ds}
+	return &DuplicateKeyError{Table: w.tbl, Index: x.Index, Key: ds, Row: row, InBatch: true}
 }
 
 // putEntries writes the entries of rows that have been put into a shard. ids are the

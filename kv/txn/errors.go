@@ -97,6 +97,10 @@ type DuplicateKeyError struct {
 	Table *schema.Table
 	Index *schema.Index  // nil for the primary key
 	Key   []vector.Datum // in the order of Table.Key, or of Index.Keys
+	// Row is the row's position in the batch that was being written, if InBatch is set. A
+	// duplicate that only the commit finds has no position.
+	Row     int
+	InBatch bool
 }
 
 func (e *DuplicateKeyError) Error() string {

@@ -446,7 +446,7 @@ func (w *table) putStub(ctx context.Context, tg *target, check mvcc.Check, key, 
 
 // duplicate returns the error for a loaded row whose key is taken.
 func (w *table) duplicate(row int) *DuplicateKeyError {
-	e := &DuplicateKeyError{Table: w.tbl}
+	e := &DuplicateKeyError{Table: w.tbl, Row: row, InBatch: true}
 	for _, o := range w.tbl.Key {
 		e.Key = append(e.Key, vector.At(w.enc.Columns()[o], row))
 	}

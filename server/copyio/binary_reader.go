@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/server/rowenc"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -129,12 +130,24 @@ func (r *Reader) binaryRow(row int) (ok bool, err error) {
 		case null:
 			c.putNull(row)
 		default:
-			if err := c.putBinary(row, b); err != nil {
+			if err := r.putBinary(c, row, b); err != nil {
 				return false, r.inColumn(err, c, nil, false)
 			}
 		}
 	}
+	r.noteRow(nil)
 	return true, nil
+}
+
+// putBinary stores a field after converting the text in it from the client's encoding.
+func (r *Reader) putBinary(c *column, row int, b []byte) (err error) {
+	if client := r.options.Encoding; client != nil {
+		if r.unescaped, err = rowenc.Conversion(client.Decode).Input(r.unescaped[:0], c.typ, rowenc.Binary, b); err != nil {
+			return err
+		}
+		b = r.unescaped
+	}
+	return c.putBinary(row, b)
 }
 
 // binaryField reads the length of a field and its bytes, which are valid until the

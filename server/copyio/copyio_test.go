@@ -63,7 +63,7 @@ func TestOptionErrors(t *testing.T) {
 		{"from", "header 2", `42601 header requires a Boolean value or "match"`},
 		{"to", "header match", `0A000 cannot use "match" with HEADER in COPY TO`},
 		{"from", "encoding 'foo'", `22023 argument to option "encoding" must be a valid encoding name`},
-		{"from", "encoding 'latin1'", `0A000 COPY in encoding "latin1" is not supported`},
+		{"from", "encoding 'johab'", `0A000 encoding JOHAB is not supported`},
 		{"from", "freeze maybe", "42601 freeze requires a Boolean value"},
 		{"from", "convert_selectively (n)", "0A000 COPY option convert_selectively is not supported"},
 		{"to", "format", "42601 format requires a parameter"},
@@ -105,10 +105,10 @@ func TestOptions(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, o, text)
 	}
-	o, err := ParseOptions([]ast.Option{{Name: "header", Value: &ast.Const{Kind: ast.True}}}, false)
+	o, err := ParseOptions([]ast.Option{{Name: "header", Value: &ast.Const{Kind: ast.True}}}, false, nil)
 	require.NoError(t, err)
 	require.Equal(t, WithHeader, o.Header)
-	_, err = ParseOptions([]ast.Option{{Name: "header"}, {Name: "header", Pos: 42}}, false)
+	_, err = ParseOptions([]ast.Option{{Name: "header"}, {Name: "header", Pos: 42}}, false, nil)
 	var e *sqlerr.Error
 	require.ErrorAs(t, err, &e)
 	require.Equal(t, 43, e.Pos)

@@ -9,10 +9,13 @@
 //
 // A piece may end anywhere, even inside a character, a line ending or the binary header.
 //
+// Data in another encoding is converted to UTF-8 before it is cut into lines, because the second
+// byte of a character may look like a delimiter or a backslash.
+//
 // A line without quotes, backslashes or carriage returns takes the fast path, which finds
 // delimiters with bytes.IndexByte and parses only the usual layout of each type. All other input
 // takes the slow path, which behaves like PostgreSQL's CopyReadLineText and CopyReadAttributes.
-// Only the slow path reports errors.
+// Only the slow path reports errors. hints.go adds their likely cause.
 //
 // # Invariants
 //

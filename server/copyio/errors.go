@@ -54,3 +54,32 @@ func (r *Reader) inLine(err error, line []byte, whole bool) error {
 	}
 	return e.WithContext("COPY %s, line %d", r.table, r.line)
 }
+
+// rowSource says where a row of the current batch came from.
+type rowSource struct {
+	line int64
+	end  int // of the line's excerpt in Reader.excerpts
+}
+
+// noteRow records the line of the row that was just read. It keeps a copy of what an error would
+// show, because the buffer may have moved on when a constraint rejects the row.
+func (r *Reader) noteRow(line []byte) {
+	r.excerpts = append(r.excerpts, line[:min(len(line), maxShown+1)]...)
+	r.sources = append(r.sources, rowSource{line: r.line, end: len(r.excerpts)})
+}
+
+// AtRow adds a CONTEXT with the line number to an error about a row of the last batch. showLine
+// adds the line's text too.
+func (r *Reader) AtRow(err *sqlerr.Error, row int, showLine bool) *sqlerr.Error {
+	if row < 0 || row >= len(r.sources) {
+		return err
+	}
+	source, start := r.sources[row], 0
+	if !showLine || r.options.Binary() {
+		return err.WithContext("COPY %s, line %d", r.table, source.line)
+	}
+	if row > 0 {
+		start = r.sources[row-1].end
+	}
+	return err.WithContext(`COPY %s, line %d: "%s"`, r.table, source.line, shown(r.excerpts[start:source.end]))
+}

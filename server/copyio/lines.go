@@ -51,9 +51,12 @@ func (r *Reader) readLine() (line []byte, end bool, err error) {
 			r.line += inner
 			r.done = true
 			return b, len(b) == 0, nil
+		case r.decodeErr != nil:
+			r.line += inner
+			return nil, false, withHint(r.inLine(r.decodeErr, nil, false), r.encodingHint())
 		case r.bad >= 0 && (r.eof || len(r.buf)-r.bad >= utf8.UTFMax): // the error shows so many bytes
 			r.line += inner
-			return nil, false, r.inLine(value.CheckText(r.buf[r.bad:]), nil, false)
+			return nil, false, withHint(r.inLine(value.CheckText(r.buf[r.bad:]), nil, false), r.encodingHint())
 		}
 		if err := r.more(); err != nil && !errors.Is(err, io.EOF) {
 			return nil, false, err

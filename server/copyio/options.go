@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -46,6 +47,9 @@ type Options struct {
 	ForceQuote, ForceNotNull, ForceNull Names
 	// Freeze asks PostgreSQL to spare a later vacuum; it changes nothing here.
 	Freeze bool
+	// Encoding is that of the data, nil for UTF-8: the one that the option ENCODING names, or
+	// else the client's. Text in the binary format always has the client's, as in PostgreSQL.
+	Encoding *charset.Encoding
 }
 
 // Binary reports whether the data is in the binary format.
@@ -60,8 +64,8 @@ type parser struct {
 }
 
 // ParseOptions checks the options of a COPY, FROM or TO, as PostgreSQL does.
-// Errors: 42601, 22023, 0A000.
-func ParseOptions(list []ast.Option, from bool) (Options, error) {
+// client is the client's encoding. Errors: 42601, 22023, 0A000.
+func ParseOptions(list []ast.Option, from bool, client *charset.Encoding) (Options, error) {
 	p := parser{from: from, seen: map[string]bool{}}
 	for _, o := range list {
 		if p.seen[o.Name] {
@@ -74,6 +78,9 @@ func ParseOptions(list []ast.Option, from bool) (Options, error) {
 	}
 	if err := p.check(); err != nil {
 		return Options{}, err
+	}
+	if !p.seen["encoding"] || p.o.Binary() {
+		p.o.Encoding = client
 	}
 	return p.o, nil
 }
@@ -112,7 +119,7 @@ func (p *parser) option(o ast.Option) (err error) {
 	case "force_null":
 		p.o.ForceNull, err = names(o, false)
 	case "encoding":
-		return encoding(o)
+		p.o.Encoding, err = encoding(o)
 	case "freeze":
 		p.o.Freeze, err = boolean(o)
 	case "convert_selectively":
@@ -285,36 +292,15 @@ func names(o ast.Option, star bool) (Names, error) {
 		`argument to option "%s" must be a list of column names`, o.Name).At(o.Pos)
 }
 
-// encoding accepts the names of UTF-8, and names of other encodings are told from
-// nonsense.
-func encoding(o ast.Option) error {
+// encoding returns the encoding that an option names.
+func encoding(o ast.Option) (*charset.Encoding, error) {
 	s, err := text(o)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	clean := strings.Map(func(r rune) rune {
-		switch {
-		case r >= 'A' && r <= 'Z':
-			return r + 'a' - 'A'
-		case r >= 'a' && r <= 'z', r >= '0' && r <= '9':
-			return r
-		}
-		return -1
-	}, s)
-	switch {
-	case clean == "utf8" || clean == "unicode":
-		return nil
-	case strings.Contains(otherEncodings, " "+clean+" ") && clean != "":
-		return sqlerr.NotSupported(`COPY in encoding "%s"`, s).At(o.Pos)
+	name, ok := charset.Name(s)
+	if !ok {
+		return nil, sqlerr.New(sqlerr.InvalidParameterValue, `argument to option "encoding" must be a valid encoding name`).At(o.Pos)
 	}
-	return sqlerr.New(sqlerr.InvalidParameterValue, `argument to option "encoding" must be a valid encoding name`).At(o.Pos)
+	return charset.Lookup(name)
 }
-
-// otherEncodings are the names that PostgreSQL knows, but for those of UTF-8.
-const otherEncodings = " abc alt big5 euccn eucjis2004 eucjp euckr euctw gb18030 gbk iso88591 iso885910 iso885913" +
-	" iso885914 iso885915 iso885916 iso88592 iso88593 iso88594 iso88595 iso88596 iso88597 iso88598 iso88599 johab koi8" +
-	" koi8r koi8u latin1 latin10 latin2 latin3 latin4 latin5 latin6 latin7 latin8 latin9 mskanji muleinternal" +
-	" shiftjis shiftjis2004 sjis sqlascii tcvn tcvn5712 uhc vscii win win1250 win1251 win1252 win1253 win1254 win1255" +
-	" win1256 win1257 win1258 win866 win874 win932 win936 win949 win950 windows1250 windows1251 windows1252 windows1253" +
-	" windows1254 windows1255 windows1256 windows1257 windows1258 windows866 windows874 windows932 windows936 windows949" +
-	" windows950 "

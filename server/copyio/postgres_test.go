@@ -109,7 +109,7 @@ func parseOptions(text string, from bool) (Options, error) {
 		text = strings.TrimPrefix(text, ", ")
 		list = append(list, o)
 	}
-	return ParseOptions(list, from)
+	return ParseOptions(list, from, nil)
 }
 
 // readAll reads data in pieces of a size and returns the rows in the text format.
@@ -172,6 +172,10 @@ func TestPostgres(t *testing.T) {
 		}
 		got, batches, err := readAll(optionsOf(t, g.Options, true), cols, g.Data, 1<<16)
 		if err != nil {
+			var e *sqlerr.Error
+			if errors.As(err, &e) && g.Hint == "" {
+				e.Hint = "" // TestHints has those that only we give
+			}
 			got = describe(err)
 		}
 		if got != want {

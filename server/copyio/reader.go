@@ -57,6 +57,16 @@ type Reader struct {
 	// fields and unescaped hold the fields of a line on the slow way.
 	fields    []fieldRange
 	unescaped []byte
+
+	// undecoded is the start of a character that the last piece cut off, and decodeErr is the
+	// error at the first character that could not be converted to UTF-8.
+	undecoded []byte
+	decodeErr error
+
+	// sources says where the rows of the batch came from; excerpts holds the start of each line.
+	sources  []rowSource
+	excerpts []byte
+	layout   layoutClues
 }
 
 // ending is how lines end; the first one decides.
@@ -122,6 +132,7 @@ func (r *Reader) Next() (*vector.Batch, error) {
 	for _, c := range r.columns {
 		c.begin()
 	}
+	r.sources, r.excerpts = r.sources[:0], r.excerpts[:0]
 	rows, err := r.read()
 	if err != nil {
 		r.takeBack(rows, len(r.columns)) // what the bad row has put already
@@ -134,6 +145,7 @@ func (r *Reader) Next() (*vector.Batch, error) {
 		return nil, nil
 	}
 	r.batch.Len = rows
+	r.layout.hadRows = true
 	for i, c := range r.columns {
 		r.batch.Cols[i] = c.finish(rows)
 	}
@@ -203,16 +215,17 @@ func (r *Reader) more() error {
 		r.pos = 0
 		r.quoteAt, r.slashAt, r.returnAt = -1, -1, -1
 	}
-	for want := rest + max(r.step, rest); len(r.buf) < want; {
+	for want := rest + max(r.step, rest); len(r.buf) < want && r.decodeErr == nil; {
 		piece, err := r.next()
 		if errors.Is(err, io.EOF) {
 			r.eof = true
+			r.appendPiece(nil)
 			break
 		}
 		if err != nil {
 			return err
 		}
-		r.buf = append(r.buf, piece...)
+		r.appendPiece(piece)
 	}
 	// Marks that said "none" are wrong now.
 	r.quoteAt, r.slashAt, r.returnAt = -1, -1, -1
@@ -220,6 +233,24 @@ func (r *Reader) more() error {
 		r.check()
 	}
 	return nil
+}
+
+// appendPiece adds a piece of the data to the buffer, converted to UTF-8.
+func (r *Reader) appendPiece(piece []byte) {
+	r.layout.noteStart(piece)
+	if r.options.Encoding == nil || r.options.Binary() {
+		r.buf = append(r.buf, piece...)
+		return
+	}
+	r.undecoded = append(r.undecoded, piece...)
+	var used int
+	r.buf, used, r.decodeErr = r.options.Encoding.DecodePart(r.buf, r.undecoded, r.eof)
+	r.undecoded = r.undecoded[:copy(r.undecoded, r.undecoded[used:])]
+	if r.decodeErr != nil {
+		// A zero byte marks the place for check. The error is thus reported with its line
+		// number, and after the errors of earlier lines.
+		r.buf = append(r.buf, 0)
+	}
 }
 
 // check looks for bytes that are not UTF-8 and for zero bytes in what is new. A
@@ -281,6 +312,7 @@ func (r *Reader) fastRows(row int) int {
 			break
 		}
 		r.line++
+		r.noteRow(line)
 		if r.ending == endingUnknown {
 			r.ending = endingLF
 		}
@@ -368,20 +400,32 @@ func (r *Reader) slowRow(row int) (ok bool, err error) {
 	if err != nil || end {
 		return false, err
 	}
-	if r.options.Format == CSV {
-		err = r.splitCSV(line)
-	} else {
-		err = r.splitText(line)
+	if err := r.putLine(row, line); err != nil {
+		return false, withHint(err, r.lineHint(line))
 	}
-	if err != nil {
-		return false, r.inLine(err, line, true)
+	r.noteRow(line)
+	return true, nil
+}
+
+// split cuts a line into r.fields.
+func (r *Reader) split(line []byte) error {
+	if r.options.Format == CSV {
+		return r.splitCSV(line)
+	}
+	return r.splitText(line)
+}
+
+// putLine reads the fields of a line into a row.
+func (r *Reader) putLine(row int, line []byte) error {
+	if err := r.split(line); err != nil {
+		return r.inLine(err, line, true)
 	}
 	if len(r.fields) > len(r.columns) {
-		return false, r.inLine(badFormat("extra data after last expected column"), line, true)
+		return r.inLine(badFormat("extra data after last expected column"), line, true)
 	}
 	for j, c := range r.columns {
 		if j >= len(r.fields) {
-			return false, r.inLine(badFormat(`missing data for column "%s"`, c.name), line, true)
+			return r.inLine(badFormat(`missing data for column "%s"`, c.name), line, true)
 		}
 		text, null := r.field(j)
 		switch {
@@ -393,24 +437,31 @@ func (r *Reader) slowRow(row int) (ok bool, err error) {
 		if null {
 			c.putNull(row)
 		} else if err := c.putText(row, text); err != nil {
-			return false, r.inColumn(err, c, text, false)
+			return r.inColumn(err, c, text, false)
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // readHeader reads the first line and, for MATCH, compares it with the columns.
 func (r *Reader) readHeader() error {
 	line, _, err := r.readLine() // data without a line counts as an empty one
-	if err != nil || r.options.Header != MatchHeader {
+	if err != nil {
 		return err
 	}
-	if r.options.Format == CSV {
-		err = r.splitCSV(line)
-	} else {
-		err = r.splitText(line)
+	r.layout.titleSkipped = len(line) == 0 || r.isTitle(line)
+	if r.options.Header != MatchHeader {
+		return nil
 	}
-	if err != nil {
+	if err := r.matchHeader(line); err != nil {
+		return withHint(err, r.lineHint(line))
+	}
+	return nil
+}
+
+// matchHeader compares the fields of a line with the names of the columns.
+func (r *Reader) matchHeader(line []byte) error {
+	if err := r.split(line); err != nil {
 		return r.inLine(err, line, true)
 	}
 	if len(r.fields) != len(r.columns) {

@@ -84,7 +84,15 @@ func isPlain(o *Options, t types.Type) bool {
 
 // AppendHeader appends what stands before the rows: the signature of the binary
 // format, the line of HEADER, or nothing.
+// A character of a column name that the encoding lacks becomes a question mark.
 func (w *Writer) AppendHeader(dst []byte) []byte {
+	if w.options.Encoding == nil || w.options.Binary() {
+		return w.appendHeader(dst)
+	}
+	return append(dst, w.options.Encoding.EncodeMessage(string(w.appendHeader(nil)))...)
+}
+
+func (w *Writer) appendHeader(dst []byte) []byte {
 	if w.options.Binary() {
 		return append(append(dst, signature...), make([]byte, 8)...)
 	}
@@ -125,15 +133,23 @@ func (w *Writer) AppendRow(dst []byte, b *vector.Batch, i int) ([]byte, error) {
 		row = int(b.Sel[i])
 	}
 	if w.options.Binary() {
-		return w.appendBinary(dst, row), w.fields.Err()
+		return w.appendBinary(dst, row)
 	}
+	start := len(dst)
 	for j := range w.columns {
 		if j > 0 {
 			dst = append(dst, w.options.Delimiter)
 		}
 		dst = w.appendField(dst, j, row)
 	}
-	return append(dst, '\n'), w.fields.Err()
+	dst = append(dst, '\n')
+	if w.options.Encoding == nil || w.fields.Err() != nil {
+		return dst, w.fields.Err()
+	}
+	// The line is converted after quoting, because in SJIS and others the second byte of a
+	// character may look like a backslash or a delimiter.
+	w.scratch = append(w.scratch[:0], dst[start:]...)
+	return w.options.Encoding.Encode(dst[:start], w.scratch)
 }
 
 // appendField appends one value of the text or csv format.
@@ -161,17 +177,24 @@ func (w *Writer) appendField(dst []byte, col, row int) []byte {
 	return appendEscaped(dst, text, w.options.Delimiter)
 }
 
-func (w *Writer) appendBinary(dst []byte, row int) []byte {
+func (w *Writer) appendBinary(dst []byte, row int) (_ []byte, err error) {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(w.columns)))
 	for j := range w.columns {
 		at := len(dst)
 		var null bool
 		dst, null = w.fields.Append(append(dst, 0xff, 0xff, 0xff, 0xff), j, row)
-		if !null {
-			binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
+		if null {
+			continue
 		}
+		if client := w.options.Encoding; client != nil {
+			w.scratch = append(w.scratch[:0], dst[at+4:]...)
+			if dst, err = rowenc.Conversion(client.Encode).Value(dst[:at+4], w.columns[j].Type, rowenc.Binary, w.scratch); err != nil {
+				return dst, err
+			}
+		}
+		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	}
-	return dst
+	return dst, w.fields.Err()
 }
 
 // appendEscaped writes a value of the text format: line ends, other C escapes,

@@ -196,7 +196,8 @@ func (c *conn) awaitStatement() (typ byte, body []byte, err error) {
 
 // dispatch handles one frame. It returns an error only to end the connection.
 func (c *conn) dispatch(typ byte, body []byte) error {
-	if err := guard(typ, body); err != nil {
+	body, err := c.checked(typ, body)
+	if err != nil {
 		c.refuse(typ, err)
 		return nil
 	}

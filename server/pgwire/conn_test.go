@@ -21,6 +21,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -102,7 +103,7 @@ func (h *fake) Bind(_ context.Context, b Bind) error {
 }
 
 func (h *fake) DescribeStatement(context.Context, string) ([]uint32, []Column, error) {
-	return []uint32{23}, []Column{{"a", types.Of(types.Int4)}}, nil
+	return []uint32{23}, []Column{{Name: "a", Type: types.Of(types.Int4)}}, nil
 }
 
 func (h *fake) DescribePortal(context.Context, string) ([]Column, []int16, error) {
@@ -123,6 +124,8 @@ func (h *fake) Sync(_ context.Context, failed bool, _ *Writer) error {
 	h.call("sync failed=%v", failed)
 	return nil
 }
+func (h *fake) Encoding() *charset.Encoding { return nil }
+
 func (h *fake) TxStatus() byte { return 'I' }
 
 func (h *fake) Patience() (time.Duration, error) { return 0, nil }

@@ -4,9 +4,43 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
+
+// checked returns a frame's body with its strings in UTF-8, if guard lets it pass.
+func (c *conn) checked(typ byte, body []byte) (_ []byte, err error) {
+	if client := c.handler.Encoding(); client != nil {
+		if body, err = decodeStrings(client, typ, body); err != nil {
+			return nil, err
+		}
+	}
+	return body, guard(typ, body)
+}
+
+// decodeStrings converts the C strings at the front of a body from the client's encoding. It
+// leaves a malformed body for guard to refuse.
+func decodeStrings(client *charset.Encoding, typ byte, body []byte) (decoded []byte, err error) {
+	count := 0
+	switch typ {
+	case 'Q', 'f', 'E', 'D', 'C': // the last two begin with an ASCII letter, which stays
+		count = 1
+	case 'P', 'B':
+		count = 2
+	}
+	for range count {
+		text, rest, found := bytes.Cut(body, []byte{0})
+		if !found {
+			break
+		}
+		if decoded, err = client.Decode(decoded, text); err != nil {
+			return nil, err
+		}
+		decoded, body = append(decoded, 0), rest
+	}
+	return append(decoded, body...), nil
+}
 
 // guard refuses every body on which a decoder of pgproto3/v2 would panic,
 // allocate out of proportion, or silently ignore bytes, and strings that are not

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/charset"
 )
 
 // Handler is the session behind one connection. All methods are called by the
@@ -41,6 +42,9 @@ type Handler interface {
 	// Patience returns how long the client may be silent after the next ReadyForQuery, 0
 	// for ever, and the FATAL error that ends the connection then.
 	Patience() (time.Duration, error)
+	// Encoding returns the client's encoding, or nil for UTF-8. The connection converts statements,
+	// names and messages. The Handler converts the values of parameters, rows and COPY.
+	Encoding() *charset.Encoding
 	// Close ends the session; an open transaction is rolled back.
 	Close()
 }
@@ -61,6 +65,10 @@ type Bind struct {
 type Column struct {
 	Name string
 	Type types.Type
+	// Table and Number are the OID of the relation and the number of its column, if the result
+	// column is a plain reference to one. Otherwise they are 0.
+	Table  uint32
+	Number int16
 }
 
 // Startup is what a client said in its StartupMessage.

@@ -89,6 +89,7 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 		e.Severity = "FATAL"
 		return "", e
 	}
+	c.out.encoding = c.handler.Encoding
 	return "", nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -20,6 +21,16 @@ type out struct {
 	// written counts the bytes that have left the buffer.
 	written int64
 	err     error // of a write; everything after it is dropped
+	// encoding returns the client's encoding. It is nil until the session is open.
+	encoding func() *charset.Encoding
+}
+
+// text converts a name or a message to the client's encoding.
+func (o *out) text(s string) string {
+	if o.encoding == nil {
+		return s
+	}
+	return o.encoding().EncodeMessage(s)
 }
 
 // message appends a message that pgproto3 knows.
@@ -60,7 +71,7 @@ func (o *out) shrink(keep int) {
 
 // status appends a ParameterStatus.
 func (o *out) status(name, value string) {
-	o.message(&pgproto3.ParameterStatus{Name: name, Value: value})
+	o.message(&pgproto3.ParameterStatus{Name: name, Value: o.text(value)})
 }
 
 // copyData appends one CopyData message.
@@ -72,23 +83,23 @@ func (o *out) copyData(b []byte) {
 
 // error appends an ErrorResponse; e.Pos is in characters by now.
 func (o *out) error(e *sqlerr.Error) {
-	o.message((*pgproto3.ErrorResponse)(response(e, "ERROR")))
+	o.message((*pgproto3.ErrorResponse)(o.response(e, "ERROR")))
 }
 
 // notice appends a NoticeResponse.
 func (o *out) notice(e *sqlerr.Error) {
-	o.message((*pgproto3.NoticeResponse)(response(e, "NOTICE")))
+	o.message((*pgproto3.NoticeResponse)(o.response(e, "NOTICE")))
 }
 
-func response(e *sqlerr.Error, severity string) *pgproto3.ErrorResponse {
+func (o *out) response(e *sqlerr.Error, severity string) *pgproto3.ErrorResponse {
 	if e.Severity != "" {
 		severity = e.Severity
 	}
 	return &pgproto3.ErrorResponse{
-		Severity: severity, SeverityUnlocalized: severity, Code: e.Code, Message: e.Message,
-		Detail: e.Detail, Hint: e.Hint, Where: e.Context, Position: int32(e.Pos),
-		SchemaName: e.Schema, TableName: e.Table, ColumnName: e.Column,
-		DataTypeName: e.DataType, ConstraintName: e.Constraint,
+		Severity: severity, SeverityUnlocalized: severity, Code: e.Code, Message: o.text(e.Message),
+		Detail: o.text(e.Detail), Hint: o.text(e.Hint), Where: o.text(e.Context), Position: int32(e.Pos),
+		SchemaName: o.text(e.Schema), TableName: o.text(e.Table), ColumnName: o.text(e.Column),
+		DataTypeName: o.text(e.DataType), ConstraintName: o.text(e.Constraint),
 	}
 }
 
@@ -98,8 +109,8 @@ func (o *out) rowDescription(columns []Column, formats []int16) {
 	fields := make([]pgproto3.FieldDescription, len(columns))
 	for i, c := range columns {
 		fields[i] = pgproto3.FieldDescription{
-			Name: []byte(c.Name), DataTypeOID: c.Type.OID(), DataTypeSize: c.Type.Size(),
-			TypeModifier: c.Type.Mod,
+			Name: []byte(o.text(c.Name)), DataTypeOID: c.Type.OID(), DataTypeSize: c.Type.Size(),
+			TypeModifier: c.Type.Mod, TableOID: c.Table, TableAttributeNumber: uint16(c.Number),
 		}
 		if formats != nil {
 			fields[i].Format = formats[i]

@@ -177,7 +177,7 @@ func (in *CopyIn) Next() ([]byte, error) {
 			in.done = true
 		case 'f':
 			in.done = true
-			if err := guard(typ, body); err != nil {
+			if body, err = in.w.c.checked(typ, body); err != nil {
 				return nil, err
 			}
 			return nil, sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %s", cstring(body))

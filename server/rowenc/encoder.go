@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -14,7 +15,11 @@ import (
 const rowMax = 1<<30 - 1
 
 // Encoder appends rows as DataRow messages.
-type Encoder struct{ fields *Fields }
+type Encoder struct {
+	fields  *Fields
+	convert Conversion // to the client's encoding; nil for none
+	scratch []byte
+}
 
 // New returns an encoder for columns of these types. formats has a code per
 // column, one for all, or none for text. The settings are copied. Errors: 08P01,
@@ -25,6 +30,24 @@ func New(ts []types.Type, formats []int16, s *value.Settings) (*Encoder, error) 
 		return nil, err
 	}
 	return &Encoder{fields: f}, nil
+}
+
+// SetEncoding makes the encoder write text in the client's encoding. nil stands for UTF-8.
+func (e *Encoder) SetEncoding(client *charset.Encoding) {
+	if e.convert = nil; client != nil {
+		e.convert = client.Encode
+	}
+}
+
+// convertRow replaces the values that follow dst[:at] by their converted form.
+func (e *Encoder) convertRow(dst []byte, at int) (_ []byte, err error) {
+	e.scratch = append(e.scratch[:0], dst[at:]...)
+	dst, rest := dst[:at], e.scratch
+	for i := 0; i < len(e.fields.cols) && err == nil; i++ {
+		c := &e.fields.cols[i]
+		dst, rest, err = e.convert.field(dst, c.typ, c.format, rest)
+	}
+	return dst, err
 }
 
 // AppendRows appends the selected rows of b, numbered [from, to) among the
@@ -61,10 +84,16 @@ func (e *Encoder) AppendRows(dst []byte, b *vector.Batch, from, to int) ([]byte,
 			}
 			binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 		}
-		size := len(dst) - start - 1
 		if f.ended != nil {
 			return dst[:start], f.ended
 		}
+		if e.convert != nil {
+			var err error
+			if dst, err = e.convertRow(dst, start+7); err != nil {
+				return dst[:start], err
+			}
+		}
+		size := len(dst) - start - 1
 		if size > rowMax {
 			return dst[:start], sqlerr.New(sqlerr.ProgramLimitExceeded, "row is too large: size %d, maximum size %d", size, rowMax)
 		}

@@ -137,9 +137,10 @@ func codeOf(t types.Type, format int16) (code, error) {
 
 // column is one column of the batch at hand.
 type column struct {
-	code code
-	typ  types.Type // of a datum, of a reg type
-	wide bool       // the integers are in i64
+	code   code
+	format int16
+	typ    types.Type // of a datum, of a reg type
+	wide   bool       // the integers are in i64
 	// scaled: a numeric column whose values are i64 / 10^exp in this batch.
 	scaled bool
 	exp    uint8
@@ -201,7 +202,7 @@ func NewFields(ts []types.Type, formats []int16, s *value.Settings) (*Fields, er
 			return nil, sqlerr.New(sqlerr.InvalidParameterValue, "unsupported format code: %d", format)
 		}
 		var err error
-		f.cols[i].typ = t
+		f.cols[i].typ, f.cols[i].format = t, format
 		if f.cols[i].code, err = codeOf(t, format); err != nil {
 			return nil, err
 		}

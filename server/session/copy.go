@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
@@ -24,7 +25,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	case st.File != "":
 		return sqlerr.NotSupported("COPY with a file of the server").WithHint(`psql's \copy reads and writes files of the client.`).At(st.Pos)
 	}
-	options, err := copyio.ParseOptions(st.Options, st.From)
+	options, err := copyio.ParseOptions(st.Options, st.From, s.Encoding())
 	if err != nil {
 		return err
 	}
@@ -115,6 +116,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, optio
 			}
 		}
 		if err != nil || !source.more {
+			if warning := source.reader.Warning(); warning != nil && err == nil {
+				s.notice(warning)
+			}
 			return rows, committed, err
 		}
 	}
@@ -132,7 +136,14 @@ func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource,
 			return 0, err
 		}
 	}
-	return c.drain(ctx, w)
+	rows, err := c.drain(ctx, w)
+	var e *sqlerr.Error
+	if row, ok := write.FailingRow(err); ok && errors.As(err, &e) {
+		// The plan passes the reader's batches on with their rows in place. PostgreSQL checks
+		// unique keys after it has forgotten the line's text, and so shows only its number.
+		return rows, source.reader.AtRow(e, row, e.Code != sqlerr.UniqueViolation)
+	}
+	return rows, err
 }
 
 func (s *Session) commitPiece(ctx context.Context) error {

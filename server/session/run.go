@@ -302,7 +302,11 @@ func (s *Session) encoder(columns []pgwire.Column, formats []int16) (*rowenc.Enc
 	for i := range columns {
 		ts[i] = columns[i].Type
 	}
-	return rowenc.New(ts, formats, values)
+	enc, err := rowenc.New(ts, formats, values)
+	if err == nil {
+		enc.SetEncoding(s.Encoding())
+	}
+	return enc, err
 }
 
 // fetch sends the next limit rows of a suspended portal.

@@ -25,6 +25,7 @@ import (
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/skel"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -207,6 +208,9 @@ func (s *Session) Close() {
 	s.closeTemporary()
 	s.engine.Activity.Remove(s.backend)
 }
+
+// Encoding returns client_encoding, or nil if the client's text needs no conversion.
+func (s *Session) Encoding() *charset.Encoding { return s.vars.Values().ClientEncoding }
 
 // valueFormat returns the settings that change the text of values.
 func (s *Session) valueFormat() *value.Settings {

@@ -350,6 +350,12 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 			p.params[i] = vector.NullDatum
 			continue
 		}
+		if client := s.Encoding(); client != nil {
+			// The result must not be nil, which would mean NULL.
+			if raw, err = rowenc.Conversion(client.Decode).Input([]byte{}, params[i], format(b.Formats, i), raw); err != nil {
+				return badParam(err, b, i)
+			}
+		}
 		if p.params[i], err = rowenc.DecodeParam(params[i], format(b.Formats, i), raw, values); err != nil {
 			return badParam(err, b, i)
 		}
@@ -386,7 +392,7 @@ func badParam(err error, b pgwire.Bind, i int) error {
 	switch {
 	case c.Code == sqlerr.InvalidBinaryRepresentation:
 		c.Message += fmt.Sprintf(" in bind parameter %d", i+1)
-	case format(b.Formats, i) != rowenc.Text, c.Code == sqlerr.CharacterNotInRepertoire:
+	case format(b.Formats, i) != rowenc.Text, c.Code == sqlerr.CharacterNotInRepertoire, c.Code == sqlerr.UntranslatableCharacter:
 	case len(b.Values[i]) == 0:
 		c.Context += " = ''"
 	default:
@@ -449,6 +455,14 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 	}
 	_, done := s.withStatementTimeout(ctx)
 	defer done()
+	if p.declared != nil && p.cursor != nil {
+		// The portal's statement is the DECLARE, which has no columns. The client asks for those
+		// of the cursor.
+		if s.tx.status == txFailed {
+			return nil, nil, s.fail(errAborted(), "")
+		}
+		return p.cursor.columns, nil, nil
+	}
 	columns, err := s.described(p.statement)
 	return columns, p.results, err
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -285,13 +286,12 @@ func ascii(text string) (string, error) {
 }
 
 func encoding(text string) (string, error) {
-	switch strings.ToUpper(strings.NewReplacer("-", "", "_", "", " ", "").Replace(text)) {
-	case "UTF8", "UNICODE":
-		return "UTF8", nil
-	case "SQLASCII", "LATIN1", "WIN1252", "LATIN9", "EUCJP", "SJIS", "GBK", "BIG5", "KOI8R", "WIN1251":
-		return "", sqlerr.NotSupported("client encoding %q", text)
+	name, ok := charset.Name(text)
+	if !ok {
+		return "", Invalid("client_encoding", text)
 	}
-	return "", Invalid("client_encoding", text)
+	_, err := charset.Lookup(name)
+	return name, err
 }
 
 // Isolation checks the name of an isolation level and returns it in lower case.

@@ -35,7 +35,9 @@ func TestSettings(t *testing.T) {
 		{"default_transaction_isolation", "serializable", "0A000 isolation level SERIALIZABLE is not supported"},
 		{"client_encoding", "Unicode", "UTF8"},
 		{"client_encoding", "UTF-8", "UTF8"},
-		{"client_encoding", "latin1", `0A000 client encoding "latin1" is not supported`},
+		{"client_encoding", "iso-8859-1", "LATIN1"},
+		{"client_encoding", "'utf-8'", "UTF8"},
+		{"client_encoding", "johab", "0A000 encoding JOHAB is not supported"}, // ours
 		{"DateStyle", "European, ISO", "ISO, DMY"},
 		{"datestyle", "sql", "SQL, MDY"},
 		{"datestyle", "postgresql, ymd", "Postgres, YMD"},

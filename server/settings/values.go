@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -18,6 +19,8 @@ type Values struct {
 	ApplicationName   string
 	// Format says how values are read and written as text: TimeZone, DateStyle and the like.
 	Format value.Settings
+	// ClientEncoding is nil if the client's text needs no conversion.
+	ClientEncoding *charset.Encoding
 	// ClientMinMessages is the least severity of the messages that the client gets.
 	ClientMinMessages Severity
 
@@ -79,6 +82,7 @@ func (v *Variables) rebuild() {
 		SessionUser:              v.text("session_authorization"),
 		ApplicationName:          v.text("application_name"),
 		Format:                   v.format(),
+		ClientEncoding:           checked(charset.Lookup(v.text("client_encoding"))),
 		DefaultIsolation:         v.text("default_transaction_isolation"),
 		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
 		ReplicaRole:              v.text("session_replication_role") == "replica",
