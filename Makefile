@@ -10,12 +10,15 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run build test test-short check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
 run: ## start a node on disk with defaults
 	$(GO) run ./cmd/fasti start --data $(DATA)
+
+cluster: build ## start five nodes on this machine, with their data in fasti-cluster/
+	@bash e2e/local-cluster.sh bin/fasti fasti-cluster
 
 build: ## the binary, into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti

@@ -22,6 +22,7 @@ const usage = `fasti is a distributed SQL time-series store that speaks the Post
 
   fasti start [flags]   run a node; fasti start --help lists the flags
   fasti init [flags]    found a cluster from nodes that were started with --join
+  fasti node COMMAND    list, drain or decommission nodes; fasti node --help says how
   fasti token [flags]   print the token of the cluster of --data, or a new one with --new
   fasti check [flags]   verify the data directory of a node that does not run
   fasti version         print the version
@@ -45,6 +46,8 @@ func run(args []string) int {
 		return start(args[1:])
 	case "init":
 		return initCluster(args[1:])
+	case "node":
+		return nodeCommand(args[1:])
 	case "token":
 		return token(args[1:])
 	case "check":

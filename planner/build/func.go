@@ -27,7 +27,7 @@ func (b *binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	switch ns := n.Parts[len(n.Parts)-2]; {
 	case ns == "pg_catalog", ns == "public",
 		ns == "information_schema" && strings.HasPrefix(name, "_pg_"),
-		ns == "fasti" && name == "compact":
+		ns == "fasti" && (name == "compact" || function.ManagesNodes(name)):
 		return name, nil
 	case !b.isNamespace(ns):
 		return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)

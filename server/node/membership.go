@@ -14,6 +14,9 @@ const (
 	manageMembersEvery = 500 * time.Millisecond
 	// followEvery is how often a node looks at its own descriptor.
 	followEvery = 250 * time.Millisecond
+	// farewell is how long a node goes on after it has learned that it is dead, so that a client that
+	// follows the decommission through this very node sees it complete.
+	farewell = 2 * time.Second
 )
 
 // repeatedFailure logs the failures of a periodic job, but the same one only once in a row.
@@ -102,7 +105,12 @@ func (f *membershipFollower) run(ctx context.Context) {
 	case f.stopped:
 	case self.State == cluster.NodeDead && !self.MetaMember: // a voter stays until its successor votes
 		f.stopped = true
-		n.opts.OnStop(n.leaveCluster())
+		err := n.leaveCluster()
+		select {
+		case <-time.After(farewell):
+			n.opts.OnStop(err)
+		case <-ctx.Done():
+		}
 	case self.MetaMember && !self.Leaving() && !n.meta.IsMember():
 		err := n.meta.Join(ctx)
 		if err == nil {

@@ -99,3 +99,12 @@ func (n *Node) share(ctx context.Context) error {
 	}
 	return n.meta.Share(ctx, *n.metaPeer())
 }
+
+// troubles returns what an operator should look at, a line each.
+func (n *Node) troubles() []string {
+	lines := n.health.troubles()
+	if n.started() && !n.meta.Reachable() {
+		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
+	}
+	return lines
+}

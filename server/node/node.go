@@ -143,7 +143,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	metrics := prometheus.NewRegistry()
 	if n.http != nil {
-		a := admin.Serve(n.http, metrics, n.serves, n.health.troubles, n.isSuperuser)
+		a := admin.Serve(n.http, metrics, n.takesClients, n.troubles, n.isSuperuser)
 		n.onClose(a.Close)
 	}
 

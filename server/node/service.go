@@ -128,7 +128,7 @@ func (n *Node) openService(ctx context.Context, s *service, epoch uint64) error 
 	engine.FindIndexes()
 	s.onClose(every(indexesEvery, engine.FinishIndexes))
 	// Also where no address is public: other nodes pass on who comes to theirs.
-	s.wire = pgwire.NewServer(engine.Open, pgwire.Options{
+	s.wire = pgwire.NewServer(n.unlessDraining(engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: engine.Account, DecoyKey: n.self.Secret,
 		TLS: n.tls, Guard: !c.Insecure, Logger: n.log.With("component", "pgwire"),
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -49,6 +50,12 @@ func functionNamed(name string) code {
 		return (*call).cancelBackend
 	case "pg_terminate_backend":
 		return (*call).terminateBackend
+	case "drain_node":
+		return requestNodeState(cluster.NodeDraining)
+	case "undrain_node":
+		return requestNodeState(cluster.NodeActive)
+	case "decommission_node":
+		return requestNodeState(cluster.NodeDecommissioning)
 	case "pg_client_encoding":
 		return (*call).clientEncoding
 	case "pg_table_is_visible":

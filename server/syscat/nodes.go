@@ -1,11 +1,14 @@
 package syscat
 
 import (
+	"errors"
+	"math"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
@@ -106,4 +109,26 @@ func (t *Tables) jobRows() [][]vector.Datum {
 		})
 	}
 	return rows
+}
+
+// requestNodeState returns the code of drain_node, undrain_node or decommission_node. The change
+// takes effect at once and is not undone by a rollback. The manager does the work; see fasti.jobs.
+func requestNodeState(state cluster.NodeState) code {
+	return func(c *call) (vector.Datum, error) {
+		if me := c.roleNamed(c.q.Session.User); !me.ok() || !me.bool("rolsuper") {
+			return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
+		}
+		id, err := c.number(0), cluster.ErrNoNode
+		if id > 0 && id <= math.MaxUint16 {
+			err = c.cluster.RequestNodeState(c.q.Go, schema.NodeID(id), state)
+		}
+		var refused *cluster.RefusedError
+		switch {
+		case errors.Is(err, cluster.ErrNoNode):
+			err = sqlerr.New(sqlerr.UndefinedObject, "node %d does not exist", id)
+		case errors.As(err, &refused):
+			err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", refused.Reason)
+		}
+		return vector.StringDatum(""), err
+	}
 }

@@ -118,6 +118,9 @@ pg_total_relation_size(regclass) int8 v
 pg_indexes_size(regclass) int8 v
 hypertable_size(regclass) int8 v
 compact(regclass) void v
+drain_node(int4) void v
+undrain_node(int4) void v
+decommission_node(int4) void v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

@@ -8,5 +8,10 @@ func (s *Signature) OfExtension() bool {
 		"uuid_generate_v4":
 		return true
 	}
-	return s.ByTime()
+	return s.ByTime() || ManagesNodes(s.Name)
+}
+
+// ManagesNodes reports whether name is that of a function that changes the state of a node.
+func ManagesNodes(name string) bool {
+	return name == "drain_node" || name == "undrain_node" || name == "decommission_node"
 }

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/server/node"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const nodeUsage = `fasti node manages the nodes of a running cluster, over SQL.
+
+  fasti node list [flags]              show all nodes
+  fasti node drain ID [flags]          move a node's leaders away, and refuse its new clients
+  fasti node undrain ID [flags]        make it active again; also cancels a decommission
+  fasti node decommission ID [flags]   move its replicas away too, and then stop it for good
+
+`
+
+const (
+	// progressEvery is how often a command asks for the progress of its job.
+	progressEvery = 250 * time.Millisecond
+	// requestTimeout bounds one connection attempt and query.
+	requestTimeout = 30 * time.Second
+	// outageLimit is how long a command that follows a job bears failures of the cluster.
+	outageLimit = time.Minute
+)
+
+// nodeCommand runs fasti node.
+func nodeCommand(args []string) int {
+	set := flag.NewFlagSet("fasti node", flag.ContinueOnError)
+	url := set.String("url", os.Getenv("FASTI_URL"), "PostgreSQL connection `string` of any node (default: the PG* variables, else the node on this machine)")
+	noWait := set.Bool("no-wait", false, "return as soon as the drain or decommission has begun")
+	set.Usage = func() { fmt.Fprint(set.Output(), nodeUsage); set.PrintDefaults() }
+	words, err := parseInterspersed(set, args)
+	if errors.Is(err, flag.ErrHelp) {
+		return 0
+	} else if err != nil {
+		return 2
+	}
+	command, id, ok := nodeArguments(words)
+	if !ok {
+		set.Usage()
+		return 2
+	}
+	client, err := newSQLClient(*url)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "fasti:", err)
+		return 2
+	}
+	defer client.close()
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	if command == "list" {
+		err = listNodes(ctx, client)
+	} else {
+		err = changeNode(ctx, client, command, id, !*noWait)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "fasti:", err)
+		return 1
+	}
+	return 0
+}
+
+// parseInterspersed parses flags that may stand before, between and after the other arguments, and
+// returns those arguments.
+func parseInterspersed(set *flag.FlagSet, args []string) (words []string, err error) {
+	for {
+		if err := set.Parse(args); err != nil || set.NArg() == 0 {
+			return words, err
+		}
+		words, args = append(words, set.Arg(0)), set.Args()[1:]
+	}
+}
+
+// nodeArguments checks the command and its node ID.
+func nodeArguments(words []string) (command string, id uint64, ok bool) {
+	switch {
+	case len(words) == 1 && words[0] == "list":
+		return words[0], 0, true
+	case len(words) == 2 && (words[0] == "drain" || words[0] == "undrain" || words[0] == "decommission"):
+		id, err := strconv.ParseUint(words[1], 10, 16)
+		return words[0], id, err == nil
+	}
+	return "", 0, false
+}
+
+func listNodes(ctx context.Context, client *sqlClient) error {
+	rows, err := client.query(ctx, `SELECT node_id, state || CASE WHEN disk_full THEN ' (disk full)' ELSE '' END, roles, coalesce(zone, '-'),
+		sql, rpc, replicas, groups_led, metadata, version FROM fasti.nodes ORDER BY node_id`)
+	if err != nil {
+		return err
+	}
+	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(table, "ID\tSTATE\tROLES\tZONE\tSQL\tRPC\tREPLICAS\tLEADERS\tMETADATA\tVERSION") // Flush reports errors
+	for _, row := range rows {
+		_, _ = fmt.Fprintln(table, strings.Join(row, "\t"))
+	}
+	return table.Flush()
+}
+
+// changeNode calls the SQL function of a command, and follows the job that it starts.
+func changeNode(ctx context.Context, client *sqlClient, command string, id uint64, wait bool) error {
+	if _, err := client.query(ctx, fmt.Sprintf("SELECT fasti.%s_node(%d)", command, id)); err != nil {
+		return err
+	}
+	switch {
+	case command == "undrain":
+		fmt.Printf("node %d is active\n", id)
+	case !wait:
+		fmt.Printf("the %s of node %d has begun; fasti.jobs shows its progress\n", command, id)
+	default:
+		return followJob(ctx, client, command, id)
+	}
+	return nil
+}
+
+// followJob prints the progress of a drain or decommission until it is done.
+func followJob(ctx context.Context, client *sqlClient, kind string, id uint64) error {
+	moved, done := "leaders", "drained"
+	if kind == "decommission" {
+		moved, done = "replicas", "decommissioned"
+	}
+	// A dead node has no job if it was replaced before the command ran.
+	query := fmt.Sprintf(`SELECT n.state, j.kind, j.state, j.groups_total - j.groups_left, j.groups_total
+		FROM fasti.nodes n LEFT JOIN fasti.jobs j USING (node_id) WHERE node_id = %d`, id)
+	var printed string
+	for answered := time.Now(); ; {
+		switch rows, err := client.query(ctx, query); {
+		case ctx.Err() != nil:
+			return fmt.Errorf("interrupted; the %s goes on, and fasti node undrain %d cancels it", kind, id)
+		case err != nil && time.Since(answered) > outageLimit:
+			return fmt.Errorf("lost track of the %s; see fasti node list on another node: %w", kind, err)
+		case err != nil: // leaders move during the job, so a query may fail
+		case rows[0][1] == kind && rows[0][2] == "done", kind == "decommission" && rows[0][0] == "dead" && rows[0][1] == "":
+			fmt.Printf("node %d is %s\n", id, done)
+			return nil
+		case rows[0][1] != kind:
+			return fmt.Errorf("the %s was cancelled: node %d is %s", kind, id, rows[0][0])
+		default:
+			answered = time.Now()
+			if line := fmt.Sprintf("node %d: %s of %s %s moved", id, rows[0][3], rows[0][4], moved); line != printed {
+				printed = line
+				fmt.Println(line)
+			}
+		}
+		select {
+		case <-time.After(progressEvery):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// sqlClient runs queries on a cluster, and connects again when it has lost its connection.
+type sqlClient struct {
+	config *pgconn.Config
+	conn   *pgconn.PgConn
+}
+
+func newSQLClient(url string) (*sqlClient, error) {
+	if url == "" {
+		// The defaults of libpq are those of PostgreSQL, so ours fill in what the variables leave open.
+		for variable, setting := range map[string]string{"PGHOST": "host=127.0.0.1", "PGPORT": "port=5433", "PGUSER": "user=fasti", "PGDATABASE": "dbname=fasti"} {
+			if os.Getenv(variable) == "" {
+				url += " " + setting
+			}
+		}
+	}
+	config, err := pgconn.ParseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+	config.RuntimeParams["application_name"] = node.AdminApplication
+	return &sqlClient{config: config}, nil
+}
+
+// query returns the rows of a statement as text, with "" for NULL.
+func (c *sqlClient) query(ctx context.Context, sql string) (rows [][]string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if c.conn == nil || c.conn.IsClosed() {
+		if c.conn, err = pgconn.ConnectConfig(ctx, c.config); err != nil {
+			return nil, err
+		}
+	}
+	result := c.conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+	var refused *pgconn.PgError
+	if errors.As(result.Err, &refused) && refused.Code == sqlerr.ObjectNotInPrerequisiteState {
+		return nil, errors.New(refused.Message)
+	}
+	for _, row := range result.Rows {
+		values := make([]string, len(row))
+		for i, v := range row {
+			values[i] = string(v)
+		}
+		rows = append(rows, values)
+	}
+	return rows, result.Err
+}
+
+func (c *sqlClient) close() {
+	if c.conn != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = c.conn.Close(ctx) // the work is done
+	}
+}

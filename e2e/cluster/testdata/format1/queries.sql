@@ -1,0 +1,16 @@
+SELECT count(*), md5(string_agg(concat_ws(',', id, email, tags, profile), ';' ORDER BY id)) FROM shop.customers;
+SELECT count(*), md5(string_agg(concat_ws(',', id, customer, stage, total), ';' ORDER BY id)) FROM shop.orders;
+SELECT count(*), md5(string_agg(concat_ws(',', time AT TIME ZONE 'UTC', host, value, unit), ';' ORDER BY time)) FROM readings;
+SELECT count(*), max(length(body)), max(encode(data, 'hex')), max(day) FROM notes;
+SELECT count(*), sum(n) FROM counters;
+SELECT n FROM counters WHERE k = 77;
+SELECT id FROM shop.customers WHERE email = 'c9@example.com';
+SELECT id FROM shop.customers WHERE upper(email) = 'C11@EXAMPLE.COM';
+SELECT count(*) FROM shop.orders WHERE customer = 5 AND stage = 'new';
+SELECT host FROM readings WHERE value = 100.125;
+SELECT string_agg(stage || '=' || total, ',' ORDER BY stage) FROM shop.revenue;
+SELECT string_agg(indexname::text, ',' ORDER BY indexname) FROM pg_indexes WHERE schemaname IN ('shop', 'public');
+SELECT string_agg(tablename::text, ',' ORDER BY tablename) FROM pg_tables WHERE schemaname IN ('shop', 'public');
+SELECT obj_description('shop.orders'::regclass, 'pg_class');
+SELECT pg_has_role('reader', 'team', 'member'), has_table_privilege('reader', 'shop.orders', 'SELECT'), has_table_privilege('reader', 'shop.customers', 'SELECT');
+SELECT rolcanlogin, rolconfig FROM pg_roles WHERE rolname = 'reader';

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// format1 holds data directories of format 1: a single node's, and those of a cluster of three.
+// Its make.sh ran data.sql on the binary of commit acabede, recorded that binary's answers to
+// queries.sql, stopped the nodes and packed their directories. They must never be made again with a
+// later binary.
+const format1 = "testdata/format1"
+
+func unpack(t *testing.T, archive string) string {
+	t.Helper()
+	dir := t.TempDir()
+	out, err := exec.CommandContext(t.Context(), "tar", "-xzf", filepath.Join(format1, archive), "--no-same-owner", "-C", dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return dir
+}
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(path...))
+	require.NoError(t, err)
+	return string(content)
+}
+
+// requireOldAnswers checks that a node answers as the binary did that wrote the data.
+func requireOldAnswers(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	results, err := s.Connect(t).PgConn().Exec(t.Context(), readFile(t, format1, "queries.sql")).ReadAll()
+	require.NoError(t, err)
+	var got strings.Builder
+	for _, r := range results {
+		for _, row := range r.Rows {
+			got.WriteString(string(bytes.Join(row, []byte("|"))) + "\n")
+		}
+	}
+	require.Equal(t, readFile(t, format1, "answers.txt"), got.String())
+}
+
+// requireWritable checks that the old constraints hold and the old sequences go on.
+func requireWritable(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	c := s.Connect(t)
+	for sql, code := range map[string]string{
+		"INSERT INTO shop.customers (email) VALUES ('c1@example.com')":    "23505",
+		"INSERT INTO readings VALUES ('2024-01-01 00:00Z', 'h0', 1)":      "23505",
+		"INSERT INTO counters VALUES (77, 0)":                             "23505",
+		"INSERT INTO shop.orders (customer, total) VALUES (7, 1)":         "23503",
+		"INSERT INTO shop.orders (customer, total) VALUES (1, -1)":        "23514",
+		"SET ROLE reader; INSERT INTO shop.orders (customer) VALUES (1);": "42501",
+	} {
+		_, err := c.Exec(t.Context(), sql)
+		var failure *pgconn.PgError
+		require.ErrorAs(t, err, &failure, sql)
+		require.Equal(t, code, failure.Code, sql)
+	}
+	var order, ticket, rows int64
+	require.NoError(t, c.QueryRow(t.Context(), "INSERT INTO shop.orders (customer) VALUES (1) RETURNING id, nextval('shop.tickets')").Scan(&order, &ticket))
+	require.Greater(t, order, int64(300))
+	require.Greater(t, ticket, int64(110))
+	_, err := c.Exec(t.Context(), "INSERT INTO readings VALUES ('2024-01-02 00:01Z', 'new', 1), ('2025-01-01 00:00Z', 'new', 2); CREATE TABLE later AS TABLE readings")
+	require.NoError(t, err)
+	require.NoError(t, c.QueryRow(t.Context(), "SELECT count(*) FROM later").Scan(&rows))
+	require.EqualValues(t, 1985, rows)
+}
+
+func TestUpgradeSingleNode(t *testing.T) {
+	dir := filepath.Join(unpack(t, "single.tar.gz"), "single")
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	require.Equal(t, "fasti 1\n", readFile(t, dir, "FASTI"), "fasti check changes nothing")
+
+	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	require.Equal(t, "fasti 2\n", readFile(t, dir, "FASTI"), "older releases must refuse the directory from now on")
+	requireOldAnswers(t, s)
+	s.Kill()
+	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	requireOldAnswers(t, s)
+	s.Stop(t)
+	out, err = fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	requireWritable(t, fastitest.Start(t, "--data", dir, "--cache", "16MiB"))
+}
+
+func TestUpgradeCluster(t *testing.T) {
+	dir := unpack(t, "cluster.tar.gz")
+	// The nodes find each other at the loopback addresses that their metadata names. Another run of
+	// this test may be using them.
+	address := func(node int) string { return fmt.Sprintf("127.83.1.%d:7433", node) }
+	require.Eventually(t, func() bool {
+		turn, err := net.Listen("tcp", address(4))
+		if err == nil {
+			t.Cleanup(func() { _ = turn.Close() })
+		}
+		return err == nil
+	}, 5*time.Minute, 100*time.Millisecond, "cannot listen on %s", address(4))
+	var nodes []*fastitest.Server
+	for id := 1; id <= 3; id++ {
+		nodes = append(nodes, fastitest.Launch(t, "--data", filepath.Join(dir, fmt.Sprint("node", id)), "--rpc", address(id), "--cache", "16MiB"))
+	}
+	for _, n := range nodes {
+		require.NoError(t, n.AwaitReady())
+	}
+	fastitest.AwaitReplicas(t, nodes[0].DSN())
+	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.nodes WHERE state = 'active' AND level >= 2 AND metadata = 'voter'", "3")
+	for _, n := range nodes {
+		requireOldAnswers(t, n)
+	}
+
+	nodes[0].Kill()
+	fastitest.AwaitValue(t, nodes[1].DSN(), "SELECT count(*) FROM readings", "1983")
+	requireOldAnswers(t, nodes[1])
+	requireWritable(t, nodes[2])
+}
