@@ -252,7 +252,7 @@ func (e *runner) call(s *step, out *register, args []*vector.Vector, rows vector
 	}
 	if !s.strict {
 		v.Nulls = out.nulls(rows.N)
-		if err := e.Env.Call(s.kernel, v, args, rows); err != nil {
+		if err := e.Call(s.kernel, v, args, rows); err != nil {
 			return err
 		}
 		if !vector.AnyBit(v.Nulls) {
@@ -275,7 +275,7 @@ func (e *runner) call(s *step, out *register, args []*vector.Vector, rows vector
 			return nil
 		}
 	}
-	if err := e.Env.Call(s.kernel, v, args, rows); err != nil {
+	if err := e.Call(s.kernel, v, args, rows); err != nil {
 		return err
 	}
 	if v.Nulls != nil {

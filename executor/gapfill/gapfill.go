@@ -225,8 +225,9 @@ func (g *GapFill) pastAllTimes(x int64) bool {
 		return x >= value.EndTimestamp
 	case types.Date:
 		return x >= value.EndTimestamp/value.Day
+	default:
+		return false
 	}
-	return false
 }
 
 func (g *GapFill) infinite(x int64) bool {

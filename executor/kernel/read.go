@@ -43,6 +43,7 @@ func AppendText(dst []byte, t types.Type, v *vector.Vector, i int, s *value.Sett
 		return value.AppendJSONPath(dst, string(v.Bytes(i)))
 	case types.Tid:
 		return value.AppendTid(dst, v.Bytes(i))
+	default: // the other types are handled below
 	}
 	if v.Kind == vector.Bytes && t.ID != types.Inet && t.ID != types.Cidr && t.ID != types.Char && !IsNested(t.ID) {
 		return append(dst, v.Bytes(i)...)
@@ -55,7 +56,7 @@ func AppendText(dst []byte, t types.Type, v *vector.Vector, i int, s *value.Sett
 		d.F = v.Float(i)
 	case vector.Word128:
 		d.W = v.Word(i)
-	case vector.Bytes:
+	default:
 		d.S = StringView(v.Bytes(i))
 	}
 	return value.Append(dst, t, d, s)
@@ -75,14 +76,14 @@ func BoolToInt(b bool) int32 {
 	return 0
 }
 
-// Alias sets row i of out to part without copying it. out must share the arena of x, and part must
+// Alias sets row i of out to part without copying it. out must share the arena of s, and part must
 // lie in it.
-func (x *Spans) Alias(out *vector.Vector, i int, part []byte) {
+func (s *Spans) Alias(out *vector.Vector, i int, part []byte) {
 	if len(part) == 0 {
 		out.Spans[i] = vector.Span{}
 		return
 	}
-	off := uintptr(unsafe.Pointer(&part[0])) - uintptr(unsafe.Pointer(unsafe.SliceData(x.Arena)))
+	off := uintptr(unsafe.Pointer(&part[0])) - uintptr(unsafe.Pointer(unsafe.SliceData(s.Arena)))
 	out.Spans[i] = vector.Span{Off: uint32(off), Len: uint32(len(part))}
 }
 

@@ -13,10 +13,10 @@ type SetFunc interface {
 	// those of it to compute, ascending: of a strict function without NULLs. All
 	// are valid until the next Start.
 	Start(e *Env, args []*vector.Vector, rows []uint16) error
-	// Next returns the next result rows, at most max ≥ 1: their columns, of equal
+	// Next returns the next result rows, at most limit ≥ 1: their columns, of equal
 	// length, and for each row its argument row, ascending. Without rows the
 	// batch is at its end. They are valid until the next call.
-	Next(e *Env, max int) (cols []*vector.Vector, from []uint16, err error)
+	Next(e *Env, limit int) (cols []*vector.Vector, from []uint16, err error)
 }
 
 // SetSite is a place in a plan at which a set-returning function is called.
@@ -78,7 +78,7 @@ func (k *perRowKernel) Start(_ *Env, args []*vector.Vector, rows []uint16) error
 	return nil
 }
 
-func (k *perRowKernel) Next(e *Env, max int) ([]*vector.Vector, []uint16, error) {
+func (k *perRowKernel) Next(e *Env, limit int) ([]*vector.Vector, []uint16, error) {
 	if k.sent == k.out.Len() {
 		k.out.Reset()
 		k.from, k.sent = k.from[:0], 0
@@ -86,7 +86,7 @@ func (k *perRowKernel) Next(e *Env, max int) ([]*vector.Vector, []uint16, error)
 		if k.out.Bytes() > budget {
 			k.out = vector.NewBuilder(k.kinds...)
 		}
-		for len(k.rows) > 0 && k.out.Len() < max && k.out.Bytes() <= budget {
+		for len(k.rows) > 0 && k.out.Len() < limit && k.out.Bytes() <= budget {
 			r := k.rows[0]
 			if err := k.append(e, k.out, k.args, int(r)); err != nil {
 				return nil, nil, err
@@ -100,7 +100,7 @@ func (k *perRowKernel) Next(e *Env, max int) ([]*vector.Vector, []uint16, error)
 			k.rows = k.rows[1:]
 		}
 	}
-	to := min(k.sent+max, k.out.Len())
+	to := min(k.sent+limit, k.out.Len())
 	from := k.sent
 	k.sent = to
 	if from == to {

@@ -130,7 +130,7 @@ func modifier(explicit bool) func(kernel.Site) kernel.Func {
 						return err
 					}
 					out.W128[i] = d.W
-				case vector.Bytes:
+				default:
 					if err := numericModifier(out, int(i), a.Bytes(k), t); err != nil {
 						return err
 					}

@@ -270,7 +270,7 @@ func divInt[T kernel.Integer](t types.ID) kernel.Func {
 }
 
 // modInt is a row kernel: the remainder has the sign of the dividend.
-func modInt[T kernel.Integer](e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+func modInt[T kernel.Integer](_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	x, y := vector.Values[T](args[0]), vector.Values[T](args[1])
 	m, n := kernel.Mask(args[0]), kernel.Mask(args[1])
 	d := vector.Values[T](out)

@@ -221,7 +221,7 @@ func ToFloat(t types.ID) kernel.Func {
 				return value.NumericError(err)
 			}
 			var f float64
-			ok := true
+			var ok bool
 			if t == types.Float4 {
 				var g float32
 				g, ok = d.Float32()

@@ -16,8 +16,8 @@ import (
 // SetEntries returns the forms of generate_series.
 func SetEntries() kernel.SetTable {
 	t := make(kernel.SetTable)
-	add := func(args []types.ID, make func(kernel.SetSite) (kernel.SetFunc, error)) {
-		t[function.MakeID("generate_series", args, false)] = make
+	add := func(args []types.ID, newKernel func(kernel.SetSite) (kernel.SetFunc, error)) {
+		t[function.MakeID("generate_series", args, false)] = newKernel
 	}
 	for _, id := range []types.ID{types.Int4, types.Int8} {
 		add([]types.ID{id, id}, newIntSeries)
@@ -66,9 +66,9 @@ func (k *intSeries) Start(_ *kernel.Env, args []*vector.Vector, rows []uint16) e
 	return nil
 }
 
-func (k *intSeries) Next(_ *kernel.Env, max int) ([]*vector.Vector, []uint16, error) {
+func (k *intSeries) Next(_ *kernel.Env, limit int) ([]*vector.Vector, []uint16, error) {
 	k.ints, k.from = k.ints[:0], k.from[:0]
-	for len(k.rows) > 0 && len(k.ints) < max {
+	for len(k.rows) > 0 && len(k.ints) < limit {
 		r := k.rows[0]
 		if !k.on {
 			k.at, k.last, k.by = vector.At(k.args[0], int(r)).I, vector.At(k.args[1], int(r)).I, 1
@@ -80,7 +80,7 @@ func (k *intSeries) Next(_ *kernel.Env, max int) ([]*vector.Vector, []uint16, er
 			k.on = true
 		}
 		n := len(k.ints)
-		k.run(max)
+		k.run(limit)
 		for range len(k.ints) - n {
 			k.from = append(k.from, r)
 		}
@@ -102,10 +102,10 @@ func (k *intSeries) Next(_ *kernel.Env, max int) ([]*vector.Vector, []uint16, er
 	return k.cols[:], k.from, nil
 }
 
-// run appends values of the running series until there are max, or until it ends.
-func (k *intSeries) run(max int) {
+// run appends values of the running series until there are limit, or until it ends.
+func (k *intSeries) run(limit int) {
 	at, last, by := k.at, k.last, k.by
-	for len(k.ints) < max {
+	for len(k.ints) < limit {
 		if by > 0 && at > last || by < 0 && at < last {
 			k.on = false
 			return
@@ -157,10 +157,10 @@ func (k *steps) Start(_ *kernel.Env, args []*vector.Vector, rows []uint16) error
 	return nil
 }
 
-func (k *steps) Next(e *kernel.Env, max int) ([]*vector.Vector, []uint16, error) {
+func (k *steps) Next(e *kernel.Env, limit int) ([]*vector.Vector, []uint16, error) {
 	k.out.Reset()
 	k.from = k.from[:0]
-	for len(k.rows) > 0 && k.out.Len() < max {
+	for len(k.rows) > 0 && k.out.Len() < limit {
 		if !k.on {
 			if err := k.begin(int(k.rows[0])); err != nil {
 				return nil, nil, err
