@@ -74,7 +74,11 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.New(sqlerr.DiskFull, "the metadata store is full").WithDetail("%v", err)
 	case errors.Is(err, txn.ErrNoGroup), errors.Is(err, txn.ErrLost), errors.Is(err, txn.ErrClosed), errors.Is(err, replica.ErrNotLeader):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the data is not available: %v", err)
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded):
+		// An internal deadline. Where it is statement_timeout, because puts that in its place.
+		e = sqlerr.New(sqlerr.CannotConnectNow, "an internal operation timed out").WithDetail("%v", err).
+			WithHint("The server may be overloaded. Try again.")
+	case errors.Is(err, context.Canceled):
 		e = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 	case errors.Is(err, replica.ErrUnknown), errors.Is(err, replica.ErrClosed):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the data is not available: %v", err)
@@ -91,7 +95,11 @@ func (s *Session) translate(err error) error {
 // that it has.
 func (s *Session) because(ctx context.Context, err error) error {
 	var cause *sqlerr.Error
-	if err != nil && sqlerr.Code(s.translate(err)) == sqlerr.QueryCanceled && errors.As(context.Cause(ctx), &cause) {
+	if err == nil || !errors.As(context.Cause(ctx), &cause) {
+		return err
+	}
+	code := sqlerr.Code(s.translate(err))
+	if code == sqlerr.QueryCanceled || code == sqlerr.CannotConnectNow && errors.Is(err, context.DeadlineExceeded) {
 		return cause
 	}
 	return err

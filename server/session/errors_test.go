@@ -23,6 +23,7 @@ func TestTranslate(t *testing.T) {
 		sqlerr.CannotConnectNow: {
 			txn.ErrNoGroup, txn.ErrLost, txn.ErrClosed, replica.ErrNotLeader, replica.ErrUnknown, replica.ErrClosed,
 			etcd.ErrUnavailable, etcd.ErrUncertain, etcd.ErrNotManager, etcd.ErrClosed,
+			context.DeadlineExceeded, // an internal deadline is not the user's cancel
 		},
 		sqlerr.TransactionResolutionUnknown: {txn.ErrUnknown, fmt.Errorf("%w: %w", txn.ErrUnknown, etcd.ErrClosed)},
 		sqlerr.SerializationFailure:         {txn.ErrConflict, txn.ErrTableGone, txn.ErrIndexNewer, replica.ErrSchemaChanged, catalog.ErrChanged},
@@ -48,6 +49,7 @@ func TestBecause(t *testing.T) {
 	<-ctx.Done()
 	s := &Session{values: &value.Settings{}}
 	require.Equal(t, error(timeout), s.because(ctx, fmt.Errorf("read: %w", context.DeadlineExceeded)))
+	require.Equal(t, error(timeout), s.because(ctx, s.translate(context.DeadlineExceeded)))
 	unknown := fmt.Errorf("%w: %w", txn.ErrUnknown, context.Canceled)
 	for _, err := range []error{nil, unknown, sqlerr.New(sqlerr.DivisionByZero, "division by zero")} {
 		require.Equal(t, err, s.because(ctx, err))
