@@ -59,6 +59,11 @@ func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err err
 	if n := len(sc.spec.Ranges); n < sampledEntries && x.Unique && len(sc.spec.Ranges[0].Equal) == len(x.keys) {
 		return true, nil // as many rows at most
 	}
+	// Each unit costs a seek, even if it has no entry. That dominates where shards have a row or two.
+	// The counts lack the transaction's own rows, of which there may be many.
+	if units > sampledEntries && len(sc.own) == 0 && units*t.db.opts.lookupRows > t.rowsIn(shards) {
+		return false, nil
+	}
 	samples := min(units, sampledUnits)
 	entries, rows := int64(0), int64(-1)
 	worth = true

@@ -47,8 +47,22 @@ const (
 	IndexOrder
 )
 
-// stretchSlices bounds the slices of a stretch: who sorts one has so many to keep.
-const stretchSlices = 16
+// A stretch is sorted as a whole, so it is kept to stretchSlices slices. Where slices have so few
+// rows that the cost of a stretch itself would dominate, it takes about stretchRows rows instead.
+const (
+	stretchSlices = 16
+	stretchRows   = 1024
+)
+
+// maxStretch returns how many slices a stretch of the scan may have, by the reported row count.
+func (s *Scan) maxStretch() int {
+	rows, _, _ := s.db.opts.Cluster.View().TableRows(s.spec.Table.Storage())
+	if rows == 0 {
+		return stretchSlices
+	}
+	count := int64(s.known / s.spec.Table.Partitions)
+	return int(min(max(stretchRows*count/rows, stretchSlices), stretchRows))
+}
 
 // cutSlices has the shards, which are in order, cut into stretches by their slices, as far as
 // readers come: the first is one slice, since a reader may want no more than a few rows, and each is
@@ -63,7 +77,7 @@ func (s *Scan) cutSlices(shards []schema.Shard, desc, nullsFirst bool, cut func(
 		}
 		null, shards = shards[i:i+n], slices.Concat(shards[:i], shards[i+n:])
 	}
-	want := 1
+	want, most := 1, s.maxStretch()
 	s.cutNext = func() bool {
 		from, to := 0, 0 // of shards
 		switch {
@@ -85,7 +99,7 @@ func (s *Scan) cutSlices(shards []schema.Shard, desc, nullsFirst bool, cut func(
 			}
 		}
 		s.addStretch(func() { cut(shards[from:to]) })
-		if want = min(2*want, stretchSlices); desc {
+		if want = min(2*want, most); desc {
 			shards = shards[:from]
 		} else {
 			shards = shards[to:]
