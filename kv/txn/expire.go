@@ -81,16 +81,22 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 	if err := db.settle(ctx, db.groupsOf(id)); err != nil {
 		return nil, err
 	}
+	return ids, db.removeShards(ctx, id, ids)
+}
+
+// removeShards removes shards of a storage. The caller holds the storage's lock and has waited until
+// all earlier commits are applied.
+func (db *DB) removeShards(ctx context.Context, id schema.TableID, ids []schema.ShardID) error {
 	db.states.forget(id)
 	// What has begun goes on: rows of half-removed slices could not be written.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), emptyTimeout)
 	defer cancel()
 	rev, err := db.opts.Cluster.SetShardState(ctx, ids, schema.ShardExpired)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	db.opts.Oracle.AdvanceMeta(rev)
-	return ids, db.removeExpired(ctx, id)
+	return db.removeExpired(ctx, id)
 }
 
 // expired returns the shards of a table whose slices end before its retention. An integer

@@ -1,13 +1,17 @@
 package txn
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -33,17 +37,7 @@ func TestSparseScan(t *testing.T) {
 			e.insert(tbl, rows...)
 
 			tx := e.begin(ReadCommitted)
-			sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64})
-			require.NoError(t, err)
-			r, err := sc.Open()
-			require.NoError(t, err)
-			morsels := 0
-			for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
-				require.NoError(t, err)
-				morsels++
-			}
-			require.NoError(t, r.Close())
-			require.NoError(t, sc.Close())
+			morsels := countMorsels(t, tx, Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64})
 			require.Less(t, morsels, len(rows)/50)
 			inOrder, err := readInOrder(tx, Spec{Table: tbl})
 			require.NoError(t, err)
@@ -77,4 +71,79 @@ func TestSparseScan(t *testing.T) {
 			require.NoError(t, tx.Commit(bg))
 		})
 	}
+}
+
+// An ordered scan of a sparse series takes long stretches once the row count is reported, and a
+// lookup by index reads the rows instead of seeking in every shard.
+func TestSparseOrderAndIndex(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.lookupRows = -1, 0 })
+	tbl := e.table(func(tbl *schema.Table) { tbl.Indexes = testIndexes()[:1] })
+	rows := sparseRows(2048)
+	e.insert(tbl, rows...)
+	require.NoError(t, e.db.CatchUp(bg))
+	counts := []cluster.ShardCount{{ID: schema.ShardID{Table: tbl.ID}, Rows: int64(len(rows))}}
+	require.NoError(t, e.cluster.ReportGroup(bg, &cluster.GroupStatus{Group: 1, Leader: 1, Term: 1, Shards: counts}))
+
+	tx := e.begin(ReadCommitted)
+	all := Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}
+	ordered := all
+	ordered.Order.By = SliceOrder
+	require.Less(t, countMorsels(t, tx, ordered), len(rows)/32)
+	got, err := readInOrder(tx, ordered)
+	require.NoError(t, err)
+	require.True(t, slices.Equal(rows, got))
+
+	indexed := all
+	indexed.Index, indexed.Ranges = tbl.Indexes[0].ID, []IndexRange{{Equal: []vector.Datum{vector.StringDatum("none")}}}
+	require.Equal(t, countMorsels(t, tx, all), countMorsels(t, tx, indexed), "all rows are read")
+	require.NoError(t, tx.Commit(bg))
+}
+
+func countMorsels(t *testing.T, tx *Txn, s Spec) (morsels int) {
+	sc, err := tx.Scan(bg, s)
+	require.NoError(t, err)
+	r, err := sc.Open()
+	require.NoError(t, err)
+	for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
+		require.NoError(t, err)
+		morsels++
+	}
+	require.NoError(t, r.Close())
+	require.NoError(t, sc.Close())
+	return morsels
+}
+
+// The shards that a failed load has created are removed, but not while it runs, and not those that
+// other transactions have written meanwhile or that an overflow shard follows.
+func TestDropUnwrittenShards(t *testing.T) {
+	e := newEnv(t, nil)
+	tbl := e.table(func(tbl *schema.Table) { tbl.MaxRows = 2 })
+	rows := sparseRows(300)
+	load := e.begin(ReadCommitted)
+	require.NoError(t, load.Insert(bg, tbl, batchOf(append(rows, rows[9]))))
+	kept := []row{rows[5], rows[9], rows[200]} // the load has reserved all of slice 9, so it overflows
+	e.insert(tbl, kept...)
+	_, err := e.db.DropUnwrittenShards(bg, tbl)
+	require.ErrorIs(t, err, ErrBusy)
+
+	require.NoError(t, load.Rollback(bg))
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		_, err := e.db.DropUnwrittenShards(bg, tbl)
+		require.NoError(t, err)
+	}, time.Minute, time.Millisecond)
+	require.Equal(t, len(kept)+1, e.cluster.View().ShardCount(tbl.ID))
+	inGroups := 0
+	for _, g := range e.host.Groups() {
+		inGroups += len(g.Shards(tbl.ID))
+	}
+	require.Equal(t, len(kept)+1, inGroups)
+	require.Equal(t, kept, e.all(tbl))
+
+	// Right after a commit in several groups, none of its shards counts as unwritten.
+	e.insert(tbl, rows...)
+	if removed, err := e.db.DropUnwrittenShards(bg, tbl); !errors.Is(err, ErrBusy) {
+		require.NoError(t, err)
+		require.LessOrEqual(t, removed, 1)
+	}
+	require.Len(t, e.all(tbl), len(kept)+len(rows))
 }

@@ -12,8 +12,12 @@ import (
 	"github.com/dejaq/fasti/planner/build"
 )
 
-// expireEvery is how often tables are looked at for slices older than their retention.
-const expireEvery = time.Minute
+const (
+	// expireEvery is how often the expirer runs, and removes the shards that failed loads have left.
+	expireEvery = 5 * time.Second
+	// retentionEvery is how often it looks for slices that are older than their table's retention.
+	retentionEvery = time.Minute
+)
 
 // expirer drops what tables need not keep any longer.
 type expirer struct {
@@ -22,9 +26,40 @@ type expirer struct {
 	log     *slog.Logger
 	// warned holds the tables whose suspended retention has been logged.
 	warned map[schema.TableID]bool
+	// checked holds how many shards each storage had when none of them was unwritten.
+	checked      map[schema.TableID]int
+	retentionRan time.Time
 }
 
 func (e *expirer) run(ctx context.Context) {
+	e.dropUnwrittenShards(ctx)
+	if time.Since(e.retentionRan) >= retentionEvery {
+		e.retentionRan = time.Now()
+		e.applyRetention(ctx)
+	}
+}
+
+// dropUnwrittenShards looks at the tables whose number of shards has changed.
+func (e *expirer) dropUnwrittenShards(ctx context.Context) {
+	before := e.checked
+	e.checked = map[schema.TableID]int{}
+	for _, t := range e.catalog.View().Tables() {
+		shards := e.db.ShardCount(t)
+		if shards == before[t.Storage()] {
+			e.checked[t.Storage()] = shards
+			continue
+		}
+		removed, err := e.db.DropUnwrittenShards(ctx, t)
+		switch {
+		case err == nil && removed == 0:
+			e.checked[t.Storage()] = shards
+		case err != nil && !errors.Is(err, txn.ErrBusy) && ctx.Err() == nil:
+			e.log.Warn("failed to remove empty shards", slog.String("table", t.Name), slog.Any("error", err))
+		}
+	}
+}
+
+func (e *expirer) applyRetention(ctx context.Context) {
 	warned := e.warned
 	e.warned = map[schema.TableID]bool{}
 	for _, t := range e.catalog.View().Tables() {

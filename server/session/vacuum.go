@@ -54,8 +54,11 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		expire = a.view.Tables()
 	}
 	for _, t := range expire {
-		if t == nil || t.Retention == 0 || !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner) {
+		if t == nil || !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner) {
 			continue
+		}
+		if _, err := s.engine.DB.DropUnwrittenShards(ctx, t); err != nil && !errors.Is(err, txn.ErrBusy) {
+			return "", s.translate(err)
 		}
 		if t.RetentionSuspended() {
 			s.notice(build.SuspendedRetention(t))

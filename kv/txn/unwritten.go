@@ -1,0 +1,82 @@
+package txn
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// DropUnwrittenShards removes the shards of a table with a time column in which nothing was ever
+// committed, and returns their number. Shards are created before their rows commit, so a load that
+// fails leaves them behind, and every later scan would visit them.
+//
+// It never waits for the table's lock, because writers would have to wait behind it. It returns
+// ErrBusy when a transaction may still write to such a shard.
+func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed int, err error) {
+	if db.closed.Load() {
+		return 0, ErrClosed
+	}
+	if !t.Sliced() {
+		return 0, nil
+	}
+	storage := t.Storage()
+	// A first look without the lock, since most tables have no such shard.
+	if ids, err := db.unwrittenShards(storage); len(ids) == 0 || err != nil {
+		return 0, err
+	}
+	locks := &holder{session: replica.SessionID(0).Or(db.ids.Next())}
+	if db.tables.lock(ctx, locks, storage, AccessExclusive, 0, false) != nil {
+		return 0, ErrBusy
+	}
+	defer db.tables.release(locks, 0)
+	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
+	// with committed rows looks unwritten.
+	if err := db.settle(ctx, db.groupsOf(storage)); err != nil {
+		return 0, err
+	}
+	ids, err := db.unwrittenShards(storage)
+	if len(ids) == 0 || err != nil {
+		return 0, err
+	}
+	return len(ids), db.removeShards(ctx, storage, ids)
+}
+
+// unwrittenShards returns the shards of a storage whose groups report that they have no commit. A
+// shard that its group does not report stays.
+func (db *DB) unwrittenShards(storage schema.TableID) ([]schema.ShardID, error) {
+	unwritten := make(map[schema.ShardID]bool)
+	for _, g := range db.groupsOf(storage) {
+		// In this order: a transaction that is no longer prepared shows in the shards.
+		prepared := g.Info().Prepared > 0
+		for _, s := range g.Shards(storage) {
+			if s.LastTS != 0 {
+				continue
+			}
+			if prepared || s.Reserved > 0 {
+				return nil, ErrBusy
+			}
+			unwritten[s.ID] = true
+		}
+	}
+	if len(unwritten) == 0 {
+		return nil, nil
+	}
+	// The overflow numbers of a slice must not have gaps, so a shard stays if the next one does.
+	var ids []schema.ShardID
+	var kept schema.ShardID // the last shard that stays
+	for _, s := range slices.Backward(db.opts.Cluster.View().AllShards(storage)) {
+		next := s.ID
+		next.Sequence++
+		if unwritten[s.ID] && next != kept {
+			ids = append(ids, s.ID)
+		} else {
+			kept = s.ID
+		}
+	}
+	return ids, nil
+}
+
+// ShardCount returns how many shards a table has for its rows.
+func (db *DB) ShardCount(t *schema.Table) int { return db.opts.Cluster.View().ShardCount(t.Storage()) }
