@@ -31,7 +31,7 @@ func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	}
 	var a application
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 4<<10)).Decode(&a); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		reply(w, nil, refuse("its application cannot be read: %v", err))
 		return
 	}
 	if from := net.ParseIP(hostOf(r.RemoteAddr)); config.Loopback(a.Address) && !from.IsLoopback() {

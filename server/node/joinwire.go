@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,6 +23,9 @@ const (
 	statusPath = "/fasti/status" // returns a nodeStatus
 	joinPath   = "/fasti/join"   // takes an application and returns an admission
 	initPath   = "/fasti/init"   // returns an initResult
+
+	// levelHeader is in every answer, except those of the releases that have no levels.
+	levelHeader = "Fasti-Level"
 
 	// statusTimeout bounds a request for the status, joinTimeout the other two.
 	statusTimeout, joinTimeout = 3 * time.Second, 30 * time.Second
@@ -93,10 +97,10 @@ func ask(ctx context.Context, c *tls.Config, method, address, path string, reque
 	switch text := strings.TrimSpace(string(body)); {
 	case err != nil:
 		return err
+	case resp.Header.Get(levelHeader) == "":
+		return errors.New("it runs an older release; upgrade it first")
 	case resp.StatusCode == http.StatusConflict:
 		return refuse("%s", text)
-	case resp.StatusCode == http.StatusNotFound:
-		return errors.New("it runs an older release; upgrade it first")
 	case resp.StatusCode != http.StatusOK:
 		return errors.New(text)
 	}
@@ -105,6 +109,7 @@ func ask(ctx context.Context, c *tls.Config, method, address, path string, reque
 
 // reply answers a request of ask.
 func reply(w http.ResponseWriter, answer any, err error) {
+	w.Header().Set(levelHeader, strconv.Itoa(cluster.MaxLevel))
 	switch {
 	case isRefusal(err):
 		http.Error(w, err.Error(), http.StatusConflict)
