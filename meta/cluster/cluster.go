@@ -162,11 +162,11 @@ func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 		}
 		if level < firstRollingLevel {
 			level = firstRollingLevel
-			txn.Then = append(txn.Then, etcd.Put(clusterKey, appendCluster(nil, id, level)))
+			txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(id, level)))
 		}
 		return txn, c.opts.Levels.check(level)
 	}
-	txn.Then = append(txn.Then, etcd.Put(clusterKey, appendCluster(nil, c.opts.NewID(), c.opts.Levels.Max)))
+	txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(c.opts.NewID(), c.opts.Levels.Max)))
 	for id := range schema.GroupID(c.opts.Groups + 1) {
 		g := Group{ID: id, Generation: 1, Replicas: []Replica{{ID: 1, Node: n.ID}}}
 		if id == schema.SystemGroup {

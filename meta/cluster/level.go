@@ -17,8 +17,10 @@ import (
 // Level 1 stands for the releases before levels existed. They cannot run beside later ones, so the
 // first node that boots with a later release takes the cluster to level 2 at once.
 const (
-	// MinLevel and MaxLevel are the range of levels that this program supports.
-	MinLevel, MaxLevel = 2, 2
+	// MinLevel is the lowest level that this program supports.
+	MinLevel = 2
+	// MaxLevel is the highest.
+	MaxLevel = 2
 
 	firstRollingLevel = 2
 )
@@ -52,7 +54,7 @@ func (c *Cluster) RaiseLevel(ctx context.Context) error {
 		if err != nil || level <= v.level {
 			return nil, err
 		}
-		return []etcd.Txn{{If: unchanged, Then: []etcd.Op{etcd.Put(clusterKey, appendCluster(nil, v.id, level))}}}, nil
+		return []etcd.Txn{{If: unchanged, Then: []etcd.Op{etcd.Put(clusterKey, encodeCluster(v.id, level))}}}, nil
 	})
 	if err != nil {
 		return fmt.Errorf("cluster: raise the level: %w", err)
@@ -77,8 +79,8 @@ func commonLevel(nodes []*Node) uint32 {
 // clusterVersion 1 is the cluster's ID as text. Version 2 puts the level before it, as a uvarint.
 const clusterVersion = 2
 
-func appendCluster(dst []byte, id string, level uint32) []byte {
-	return schema.AppendRecord(dst, clusterVersion, func(b []byte) []byte { return append(appendUvarints(b, uint64(level)), id...) })
+func encodeCluster(id string, level uint32) []byte {
+	return schema.AppendRecord(nil, clusterVersion, func(b []byte) []byte { return append(appendUvarints(b, uint64(level)), id...) })
 }
 
 func decodeCluster(src []byte) (id string, level uint32, err error) {

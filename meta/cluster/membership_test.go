@@ -184,7 +184,7 @@ func FuzzDecodeCluster(f *testing.F) {
 			require.ErrorIs(t, err, schema.ErrCorrupt)
 			return
 		}
-		gotID, gotLevel, err := decodeCluster(appendCluster(nil, id, level))
+		gotID, gotLevel, err := decodeCluster(encodeCluster(id, level))
 		require.NoError(t, err)
 		require.Equal(t, []any{id, level}, []any{gotID, gotLevel})
 	})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // MetaAction is a kind of change to the membership of the metadata store.
@@ -38,12 +39,21 @@ type MetaStep struct {
 // Voter reports whether the step's member exists and votes.
 func (s MetaStep) Voter() bool { return s.Member.ID != 0 && !s.Member.Learner }
 
+// MetaState is what NextMetaStep decides from.
+type MetaState struct {
+	// Members must have been read before Nodes, so that no member's appointment is missing there.
+	Members []etcd.Member
+	Nodes   []*Node
+	// Lost are the nodes that have been down for so long that a spare should take their vote.
+	Lost []schema.NodeID
+	// Answers reports whether a member is up and has caught up. It is only called when that matters.
+	Answers func(etcd.Member) bool
+}
+
 // NextMetaStep returns the next step towards a metadata store that has a voting member on each of
-// three nodes with the meta role. With fewer such nodes the store keeps a single voter. The caller
-// reads the members before the nodes, so that no member's appointment is missing from the nodes.
-// answers reports whether a member is up and has caught up; it is only called when that matters.
-func NextMetaStep(nodes []*Node, members []etcd.Member, answers func(etcd.Member) bool) MetaStep {
-	p := newMetaPlan(nodes, members, answers)
+// three nodes with the meta role. With fewer such nodes the store keeps a single voter.
+func NextMetaStep(s MetaState) MetaStep {
+	p := newMetaPlan(s)
 	for _, next := range []func() MetaStep{p.record, p.appoint, p.remove, p.promote} {
 		if step := next(); step.Action != MetaNothing {
 			return step
@@ -52,10 +62,9 @@ func NextMetaStep(nodes []*Node, members []etcd.Member, answers func(etcd.Member
 	return MetaStep{}
 }
 
-// metaPlan is the state from which NextMetaStep decides.
+// metaPlan is a MetaState whose members are matched with their nodes.
 type metaPlan struct {
-	nodes   []*Node
-	answers func(etcd.Member) bool
+	MetaState
 	// memberOf maps a node to its member.
 	memberOf map[*Node]etcd.Member
 	// wanted are the nodes that should have a member. unwanted are the other members.
@@ -64,24 +73,24 @@ type metaPlan struct {
 	voters   int
 }
 
-func newMetaPlan(nodes []*Node, members []etcd.Member, answers func(etcd.Member) bool) *metaPlan {
-	p := &metaPlan{nodes: nodes, answers: answers, memberOf: map[*Node]etcd.Member{}}
-	for _, n := range nodes {
+func newMetaPlan(s MetaState) *metaPlan {
+	p := &metaPlan{MetaState: s, memberOf: map[*Node]etcd.Member{}}
+	for _, n := range s.Nodes {
 		if n.MetaMember && n.Epoch > 0 && !n.Leaving() {
 			p.wanted = append(p.wanted, n)
 		}
 	}
-	for _, m := range members {
+	for _, m := range s.Members {
 		if !m.Learner {
 			p.voters++
 		}
 		// A member has no name until it has started. Its address may also be that of a dead node.
-		i := slices.IndexFunc(nodes, func(n *Node) bool {
+		i := slices.IndexFunc(s.Nodes, func(n *Node) bool {
 			return m.Name != "" && n.Name == m.Name || m.Name == "" && n.RPC == m.Address && n.State != NodeDead
 		})
 		var n *Node
 		if i >= 0 {
-			n = nodes[i]
+			n = s.Nodes[i]
 			p.memberOf[n] = m
 		}
 		if !slices.Contains(p.wanted, n) {
@@ -97,7 +106,7 @@ func (p *metaPlan) step(a MetaAction, n *Node) MetaStep {
 
 // record brings the descriptors up to date with the member list.
 func (p *metaPlan) record() MetaStep {
-	for _, n := range p.nodes {
+	for _, n := range p.Nodes {
 		if s := p.step(MetaRecord, n); n.MetaVoter != s.Voter() {
 			return s
 		}
@@ -127,10 +136,11 @@ func (p *metaPlan) appoint() MetaStep {
 	if len(p.wanted) < Copies {
 		return p.step(MetaAppoint, best)
 	}
-	// Replace one seat at a time: that of a node that has given up the meta role, or that went down
-	// before it got its vote.
+	// A learner that is down or has given up the meta role is replaced at once. A voter is replaced
+	// when it is lost or has given up the role, and only when the last change is complete.
+	settled := p.voters == Copies && len(p.unwanted) == 0
 	for _, n := range p.wanted {
-		if !n.MetaVoter && (n.Down || !n.Meta) || !n.Meta && p.voters == Copies && len(p.unwanted) == 0 {
+		if !n.MetaVoter && (n.Down || !n.Meta) || settled && (!n.Meta || slices.Contains(p.Lost, n.ID)) {
 			return p.step(MetaDismiss, n)
 		}
 	}
@@ -140,7 +150,7 @@ func (p *metaPlan) appoint() MetaStep {
 // bestCandidate returns the node to appoint next, or nil. It prefers a zone that has no member yet,
 // then a node that holds no data, then the oldest node.
 func (p *metaPlan) bestCandidate() *Node {
-	candidates := slices.DeleteFunc(slices.Clone(p.nodes), func(n *Node) bool {
+	candidates := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool {
 		return !n.Meta || n.MetaMember || n.Epoch == 0 || n.State != NodeActive || n.Down
 	})
 	if len(candidates) == 0 {
@@ -158,7 +168,7 @@ func (p *metaPlan) bestCandidate() *Node {
 // votes. One that does not answer goes first, because etcd adds no member while a voter is missing.
 func (p *metaPlan) remove() MetaStep {
 	for _, s := range p.unwanted {
-		if s.Member.Learner || p.voters > Copies || p.voters > 1 && len(p.wanted) >= Copies && !p.answers(s.Member) {
+		if s.Member.Learner || p.voters > Copies || p.voters > 1 && len(p.wanted) >= Copies && !p.Answers(s.Member) {
 			return s
 		}
 	}
@@ -173,7 +183,7 @@ func (p *metaPlan) promote() MetaStep {
 	}
 	var ready []*Node
 	for _, n := range p.wanted {
-		if m := p.memberOf[n]; m.Learner && m.Name != "" && p.answers(m) {
+		if m := p.memberOf[n]; m.Learner && m.Name != "" && p.Answers(m) {
 			ready = append(ready, n)
 		}
 	}

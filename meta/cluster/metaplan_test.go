@@ -17,6 +17,7 @@ type metaWorld struct {
 	t       require.TestingT
 	nodes   []*Node
 	members []etcd.Member
+	lost    []schema.NodeID
 	lastID  uint64
 }
 
@@ -52,7 +53,7 @@ func (w *metaWorld) voters() (ids []schema.NodeID, up int) {
 // whether anything happened.
 func (w *metaWorld) step() bool {
 	_, upBefore := w.voters()
-	s := NextMetaStep(w.nodes, w.members, w.answers)
+	s := NextMetaStep(MetaState{Nodes: w.nodes, Members: w.members, Lost: w.lost, Answers: w.answers})
 	at := slices.Index(w.members, s.Member)
 	switch s.Action {
 	case MetaAppoint, MetaDismiss:
@@ -114,6 +115,11 @@ func TestMetaMembers(t *testing.T) {
 	require.Equal(t, ids{6, 7, 8}, w.settle(), "a node that has given up the role is relieved")
 	w.nodes[5].Meta = false
 	require.Equal(t, ids{6, 7, 8}, w.settle(), "unless there is no other")
+	w.nodes[5].Meta = true
+	w.nodes[6].Down, w.lost = true, ids{7}
+	require.Equal(t, ids{6, 7, 8}, w.settle(), "a lost voter stays while there is no spare")
+	w.nodes[4].Meta = true
+	require.Equal(t, ids{5, 6, 8}, w.settle())
 }
 
 // Whatever an operator does, even while the manager is busy, no step endangers the majority, and the

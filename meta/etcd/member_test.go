@@ -99,9 +99,10 @@ func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	from := r.Header.Get("X-Server-From")
+	conn, _ := r.Context().Value(connKey{}).(net.Conn)
 	m.mu.Lock()
 	deaf := from != "" && from == m.deafTo
-	m.conns[from] = append(m.conns[from], r.Context().Value(connKey{}).(net.Conn))
+	m.conns[from] = append(m.conns[from], conn)
 	m.mu.Unlock()
 	if deaf {
 		panic(http.ErrAbortHandler)

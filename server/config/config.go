@@ -28,6 +28,9 @@ const (
 	RoleGateway = "gateway"
 )
 
+// DefaultRepairAfter is the default of Config.RepairAfter.
+const DefaultRepairAfter = 5 * time.Minute
+
 // maxZoneBytes bounds the name of a zone, which every node keeps in memory for every other.
 const maxZoneBytes = 63
 
@@ -83,7 +86,7 @@ func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
 		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
-		RepairAfter: 5 * time.Minute,
+		RepairAfter: DefaultRepairAfter,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -53,7 +54,9 @@ func (n *Node) join(ctx context.Context) error {
 		if err == nil || isRefusal(err) {
 			return err
 		}
-		failure.note(ctx, n.log, "waiting to join a cluster; if it is a new one, run fasti init", err)
+		if failure.isNew(ctx, err) {
+			n.log.Warn("waiting to join a cluster; if it is a new one, run fasti init", slog.Any("error", err))
+		}
 		select {
 		case <-time.After(joinPause):
 		case result := <-n.joining.inits:

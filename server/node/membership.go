@@ -1,12 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/config"
 )
 
 const (
@@ -19,17 +22,16 @@ const (
 	farewell = 2 * time.Second
 )
 
-// repeatedFailure logs the failures of a periodic job, but the same one only once in a row.
+// repeatedFailure lets a periodic job log the same failure only once in a row.
 type repeatedFailure struct{ last string }
 
-func (r *repeatedFailure) note(ctx context.Context, log *slog.Logger, message string, err error) {
-	switch {
-	case err == nil:
-		r.last = ""
-	case ctx.Err() == nil && err.Error() != r.last:
+// isNew takes the result of a run, and reports whether it is a failure that should be logged.
+func (r *repeatedFailure) isNew(ctx context.Context, err error) bool {
+	last := r.last
+	if r.last = ""; err != nil {
 		r.last = err.Error()
-		log.Warn(message, slog.Any("error", err))
 	}
+	return err != nil && ctx.Err() == nil && r.last != last
 }
 
 // membershipManager is the manager's job that keeps three voters in the metadata store, and raises
@@ -37,6 +39,8 @@ func (r *repeatedFailure) note(ctx context.Context, log *slog.Logger, message st
 type membershipManager struct {
 	n       *Node
 	failure repeatedFailure
+	// downSince is when this manager first saw each node down. A new manager starts the wait anew.
+	downSince map[schema.NodeID]time.Time
 }
 
 func (m *membershipManager) run(ctx context.Context) {
@@ -44,7 +48,9 @@ func (m *membershipManager) run(ctx context.Context) {
 	if err == nil {
 		err = m.reconcile(ctx)
 	}
-	m.failure.note(ctx, m.n.log, "failed to update the cluster's membership; trying again", err)
+	if m.failure.isNew(ctx, err) {
+		m.n.log.Warn("failed to update the cluster's membership; trying again", slog.Any("error", err))
+	}
 }
 
 // reconcile takes steps until none is left or one fails.
@@ -62,7 +68,10 @@ func (m *membershipManager) reconcile(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		step := cluster.NextMetaStep(view.Nodes(), members, func(x etcd.Member) bool { return n.meta.Answers(ctx, x) })
+		step := cluster.NextMetaStep(cluster.MetaState{
+			Nodes: view.Nodes(), Members: members, Lost: m.lostNodes(view),
+			Answers: func(x etcd.Member) bool { return n.meta.Answers(ctx, x) },
+		})
 		if step.Action == cluster.MetaNothing {
 			return nil
 		}
@@ -72,9 +81,27 @@ func (m *membershipManager) reconcile(ctx context.Context) error {
 	}
 }
 
+// lostNodes returns the nodes that have been down for so long that their replicas are rebuilt.
+func (m *membershipManager) lostNodes(view *cluster.View) (lost []schema.NodeID) {
+	now, before := time.Now(), m.downSince
+	repairAfter := cmp.Or(m.n.opts.Config.RepairAfter, config.DefaultRepairAfter)
+	m.downSince = map[schema.NodeID]time.Time{}
+	for _, x := range view.Nodes() {
+		if !x.Down {
+			continue
+		}
+		m.downSince[x.ID] = cmp.Or(before[x.ID], now)
+		if now.Sub(m.downSince[x.ID]) >= repairAfter {
+			lost = append(lost, x.ID)
+		}
+	}
+	return lost
+}
+
 func (m *membershipManager) take(ctx context.Context, step cluster.MetaStep) (err error) {
 	n := m.n
 	switch step.Action {
+	case cluster.MetaNothing:
 	case cluster.MetaAppoint, cluster.MetaDismiss:
 		return n.cluster.UpdateNode(ctx, step.Node.ID, func(x *cluster.Node) { x.MetaMember = step.Action == cluster.MetaAppoint })
 	case cluster.MetaRecord:
@@ -116,6 +143,8 @@ func (f *membershipFollower) run(ctx context.Context) {
 		if err == nil {
 			n.log.Info("this node stores the metadata from now on")
 		}
-		f.failure.note(ctx, n.log, "failed to become a member of the metadata store; trying again", err)
+		if f.failure.isNew(ctx, err) {
+			n.log.Warn("failed to become a member of the metadata store; trying again", slog.Any("error", err))
+		}
 	}
 }
