@@ -50,7 +50,7 @@ func runPlan(t *testing.T, cmd, sql string, o Options) string {
 	}
 	stmt := stmts[0].AST
 	tree := func(f func(logical.Node, logical.Set) logical.Node) string {
-		st, err := bind(stmt, o)
+		st, err := bindStatement(stmt, o)
 		if err != nil {
 			return clientError(err)
 		}

@@ -4,11 +4,15 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/acl"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/lower"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/rules"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -16,7 +20,7 @@ import (
 )
 
 // Catalog is what a statement may name: one immutable view.
-type Catalog = build.Catalog
+type Catalog = resolve.Catalog
 
 // Options are the surroundings of a statement. Catalog is required.
 type Options struct {
@@ -33,9 +37,9 @@ type Options struct {
 	User, SessionUser string
 	// Accounts serves CREATE and ALTER ROLE; nil: passwords and settings of roles are
 	// not supported.
-	Accounts build.Accounts
+	Accounts resolve.Accounts
 	// Temporary is where the session's temporary objects are.
-	Temporary build.Temporary
+	Temporary resolve.Temporary
 	// Params are the types given for $1, $2, … (the Parse message's OIDs); the
 	// zero Type and Unknown ask for the type from the context. May be short.
 	Params []types.Type
@@ -71,11 +75,11 @@ type Prepared struct {
 	// too).
 	DDL bool
 	// Temporary is the temporary object that the statement makes, nil for none.
-	Temporary *build.MadeTemporary
+	Temporary *bound.MadeTemporary
 	// Validate lists the foreign keys that stored rows must fulfil when the statement has run.
-	Validate []build.ForeignKey
+	Validate []bound.ForeignKey
 	// Copy is set for COPY.
-	Copy *build.Copy
+	Copy *bound.Copy
 	// Explain is set for EXPLAIN; Plan is then that of the explained statement,
 	// to be printed by Explain and not to be run unless Analyze.
 	Explain *ast.Explain
@@ -99,7 +103,7 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 		asOf, present.AsOf = s.AsOf, nil
 		stmt = &present
 	}
-	st, err := bind(stmt, o)
+	st, err := bindStatement(stmt, o)
 	if err != nil {
 		return nil, err
 	}
@@ -132,15 +136,29 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 
 // Type resolves a type as written, as in PREPARE name (type, …). Errors are
 // *sqlerr.Error: 42704 for an unknown type, 0A000 for one that Fasti has not.
-func Type(name ast.TypeName, o Options) (types.Type, error) { return surroundings(o).Type(name) }
+func Type(name ast.TypeName, o Options) (types.Type, error) {
+	return resolve.New(surroundings(o)).LookupType(name, nil)
+}
 
-func bind(stmt ast.Stmt, o Options) (*build.Statement, error) {
-	return build.Bind(stmt, surroundings(o))
+// bindStatement passes stmt to the package that binds its kind of statement.
+func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
+	b := bind.New(surroundings(o))
+	st, ok, err := acl.Bind(b.Resolver, stmt)
+	if !ok {
+		st, ok, err = ddl.Bind(b, stmt)
+	}
+	if !ok {
+		st, err = b.Statement(stmt)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return st, b.Finish(st)
 }
 
 // surroundings are the options that the binder takes.
-func surroundings(o Options) build.Options {
-	return build.Options{
+func surroundings(o Options) resolve.Options {
+	return resolve.Options{
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check,
@@ -148,7 +166,7 @@ func surroundings(o Options) build.Options {
 }
 
 // optimize applies the rules. Its errors are those of Options.Check.
-func optimize(st *build.Statement, o Options) (logical.Node, error) {
+func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	need := logical.Set{}
 	for _, c := range st.Out {
 		need.Add(c.ID)

@@ -27,7 +27,8 @@ var order = []string{
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
 
-	"planner/privilege", "planner/physical", "planner/logical", "planner/build", "planner/rules", "planner/lower", "planner",
+	"planner/privilege", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
+	"planner/ddl", "planner/rules", "planner/lower", "planner",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",

@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -182,7 +182,7 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 }
 
 // Validate checks all rows that are there against a foreign key.
-func (f *Enforcer) Validate(ctx context.Context, of build.ForeignKey) error {
+func (f *Enforcer) Validate(ctx context.Context, of bound.ForeignKey) error {
 	k, from, to := f.foreignKey(of)
 	if k == nil {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
@@ -72,7 +73,7 @@ type Deferred struct {
 	// been deleted or rolled back since.
 	later []*keySet
 	// modes holds what SET CONSTRAINTS has chosen: true for DEFERRED.
-	modes map[build.ForeignKey]bool
+	modes map[bound.ForeignKey]bool
 }
 
 // Save returns the state for a savepoint.
@@ -190,7 +191,7 @@ func (f *Enforcer) checkDeferred(ctx context.Context, all bool) error {
 }
 
 // isDeferred reports whether a foreign key is checked at the end of the transaction.
-func (f *Enforcer) isDeferred(of build.ForeignKey) bool {
+func (f *Enforcer) isDeferred(of bound.ForeignKey) bool {
 	k, _, _ := f.foreignKey(of)
 	if k == nil || !k.Deferrable {
 		return false
@@ -202,7 +203,7 @@ func (f *Enforcer) isDeferred(of build.ForeignKey) bool {
 }
 
 // foreignKey returns a foreign key with its table and the one that it refers to; nil if it is gone.
-func (f *Enforcer) foreignKey(of build.ForeignKey) (k *schema.ForeignKey, from, to *schema.Table) {
+func (f *Enforcer) foreignKey(of bound.ForeignKey) (k *schema.ForeignKey, from, to *schema.Table) {
 	view := f.session.View()
 	if from = view.TableByID(of.Table); from == nil {
 		return nil, nil, nil
@@ -246,21 +247,21 @@ func (f *Enforcer) CheckNotPending(plan physical.Node, tag string) error {
 // SetConstraints is SET CONSTRAINTS.
 func (f *Enforcer) SetConstraints(ctx context.Context, st *ast.SetConstraints) error {
 	if f.deferred.modes == nil {
-		f.deferred.modes = map[build.ForeignKey]bool{}
+		f.deferred.modes = map[bound.ForeignKey]bool{}
 	}
 	tables := f.session.View().Tables()
 	for _, n := range st.Names {
 		name := n.Parts[len(n.Parts)-1]
 		found, deferrable := false, false
 		for _, t := range tables {
-			if len(n.Parts) > 1 && t.Namespace != n.Parts[len(n.Parts)-2] || !build.HasConstraint(t, name) {
+			if len(n.Parts) > 1 && t.Namespace != n.Parts[len(n.Parts)-2] || !ddl.HasConstraint(t, name) {
 				continue
 			}
 			found = true
 			for i := range t.ForeignKeys {
 				if k := &t.ForeignKeys[i]; k.Name == name && k.Deferrable {
 					deferrable = true
-					f.deferred.modes[build.ForeignKey{Table: t.ID, ID: k.ID}] = st.Deferred
+					f.deferred.modes[bound.ForeignKey{Table: t.ID, ID: k.ID}] = st.Deferred
 				}
 			}
 		}
@@ -274,7 +275,7 @@ func (f *Enforcer) SetConstraints(ctx context.Context, st *ast.SetConstraints) e
 	if len(st.Names) == 0 { // ALL
 		for _, t := range tables {
 			for i := range t.ForeignKeys {
-				f.deferred.modes[build.ForeignKey{Table: t.ID, ID: t.ForeignKeys[i].ID}] = st.Deferred
+				f.deferred.modes[bound.ForeignKey{Table: t.ID, ID: t.ForeignKeys[i].ID}] = st.Deferred
 			}
 		}
 	}

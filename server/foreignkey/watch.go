@@ -9,13 +9,13 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/bound"
 )
 
 // keySet are different keys of one foreign key, without NULLs: what rows have got in its columns,
 // or what rows that it may refer to have there no more.
 type keySet struct {
-	of    build.ForeignKey
+	of    bound.ForeignKey
 	side  side
 	gone  schema.Action // what is to become of those who refer to them
 	types []types.Type
@@ -37,14 +37,14 @@ func (f *Enforcer) Watch(t *schema.Table) write.Keys {
 	w := &watcher{enforcer: f, table: t}
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
-		w.add(keyWatch{build.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
+		w.add(keyWatch{bound.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
 	}
 	view := f.session.View()
 	for _, id := range t.Referrers {
 		from := view.TableByID(id)
 		for i := 0; from != nil && i < len(from.ForeignKeys); i++ {
 			if k := &from.ForeignKeys[i]; k.Table == t.ID {
-				w.add(keyWatch{build.ForeignKey{Table: id, ID: k.ID}, k, false, t.Ordinals(k.Referenced)})
+				w.add(keyWatch{bound.ForeignKey{Table: id, ID: k.ID}, k, false, t.Ordinals(k.Referenced)})
 			}
 		}
 	}
@@ -62,7 +62,7 @@ type watcher struct {
 
 // keyWatch is one end of a foreign key in a table, own for the one that refers.
 type keyWatch struct {
-	of      build.ForeignKey
+	of      bound.ForeignKey
 	key     *schema.ForeignKey
 	own     bool
 	columns []int

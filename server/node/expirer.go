@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/ddl"
 )
 
 const (
@@ -65,7 +65,7 @@ func (e *expirer) applyRetention(ctx context.Context) {
 	for _, t := range e.catalog.View().Tables() {
 		if t.RetentionSuspended() {
 			if e.warned[t.ID] = true; !warned[t.ID] {
-				w := build.SuspendedRetention(t)
+				w := ddl.SuspendedRetention(t)
 				e.log.Warn(w.Message, slog.String("hint", w.Hint))
 			}
 			continue

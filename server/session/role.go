@@ -10,8 +10,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/planner/build"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
@@ -249,9 +249,9 @@ func (e *Engine) settingsOf(role *schema.Object) []string {
 // accounts serves the planner of CREATE and ALTER ROLE.
 type accounts struct{ s *Session }
 
-var _ build.Accounts = accounts{}
+var _ resolve.Accounts = accounts{}
 
-// Verifier is build.Accounts'.
+// Verifier is resolve.Accounts'.
 func (a accounts) Verifier(password string) (string, error) {
 	if v, ok := auth.Parse(password); ok {
 		return v.String(), nil
@@ -263,7 +263,7 @@ func (a accounts) Verifier(password string) (string, error) {
 	return v.String(), nil
 }
 
-// Setting is build.Accounts': the value is checked as SET does.
+// Setting is resolve.Accounts': the value is checked as SET does.
 func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
 	name = strings.ToLower(st.Name)
 	if def := a.s.engine.Settings.Lookup(name); def != nil {

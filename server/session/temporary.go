@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 )
 
@@ -52,13 +54,13 @@ func (s *Session) temporaryFirst() bool {
 	return len(path) > 0 && path[0] == "pg_temp"
 }
 
-func (s *Session) temporaryOptions() build.Temporary {
-	return build.Temporary{Namespace: s.temporary.namespace, Session: uint64(s.pid), First: s.temporaryFirst()}
+func (s *Session) temporaryOptions() resolve.Temporary {
+	return resolve.Temporary{Namespace: s.temporary.namespace, Session: uint64(s.pid), First: s.temporaryFirst()}
 }
 
 // needTemporary makes the temporary namespace for a statement that may need it.
 func (s *Session) needTemporary(stmt ast.Stmt) error {
-	if s.temporary.made || !build.WantsTemporary(stmt, s.temporaryFirst()) {
+	if s.temporary.made || !ddl.WantsTemporary(stmt, s.temporaryFirst()) {
 		return nil
 	}
 	ctx, cancel := s.aside(temporaryTimeout)
@@ -72,7 +74,7 @@ func (s *Session) needTemporary(stmt ast.Stmt) error {
 }
 
 // madeTemporary notes what a statement has made.
-func (s *Session) madeTemporary(m *build.MadeTemporary) {
+func (s *Session) madeTemporary(m *bound.MadeTemporary) {
 	if m == nil || m.Exists {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -61,7 +61,7 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 			return "", s.translate(err)
 		}
 		if t.RetentionSuspended() {
-			s.notice(build.SuspendedRetention(t))
+			s.notice(ddl.SuspendedRetention(t))
 			continue
 		}
 		_, err := s.engine.DB.Expire(ctx, t.ID, s.engine.Catalog.Table, time.Now())

@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -452,7 +452,7 @@ func (r *Reader) writes(oid uint32) (columns []bool, events int) {
 	if o == nil || o.Kind != schema.ViewObject {
 		return nil, 0
 	}
-	columns, ok := build.Updatable(r.view, o)
+	columns, ok := bind.Updatable(r.view, o)
 	switch {
 	case slices.Contains(columns, true):
 		return columns, all

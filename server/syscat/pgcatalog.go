@@ -7,7 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/build"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/sql/format"
 )
 
@@ -160,7 +160,7 @@ func (r *Reader) classRows(e *emitter) error {
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  build.TableOptions(t),
+			options:  ddl.TableOptions(t),
 		}
 		r.addClass(e, c)
 		index := classRow{namespace: c.namespace, owner: c.owner, am: oidBtree, kind: "i", persistence: c.persistence}

@@ -1,0 +1,167 @@
+package acl
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// holding is one object, or column of one, with its list.
+type holding struct {
+	id, owner schema.ObjectID
+	column    schema.ColumnID
+	what      string
+	acl       []schema.Grant
+	set       func(owner schema.ObjectID, acl []schema.Grant)
+}
+
+// holdings lists everything that has an owner or a list.
+func (b *binder) holdings(c *bound.Change) []holding {
+	var list []holding
+	columns := func(id schema.ObjectID, what string, cols []schema.Column, copied func() []schema.Column) {
+		for i := range cols {
+			if len(cols[i].ACL) > 0 {
+				list = append(list, holding{
+					id: id, column: cols[i].ID, what: "column " + cols[i].Name + " of " + what, acl: cols[i].ACL,
+					set: func(_ schema.ObjectID, acl []schema.Grant) { copied()[i].ACL = acl },
+				})
+			}
+		}
+	}
+	for _, t := range b.View().Tables() {
+		what := b.DescribeTable(t)
+		list = append(list, holding{id: schema.ObjectID(t.ID), owner: cmp.Or(t.Owner, schema.BootstrapRole), what: what, acl: t.ACL, set: func(owner schema.ObjectID, acl []schema.Grant) {
+			n := c.Table(t)
+			n.Owner, n.ACL = owner, acl
+		}})
+		columns(schema.ObjectID(t.ID), what, t.Columns, func() []schema.Column { return c.Table(t).Columns })
+	}
+	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.NamespaceObject, schema.DatabaseObject} {
+		for _, o := range b.View().Objects(kind) {
+			what := b.DescribeObject(o)
+			list = append(list, holding{id: o.ID, owner: cmp.Or(o.Owner, schema.BootstrapRole), what: what, acl: o.ACL, set: func(owner schema.ObjectID, acl []schema.Grant) {
+				n := c.Object(o)
+				n.Owner, n.ACL = owner, acl
+			}})
+			if o.View != nil {
+				columns(o.ID, what, o.View.Columns, func() []schema.Column { return c.Object(o).View.Columns })
+			}
+		}
+	}
+	for _, o := range b.View().Objects(schema.DefaultsObject) {
+		list = append(list, holding{id: o.ID, owner: o.Owner, what: b.describeDefaults(o), acl: o.ACL, set: func(_ schema.ObjectID, acl []schema.Grant) {
+			c.Object(o).ACL = acl // of its role for ever
+		}})
+	}
+	slices.SortStableFunc(list, func(x, y holding) int {
+		return cmp.Or(cmp.Compare(y.id, x.id), cmp.Compare(x.column, y.column))
+	})
+	return list
+}
+
+func names(list []schema.Grant, role schema.ObjectID) bool {
+	return slices.ContainsFunc(list, func(g schema.Grant) bool { return g.Grantee == role || g.Grantor == role })
+}
+
+// dependentOnRole describes what a role owns or has rights on, the newest first as
+// PostgreSQL does.
+func (b *binder) dependentOnRole(id schema.ObjectID) []string {
+	var lines []string
+	for _, h := range b.holdings(bound.NewChange(b.View())) {
+		switch {
+		case h.owner == id:
+			lines = append(lines, "owner of "+h.what)
+		case names(h.acl, id):
+			lines = append(lines, "privileges for "+h.what)
+		}
+	}
+	return lines
+}
+
+// ownedRoles resolves the roles of DROP OWNED or REASSIGN OWNED and checks that the current role
+// may act for them.
+func (b *binder) ownedRoles(s *ast.Owned) ([]schema.ObjectID, error) {
+	var roles []schema.ObjectID
+	for _, name := range s.Roles {
+		o, err := b.LookupRole(name)
+		if err != nil {
+			return nil, err
+		}
+		verb := map[bool]string{false: "drop", true: "reassign"}[s.To != ""]
+		if !privilege.Inherits(b.View(), b.User(), o.ID) {
+			return nil, resolve.PermissionError("permission denied to %s objects", verb)
+		}
+		if o.ID == schema.BootstrapRole {
+			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot %s objects owned by role %s because they are required by the database system",
+				verb, o.Name)
+		}
+		roles = append(roles, o.ID)
+	}
+	return roles, nil
+}
+
+// reassignOwned binds REASSIGN OWNED.
+func (b *binder) reassignOwned(s *ast.Owned) (*bound.Statement, error) {
+	roles, err := b.ownedRoles(s)
+	if err != nil {
+		return nil, err
+	}
+	to, err := b.LookupRole(s.To)
+	if err != nil {
+		return nil, err
+	}
+	if !privilege.Inherits(b.View(), b.User(), to.ID) {
+		return nil, resolve.PermissionError("permission denied to reassign objects")
+	}
+	c := bound.NewChange(b.View())
+	var owner schema.ObjectID // of a relation, whose columns follow it
+	for _, h := range b.holdings(c) {
+		if o := b.View().ObjectByID(h.id); o != nil && o.Kind == schema.DefaultsObject {
+			continue // DROP OWNED's
+		}
+		if h.column == 0 {
+			owner = h.owner
+		}
+		if slices.Contains(roles, owner) {
+			h.set(to.ID, privilege.Reowned(h.acl, owner, to.ID))
+		}
+	}
+	return c.Statement("REASSIGN OWNED"), nil
+}
+
+// OwnedObject is a table or another object that a role owns.
+type OwnedObject struct {
+	ID          schema.ObjectID
+	Description string // as in "table app.users"
+}
+
+// RevokeOwned does the first half of DROP OWNED: it revokes, in c, what the roles have granted or
+// been granted. It returns the objects that they own, which the caller must drop.
+func RevokeOwned(r *resolve.Resolver, c *bound.Change, s *ast.Owned) (owned []OwnedObject, err error) {
+	b := &binder{r}
+	roles, err := b.ownedRoles(s)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range b.holdings(c) {
+		o := b.View().ObjectByID(h.id)
+		switch {
+		case slices.Contains(roles, h.owner) && h.column == 0 && o != nil && o.Kind == schema.DatabaseObject:
+			return nil, sqlerr.NotSupported("DROP OWNED of a database's owner")
+		case slices.Contains(roles, h.owner) && h.column == 0:
+			owned = append(owned, OwnedObject{h.id, h.what})
+		case slices.ContainsFunc(roles, func(r schema.ObjectID) bool { return names(h.acl, r) }):
+			left := slices.DeleteFunc(slices.Clone(h.acl), func(g schema.Grant) bool {
+				return slices.Contains(roles, g.Grantee) || slices.Contains(roles, g.Grantor)
+			})
+			h.set(h.owner, left)
+		}
+	}
+	return owned, nil
+}

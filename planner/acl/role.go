@@ -1,0 +1,441 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// newRoleName checks the name of a role that is made.
+func (b *binder) newRoleName(name string) error {
+	switch name {
+	case "public", "none":
+		return sqlerr.New(sqlerr.ReservedName, "role name \"%s\" is reserved", name)
+	case "current_user", "session_user", "current_role":
+		return sqlerr.New(sqlerr.ReservedName, "%s cannot be used as a role name here", strings.ToUpper(name))
+	}
+	if strings.HasPrefix(name, "pg_") {
+		return sqlerr.New(sqlerr.ReservedName, "role name \"%s\" is reserved", name).WithDetail("Role names starting with \"pg_\" are reserved.")
+	}
+	if b.View().Object(schema.RoleObject, "", name) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "role \"%s\" already exists", name)
+	}
+	return nil
+}
+
+// createRole binds CREATE ROLE, USER and GROUP.
+func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
+	c := bound.NewChange(b.View())
+	st := c.Statement("CREATE ROLE")
+	r := &schema.Role{Inherit: true, Login: s.Kind == "USER", Limit: -1}
+	if err := b.roleOptions(st, r, s.Options); err != nil {
+		return nil, err
+	}
+	switch {
+	case b.IsSuperuser():
+	case r.Superuser:
+		return nil, resolve.PermissionError("must be superuser to create superusers")
+	case r.Replication:
+		return nil, resolve.PermissionError("must be superuser to create replication users")
+	case r.BypassRLS:
+		return nil, resolve.PermissionError("must be superuser to create bypassrls users")
+	case !b.CanCreateRoles():
+		return nil, resolve.PermissionError("permission denied to create role")
+	}
+	if err := b.newRoleName(s.Name); err != nil {
+		return nil, err
+	}
+	o := c.AddObject(&schema.Object{Kind: schema.RoleObject, Name: s.Name, Role: r})
+	g := granting{binder: b, change: c, st: st, grantor: b.User()}
+	for _, x := range s.Options {
+		for _, name := range x.Roles {
+			other, err := b.LookupRole(name)
+			if err != nil {
+				return nil, err
+			}
+			if x.Kind == "IN ROLE" {
+				if err = g.may(other); err == nil {
+					err = g.add(other, o, false)
+				}
+			} else {
+				err = g.add(o, other, x.Kind == "ADMIN")
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return st, nil
+}
+
+// roleOptions applies the attributes among the options to r.
+func (b *binder) roleOptions(st *bound.Statement, r *schema.Role, options []ast.RoleOption) error {
+	seen := map[string]bool{}
+	for _, o := range options {
+		attribute, no := strings.CutPrefix(o.Kind, "NO")
+		if seen[attribute] {
+			return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options").At(o.Pos)
+		}
+		seen[attribute] = true
+		switch attribute {
+		case "SUPERUSER":
+			r.Superuser = !no
+		case "INHERIT":
+			r.Inherit = !no
+		case "CREATEROLE":
+			r.CreateRole = !no
+		case "CREATEDB":
+			r.CreateDB = !no
+		case "LOGIN":
+			r.Login = !no
+		case "REPLICATION":
+			r.Replication = !no
+		case "BYPASSRLS":
+			r.BypassRLS = !no
+		case "CONNECTION LIMIT":
+			if o.Limit < -1 {
+				return sqlerr.New(sqlerr.InvalidParameterValue, "invalid connection limit: %d", o.Limit)
+			}
+			r.Limit = o.Limit
+		case "PASSWORD":
+			if err := b.password(st, r, o); err != nil {
+				return err
+			}
+		case "VALID UNTIL":
+			text, err := b.validUntil(*o.Text)
+			if err != nil {
+				return err
+			}
+			r.ValidUntil = text
+		case "SYSID":
+			st.Notice("SYSID can no longer be specified")
+		}
+	}
+	return nil
+}
+
+// password stores the verifier of a password. One that is a verifier already stays
+// as it is.
+func (b *binder) password(st *bound.Statement, r *schema.Role, o ast.RoleOption) error {
+	r.Password = ""
+	switch {
+	case o.Text == nil:
+		return nil
+	case *o.Text == "":
+		st.Notice("empty string is not a valid password, clearing password")
+		return nil
+	case len(*o.Text) == 35 && strings.HasPrefix(*o.Text, "md5"):
+		return sqlerr.NotSupported("an MD5 password").At(o.Pos)
+	case b.Options.Accounts == nil:
+		return sqlerr.NotSupported("PASSWORD").At(o.Pos)
+	}
+	var err error
+	r.Password, err = b.Options.Accounts.Verifier(*o.Text)
+	return err
+}
+
+// validUntil normalizes the time of VALID UNTIL.
+func (b *binder) validUntil(text string) (string, error) {
+	t := types.Of(types.Timestamptz)
+	d, err := value.Parse(t, text, b.Options.Values)
+	if err != nil {
+		return "", err
+	}
+	return value.Text(t, d, value.Default()), nil
+}
+
+// alterRole binds ALTER ROLE, USER and GROUP.
+func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
+	c := bound.NewChange(b.View())
+	st := c.Statement("ALTER ROLE")
+	kind := ""
+	if len(s.Options) > 0 {
+		kind = s.Options[0].Kind
+	}
+	switch s.Name {
+	case "":
+		if s.Options[0].Database == "" {
+			return nil, sqlerr.NotSupported("ALTER ROLE ALL SET without IN DATABASE").At(s.Pos)
+		}
+		return st, b.databaseSetting(c, 0, s.Options[0].Database, s.Options[0].Set)
+	case "current_user", "session_user", "current_role":
+		if kind == "RENAME" {
+			return nil, sqlerr.New(sqlerr.ReservedName, "%s cannot be used as a role name here", strings.ToUpper(s.Name))
+		}
+	}
+	o, err := b.LookupRole(s.Name)
+	if err != nil {
+		return nil, err
+	}
+	if strings.HasPrefix(o.Name, "pg_") && kind != "RENAME" {
+		return nil, sqlerr.New(sqlerr.ReservedName, "role name \"%s\" is reserved", o.Name).WithDetail("Cannot alter reserved roles.")
+	}
+	switch kind {
+	case "RENAME":
+		return st, b.renameRole(c, st, o, s.Options[0].Roles[0])
+	case "SET":
+		return st, b.roleSetting(c, o, s.Options[0])
+	case "ADD USER", "DROP USER":
+		g := granting{binder: b, change: c, st: st, grantor: b.User()}
+		for _, name := range s.Options[0].Roles {
+			member, err := b.LookupRole(name)
+			if err == nil {
+				err = g.may(o)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if kind == "ADD USER" {
+				err = g.add(o, member, false)
+			} else {
+				err = g.remove(o, member, false)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		return st, nil
+	}
+	n := c.Object(o)
+	if err := b.roleOptions(st, n.Role, s.Options); err != nil {
+		return nil, err
+	}
+	sets := func(words ...string) bool {
+		return slices.ContainsFunc(s.Options, func(x ast.RoleOption) bool {
+			return slices.Contains(words, strings.TrimPrefix(x.Kind, "NO"))
+		})
+	}
+	onlyPassword := !slices.ContainsFunc(s.Options, func(x ast.RoleOption) bool { return x.Kind != "PASSWORD" })
+	switch {
+	case b.IsSuperuser():
+	case o.Role.Superuser || sets("SUPERUSER"):
+		return nil, resolve.PermissionError("must be superuser to alter superuser roles or change superuser attribute")
+	case o.Role.Replication || sets("REPLICATION"):
+		return nil, resolve.PermissionError("must be superuser to alter replication roles or change replication attribute")
+	case sets("BYPASSRLS"):
+		return nil, resolve.PermissionError("must be superuser to change bypassrls attribute")
+	case !b.CanCreateRoles() && !(onlyPassword && o.ID == b.User()):
+		return nil, resolve.PermissionError("permission denied")
+	}
+	return st, nil
+}
+
+func (b *binder) renameRole(c *bound.Change, st *bound.Statement, o *schema.Object, to string) error {
+	switch {
+	case o.ID == b.SessionUser():
+		return sqlerr.New(sqlerr.FeatureNotSupported, "session user cannot be renamed")
+	case o.ID == b.User():
+		return sqlerr.New(sqlerr.FeatureNotSupported, "current user cannot be renamed")
+	case strings.HasPrefix(o.Name, "pg_"):
+		return b.newRoleName(o.Name)
+	}
+	if err := b.newRoleName(to); err != nil {
+		return err
+	}
+	switch {
+	case b.IsSuperuser():
+	case o.Role.Superuser:
+		return resolve.PermissionError("must be superuser to rename superusers")
+	case !b.CanCreateRoles():
+		return resolve.PermissionError("permission denied to rename role")
+	}
+	c.Object(o).Name = to
+	return nil
+}
+
+// dropRole binds DROP ROLE.
+func (b *binder) dropRole(s *ast.Drop) (*bound.Statement, error) {
+	if !b.CanCreateRoles() {
+		return nil, resolve.PermissionError("permission denied to drop role")
+	}
+	c := bound.NewChange(b.View())
+	st := c.Statement("DROP ROLE")
+	for _, n := range s.Names {
+		name := n.Parts[0]
+		switch name {
+		case "current_user", "session_user", "current_role", "public":
+			return nil, sqlerr.New(sqlerr.InvalidParameterValue, "cannot use special role specifier in DROP ROLE")
+		}
+		o := b.View().Object(schema.RoleObject, "", name)
+		switch {
+		case o == nil && s.IfExists:
+			st.Notice("role \"%s\" does not exist, skipping", name)
+			continue
+		case o == nil:
+			return nil, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", name)
+		case o.ID == b.User():
+			return nil, sqlerr.New(sqlerr.ObjectInUse, "current user cannot be dropped")
+		case o.ID == b.SessionUser():
+			return nil, sqlerr.New(sqlerr.ObjectInUse, "session user cannot be dropped")
+		case o.Role.Superuser && !b.IsSuperuser():
+			return nil, resolve.PermissionError("must be superuser to drop superusers")
+		case o.ID == schema.BootstrapRole, strings.HasPrefix(name, "pg_"):
+			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", name)
+		}
+		if !slices.Contains(c.Plan.Change.Drop, o.ID) {
+			c.Plan.Change.Drop = append(c.Plan.Change.Drop, o.ID)
+		}
+	}
+	for _, id := range c.Plan.Change.Drop {
+		if lines := b.dependentOnRole(id); len(lines) > 0 {
+			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "role \"%s\" cannot be dropped because some objects depend on it", b.View().ObjectByID(id).Name).
+				WithDetail("%s", strings.Join(lines, "\n"))
+		}
+	}
+	// Memberships go with either side.
+	for _, o := range c.View.Objects(schema.RoleObject) {
+		gone := func(m schema.Member) bool { return slices.Contains(c.Plan.Change.Drop, m.Role) }
+		if !slices.Contains(c.Plan.Change.Drop, o.ID) && slices.ContainsFunc(o.Role.Members, gone) {
+			n := c.Object(o)
+			n.Role.Members = slices.DeleteFunc(n.Role.Members, gone)
+		}
+	}
+	gone := func(s schema.Setting) bool { return slices.Contains(c.Plan.Change.Drop, s.Role) }
+	for _, o := range c.View.Objects(schema.DatabaseObject) {
+		if slices.ContainsFunc(o.Settings, gone) {
+			n := c.Object(o)
+			n.Settings = slices.DeleteFunc(n.Settings, gone)
+		}
+	}
+	return st, nil
+}
+
+// granting changes who belongs to a role.
+type granting struct {
+	*binder
+	change  *bound.Change
+	st      *bound.Statement
+	grantor schema.ObjectID
+}
+
+// grantRole binds GRANT and REVOKE of roles.
+func (b *binder) grantRole(s *ast.Grant) (*bound.Statement, error) {
+	c := bound.NewChange(b.View())
+	st := c.Statement(map[bool]string{false: "GRANT ROLE", true: "REVOKE ROLE"}[s.Revoke])
+	g := granting{binder: b, change: c, st: st, grantor: b.User()}
+	if s.GrantedBy != "" {
+		o, err := b.LookupRole(s.GrantedBy)
+		if err != nil {
+			return nil, err
+		}
+		g.grantor = o.ID
+	}
+	var members []*schema.Object
+	for _, name := range s.Grantees {
+		o, err := b.LookupRole(name)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, o)
+	}
+	for _, p := range s.Privileges {
+		if p.Cols != nil {
+			return nil, sqlerr.New(sqlerr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
+		}
+		role, err := b.LookupRole(p.Name)
+		if err != nil {
+			return nil, err
+		}
+		if err := g.may(role); err != nil {
+			return nil, err
+		}
+		for _, m := range members {
+			if s.Revoke {
+				err = g.remove(role, m, s.Option)
+			} else {
+				err = g.add(role, m, s.Option)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return st, nil
+}
+
+// may checks that the current role may change who belongs to role.
+func (g granting) may(role *schema.Object) error {
+	switch {
+	case role.Role.Superuser && !g.IsSuperuser():
+		return resolve.PermissionError("must be superuser to alter superusers")
+	case !role.Role.Superuser && !g.CanCreateRoles() && !privilege.Admin(g.View(), g.User(), role.ID):
+		return resolve.PermissionError("must have admin option on role \"%s\"", role.Name)
+	case g.grantor != g.User() && !g.IsSuperuser():
+		return resolve.PermissionError("must be superuser to set grantor")
+	}
+	return nil
+}
+
+// current is a role as the change leaves it.
+func (g granting) current(id schema.ObjectID) *schema.Object {
+	if o := g.change.Objects[id]; o != nil {
+		return o
+	}
+	return g.View().ObjectByID(id)
+}
+
+// belongs reports whether the change makes member belong to role.
+func (g granting) belongs(member, role schema.ObjectID) bool {
+	list := []schema.ObjectID{member}
+	for i := 0; i < len(list); i++ {
+		if list[i] == role {
+			return true
+		}
+		for _, m := range g.current(list[i]).Role.Members {
+			if !slices.Contains(list, m.Role) {
+				list = append(list, m.Role)
+			}
+		}
+	}
+	return false
+}
+
+// add makes member a member of role.
+func (g granting) add(role, member *schema.Object, admin bool) error {
+	if role.ID == schema.DatabaseOwner {
+		return sqlerr.New(sqlerr.InternalError, "role \"%s\" cannot have explicit members", role.Name)
+	}
+	if g.belongs(role.ID, member.ID) {
+		return sqlerr.New(sqlerr.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
+	}
+	have := g.current(member.ID)
+	i := slices.IndexFunc(have.Role.Members, func(m schema.Member) bool { return m.Role == role.ID })
+	switch {
+	case i >= 0 && (!admin || have.Role.Members[i].Admin):
+		g.st.Notice("role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
+	case i >= 0:
+		n := g.change.Object(member)
+		n.Role.Members[i].Admin, n.Role.Members[i].Grantor = true, g.grantor
+	default:
+		n := g.change.Object(member)
+		n.Role.Members = append(n.Role.Members, schema.Member{Role: role.ID, Grantor: g.grantor, Admin: admin})
+	}
+	return nil
+}
+
+// remove ends a membership, or with option takes only its admin option.
+func (g granting) remove(role, member *schema.Object, option bool) error {
+	have := g.current(member.ID)
+	i := slices.IndexFunc(have.Role.Members, func(m schema.Member) bool { return m.Role == role.ID })
+	if i < 0 {
+		w := sqlerr.New(sqlerr.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name)
+		w.Severity = "WARNING"
+		g.st.Notices = append(g.st.Notices, w)
+		return nil
+	}
+	n := g.change.Object(member)
+	if option {
+		n.Role.Members[i].Admin = false
+	} else {
+		n.Role.Members = slices.Delete(n.Role.Members, i, i+1)
+	}
+	return nil
+}

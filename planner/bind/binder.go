@@ -1,0 +1,208 @@
+package bind
+
+import (
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// maxDepth bounds the nesting of expressions, queries and joins that the binder
+// follows; the parser allows fewer.
+const maxDepth = 4000
+
+// Binder holds the state of binding one statement. It is not safe for concurrent use.
+type Binder struct {
+	*resolve.Resolver
+
+	params []types.Type // by number; Invalid when $n was not seen, Unknown when not resolved
+	nextID int
+	depth  int
+	// collated gets what has a COLLATE clause, inside COLLATION FOR; else nil.
+	collated *[]collated
+	// collations has, by id, the explicit collations of the columns of tables and subqueries.
+	collations map[int]string
+	entered    int // calls of enter
+	cteRefs    int
+	// copiedNodes and nestedViews count against maxCopiedNodes and maxNestedViews.
+	copiedNodes, nestedViews int
+	// ctes are the WITH queries that may be computed once, each behind those that it
+	// refers to.
+	ctes []*sharedCTE
+	// around is the data-modifying statement in WITH being bound.
+	around *cteScope
+	// tables are the base tables of the statement by the id of each of their
+	// columns.
+	origin map[int]origin
+	// defaults are the column defaults bound so far.
+	defaults map[defaultKey]expr.Expr
+	// inDefault is true while a column default is bound: no parameters there.
+	inDefault bool
+	paramPos  map[int]paramUse
+	records   map[string]*types.Def // types of rows, by name and fields
+	// creationFields has the fields that whole rows in stored views had at their creation.
+	creationFields map[*types.Def][]rowField
+	// depends, unless nil, collects what an expression names that is not a column.
+	depends *[]schema.Dependency
+	// naming, unless nil, collects what the text of a stored expression names.
+	naming *naming
+	// overriding is the OVERRIDING clause of the INSERT being bound.
+	overriding string
+	// locking is that of the FROM clause being bound, nil without any; locks is the first
+	// "SELECT FOR UPDATE" or so of the statement.
+	locking *locking
+	locks   string
+	// viewing is set while the text of a view is bound.
+	viewing *viewing
+	// literals, unless nil, are those without a type in a text that is being made, by their
+	// places: they get one.
+	literals map[int]*ast.Const
+	// castless: that text gets no casts that operators and functions imply.
+	castless bool
+}
+
+// New returns a Binder for one statement.
+func New(o resolve.Options) *Binder {
+	b := &Binder{Resolver: resolve.New(o), nextID: 1, origin: map[int]origin{}}
+	for _, t := range o.Params {
+		if t.ID == types.Invalid {
+			t = types.Of(types.Invalid)
+		}
+		b.params = append(b.params, b.current(t))
+	}
+	return b
+}
+
+type defaultKey struct {
+	table   *schema.Table
+	ordinal int
+}
+
+// origin says which column of which table reference an id is.
+type origin struct {
+	scan    *logical.Scan
+	ordinal int
+}
+
+// Finish completes a statement that was bound with b: it places the WITH queries, checks that each
+// parameter has a type, and records the privileges that the statement needs.
+func (b *Binder) Finish(s *bound.Statement) error {
+	if s.Root != nil {
+		s.Root = b.placeCTEs(s.Root)
+		s.Writes = s.Writes || b.HasWritingCTEs()
+	}
+	if err := b.checkParams(s.Root); err != nil {
+		return err
+	}
+	s.Params, s.NextID, s.Access, s.Locks = b.params, b.nextID, b.Access, b.locks
+	return nil
+}
+
+// Statement binds a query, INSERT, UPDATE, DELETE, MERGE or COPY. The caller must pass the result
+// to Finish. Errors are *sqlerr.Error.
+func (b *Binder) Statement(stmt ast.Stmt) (*bound.Statement, error) {
+	switch stmt := stmt.(type) {
+	case ast.Query:
+		return b.SelectStatement(stmt)
+	case *ast.Insert:
+		return b.insert(stmt)
+	case *ast.Update:
+		return b.update(stmt)
+	case *ast.Delete:
+		return b.delete(stmt)
+	case *ast.Merge:
+		return b.merge(stmt)
+	case *ast.Copy:
+		return b.copy(stmt)
+	case *ast.Unsupported:
+		return nil, sqlerr.NotSupported("%s", stmt.What)
+	}
+	return nil, sqlerr.New(sqlerr.InternalError, "no plan for %T", stmt)
+}
+
+// SelectStatement binds a query whose rows go to the client.
+func (b *Binder) SelectStatement(q ast.Query) (*bound.Statement, error) {
+	r, err := b.query(q, nil)
+	if err != nil {
+		return nil, err
+	}
+	if err = b.textUnknowns(&r); err != nil {
+		return nil, err
+	}
+	return &bound.Statement{Root: r.node, Out: r.cols, Tag: "SELECT", Rows: true}, nil
+}
+
+// id returns a fresh column id.
+func (b *Binder) id() int {
+	b.nextID++
+	return b.nextID - 1
+}
+
+// col returns a fresh column.
+func (b *Binder) col(name string, t types.Type) logical.Col {
+	return logical.Col{ID: b.id(), Name: name, T: t}
+}
+
+// checkNodes is how many nodes of the tree are bound between two calls of Options.Check.
+const checkNodes = 1 << 10
+
+// enter counts one level of nesting; leave must follow a nil error.
+func (b *Binder) enter() error {
+	if b.entered++; b.entered%checkNodes == 0 && b.Options.Check != nil {
+		if err := b.Options.Check(); err != nil {
+			return err
+		}
+	}
+	if b.depth++; b.depth > maxDepth {
+		b.depth--
+		return sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded")
+	}
+	return nil
+}
+
+func (b *Binder) leave() { b.depth-- }
+
+// A tag packs into the index of a column the place where it was written and the
+// level of the query that it belongs to, so that the grouping check of that
+// query can find it and point at it:
+//
+//	bits  0-27  id
+//	     28-55  place + 1 (0: no tag), cut at the largest that fits
+//	     56-62  level
+//
+// Only expressions between bind and the end of the grouping check of their query
+// are tagged.
+const (
+	tagIDBits  = 28
+	tagPosBits = 28
+	tagLevels  = 1 << 7
+)
+
+func tag(id, pos, level int) int {
+	return id | min(pos+1, 1<<tagPosBits-1)<<tagIDBits | min(level, tagLevels-1)<<(tagIDBits+tagPosBits)
+}
+
+// untag splits an index; pos is -1 when there is no tag.
+func untag(index int) (id, pos, level int) {
+	return index & (1<<tagIDBits - 1), index>>tagIDBits&(1<<tagPosBits-1) - 1, index >> (tagIDBits + tagPosBits)
+}
+
+// clean removes the tags of a level and of those inside it from e. Queries that
+// nest deeper than tagLevels share the last one.
+func clean(e expr.Expr, level int) expr.Expr {
+	level = min(level, tagLevels-1)
+	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		c, ok := x.(expr.Column)
+		if !ok {
+			return nil, false
+		}
+		if id, _, l := untag(c.Index); l >= level {
+			c.Index = id
+		}
+		return c, true
+	})
+}

@@ -1,0 +1,135 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// CheckExpr binds a condition over one row of t, whose columns are its ordinals.
+func (b *Binder) CheckExpr(tree ast.Expr, t *schema.Table) (expr.Expr, error) {
+	old := b.inDefault
+	b.inDefault = true // no parameters
+	defer func() { b.inDefault = old }()
+	row := b.rowItem(t, "")
+	e, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inCheck}, "CHECK")
+	if err != nil {
+		return nil, err
+	}
+	return overRow(clean(e, 0), row), nil
+}
+
+// overRow replaces the ids of row by ordinals.
+func overRow(e expr.Expr, row *item) expr.Expr {
+	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		c, ok := x.(expr.Column)
+		if !ok {
+			return nil, false
+		}
+		c.Index = slices.IndexFunc(row.cols, func(k itemCol) bool { return k.id == c.Index })
+		return c, true
+	})
+}
+
+// TableChecks binds the CHECK constraints of t, in PostgreSQL's order: by name.
+func (b *Binder) TableChecks(t *schema.Table) ([]physical.Check, error) {
+	var out []physical.Check
+	for _, k := range t.Checks {
+		tree, err := parse.Expr(k.Text)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InternalError, "constraint \"%s\" of relation \"%s\": %v", k.Name, t.Name, err)
+		}
+		e, err := b.CheckExpr(tree, t)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, physical.Check{Name: k.Name, Cond: e})
+	}
+	slices.SortFunc(out, func(a, b physical.Check) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// generatedExpr binds the expression of generated column i over the ids of row.
+func (b *Binder) generatedExpr(tree ast.Expr, t *schema.Table, i int, row *item) (expr.Expr, error) {
+	old := b.inDefault
+	b.inDefault = true
+	defer func() { b.inDefault = old }()
+	e, err := b.bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inGenerated})
+	if err != nil {
+		return nil, err
+	}
+	if e, err = b.AssignTo(e, t, i, -1); err != nil {
+		return nil, AsDefaultError(err)
+	}
+	return clean(e, 0), nil
+}
+
+// generate computes the generated columns of a row, of which p gives the others by
+// the ids of row.
+func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logical.Node, error) {
+	if !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Generated }) {
+		return p, nil
+	}
+	own := map[int]int{} // ordinals of generated columns by their ids
+	for i, c := range t.Columns {
+		if c.Generated {
+			own[row.cols[i].id] = i
+		}
+	}
+	base, out := &logical.Project{Input: p.Input}, &logical.Project{}
+	for k, c := range p.Out {
+		if _, ok := own[c.ID]; !ok {
+			base.Exprs, base.Out = append(base.Exprs, p.Exprs[k]), append(base.Out, c)
+			out.Exprs, out.Out = append(out.Exprs, c.Ref()), append(out.Out, c)
+		}
+	}
+	out.Input = base
+	for i, c := range t.Columns {
+		if !c.Generated {
+			continue
+		}
+		tree, err := parse.Expr(c.Default)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", c.Name, t.Name, err)
+		}
+		e, err := b.generatedExpr(tree, t, i, row)
+		if err != nil {
+			return nil, err
+		}
+		out.Exprs, out.Out = append(out.Exprs, e), append(out.Out, logical.Col{ID: row.cols[i].id, Name: c.Name, T: c.Type})
+	}
+	return out, nil
+}
+
+// explicit refuses a value that is written for a column which gives its own;
+// overriding is the clause of INSERT.
+func explicit(c schema.Column, overriding string) error {
+	e := sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name)
+	switch {
+	case c.Generated:
+		return e.WithDetail("Column \"%s\" is a generated column.", c.Name)
+	case c.Identity == schema.IdentityAlways && overriding == "":
+		return e.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name).
+			WithHint("Use OVERRIDING SYSTEM VALUE to override.")
+	}
+	return nil
+}
+
+// updatable refuses SET of a column which gives its own value.
+func updatable(c schema.Column) error {
+	e := sqlerr.New(sqlerr.GeneratedAlways, "column \"%s\" can only be updated to DEFAULT", c.Name)
+	switch {
+	case c.Generated:
+		return e.WithDetail("Column \"%s\" is a generated column.", c.Name)
+	case c.Identity == schema.IdentityAlways:
+		return e.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name)
+	}
+	return nil
+}

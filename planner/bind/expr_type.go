@@ -1,0 +1,36 @@
+package bind
+
+import (
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ast"
+)
+
+// current returns t with the definition that the statement's view has of it.
+func (b *Binder) current(t types.Type) types.Type {
+	if t.Def != nil {
+		if now, ok := b.View().TypeByOID(t.OID()); ok {
+			return now
+		}
+	}
+	return t
+}
+
+// typeOf resolves a type name in an expression. It also notes an enum type for the view or the
+// default that is being defined.
+func (b *Binder) typeOf(n ast.TypeName) (types.Type, error) {
+	var stored *types.Def
+	if ref := b.viewing.find(n.Pos); ref != nil {
+		stored = b.View().TypeDefByID(ref.ID)
+	}
+	t, err := b.LookupType(n, stored)
+	if err != nil || t.Def == nil {
+		return t, err
+	}
+	id := schema.ObjectID(t.Def.OID)
+	b.viewing.note(n.Pos, id, t.Def.Namespace, nil)
+	if b.depends != nil {
+		*b.depends = append(*b.depends, schema.Dependency{ID: id})
+	}
+	return t, nil
+}

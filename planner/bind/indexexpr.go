@@ -1,0 +1,91 @@
+package bind
+
+import (
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// indexExpr binds an expression of an index over the ids of row.
+func (b *Binder) indexExpr(tree ast.Expr, row *item) (expr.Expr, error) {
+	old := b.inDefault
+	b.inDefault = true // no parameters
+	defer func() { b.inDefault = old }()
+	e, err := b.bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inIndex})
+	if err != nil {
+		return nil, err
+	}
+	if e.Type().ID == types.Unknown {
+		if e, err = b.known(e, types.Of(types.Text), -1); err != nil {
+			return nil, err
+		}
+	}
+	return logical.Uncast(clean(e, 0)), nil
+}
+
+// indexPredicate binds the condition of a partial index over the ids of row.
+func (b *Binder) indexPredicate(tree ast.Expr, row *item) (expr.Expr, error) {
+	old := b.inDefault
+	b.inDefault = true
+	defer func() { b.inDefault = old }()
+	e, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inPredicate}, "WHERE")
+	if err != nil {
+		return nil, err
+	}
+	return logical.Uncast(clean(e, 0)), nil
+}
+
+// derivedOf binds what schema.Table.Derived lists over the ids of row.
+func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
+	viewing := b.viewing
+	b.viewing = nil // these texts are not the view's
+	defer func() { b.viewing = viewing }()
+	var all []expr.Expr
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		for _, k := range x.Keys {
+			if k.Column >= 0 {
+				continue
+			}
+			tree, err := parse.Expr(k.Expr)
+			if err != nil {
+				return nil, sqlerr.New(sqlerr.InternalError, "index \"%s\": %v", x.Name, err)
+			}
+			e, err := b.indexExpr(tree, row)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, e)
+		}
+		if x.Predicate == "" {
+			continue
+		}
+		tree, err := parse.Expr(x.Predicate)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InternalError, "index \"%s\": %v", x.Name, err)
+		}
+		e, err := b.indexPredicate(tree, row)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+// IndexExprs binds what schema.Table.Derived lists over the ordinals of t.
+func (b *Binder) IndexExprs(t *schema.Table) ([]expr.Expr, error) {
+	if len(t.Derived()) == 0 {
+		return nil, nil
+	}
+	row := b.rowItem(t, "")
+	all, err := b.derivedOf(t, row)
+	for i := range all {
+		all[i] = overRow(all[i], row)
+	}
+	return all, err
+}

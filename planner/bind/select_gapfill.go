@@ -1,0 +1,428 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// gapfilling collects time_bucket_gapfill, locf and interpolate of one query
+// level, as TimescaleDB has them.
+type gapfilling struct {
+	bucket        expr.Expr // the time_bucket call, tagged; nil for none
+	pos           int
+	start, finish expr.Expr // nil: from WHERE
+	fills         []physical.Fill
+	out           []logical.Col
+	fillPos       int
+	// present is the column that is NULL in the placeholder row; nil when there is no such row.
+	present expr.Expr
+}
+
+// arguments returns those of the fills.
+func (g *gapfilling) arguments() (args []expr.Expr) {
+	for i := range g.fills {
+		args = append(args, g.fills[i].Value)
+		for _, e := range g.fills[i].Outside() {
+			if *e != nil {
+				args = append(args, *e)
+			}
+		}
+	}
+	return args
+}
+
+func gapfillError(format string, args ...any) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InvalidParameterValue, format, args...)
+}
+
+// sameForAllRows reports whether e reads only columns of enclosing queries, if any. Such a value
+// is fixed while the query of sc runs, so it can define the buckets.
+func (sc *scope) sameForAllRows(e expr.Expr) bool {
+	used := logical.Set{}
+	addUntagged(used, e)
+	for id := range used {
+		owner := sc
+		for owner != nil && !owner.has(id) {
+			owner = owner.parent
+		}
+		if owner == nil || owner == sc {
+			return false
+		}
+	}
+	return true
+}
+
+// timeBucketGapfill binds time_bucket_gapfill(width, time [, zone] [, start,
+// finish]): it groups as time_bucket does.
+func (b *Binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	args, names, err := b.callArgs(e, sc)
+	if err != nil {
+		return nil, err
+	}
+	if sc.gaps == nil || sc.inAggregate {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "no top level time_bucket_gapfill in group by clause").At(e.Pos)
+	}
+	var parts [5]expr.Expr // width, time, timezone, start, finish
+	place := map[string]int{"bucket_width": 0, "ts": 1, "timezone": 2, "start": 3, "finish": 4}
+	zoned := false
+	if len(args) > 2 && names[2] == "" {
+		t := args[2].Type().ID
+		// An untyped third argument is the zone, unless start and finish follow by position.
+		zoned = t == types.Text || t == types.Varchar || t == types.Unknown && len(args) != 4
+	}
+	for i, a := range args {
+		p := i
+		if !zoned && i >= 2 {
+			p = i + 1
+		}
+		if names[i] != "" {
+			var ok bool
+			if p, ok = place[names[i]]; !ok {
+				p = len(parts)
+			}
+		}
+		if p >= len(parts) || parts[p] != nil {
+			return nil, function.NotFound("time_bucket_gapfill", typesOf(args)).At(e.Pos)
+		}
+		parts[p] = a
+	}
+	if parts[0] == nil || parts[1] == nil {
+		return nil, function.NotFound("time_bucket_gapfill", typesOf(args)).At(e.Pos)
+	}
+	call := parts[:2:2]
+	if parts[2] != nil {
+		null := func(t types.ID) expr.Expr { return expr.Const{Value: vector.NullDatum, T: types.Of(t)} }
+		call = append(call, parts[2], null(types.Timestamptz), null(types.Interval))
+	}
+	x, err := b.call("time_bucket", call, e.Pos)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := x.(expr.Call); !ok || !sc.sameForAllRows(x.(expr.Call).Args[0]) {
+		return nil, gapfillError("invalid time_bucket_gapfill argument: bucket_width must be a simple expression").At(e.Pos)
+	}
+	if parts[2] != nil && !sc.sameForAllRows(parts[2]) {
+		return nil, sqlerr.NotSupported("time_bucket_gapfill with a time zone from a subquery or a column of its own rows").
+			WithHint("Use a constant, a parameter, or a column of an outer query with LATERAL.").At(e.Pos)
+	}
+	g := sc.gaps
+	if g.bucket != nil && !expr.Equal(clean(g.bucket, sc.level), clean(x, sc.level)) {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "multiple time_bucket_gapfill calls not allowed").At(e.Pos)
+	}
+	t := x.(expr.Call).Args[1].Type()
+	for i, dst := range []*expr.Expr{&g.start, &g.finish} {
+		a := parts[3+i]
+		if a == nil {
+			continue
+		}
+		if c, ok := a.(expr.Const); ok && c.Value.Null {
+			continue // as if it were not given
+		}
+		a, err := b.cast(a, t, e.Pos)
+		if err != nil {
+			return nil, err
+		}
+		if a = clean(a, sc.level); !sc.sameForAllRows(a) {
+			return nil, gapfillError("invalid time_bucket_gapfill argument: %s must be a simple expression", []string{"start", "finish"}[i]).At(e.Pos)
+		}
+		*dst = a
+	}
+	g.bucket, g.pos = x, e.Pos
+	return x, nil
+}
+
+// fill binds locf(value [, prev [, treat_null_as_missing]]) and interpolate(value
+// [, prev [, next]]), and returns the column that the GapFill node gives for it.
+func (b *Binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	if sc.gaps == nil || sc.inAggregate || sc.clause == inGroupBy {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be used in an aggregation query with time_bucket_gapfill", name).At(e.Pos)
+	}
+	args, names, err := b.fillArguments(name, e, sc)
+	if err != nil {
+		return nil, err
+	}
+	place := map[string]int{"value": 0, "prev": 1, "treat_null_as_missing": 2}
+	if name == "interpolate" {
+		place = map[string]int{"value": 0, "prev": 1, "next": 2}
+	}
+	var parts [3]expr.Expr
+	for i, a := range args {
+		p := i
+		if names[i] != "" {
+			var ok bool
+			if p, ok = place[names[i]]; !ok {
+				p = len(parts)
+			}
+		}
+		if p >= len(parts) || parts[p] != nil {
+			return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+		}
+		parts[p] = a
+	}
+	if parts[0] == nil {
+		return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+	}
+	f := physical.Fill{Interpolate: name == "interpolate", Value: parts[0]}
+	if f.Value.Type().ID == types.Unknown {
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "could not determine polymorphic type because input has type unknown").At(e.Pos)
+	}
+	if f.Interpolate {
+		switch f.Value.Type().ID {
+		case types.Int2, types.Int4, types.Int8, types.Float4, types.Float8:
+		case types.Numeric:
+			if f.Value, err = b.cast(f.Value, types.Of(types.Float8), e.Pos); err != nil {
+				return nil, err
+			}
+		default:
+			return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+		}
+	}
+	f.T = f.Value.Type()
+	if parts[1] != nil {
+		f.T = f.T.Plain() // prev need not fit the length or scale of the value
+	}
+	if f.Interpolate {
+		for i, dst := range [][2]*expr.Expr{{&f.PrevTime, &f.Prev}, {&f.NextTime, &f.Next}} {
+			if *dst[0], *dst[1], err = b.outside(parts[1+i], f.T, e.Pos); err != nil {
+				return nil, err
+			}
+		}
+	} else {
+		if parts[1] != nil && !isNull(parts[1]) {
+			if f.Prev, err = b.convert(parts[1], f.T, name, e.Pos); err != nil {
+				return nil, err
+			}
+		}
+		if parts[2] != nil {
+			c, ok := parts[2].(expr.Const)
+			if !ok || c.T.ID != types.Bool {
+				return nil, gapfillError("invalid %s argument: treat_null_as_missing must be a BOOL literal", name).At(e.Pos)
+			}
+			f.SkipNull = !c.Value.Null && c.Value.I != 0
+		}
+	}
+	g := sc.gaps
+	col := b.col(name, f.T)
+	g.fills, g.out, g.fillPos = append(g.fills, f), append(g.out, col), e.Pos
+	return col.Ref(), nil
+}
+
+// fillArguments binds the arguments of locf or interpolate. It refuses other fills, window
+// functions and set-returning functions in them, because those are computed after the gaps
+// are filled.
+func (b *Binder) fillArguments(name string, e *ast.FuncCall, sc *scope) ([]expr.Expr, []string, error) {
+	inner := *sc
+	inner.guard = nil // other rows are filled with the value
+	inner.windows, inner.sets = &windowing{}, &setCalls{}
+	fills := len(sc.gaps.fills)
+	args, names, err := b.callArgs(e, &inner)
+	switch {
+	case err != nil:
+	case len(sc.gaps.fills) > fills:
+		err = sqlerr.NotSupported("%s inside %s", sc.gaps.out[fills].Name, name).At(e.Pos)
+	case len(inner.windows.calls) > 0:
+		err = sqlerr.NotSupported("a window function inside %s", name).At(e.Pos)
+	case len(inner.sets.calls) > 0:
+		err = sqlerr.NotSupported("a set-returning function inside %s", name).At(e.Pos)
+	}
+	return args, names, err
+}
+
+func isNull(e expr.Expr) bool {
+	c, ok := e.(expr.Const)
+	return ok && c.Value.Null
+}
+
+// outside cuts a record of a time and a value, which interpolate takes for one outside the range.
+func (b *Binder) outside(e expr.Expr, t types.Type, pos int) (time, value expr.Expr, err error) {
+	if e == nil || isNull(e) {
+		return nil, nil, nil
+	}
+	if d := e.Type().Def; e.Type().ID != types.Record || d == nil || len(d.Fields) != 2 {
+		return nil, nil, gapfillError("interpolate RECORD arguments must have 2 elements").At(pos)
+	}
+	value, err = b.convert(fieldOf(e, 1), t, "interpolate", pos)
+	return fieldOf(e, 0), value, err
+}
+
+// withPlaceholder makes n, the aggregation, return one row of NULLs when it has no groups. The
+// prev and next arguments of the fills are computed on the groups, but a query that groups by the
+// bucket alone needs them also when its range is empty. The placeholder row carries them then.
+func (b *Binder) withPlaceholder(n logical.Node, g *gapfilling, groups *grouping, keys int) (logical.Node, error) {
+	looksOutside := func(f physical.Fill) bool { return f.Prev != nil || f.Next != nil }
+	if g.bucket == nil || keys != 1 || !slices.ContainsFunc(g.fills, looksOutside) {
+		return n, nil
+	}
+	// count(*) tells the placeholder from a group, in which it is never NULL.
+	count, err := function.Resolve("count", nil)
+	if err != nil {
+		return nil, err
+	}
+	col := b.col("count", types.Of(types.Int8))
+	groups.aggs, groups.cols = append(groups.aggs, logical.Agg{Func: count.ID, T: col.T}), append(groups.cols, col)
+	g.present = col.Ref()
+	return &logical.Join{Kind: physical.Left, Left: &logical.Values{Rows: [][]expr.Expr{{}}}, Right: n}, nil
+}
+
+// gapFill puts the GapFill node of g on n, the aggregation. where is the input of
+// the aggregation, whose conditions bound the time.
+func (b *Binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, sc *scope) (logical.Node, error) {
+	if g.bucket == nil {
+		if len(g.fills) > 0 {
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be used in an aggregation query with time_bucket_gapfill", g.out[0].Name).At(g.fillPos)
+		}
+		return n, nil
+	}
+	bucket := clean(g.bucket, sc.level).(expr.Call)
+	f := &logical.GapFill{Input: n, Start: g.start, Finish: g.finish, Fills: g.fills, Out: g.out, Step: bucket.Args[0], Present: g.present}
+	if len(bucket.Args) > 2 {
+		f.Zone = bucket.Args[2]
+	}
+	found := false
+	for _, k := range ck.keys {
+		if ReadsAny(k.e, g.out) {
+			return nil, sqlerr.NotSupported("locf or interpolate in GROUP BY").At(g.fillPos)
+		}
+		if expr.Equal(k.e, bucket) {
+			f.Time, found = k.col, true
+			continue
+		}
+		f.Keys = append(f.Keys, k.col)
+	}
+	if !found {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "no top level time_bucket_gapfill in group by clause").At(g.pos)
+	}
+	time := bucket.Args[1]
+	if err := b.inferRange(f, time, where, sc, g.pos); err != nil {
+		return nil, err
+	}
+	args := append([]expr.Expr(nil), bucket.Args...)
+	args[1] = expr.Column{T: time.Type()}
+	bucket.Args = args
+	f.Bucket = bucket
+	for i := range f.Fills {
+		x := &f.Fills[i]
+		var err error
+		if x.Value, err = ck.fix(x.Value); err != nil {
+			return nil, err
+		}
+		if g.present != nil && !expr.IsTotal(x.Value) { // it must not fail on the placeholder
+			x.Value = onlyIf(expr.IsNull{X: g.present, Not: true}, x.Value)
+		}
+		for _, e := range x.Outside() {
+			if *e == nil {
+				continue
+			}
+			if *e, err = ck.fix(*e); err != nil {
+				return nil, err
+			}
+		}
+		for _, e := range []*expr.Expr{&x.PrevTime, &x.NextTime} {
+			if *e == nil {
+				continue
+			}
+			if *e, err = b.convert(*e, f.Time.T, "interpolate", g.fillPos); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return f, nil
+}
+
+// inferRange takes a start or finish that was not given from the comparisons of
+// the time with values that are the same for all rows.
+func (b *Binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.Node, sc *scope, pos int) error {
+	var conds []expr.Expr
+	for where != nil {
+		switch n := where.(type) {
+		case *logical.Filter:
+			conds, where = append(conds, n.Conds...), n.Input
+		case *logical.Join: // one with a subquery lies above the conditions, one of FROM below
+			if where = nil; n.Filters() {
+				where = n.Left
+			}
+		default:
+			where = nil
+		}
+	}
+	var starts, finishes []expr.Expr
+	for _, c := range conds {
+		call, ok := c.(expr.Call)
+		if !ok || len(call.Args) != 2 {
+			continue
+		}
+		sig := function.ByID(call.Func)
+		if sig == nil {
+			continue
+		}
+		op, value := sig.Name, call.Args[1]
+		if !expr.Equal(call.Args[0], time) {
+			if !expr.Equal(call.Args[1], time) {
+				continue
+			}
+			op, value = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], call.Args[0]
+		}
+		if !sc.sameForAllRows(value) {
+			continue
+		}
+		value, err := b.cast(value, time.Type(), pos)
+		if err != nil {
+			return err
+		}
+		if op == ">" || op == "<=" {
+			if value, err = b.justAfter(value, pos); err != nil {
+				return err
+			}
+		}
+		switch op {
+		case ">", ">=":
+			starts = append(starts, value)
+		case "<", "<=":
+			finishes = append(finishes, value)
+		}
+	}
+	for _, end := range []struct {
+		e    *expr.Expr
+		all  []expr.Expr
+		word string
+	}{{&f.Start, starts, "start"}, {&f.Finish, finishes, "finish"}} {
+		switch {
+		case *end.e != nil:
+		case len(end.all) == 0:
+			return gapfillError("missing time_bucket_gapfill argument: could not infer %s from WHERE clause", end.word).
+				WithHint("Specify start and finish as arguments or in the WHERE clause.").At(pos)
+		case len(end.all) == 1:
+			*end.e = end.all[0]
+		default:
+			less, err := b.call("<", end.all[:2], pos)
+			if err != nil {
+				return err
+			}
+			*end.e = expr.Extreme{Max: end.e == &f.Start, Args: end.all, Less: less.(expr.Call).Func, T: time.Type()}
+		}
+	}
+	return nil
+}
+
+// justAfter returns the least time above x.
+func (b *Binder) justAfter(x expr.Expr, pos int) (expr.Expr, error) {
+	t := x.Type()
+	switch t.ID {
+	case types.Timestamp, types.Timestamptz:
+		step := expr.Const{Value: vector.WordDatum(vector.Interval{Micros: 1}.Word()), T: types.Of(types.Interval)}
+		return b.call("+", []expr.Expr{x, step}, pos)
+	}
+	sum, err := b.call("+", []expr.Expr{x, expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int4)}}, pos)
+	if err != nil {
+		return nil, err
+	}
+	return b.cast(sum, t, pos)
+}

@@ -1,0 +1,81 @@
+package bound
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Statement is a bound statement: Root, or Plan for one that has no relational
+// part.
+type Statement struct {
+	Root logical.Node
+	// Out are the columns that the client gets, in order: names and types.
+	Out  []logical.Col
+	Plan physical.Node
+	// Into is the table that takes the rows of Root; its Input is not set yet.
+	Into *physical.CreateTableAs
+	// Params are the types of $1, $2, …, all known.
+	Params []types.Type
+	// Tag is the command tag without counts: "SELECT", "CREATE TABLE".
+	Tag string
+	// Rows reports that the statement gives rows to the client.
+	Rows   bool
+	Writes bool
+	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.
+	Locks string
+	// Copy is set for COPY. FROM: Out are the columns of the rows to feed in.
+	Copy *Copy
+	// Temporary is the temporary object that the statement makes, nil for none.
+	Temporary *MadeTemporary
+	// Validate lists the foreign keys that the rows of their tables must fulfil when the statement
+	// has run.
+	Validate []ForeignKey
+	// Access is what the statement does with relations: to be checked when it runs.
+	Access []*privilege.Access
+	// Notices are for the client, whether or not the statement then succeeds.
+	Notices []*sqlerr.Error
+	// NextID is the first column id that is free.
+	NextID int
+}
+
+// Copy says which columns a COPY moves.
+type Copy struct {
+	From bool
+	// Table is nil for COPY (query) TO.
+	Table *schema.Table
+}
+
+// Notice adds a NOTICE for the client.
+func (st *Statement) Notice(format string, args ...any) {
+	n := sqlerr.New(sqlerr.SuccessfulCompletion, format, args...)
+	n.Severity = "NOTICE"
+	st.Notices = append(st.Notices, n)
+}
+
+// ForeignKey names a foreign key.
+type ForeignKey struct {
+	Table schema.TableID
+	ID    uint32 // of schema.ForeignKey
+}
+
+// ValidateLater has the rows of t checked against a foreign key once the statement has run.
+func (st *Statement) ValidateLater(t *schema.Table, k *schema.ForeignKey) {
+	if n := (ForeignKey{t.ID, k.ID}); !k.NotValid && !slices.Contains(st.Validate, n) {
+		st.Validate = append(st.Validate, n)
+	}
+}
+
+// MadeTemporary is the temporary object that a statement makes.
+type MadeTemporary struct {
+	Name     string
+	OnCommit ast.OnCommit
+	// Exists: it is there already (IF NOT EXISTS), and nothing is made.
+	Exists bool
+}

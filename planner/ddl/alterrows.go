@@ -1,0 +1,237 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// alterRows is what ALTER TABLE does with the rows of its table. Its expressions name
+// columns by their ids: ordinals shift from action to action.
+type alterRows struct {
+	old   *schema.Table // as the catalog has it
+	table *schema.Table // the copy that the change stores
+	// values are what rows that are there have in columns that are new or changed, over
+	// the columns of old.
+	values map[schema.ColumnID]expr.Expr
+	rules  []rowRule
+	// anew: the rows must be written anew, since they lie or read otherwise under table.
+	anew bool
+}
+
+// rowRule makes the change fail with err when a row fulfils cond, over the columns of
+// table.
+type rowRule struct {
+	cond expr.Expr
+	err  *sqlerr.Error
+}
+
+// idColumns makes ordinals of t the ids of its columns.
+func idColumns(t *schema.Table, e expr.Expr) expr.Expr {
+	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		c, ok := x.(expr.Column)
+		if ok {
+			c.Index = int(t.Columns[c.Index].ID)
+		}
+		return c, ok
+	})
+}
+
+// ordinalColumns makes ids of columns ordinals of t; ok is false when it has not all of
+// them.
+func ordinalColumns(t *schema.Table, e expr.Expr) (_ expr.Expr, ok bool) {
+	ok = true
+	e = logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		c, is := x.(expr.Column)
+		if is {
+			c.Index = t.ColumnByID(schema.ColumnID(c.Index))
+			ok = ok && c.Index >= 0
+		}
+		return c, is
+	})
+	return e, ok
+}
+
+// none makes the change fail with e when a row fulfils cond, which speaks of the ordinals
+// of the table as it is now.
+func (r *alterRows) none(cond expr.Expr, e *sqlerr.Error) {
+	r.rules = append(r.rules, rowRule{idColumns(r.table, cond), e})
+}
+
+// noNulls makes the change fail when column i is NULL in a row.
+func (r *alterRows) noNulls(i int) {
+	col := &r.table.Columns[i]
+	r.none(expr.IsNull{X: expr.Column{Index: i, T: col.Type}}, &sqlerr.Error{
+		Code: sqlerr.NotNullViolation, Message: "column \"" + col.Name + "\" of relation \"" + r.table.Name + "\" contains null values",
+		Schema: r.table.Namespace, Table: r.table.Name, Column: col.Name,
+	})
+}
+
+// holds makes the change fail when a row breaks a CHECK constraint, bound as cond.
+func (r *alterRows) holds(name string, cond expr.Expr) {
+	r.none(expr.Not{X: cond}, &sqlerr.Error{
+		Code: sqlerr.CheckViolation, Message: "check constraint \"" + name + "\" of relation \"" + r.table.Name + "\" is violated by some row",
+		Schema: r.table.Namespace, Table: r.table.Name, Constraint: name,
+	})
+}
+
+// layOut lets do change the key of t, or columns that decide where rows lie, and then
+// chooses a layout as for a new table, if t has the one that it got without options. A
+// layout that was asked for stays, and so does one by whose time rows expire: fits returns why it cannot.
+func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
+	t := r.table
+	ours := laidOutPlainly(t) && t.Retention == 0
+	if !ours {
+		if err := fits(); err != nil {
+			return err
+		}
+	}
+	do()
+	r.anew = true
+	if !ours {
+		return nil
+	}
+	t.MaxRows = 0
+	return b.applyOptions(t, &options{replicas: t.Replicas})
+}
+
+// alterRows puts into the plan what the actions of ALTER TABLE do with rows.
+func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
+	at := slices.Index(c.Plan.Change.Tables, r.table)
+	if r.anew {
+		r.table.OrderedKeys = false
+		w, err := b.rewrite(r)
+		w.Table = at
+		c.Plan.Rewrites = append(c.Plan.Rewrites, w)
+		return err
+	}
+	t := r.table
+	for i := range t.Columns {
+		if v := r.values[t.Columns[i].ID]; v != nil {
+			c.Plan.Missing = append(c.Plan.Missing, physical.MissingValue{Table: at, Column: i, Value: v})
+		}
+	}
+	for _, k := range r.rules {
+		cond, ok := ordinalColumns(t, logical.Rewrite(k.cond, func(x expr.Expr) (expr.Expr, bool) {
+			if c, ok := x.(expr.Column); ok {
+				v := r.values[schema.ColumnID(c.Index)]
+				return v, v != nil
+			}
+			return nil, false
+		}))
+		if !ok {
+			continue // of a column that is gone again
+		}
+		scan := scanAll(t)
+		scan.Filter = []expr.Expr{cond}
+		c.Plan.Checks = append(c.Plan.Checks, physical.RowCheck{Input: scan, RowError: rowError(k.err)})
+	}
+	return nil
+}
+
+func rowError(e *sqlerr.Error) physical.RowError {
+	return physical.RowError{Code: e.Code, Message: e.Message, Schema: e.Schema, Table: e.Table, Column: e.Column, Constraint: e.Constraint}
+}
+
+// scanAll reads all columns of t.
+func scanAll(t *schema.Table) *physical.Scan {
+	scan := &physical.Scan{Table: t, Alias: t.Name}
+	for i, col := range t.Columns {
+		scan.Columns, scan.Out = append(scan.Columns, i), append(scan.Out, physical.Field{Name: col.Name, Type: col.Type})
+	}
+	return scan
+}
+
+// rewrite plans how the rows of a table are written anew.
+func (b *binder) rewrite(r *alterRows) (physical.Rewrite, error) {
+	t := r.table
+	w := physical.Rewrite{}
+	first := &physical.Project{Input: scanAll(r.old)}
+	second := &physical.Project{Input: first} // of generated columns, over the others
+	generates := false
+	for i := range t.Columns {
+		col := &t.Columns[i]
+		col.Missing = nil
+		var e, g expr.Expr = expr.Const{Value: vector.NullDatum, T: col.Type}, expr.Column{Index: i, T: col.Type}
+		switch was := r.old.ColumnByID(col.ID); {
+		case r.values[col.ID] != nil:
+			v, ok := ordinalColumns(r.old, r.values[col.ID])
+			if !ok {
+				return w, sqlerr.New(sqlerr.InternalError, "column \"%s\" is made of columns that are gone", col.Name)
+			}
+			e = v
+		case was >= 0:
+			e = expr.Column{Index: was, T: r.old.Columns[was].Type}
+		case col.Generated:
+			tree, err := parse.Expr(col.Default)
+			if err != nil {
+				return w, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", col.Name, t.Name, err)
+			}
+			if g, err = b.GeneratedColumn(tree, t, i); err != nil {
+				return w, err
+			}
+			generates = true
+		}
+		out := physical.Field{Name: col.Name, Type: col.Type}
+		first.Exprs, first.Out = append(first.Exprs, e), append(first.Out, out)
+		second.Exprs, second.Out = append(second.Exprs, g), append(second.Out, out)
+	}
+	for i := range t.Dropped {
+		t.Dropped[i].Missing = nil
+	}
+	w.Input = first
+	if generates {
+		w.Input = second
+	}
+	if err := b.changedRules(r); err != nil {
+		return w, err
+	}
+	for _, k := range r.rules {
+		if cond, ok := ordinalColumns(t, k.cond); ok {
+			w.Checks = append(w.Checks, physical.NewRowCheck{Cond: cond, RowError: rowError(k.err)})
+		}
+	}
+	var err error
+	w.Derived, err = b.IndexExprs(t)
+	return w, err
+}
+
+// changedRules adds the constraints that were there, on columns whose values change.
+func (b *binder) changedRules(r *alterRows) error {
+	changed := func(id schema.ColumnID) bool { return r.values[id] != nil && r.old.ColumnByID(id) >= 0 }
+	for i := range r.table.Columns {
+		if col := &r.table.Columns[i]; col.NotNull && changed(col.ID) {
+			r.noNulls(i)
+		}
+	}
+	for _, k := range r.table.Checks {
+		if k.NotValid || !slices.ContainsFunc(k.Columns, changed) || !HasConstraint(r.old, k.Name) {
+			continue
+		}
+		if err := b.checkRows(r, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRows demands that the rows there fulfil a constraint of the table.
+func (b *binder) checkRows(r *alterRows, k schema.Check) error {
+	tree, err := parse.Expr(k.Text)
+	if err != nil {
+		return sqlerr.New(sqlerr.InternalError, "constraint \"%s\" of relation \"%s\": %v", k.Name, r.table.Name, err)
+	}
+	cond, err := b.CheckExpr(tree, r.table)
+	if err != nil {
+		return err
+	}
+	r.holds(k.Name, cond)
+	return nil
+}

@@ -1,0 +1,80 @@
+package ddl
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// addCheck adds a CHECK constraint to t and returns its bound condition.
+func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) {
+	e, err := b.NewCheck(k.Expr, t)
+	if err != nil {
+		return nil, err
+	}
+	text, err := b.TextToStore(t, k.Expr)
+	if err != nil {
+		return nil, err
+	}
+	c := schema.Check{Name: k.Name, Text: text}
+	for _, i := range expr.Columns(e) {
+		c.Columns = append(c.Columns, t.Columns[i].ID)
+	}
+	if c.Name == "" {
+		name := t.Name
+		if len(c.Columns) == 1 {
+			name = t.Name + "_" + t.Columns[t.ColumnByID(c.Columns[0])].Name
+		}
+		c.Name = freeName(objectName(name, "check"), func(n string) bool { return HasConstraint(t, n) })
+	} else if HasConstraint(t, c.Name) {
+		if t.ID == 0 && slices.ContainsFunc(t.Checks, func(k schema.Check) bool { return k.Name == c.Name }) {
+			return nil, sqlerr.New(sqlerr.DuplicateObject, "check constraint \"%s\" already exists", c.Name)
+		}
+		return nil, constraintTaken(t, c.Name)
+	}
+	t.Checks = append(t.Checks, c)
+	return e, nil
+}
+
+// HasConstraint reports whether a constraint of t has that name.
+func HasConstraint(t *schema.Table, name string) bool {
+	return len(t.Key) > 0 && t.KeyName == name ||
+		slices.ContainsFunc(t.Checks, func(c schema.Check) bool { return c.Name == name }) ||
+		slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == name }) ||
+		slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Constraint && x.Name == name })
+}
+
+// freeName adds the first number from 1 that makes a name free.
+func freeName(name string, taken func(string) bool) string {
+	for n, try := 1, name; ; n++ {
+		if !taken(try) {
+			return try
+		}
+		try = name + strconv.Itoa(n)
+	}
+}
+
+// setGenerated makes column i of t GENERATED ALWAYS AS (tree) STORED.
+func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
+	e, err := b.NewGeneratedColumn(tree, t, i)
+	if err != nil {
+		return err
+	}
+	for _, k := range expr.Columns(e) {
+		if k == i || t.Columns[k].Generated {
+			return sqlerr.New(sqlerr.InvalidObjectDefinition, "cannot use generated column \"%s\" in column generation expression", t.Columns[k].Name).
+				WithDetail("A generated column cannot reference another generated column.")
+		}
+	}
+	if expr.VolatilityOf(e) != function.Immutable {
+		return sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
+	}
+	t.Columns[i].Generated = true
+	t.Columns[i].Default, err = b.TextToStore(t, tree)
+	return err
+}

@@ -1,0 +1,254 @@
+package ddl
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// alterColumnType binds ALTER COLUMN TYPE. Where stored rows do not read the same under
+// the new type, or may not fit it, they are written anew.
+func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast.AlterAction) error {
+	col := &t.Columns[i]
+	old := b.altered.old
+	was := old.ColumnByID(col.ID)
+	switch {
+	case was < 0:
+		return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", col.Name, t.Name)
+	case old.Columns[was].Type != col.Type || b.altered.values[col.ID] != nil:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of column \"%s\" twice", col.Name)
+	case col.Generated && a.Expr != nil:
+		return sqlerr.New(sqlerr.InvalidColumnDefinition, "cannot specify USING when altering type of generated column").
+			WithDetail("Column \"%s\" is a generated column.", col.Name)
+	}
+	def, err := b.columnDef(t, ast.ColumnDef{Name: col.Name, Type: a.Type, Collation: a.Collation})
+	if err != nil {
+		return resolve.WithoutPosition(err)
+	}
+	if _, serial := serialType(a.Type); serial {
+		return sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", a.Type.Name.Parts[0])
+	}
+	value, err := b.transformed(old, was, def.Type, a)
+	if err != nil {
+		return err
+	}
+	if err := b.retypable(c, t, i); err != nil {
+		return err
+	}
+	from := col.Type
+	if err := b.retypeValue(c, t, i, def.Type); err != nil {
+		return err
+	}
+	if t.Time == i {
+		var unit int64
+		err = b.layOut(b.altered, func() {
+			// The unit is unknown if the column had none before, or an unknown one.
+			t.UnitUnknown = unit != 0 && (t.TimeUnit == 0 || t.UnitUnknown)
+			col.Type, t.TimeUnit = def.Type, unit
+		}, func() (err error) {
+			unit, err = retimed(t, def.Type, a.Pos)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	col.Type, col.Collation = def.Type, def.Collation
+	if err := b.rebind(t, i); err != nil {
+		return err
+	}
+	if a.Expr != nil || !readsSame(from, col.Type) || narrower(from, col.Type) {
+		b.altered.values[col.ID], b.altered.anew = idColumns(old, value), true
+	}
+	return nil
+}
+
+// transformed is the value of column i under its new type, over the ordinals of t: that
+// of USING, or the old one.
+func (b *binder) transformed(t *schema.Table, i int, to types.Type, a *ast.AlterAction) (expr.Expr, error) {
+	col := &t.Columns[i]
+	tree := a.Expr
+	if tree == nil {
+		tree = &ast.ColumnRef{Parts: []string{col.Name}}
+	}
+	e, err := b.TransformExpr(tree, t)
+	if err != nil {
+		return nil, err
+	}
+	r, ok, err := b.Coerce(e, to, function.Assignment, -1)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok && a.Expr != nil:
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "result of USING clause for column \"%s\" cannot be cast automatically to type %s", col.Name, to.Plain()).
+			WithHint("You might need to add an explicit cast.")
+	case !ok && col.Generated:
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s", col.Name, to.Plain())
+	case !ok:
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "column \"%s\" cannot be cast automatically to type %s", col.Name, to.Plain()).
+			WithHint("You might need to specify \"USING %s::%s\".", format.Ident(col.Name), to)
+	}
+	return r, nil
+}
+
+// retimed returns the unit of the time column of t under a new type.
+func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
+	switch to.ID {
+	case types.Date, types.Timestamp, types.Timestamptz:
+		return 0, nil
+	case types.Int2, types.Int4, types.Int8:
+		if t.TimeUnit == 0 && t.Retention != 0 { // with a wrong guess all rows would expire
+			return 0, sqlerr.NotSupported("type %s of the time column \"%s\" of a table with a retention", to, t.Columns[t.Time].Name).At(pos)
+		}
+		return cmp.Or(t.TimeUnit, 1), nil // 1 stands in for an unknown unit
+	}
+	return 0, sqlerr.NotSupported("type %s of the time column \"%s\"", to, t.Columns[t.Time].Name).At(pos)
+}
+
+// retypable refuses a column whose type others rely on.
+func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
+	col := &t.Columns[i]
+	for _, o := range c.View.Objects(schema.ViewObject) {
+		if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}) {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
+				WithDetail("rule _RETURN on %s %s depends on column \"%s\"", o.Kind, b.DisplayName(o.Namespace, o.Name), col.Name)
+		}
+	}
+	generated, err := b.generatedFrom(t, i)
+	if err == nil && len(generated) > 0 {
+		err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a generated column").
+			WithDetail("Column \"%s\" is used by generated column \"%s\".", col.Name, t.Columns[generated[0]].Name)
+	}
+	return err
+}
+
+// retypeValue checks that the default of column i, which has its old type, can become
+// to, and gives its identity sequence that type.
+func (b *binder) retypeValue(c *bound.Change, t *schema.Table, i int, to types.Type) error {
+	col := &t.Columns[i]
+	if col.Identity != schema.NoIdentity {
+		kind, ok := sequenceTypeOf(to.ID)
+		if !ok {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
+		}
+		if o := c.ObjectByID(col.Sequence); o != nil {
+			as := ast.SequenceOption{Kind: "AS", Type: ast.TypeName{Name: ast.Name{Parts: []string{kind.name}}}}
+			return sequenceOptions(c.Object(o).Sequence, []ast.SequenceOption{as}, to.ID, false)
+		}
+	}
+	if col.Generated || col.Default == "" {
+		return nil
+	}
+	tree, err := parse.Expr(col.Default)
+	if err != nil {
+		return sqlerr.New(sqlerr.InternalError, "default of column \"%s\": %v", col.Name, err)
+	}
+	e, err := b.DefaultExpr(tree, t, i)
+	if err != nil {
+		return bind.AsDefaultError(err)
+	}
+	if _, ok, err := b.Coerce(e, to, function.Assignment, -1); err != nil || !ok {
+		return sqlerr.New(sqlerr.DatatypeMismatch, "default for column \"%s\" cannot be cast automatically to type %s", col.Name, to.Plain())
+	}
+	return nil
+}
+
+// rebind checks that what names column i can do with its new type.
+func (b *binder) rebind(t *schema.Table, i int) error {
+	if t.Columns[i].Generated {
+		tree, err := parse.Expr(t.Columns[i].Default)
+		if err != nil {
+			return sqlerr.New(sqlerr.InternalError, "generated column \"%s\": %v", t.Columns[i].Name, err)
+		}
+		if err := b.setGenerated(t, i, tree); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(t.Key, i) {
+		if err := bind.CheckKeyType(t.Columns[i].Type); err != nil {
+			return err
+		}
+	}
+	for k := range t.Indexes {
+		x := &t.Indexes[k]
+		if slices.Contains(x.Columns(), i) {
+			if err := indexable(t.Columns[i].Type); err != nil {
+				return err
+			}
+		}
+	}
+	if err := b.retypeKeys(t); err != nil {
+		return err
+	}
+	if _, err := b.TableChecks(t); err != nil {
+		return resolve.WithoutPosition(err)
+	}
+	return texts(t, func(text *string) error {
+		_, err := b.ParseStored(t, *text)
+		return resolve.WithoutPosition(err)
+	})
+}
+
+// retypeKeys gives the expressions that are keys of indexes the types that they have now.
+func (b *binder) retypeKeys(t *schema.Table) error {
+	derived, err := b.IndexExprs(t)
+	if err != nil {
+		return resolve.WithoutPosition(err)
+	}
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		for k := range x.Keys {
+			if x.Keys[k].Column >= 0 {
+				continue
+			}
+			x.Keys[k].Type = derived[0].Type()
+			if err := indexable(x.Keys[k].Type); err != nil {
+				return err
+			}
+			derived = derived[1:]
+		}
+		if x.Predicate != "" {
+			derived = derived[1:]
+		}
+	}
+	return nil
+}
+
+// readsSame reports whether stored values of one type, and entries of indexes over
+// them, are those of the other, if no value is too long.
+func readsSame(from, to types.Type) bool {
+	if !schema.StoredAlike(from, to) || from.Def != to.Def {
+		return false
+	}
+	_, scale, limited := from.PrecisionScale()
+	_, newScale, willBe := to.PrecisionScale()
+	switch from.ID {
+	case types.Text, types.Varchar:
+		return true
+	case types.Numeric:
+		return !willBe || limited && scale == newScale
+	}
+	return from == to || to.Mod == -1 && from.ID != types.Bpchar && from.ID != types.Bit && from.ID != types.Interval
+}
+
+// narrower reports whether values of one type may not fit the other.
+func narrower(from, to types.Type) bool {
+	n, limited := from.MaxLen()
+	m, willBe := to.MaxLen()
+	if from.ID == types.Numeric {
+		n, _, limited = from.PrecisionScale()
+		m, _, willBe = to.PrecisionScale()
+	}
+	return willBe && (!limited || m < n)
+}

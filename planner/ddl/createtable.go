@@ -1,0 +1,373 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// maxTableColumns is PostgreSQL's MaxHeapAttributeNumber.
+const maxTableColumns = 1600
+
+// createTable binds CREATE TABLE. Defaults are checked here and stored as text.
+func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
+	if s.Unlogged {
+		logged := *s
+		logged.Unlogged = false
+		st, err := b.createTable(&logged)
+		if err == nil {
+			st.Notice("UNLOGGED has no effect")
+		}
+		return st, err
+	}
+	if s.As != nil {
+		return b.createTableAs(s)
+	}
+	t, exists, err := b.newTable(s)
+	if err != nil || exists != nil {
+		return exists, err
+	}
+	s, from, sources, err := b.likes(s)
+	if err != nil {
+		return nil, err
+	}
+	st := &bound.Statement{Plan: &physical.CreateTable{Table: t, IfNotExists: s.IfNotExists}, Tag: "CREATE TABLE", Writes: true}
+	if len(s.Columns) > maxTableColumns {
+		return nil, sqlerr.New(sqlerr.TooManyColumns, "tables can have at most %d columns", maxTableColumns)
+	}
+	for i, d := range s.Columns {
+		if t.Column(d.Name) >= 0 {
+			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" specified more than once", d.Name)
+		}
+		c, err := b.newColumn(t, d, &from[i])
+		if err != nil {
+			return nil, err
+		}
+		c.ID = schema.ColumnID(i + 1)
+		t.Columns = append(t.Columns, c)
+	}
+	if err := b.primaryKey(st, t, s); err != nil {
+		return nil, err
+	}
+	for i, src := range sources {
+		if s.Likes[i].Include&ast.LikeIndexes != 0 {
+			b.likeIndexes(t, src)
+		}
+	}
+	if err := b.uniqueConstraints(t, s); err != nil {
+		return nil, err
+	}
+	if err := b.tableOptions(st, t, s.Options); err != nil {
+		return nil, err
+	}
+	b.temporary(st, t.Namespace, t.Name, s.OnCommit, false)
+	c := bound.NewChange(b.View())
+	c.NextID++ // of the table
+	for i, d := range s.Columns {
+		t.Columns[i].Generated = from[i].generated() || slices.ContainsFunc(d.Constraints, func(k ast.Constraint) bool { return k.Kind == "GENERATED" })
+	}
+	for i, d := range s.Columns {
+		if from[i].source != nil {
+			err = b.likeValue(c, t, i, &from[i])
+		} else {
+			err = b.columnValue(c, t, i, d)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, d := range s.Columns {
+		if err := b.tableChecks(t, d.Constraints); err != nil {
+			return nil, err
+		}
+		if err := constraintOptions(st, d.Constraints...); err != nil {
+			return nil, err
+		}
+	}
+	if err := constraintOptions(st, s.Constraints...); err != nil {
+		return nil, err
+	}
+	if err := b.tableChecks(t, s.Constraints); err != nil {
+		return nil, err
+	}
+	for i, src := range sources {
+		if l := &s.Likes[i]; l.Include&ast.LikeConstraints != 0 {
+			if err := likeChecks(t, src, l.Include); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := b.cockroachElements(st, t, s.Constraints); err != nil {
+		return nil, err
+	}
+	t.ID = schema.TableID(schema.NewID)
+	if err := b.tableForeignKeys(c, t, s); err != nil {
+		return nil, err
+	}
+	if len(c.Plan.Change.Objects)+len(t.ForeignKeys) == 0 {
+		t.ID = 0
+	} else {
+		for _, o := range c.Plan.Change.Objects {
+			o.Sequence.OwnerTable = schema.NewID
+		}
+		c.Table(t)
+		st.Plan = &c.Plan
+	}
+	return st, nil
+}
+
+// cockroachElements adds what CockroachDB has among the columns: indexes, and families of
+// columns, which have no effect.
+func (b *binder) cockroachElements(st *bound.Statement, t *schema.Table, list []ast.Constraint) error {
+	for _, k := range list {
+		switch k.Kind {
+		case "INDEX":
+			x, _, names, err := b.newIndex(t, k.Index)
+			if err != nil {
+				return err
+			}
+			if x.Name == "" {
+				x.Name = b.freeName(t, names, "idx")
+			} else if b.indexNameTaken(t, x.Name) {
+				return relationTaken(x.Name)
+			}
+			t.Indexes = append(t.Indexes, x)
+		case "FAMILY":
+			for _, c := range k.Cols {
+				if t.Column(c) < 0 {
+					return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in FAMILY does not exist", c).At(k.Pos)
+				}
+			}
+			st.Notice("FAMILY has no effect")
+		}
+	}
+	return nil
+}
+
+// columnValue gives column i what d says about its value: a default, a sequence, or
+// the expression that generates it.
+func (b *binder) columnValue(c *bound.Change, t *schema.Table, i int, d ast.ColumnDef) error {
+	col := &t.Columns[i]
+	_, serial := serialType(d.Type)
+	value := d.Default != nil || serial
+	generated, identity := false, false
+	for _, k := range d.Constraints {
+		if k.Kind != "GENERATED" && k.Kind != "IDENTITY" {
+			continue
+		}
+		what := map[string]string{"GENERATED": "generation expression", "IDENTITY": "identity"}[k.Kind]
+		switch {
+		case value:
+			return sqlerr.New(sqlerr.SyntaxError, "both default and %s specified for column \"%s\" of table \"%s\"", what, d.Name, t.Name).At(k.Pos)
+		case generated && k.Kind == "GENERATED":
+			return sqlerr.New(sqlerr.SyntaxError, "multiple generation clauses specified for column \"%s\" of table \"%s\"", d.Name, t.Name).At(k.Pos)
+		case identity && k.Kind == "IDENTITY":
+			return sqlerr.New(sqlerr.SyntaxError, "multiple identity specifications for column \"%s\" of table \"%s\"", d.Name, t.Name).At(k.Pos)
+		case generated || identity:
+			return sqlerr.New(sqlerr.SyntaxError, "both identity and generation expression specified for column \"%s\" of table \"%s\"", d.Name, t.Name).At(k.Pos)
+		}
+		if k.Kind == "GENERATED" {
+			generated = true
+			continue
+		}
+		identity = true
+		if d.Null {
+			return sqlerr.New(sqlerr.SyntaxError, "conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"", d.Name, t.Name).At(k.Pos)
+		}
+		col.Identity = identityKind(k.Always)
+		if _, err := b.ownSequence(c, t, i, k.Sequence, true); err != nil {
+			return err
+		}
+	}
+	for _, k := range d.Constraints {
+		if k.Kind == "GENERATED" {
+			return b.setGenerated(t, i, k.Expr)
+		}
+	}
+	if serial {
+		if d.Default != nil {
+			return sqlerr.New(sqlerr.SyntaxError, "multiple default values specified for column \"%s\" of table \"%s\"", d.Name, t.Name)
+		}
+		_, err := b.ownSequence(c, t, i, nil, false)
+		return err
+	}
+	if d.Default == nil {
+		return nil
+	}
+	return b.setDefault(t, i, d.Default)
+}
+
+// setDefault sets the default of column i, which it binds for its errors and for
+// what it names.
+func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
+	e, depends, err := b.NewDefault(tree, t, i)
+	if err != nil {
+		return bind.AsDefaultError(err)
+	}
+	t.Columns[i].Depends = depends
+	if k, ok := e.(expr.Const); ok && k.Value.Null {
+		t.Columns[i].Default = "" // as PostgreSQL does: no default is NULL
+		return nil
+	}
+	if c, ok := tree.(*ast.Const); ok && c.Kind == ast.String {
+		literal := *c
+		b.SettleLiteral(&literal, t.Columns[i].Type)
+		t.Columns[i].Default = format.Expr(&literal)
+		return nil
+	}
+	t.Columns[i].Default, err = b.TextToStore(t, tree)
+	return err
+}
+
+// tableChecks adds the CHECK constraints among a list.
+func (b *binder) tableChecks(t *schema.Table, list []ast.Constraint) error {
+	for _, k := range list {
+		if k.Kind != "CHECK" {
+			continue
+		}
+		if _, err := b.addCheck(t, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// constraintOptions checks the clauses of constraints that have no effect, and gives st a notice of each.
+func constraintOptions(st *bound.Statement, list ...ast.Constraint) error {
+	for _, k := range list {
+		if k.NoInherit {
+			st.Notice("NO INHERIT has no effect")
+		}
+		if err := indexOptions(st, "btree", k.Options); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// columnDef resolves one column but its default.
+func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, err error) {
+	c := schema.Column{Name: d.Name}
+	if id, ok := serialType(d.Type); ok {
+		if d.Type.Dims > 0 {
+			return c, sqlerr.New(sqlerr.FeatureNotSupported, "array of serial is not implemented").At(d.Type.Pos)
+		}
+		c.Type = types.Of(id)
+	} else if c.Type, err = b.LookupType(d.Type, nil); err != nil {
+		return c, err
+	} else if err = b.CheckTypeUsage(c.Type); err != nil {
+		return c, err
+	}
+	switch c.Type.ID {
+	case types.Unknown, types.Void:
+		return c, sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", d.Name, c.Type)
+	}
+	if resolve.IsSystemColumn(d.Name) {
+		return c, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)
+	}
+	if d.Collation != nil {
+		name, err := bind.CollationName(*d.Collation, d.Collation.Pos)
+		if err != nil {
+			return c, err
+		}
+		if name != "default" {
+			c.Collation = name
+		}
+		if !c.Type.Elem().IsString() {
+			return c, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", c.Type.Plain()).At(d.Collation.Pos)
+		}
+	}
+	c.NotNull = d.NotNull
+	for _, k := range d.Constraints {
+		switch k.Kind {
+		case "PRIMARY KEY", "UNIQUE", "CHECK", "FOREIGN KEY", "GENERATED", "IDENTITY":
+		default:
+			return c, unsupportedConstraint(k)
+		}
+	}
+	if d.Null && d.NotNull {
+		return c, sqlerr.New(sqlerr.SyntaxError, "conflicting NULL/NOT NULL declarations for column \"%s\" of table \"%s\"", d.Name, t.Name)
+	}
+	return c, nil
+}
+
+func unsupportedConstraint(k ast.Constraint) error {
+	what := k.Kind + " constraint"
+	switch k.Kind {
+	case "INVERTED INDEX":
+		what = k.Kind
+	}
+	return sqlerr.NotSupported("%s", what).At(k.Pos)
+}
+
+// primaryKey finds the primary key among the constraints.
+func (b *binder) primaryKey(st *bound.Statement, t *schema.Table, s *ast.CreateTable) error {
+	found := false
+	set := func(k ast.Constraint, cols []string) error {
+		switch k.Kind {
+		case "PRIMARY KEY":
+		case "UNIQUE", "CHECK", "FOREIGN KEY", "GENERATED", "IDENTITY", "INDEX", "FAMILY":
+			return nil
+		default:
+			return unsupportedConstraint(k)
+		}
+		if found {
+			return sqlerr.New(sqlerr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", t.Name).At(k.Pos)
+		}
+		found = true
+		keyName, nameErr := b.primaryKeyName(st, t, k.Name) // while t has no key
+		for _, name := range cols {
+			i := t.Column(name)
+			if i < 0 {
+				return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in key does not exist", name).At(k.Pos)
+			}
+			if slices.Contains(t.Key, i) {
+				return sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" appears twice in primary key constraint", name).At(k.Pos)
+			}
+			if err := bind.CheckKeyType(t.Columns[i].Type); err != nil {
+				return err
+			}
+			t.Key = append(t.Key, i)
+			t.Columns[i].NotNull = true
+		}
+		t.KeyName = keyName
+		return nameErr
+	}
+	for _, d := range s.Columns {
+		for _, k := range d.Constraints {
+			if err := set(k, []string{d.Name}); err != nil {
+				return err
+			}
+		}
+	}
+	for _, k := range s.Constraints {
+		if err := set(k, k.Cols); err != nil {
+			return err
+		}
+	}
+	if len(t.Key) > 32 {
+		return sqlerr.New(sqlerr.TooManyColumns, "cannot use more than %d columns in an index", 32)
+	}
+	return nil
+}
+
+// objectName is makeObjectName: name_label cut to 63 bytes.
+func objectName(name, label string) string {
+	const maxName = 63
+	if n := maxName - len(label) - 1; len(name) > n {
+		for n > 0 && name[n]&0xc0 == 0x80 {
+			n--
+		}
+		name = name[:n]
+	}
+	return name + "_" + label
+}

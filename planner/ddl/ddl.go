@@ -1,0 +1,78 @@
+package ddl
+
+import (
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/sql/ast"
+)
+
+// binder binds one statement that changes definitions.
+type binder struct {
+	*bind.Binder
+	// altered collects what the actions of ALTER TABLE do with the table's rows.
+	altered *alterRows
+}
+
+// Bind binds a statement that changes definitions. It returns false for any other statement. The
+// caller must try acl.Bind first, which takes some forms of ALTER and DROP, and must pass the
+// result to expressions.Finish.
+func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool, err error) {
+	b := &binder{Binder: expressions}
+	switch s := stmt.(type) {
+	case ast.Query:
+		st, err = b.definingQuery(s)
+		return st, st != nil || err != nil, err
+	case *ast.CreateTable:
+		st, err = b.createTable(s)
+	case *ast.DropTable:
+		st, err = b.dropTable(s)
+	case *ast.Truncate:
+		st, err = b.truncate(s)
+	case *ast.CreateSequence:
+		st, err = b.createSequence(s)
+	case *ast.CreateView:
+		st, err = b.createView(s)
+	case *ast.CreateType:
+		st, err = b.createType(s)
+	case *ast.CreateSchema:
+		st, err = b.createSchema(s)
+	case *ast.Alter:
+		st, err = b.alter(s)
+	case *ast.Drop:
+		st, err = b.drop(s)
+	case *ast.Owned:
+		st, err = b.dropOwned(s)
+	case *ast.Comment:
+		st, err = b.comment(s)
+	case *ast.CreateIndex:
+		st, err = b.createIndex(s)
+	case *ast.DropIndex:
+		st, err = b.dropIndex(s)
+	case *ast.RenameIndex:
+		st, err = b.renameIndex(s)
+	case *ast.Reindex:
+		st, err = b.reindex(s)
+	case *ast.Statistics:
+		st, err = b.statistics(s)
+	default:
+		return nil, false, nil
+	}
+	return st, true, err
+}
+
+// definingQuery binds SELECT INTO and the calls of functions such as create_hypertable. It returns
+// nil for an ordinary query.
+func (b *binder) definingQuery(q ast.Query) (*bound.Statement, error) {
+	if sel, ok := q.(*ast.Select); ok {
+		switch call := tableCallOf(sel); {
+		case call == nil:
+		case call.function == "create_hypertable":
+			return b.hypertable(call)
+		case call.function == "set_chunk_time_interval":
+			return b.chunkInterval(call)
+		default:
+			return b.retentionPolicy(call)
+		}
+	}
+	return b.selectInto(q)
+}

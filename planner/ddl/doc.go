@@ -1,0 +1,15 @@
+// Package ddl binds the statements that create, alter and drop tables, indexes, views, sequences,
+// types and schemas. It also binds COMMENT, TRUNCATE, SELECT INTO, and calls such as
+// create_hypertable, which look like queries but change a table's definition.
+//
+// The result is a plan that applies a catalog change; executor/ddl runs it. Binding does no I/O and
+// changes nothing. When an ALTER TABLE must check or rewrite stored rows, the plan says so, and the
+// executor does the work in the same transaction.
+//
+// Defaults, checks, generated columns, index expressions and views are stored as SQL text.
+// planner/bind checks that text when it is defined, and binds it again for each statement that uses
+// it. Renaming a column, type or sequence therefore rewrites the texts that name it.
+//
+// DROP follows the dependencies between objects. Without CASCADE it fails with 2BP01
+// (dependent_objects_still_exist) if another object needs the dropped one.
+package ddl

@@ -1,0 +1,127 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// dropColumn binds DROP COLUMN on t, the copy that the change stores.
+func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Table, a *ast.AlterAction) error {
+	i := t.Column(a.Name)
+	switch {
+	case i >= 0:
+	case resolve.IsSystemColumn(a.Name):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot drop system column \"%s\"", a.Name)
+	case a.IfExists:
+		st.Notice("column \"%s\" of relation \"%s\" does not exist, skipping", a.Name, t.Name)
+		return nil
+	default:
+		return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", a.Name, t.Name)
+	}
+	col := t.Columns[i]
+	d := &dropper{Change: c, b: b, gone: map[schema.ObjectID]string{}}
+	what := "column " + format.Ident(col.Name) + " of " + d.b.DescribeTable(t)
+	d.targets = []string{what}
+	gone, err := b.generatedFrom(t, i)
+	if err != nil {
+		return err
+	}
+	for _, g := range gone {
+		d.blocked = append(d.blocked, dependent{"column " + format.Ident(t.Columns[g].Name) + " of " + d.b.DescribeTable(t), what})
+	}
+	for _, o := range c.View.Objects(schema.SequenceObject) {
+		if o.Sequence.OwnerTable == schema.ObjectID(t.ID) && o.Sequence.OwnerColumn == col.ID {
+			d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the column
+		}
+	}
+	gone = append(gone, i)
+	for _, g := range gone {
+		for _, o := range c.View.Objects(schema.ViewObject) {
+			if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}) {
+				d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))
+			}
+		}
+	}
+	slices.Sort(gone)
+	for _, g := range slices.Backward(gone) {
+		if err := b.removeColumn(c, t, g, a.Pos); err != nil {
+			return err
+		}
+	}
+	d.lostKeys(t, what)
+	made, err := d.finish(st.Tag, a.Cascade, nil) // of what the columns that are left need
+	if err == nil {
+		st.Notices = append(st.Notices, made.Notices...)
+	}
+	return err
+}
+
+// removeColumn takes column i out of t, with the indexes and constraints that name it.
+func (b *binder) removeColumn(c *bound.Change, t *schema.Table, i, pos int) error {
+	var gone []string
+	for k := range t.Indexes {
+		named, err := b.indexNames(t, &t.Indexes[k], i)
+		if err != nil {
+			return err
+		}
+		if named {
+			gone = append(gone, t.Indexes[k].Name)
+		}
+	}
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(gone, x.Name) })
+	decides := func(list []int) bool { return slices.Contains(list, i) }
+	if t.Time != i && !decides(t.Key) && !decides(t.PartitionBy) && !decides(t.OrderBy) {
+		t.DropColumn(i)
+		return nil
+	}
+	return b.layOut(b.altered, func() {
+		if decides(t.Key) {
+			dropKey(t)
+		}
+		if t.Time == i {
+			t.Time = -1
+		}
+		without := func(list []int) []int { return slices.DeleteFunc(list, func(o int) bool { return o == i }) }
+		t.PartitionBy, t.OrderBy = without(t.PartitionBy), without(t.OrderBy)
+		t.DropColumn(i)
+	}, func() error { return droppable(t, i, pos) })
+}
+
+// droppable refuses a column that was chosen to decide where rows lie.
+func droppable(t *schema.Table, i, pos int) error {
+	what := ""
+	switch {
+	case t.Time == i:
+		what = "the time column"
+	case slices.Contains(t.PartitionBy, i):
+		what = "a partition column"
+	case slices.Contains(t.OrderBy, i):
+		what = "a column of order_by"
+	default:
+		return nil
+	}
+	return sqlerr.NotSupported("dropping column \"%s\", %s", t.Columns[i].Name, what).At(pos)
+}
+
+// generatedFrom returns the ordinals of the generated columns that name column i.
+func (b *binder) generatedFrom(t *schema.Table, i int) (out []int, err error) {
+	for k := range t.Columns {
+		if !t.Columns[k].Generated {
+			continue
+		}
+		s, err := b.ParseStored(t, t.Columns[k].Default)
+		if err != nil {
+			return nil, err
+		}
+		if s.NamesColumn(i) {
+			out = append(out, k)
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,253 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/acl"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// maxLabel is the longest label of an enumeration, in bytes.
+const maxLabel = 63
+
+// createType binds CREATE TYPE … AS ENUM.
+func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
+	ns, name, err := b.CreationName(s.Name)
+	if err != nil {
+		return nil, resolve.WithoutPosition(err)
+	}
+	if schema.TemporaryNamespace(ns) {
+		return nil, sqlerr.NotSupported("temporary type")
+	}
+	if err := b.freeTypeName(ns, name); err != nil {
+		return nil, err
+	}
+	for i, l := range s.Labels {
+		if err := checkLabel(l); err != nil {
+			return nil, err
+		}
+		if slices.Contains(s.Labels[:i], l) {
+			e := sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint \"pg_enum_typid_label_index\"")
+			e.Schema, e.Table, e.Constraint = "pg_catalog", "pg_enum", "pg_enum_typid_label_index"
+			return nil, e
+		}
+	}
+	o := &schema.Object{Kind: schema.TypeObject, Namespace: ns, Name: name, Owner: b.User(), ACL: acl.Default(b.Resolver, "TYPES", b.User(), ns)}
+	o.SetLabels(s.Labels)
+	c := bound.NewChange(b.View())
+	c.AddObject(o)
+	return c.Statement("CREATE TYPE"), nil
+}
+
+// freeTypeName checks that no type, and no row type of a relation, has the name.
+func (b *binder) freeTypeName(ns, name string) error {
+	v := b.View()
+	if v.Object(schema.TypeObject, ns, name) != nil || v.Table(ns, name) != nil || v.Object(schema.ViewObject, ns, name) != nil {
+		return sqlerr.New(sqlerr.DuplicateObject, "type \"%s\" already exists", name)
+	}
+	return nil
+}
+
+func checkLabel(label string) error {
+	if len(label) > maxLabel {
+		return sqlerr.New(sqlerr.InvalidName, "invalid enum label \"%s\"", label).WithDetail("Labels must be %d bytes or less.", maxLabel)
+	}
+	return nil
+}
+
+// alterType binds ALTER TYPE of an enumeration.
+func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
+	a := &s.Actions[0]
+	labels := a.Kind == "ADD VALUE" || a.Kind == "RENAME VALUE"
+	o, err := b.LookupUserType(s.Name, func(t types.Type) error {
+		if labels {
+			return sqlerr.New(sqlerr.WrongObjectType, "%s is not an enum", t)
+		}
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of type %s", t)
+	})
+	if row, ok := err.(resolve.RowTypeError); ok {
+		if labels {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an enum", row.Name())
+		}
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%s is a table's row type", row.Name()).WithHint("Use ALTER TABLE instead.")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := b.CheckOwner("type", o.Name, o.Owner); err != nil {
+		return nil, err
+	}
+	if a.Kind == "SET SCHEMA" {
+		if err := b.CheckSchemaPrivilege(a.To, schema.Create); err != nil {
+			return nil, err
+		}
+	}
+	c := bound.NewChange(b.View())
+	st := c.Statement("ALTER TYPE")
+	switch a.Kind {
+	case "ADD VALUE":
+		return st, addLabel(c, st, o, a)
+	case "RENAME VALUE":
+		return st, b.renameLabel(c, o, a)
+	case "OWNER":
+		n := c.Object(o)
+		if err := b.ChangeOwner(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL, nil); err != nil {
+			return nil, err
+		}
+		return st, nil
+	}
+	ns, name := o.Namespace, o.Name
+	if a.Kind == "RENAME" {
+		name = a.To
+	} else if ns = a.To; !b.View().HoldsTables(ns) {
+		if b.NamespaceExists(ns) {
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for schema %s", ns)
+		}
+		return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns)
+	}
+	if a.Kind == "SET SCHEMA" && ns == o.Namespace {
+		return st, nil
+	}
+	if err := b.freeTypeName(ns, name); err != nil {
+		return nil, err
+	}
+	n := c.Object(o)
+	n.Namespace, n.Name = ns, name
+	return st, b.followRenames(c)
+}
+
+// addLabel is ADD VALUE.
+func addLabel(c *bound.Change, st *bound.Statement, o *schema.Object, a *ast.AlterAction) error {
+	if err := checkLabel(a.Name); err != nil {
+		return err
+	}
+	if slices.Contains(o.Labels, a.Name) {
+		if !a.IfExists {
+			return sqlerr.New(sqlerr.DuplicateObject, "enum label \"%s\" already exists", a.Name)
+		}
+		st.Notice("enum label \"%s\" already exists, skipping", a.Name)
+		st.Notices[0].Code = sqlerr.DuplicateObject
+		return nil
+	}
+	at := len(o.Labels)
+	if a.Text != "" {
+		if at = slices.Index(o.Labels, a.To); at < 0 {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "\"%s\" is not an existing enum label", a.To)
+		}
+		if a.Text == "AFTER" {
+			at++
+		}
+	}
+	if !c.Object(o).InsertLabel(at, a.Name) {
+		return sqlerr.NotSupported("another label between \"%s\" and its neighbour", a.To)
+	}
+	return nil
+}
+
+// renameLabel is RENAME VALUE.
+func (b *binder) renameLabel(c *bound.Change, o *schema.Object, a *ast.AlterAction) error {
+	i := slices.Index(o.Labels, a.Name)
+	if i < 0 {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "\"%s\" is not an existing enum label", a.Name)
+	}
+	if slices.Contains(o.Labels, a.To) {
+		return sqlerr.New(sqlerr.DuplicateObject, "enum label \"%s\" already exists", a.To)
+	}
+	if err := checkLabel(a.To); err != nil {
+		return err
+	}
+	if err := unnamed(c, o, a.Name); err != nil {
+		return err
+	}
+	c.Object(o).Labels[i] = a.To
+	return nil
+}
+
+// unnamed refuses to rename a label of o that stored text may use: of a default, a check,
+// an index or a view.
+func unnamed(c *bound.Change, o *schema.Object, label string) error {
+	const what = "renaming a value of type"
+	is := func(d schema.Dependency) bool { return d.ID == o.ID }
+	for _, t := range c.View.Tables() {
+		uses := false
+		for i := range t.Columns {
+			col := &t.Columns[i]
+			mine := columnOf(col, o.ID)
+			uses = uses || mine
+			if (mine || slices.ContainsFunc(col.Depends, is)) && hasLabel(col.Default, label) {
+				return sqlerr.NotSupported("%s \"%s\", which the default of column \"%s\" of table \"%s\" names", what, o.Name, col.Name, t.Name)
+			}
+		}
+		err := texts(t, func(text *string) error {
+			if (uses || strings.Contains(unquoted(*text), unquoted(o.Namespace+"."+o.Name))) && hasLabel(*text, label) {
+				return sqlerr.NotSupported("%s \"%s\", which an expression of table \"%s\" may name", what, o.Name, t.Name)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, w := range c.View.Objects(schema.ViewObject) {
+		if slices.ContainsFunc(w.Depends, is) && hasLabel(w.View.Text, label) {
+			return sqlerr.NotSupported("%s \"%s\", which view \"%s\" may name", what, o.Name, w.Name)
+		}
+	}
+	return nil
+}
+
+// hasLabel reports whether a literal of a stored text is the label, or may be an array with it.
+func hasLabel(text, label string) bool {
+	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
+		s := c.Tok().Text
+		if c.Is(lex.String) && (s == label || strings.Contains(s, "{") && strings.Contains(unquoted(s), unquoted(label))) {
+			return true
+		}
+	}
+	return false
+}
+
+// columnOf reports whether a column is of the type with the id, or an array of it.
+func columnOf(c *schema.Column, id schema.ObjectID) bool {
+	return c.Type.Def != nil && schema.ObjectID(c.Type.Def.OID) == id
+}
+
+// dropType finds the type that DROP TYPE names.
+func (b *binder) dropType(n ast.Name) (*schema.Object, error) {
+	o, err := b.LookupUserType(n, func(t types.Type) error {
+		if t.Def != nil {
+			return sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because type %s requires it", t, t.Elem()).
+				WithHint("You can drop type %s instead.", t.Elem())
+		}
+		return sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because it is required by the database system", t)
+	})
+	if row, ok := err.(resolve.RowTypeError); ok {
+		what := row.Kind() + " " + row.Name()
+		return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because %s requires it", row.Name(), what).
+			WithHint("You can drop %s instead.", what)
+	}
+	return o, err
+}
+
+// typedColumns notes the columns of the type that goes.
+func (d *dropper) typedColumns(id schema.ObjectID) {
+	for _, t := range d.View.Tables() {
+		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok {
+			continue
+		}
+		for i := range t.Columns {
+			c := &t.Columns[i]
+			if columnOf(c, id) {
+				d.columns = append(d.columns, c.Name)
+				d.blocked = append(d.blocked, dependent{"column " + c.Name + " of " + d.b.DescribeTable(t), "type " + c.Type.String()})
+			}
+		}
+	}
+}

@@ -1,0 +1,661 @@
+package ddl
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// Defaults of the options of CREATE TABLE (see docs/tables.md).
+const (
+	defaultWidth           = 15 * 60 * 1000000 // µs
+	defaultMaxRows         = 1000000           // of a sliced table; a keyed one has no cap
+	defaultReplicas        = 1
+	defaultKeyedPartitions = 8
+	maxPartitions          = 4096
+	maxReplicas            = 7
+)
+
+// unknownUnit is the time_unit of an integer time column whose unit nobody has named.
+const unknownUnit = "unknown"
+
+// knownOptions are listed when an option is not one of them.
+const knownOptions = "time_column, time_unit, slice, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl"
+
+// options are the options as written; what is nil or 0 was not given.
+type options struct {
+	timeColumn           *string
+	timeUnit             string
+	slice                *option
+	maxRows              *int64
+	partitions           int
+	partitionBy, orderBy []string
+	replicas             int
+	retention, gcTTL     *option
+	partitionByPos       int
+	migrate              bool // create_hypertable's: the rows that are there too
+}
+
+// option is the value of an option and where it stands.
+type option struct {
+	text string
+	num  bool
+	pos  int
+}
+
+// tableOptions reads WITH (…) and applies it to t, whose columns and key are
+// known. st gets a notice of each option that only means something to PostgreSQL's storage.
+func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.Option) error {
+	var o options
+	hypertable, timescale := false, false
+	seen := map[string]bool{}
+	for _, w := range list {
+		name := strings.TrimPrefix(w.Name, "timescaledb.")
+		if name == w.Name {
+			name = strings.TrimPrefix(w.Name, "tsdb.")
+		}
+		timescale = timescale || name != w.Name
+		if seen[name] {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" specified more than once", w.Name).At(w.Pos)
+		}
+		seen[name] = true
+		v, err := optionValue(w)
+		if err != nil {
+			return err
+		}
+		if name == "oids" {
+			with, err := v.boolean(name)
+			if with {
+				err = sqlerr.New(sqlerr.FeatureNotSupported, "tables declared WITH OIDS are not supported")
+			}
+			if err != nil {
+				return err
+			}
+			continue
+		}
+		if tunesHeap(name) {
+			if name == "fillfactor" {
+				if _, err := v.integer(name, 10, 100); err != nil {
+					return err
+				}
+			}
+			st.Notice("storage parameter \"%s\" has no effect", name)
+			continue
+		}
+		if name != w.Name {
+			if name == "hypertable" {
+				hypertable, err = v.boolean(w.Name)
+			} else {
+				err = o.timescale(name, v, w)
+			}
+		} else {
+			err = o.set(name, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if timescale && !hypertable {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "timescaledb options require tsdb.hypertable")
+	}
+	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	if t.RetentionSuspended() { // a dump of such a table must restore
+		st.Notices = append(st.Notices, SuspendedRetention(t))
+	}
+	return nil
+}
+
+// tunesHeap reports whether an option tunes PostgreSQL's storage or its vacuum, and
+// changes no result.
+func tunesHeap(name string) bool {
+	switch strings.TrimPrefix(name, "toast.") {
+	case "fillfactor", "parallel_workers", "toast_tuple_target", "vacuum_truncate", "vacuum_index_cleanup", "log_autovacuum_min_duration":
+		return true
+	}
+	return strings.HasPrefix(strings.TrimPrefix(name, "toast."), "autovacuum_")
+}
+
+// optionValue takes the text of a literal, a bare word or a typed literal.
+func optionValue(w ast.Option) (*option, error) {
+	e := w.Value
+	if c, ok := e.(*ast.Cast); ok {
+		e = c.X
+	}
+	switch e := e.(type) {
+	case nil:
+		return nil, nil
+	case *ast.Const:
+		switch e.Kind {
+		case ast.True:
+			return &option{text: "true", pos: e.Pos}, nil
+		case ast.False:
+			return &option{text: "false", pos: e.Pos}, nil
+		case ast.Integer, ast.Decimal:
+			return &option{text: e.Raw, num: true, pos: e.Pos}, nil
+		case ast.String:
+			return &option{text: e.Raw, pos: e.Pos}, nil
+		}
+	case *ast.ColumnRef:
+		return &option{text: resolve.JoinName(e.Parts), pos: e.Pos}, nil
+	}
+	return nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for parameter \"%s\"", w.Name).At(w.Pos)
+}
+
+func (v *option) boolean(name string) (bool, error) {
+	if v == nil {
+		return true, nil
+	}
+	switch strings.ToLower(v.text) {
+	case "true", "on", "1", "yes", "t", "y":
+		return true, nil
+	case "false", "off", "0", "no", "f", "n":
+		return false, nil
+	}
+	return false, sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for boolean option \"%s\": %s", name, v.text).At(v.pos)
+}
+
+func (v *option) integer(name string, low, high int64) (int64, error) {
+	if v == nil {
+		return 0, sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(v.text), 10, 64)
+	if err != nil {
+		return 0, sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for integer option \"%s\": %s", name, v.text).At(v.pos)
+	}
+	if n < low || n > high {
+		return 0, sqlerr.New(sqlerr.InvalidParameterValue, "value %s out of bounds for option \"%s\"", v.text, name).
+			WithDetail("Valid values are between \"%d\" and \"%d\".", low, high).At(v.pos)
+	}
+	return n, nil
+}
+
+// set takes one of our options.
+func (o *options) set(name string, v *option) error {
+	switch name {
+	case "time_column", "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by", "replicas", "retention", "gc_ttl":
+		if v == nil {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
+		}
+	}
+	var err error
+	var n int64
+	switch name {
+	case "time_column":
+		s := resolve.Identifier(v.text)
+		o.timeColumn = &s
+	case "time_unit":
+		o.timeUnit = strings.ToLower(v.text)
+		if !slices.Contains([]string{"s", "ms", "us", "ns", unknownUnit}, o.timeUnit) {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"time_unit\": %s", v.text).
+				WithDetail("Valid values are \"s\", \"ms\", \"us\" and \"ns\".").At(v.pos)
+		}
+	case "slice":
+		o.slice = v
+	case "max_rows":
+		n, err = v.integer(name, 0, 1<<40)
+		o.maxRows = &n
+	case "partitions":
+		n, err = v.integer(name, 1, maxPartitions)
+		o.partitions = int(n)
+	case "partition_by":
+		o.partitionBy, o.partitionByPos = identifiers(v.text), v.pos
+	case "order_by":
+		o.orderBy = identifiers(v.text)
+	case "replicas":
+		n, err = v.integer(name, 1, maxReplicas)
+		if o.replicas = int(n); err == nil && n > 1 {
+			err = sqlerr.NotSupported("more than one replica of a table").At(v.pos)
+		}
+	case "retention":
+		o.retention = v
+	case "gc_ttl":
+		o.gcTTL = v
+	default:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", name).
+			WithHint("Known parameters are %s.", knownOptions)
+	}
+	return err
+}
+
+// timescale takes an option in TimescaleDB's spelling.
+func (o *options) timescale(name string, v *option, w ast.Option) error {
+	switch name {
+	case "partition_column":
+		return o.set("time_column", v)
+	case "chunk_interval":
+		return o.set("slice", v)
+	case "associated_schema", "associated_table_prefix", "segmentby", "orderby", "enable_columnstore", "columnstore",
+		"compress", "compress_segmentby", "compress_orderby", "create_default_indexes", "sparse_index", "index":
+		return sqlerr.NotSupported("option %s", w.Name).At(w.Pos)
+	}
+	return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name).
+		WithHint("Known parameters are tsdb.hypertable, tsdb.partition_column, tsdb.chunk_interval, %s.", knownOptions)
+}
+
+func identifiers(s string) []string {
+	var out []string
+	for _, p := range strings.Split(s, ",") {
+		if p = resolve.Identifier(p); p != "" {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// applyOptions fills in t: options given, then what follows from them.
+func (b *binder) applyOptions(t *schema.Table, o *options) error {
+	if err := timeColumn(t, o); err != nil {
+		return err
+	}
+	var err error
+	t.Replicas = max(o.replicas, 0)
+	if t.Replicas == 0 {
+		t.Replicas = defaultReplicas
+	}
+	if t.Time >= 0 {
+		t.Width = defaultWidth
+		t.MaxRows = defaultMaxRows
+		if o.slice != nil {
+			if t.Width, err = b.duration(t, "slice", o.slice); err != nil {
+				return err
+			}
+		}
+	} else {
+		for _, x := range []struct {
+			name string
+			v    *option
+		}{{"slice", o.slice}} {
+			if x.v != nil {
+				return sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", x.name).At(x.v.pos)
+			}
+		}
+	}
+	if o.retention != nil {
+		if err := b.retention(t, o.retention); err != nil {
+			return err
+		}
+	}
+	if o.gcTTL != nil {
+		if err := b.history(t, o.gcTTL); err != nil {
+			return err
+		}
+	}
+	if o.maxRows != nil {
+		t.MaxRows = *o.maxRows
+	}
+	if err := partitioning(t, o); err != nil {
+		return err
+	}
+	return canExpire(t)
+}
+
+// laidOutPlainly reports whether t has the layout of a table without options.
+func laidOutPlainly(t *schema.Table) bool {
+	plain := t.Clone()
+	plain.MaxRows = 0
+	return (&binder{}).applyOptions(plain, &options{replicas: t.Replicas}) == nil && plain.MaxRows == t.MaxRows && plain.SameLayout(t)
+}
+
+// TableOptions returns the options, as name=value, that make CREATE TABLE lay rows out as
+// those of t: none for a table that was made without.
+func TableOptions(t *schema.Table) []string {
+	var list []string
+	if !laidOutPlainly(t) || len(t.OrderBy) > 0 {
+		list = layoutOptions(t)
+	}
+	if t.Retention > 0 {
+		list = append(list, "retention="+intervalText(t.Retention))
+	}
+	if t.History > 0 {
+		list = append(list, "gc_ttl="+intervalText(t.History))
+	}
+	return list
+}
+
+// layoutOptions returns where the rows of t lie as options, name=value.
+func layoutOptions(t *schema.Table) []string {
+	var list []string
+	add := func(name, value string) { list = append(list, name+"="+value) }
+	names := func(ordinals []int) string {
+		quoted := make([]string, len(ordinals))
+		for i, o := range ordinals {
+			quoted[i] = format.Ident(t.Columns[o].Name)
+		}
+		return strings.Join(quoted, ", ")
+	}
+	if !t.Sliced() {
+		add("time_column", "")
+	} else {
+		add("time_column", format.Ident(t.Columns[t.Time].Name))
+		if t.UnitUnknown {
+			add("time_unit", unknownUnit)
+		} else if t.TimeUnit != 0 {
+			add("time_unit", map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}[t.TimeUnit])
+		}
+		add("slice", intervalText(t.Width))
+	}
+	if t.MaxRows > 0 || t.Sliced() {
+		add("max_rows", strconv.FormatInt(t.MaxRows, 10))
+	}
+	add("partitions", strconv.Itoa(t.Partitions))
+	if len(t.PartitionBy) > 0 {
+		add("partition_by", names(t.PartitionBy))
+	}
+	if len(t.OrderBy) > 0 {
+		add("order_by", names(t.OrderBy))
+	}
+	return list
+}
+
+func intervalText(µs int64) string {
+	return value.Text(types.Of(types.Interval), vector.WordDatum(vector.Interval{Micros: µs}.Word()), value.Default())
+}
+
+// setOptions binds ALTER TABLE SET (…) and RESET (…).
+func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option, reset bool) error {
+	t := r.table
+	was := t.Clone()
+	var layout, others []ast.Option
+	for _, w := range list {
+		if tunesHeap(w.Name) {
+			st.Notice("storage parameter \"%s\" has no effect", w.Name)
+			continue
+		}
+		switch w.Name {
+		case "retention":
+			t.Retention, others = 0, append(others, w)
+		case "gc_ttl":
+			t.History, others = 0, append(others, w)
+		case "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by":
+			layout = append(layout, w)
+		default:
+			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
+		}
+	}
+	// The layout comes first, because a retention that is given as a number counts the new unit.
+	if len(layout) > 0 {
+		if err := b.setLayout(r, layout, reset); err != nil {
+			return err
+		}
+	}
+	if t.Retention != 0 && was.UnitUnknown && t.TimeUnit != was.TimeUnit {
+		// The stored retention may be a count of the column's units or a real interval.
+		return sqlerr.New(sqlerr.InvalidParameterValue, "the retention of \"%s\" was set while its time unit was unknown", t.Name).
+			WithHint("%s", nameUnitHint(t))
+	}
+	if reset {
+		return nil
+	}
+	for _, w := range others {
+		v, err := optionValue(w)
+		if err == nil && v == nil {
+			err = sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", w.Name)
+		}
+		if err != nil {
+			return err
+		}
+		if w.Name == "gc_ttl" {
+			err = b.history(t, v)
+		} else if err = b.retention(t, v); err == nil {
+			err = checkRetentionUnit(t)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !was.UnitUnknown {
+		return checkRetentionUnit(t)
+	}
+	return nil
+}
+
+// setLayout lays the table out as CREATE TABLE does with the options that it has and those
+// of list, or with reset without those of list. If that is another layout, its rows are written anew.
+func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
+	t, was := r.table, r.table.Clone()
+	o := options{replicas: t.Replicas}
+	for _, have := range layoutOptions(t) {
+		name, text, _ := strings.Cut(have, "=")
+		given := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == name })
+		// Partitions that nobody has asked for lie together; naming their number would spread them.
+		if given || name == "partitions" && len(t.PartitionBy) == 0 && t.Partitions == defaultKeyedPartitions {
+			continue
+		}
+		if err := o.set(name, &option{text: text}); err != nil {
+			return err
+		}
+	}
+	for _, w := range list {
+		if reset {
+			break
+		}
+		v, err := optionValue(w)
+		if err == nil {
+			err = o.set(w.Name, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	sliceGiven := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "slice" })
+	if was.UnitUnknown && !sliceGiven && was.Width != defaultWidth && o.timeUnit != unknownUnit && o.timeUnit != "us" {
+		// The width was given as a count of the column's units, and a slice keeps that count.
+		o.slice = &option{text: strconv.FormatInt(was.Width, 10), num: true}
+	}
+	t.MaxRows = 0
+	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	r.anew = r.anew || !t.SameLayout(was) || t.MaxRows != was.MaxRows || !slices.Equal(t.OrderBy, was.OrderBy)
+	return nil
+}
+
+// history sets how long t keeps what its rows were. A number is seconds, as
+// Cockroach's gc.ttlseconds.
+func (b *binder) history(t *schema.Table, v *option) (err error) {
+	if v.num {
+		t.History, err = v.integer("gc_ttl", 0, math.MaxInt32)
+		t.History *= 1000000
+		return err
+	}
+	t.History, err = b.duration(t, "gc_ttl", v)
+	return err
+}
+
+// retention sets how long t keeps its rows.
+func (b *binder) retention(t *schema.Table, v *option) (err error) {
+	if v.num && t.TimeUnit == 0 { // microseconds: hardly what is meant
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"retention\": %s", v.text).
+			WithDetail("An interval is expected, such as '30 days'.").At(v.pos)
+	}
+	t.Retention, err = b.duration(t, "retention", v)
+	return err
+}
+
+// canExpire checks that old slices of t can be dropped if its retention asks for that.
+func canExpire(t *schema.Table) error {
+	if t.Retention == 0 {
+		return nil
+	}
+	if !t.Sliced() {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"retention\" requires a time column")
+	}
+	if len(t.Referrers) > 0 {
+		return sqlerr.NotSupported("retention of a table that foreign keys refer to")
+	}
+	if name := t.TimelessIndex(); name != "" {
+		return sqlerr.NotSupported("retention of a table with the unique index \"%s\"", name).
+			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
+	}
+	return nil
+}
+
+// timeColumn chooses the column that slices t (see docs/tables.md).
+func timeColumn(t *schema.Table, o *options) error {
+	isTime := func(i int, dates bool) bool {
+		switch t.Columns[i].Type.ID {
+		case types.Timestamp, types.Timestamptz:
+			return true
+		case types.Date:
+			return dates
+		}
+		return false
+	}
+	t.Time = -1
+	switch {
+	case o.timeColumn != nil && *o.timeColumn == "":
+	case o.timeColumn != nil:
+		t.Time = t.Column(*o.timeColumn)
+		if t.Time < 0 {
+			return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in time_column does not exist", *o.timeColumn)
+		}
+	case len(t.Key) > 0:
+		for _, k := range t.Key {
+			if isTime(k, true) {
+				t.Time = k
+				break
+			}
+		}
+	default:
+		for i := range t.Columns {
+			if isTime(i, false) && (t.Time < 0 || t.Columns[i].NotNull && !t.Columns[t.Time].NotNull) {
+				t.Time = i
+			}
+		}
+	}
+	t.TimeUnit, t.UnitUnknown = 0, false
+	if t.Time < 0 {
+		if o.timeUnit != "" {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "option \"time_unit\" requires an integer time column")
+		}
+		return nil
+	}
+	c := t.Columns[t.Time]
+	switch c.Type.ID {
+	case types.Int2, types.Int4, types.Int8:
+		if o.timeUnit == "" {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "integer time column \"%s\" requires option \"time_unit\"", c.Name).
+				WithHint("Use time_unit = 's', 'ms', 'us' or 'ns'.")
+		}
+		t.TimeUnit = map[string]int64{"s": 1000000, "ms": 1000, "us": 1, "ns": -1000, unknownUnit: 1}[o.timeUnit]
+		t.UnitUnknown = o.timeUnit == unknownUnit
+	case types.Date, types.Timestamp, types.Timestamptz:
+		if o.timeUnit != "" {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "option \"time_unit\" requires an integer time column").
+				WithDetail("Column \"%s\" is of type %s.", c.Name, c.Type.Plain())
+		}
+	default:
+		return sqlerr.New(sqlerr.DatatypeMismatch, "time column \"%s\" cannot be of type %s", c.Name, c.Type.Plain()).
+			WithHint("Use a date, timestamp, timestamp with time zone or integer column.")
+	}
+	return nil
+}
+
+// duration reads an interval of fixed length in µs; for an integer time column
+// a number counts its units.
+func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error) {
+	bad := func(detail string) error {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"%s\": %s", name, v.text).WithDetail("%s", detail).At(v.pos)
+	}
+	if v.num {
+		n, err := strconv.ParseInt(v.text, 10, 64)
+		if err != nil || n <= 0 || n > 1<<53 {
+			return 0, bad("A positive number of units of the time column is expected.")
+		}
+		switch {
+		case t.TimeUnit > 0 && n > math.MaxInt64/t.TimeUnit:
+			return 0, bad("The interval is too long.")
+		case t.TimeUnit > 0:
+			n *= t.TimeUnit
+		case t.TimeUnit < 0:
+			n /= -t.TimeUnit
+		}
+		if n <= 0 {
+			return 0, bad("The interval is shorter than a microsecond.")
+		}
+		return n, nil
+	}
+	d, err := value.Parse(types.Of(types.Interval), v.text, b.Options.Values)
+	if err != nil {
+		return 0, resolve.WithPosition(err, v.pos)
+	}
+	return fixedLength(vector.IntervalOf(d.W), bad)
+}
+
+func fixedLength(iv vector.Interval, bad func(string) error) (int64, error) {
+	const day = 24 * 3600 * 1000000
+	if iv.Months != 0 {
+		return 0, bad("Months and years have no fixed length; use days.")
+	}
+	us := int64(iv.Days)*day + iv.Micros
+	if us <= 0 || iv.Days > 1<<20 {
+		return 0, bad("A positive interval is expected.")
+	}
+	return us, nil
+}
+
+// partitioning sets the hash partitions and the order inside a shard.
+func partitioning(t *schema.Table, o *options) error {
+	cols := func(option string, names []string) ([]int, error) {
+		var out []int
+		for _, n := range names {
+			i := t.Column(n)
+			if i < 0 {
+				return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in %s does not exist", n, option)
+			}
+			if slices.Contains(out, i) {
+				return nil, sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" appears twice in %s", n, option)
+			}
+			out = append(out, i)
+		}
+		return out, nil
+	}
+	var err error
+	if t.PartitionBy, err = cols("partition_by", o.partitionBy); err != nil {
+		return err
+	}
+	for _, i := range t.PartitionBy {
+		if len(t.Key) > 0 && !slices.Contains(t.Key, i) {
+			return sqlerr.NotSupported("primary key without the partition column \"%s\"", t.Columns[i].Name)
+		}
+	}
+	t.Partitions = o.partitions
+	switch {
+	case t.Partitions > 0:
+	case t.Time < 0:
+		t.Partitions = defaultKeyedPartitions
+	default:
+		t.Partitions = 1
+	}
+	// A keyed table that was not asked to names none: its partitions lie together.
+	if len(t.PartitionBy) == 0 && o.partitions > 1 {
+		for _, k := range t.Key {
+			if k != t.Time {
+				t.PartitionBy = append(t.PartitionBy, k)
+			}
+		}
+	}
+	if t.Time >= 0 && t.Partitions > 1 && len(t.PartitionBy) == 0 {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partitions\" requires option \"partition_by\" for this table")
+	}
+	if len(o.orderBy) > 0 && len(t.Key) > 0 {
+		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")
+	}
+	if t.OrderBy, err = cols("order_by", o.orderBy); err != nil {
+		return err
+	}
+	return nil
+}

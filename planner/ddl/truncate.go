@@ -1,0 +1,88 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
+	tr := &physical.Truncate{}
+	for _, n := range s.Names {
+		t, err := b.LookupWritableTable(n)
+		if err != nil {
+			return nil, resolve.WithoutPosition(err)
+		}
+		b.RequireTable(t, false, schema.Truncate)
+		if !slices.Contains(tr.Tables, t) {
+			tr.Tables = append(tr.Tables, t)
+		}
+	}
+	along, err := b.truncateReferrers(tr, s.Cascade)
+	if err != nil {
+		return nil, err
+	}
+	st := &bound.Statement{Plan: tr, Tag: "TRUNCATE TABLE", Writes: true}
+	if s.Restart {
+		if st, err = b.truncateRestart(tr.Tables); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range along {
+		st.Notice("truncate cascades to table \"%s\"", t.Name)
+	}
+	return st, nil
+}
+
+// truncateReferrers adds the tables whose foreign keys refer to those of tr, if it may, and returns them.
+func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along []*schema.Table, err error) {
+	for i := 0; i < len(tr.Tables); i++ {
+		for _, id := range tr.Tables[i].Referrers {
+			from := b.View().TableByID(id)
+			if from == nil || slices.ContainsFunc(tr.Tables, func(t *schema.Table) bool { return t.ID == id }) {
+				continue
+			}
+			if !cascade {
+				return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot truncate a table referenced in a foreign key constraint").
+					WithDetail("Table \"%s\" references \"%s\".", from.Name, tr.Tables[i].Name).
+					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", from.Name)
+			}
+			b.RequireTable(from, false, schema.Truncate)
+			along, tr.Tables = append(along, from), append(tr.Tables, from)
+		}
+	}
+	return along, nil
+}
+
+// truncateRestart binds TRUNCATE … RESTART IDENTITY: the tables are written anew without
+// rows, and the sequences that they own begin again in the same change.
+func (b *binder) truncateRestart(tables []*schema.Table) (*bound.Statement, error) {
+	c := bound.NewChange(b.View())
+	for i, t := range tables {
+		n := c.Table(t)
+		w, err := b.rewrite(&alterRows{old: t, table: n})
+		if err != nil {
+			return nil, err
+		}
+		w.Table, w.Input = i, &physical.Values{Out: w.Input.Fields()}
+		c.Plan.Rewrites = append(c.Plan.Rewrites, w)
+		for _, o := range c.View.Objects(schema.SequenceObject) {
+			if o.Sequence.OwnerTable != schema.ObjectID(t.ID) {
+				continue
+			}
+			if err := b.CheckOwner("sequence", o.Name, o.Owner); err != nil {
+				return nil, err
+			}
+			if err := sequenceOptions(c.Object(o).Sequence, []ast.SequenceOption{{Kind: "RESTART"}}, types.Int8, false); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return c.Statement("TRUNCATE TABLE"), nil
+}

@@ -1,0 +1,41 @@
+package resolve
+
+import "github.com/dejaq/fasti/sql/sqlerr"
+
+// WithPosition gives err the position pos (0-based) unless it has one.
+func WithPosition(err error, pos int) error {
+	if e, ok := err.(*sqlerr.Error); ok && pos >= 0 {
+		return e.At(pos)
+	}
+	return err
+}
+
+// WithoutPosition removes the position of an error: utility statements give none.
+func WithoutPosition(err error) error {
+	if e, ok := err.(*sqlerr.Error); ok {
+		e.Pos = 0
+	}
+	return err
+}
+
+// SystemTableError is the error of a statement that would change a system table.
+func SystemTableError(name string) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: \"%s\" is a system catalog", name)
+}
+
+// PermissionError returns an error with the code 42501 (insufficient_privilege).
+func PermissionError(format string, args ...any) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, format, args...)
+}
+
+// JoinName joins the parts of a qualified name with dots, without quoting them.
+func JoinName(parts []string) string {
+	s := ""
+	for i, p := range parts {
+		if i > 0 {
+			s += "."
+		}
+		s += p
+	}
+	return s
+}

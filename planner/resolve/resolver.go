@@ -1,0 +1,83 @@
+package resolve
+
+import (
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// Catalog is what a statement may name. It is one immutable view.
+type Catalog interface {
+	// Table returns a table, nil when there is none; virtual for a system table
+	// that the server computes.
+	Table(namespace, name string) (t *schema.Table, virtual bool)
+}
+
+// Options are the surroundings of a statement.
+type Options struct {
+	Catalog Catalog
+	// SearchPath is the list of namespaces for unqualified names; pg_catalog is
+	// searched first when it is not in it. nil: public.
+	SearchPath []string
+	// Database is the name that may stand before a namespace.
+	Database string
+	// View is what the catalog stores, for the objects beside tables; nil: nothing.
+	View *catalog.View
+	// User is the role that the statement runs as, SessionUser the one behind
+	// SESSION_USER. Default: the bootstrap role, and User.
+	User, SessionUser string
+	// Accounts serves CREATE and ALTER ROLE; nil: passwords and settings of roles are
+	// not supported.
+	Accounts Accounts
+	// Temporary is where the session's temporary objects are.
+	Temporary Temporary
+	// Params are the types given for $1, $2, …; an Invalid or Unknown one is
+	// taken from the context.
+	Params []types.Type
+	// Values are the settings that decide what literals mean. Default:
+	// value.Default().
+	Values *value.Settings
+	// Check is asked now and then; its error ends the binding. nil: nothing does.
+	Check func() error
+}
+
+// Resolver looks up the names of one statement and checks the current role's privileges.
+type Resolver struct {
+	Options Options
+	// Access collects what the statement does with relations. It is checked each time that the
+	// statement runs, because a prepared statement may run under another role.
+	Access []*privilege.Access
+	// ViewOwner is the owner of the view whose text is being bound, and 0 outside views.
+	ViewOwner schema.ObjectID
+}
+
+// New returns a Resolver for one statement, with the defaults of o filled in.
+func New(o Options) *Resolver {
+	if o.Values == nil {
+		o.Values = value.Default()
+	}
+	if o.SearchPath == nil {
+		o.SearchPath = []string{"public"}
+	}
+	return &Resolver{Options: o}
+}
+
+// View returns what the catalog stores; empty when the options have none.
+func (r *Resolver) View() *catalog.View {
+	if r.Options.View == nil {
+		return &catalog.View{}
+	}
+	return r.Options.View
+}
+
+// Accounts is what the definition of a role takes from the session.
+type Accounts interface {
+	// Verifier returns what is stored for a password: never the password itself.
+	Verifier(password string) (string, error)
+	// Setting checks the setting of ALTER ROLE … SET and returns the parameter's name and
+	// value, of a RESET the name.
+	Setting(s *ast.SetVar) (name, value string, err error)
+}

@@ -1,0 +1,99 @@
+package resolve
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// LookupType resolves a type name to a built-in type or an enum type. For a name in the text of a
+// view, stored is the type that it meant when the view was created; otherwise stored is nil.
+func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
+	parts := n.Name.Parts
+	name := parts[len(parts)-1]
+	if len(parts) == 1 || parts[len(parts)-2] == "pg_catalog" {
+		if _, ok := BuiltinTypeID(name); ok || len(parts) > 1 {
+			return BuiltinType(n)
+		}
+	}
+	d, err := r.typeDef(n.Name)
+	if d == nil {
+		if elem, ok := strings.CutPrefix(name, "_"); ok { // pg_type.typname of an array
+			of := n.Name
+			of.Parts = append(slices.Clone(parts[:len(parts)-1]), elem)
+			d, _ = r.typeDef(of)
+			n.Dims++
+		}
+	}
+	d = cmp.Or(stored, d)
+	switch {
+	case d == nil && err != nil:
+		return types.Type{}, err
+	case d == nil && r.isRowType(n.Name):
+		return types.Type{}, sqlerr.NotSupported("row type of relation \"%s\"", name).At(n.Pos)
+	case d == nil && len(parts) > 1 && parts[len(parts)-2] != "public":
+		return types.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", JoinName(parts)).At(n.Pos)
+	case d == nil:
+		return BuiltinType(n)
+	case n.SetOf:
+		return types.Type{}, sqlerr.NotSupported("SETOF").At(n.Pos)
+	case len(n.Mods) > 0:
+		return types.Type{}, sqlerr.New(sqlerr.SyntaxError, "type modifier is not allowed for type \"%s\"", JoinName(parts)).At(n.Pos)
+	}
+	t := types.OfDef(types.Enum, d)
+	if n.Dims > 0 {
+		t = t.Array()
+	}
+	return t, nil
+}
+
+// isRowType reports whether n names a table or a view.
+func (r *Resolver) isRowType(n ast.Name) bool {
+	rel, err := r.LookupRelation(n)
+	return err == nil && (rel.Table != nil || rel.Object.View != nil)
+}
+
+// typeDef finds a type of the catalog, nil if there is none. The error says that
+// the namespace does not exist.
+func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
+	name := n.Parts[len(n.Parts)-1]
+	if len(n.Parts) > 1 {
+		ns := n.Parts[len(n.Parts)-2]
+		if _, ok := r.View().Namespace(ns); !ok && ns != "public" {
+			return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
+		}
+		return r.View().TypeDef(ns, name), nil
+	}
+	for _, ns := range r.Options.SearchPath {
+		if d := r.View().TypeDef(ns, name); d != nil {
+			return d, nil
+		}
+	}
+	return nil, nil
+}
+
+// LookupUserType finds the type that ALTER or DROP names. notEnum is the error for a
+// type that is not an enumeration.
+func (r *Resolver) LookupUserType(n ast.Name, notEnum func(t types.Type) error) (*schema.Object, error) {
+	t, err := r.LookupType(ast.TypeName{Pos: n.Pos, Name: n}, nil)
+	switch {
+	case err == nil && t.ID != types.Enum:
+		return nil, notEnum(t)
+	case err == nil:
+		return r.View().ObjectByID(schema.ObjectID(t.Def.OID)), nil
+	}
+	if rel, e := r.LookupRelation(n); e == nil && (rel.Table != nil || rel.Object.View != nil) {
+		return nil, RowTypeError{rel}
+	}
+	return nil, WithoutPosition(err)
+}
+
+// RowTypeError says that a type is that of a relation's rows.
+type RowTypeError struct{ Relation }
+
+func (e RowTypeError) Error() string { return e.Name() + " is a row type" }
