@@ -371,7 +371,9 @@ func (b *Binder) rowsCompared(op string, left, right []expr.Expr, pos int) (expr
 func (b *Binder) isTest(e *ast.IsTest, sc *scope) (expr.Expr, error) {
 	switch e.What {
 	case "NULL":
-		if row, ok := e.X.(*ast.Row); ok {
+		// A row without fields, or with t.* among them, is tested as a record below.
+		isStar := func(x ast.Expr) bool { _, ok := x.(*ast.Star); return ok }
+		if row, ok := e.X.(*ast.Row); ok && len(row.Elems) > 0 && !slices.ContainsFunc(row.Elems, isStar) {
 			args := make([]expr.Expr, len(row.Elems))
 			for i, x := range row.Elems {
 				v, err := b.bind(x, sc)
