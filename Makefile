@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm soak slt slt-record bench bench-slices differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -89,6 +89,9 @@ slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest fil
 bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=path of the full csv.gz), and the package benchmarks
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 30m
 	$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...
+
+bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)
