@@ -271,10 +271,11 @@ func (c *checker) checkChunks() error {
 
 // checkCopies compares the rows as columnar copies have them.
 func (c *checker) checkCopies(ctx context.Context) error {
-	err := c.read(ctx, false, func(b *vector.Batch, u *unit) error {
+	err := c.read(ctx, false, func(b *vector.Batch, _ *unit) error {
 		c.w.enc.Load(b)
 		for i := range b.Len {
-			count(c.columns, u.block, c.rowHash(i))
+			at := c.w.route.placeOf(c.w.enc.Columns(), i, place{}, math.MinInt64) // a batch may span blocks
+			count(c.columns, segment.Block(c.w.tbl, at.start), c.rowHash(i))
 		}
 		return nil
 	})

@@ -63,6 +63,7 @@ func TestSparseScan(t *testing.T) {
 			before := fromSegments.Load()
 			require.True(t, slices.Equal(want, e.all(tbl)))
 			require.Greater(t, fromSegments.Load(), before)
+			require.Empty(t, e.check(tbl))
 
 			tx = e.begin(ReadCommitted)
 			lo, hi := rows[4].ts, rows[1500].ts+1
