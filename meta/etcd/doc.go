@@ -30,6 +30,7 @@
 //	/g/<gid>                  group: replicas, state              (meta/cluster)
 //	/gs/<gid>[/<page>]        group status and shard statistics   (meta/cluster)
 //	/s/<table>/<run>[.<n>]    the shards of one slice group       (meta/cluster)
+//	/shards-created           guards the creation of shards       (meta/cluster)
 //	/t/<table>                table descriptor                    (meta/catalog)
 //	/tn/<namespace>/<name>    table ID                            (meta/catalog)
 //	/id/table                 the last ID assigned                (meta/catalog)
@@ -48,7 +49,8 @@
 //     or Options.RetryFor has passed.
 //   - R2: a transaction whose outcome is unknown returns ErrUncertain. The caller runs inside
 //     Store.Retry, so it reads the keys again and builds a new transaction. The conditions of that
-//     transaction must fail if the first one was applied.
+//     transaction must fail if the first one was applied. A transaction that hits the quota is one
+//     of these, because etcd may apply it and still answer "no space".
 //   - R3: each successful transaction increases the store's revision by one. A caller that has
 //     waited for a mirror to reach the revision of a write sees that write.
 //   - R4: every write that makes a decision for the cluster is Fenced.
