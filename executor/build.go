@@ -71,11 +71,20 @@ type builder struct {
 	ctes map[int]*values.CTE
 	// written is of the builder of the whole plan: nothing writes below a Gather, an Apply or a recursion.
 	written []written
+	// placed is what has been decided about running the plan on other nodes; nil for nothing.
+	placed *placement
+	// shared are the fragments that the workers of a Gather read together.
+	shared map[physical.Node]*sharedFragment
+	// inputs are the right sides of joins that a coordinator has sent with a fragment.
+	inputs map[*physical.Input]op.Operator
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
 // batches are verified, and overwritten when their time is over.
 func (b *builder) build(n physical.Node) (op.Operator, error) {
+	if s := b.shared[n]; s != nil {
+		return s.rows.Reader(), nil // it is measured where it is computed
+	}
 	o, err := b.operator(n)
 	if err != nil {
 		return nil, err
@@ -115,7 +124,9 @@ func apart(n physical.Node, o op.Operator) func() bool {
 	case *physical.Aggregate:
 		return op.Always
 	case *physical.Project:
-		return o.(*project.Project).Apart
+		if p, ok := o.(*project.Project); ok {
+			return p.Apart
+		}
 	}
 	return nil
 }
@@ -124,12 +135,23 @@ func apart(n physical.Node, o op.Operator) func() bool {
 const missingMax = 128
 
 func (b *builder) operator(n physical.Node) (op.Operator, error) {
+	if b.placed != nil && b.placed.remote == n {
+		return b.placed.rows, nil
+	}
+	if b.scans == nil {
+		if split := b.split(n); split != nil {
+			return &pushdown{builder: b, split: split, label: split.At}, nil
+		}
+	}
 	switch n := n.(type) {
 	case *physical.Scan:
 		return b.scan(n)
 	case *physical.VirtualScan:
 		return values.NewVirtual(b.env.Virtual, n.Namespace, n.Name, n.Columns, typesOf(n.Out)), nil
 	case *physical.Input:
+		if o := b.inputs[n]; o != nil {
+			return o, nil
+		}
 		return b.env.Input, nil
 	case *physical.Values:
 		return values.New(n.Rows, typesOf(n.Out)), nil
@@ -305,7 +327,7 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	}
 	build, shared := b.builds[n]
 	if !shared {
-		right, err := b.build(n.Right)
+		right, err := b.right(n)
 		if err != nil {
 			return nil, err
 		}

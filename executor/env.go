@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/ddl"
+	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/values"
@@ -30,6 +31,9 @@ type Env struct {
 	Input op.Operator
 	// Profile collects what the operators of each node do; nil for nobody.
 	Profile *Profile
+	// Pushdown runs parts of the plan on the nodes that lead their shards. If it is nil, the whole
+	// plan runs here and scans fetch raw columns.
+	Pushdown *fragment.Coordinator
 }
 
 // build is Build in the same surroundings.

@@ -14,13 +14,14 @@ import (
 // scans, each reading other rows, and the right sides of joins, which are built
 // once. A part that cannot be cut so runs in place, as one.
 func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
-	c := &chain{
-		builder: &builder{env: b.env, work: b.work, ctes: b.ctes, scans: map[*physical.Scan]*scan.Source{}, builds: map[*physical.Join]*join.Build{}},
-		node:    n.Input,
+	if branches := b.branches(n); branches != nil {
+		return b.union(branches)
 	}
 	if b.scans != nil || b.serial || !divisible(n.Input) {
 		return b.build(n.Input)
 	}
+	c := &chain{builder: b.alone(), node: n.Input}
+	c.builder.scans, c.builder.builds = map[*physical.Scan]*scan.Source{}, map[*physical.Join]*join.Build{}
 	if err := c.share(n.Input); err != nil {
 		return nil, err
 	}
@@ -29,6 +30,11 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 		return nil, err
 	}
 	return exchange.New(c, first), nil
+}
+
+// alone returns a builder for a part of b's plan that is built once and not shared by workers.
+func (b *builder) alone() *builder {
+	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs}
 }
 
 // divisible reports whether workers that share the scans of n give, together,
@@ -67,13 +73,16 @@ type chain struct {
 
 // share makes what the workers share below n.
 func (c *chain) share(n physical.Node) error {
+	if c.builder.split(n) != nil {
+		c.shareFragment(n)
+		return nil
+	}
 	switch n := n.(type) {
 	case *physical.Scan:
 		c.builder.scans[n] = scan.NewSource(c.builder.env.Txn, n)
 		return nil
 	case *physical.Join:
-		alone := &builder{env: c.builder.env, work: c.builder.work, ctes: c.builder.ctes}
-		right, err := alone.build(n.Right)
+		right, err := c.builder.alone().right(n)
 		if err != nil {
 			return err
 		}
@@ -102,6 +111,10 @@ const aloneBatches = 4
 
 // open opens the scans below n and returns how many shards they read, but for small ones.
 func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
+	if s := c.builder.shared[n]; s != nil {
+		err := s.rows.Open(q)
+		return s.source.sites(), err
+	}
 	switch n := n.(type) {
 	case *physical.Scan:
 		s := c.builder.scans[n]
@@ -138,6 +151,9 @@ func (c *chain) Close() error {
 	var errs []error
 	for _, s := range c.builder.scans {
 		errs = append(errs, s.Close())
+	}
+	for _, s := range c.builder.shared {
+		errs = append(errs, s.rows.Close())
 	}
 	for _, j := range c.builder.builds {
 		errs = append(errs, j.Close())

@@ -27,6 +27,18 @@ func (p *Profile) stats(n physical.Node) *op.Stats {
 	return s
 }
 
+// alias makes the operators of a rewritten node count for the node that the plan has. A nil Profile
+// ignores it.
+func (p *Profile) alias(rewritten, original physical.Node) {
+	if p == nil {
+		return
+	}
+	s := p.stats(original)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.nodes[rewritten] = s
+}
+
 // Of returns what was done for n; nil when no operator was made of it.
 func (p *Profile) Of(n physical.Node) *op.Stats {
 	p.mu.Lock()

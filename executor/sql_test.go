@@ -1,6 +1,7 @@
 package executor_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -40,6 +41,10 @@ type database struct {
 	options op.Options
 	// cancelAt is the check for cancellation at which statements are cancelled; 0 for none.
 	cancelAt int64
+	// cluster runs fragments on parts of the rows; nil for a single node.
+	cluster *cluster
+	profile *executor.Profile
+	ctx     context.Context // of statements; nil for one that never ends
 }
 
 func (d *database) Table(ns, name string) (*schema.Table, bool) {
@@ -78,13 +83,13 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	if p, err = planner.Plan(st[0].AST, planner.Options{Catalog: d}); err != nil {
+	if p, err = planner.Plan(st[0].AST, planner.Options{Catalog: d, Values: d.options.Values}); err != nil {
 		return nil, nil, 0, err
 	}
-	q := op.NewContext(context.Background(), d.options)
+	q := op.NewContext(cmp.Or(d.ctx, context.Background()), d.options)
 	defer q.Close() // again, after an error
 	q.CancelAt(d.cancelAt)
-	root, err := executor.Build(p.Plan, &executor.Env{Txn: d.Mem, Catalog: d, DB: d.Mem})
+	root, err := executor.Build(p.Plan, &executor.Env{Txn: d.Mem, Catalog: d, DB: d.Mem, Pushdown: d.cluster.coordinator(), Profile: d.profile})
 	if err != nil {
 		return nil, nil, 0, err
 	}
@@ -108,6 +113,10 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	}
 	q.Close()
 	require.Zero(t, q.Memory.Used(), sql)
+	if d.cluster != nil {
+		require.Zero(t, d.cluster.memory.Used(), "memory of sites left by %s", sql)
+		require.Zero(t, d.cluster.visits.Load(), "transactions of sites left by %s", sql)
+	}
 	require.Zero(t, d.Open.Load(), "scans left open by %s", sql)
 	return rows, p, executor.RowsAffected(root), err
 }
@@ -194,7 +203,7 @@ func postgres(t *testing.T, c *pgconn.PgConn, sql string) string {
 
 // TestSQL runs each file of testdata in databases of its own: one statement after
 // the other, through parser, planner and executor over a store in memory. With
-// every batch size, one worker and three, they give the same; and under
+// every batch size, one worker and three, and on three sites, they give the same; and under
 // testdata/postgres what PostgreSQL gave when the files were recorded. Commands:
 //
 //	sql       run the statement, print its rows or its tag, or the error
@@ -222,13 +231,19 @@ func TestSQL(t *testing.T) {
 				all = append(all, d)
 			}
 		}
+		for _, rows := range []int{4096, 3} {
+			d := newClusterDatabase(3)
+			d.options.BatchRows = rows
+			all = append(all, d)
+		}
 		datadriven.RunTest(t, path, func(t *testing.T, td *datadriven.TestData) string {
 			if server != nil {
 				return postgres(t, server, td.Input)
 			}
 			out := all[0].text(t, td.Input)
 			for _, d := range all[1:] {
-				require.Equal(t, out, d.text(t, td.Input), "%s\nwith batches of %d rows and %d workers", td.Input, d.options.BatchRows, d.options.Workers)
+				require.Equal(t, out, d.text(t, td.Input), "%s\nwith batches of %d rows and %d workers, in a cluster: %t",
+					td.Input, d.options.BatchRows, d.options.Workers, d.cluster != nil)
 			}
 			return out
 		})

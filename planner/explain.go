@@ -37,7 +37,18 @@ type Actual struct {
 	Loops, Rows    int64
 	Startup, Total time.Duration
 	Figures        []Figure
+	// Sites are the nodes of the cluster that ran this node and those below it.
+	Sites []Site
 }
+
+// Site is what one node of the cluster did for a part of a plan, in all loops together.
+type Site struct {
+	Node        uint64
+	Rows, Bytes int64 // the rows that it sent, and the bytes that travelled in both directions
+	Time        time.Duration
+}
+
+func (s Site) milliseconds() string { return Figure{Value: float64(s.Time) / 1e6, Unit: "ms"}.number() }
 
 // Figure is a number with its unit: "kB", "ms" or "".
 type Figure struct {
@@ -126,6 +137,7 @@ type block struct {
 	ran    bool // the plan was run; actual is nil when the node was not
 	timing bool
 	actual *Actual
+	sites  []Site
 }
 
 type prop struct {
@@ -173,6 +185,13 @@ func (b *block) lines(dst []string, indent string, root bool) []string {
 			dst = append(dst, below+f.text())
 		}
 	}
+	for _, s := range b.sites {
+		line := fmt.Sprintf("%sNode %d: rows=%d bytes=%d", below, s.Node, s.Rows, s.Bytes)
+		if b.timing {
+			line += " time=" + s.milliseconds()
+		}
+		dst = append(dst, line)
+	}
 	for _, in := range b.in {
 		dst = in.lines(dst, below, false)
 	}
@@ -208,7 +227,7 @@ func (x *explainer) node(n physical.Node) *block {
 	}
 	if p, ok := n.(*physical.Project); ok && !x.o.Verbose {
 		if v, ok := p.Input.(*physical.Values); !ok || len(v.Out) > 0 {
-			return x.node(p.Input)
+			return x.withSites(x.node(p.Input), p)
 		}
 		return x.leaf("Result", "")
 	}
@@ -229,12 +248,24 @@ func (x *explainer) node(n physical.Node) *block {
 	}
 	if x.o.Actual != nil {
 		b.ran, b.timing, b.actual = true, !x.o.NoTiming, x.o.Actual(n)
+		x.withSites(b, n)
 	}
 	if b.kind == "Function Scan" && x.o.Actual == nil {
 		return b
 	}
 	for _, in := range n.Inputs() {
 		b.in = append(b.in, x.node(in))
+	}
+	return b
+}
+
+// withSites lists the sites that ran n in b, which is the block of n or, if n is not printed, of
+// the node below it.
+func (x *explainer) withSites(b *block, n physical.Node) *block {
+	if x.o.Actual != nil {
+		if a := x.o.Actual(n); a != nil {
+			b.sites = append(b.sites, a.Sites...)
+		}
 	}
 	return b
 }

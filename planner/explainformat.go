@@ -2,6 +2,7 @@ package planner
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 )
 
@@ -44,6 +45,9 @@ func (b *block) entries(parent string) []entry {
 		}
 		all = append(all, entry{"Actual Rows", figure(a.rows())}, entry{"Actual Loops", figure(Figure{Value: float64(a.Loops)}.number())})
 		all = append(all, entriesOf(a.Figures)...)
+		if len(b.sites) > 0 {
+			all = append(all, entry{"Nodes", b.siteEntries()})
+		}
 	}
 	var plans [][]entry
 	inputs := 0
@@ -59,6 +63,17 @@ func (b *block) entries(parent string) []entry {
 		all = append(all, entry{"Plans", plans})
 	}
 	return all
+}
+
+func (b *block) siteEntries() (list [][]entry) {
+	for _, s := range b.sites {
+		site := []entry{{"Node", figure(fmt.Sprint(s.Node))}, {"Rows", figure(fmt.Sprint(s.Rows))}, {"Bytes", figure(fmt.Sprint(s.Bytes))}}
+		if b.timing {
+			site = append(site, entry{"Time", figure(s.milliseconds())})
+		}
+		list = append(list, site)
+	}
+	return list
 }
 
 func entriesOf(figures []Figure) []entry {
@@ -207,7 +222,7 @@ func (l *layout) xml(all []entry) {
 		case [][]entry:
 			group(tag, func() {
 				for _, node := range v {
-					group("Plan", func() { l.xml(node) })
+					group(strings.TrimSuffix(tag, "s"), func() { l.xml(node) })
 				}
 			})
 		}

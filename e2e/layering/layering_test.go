@@ -36,7 +36,7 @@ var order = []string{
 	"executor/builtin", "executor/compute", "executor/hash", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/write", "executor/ddl",
-	"executor/exchange", "executor",
+	"executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/syscat",
 	"server/settings", "server/foreignkey", "server/session", "server/admin", "server/disk", "server/balancer", "server/node",

@@ -18,7 +18,8 @@ import (
 // Aggregate is the operator. It reads all of its input in the first Next.
 type Aggregate struct {
 	input op.Operator
-	mode  physical.AggMode
+	mode  physical.AggMode // Final if the input has states, and not rows
+	gives physical.AggMode // Partial if the output has states, and not results
 	keys  int              // number of key columns
 	exprs *compute.Program // keys, then arguments of calls without FILTER; nil for none
 	calls []*call
@@ -45,11 +46,29 @@ type Aggregate struct {
 
 // New returns the operator of n over input, whose columns have the types in.
 func New(input op.Operator, in []types.Type, n *physical.Aggregate) (*Aggregate, error) {
-	return newAggregate(input, in, n, 0)
+	return newAggregate(input, in, n, n.Mode, 0)
 }
 
-func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, level uint64) (*Aggregate, error) {
-	a := &Aggregate{input: input, mode: n.Mode, keys: len(n.Keys), in: in, node: n, level: level}
+// NewFinal returns the operator that computes the results of n from the states that a Partial with
+// the same keys and calls returns. The mode of n does not matter.
+func NewFinal(input op.Operator, n *physical.Aggregate) (*Aggregate, error) {
+	return newMerging(input, n, physical.Final)
+}
+
+// NewCombine is like NewFinal, but returns the merged states instead of results. A node uses it to
+// send one state per group, however many workers it has.
+func NewCombine(input op.Operator, n *physical.Aggregate) (*Aggregate, error) {
+	return newMerging(input, n, physical.Partial)
+}
+
+func newMerging(input op.Operator, n *physical.Aggregate, gives physical.AggMode) (*Aggregate, error) {
+	final := *n
+	final.Mode = physical.Final
+	return newAggregate(input, PartialTypes(n), &final, gives, 0)
+}
+
+func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, gives physical.AggMode, level uint64) (*Aggregate, error) {
+	a := &Aggregate{input: input, mode: n.Mode, gives: gives, keys: len(n.Keys), in: in, node: n, level: level}
 	exprs := append([]expr.Expr(nil), n.Keys...)
 	columns := 0
 	for _, g := range n.Aggs {
@@ -62,7 +81,7 @@ func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, lev
 			exprs = append(exprs, inputs(g)...)
 		}
 		a.calls = append(a.calls, c)
-		columns += len(c.outputs(n.Mode))
+		columns += len(c.outputs(gives))
 	}
 	if n.Mode != physical.Final && len(exprs) > 0 {
 		var err error
@@ -531,13 +550,13 @@ func (a *Aggregate) results(from, to int) (b *vector.Batch, err error) {
 	}
 	at := 0
 	for _, c := range a.calls {
-		kinds := c.outputs(a.mode)
+		kinds := c.outputs(a.gives)
 		cols := a.cols[at : at+len(kinds)]
 		for i, k := range kinds {
 			cols[i].reset(k, n)
 			a.out.Cols[a.keys+at+i] = &cols[i].v
 		}
-		if a.mode == physical.Partial {
+		if a.gives == physical.Partial {
 			c.state.partial(from, to, cols)
 		} else {
 			err = c.state.final(from, to, &cols[0])

@@ -104,7 +104,7 @@ func (a *Aggregate) keep() (stop bool, err error) {
 	switch {
 	case !spill || err != nil:
 		return false, err
-	case a.mode == physical.Partial:
+	case a.gives == physical.Partial:
 		return true, nil // what stands above merges the same group again
 	}
 	a.freeze()
@@ -157,7 +157,7 @@ func (a *Aggregate) nextFile() (*vector.Batch, error) {
 			if file == nil {
 				continue
 			}
-			sub, err := newAggregate(op.NewFile(file, true), a.in, a.node, a.level+1)
+			sub, err := newAggregate(op.NewFile(file, true), a.in, a.node, a.gives, a.level+1)
 			if err != nil {
 				return nil, errors.Join(err, file.Close())
 			}

@@ -1,5 +1,6 @@
 // Package exchange moves batches between goroutines. Gather runs copies of one
-// part of a plan on several workers; what crosses nodes comes later.
+// part of a plan on several workers, and Shared lets those workers read from one operator.
+// Batches cross nodes in package fragment.
 package exchange
 
 import (

@@ -132,6 +132,9 @@ func size(n int64) string {
 	return fmt.Sprintf("%d kB", (n+1<<10-1)>>10)
 }
 
+// Limit returns how many bytes a shared account may use.
+func (a *Account) Limit() int64 { return a.limit }
+
 // Used returns the bytes taken: of a shared account what its children have
 // reserved.
 func (a *Account) Used() int64 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Stats is what EXPLAIN ANALYZE tells of one node of a plan: sums over all
@@ -18,6 +19,15 @@ type Stats struct {
 	Startup time.Duration // until a first batch or the end, in all loops
 	Total   time.Duration // in Open and Next, with everything below
 	Figures []Figure      // ordered by name
+	Sites   []SiteStats   // the nodes that ran this part of the plan as a fragment, ordered by id
+}
+
+// SiteStats is what one node of the cluster did for a fragment of a plan.
+type SiteStats struct {
+	Node  schema.NodeID
+	Rows  int64         // that it sent
+	Bytes int64         // sent to it and received from it
+	Time  time.Duration // that its operators took
 }
 
 // Figure is a further number of a node, in the unit that its name implies: "kB"
@@ -36,7 +46,7 @@ type Measured interface{ Figures() []Figure }
 func (s *Stats) Snapshot() *Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Stats{Loops: s.Loops, Rows: s.Rows, Startup: s.Startup, Total: s.Total, Figures: slices.Clone(s.Figures)}
+	return &Stats{Loops: s.Loops, Rows: s.Rows, Startup: s.Startup, Total: s.Total, Figures: slices.Clone(s.Figures), Sites: slices.Clone(s.Sites)}
 }
 
 // Measure returns o, which adds what it does to s when it is closed.
@@ -76,12 +86,13 @@ func (m *measured) Close() error {
 		m.own.Figures = k.Figures()
 	}
 	err := m.in.Close()
-	m.to.add(&m.own)
+	m.to.Add(&m.own)
 	m.own = Stats{}
 	return err
 }
 
-func (s *Stats) add(o *Stats) {
+// Add adds o, which must not change meanwhile, to s.
+func (s *Stats) Add(o *Stats) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.Loops += o.Loops
@@ -95,6 +106,15 @@ func (s *Stats) add(o *Stats) {
 		} else {
 			s.Figures = slices.Insert(s.Figures, i, f)
 		}
+	}
+	for _, site := range o.Sites {
+		i, found := slices.BinarySearchFunc(s.Sites, site, func(a, b SiteStats) int { return cmp.Compare(a.Node, b.Node) })
+		if !found {
+			s.Sites = slices.Insert(s.Sites, i, SiteStats{Node: site.Node})
+		}
+		s.Sites[i].Rows += site.Rows
+		s.Sites[i].Bytes += site.Bytes
+		s.Sites[i].Time += site.Time
 	}
 }
 

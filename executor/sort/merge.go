@@ -134,15 +134,28 @@ func (s *Sort) mergeOf(f *spool.File, list []run, width int) (*merge, error) {
 		m.blockRows = max(m.blockRows, m.sources[i].batch.Len)
 		m.heap = append(m.heap, i)
 	}
+	m.heapify()
+	return m, nil
+}
+
+// heapify orders the heap after sources were added to it.
+func (m *merge) heapify() {
 	for i := len(m.heap)/2 - 1; i >= 0; i-- {
 		m.down(i)
 	}
-	return m, nil
+}
+
+// blockReader returns the batches of a run. They have no selection, and their columns are Flat or
+// Scaled.
+type blockReader interface {
+	Next() (*vector.Batch, error)
+	// Memory returns the bytes that the reader holds in addition to the batch.
+	Memory() int64
 }
 
 // source is a run that is being read.
 type source struct {
-	reader *spool.Reader
+	reader blockReader
 	batch  *vector.Batch // nil at the end
 	row    int           // of batch: the least row that is not given yet
 	first  []uint64      // first words of the first key of its rows
@@ -250,18 +263,21 @@ func (m *merge) down(i int) {
 }
 
 // less compares the least rows of two sources.
-func (m *merge) less(x, y int) bool {
+func (m *merge) less(x, y int) bool { return m.before(x, m.sources[x].row, y) }
+
+// before reports whether a row of source x comes before the least row of source y.
+func (m *merge) before(x, row, y int) bool {
 	a, b := &m.sources[x], &m.sources[y]
 	k := &m.keys[0]
 	va, vb := a.batch.Cols[k.column], b.batch.Cols[k.column]
 	if va.Nulls == nil && vb.Nulls == nil {
-		if wa, wb := a.first[a.row], b.first[b.row]; wa != wb {
+		if wa, wb := a.first[row], b.first[b.row]; wa != wb {
 			return wa < wb
 		}
 	}
 	for i := range m.keys {
 		k := &m.keys[i]
-		if c := k.compare(a.batch.Cols[k.column], a.row, b.batch.Cols[k.column], b.row); c != 0 {
+		if c := k.compare(a.batch.Cols[k.column], row, b.batch.Cols[k.column], b.row); c != 0 {
 			return c < 0
 		}
 	}

@@ -76,6 +76,14 @@ func (d *Dir) Space(limit int64) *Space {
 	return &Space{dir: d, limit: limit}
 }
 
+// Limit returns the limit that the Space was made with. It is negative if there is none.
+func (s *Space) Limit() int64 {
+	if s == nil {
+		return -1
+	}
+	return s.limit
+}
+
 // Written returns how many bytes were written so far.
 func (s *Space) Written() int64 {
 	if s == nil {

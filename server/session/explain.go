@@ -224,6 +224,9 @@ func actual(s *op.Stats) *planner.Actual {
 		return nil
 	}
 	a := &planner.Actual{Loops: s.Loops, Rows: s.Rows, Startup: s.Startup, Total: s.Total}
+	for _, site := range s.Sites {
+		a.Sites = append(a.Sites, planner.Site{Node: uint64(site.Node), Rows: site.Rows, Bytes: site.Bytes, Time: site.Time})
+	}
 	for _, f := range s.Figures {
 		if f.Bytes {
 			a.Figures = append(a.Figures, inKilobytes(f.Name, f.Value))

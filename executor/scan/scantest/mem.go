@@ -204,12 +204,27 @@ func (m *Mem) Clear(id schema.TableID) { delete(m.tables, id) }
 // that have it. In SliceOrder each time is a slice; KeyOrder is for keys of integers
 // and texts.
 func (m *Mem) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
+	return m.scanPart(s, 0, 1), nil
+}
+
+// Part is one of the disjoint parts into which a Mem's rows are divided, like the nodes of a cluster.
+type Part struct {
+	*Mem
+	Index, Parts uint64
+}
+
+// Scan reads the rows of the part.
+func (p Part) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
+	return p.scanPart(s, p.Index, p.Parts), nil
+}
+
+func (m *Mem) scanPart(s scan.Spec, index, parts uint64) scan.Rows {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Specs = append(m.Specs, s)
 	var rows []row
 	for _, r := range m.tables[s.Table.ID] {
-		if key := keyOf(s.Table, r.vals); slices.Equal(key[:min(len(key), len(s.Key))], s.Key) {
+		if key := keyOf(s.Table, r.vals); r.id%parts == index && slices.Equal(key[:min(len(key), len(s.Key))], s.Key) {
 			rows = append(rows, r)
 		}
 	}
@@ -234,7 +249,7 @@ func (m *Mem) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
 		})
 		shards = slices.Collect(slices.Chunk(rows, n))
 	}
-	return &memScan{mem: m, spec: s, shards: shards}, nil
+	return &memScan{mem: m, spec: s, shards: shards}
 }
 
 // slicesOf cuts rows by their time, in the order that s asks for.

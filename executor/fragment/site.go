@@ -1,0 +1,252 @@
+package fragment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/executor/agg"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// flushAfter is how long after its last message a site collects small batches into one. Rows that
+// are found rarely are therefore sent at once.
+const flushAfter = time.Millisecond
+
+// maxNotices bounds the notices of one fragment. A session keeps no more for a statement.
+const maxNotices = 100
+
+// Site runs the fragments of any coordinator. It is safe for concurrent use.
+type Site struct {
+	// Build makes the operators of a fragment. The Site calls release after it has closed them.
+	Build func(ctx context.Context, t Task) (root op.Operator, release func(), err error)
+	// Memory is the node's budget for running statements, and Spool holds its temporary files.
+	Memory *op.Account
+	Spool  *spool.Dir
+	// Workers is how many goroutines one fragment may use.
+	Workers int
+	// Zones caches time zones. It may be nil.
+	Zones *value.Zones
+	// Version is the release of this node. A coordinator with another one gets ErrVersion.
+	Version string
+	Logger  *slog.Logger
+}
+
+// Task is a fragment that a site has received and checked.
+type Task struct {
+	// Read says which rows this site is to scan, as Router.AtSites gave it to the coordinator.
+	Read []byte
+	Plan physical.Node
+	// Inputs has the right sides of the plan's joins.
+	Inputs map[*physical.Input]op.Operator
+	// Stats is where the operators of each node are measured; nil if nobody asked.
+	Stats map[physical.Node]*op.Stats
+}
+
+// Serve is the wire.StreamHandler of Method.
+func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err error) {
+	defer func() {
+		// A bug in an operator ends one statement, as it does in a session, and not the node.
+		if p := recover(); p != nil {
+			s.Logger.Error("failed to run a fragment", "panic", p, "stack", string(debug.Stack()))
+			err = sqlerr.New(sqlerr.InternalError, "internal error in a fragment of the statement")
+		}
+		err = knownErrors().Encode(err)
+	}()
+	m, read, err := decodeRequest(message, s.Version, s.Zones)
+	if err != nil {
+		return err
+	}
+	out := &sender{pipe: pipe, paced: m.paced}
+	o := m.options
+	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), s.Workers, out.notice
+	q := op.NewContext(ctx, o)
+	defer q.Close()
+
+	task := Task{Read: read, Plan: m.plan, Inputs: map[*physical.Input]op.Operator{}}
+	nodes, chunks, budget := spine(m.plan), m.chunks, int64(MaxSideBytes)
+	var sides []*Side
+	defer func() {
+		for _, side := range sides {
+			side.account.Close()
+		}
+	}()
+	for _, n := range slices.Backward(nodes) {
+		if j, ok := n.(*physical.Join); ok {
+			side := newSide(q, j.Right.Fields())
+			sides = append(sides, side)
+			if err := side.receive(pipe, chunks[0], budget); err != nil {
+				return err
+			}
+			task.Inputs[j.Right.(*physical.Input)], chunks, budget = side.Reader(), chunks[1:], budget-side.bytes
+		}
+	}
+	var stats []*op.Stats
+	if m.profiled {
+		task.Stats = map[physical.Node]*op.Stats{}
+		for _, n := range nodes {
+			task.Stats[n] = new(op.Stats)
+			stats = append(stats, task.Stats[n])
+		}
+	}
+	busy, err := s.run(q, task, out)
+	if err != nil {
+		return err
+	}
+	if err := out.sendNotices(); err != nil {
+		return err
+	}
+	return pipe.Send((&summary{messages: out.messages, time: busy, stats: stats}).encode())
+}
+
+// receive reads the chunks of a right side.
+func (s *Side) receive(pipe wire.Pipe, chunks int, budget int64) error {
+	for range chunks {
+		chunk, err := pipe.Recv()
+		if err != nil {
+			return err
+		}
+		if s.bytes += int64(len(chunk)); s.bytes > budget {
+			return fmt.Errorf("%w: the right sides of a fragment are too large", wire.ErrCorrupt)
+		}
+		if err := s.account.Set(s.bytes); err != nil {
+			return err
+		}
+		s.chunks = append(s.chunks, chunk)
+	}
+	return nil
+}
+
+// run sends the rows of a task, and returns the time that its operators took.
+func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, err error) {
+	root, release, err := s.Build(q.Go, task)
+	if err != nil {
+		return 0, err
+	}
+	defer release()
+	if a := partialOf(task.Plan); a != nil && a != task.Plan && q.Workers > 1 {
+		combined, err := agg.NewCombine(root, a)
+		if err != nil {
+			return 0, errors.Join(err, root.Close())
+		}
+		root = combined
+	}
+	var measured op.Stats
+	root = op.Measure(root, &measured)
+	defer func() {
+		if closeErr := root.Close(); err == nil {
+			err = closeErr
+		}
+		busy = measured.Total
+	}()
+	if err := root.Open(q); err != nil {
+		return 0, err
+	}
+	if err := out.pipe.Send([]byte{kindOpened}); err != nil {
+		return 0, err
+	}
+	account := q.Memory.Child("fragment")
+	defer account.Close()
+	for !out.stopped {
+		b, err := root.Next()
+		if err != nil {
+			// The notices came before the error. If they cannot be sent, neither can the error.
+			_ = out.sendNotices()
+			return 0, err
+		}
+		if b == nil {
+			return 0, out.flush()
+		}
+		if err := out.add(b); err != nil {
+			return 0, err
+		}
+		if err := account.Set(int64(cap(out.rows))); err != nil {
+			return 0, err
+		}
+	}
+	return 0, nil
+}
+
+// sender sends the rows and notices of a fragment.
+type sender struct {
+	pipe     wire.Pipe
+	paced    bool
+	stopped  bool // the coordinator wants no more rows
+	encoder  vector.BlockEncoder
+	rows     []byte // the message that is being filled
+	sent     time.Time
+	messages int
+
+	mu      sync.Mutex // guards what follows, which workers write
+	notices []*sqlerr.Error
+	noticed int
+}
+
+func (s *sender) add(b *vector.Batch) error {
+	if len(s.rows) == 0 {
+		s.rows = append(s.rows, kindRows)
+	}
+	s.rows = s.encoder.Append(s.rows, b)
+	if len(s.rows) < messageBytes && time.Since(s.sent) < flushAfter {
+		return nil
+	}
+	return s.flush()
+}
+
+// flush sends the rows that were added, and waits for the reply if the fragment is paced.
+func (s *sender) flush() error {
+	if err := s.sendNotices(); err != nil || len(s.rows) == 0 {
+		return err
+	}
+	if err := s.pipe.Send(s.rows); err != nil {
+		return err
+	}
+	s.rows = s.rows[:0]
+	s.messages++
+	if s.paced {
+		reply, err := s.pipe.Recv()
+		if err != nil {
+			return err
+		}
+		if len(reply) != 1 || reply[0] < replyNext || reply[0] > replyStop {
+			return fmt.Errorf("%w: invalid reply to rows", wire.ErrCorrupt)
+		}
+		s.paced, s.stopped = reply[0] == replyNext, reply[0] == replyStop
+	}
+	s.sent = time.Now()
+	return nil
+}
+
+func (s *sender) notice(e *sqlerr.Error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.noticed++; s.noticed <= maxNotices {
+		s.notices = append(s.notices, e)
+	}
+}
+
+func (s *sender) sendNotices() error {
+	s.mu.Lock()
+	notices := s.notices
+	s.notices = nil
+	s.mu.Unlock()
+	for _, e := range notices {
+		w := wire.Writer{B: []byte{kindNotice}}
+		writeError(&w, e)
+		if err := s.pipe.Send(w.B); err != nil {
+			return err
+		}
+	}
+	return nil
+}

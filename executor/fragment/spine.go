@@ -1,0 +1,159 @@
+package fragment
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// spine returns n and the first input of each node below it, top first. A fragment is its spine,
+// because the right sides of its joins are computed elsewhere.
+func spine(n physical.Node) []physical.Node {
+	all := []physical.Node{n}
+	for in := n.Inputs(); len(in) > 0; in = in[0].Inputs() {
+		all = append(all, in[0])
+	}
+	return all
+}
+
+// withInput returns a copy of n over another first input. n must be a kind of node that fragments
+// have, other than a Scan.
+func withInput(n, input physical.Node) physical.Node {
+	switch n := n.(type) {
+	case *physical.Filter:
+		return edited(n, func(c *physical.Filter) { c.Input = input })
+	case *physical.Project:
+		return edited(n, func(c *physical.Project) { c.Input = input })
+	case *physical.Join:
+		return edited(n, func(c *physical.Join) { c.Left = input })
+	case *physical.Aggregate:
+		return edited(n, func(c *physical.Aggregate) { c.Input = input })
+	case *physical.Sort:
+		return edited(n, func(c *physical.Sort) { c.Input = input })
+	case *physical.Limit:
+		return edited(n, func(c *physical.Limit) { c.Input = input })
+	case *physical.DistinctOn:
+		return edited(n, func(c *physical.DistinctOn) { c.Input = input })
+	case *physical.Gather:
+		return &physical.Gather{Input: input}
+	}
+	panic("fragment: a node that no fragment has")
+}
+
+// edited returns a changed copy of v. Plans are shared between executions and must not change.
+func edited[T any](v *T, edit func(*T)) *T {
+	c := *v
+	edit(&c)
+	return &c
+}
+
+// editedAll is edited for each element of a list.
+func editedAll[T any](list []T, edit func(*T)) []T {
+	list = slices.Clone(list)
+	for i := range list {
+		edit(&list[i])
+	}
+	return list
+}
+
+// exprMap returns the replacement of an expression whose columns are in.
+type exprMap func(e expr.Expr, in []physical.Field) expr.Expr
+
+func (f exprMap) one(e *expr.Expr, in []physical.Field) {
+	if *e != nil {
+		*e = f(*e, in)
+	}
+}
+
+func (f exprMap) list(list *[]expr.Expr, in []physical.Field) {
+	*list = editedAll(*list, func(e *expr.Expr) { f.one(e, in) })
+}
+
+func (f exprMap) keys(keys *[]physical.SortKey, in []physical.Field) {
+	*keys = editedAll(*keys, func(k *physical.SortKey) { f.one(&k.Expr, in) })
+}
+
+// mapExprs returns a copy of n with f applied to each of its own expressions. It returns nil for a
+// kind of node that fragments do not have.
+func mapExprs(n physical.Node, f exprMap) physical.Node {
+	switch n := n.(type) {
+	case *physical.Scan:
+		return edited(n, f.scan)
+	case *physical.Filter:
+		return edited(n, func(c *physical.Filter) { f.list(&c.Conds, c.Input.Fields()) })
+	case *physical.Project:
+		return edited(n, func(c *physical.Project) { f.list(&c.Exprs, c.Input.Fields()) })
+	case *physical.Join:
+		return edited(n, f.join)
+	case *physical.Aggregate:
+		return edited(n, f.aggregate)
+	case *physical.Sort:
+		return edited(n, func(c *physical.Sort) {
+			f.keys(&c.Keys, c.Input.Fields())
+			f.one(&c.Count, nil)
+			f.one(&c.Offset, nil)
+		})
+	case *physical.Limit:
+		return edited(n, func(c *physical.Limit) {
+			f.one(&c.Count, nil)
+			f.one(&c.Offset, nil)
+			f.list(&c.Ties, c.Input.Fields())
+		})
+	case *physical.DistinctOn:
+		return edited(n, func(c *physical.DistinctOn) { f.list(&c.Keys, c.Input.Fields()) })
+	case *physical.Gather:
+		return &physical.Gather{Input: n.Input}
+	}
+	return nil
+}
+
+func (f exprMap) scan(s *physical.Scan) {
+	bound := func(b *physical.Bound) { f.one(&b.Value, nil) }
+	cond := func(c *physical.KeyCond) { f.list(&c.Values, nil) }
+	f.list(&s.Filter, s.Out)
+	f.list(&s.Coarse, s.Out)
+	f.list(&s.Key, nil)
+	f.one(&s.Lead, nil)
+	s.Bounds, s.KeyBounds, s.IndexConds = editedAll(s.Bounds, bound), editedAll(s.KeyBounds, bound), editedAll(s.IndexConds, cond)
+	if s.KeyIn != nil {
+		s.KeyIn = edited(s.KeyIn, cond)
+	}
+	if s.Sample != nil {
+		s.Sample = edited(s.Sample, func(c *physical.Sample) {
+			f.one(&c.Percent, nil)
+			f.one(&c.Seed, nil)
+		})
+	}
+}
+
+func (f exprMap) join(j *physical.Join) {
+	left, right := j.Left.Fields(), j.Right.Fields()
+	f.list(&j.LeftKeys, left)
+	f.list(&j.RightKeys, right)
+	f.one(&j.LeftTime, left)
+	f.one(&j.RightTime, right)
+	f.list(&j.Residual, slices.Concat(left, right))
+}
+
+func (f exprMap) aggregate(a *physical.Aggregate) {
+	in := a.Input.Fields()
+	f.list(&a.Keys, in)
+	a.Aggs = editedAll(a.Aggs, func(g *physical.Agg) {
+		f.list(&g.Args, in)
+		f.list(&g.Direct, in)
+		f.one(&g.Filter, in)
+		f.keys(&g.Order, in)
+	})
+}
+
+// allExprs reports whether n is a kind of node that fragments have, and ok holds for each of its
+// own expressions.
+func allExprs(n physical.Node, ok func(e expr.Expr, in []physical.Field) bool) bool {
+	all := true
+	known := mapExprs(n, func(e expr.Expr, in []physical.Field) expr.Expr {
+		all = all && ok(e, in)
+		return e
+	}) != nil
+	return known && all
+}
