@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -31,10 +32,11 @@ func TestNestingGrowsSlowly(t *testing.T) {
 		seed   = "select usage as a from cpu"
 		double = "select a + a as a from (@) s"
 	)
-	manyConds := "a.usage > -1"
+	var bounds []string
 	for i := range 70 {
-		manyConds += " and a.usage > " + strings.Repeat("1", i%10+1) + "." + strings.Repeat("1", i/10+1)
+		bounds = append(bounds, "a.usage > "+strconv.Itoa(i))
 	}
+	manyConds := strings.Join(bounds, " and ")
 	cases := map[string]nesting{
 		"nullif":               {number, "nullif(@, 1)", "usage"},
 		"nullif, grouped":      {"select @, count(*) from cpu group by 1 order by 1", "nullif(@, 1)", "usage"},

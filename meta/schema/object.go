@@ -147,7 +147,7 @@ type View struct {
 	// Refs are the relations that Text names.
 	Refs []ViewRef
 	// GroupedKeys lists the tables whose primary key the query relies on, because it groups by
-	// the key and selects other columns of the table.
+	// the key and selects other columns of the table. Views of format 1 do not have it.
 	GroupedKeys []TableID
 }
 

@@ -180,7 +180,7 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 	}
 	switch kind {
 	case "RENAME":
-		return st, b.renameRole(c, st, o, s.Options[0].Roles[0])
+		return st, b.renameRole(c, o, s.Options[0].Roles[0])
 	case "SET":
 		return st, b.roleSetting(c, o, s.Options[0])
 	case "ADD USER", "DROP USER":
@@ -222,13 +222,13 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 		return nil, resolve.PermissionError("must be superuser to alter replication roles or change replication attribute")
 	case sets("BYPASSRLS"):
 		return nil, resolve.PermissionError("must be superuser to change bypassrls attribute")
-	case !b.CanCreateRoles() && !(onlyPassword && o.ID == b.User()):
+	case !b.CanCreateRoles() && (!onlyPassword || o.ID != b.User()):
 		return nil, resolve.PermissionError("permission denied")
 	}
 	return st, nil
 }
 
-func (b *binder) renameRole(c *bound.Change, st *bound.Statement, o *schema.Object, to string) error {
+func (b *binder) renameRole(c *bound.Change, o *schema.Object, to string) error {
 	switch {
 	case o.ID == b.SessionUser():
 		return sqlerr.New(sqlerr.FeatureNotSupported, "session user cannot be renamed")

@@ -1,32 +1,27 @@
 package bind
 
 import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // AsDefaultError words a type mismatch of a default as cookDefault does.
 func AsDefaultError(err error) error {
-	if e, ok := err.(*sqlerr.Error); ok && e.Code == sqlerr.DatatypeMismatch {
-		const is, want = " but expression is", " but default expression is"
-		if i := indexOf(e.Message, is); i >= 0 {
-			e.Message = e.Message[:i] + want + e.Message[i+len(is):]
-		}
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Code == sqlerr.DatatypeMismatch {
+		e.Message = strings.Replace(e.Message, " but expression is", " but default expression is", 1)
 	}
 	return err
-}
-
-func indexOf(s, part string) int {
-	for i := 0; i+len(part) <= len(s); i++ {
-		if s[i:i+len(part)] == part {
-			return i
-		}
-	}
-	return -1
 }
 
 // TransformExpr binds the USING expression of ALTER COLUMN TYPE over the column ordinals of t.
@@ -133,4 +128,25 @@ func refuseSubqueries(tree ast.Expr, c clause) (err error) {
 		return err == nil
 	})
 	return err
+}
+
+// GroupsByKey reports whether the stored view o relies on the primary key of a table, because it
+// groups by the key and selects other columns. It binds the view's text, because the views of
+// earlier releases have no schema.View.GroupedKeys. A view that cannot be bound relies on nothing.
+func GroupsByKey(options resolve.Options, o *schema.Object, table schema.TableID) bool {
+	if !slices.ContainsFunc(o.View.Refs, func(r schema.ViewRef) bool { return r.ID == schema.ObjectID(table) }) {
+		return false
+	}
+	list, err := parse.Parse(o.View.Text, parse.Options{})
+	if err != nil || len(list) != 1 {
+		return false
+	}
+	q, ok := list[0].AST.(ast.Query)
+	if !ok {
+		return false
+	}
+	b := New(options)
+	b.viewing, b.ViewOwner = &viewing{refs: o.View.Refs}, cmp.Or(o.Owner, schema.BootstrapRole)
+	_, err = b.query(q, nil)
+	return err == nil && slices.Contains(b.viewing.groupedKeys, table)
 }

@@ -828,5 +828,5 @@ func (b *Binder) sqlValue(e *ast.SQLValue) (expr.Expr, error) {
 	}
 	t := x.Type()
 	t.Mod = int32(min(e.Precision, 6))
-	return b.modify(x, t, function.Implicit, e.Pos)
+	return b.modify(x, t, function.Implicit)
 }

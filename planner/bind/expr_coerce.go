@@ -29,7 +29,7 @@ func (b *Binder) Coerce(e expr.Expr, to types.Type, ctx function.CastContext, po
 		if err != nil {
 			return nil, true, err
 		}
-		r, err = b.modify(r, to, ctx, pos)
+		r, err = b.modify(r, to, ctx)
 		return r, true, err
 	}
 	if from.ID == to.ID && from.Def != to.Def && to.Def != nil {
@@ -41,7 +41,7 @@ func (b *Binder) Coerce(e expr.Expr, to types.Type, ctx function.CastContext, po
 		}
 		if c, ok := e.(expr.Const); ok {
 			if folded, ok := b.literalAs(c, to); ok {
-				r, err := b.modify(folded, to, ctx, pos)
+				r, err := b.modify(folded, to, ctx)
 				return r, true, err
 			}
 		}
@@ -58,7 +58,7 @@ func (b *Binder) Coerce(e expr.Expr, to types.Type, ctx function.CastContext, po
 			return e, true, nil
 		}
 	}
-	r, err = b.modify(e, to, ctx, pos)
+	r, err = b.modify(e, to, ctx)
 	return r, true, err
 }
 
@@ -81,7 +81,7 @@ func sameBytes(from, to types.ID) bool {
 }
 
 // modify applies the modifier of to to a value of its type.
-func (b *Binder) modify(e expr.Expr, to types.Type, ctx function.CastContext, pos int) (expr.Expr, error) {
+func (b *Binder) modify(e expr.Expr, to types.Type, ctx function.CastContext) (expr.Expr, error) {
 	have := e.Type()
 	if to.Mod < 0 || have == to {
 		return e, nil

@@ -169,8 +169,9 @@ func (c clause) checkSubqueryAllowed(pos int) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in index predicate").At(pos)
 	case inTransform:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in transform expression").At(pos)
+	default:
+		return nil
 	}
-	return nil
 }
 
 // scalar registers an attachment with the clause being bound.
@@ -234,7 +235,7 @@ func (b *Binder) rowWithSubquery(op string, l []ast.Expr, q *ast.Subquery, pos i
 	if err != nil {
 		return nil, err
 	}
-	test, err := b.compareRows(op, xs, r, false, pos)
+	test, err := b.compareRows(op, xs, r, pos)
 	if err != nil {
 		return nil, err
 	}
@@ -569,7 +570,7 @@ func (b *Binder) anyValue(x ast.Expr, op string, all, not bool, q ast.Query, sc 
 // anyOf is anyValue over what is bound: for each outer row the comparisons with
 // the rows of the subquery are counted.
 func (b *Binder) anyOf(xs []expr.Expr, op string, all, not bool, r result, sc *scope, pos int) (expr.Expr, error) {
-	test, err := b.compareRows(op, xs, r, all, pos)
+	test, err := b.compareRows(op, xs, r, pos)
 	if err != nil {
 		return nil, err
 	}
@@ -602,7 +603,7 @@ func (b *Binder) anyOf(xs []expr.Expr, op string, all, not bool, r result, sc *s
 }
 
 // compareRows compares xs with the columns of a subquery by op ANY or ALL.
-func (b *Binder) compareRows(op string, xs []expr.Expr, r result, all bool, pos int) (expr.Expr, error) {
+func (b *Binder) compareRows(op string, xs []expr.Expr, r result, pos int) (expr.Expr, error) {
 	if err := subqueryWidth(r, len(xs), pos); err != nil {
 		return nil, err
 	}

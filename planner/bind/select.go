@@ -271,7 +271,7 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if len(order) > 0 {
 		sort := &logical.Sort{Input: r.node, Limit: -1}
 		for _, o := range order {
-			if err := b.sortable(&r, o.target, cols, p); err != nil {
+			if err := b.sortable(&r, o.target, cols); err != nil {
 				return result{}, err
 			}
 			c := cols[o.target]
@@ -352,7 +352,7 @@ func sorted(keys []physical.SortKey, id int) bool {
 }
 
 // sortable makes an untyped output that ORDER BY names text.
-func (b *Binder) sortable(r *result, i int, cols []logical.Col, p *logical.Project) error {
+func (b *Binder) sortable(r *result, i int, cols []logical.Col) error {
 	if cols[i].T.ID != types.Unknown {
 		return nil
 	}

@@ -106,7 +106,7 @@ func (b *Binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := x.(expr.Call); !ok || !sc.sameForAllRows(x.(expr.Call).Args[0]) {
+	if bucket, ok := x.(expr.Call); !ok || !sc.sameForAllRows(bucket.Args[0]) {
 		return nil, gapfillError("invalid time_bucket_gapfill argument: bucket_width must be a simple expression").At(e.Pos)
 	}
 	if parts[2] != nil && !sc.sameForAllRows(parts[2]) {

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -186,7 +187,7 @@ func (g *groupCheck) fix(e expr.Expr) (expr.Expr, error) {
 // outer is fix for the conditions of a correlated subquery.
 func (g *groupCheck) outer(e expr.Expr) (expr.Expr, error) {
 	r, err := g.fix(e)
-	if x, ok := err.(*sqlerr.Error); ok && x.Code == sqlerr.GroupingError {
+	if x, ok := errors.AsType[*sqlerr.Error](err); ok && x.Code == sqlerr.GroupingError {
 		x.Message = strings.Replace(x.Message, "column", "subquery uses ungrouped column", 1)
 		x.Message = strings.Replace(x.Message, "must appear in the GROUP BY clause or be used in an aggregate function", "from outer query", 1)
 	}
@@ -216,7 +217,7 @@ func (g *groupCheck) depends(id int, t types.Type) bool {
 			return false
 		}
 	}
-	if v := g.b.viewing; v.records() && !slices.Contains(v.groupedKeys, o.scan.Table.ID) {
+	if v := g.b.viewing; v != nil && !slices.Contains(v.groupedKeys, o.scan.Table.ID) {
 		v.groupedKeys = append(v.groupedKeys, o.scan.Table.ID)
 	}
 	c := logical.Col{ID: id, T: t}

@@ -154,7 +154,7 @@ func (b *Binder) inQuery(n logical.Node, x ast.Expr, op string, all, not bool, q
 			return nil, err
 		}
 	}
-	test, err := b.compareRows(op, xs, r, all, pos)
+	test, err := b.compareRows(op, xs, r, pos)
 	if err != nil {
 		return nil, err
 	}

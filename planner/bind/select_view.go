@@ -26,7 +26,7 @@ type viewing struct {
 	record bool
 	refs   []schema.ViewRef
 	scans  []*logical.Scan // of tables, while record is set
-	// groupedKeys becomes schema.View.GroupedKeys, while record is set.
+	// groupedKeys lists the tables whose primary key the text relies on for GROUP BY.
 	groupedKeys []schema.TableID
 }
 

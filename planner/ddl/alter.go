@@ -34,7 +34,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		return nil, resolve.SystemTableError(r.Name())
 	case b.CheckRelationOwner(r) != nil:
 		return nil, b.CheckRelationOwner(r)
-	case r.Kind() != want && !(s.Kind == "TABLE" && rename):
+	case r.Kind() != want && (s.Kind != "TABLE" || !rename):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	}
 	if r.Object != nil {

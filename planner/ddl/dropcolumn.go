@@ -50,7 +50,7 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	}
 	slices.Sort(gone)
 	for _, g := range slices.Backward(gone) {
-		if err := b.removeColumn(c, t, g, a.Pos); err != nil {
+		if err := b.removeColumn(t, g, a.Pos); err != nil {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 }
 
 // removeColumn takes column i out of t, with the indexes and constraints that name it.
-func (b *binder) removeColumn(c *bound.Change, t *schema.Table, i, pos int) error {
+func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
 	var gone []string
 	for k := range t.Indexes {
 		named, err := b.indexNames(t, &t.Indexes[k], i)

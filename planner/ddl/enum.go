@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -72,7 +73,7 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 		}
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of type %s", t)
 	})
-	if row, ok := err.(resolve.RowTypeError); ok {
+	if row, ok := errors.AsType[resolve.RowTypeError](err); ok {
 		if labels {
 			return nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an enum", row.Name())
 		}
@@ -228,7 +229,7 @@ func (b *binder) dropType(n ast.Name) (*schema.Object, error) {
 		}
 		return sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because it is required by the database system", t)
 	})
-	if row, ok := err.(resolve.RowTypeError); ok {
+	if row, ok := errors.AsType[resolve.RowTypeError](err); ok {
 		what := row.Kind() + " " + row.Name()
 		return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because %s requires it", row.Name(), what).
 			WithHint("You can drop %s instead.", what)

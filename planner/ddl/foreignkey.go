@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -292,8 +293,10 @@ func (d *dropper) lostKeys(t *schema.Table, on string) {
 func (b *binder) dropKeyed(c *bound.Change, st *bound.Statement, t *schema.Table, what, name string, cascade bool) error {
 	d := &dropper{Change: c, b: b, gone: map[schema.ObjectID]string{}}
 	d.targets = []string{what}
+	stored := c.View.TableByID(t.ID)
+	keyDropped := len(t.Key) == 0 && len(stored.Key) > 0
 	for _, o := range c.View.Objects(schema.ViewObject) {
-		if len(t.Key) == 0 && slices.Contains(o.View.GroupedKeys, t.ID) && !slices.Contains(c.Plan.Change.Drop, o.ID) {
+		if keyDropped && !slices.Contains(c.Plan.Change.Drop, o.ID) && bind.GroupsByKey(b.Options, o, t.ID) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), what)
 		}
 	}

@@ -1,10 +1,15 @@
 package resolve
 
-import "github.com/dejaq/fasti/sql/sqlerr"
+import (
+	"errors"
+	"strings"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
 
 // WithPosition gives err the position pos (0-based) unless it has one.
 func WithPosition(err error, pos int) error {
-	if e, ok := err.(*sqlerr.Error); ok && pos >= 0 {
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && pos >= 0 {
 		return e.At(pos)
 	}
 	return err
@@ -12,7 +17,7 @@ func WithPosition(err error, pos int) error {
 
 // WithoutPosition removes the position of an error: utility statements give none.
 func WithoutPosition(err error) error {
-	if e, ok := err.(*sqlerr.Error); ok {
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok {
 		e.Pos = 0
 	}
 	return err
@@ -29,13 +34,4 @@ func PermissionError(format string, args ...any) *sqlerr.Error {
 }
 
 // JoinName joins the parts of a qualified name with dots, without quoting them.
-func JoinName(parts []string) string {
-	s := ""
-	for i, p := range parts {
-		if i > 0 {
-			s += "."
-		}
-		s += p
-	}
-	return s
-}
+func JoinName(parts []string) string { return strings.Join(parts, ".") }

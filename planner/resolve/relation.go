@@ -195,7 +195,7 @@ func (r *Resolver) SystemTableOfView(n ast.Name) *schema.Table {
 // SplitName splits the text of a regclass at its dots.
 func SplitName(s string) []string {
 	var out []string
-	for _, p := range strings.Split(s, ".") {
+	for p := range strings.SplitSeq(s, ".") {
 		out = append(out, Identifier(p))
 	}
 	return out
