@@ -74,6 +74,9 @@ func (r *Reader) AtRow(err *sqlerr.Error, row int, showLine bool) *sqlerr.Error 
 	if row < 0 || row >= len(r.sources) {
 		return err
 	}
+	if r.layout.titleSkipped && r.sources[row].line == 2 {
+		err = err.WithHint("%s", titleHint)
+	}
 	source, start := r.sources[row], 0
 	if !showLine || r.options.Binary() {
 		return err.WithContext("COPY %s, line %d", r.table, source.line)

@@ -16,7 +16,12 @@ import (
 
 const byteOrderMark = "\xef\xbb\xbf"
 
-// layoutClues is what a Reader remembers about the start of the data.
+const (
+	titleHint = "The data seems to begin with a title. Remove all lines above the header, since HEADER skips only one."
+	orderHint = "COPY assigns fields to columns by position, not by the header. List the columns in the order of the file, as in COPY t (b, a)."
+)
+
+// layoutClues is what a Reader remembers in order to explain an error.
 type layoutClues struct {
 	// start holds the first bytes as they came, before any conversion.
 	start []byte
@@ -24,6 +29,30 @@ type layoutClues struct {
 	titleSkipped bool
 	// hadRows says that an earlier batch had rows.
 	hadRows bool
+	// headerFields is the number of fields in the header, 0 if there is none. misplaced is the
+	// name of a column that the header has at another position, or "".
+	headerFields int
+	misplaced    string
+	// badValue is the field that badColumn could not read.
+	badValue  []byte
+	badColumn *column
+}
+
+// noteHeader compares the line that HEADER skips with the columns.
+func (r *Reader) noteHeader(line []byte) {
+	r.layout.titleSkipped = len(line) == 0 || r.isTitle(line)
+	if r.layout.titleSkipped || r.split(bytes.TrimPrefix(line, []byte(byteOrderMark))) != nil {
+		return
+	}
+	r.layout.headerFields = len(r.fields)
+	for i := range min(len(r.fields), len(r.columns)) {
+		name, _ := r.field(i)
+		named := func(c *column) bool { return strings.EqualFold(c.name, string(name)) }
+		if !named(r.columns[i]) && slices.ContainsFunc(r.columns, named) {
+			r.layout.misplaced = string(name)
+			return
+		}
+	}
 }
 
 func (l *layoutClues) noteStart(piece []byte) {
@@ -47,13 +76,18 @@ func withHint(err error, hint string) error {
 // Warning returns a warning about data that was accepted but probably misread, or nil. Call it
 // after the last batch.
 func (r *Reader) Warning() *sqlerr.Error {
-	if !r.layout.startsWith(byteOrderMark) || r.options.Header != NoHeader || r.options.Binary() {
+	warning := &sqlerr.Error{Severity: "WARNING", Code: sqlerr.Warning}
+	switch {
+	case r.layout.startsWith(byteOrderMark) && r.options.Header == NoHeader:
+		warning.Message = "the byte order mark at the start of the data was stored as part of the first value"
+		warning.Hint = "Save the file as UTF-8 without a byte order mark."
+	case r.layout.misplaced != "" && r.layout.hadRows:
+		warning.Message = fmt.Sprintf(`the field that the header calls "%s" was stored in another column`, r.layout.misplaced)
+		warning.Hint = orderHint
+	default:
 		return nil
 	}
-	return &sqlerr.Error{
-		Severity: "WARNING", Code: sqlerr.Warning, Message: "the byte order mark at the start of the data was stored as part of the first value",
-		Hint: "Save the file as UTF-8 without a byte order mark.",
-	}
+	return warning
 }
 
 // encodingHint explains bytes that are not text in the encoding of the COPY.
@@ -72,7 +106,6 @@ func (r *Reader) encodingHint() string {
 
 // lineHint names the likely reason why a line could not be read, or returns "".
 func (r *Reader) lineHint(line []byte) string {
-	const title = "The data seems to begin with a title. Remove all lines above the header, since HEADER skips only one."
 	first := r.line == 1
 	noRowsYet := !r.layout.hadRows && len(r.sources) == 0
 	switch other := r.otherDelimiter(line); {
@@ -85,19 +118,40 @@ func (r *Reader) lineHint(line []byte) string {
 	case other != 0:
 		return fmt.Sprintf(`The fields seem to be separated by "%c". Add the option DELIMITER '%[1]c'.`, other)
 	case noRowsYet && r.layout.titleSkipped:
-		return title
+		return titleHint
 	case len(bytes.TrimSpace(line)) == 0:
 		return "The line is empty. COPY reads every line as a row, so remove the empty ones."
 	case first && r.isTitle(line):
-		return title
+		return titleHint
 	case first && r.options.Header != NoHeader, !r.isHeader(line):
 		return ""
 	case first:
 		return "The line seems to be a header. Add the option HEADER to skip it."
 	case noRowsYet:
-		return title
+		return titleHint
 	}
 	return "The line seems to be a second header. Remove it, or load each file with its own COPY."
+}
+
+// fieldsHint explains the failure of a line that is a row, but whose fields do not fit the
+// columns. It returns "" if the error says enough.
+func (r *Reader) fieldsHint(line []byte) string {
+	l := &r.layout
+	value := string(l.badValue)
+	number := l.badColumn != nil && l.badColumn.typ.IsNumber()
+	switch {
+	case len(r.fields) == len(r.columns)+1 && bytes.HasSuffix(line, []byte{r.options.Delimiter}):
+		return "The line ends with a delimiter, which counts as one more field."
+	case l.headerFields != 0 && l.headerFields != len(r.columns):
+		return fmt.Sprintf("The header has %d fields, but COPY expects %d. List one column for each field, as in COPY t (a, b).", l.headerFields, len(r.columns))
+	case l.misplaced != "":
+		return orderHint
+	case slices.Contains([]string{"na", "n/a", "#n/a", "null", "none", "nil", "-", `\n`}, strings.ToLower(value)):
+		return fmt.Sprintf("If this marks a missing value, add the option NULL '%s'.", value)
+	case number && strings.Contains(value, ",") && strings.Trim(value, "0123456789+-., ") == "":
+		return "Numbers must be written with a decimal point and without thousands separators."
+	}
+	return ""
 }
 
 // otherDelimiter returns a common delimiter, other than the COPY's, that cuts the line into one

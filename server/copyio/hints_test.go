@@ -34,6 +34,12 @@ func TestHints(t *testing.T) {
 		{csv, "Readings\n1,a,2\n", "title"},
 		{csv, "N,S,F\n1,a,2\n", "option HEADER"},
 		{header, "n,s,f\n1,a,2\nn,s,f\n", "second header"},
+		{header, "s,n,f\na,1,2\n", "by position"},
+		{header, "n,s,f,g\n1,a,2,3\n", "header has 4 fields"},
+		{header, "n,f\n1,2\n", "header has 2 fields"},
+		{header, "n,s,f,\n1,a,2,\n", "ends with a delimiter"},
+		{csv, "1,a,NA\n", "NULL 'NA'"},
+		{"format csv, delimiter ';'", "1;a;2,5\n", "decimal point"},
 		{header, "n,s,f\n1,a;b;c,x\n", ""},
 		{header, "n,s,f\n1,a\n", ""},
 		{"format csv, header match", "n,s,g\n", ""},
@@ -48,15 +54,24 @@ func TestHints(t *testing.T) {
 	}
 }
 
-// TestByteOrderMarkWarning: a mark in front of a text value is stored, as in PostgreSQL, but not
-// silently.
-func TestByteOrderMarkWarning(t *testing.T) {
-	for options, warns := range map[string]bool{"format csv": true, "format csv, header": false} {
-		r, err := NewReader(source([]byte("\ufeffa\nb\n"), 2), optionsOf(t, options, true), "e", columnsOf(t, "s text"), value.Default())
+// TestWarnings: data that PostgreSQL stores although it is probably misread is stored too, but
+// not silently.
+func TestWarnings(t *testing.T) {
+	for _, c := range []struct{ options, data, want string }{
+		{"format csv", "\ufeffx,y\n", "byte order mark"},
+		{"format csv, header", "\ufeffB,a\nx,y\n", `calls "B"`},
+		{"format csv, header", "\ufeffa,b\nx,y\n", ""},
+		{"format csv, header", "first,second\nx,y\n", ""},
+	} {
+		r, err := NewReader(source([]byte(c.data), 2), optionsOf(t, c.options, true), "e", columnsOf(t, "a text, b text"), value.Default())
 		require.NoError(t, err)
 		_, err = r.Next()
 		require.NoError(t, err)
-		require.Equal(t, warns, r.Warning() != nil, options)
+		if c.want == "" {
+			require.Nil(t, r.Warning(), "%q", c.data)
+		} else {
+			require.Contains(t, r.Warning().Message, c.want)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package copyio
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"slices"
@@ -401,7 +402,7 @@ func (r *Reader) slowRow(row int) (ok bool, err error) {
 		return false, err
 	}
 	if err := r.putLine(row, line); err != nil {
-		return false, withHint(err, r.lineHint(line))
+		return false, withHint(err, cmp.Or(r.lineHint(line), r.fieldsHint(line)))
 	}
 	r.noteRow(line)
 	return true, nil
@@ -437,6 +438,7 @@ func (r *Reader) putLine(row int, line []byte) error {
 		if null {
 			c.putNull(row)
 		} else if err := c.putText(row, text); err != nil {
+			r.layout.badValue, r.layout.badColumn = text, c
 			return r.inColumn(err, c, text, false)
 		}
 	}
@@ -449,7 +451,7 @@ func (r *Reader) readHeader() error {
 	if err != nil {
 		return err
 	}
-	r.layout.titleSkipped = len(line) == 0 || r.isTitle(line)
+	r.noteHeader(line)
 	if r.options.Header != MatchHeader {
 		return nil
 	}
