@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -105,4 +106,34 @@ func TestManyStatements(t *testing.T) {
 	n, err = count(strings.Repeat("select 1;", 5000) + "selec")
 	require.ErrorContains(t, err, "syntax error")
 	require.Zero(t, n)
+}
+
+// TestShutdownDuringWrites sends SIGTERM while clients insert rows. A client that is told FATAL
+// 57P01 (admin_shutdown) retries its write, so that write must not have been committed.
+func TestShutdownDuringWrites(t *testing.T) {
+	const clients = 20
+	dir := t.TempDir()
+	s := fastitest.Start(t, "--data", dir)
+	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE t (id int PRIMARY KEY)")
+	require.NoError(t, err)
+	var lastID, acknowledged atomic.Int64
+	var writers sync.WaitGroup
+	for range clients {
+		c := s.Connect(t)
+		writers.Go(func() {
+			for {
+				if _, err := c.Exec(t.Context(), "INSERT INTO t VALUES ($1)", lastID.Add(1)); err != nil {
+					return // the shutdown ends every writer with an error
+				}
+				acknowledged.Add(1)
+			}
+		})
+	}
+	require.Eventually(t, func() bool { return acknowledged.Load() > 10*clients }, time.Minute, time.Millisecond)
+	s.Stop(t)
+	writers.Wait()
+
+	var stored int64
+	require.NoError(t, fastitest.Start(t, "--data", dir).Connect(t).QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&stored))
+	require.Equal(t, acknowledged.Load(), stored)
 }

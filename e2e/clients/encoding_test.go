@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -27,13 +26,13 @@ func TestConversionTables(t *testing.T) {
 		require.NoError(t, err)
 		text, err := e.Decode(nil, encoded)
 		if err != nil {
-			assert.Contains(t, err.Error(), want, "%s % x", name, encoded)
-			assert.Contains(t, want, "byte sequence", "%s % x", name, encoded)
+			require.Contains(t, err.Error(), want, "%s % x", name, encoded)
+			require.Contains(t, want, "byte sequence", "%s % x", name, encoded)
 			return
 		}
 		back, err := e.Encode(nil, text)
-		assert.NoError(t, err, "%s % x", name, encoded)
-		assert.Equal(t, fmt.Sprintf("%+q % x", want, encoded), fmt.Sprintf("%+q % x", text, back), name)
+		require.NoError(t, err, "%s % x", name, encoded)
+		require.Equal(t, fmt.Sprintf("%+q % x", want, encoded), fmt.Sprintf("%+q % x", text, back), name)
 	}
 	for name := range strings.FieldsSeq("LATIN1 LATIN2 LATIN3 LATIN4 LATIN5 LATIN6 LATIN7 LATIN8 LATIN9 LATIN10 ISO_8859_5 ISO_8859_6 ISO_8859_7 " +
 		"ISO_8859_8 KOI8R KOI8U WIN866 WIN874 WIN1250 WIN1251 WIN1252 WIN1253 WIN1254 WIN1255 WIN1256 WIN1257 WIN1258") {

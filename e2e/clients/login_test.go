@@ -14,7 +14,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -191,7 +190,7 @@ func TestUnusualPasswords(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "psql", "-XAtw", "-c", "SELECT current_user", strings.Replace(s.DSN(), "postgres@", user+"@", 1))
 		cmd.Env = append(os.Environ(), "PGPASSWORD="+password)
 		out, err := cmd.CombinedOutput()
-		assert.NoError(t, err, "%+q: %s", password, out)
+		require.NoError(t, err, "%+q: %s", password, out)
 	}
 }
 

@@ -83,7 +83,7 @@ func (o *out) copyData(b []byte) {
 
 // error appends an ErrorResponse; e.Pos is in characters by now.
 func (o *out) error(e *sqlerr.Error) {
-	o.message((*pgproto3.ErrorResponse)(o.response(e, "ERROR")))
+	o.message(o.response(e, "ERROR"))
 }
 
 // notice appends a NoticeResponse.
