@@ -83,7 +83,7 @@ func TestRemoveAtOpen(t *testing.T) {
 		n.addSole(id, 1)
 		n.mustCommit(id, insert("a", "1"))
 	}
-	require.NoError(t, n.Host.Close())
+	require.NoError(t, n.Close())
 	b := n.log.NewBatch()
 	require.NoError(t, b.DeleteRange(appendLogKey(nil, 1, 0), appendLogKey(nil, 1, 0xff), nil))
 	require.NoError(t, b.Set(appendLogKey(nil, 1, logRemoved), appendUint64s(nil, 1), nil))

@@ -216,7 +216,12 @@ func (w *world) settle() (rounds int) {
 	w.t.Helper()
 	slow := w.slow
 	defer func() { w.slow = slow }()
-	for w.slow = 0; !w.round() || !w.round(); rounds++ {
+	w.slow = 0
+	for empty := 0; empty < 2; {
+		if empty++; !w.round() {
+			empty = 0
+			rounds++
+		}
 		require.Less(w.t, rounds, 1000, "the plan does not come to rest")
 	}
 	return rounds
@@ -478,7 +483,9 @@ func TestRandomHistories(t *testing.T) {
 					w.round()
 				}
 			}
-			require.Equal(t, Next(w.state(), w.policy), Next(w.state(), w.policy))
+			state := w.state()
+			first := Next(state, w.policy)
+			require.Equal(t, first, Next(state, w.policy), "Next is deterministic and leaves its input alone")
 			w.settle()
 			clear(w.silent)
 			for _, n := range w.nodes {

@@ -53,8 +53,8 @@ type Agent struct {
 func StartAgent(o AgentOptions) *Agent {
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &Agent{opts: o, cancel: cancel, leads: map[schema.GroupID]*leadership{}}
-	a.wg.Go(func() { repeat(ctx, o.Logger, "failed to create or delete a replica", a.syncReplicas) })
-	a.wg.Go(func() { repeat(ctx, o.Logger, "failed to follow the descriptors", a.syncLeaders) })
+	a.wg.Go(func() { repeat(ctx, o.Logger, "create and delete replicas", a.syncReplicas) })
+	a.wg.Go(func() { repeat(ctx, o.Logger, "change members and leaders", a.syncLeaders) })
 	a.remove = []func(){o.Mux.Handle(methodReport, a.serveReport), o.Mux.Handle(methodHandOver, a.serveHandOver)}
 	return a
 }
@@ -70,11 +70,11 @@ func (a *Agent) Close() {
 }
 
 // repeat calls step every tick until ctx ends. It logs a failure and pauses after it.
-func repeat(ctx context.Context, log *slog.Logger, failure string, step func(context.Context) error) {
+func repeat(ctx context.Context, log *slog.Logger, job string, step func(context.Context) error) {
 	for pause := time.Duration(0); sleep(ctx, pause); {
 		pause = tick
 		if err := step(ctx); err != nil && ctx.Err() == nil {
-			log.Warn(failure, slog.Any("error", err))
+			log.Warn("failed to run a background job; trying again", slog.String("job", job), slog.Any("error", err))
 			pause = retryPause
 		}
 	}

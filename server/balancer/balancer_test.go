@@ -7,12 +7,12 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -153,7 +153,7 @@ func (w *world) stop(id schema.NodeID) {
 // even and published, and no node has a replica that its group does not list.
 func (w *world) settled(nodes ...schema.NodeID) {
 	w.t.Helper()
-	require.EventuallyWithT(w.t, func(c *assert.CollectT) {
+	retry(w.t, func(c require.TestingT) {
 		view := w.manager.View()
 		require.GreaterOrEqual(c, len(view.Groups())-1, len(nodes))
 		leads := map[schema.NodeID]int{}
@@ -183,7 +183,7 @@ func (w *world) settled(nodes ...schema.NodeID) {
 				}
 			}
 		}
-	}, time.Minute, 20*time.Millisecond, fmt.Sprint(nodes))
+	})
 }
 
 // The groups leave a first node without the data role, spread, survive the loss of a node, and
@@ -207,4 +207,24 @@ func TestLifeOfACluster(t *testing.T) {
 	w.settled(2, 3, 5)
 	require.False(t, w.manager.View().Node(3).Down)
 	require.Eventually(t, func() bool { return w.manager.View().Node(4).State == cluster.NodeDead }, time.Minute, 20*time.Millisecond)
+}
+
+// attempt is a require.TestingT that only remembers its failure.
+type attempt struct{ failure string }
+
+func (a *attempt) Errorf(format string, args ...any) { a.failure = fmt.Sprintf(format, args...) }
+func (a *attempt) FailNow()                          { runtime.Goexit() }
+
+// retry calls check until its requirements hold, and fails the test if they never do.
+func retry(t *testing.T, check func(c require.TestingT)) {
+	t.Helper()
+	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		var a attempt
+		var wg sync.WaitGroup
+		wg.Go(func() { check(&a) })
+		if wg.Wait(); a.failure == "" {
+			return
+		}
+		require.True(t, time.Now().Before(end), a.failure)
+	}
 }

@@ -61,7 +61,7 @@ type poll struct {
 func Manage(ctx context.Context, o ManagerOptions) {
 	m := &manager{ManagerOptions: o, polls: map[schema.NodeID]*poll{}}
 	defer m.polling.Wait()
-	repeat(ctx, o.Logger, "failed to place replicas and leaders", m.step)
+	repeat(ctx, o.Logger, "place replicas and leaders", m.step)
 }
 
 // step runs a round if one is due.

@@ -40,7 +40,7 @@ func NewReporter(c *cluster.Cluster, h *replica.Host, log *slog.Logger) *Reporte
 // returns when ctx ends.
 func (r *Reporter) Run(ctx context.Context) {
 	counted := time.Now()
-	repeat(ctx, r.log, "failed to publish the status of a group", func(ctx context.Context) error {
+	repeat(ctx, r.log, "publish the status of groups", func(ctx context.Context) error {
 		due := time.Since(counted) >= countsEvery
 		if due {
 			counted = time.Now()
