@@ -63,6 +63,8 @@ type Prepared struct {
 	// returns no rows. For COPY FROM they are the columns of the rows that
 	// physical.Input stands for, with their modifiers.
 	Fields []physical.Field
+	// Sources says where each of the Fields comes from. It is nil if they are all computed.
+	Sources []bound.Source
 	// Tag is the command tag without row counts: "SELECT", "INSERT", "UPDATE",
 	// "DELETE", "COPY", "CREATE TABLE", "DROP TABLE", "TRUNCATE TABLE",
 	// "EXPLAIN".
@@ -108,7 +110,7 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 		return nil, err
 	}
 	p := &Prepared{
-		AsOf: asOf,
+		AsOf: asOf, Sources: st.Sources,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
 	}
@@ -181,6 +183,6 @@ func planExplain(e *ast.Explain, o Options) (*Prepared, error) {
 	}
 	p.Explain, p.Tag, p.DDL = e, "EXPLAIN", p.DDL && e.Analyze
 	p.Writes = p.Writes && e.Analyze
-	p.Fields = []physical.Field{{Name: "QUERY PLAN", Type: types.Of(types.Text)}}
+	p.Fields, p.Sources = []physical.Field{{Name: "QUERY PLAN", Type: types.Of(types.Text)}}, nil
 	return p, nil
 }

@@ -38,6 +38,8 @@ type Binder struct {
 	// tables are the base tables of the statement by the id of each of their
 	// columns.
 	origin map[int]origin
+	// sources holds the column IDs that stand for columns of views or of written rows.
+	sources map[int]bound.Source
 	// defaults are the column defaults bound so far.
 	defaults map[defaultKey]expr.Expr
 	// inDefault is true while a column default is bound: no parameters there.
@@ -94,6 +96,9 @@ func (b *Binder) Finish(s *bound.Statement) error {
 	if s.Root != nil {
 		s.Root = b.placeCTEs(s.Root)
 		s.Writes = s.Writes || b.HasWritingCTEs()
+		if s.Rows {
+			s.Sources = b.resultSources(s)
+		}
 	}
 	if err := b.checkParams(s.Root); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
@@ -212,6 +213,7 @@ func (b *Binder) scalarSubquery(e *ast.Subquery, sc *scope) (expr.Expr, error) {
 	if len(r.cols) != 1 {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery must return only one column").At(e.Pos)
 	}
+	b.noteSource(r.cols[0].ID, bound.Source{}) // to clients it is a computed column
 	if free := logical.Free(r.node); len(free) > 0 {
 		if x, ok, err := b.correlated(r, free, sc, e.Pos); ok || err != nil {
 			return x, err

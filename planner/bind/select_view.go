@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -285,6 +286,7 @@ func (b *Binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 	it := &item{name: o.Name, namespace: o.Namespace, relSeen: true, colsSeen: true}
 	for i, c := range o.View.Columns {
 		it.cols = append(it.cols, itemCol{name: c.Name, id: r.cols[i].ID, t: r.cols[i].T})
+		b.noteSource(r.cols[i].ID, bound.Source{Relation: uint32(o.ID), Column: int16(i + 1)})
 	}
 	it.of(access, o.View.Columns)
 	b.viewing.note(t.Pos, o.ID, o.Namespace, o.View.Columns)

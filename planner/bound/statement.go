@@ -17,8 +17,10 @@ import (
 type Statement struct {
 	Root logical.Node
 	// Out are the columns that the client gets, in order: names and types.
-	Out  []logical.Col
-	Plan physical.Node
+	Out []logical.Col
+	// Sources has an entry for each column of Out if Rows is set.
+	Sources []Source
+	Plan    physical.Node
 	// Into is the table that takes the rows of Root; its Input is not set yet.
 	Into *physical.CreateTableAs
 	// Params are the types of $1, $2, …, all known.
@@ -78,4 +80,12 @@ type MadeTemporary struct {
 	OnCommit ast.OnCommit
 	// Exists: it is there already (IF NOT EXISTS), and nothing is made.
 	Exists bool
+}
+
+// Source names the column of a table or view that a result column shows, by the attrelid and
+// attnum of pg_attribute. Drivers use it for metadata and for updatable result sets. It is zero
+// for a computed column.
+type Source struct {
+	Relation uint32
+	Column   int16
 }

@@ -228,6 +228,9 @@ func columnsOf(p *plan) []pgwire.Column {
 	for i, f := range p.Fields {
 		columns[i] = pgwire.Column{Name: f.Name, Type: f.Type}
 	}
+	for i, source := range p.Sources {
+		columns[i].Table, columns[i].Number = source.Relation, source.Column
+	}
 	return columns
 }
 
