@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
@@ -157,7 +158,7 @@ func (s *Session) giveUp(c *catalog.Tx) {
 	defer cancel()
 	gone, err := c.Rollback(ctx)
 	if err != nil {
-		s.engine.Logger.Warn("failed to remove uncommitted descriptors; the next start will remove them", "error", err)
+		s.engine.Logger.Warn("failed to remove uncommitted descriptors; the next start will remove them", slog.Any("error", err))
 		return
 	}
 	s.remove(gone)

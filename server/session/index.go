@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -100,7 +101,8 @@ func (e *Engine) FinishIndexes(ctx context.Context) {
 			continue
 		}
 		work.drop = work.drop || hopeless(err)
-		e.Logger.Warn("failed to finish building or dropping an index", "table", uint32(work.table), "index", uint32(work.index), "drop", work.drop, "error", err)
+		e.Logger.Warn("failed to finish building or dropping an index",
+			slog.Any("table", uint32(work.table)), slog.Any("index", uint32(work.index)), slog.Bool("drop", work.drop), slog.Any("error", err))
 		e.indexes.add(work)
 	}
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -149,6 +150,6 @@ func (s *Session) closeTemporary() {
 	ctx, cancel := s.aside(temporaryTimeout)
 	defer cancel()
 	if err := s.discardTemporary(ctx); err != nil {
-		s.engine.Logger.Warn("failed to drop temporary tables; the next start will drop them", "namespace", s.temporary.namespace, "error", err)
+		s.engine.Logger.Warn("failed to drop temporary tables; the next start will drop them", slog.Any("namespace", s.temporary.namespace), slog.Any("error", err))
 	}
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -227,7 +228,7 @@ func (s *Session) commit(ctx context.Context) error {
 	s.tx = transaction{}
 	if t.status == txBlock || t.wrote || len(s.temporary.pending) > 0 {
 		if err := s.commitTemporary(ctx); err != nil {
-			s.engine.Logger.Warn("failed to empty temporary tables after a commit", "error", err)
+			s.engine.Logger.Warn("failed to empty temporary tables after a commit", slog.Any("error", err))
 		}
 	}
 	return nil
@@ -245,7 +246,7 @@ func (s *Session) abandon() {
 	s.tx.readOnly = s.tx.points[n-1].readOnly
 	s.closePortalsSince(s.tx.points[n-1].statement)
 	if err := s.tx.txn.RollbackTo(s.tx.points[n-1].mark); err != nil {
-		s.engine.Logger.Warn("failed to roll back to a savepoint", "error", err)
+		s.engine.Logger.Warn("failed to roll back to a savepoint", slog.Any("error", err))
 	}
 }
 
@@ -277,7 +278,7 @@ func (s *Session) release() {
 		ctx, cancel := s.aside(10 * time.Second)
 		defer cancel()
 		if err := t.Rollback(ctx); err != nil {
-			s.engine.Logger.Warn("failed to roll back a transaction", "error", err)
+			s.engine.Logger.Warn("failed to roll back a transaction", slog.Any("error", err))
 		}
 	}
 	s.giveUp(c)
