@@ -24,7 +24,7 @@ const usage = `fasti is a distributed SQL time-series store that speaks the Post
   fasti init [flags]    found a cluster from nodes that were started with --join
   fasti node COMMAND    list, drain or decommission nodes; fasti node --help says how
   fasti token [flags]   print the token of the cluster of --data, or a new one with --new
-  fasti check [flags]   verify the data directory of a node that does not run
+  fasti check [flags]   verify the data directory of a stopped node
   fasti version         print the version
 
 `
@@ -165,7 +165,7 @@ func start(args []string) int {
 		os.Exit(1)
 	}()
 	n, err := node.Start(ctx, node.Options{Config: c, Workers: cores, Logger: logger, OnFatal: func(err error) {
-		logger.Error("cannot go on", slog.Any("error", err))
+		logger.Error("fatal error; exiting", slog.Any("error", err))
 		os.Exit(1)
 	}, OnStop: func(err error) { full <- err }})
 	if err != nil {
@@ -178,7 +178,7 @@ func start(args []string) int {
 	fmt.Println(n.ReadyLine())
 	<-stop
 	if err := n.Close(context.Background()); err != nil {
-		logger.Error("close", slog.Any("error", err))
+		logger.Error("failed to shut down cleanly", slog.Any("error", err))
 		return 1
 	}
 	return code

@@ -166,7 +166,7 @@ func (b *Binder) booleans(list []ast.Expr, what string, sc *scope) ([]expr.Expr,
 	return out, nil
 }
 
-// constant gives a literal the type of dialect.md 3.5. An untyped one keeps its
+// constant gives a literal the type that PostgreSQL gives it. An untyped one keeps its
 // place in Value.I, plus 1, until known gives it a type.
 func (b *Binder) constant(e *ast.Const) (expr.Expr, error) {
 	if b.literals != nil && (e.Kind == ast.String || e.Kind == ast.Null) {

@@ -96,30 +96,30 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set := flag.NewFlagSet("fasti start", flag.ContinueOnError)
 	set.SetOutput(tokenHider{out})
 	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
-	set.BoolVar(&c.Memory, "memory", false, "keep everything in memory; nothing survives the process")
-	set.StringVar(&c.SQL, "sql", c.SQL, "`address` for SQL (Postgres protocol)")
-	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket, for SQL clients of this machine (default none)")
-	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` for health and metrics")
-	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` for other nodes")
-	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default that of --rpc)")
-	set.Func("join", "`addresses` (--rpc) of nodes whose cluster a new node joins, by comma; may include its own", list(&c.Join))
-	set.UintVar(&c.Replace, "replace", 0, "with --join: `id` of a lost node whose place this one takes")
-	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join: what fasti token prints on its nodes")
+	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
+	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
+	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
+	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks and metrics")
+	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` to listen on for other nodes")
+	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
+	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))
+	set.UintVar(&c.Replace, "replace", 0, "with --join: the `id` of a lost node that this node replaces")
+	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join, as fasti token prints it")
 	tokenFile := set.String("token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
-	set.Func("roles", "`roles` of the node, by comma: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
+	set.Func("roles", "comma-separated `roles` of the node: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
 	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
 	set.DurationVar(&c.RepairAfter, "repair-after", c.RepairAfter, "`duration` for which a node must be down before its replicas are rebuilt elsewhere")
-	set.Func("cache", "`size` of what the store keeps in memory, as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
+	set.Func("cache", "`size` of the data cache, such as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
 		c.Cache, err = ParseSize(s)
 		return err
 	})
-	set.Func("max-txn-bytes", "`size` of what one transaction may write (default 1GiB)", func(s string) (err error) {
+	set.Func("max-txn-bytes", "maximum `size` of one transaction's writes (default 1GiB)", func(s string) (err error) {
 		c.MaxTxnBytes, err = ParseSize(s)
 		return err
 	})
-	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the certificate for SQL clients (default one that nobody vouches for)")
-	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with its key")
-	set.BoolVar(&c.Insecure, "insecure", false, "let SQL clients of other machines in without TLS and passwords")
+	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the TLS certificate for SQL clients (default self-signed)")
+	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with the private key of --tls-cert")
+	set.BoolVar(&c.Insecure, "insecure", false, "let remote SQL clients connect without TLS, and to roles that have no password")
 
 	err := parseFlags(set, args, env, &c, tokenFile)
 	return c, err
@@ -131,7 +131,7 @@ func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (C
 	c := Default()
 	set := flag.NewFlagSet("fasti init", flag.ContinueOnError)
 	set.SetOutput(tokenHider{out})
-	set.Func("join", "`addresses` (--rpc) of the nodes that wait for a cluster, by comma", list(&c.Join))
+	set.Func("join", "comma-separated --rpc `addresses` of the nodes that are waiting to form a cluster", list(&c.Join))
 	set.StringVar(&c.Token, "token", "", "the `token` that they were started with")
 	tokenFile := set.String("token-file", "", "`file` that contains the token")
 	timeout := set.Duration("timeout", time.Minute, "how long to wait for the nodes")
@@ -179,14 +179,14 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Socket != "" && c.SQL == "" {
-		complain("--socket=%q needs --sql: it is named after the port", c.Socket)
+		complain("--socket=%q needs --sql, because the socket is named after the SQL port", c.Socket)
 	}
 	if len(c.Join) > 0 {
 		switch {
 		case c.Token == "":
 			complain("--join needs --token-file or --token: what fasti token prints on a node of the cluster")
 		case c.Memory:
-			complain("--join with --memory: a node in memory stays alone")
+			complain("--join with --memory: an in-memory node cannot be part of a cluster")
 		case c.RPC == "":
 			complain("--join needs --rpc: an address for other nodes")
 		}
@@ -211,19 +211,19 @@ func (c *Config) Validate() error {
 		complain("--zone=%q: at most %d bytes of printable text", c.Zone, maxZoneBytes)
 	}
 	if c.RepairAfter != 0 && c.RepairAfter < time.Second {
-		complain("--repair-after=%s: at least 1s", c.RepairAfter)
+		complain("--repair-after=%s: must be at least 1s", c.RepairAfter)
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
-		complain("--tls-cert and --tls-key belong together")
+		complain("--tls-cert and --tls-key must be given together")
 	}
 	if c.Cache < 8<<20 {
-		complain("--cache=%d: at least 8MiB", c.Cache)
+		complain("--cache=%d: must be at least 8MiB", c.Cache)
 	}
 	if c.MaxTxnBytes < 1<<20 {
-		complain("--max-txn-bytes=%d: at least 1MiB", c.MaxTxnBytes)
+		complain("--max-txn-bytes=%d: must be at least 1MiB", c.MaxTxnBytes)
 	}
 	if c.Groups < 1 || c.Groups > 256 {
-		complain("%d groups: 1 to 256", c.Groups)
+		complain("%d groups: must be between 1 and 256", c.Groups)
 	}
 	return errors.Join(errs...)
 }
@@ -258,7 +258,7 @@ func ParseSize(s string) (int64, error) {
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || n < 0 || n*float64(unit) > 1<<50 {
-		return 0, fmt.Errorf("%q is not a size", s)
+		return 0, fmt.Errorf("%q is not a size such as 512MiB", s)
 	}
 	return int64(n * float64(unit)), nil
 }

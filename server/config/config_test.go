@@ -46,7 +46,7 @@ func TestParse(t *testing.T) {
 		{[]string{"--roles", ""}, "--roles is empty"},
 		{[]string{"--zone", "a\nb"}, "--zone"},
 		{[]string{"--roles", "cook"}, `unknown role "cook"`},
-		{[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key belong together"},
+		{[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key must be given together"},
 		{[]string{"--max-txn-bytes", "1KB"}, "--max-txn-bytes=1000"},
 		{[]string{"--cache", "1"}, "--cache=1"},
 		{[]string{"--cache", "much"}, "much"},
