@@ -77,7 +77,7 @@ func TestDailySeries(t *testing.T) {
 	}
 	require.Equal(t, fmt.Sprint(rows), fasti.rows(t, `SELECT shards FROM fasti.tables WHERE table_name = 'daily'`)[1], "each row has its own slice")
 	if *reportFlag {
-		fmt.Printf("\n%s\nThe limits are 2 s for a load and 20 times PostgreSQL's time for a scan.\n\n", &b)
+		t.Logf("\n%s\nThe limits are 2 s for a load and 20 times PostgreSQL's time for a scan.", &b)
 	}
 }
 
@@ -127,5 +127,5 @@ func TestTenTimesTheFlights(t *testing.T) {
 		fmt.Fprintf(&b, "| %s | %s ms | %s ms | %.1f | %.1f |\n", q.name, number(millis(costs[0].cpu)), number(millis(costs[1].cpu)),
 			float64(costs[1].cpu)/float64(costs[0].cpu), float64(costs[1].wall)/float64(costs[0].wall))
 	}
-	fmt.Printf("\n%s\nThe limit for a scan is a ratio of 12.\n\n", &b)
+	t.Logf("\n%s\nThe limit for a scan is a ratio of 12.", &b)
 }

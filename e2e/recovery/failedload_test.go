@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -19,9 +18,11 @@ func TestFailedLoadLeavesNoShards(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.Exec(t.Context(), `INSERT INTO daily SELECT timestamptz '1900-01-01' + i * interval '1 day', 1 / (9000 - i) FROM generate_series(1, 9000) i`)
 	require.ErrorContains(t, err, "division by zero")
-	require.EventuallyWithT(t, func(collect *assert.CollectT) {
-		var shards, sum int
-		require.NoError(collect, c.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM fasti.shards), sum(v) FROM daily`).Scan(&shards, &sum))
-		require.Equal(collect, []int{1, 7}, []int{shards, sum})
+	var shards, sum int
+	require.Eventually(t, func() bool {
+		err = c.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM fasti.shards), sum(v) FROM daily`).Scan(&shards, &sum)
+		return err != nil || shards <= 1
 	}, time.Minute, 200*time.Millisecond)
+	require.NoError(t, err)
+	require.Equal(t, []int{1, 7}, []int{shards, sum})
 }

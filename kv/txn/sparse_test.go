@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -128,10 +127,11 @@ func TestDropUnwrittenShards(t *testing.T) {
 	require.ErrorIs(t, err, ErrBusy)
 
 	require.NoError(t, load.Rollback(bg))
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		_, err := e.db.DropUnwrittenShards(bg, tbl)
-		require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		_, err = e.db.DropUnwrittenShards(bg, tbl)
+		return !errors.Is(err, ErrBusy)
 	}, time.Minute, time.Millisecond)
+	require.NoError(t, err)
 	require.Equal(t, len(kept)+1, e.cluster.View().ShardCount(tbl.ID))
 	inGroups := 0
 	for _, g := range e.host.Groups() {
