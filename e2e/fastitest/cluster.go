@@ -237,7 +237,8 @@ func eventually(t testing.TB, what string, f func(context.Context) error) {
 		if err == nil {
 			return
 		}
-		if ctx.Err() == nil || last == nil { // an attempt that the deadline cut short says nothing
+		// An attempt that the deadline cut short says nothing.
+		if deadline, _ := ctx.Deadline(); time.Now().Before(deadline) || last == nil {
 			last = err
 		}
 		select {
