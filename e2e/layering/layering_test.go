@@ -19,10 +19,10 @@ const module = "github.com/dejaq/fasti/"
 // in. A package may import those before it. This is a statement of policy: do not
 // edit it to make a build pass.
 var order = []string{
-	"meta/types", "meta/schema", "meta/etcd", "meta/catalog", "meta/cluster", "meta/placement",
+	"meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/segment",
-	"kv/mvcc", "kv/wire", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/txn", "kv/sim",
+	"kv/mvcc", "kv/wire", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager", "kv/txn", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",

@@ -239,6 +239,11 @@ func (g *Group) applyMembers(e *pb.Entry) error {
 // setSole notes whether this replica is the only one with a vote: then nobody else
 // can have become leader, and leadership needs no confirmation; and whether others follow it.
 func (g *Group) setSole(c *pb.ConfState) {
+	var voters *[]uint64
+	if len(c.VotersOutgoing) == 0 {
+		voters = new(slices.Clone(c.Voters))
+	}
+	g.voters.Store(voters)
 	g.sole.Store(len(c.Voters) == 1 && c.Voters[0] == g.log.replica && len(c.VotersOutgoing) == 0)
 	g.followed.Store(!single(c))
 	g.shared.Store(!single(c) && g.m.alike)

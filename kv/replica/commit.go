@@ -218,7 +218,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 	}
 	l.notify()
 	g.m.mu.Unlock()
-	batch = l.checkSchema(ctx, rev, batch)
+	batch = l.checkGuard(ctx, rev, batch)
 	if len(batch) == 0 {
 		return false
 	}
@@ -248,20 +248,17 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 	return true
 }
 
-// checkSchema ends the commits whose tables changed before their timestamp and
-// returns the others.
-func (l *leader) checkSchema(ctx context.Context, rev int64, batch []*commitRequest) []*commitRequest {
-	s := l.g.h.schema.Load()
-	if s == nil {
+// checkGuard ends the commits that the Guard refuses and returns the others.
+func (l *leader) checkGuard(ctx context.Context, rev int64, batch []*commitRequest) []*commitRequest {
+	guard := l.g.h.guard.Load()
+	if guard == nil {
 		return batch
 	}
 	ok := batch[:0]
 	for _, c := range batch {
-		if c.w.Tables != nil {
-			if err := (*s).Check(ctx, rev, c.w.Tables); err != nil {
-				l.endCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: err} })
-				continue
-			}
+		if err := (*guard).Check(ctx, rev, c.w.Txn, c.w.Tables, nil); err != nil {
+			l.endCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: err} })
+			continue
 		}
 		ok = append(ok, c)
 	}

@@ -48,7 +48,7 @@ var (
 	// this group, or that was dropped.
 	ErrShardNotOpen = errors.New("replica: shard not open")
 	// ErrSchemaChanged is returned by Commit and Decide when a table of the
-	// transaction changed before its commit timestamp; see Schema.
+	// transaction changed before its commit timestamp; see Guard.
 	ErrSchemaChanged = errors.New("replica: schema changed")
 	// ErrTooLarge is returned for a write set above MaxInline, which has to be staged in
 	// chunks, and for a chunk above MaxChunk.

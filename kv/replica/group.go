@@ -57,7 +57,8 @@ type Group struct {
 	// What others read of the worker's.
 	term, commit, leaderID atomic.Uint64
 	sole                   atomic.Bool
-	followed               atomic.Bool // there are other replicas, if only learners
+	voters                 atomic.Pointer[[]uint64] // nil during a change of the voters
+	followed               atomic.Bool              // there are other replicas, if only learners
 
 	leader *leader
 	// serving is the term of leader once it is ready, 0 for none.
@@ -218,6 +219,29 @@ func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) e
 		return append(b, ws...)
 	})
 	return err
+}
+
+// Chunk returns a copy of a chunk that Stage has stored.
+func (g *Group) Chunk(ctx context.Context, txn TxnID, chunk uint32) ([]byte, error) {
+	data := g.h.opts.Data
+	mark := data.Mark()
+	l, err := g.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A deposed leader may lack the chunk, or have an earlier one of that number.
+	if err := l.confirm(ctx); err != nil {
+		return nil, err
+	}
+	ws, closer, err := data.Reader().Get(keys.Chunk(g.id, txn, chunk))
+	if err == nil {
+		ws = slices.Clone(ws)
+		err = closer.Close()
+	}
+	if err := cmp.Or(mark.Check(func(id schema.GroupID) bool { return id == g.id }), err); err != nil {
+		return nil, fmt.Errorf("staged chunk %d of group %d: %w", chunk, g.id, err)
+	}
+	return ws, nil
 }
 
 // DropTable removes all rows and shards of a table from the group. Writes of

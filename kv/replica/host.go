@@ -51,6 +51,14 @@ type Options struct {
 	// decided, is committed: the metadata says so. An error leaves it to a later sweep.
 	// Default: none is.
 	Committed func(context.Context, TxnID) (bool, error)
+	// Ended returns those of the transactions that their living coordinators have finished. The
+	// sweeper asks about what has stayed for a whole interval, which makes up for lost requests to
+	// unlock or abort. Committed must be able to judge them afterwards. Default: none.
+	Ended func(context.Context, []TxnID) []TxnID
+	// Deadlock looks for a cycle of waits across nodes, after the search on this node has found
+	// none. It returns a *DeadlockError if the waiter must give up, and yield if the cycle would be
+	// broken by a waiter moving to the front of its queue. Default: there is none.
+	Deadlock func(ctx context.Context, waiter SessionID) (yield bool, err error)
 	// Room returns an error when the disk takes no more of a snapshot, which lies beside the state that it
 	// replaces. Default: it does.
 	Room func() error
@@ -129,6 +137,12 @@ func (o *Options) setDefaults() error {
 	if o.Committed == nil {
 		o.Committed = func(context.Context, TxnID) (bool, error) { return false, nil }
 	}
+	if o.Ended == nil {
+		o.Ended = func(context.Context, []TxnID) []TxnID { return nil }
+	}
+	if o.Deadlock == nil {
+		o.Deadlock = func(context.Context, SessionID) (bool, error) { return false, nil }
+	}
 	if o.Room == nil {
 		o.Room = func() error { return nil }
 	}
@@ -166,8 +180,9 @@ type Host struct {
 	setOnce   sync.Once
 	// collectable says that a group that is led elsewhere has versions to collect.
 	collectable chan struct{}
-	schema      atomic.Pointer[Schema]
-	detecting   sync.Mutex // one search for a deadlock at a time
+	guard       atomic.Pointer[Guard]
+	detecting   sync.Mutex    // one search for a deadlock at a time
+	sweepNow    chan struct{} // of capacity 1; see Sweep
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
 	// resigned: the groups were handed over because a snapshot met damage here.
@@ -193,7 +208,7 @@ func Open(o Options) (*Host, error) {
 	}
 	h := &Host{opts: o, logger: o.Logger, oracleSet: make(chan struct{}), stopped: make(chan struct{})}
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
-	h.collectable = make(chan struct{}, 1)
+	h.collectable, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.gaps = mvcc.NewGaps(h.look)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -312,9 +327,8 @@ func (h *Host) SetOracle(o Oracle) {
 	h.setOnce.Do(func() { close(h.oracleSet) })
 }
 
-// SetSchema sets who checks the tables of a transaction at its commit timestamp;
-// without one they are not checked.
-func (h *Host) SetSchema(s Schema) { h.schema.Store(&s) }
+// SetGuard sets the Guard of all commits. Without one they are not checked.
+func (h *Host) SetGuard(g Guard) { h.guard.Store(&g) }
 
 // now asks the oracle.
 func (h *Host) now(ctx context.Context, n int) (schema.Timestamp, int64, error) {

@@ -40,7 +40,7 @@ type leader struct {
 	resolving map[TxnID]chan struct{}
 	// resolved holds the committed transactions that need their record no more.
 	resolved map[TxnID]struct{}
-	// seen holds the PREPs that the last sweep saw.
+	// seen holds the transactions that the last sweep saw.
 	seen map[TxnID]struct{}
 	// newest is the newest timestamp that the last sweeps saw, first at noticed.
 	newest  schema.Timestamp

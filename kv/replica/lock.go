@@ -20,7 +20,8 @@ type SessionID uint64
 // Or returns s, or what stands for the session of a transaction that has none.
 func (s SessionID) Or(txn TxnID) SessionID {
 	if s == 0 {
-		s = 1<<63 | SessionID(binary.BigEndian.Uint64(txn[8:]))
+		const counterBits = 47 // leaves room for the node
+		s = 1<<63 | SessionID(txn.Node())<<counterBits | SessionID(binary.BigEndian.Uint64(txn[8:]))&(1<<counterBits-1)
 	}
 	return s
 }
@@ -124,7 +125,7 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 		return false, ErrTooManyLocks
 	}
 	var w *waiter
-	for l.alive() {
+	for pushed := false; l.alive(); {
 		if t.free(o, h, w) {
 			t.keep(o, h)
 			if w != nil {
@@ -140,6 +141,20 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 				return false, err
 			}
 			continue
+		}
+		// A transaction that has committed holds its locks until its groups have heard of it. Its
+		// client has the answer already, and must not find the rows locked.
+		if x := t.find(h, func(x *owner) bool { return x.prepared.Load() }); x != nil && r.Wait != WaitForLock && !pushed {
+			if p := l.g.m.preps[x.txn]; p != nil {
+				pushed = true
+				mu.Unlock()
+				_, err := l.push(ctx, p, mvcc.MaxTimestamp)
+				mu.Lock()
+				if err != nil {
+					return false, err
+				}
+				continue
+			}
 		}
 		switch {
 		case r.Wait == SkipLocked:
@@ -373,6 +388,9 @@ func (l *leader) await(ctx context.Context, w *waiter, timeout time.Duration) er
 			}
 		}
 		if err := l.g.h.deadlock(w); err != nil {
+			return err
+		}
+		if err := l.clusterDeadlock(ctx, w); err != nil {
 			return err
 		}
 	}

@@ -17,6 +17,9 @@ func (g *Group) Serving() uint64 { return g.serving.Load() }
 // costs one atomic load.
 func (g *Group) Leader() uint64 { return g.leaderID.Load() }
 
+// Sole reports whether this replica is the group's only voter.
+func (g *Group) Sole() bool { return g.sole.Load() }
+
 // Lead waits until this replica serves and returns the term, or ErrNotLeader.
 func (g *Group) Lead(ctx context.Context) (term uint64, err error) {
 	l, err := g.current(ctx)

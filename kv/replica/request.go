@@ -23,12 +23,18 @@ type Oracle interface {
 	Now(ctx context.Context, n int) (first schema.Timestamp, metaRev int64, err error)
 }
 
-// Schema tells whether tables changed under a transaction. The catalog implements
-// it for the node.
-type Schema interface {
-	// Check waits until the node's catalog view has reached revision rev and
-	// returns ErrSchemaChanged if a table is gone or has another version by then.
-	Check(ctx context.Context, rev int64, tables []TableVersion) error
+// Guard has the last word on a commit, once the commit has its timestamp.
+type Guard interface {
+	// Check judges a transaction as of the metadata revision that came with its commit timestamp,
+	// or a later one. It returns ErrSchemaChanged if a table is gone or has another version,
+	// ErrAborted if the coordinator has died, and ErrLocksLost if a term in held has ended.
+	Check(ctx context.Context, rev int64, txn TxnID, tables []TableVersion, held []HeldLocks) error
+}
+
+// HeldLocks names a group in which a transaction holds locks, and the term in which they are valid.
+type HeldLocks struct {
+	Group schema.GroupID
+	Term  uint64
 }
 
 // TableVersion is a table as a transaction knew it.
@@ -61,7 +67,7 @@ type Write struct {
 	// WriteSet is a mvcc.WriteSet of at most MaxInline bytes; it may be empty. It
 	// must not change until the call returns.
 	WriteSet []byte
-	// Tables lists the tables written, for Schema; nil is not checked.
+	// Tables lists the tables written, for the Guard.
 	Tables []TableVersion
 }
 

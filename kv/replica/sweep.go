@@ -2,8 +2,12 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"iter"
 	"log/slog"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -22,24 +26,51 @@ func (h *Host) runSweeper() {
 	t := time.NewTicker(h.opts.SweepInterval)
 	defer t.Stop()
 	for {
-		for _, g := range h.list() {
-			if err := g.sweep(h.ctx); err != nil && h.ctx.Err() == nil {
-				h.logger.Warn("sweep", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
-			}
-		}
+		h.sweep()
 		select {
 		case <-h.ctx.Done():
 			return
 		case <-t.C:
+		case <-h.sweepNow:
 		}
 	}
 }
 
+// Sweep starts a sweep without waiting for the interval. It is for when a coordinator has died.
+func (h *Host) Sweep() {
+	select {
+	case h.sweepNow <- struct{}{}:
+	default:
+	}
+}
+
+// sweepTimeout bounds one sweep, so that an unavailable group cannot stop the sweeper.
+const sweepTimeout = 30 * time.Second
+
+// sweep sweeps all groups concurrently, because each may have to wait for other nodes.
+func (h *Host) sweep() {
+	ctx, cancel := context.WithTimeout(h.ctx, sweepTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for _, g := range h.list() {
+		if g.Serving() == 0 {
+			continue
+		}
+		all.Go(func() {
+			if err := g.sweep(ctx); err != nil && h.ctx.Err() == nil && !errors.Is(err, ErrNotLeader) {
+				h.logger.Warn("failed to clean up after transactions", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
+			}
+		})
+	}
+	all.Wait()
+}
+
 // findings is what a sweep has to deal with.
 type findings struct {
-	orphans []*prep // undecided for ever unless we decide
-	silent  []*prep // prepared since the last sweep: maybe decided
-	staged  []TxnID // staged, never to be prepared
+	// dead lists the transactions of dead coordinators that hold something in the group, and old
+	// the other transactions that already did at the last sweep.
+	dead, old []TxnID
+	preps     map[TxnID]*prep
 	// commits of two phases whose participants may not all have heard of it.
 	commits map[TxnID]*decision
 }
@@ -49,40 +80,55 @@ func (g *Group) sweep(ctx context.Context) error {
 	if l == nil {
 		return nil
 	}
-	for _, p := range f.orphans {
-		anchor := g.h.participant(p.anchor)
-		if anchor == nil {
-			continue
-		}
-		commit, err := g.h.opts.Committed(ctx, p.txn)
-		if err != nil {
-			return err
-		}
-		o, err := anchor.Decide(ctx, p.txn, p.attemptTS, commit)
-		if err != nil {
-			return err
-		}
-		if err := g.Resolve(ctx, p.txn, o); err != nil {
-			return err
-		}
+	abandoned := f.dead
+	if len(f.old) > 0 {
+		abandoned = append(abandoned, g.h.opts.Ended(ctx, f.old)...)
 	}
-	for _, p := range f.silent {
-		if _, err := l.push(ctx, p, 1<<64-1); err != nil {
-			return err
-		}
+	for _, txn := range abandoned {
+		g.Unlock(txn, 0)
 	}
-	for _, txn := range f.staged {
-		// No entry of it can commit any more: its chunks will be missing.
-		if err := g.Resolve(ctx, txn, Outcome{}); err != nil {
-			return err
+	var errs []error
+	for _, txn := range abandoned {
+		errs = append(errs, g.finishAbandoned(ctx, txn))
+	}
+	for _, txn := range f.old {
+		if p := f.preps[txn]; p != nil && g.isPrepared(txn) { // it may have been decided
+			_, err := l.push(ctx, p, 1<<64-1)
+			errs = append(errs, err)
 		}
 	}
 	for txn, d := range f.commits {
-		if err := g.finishCommit(ctx, txn, d); err != nil {
-			return err
-		}
+		errs = append(errs, g.finishCommit(ctx, txn, d))
 	}
-	return l.dropOld(ctx)
+	return errors.Join(append(errs, l.dropOld(ctx))...)
+}
+
+// finishAbandoned ends a transaction for which no coordinator will ever ask again.
+func (g *Group) finishAbandoned(ctx context.Context, txn TxnID) error {
+	g.m.mu.Lock()
+	p := g.m.preps[txn]
+	busy := g.leader == nil || g.leader.active[txn] != nil
+	g.m.mu.Unlock()
+	switch {
+	case p == nil && busy:
+		return nil // a delayed request is running; the next sweep sees what it leaves
+	case p == nil:
+		// No entry of it can commit any more: its chunks will be missing.
+		return g.Resolve(ctx, txn, Outcome{})
+	}
+	anchor := g.h.participant(p.anchor)
+	if anchor == nil {
+		return nil
+	}
+	commit, err := g.h.opts.Committed(ctx, txn)
+	if err != nil {
+		return err
+	}
+	o, err := anchor.Decide(ctx, txn, p.attemptTS, commit)
+	if err != nil {
+		return err
+	}
+	return g.Resolve(ctx, txn, o)
 }
 
 func (g *Group) find() (*leader, *findings) {
@@ -92,21 +138,20 @@ func (g *Group) find() (*leader, *findings) {
 	if l == nil || !l.ready {
 		return nil, nil
 	}
-	f := &findings{commits: map[TxnID]*decision{}}
-	gone := func(t TxnID) bool { return g.h.opts.Gone(t.Node(), t.Epoch()) }
+	f := &findings{preps: maps.Clone(g.m.preps), commits: map[TxnID]*decision{}}
 	seen := map[TxnID]struct{}{}
-	for txn, p := range g.m.preps {
-		switch _, before := l.seen[txn]; {
-		case gone(txn):
-			f.orphans = append(f.orphans, p)
-		case before:
-			f.silent = append(f.silent, p)
-		}
-		seen[txn] = struct{}{}
-	}
-	for txn := range g.m.staged {
-		if g.m.preps[txn] == nil && gone(txn) {
-			f.staged = append(f.staged, txn)
+	holders := []iter.Seq[TxnID]{maps.Keys(g.m.preps), maps.Keys(g.m.staged), maps.Keys(l.locks.lasting), maps.Keys(l.reserved)}
+	for _, txns := range holders {
+		for txn := range txns {
+			_, twice := seen[txn]
+			switch _, before := l.seen[txn]; {
+			case twice:
+			case g.h.opts.Gone(txn.Node(), txn.Epoch()):
+				f.dead = append(f.dead, txn)
+			case before:
+				f.old = append(f.old, txn)
+			}
+			seen[txn] = struct{}{}
 		}
 	}
 	for txn, d := range g.m.two {

@@ -82,6 +82,25 @@ func (g *Group) isPrepared(txn TxnID) bool {
 // there may have been a record, that is ErrExpired; 0 never is. After a commit every
 // participant, this one included, needs Resolve.
 func (g *Group) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error) {
+	return g.DecideWith(ctx, DecideRequest{Txn: txn, AttemptTS: attempt, Commit: commit})
+}
+
+// DecideRequest holds the arguments of Decide, and some that few callers need.
+type DecideRequest struct {
+	Txn       TxnID
+	AttemptTS schema.Timestamp
+	Commit    bool
+	// Held lists locks that must still be valid after the commit has its timestamp. Prepare
+	// records only the locks of written keys, so all others end with their leader's term.
+	Held []HeldLocks
+	// Doubted says that the request aborts a commit whose answer was lost, so that a delayed copy
+	// cannot succeed later. It returns ErrExpired if the record of that commit may have been dropped.
+	Doubted bool
+}
+
+// DecideWith is Decide with all its arguments.
+func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error) {
+	txn, attempt, commit := r.Txn, r.AttemptTS, r.Commit
 	l, err := g.current(ctx)
 	if err != nil {
 		return Outcome{}, err
@@ -98,6 +117,8 @@ func (g *Group) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp,
 	case !l.alive():
 		err = ErrNotLeader
 	case !known && commit && p == nil && attempt != 0 && attempt < g.m.floorTwo:
+		err = ErrExpired
+	case !known && r.Doubted && p == nil && attempt < max(g.m.floorOne, g.m.floorTwo):
 		err = ErrExpired
 	case !known && commit && p == nil:
 		err = ErrTxnUnknown
@@ -117,7 +138,7 @@ func (g *Group) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp,
 		l.notify()
 		leave()
 	}
-	if err := l.stamp(ctx, d, p, commit); err != nil {
+	if err := l.stamp(ctx, d, p, &r); err != nil {
 		g.leave(end)
 		return Outcome{}, err
 	}
@@ -140,9 +161,9 @@ func (g *Group) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp,
 	}
 }
 
-// stamp takes the timestamp of a decision and checks the transaction's tables at it.
+// stamp takes the timestamp of a decision and has the Guard check a commit at it.
 // An abort gets one too: it tells when its record may be dropped.
-func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, commit bool) error {
+func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideRequest) error {
 	ts, rev, err := l.g.h.now(ctx, 1)
 	if err != nil {
 		return err
@@ -151,8 +172,8 @@ func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, commit bool) e
 	d.ts = ts
 	l.notify()
 	l.g.m.mu.Unlock()
-	if s := l.g.h.schema.Load(); s != nil && commit && len(p.tables) > 0 {
-		return (*s).Check(ctx, rev, p.tables)
+	if guard := l.g.h.guard.Load(); guard != nil && r.Commit {
+		return (*guard).Check(ctx, rev, r.Txn, p.tables, r.Held)
 	}
 	return nil
 }

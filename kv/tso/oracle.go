@@ -29,6 +29,8 @@ type Oracle struct {
 	now   func() time.Time
 	// metaRev is the newest metadata revision that was announced.
 	metaRev atomic.Int64
+	// revision returns the metadata revision from which a new term starts; nil for none.
+	revision func(context.Context) (int64, error)
 	// lease is what the present term may hand out, nil before the first.
 	lease atomic.Pointer[lease]
 
@@ -75,6 +77,24 @@ func (o *Oracle) AdvanceMeta(rev int64) {
 			return
 		}
 	}
+}
+
+// Announce is AdvanceMeta in the form that an oracle on another node has too.
+func (o *Oracle) Announce(_ context.Context, rev int64) error {
+	o.AdvanceMeta(rev)
+	return nil
+}
+
+// StartFrom makes each term announce the newest revision of the metadata before it hands out a
+// timestamp, because announcements to earlier leaders are lost. Call it before the first Now.
+func (o *Oracle) StartFrom(revision func(context.Context) (int64, error)) { o.revision = revision }
+
+// Last returns a timestamp below all that will be handed out later, or 0 if it knows none.
+func (o *Oracle) Last() schema.Timestamp {
+	if l := o.lease.Load(); l != nil {
+		return schema.Timestamp(max(l.next.Load(), 1) - 1)
+	}
+	return 0
 }
 
 // MetaRev returns the newest revision announced.
@@ -148,6 +168,13 @@ func (o *Oracle) begin(ctx context.Context) (*lease, error) {
 	defer o.leave()
 	if l := o.lease.Load(); l != nil && l.term >= term {
 		return l, nil
+	}
+	if o.revision != nil {
+		rev, err := o.revision(ctx)
+		if err != nil {
+			return nil, err
+		}
+		o.AdvanceMeta(rev)
 	}
 	// The state of the term: all entries of earlier ones are applied.
 	l := &lease{term: term}

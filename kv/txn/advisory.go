@@ -6,10 +6,12 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -27,11 +29,16 @@ type Advisory struct {
 	db      *DB
 	owner   replica.TxnID
 	session replica.SessionID
+	// term is that of the system group in which the locks were granted, and 0 while there are none.
+	term atomic.Uint64
+	lost func()
 
 	mu sync.Mutex
 	// held counts how often the session has locked what it holds beyond transactions,
 	// and before what it was when the statement began. saved: before is set.
 	held, before map[advisoryLock]int
+	// used means that the leader may have locks of the session, and inTxn some of its transaction.
+	used, inTxn bool
 }
 
 type advisoryLock struct {
@@ -44,11 +51,34 @@ type advisoryLock struct {
 const advisorySession = 0
 
 // Advisory returns the advisory locks of a session, none. The caller closes it.
-func (db *DB) Advisory(session replica.SessionID) *Advisory {
-	return &Advisory{db: db, owner: db.ids.Next(), session: session, held: map[advisoryLock]int{}}
+//
+// The locks end with the term of the system group's leader. lost is then called, on any goroutine,
+// and must end the session without blocking: its application relies on locks that others can take.
+func (db *DB) Advisory(session replica.SessionID, lost func()) *Advisory {
+	return &Advisory{db: db, owner: db.ids.Next(), session: session, lost: lost, held: map[advisoryLock]int{}}
 }
 
-func (a *Advisory) group() *replica.Group { return a.db.opts.Host.Group(schema.SystemGroup) }
+func (a *Advisory) group() *route.Group { return a.db.leader(schema.SystemGroup) }
+
+// endedBefore reports whether the session has locks of a term before the given one.
+func (a *Advisory) endedBefore(term uint64) bool {
+	held := a.term.Load()
+	return held != 0 && held < term
+}
+
+// unlock sends a request that releases locks. If that fails, it may still arrive and release locks
+// that were taken since, so the session has to end.
+func (a *Advisory) unlock(send func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(a.db.halted, route.RetryFor)
+	defer cancel()
+	err := send(ctx)
+	if err != nil {
+		a.lost()
+	} else if len(a.held) == 0 && !a.inTxn {
+		a.term.Store(0)
+	}
+	return groupError(err)
+}
 
 // request asks for, or gives back, the lock of a key.
 func (a *Advisory) request(l advisoryLock) *replica.LockRequest {
@@ -83,12 +113,27 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 		a.held[l]++
 		return true, nil
 	}
-	got, _, err := a.group().Lock(ctx, r, nil)
-	if err != nil || got[0] != replica.Held {
+	if !a.used {
+		a.used = true
+		a.db.register(a.owner, a)
+	}
+	got, term, err := a.group().Lock(ctx, r, nil)
+	if errors.Is(err, replica.ErrUnknown) && t == nil {
+		// It may have been granted, and then nothing else would release it.
+		_ = a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, r) })
+	}
+	if err != nil || len(got) == 0 || got[0] != replica.Held {
 		return false, groupError(err)
 	}
+	if a.endedBefore(term) {
+		a.lost()
+		return false, errors.Join(ErrLost, replica.ErrLocksLost)
+	}
+	a.term.Store(term)
 	if t == nil {
 		a.held[l]++
+	} else {
+		a.inTxn = true
 	}
 	return true, nil
 }
@@ -111,7 +156,7 @@ func (a *Advisory) set(l advisoryLock, n int) error {
 		return nil
 	}
 	delete(a.held, l)
-	return a.group().UnlockKeys(a.request(l))
+	return a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, a.request(l)) })
 }
 
 // UnlockAll gives back all locks of the session, but those of its transaction.
@@ -148,8 +193,23 @@ func (a *Advisory) Undo() error {
 	return errors.Join(errs...)
 }
 
-// Close gives back everything.
-func (a *Advisory) Close() { a.group().Unlock(a.owner, advisorySession) }
+// Close releases all locks.
+func (a *Advisory) Close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.used {
+		return
+	}
+	ctx, cancel := context.WithTimeout(a.db.halted, unlockTimeout)
+	defer cancel()
+	_ = a.group().Unlock(ctx, a.owner, advisorySession) // else the leader finds the session gone
+	a.db.unregister(a.owner)
+}
 
-// release gives back what a transaction took at its level from or above.
-func (a *Advisory) release(from uint32) { a.group().Unlock(a.owner, advisorySession+1+from) }
+// release releases what a transaction took at its level from or above.
+func (a *Advisory) release(from uint32) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.inTxn = a.inTxn && from > 0
+	_ = a.unlock(func(ctx context.Context) error { return a.group().Unlock(ctx, a.owner, advisorySession+1+from) })
+}

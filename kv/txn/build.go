@@ -261,7 +261,7 @@ func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err
 		}
 	}
 	if b.concurrent {
-		if rows, err = b.lacking(w, locators, rows, ids); err == nil {
+		if rows, err = b.lacking(ctx, w, locators, rows, ids); err == nil {
 			rows, err = b.lock(ctx, w, locators, rows)
 		}
 		if len(rows) == 0 || err != nil {

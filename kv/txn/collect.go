@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,6 +56,21 @@ func (r *readers) leave(t *Txn) {
 	delete(r.open, t)
 }
 
+// pin makes p hold what t holds now, until leave.
+func (r *readers) pin(p, t *Txn) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p.hold = cmp.Or(t.hold, t.present)
+	r.open[p] = struct{}{}
+}
+
+// lift notes that all future reads are above a timestamp.
+func (r *readers) lift(ts schema.Timestamp) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.newest = max(r.newest, ts)
+}
+
 // last returns the highest timestamp at which anything has been read.
 func (r *readers) last() schema.Timestamp {
 	r.mu.Lock()
@@ -60,7 +78,7 @@ func (r *readers) last() schema.Timestamp {
 	return r.newest
 }
 
-// horizon returns the timestamp below which nobody reads any more.
+// horizon returns the timestamp below which no transaction of this node reads any more.
 func (r *readers) horizon() schema.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,13 +111,13 @@ func (c *collector) start(db *DB) {
 				return
 			case <-tick.C:
 			}
-			at := db.readers.horizon()
+			at := db.horizon()
 			if at == done {
 				continue // nobody has read anything since
 			}
-			if _, err := db.Collect(ctx); err == nil {
+			if _, err := db.collectHere(ctx); err == nil {
 				done = at
-			} else if ctx.Err() == nil {
+			} else if ctx.Err() == nil && !Misrouted(err) {
 				db.opts.Logger.Warn("failed to garbage-collect old row versions", slog.Any("error", err))
 			}
 		}
@@ -120,21 +138,41 @@ func past(t *schema.Table, from schema.Timestamp) schema.Timestamp {
 // transaction can read and no table's history has, and returns how many; and the entries of indexes
 // that no table has any more.
 func (db *DB) Collect(ctx context.Context) (removed int, err error) {
-	h := replica.Horizons{All: db.readers.horizon(), Kept: map[schema.TableID]schema.Timestamp{}}
-	if h.All == 0 {
-		return 0, nil
+	if !db.shared() {
+		return db.collectHere(ctx)
 	}
+	if err := db.advanceSafepoint(ctx); err != nil {
+		return 0, err
+	}
+	removed, err = db.maintain(ctx, db.allGroups(), task{kind: taskCollect})
+	return removed, errors.Join(err, db.removeUnused(ctx, db.horizon()))
+}
+
+// horizons returns what may be collected now.
+func (db *DB) horizons() replica.Horizons {
+	h := replica.Horizons{All: db.horizon(), Kept: map[schema.TableID]schema.Timestamp{}}
 	for _, t := range db.opts.Tables() {
 		if t.History > 0 {
 			h.Kept[t.Storage()] = past(t, h.All)
 		}
 	}
-	for _, g := range db.opts.Host.Groups() {
-		n, err := g.Collect(ctx, h)
-		removed += n
-		if err != nil {
-			return removed, groupError(err)
-		}
+	return h
+}
+
+// collectHere is Collect for the groups that this node leads, and the indexes that it has dropped.
+func (db *DB) collectHere(ctx context.Context) (removed int, err error) {
+	h := db.horizons()
+	if h.All == 0 {
+		return 0, nil
 	}
-	return removed, db.removeUnused(ctx, h.All)
+	for _, g := range db.ledGroups() {
+		n, e := g.Collect(ctx, h)
+		removed, err = removed+n, errors.Join(err, groupError(e))
+	}
+	return removed, errors.Join(err, db.removeUnused(ctx, h.All))
+}
+
+// ledGroups returns the groups that this node leads.
+func (db *DB) ledGroups() []*replica.Group {
+	return slices.DeleteFunc(db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Serving() == 0 })
 }

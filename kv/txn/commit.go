@@ -12,7 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -21,6 +23,8 @@ const (
 	// the group's record has not outlived it (replica.Options).
 	learnTimeout = 10 * time.Second
 	learnPause   = 20 * time.Millisecond
+	// recentStamp is how old a statement's timestamp may be to serve as that of the commit's attempt.
+	recentStamp = 100 * time.Millisecond
 )
 
 // participant is a group in which a transaction has writes.
@@ -42,8 +46,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	if t.done {
 		return ErrDone
 	}
-	if t.broken != nil {
-		err := t.broken
+	if err := cmp.Or(t.broken, t.doomed); err != nil {
 		_ = t.abandon(ctx) // the groups will learn it; the cause counts
 		return err
 	}
@@ -56,13 +59,18 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx)
 		return groupError(err)
 	}
-	for _, l := range t.locked {
-		// Groups that take part look again, when nothing can change any more.
-		if !l.group.Holds(l.term) {
-			_ = t.abandon(ctx)
-			return errors.Join(ErrLost, replica.ErrLocksLost)
-		}
+	held, err := t.heldLocks()
+	if err == nil && len(held) > 0 && (len(parts) == 0 || publish != nil) {
+		// No anchor will confirm them.
+		err = t.commitError(liveness.Confirm(ctx, t.db.router, held))
 	}
+	if err != nil {
+		_ = t.abandon(ctx)
+		return err
+	}
+	// The only participant checks its own locks when it commits.
+	onePhase := len(parts) == 1 && publish == nil &&
+		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.group.ID() })
 	switch {
 	case len(parts) == 0 && publish != nil:
 		var with With
@@ -70,23 +78,56 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 			err = publish(ctx, with)
 		}
 		if errors.Is(err, ErrUnknown) {
-			t.indexes = nil
+			t.endUnknown(true)
+		} else {
+			_ = t.abandon(ctx)
 		}
-		_ = t.abandon(ctx)
 		return err
 	case len(parts) == 0:
 		_ = t.abandon(ctx) // there is nothing that could fail to commit
 		return nil
-	case len(parts) == 1 && publish == nil:
+	case onePhase:
 		err = t.commitOne(ctx, parts[0])
 	default:
-		err = t.commitTwo(ctx, parts, publish)
+		err = t.commitTwo(ctx, parts, held, publish)
 	}
 	if errors.Is(err, ErrUnknown) {
-		t.indexes = nil // a table may have them
+		t.endUnknown(publish != nil)
+	} else {
+		t.end()
 	}
-	t.end()
 	return err
+}
+
+// lingerFor is how long a transaction of unknown outcome keeps its locks and its timestamp. Groups
+// refuse a delayed commit that is older than their records (replica.Options.RecordAge).
+const lingerFor = 2 * time.Minute
+
+// endUnknown ends a transaction whose commit may yet take effect. In a cluster, what that commit
+// relies on stays until the transaction is certainly over: its locks, and its hold on the safepoint.
+// With DDL that is when this coordinator has died.
+func (t *Txn) endUnknown(withDDL bool) {
+	t.indexes = nil // a table may have them
+	if !t.db.shared() || !withDDL && t.settleLater == nil {
+		t.end()
+		return
+	}
+	t.done = true
+	if a := t.advisory; a != nil {
+		t.advisory = nil
+		a.release(0)
+	}
+	if withDDL {
+		return
+	}
+	t.db.peers.loops.Go(func() {
+		ctx, cancel := context.WithTimeout(t.db.halted, lingerFor)
+		defer cancel()
+		for ctx.Err() == nil && !t.settleLater(ctx) {
+			time.Sleep(resolvePause)
+		}
+		t.end()
+	})
 }
 
 // finish stages what has to be staged and returns the participants in order of their
@@ -144,8 +185,10 @@ func (t *Txn) versions() (list []replica.TableVersion) {
 // attempt returns the timestamp by which groups tell whether they may have forgotten
 // the transaction.
 func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
-	ts, _, err := t.db.opts.Oracle.Now(ctx, 1)
-	return ts, groupError(err)
+	if t.lastStamp != 0 && time.Since(t.stamped) < recentStamp {
+		return t.lastStamp, nil
+	}
+	return t.db.Now(ctx)
 }
 
 // commitOne commits a transaction of one group.
@@ -155,11 +198,15 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 		r := replica.CommitRequest{Write: t.write(p, attempt)}
 		_, err = p.list.group.Commit(ctx, r)
 		if errors.Is(err, replica.ErrUnknown) {
-			// The same request again tells what has become of the first.
-			err = t.learn(func(ctx context.Context) error {
-				_, err := p.list.group.Commit(ctx, r)
-				return err
+			_, err = t.learn(p.list.group, attempt, func(limited context.Context) (replica.Outcome, error) {
+				if ctx.Err() != nil { // the request may have been waiting for a lock, and must not do so again
+					return replica.Outcome{}, context.Cause(ctx)
+				}
+				ts, err := p.list.group.Commit(limited, r)
+				return replica.Outcome{Committed: true, TS: ts}, err
 			})
+		} else if err == nil { // which has released the locks there
+			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.group && l.term != 0 })
 		}
 	}
 	if errors.Is(err, ErrUnknown) {
@@ -172,7 +219,7 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 // releaseOthers gives back what groups hold for a transaction that has not committed
 // there: reservations and chunks.
 func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) {
-	var groups []*replica.Group
+	var groups []*route.Group
 	for _, l := range t.lists {
 		if (l.reserved || l.high > 0) && (l != p.list || !committed) {
 			groups = append(groups, l.group)
@@ -185,14 +232,14 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 
 // commitTwo commits a transaction of several groups: all promise, then the anchor
 // decides, then all carry it out, which nobody waits for. With publish, that decides.
-func (t *Txn) commitTwo(ctx context.Context, parts []participant, publish func(ctx context.Context, with With) error) error {
+func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, publish func(ctx context.Context, with With) error) error {
 	ids := make([]schema.GroupID, len(parts))
-	groups := make([]*replica.Group, len(parts))
+	groups := make([]*route.Group, len(parts))
 	for i, p := range parts {
 		ids[i], groups[i] = p.list.group.ID(), p.list.group
 	}
 	// Groups of which savepoints have taken back all writes only have to forget.
-	var others []*replica.Group
+	var others []*route.Group
 	for _, l := range t.lists {
 		if (l.reserved || l.high > 0) && !slices.Contains(groups, l.group) {
 			others = append(others, l.group)
@@ -217,12 +264,12 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, publish func(c
 	// From here on a cancelled statement does not stop the commit.
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
-	o, err := anchor.Decide(ctx, t.id, attempt, true)
+	decide := func(ctx context.Context) (replica.Outcome, error) {
+		return anchor.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held})
+	}
+	o, err := decide(ctx)
 	if errors.Is(err, replica.ErrUnknown) {
-		err = t.learn(func(ctx context.Context) (err error) {
-			o, err = anchor.Decide(ctx, t.id, attempt, true)
-			return err
-		})
+		o, err = t.learn(anchor, attempt, decide)
 	}
 	switch {
 	case errors.Is(err, ErrUnknown):
@@ -261,27 +308,43 @@ func (t *Txn) prepare(ctx context.Context, parts []participant, ids []schema.Gro
 	return cmp.Or(errs...)
 }
 
-// learn repeats ask until it gives an outcome, success or a refusal, and returns it;
-// ErrUnknown when time is up.
-func (t *Txn) learn(ask func(ctx context.Context) error) error {
+// learn finds out the outcome of a request to commit whose answer was lost, by repeating it. It
+// returns ErrUnknown when time is up.
+//
+// A refusal of the repetition does not settle the matter, because the first copy may still arrive
+// and find its locks free. So the transaction is then aborted explicitly, and the first decision in
+// the group's log counts.
+func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error)) (replica.Outcome, error) {
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
+	abort := func(ctx context.Context) (replica.Outcome, error) {
+		return g.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Doubted: true})
+	}
+	hopeless := func(err error) bool { return errors.Is(err, replica.ErrExpired) || errors.Is(err, replica.ErrClosed) }
 	for {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: transaction %s", ErrUnknown, t.id)
-		case <-time.After(learnPause):
+		o, err := again(ctx)
+		if err == nil {
+			return o, nil
 		}
-		err := ask(ctx)
-		switch {
-		case errors.Is(err, replica.ErrExpired), errors.Is(err, replica.ErrClosed):
-			return fmt.Errorf("%w: transaction %s", ErrUnknown, t.id)
-		case err == nil, errors.Is(err, replica.ErrAborted), errors.Is(err, replica.ErrConflict), errors.Is(err, replica.ErrDuplicateKey),
-			errors.Is(err, replica.ErrSchemaChanged), errors.Is(err, replica.ErrTxnUnknown), errors.Is(err, replica.ErrShardFull),
-			errors.Is(err, replica.ErrShardNotOpen), errors.Is(err, replica.ErrLocksLost), errors.Is(err, replica.ErrLockTimeout),
-			errors.Is(err, replica.ErrLocked):
-			return err
+		if refusal := err; !hopeless(err) && !errors.Is(err, replica.ErrUnknown) && !errors.Is(err, replica.ErrNotLeader) {
+			if o, err = abort(ctx); err == nil && o.Committed {
+				return o, nil
+			} else if err == nil {
+				return o, refusal
+			}
 		}
+		if !hopeless(err) {
+			select {
+			case <-time.After(learnPause):
+				continue
+			case <-ctx.Done():
+			}
+			t.settleLater = func(ctx context.Context) bool {
+				_, err := abort(ctx)
+				return err == nil || hopeless(err)
+			}
+		}
+		return replica.Outcome{}, fmt.Errorf("%w: transaction %s", ErrUnknown, t.id)
 	}
 }
 

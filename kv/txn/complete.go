@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -45,38 +46,53 @@ func (b *builder) pass(ctx context.Context) error {
 	if err := b.t.Statement(ctx); err != nil {
 		return err
 	}
-	for _, g := range b.t.db.groupsOf(b.tbl.Storage()) { // entries may be where no row is
-		if err := b.t.barrier(ctx, g.ID()); err != nil {
-			return err
-		}
+	// Entries may be where no row is.
+	if err := readBarriers(ctx, b.t.db.groupsOf(b.tbl.Storage()), b.t.present); err != nil {
+		return err
 	}
 	return b.entries(ctx, false)
 }
 
 // lacking returns those of the loaded rows that have no entry at the builder's snapshot.
-func (b *builder) lacking(w *table, locators *vector.Vector, rows []uint16, ids []uint64) (missing []uint16, err error) {
-	seek, err := mvcc.NewSeeker(b.t.db.opts.Data.Reader())
+func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector, rows []uint16, ids []uint64) (missing []uint16, err error) {
+	var key []byte
+	// eachEntry sets key and w.entries.value to the entry that each row should have.
+	eachEntry := func(f func(r uint16) error) (err error) {
+		var at located
+		for _, r := range rows {
+			if err == nil && w.entries.state[0].todo[r] {
+				if at, err = w.locate(locators.Bytes(int(r)), &at); err == nil {
+					key = w.appendStoredEntry(key[:0], 0, r, &at, ids)
+					err = f(r)
+				}
+			}
+		}
+		return err
+	}
+	seek := b.t.newProber(b.tbl.Storage(), b.t.readTS, b.t.db.shared())
+	defer func() { err = errors.Join(err, seek.close()) }()
+	if seek.remote() {
+		err = eachEntry(func(uint16) error {
+			if group := schema.GroupID(binary.BigEndian.Uint32(key)); group != schema.SystemGroup {
+				seek.want(group, key)
+			}
+			return nil
+		})
+	}
+	if err == nil {
+		err = seek.run(ctx)
+	}
+	if err == nil {
+		err = eachEntry(func(r uint16) error {
+			_, value, ok, err := seek.newest(key)
+			if !ok || !bytes.Equal(value, w.entries.value) {
+				missing = append(missing, r)
+			}
+			return err
+		})
+	}
 	if err != nil {
 		return nil, err
-	}
-	defer func() { err = errors.Join(err, seek.Close()) }()
-	var at located
-	var key []byte
-	for _, r := range rows {
-		if !w.entries.state[0].todo[r] {
-			continue
-		}
-		if at, err = w.locate(locators.Bytes(int(r)), &at); err != nil {
-			return nil, err
-		}
-		key = w.appendStoredEntry(key[:0], 0, r, &at, ids)
-		_, value, ok, err := seek.NewestAt(key, b.t.readTS)
-		if err != nil {
-			return nil, err
-		}
-		if !ok || !bytes.Equal(value, w.entries.value) {
-			missing = append(missing, r)
-		}
 	}
 	b.missing += len(missing)
 	return missing, nil
@@ -182,9 +198,10 @@ func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) e
 	}
 	errLater := errors.New("txn: later")
 	for wait := yieldWait; ; wait = min(wait+wait/4, yieldWaitMost) {
-		moment, cancel := context.WithTimeoutCause(ctx, wait, errLater)
-		err := t.LockTable(moment, storage, AccessExclusive, true)
-		cancel()
+		err := t.usable()
+		if err == nil {
+			err = t.lockTable(ctx, storage, AccessExclusive, t.level, lockWait{wait, errLater})
+		}
 		if err == nil {
 			return t.ChangeTable(ctx, storage)
 		}

@@ -35,7 +35,8 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 			at = i
 		}
 	}
-	own := &ownVersions{}
+	own, remote := &ownVersions{}, t.db.shared()
+	seek := t.newProber(tbl.Storage(), t.readTS, remote)
 	locators := make([][]byte, len(rows))
 	for i, row := range rows {
 		p := w.route.placeOf(w.enc.Columns(), int(row), place{}, 0)
@@ -55,9 +56,11 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
 		}
-		if len(rows) == 1 && at < 0 {
+		switch {
+		case remote: // the probe passes the barrier
+		case len(rows) == 1 && at < 0:
 			err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
-		} else {
+		default:
 			err = t.barrier(ctx, first[0].Group)
 		}
 		if err != nil {
@@ -69,25 +72,27 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		}
 		locators[i] = append(locators[i], key...)
 		own.want(locators[i], i)
+		if remote {
+			seek.want(first[0].Group, locators[i])
+		}
 	}
 	if err := t.seen(tbl.Storage(), own); err != nil {
 		return err
 	}
-	seek, err := mvcc.NewSeeker(t.db.opts.Data.Reader())
-	if err != nil {
+	if err := seek.run(ctx); err != nil {
 		return err
 	}
-	err = w.conflicts(seek, own, at >= 0, rows, locators, dst)
-	return errors.Join(err, seek.Close())
+	err = w.conflicts(&seek, own, at >= 0, rows, locators, dst)
+	return errors.Join(err, seek.close())
 }
 
-func (w *table) conflicts(seek *mvcc.Seeker, own *ownVersions, indexed bool, rows []uint16, locators [][]byte, dst *vector.Builder) (err error) {
+func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []uint16, locators [][]byte, dst *vector.Builder) (err error) {
 	for i, row := range rows {
 		d := vector.NullDatum
 		if locators[i] != nil {
 			value, found := own.get(i)
 			if !found {
-				if _, value, _, err = seek.NewestAt(locators[i], w.t.readTS); err != nil {
+				if _, value, _, err = seek.newest(locators[i]); err != nil {
 					return err
 				}
 			}

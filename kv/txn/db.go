@@ -9,38 +9,41 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Cluster knows which shards there are and in which groups: a *cluster.Cluster.
-type Cluster interface {
-	View() *cluster.View
-	WaitRev(ctx context.Context, rev int64) (*cluster.View, error)
-	CreateShards(ctx context.Context, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (rev int64, err error)
-	SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (rev int64, err error)
-	RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error)
-	DropTable(ctx context.Context, id schema.TableID) (rev int64, err error)
-}
+// Cluster knows which shards there are and in which groups.
+type Cluster = manager.Shards
 
 var _ Cluster = (*cluster.Cluster)(nil)
+
+// Oracle hands out timestamps: a *tso.Oracle, or a *route.Oracle in a cluster.
+type Oracle interface {
+	replica.Oracle
+	// Announce returns when every later timestamp comes with a metadata revision of at least rev.
+	Announce(ctx context.Context, rev int64) error
+}
 
 // Options says what a DB stands on, all of which outlives it. Host, Oracle, Cluster,
 // Table, Data, Node and Epoch are required.
 type Options struct {
 	Host    *replica.Host
-	Oracle  *tso.Oracle
+	Oracle  Oracle
 	Cluster Cluster
+	// Peers connects the DB to other nodes. Default: there are none, and Host leads all groups.
+	Peers *Peers
 	// Table returns the newest committed descriptor of the table whose rows are stored under an
 	// id, nil if there is none.
 	Table func(storage schema.TableID) *schema.Table
 	Data  *store.Store // the store of Host
-	// Node and Epoch name the boot of this node in transaction ids.
+	// Node and Epoch name this coordinator in transaction ids.
 	Node  schema.NodeID
 	Epoch uint64
 	// MaxTxnBytes bounds what one transaction writes. Default 256 MiB.
@@ -76,7 +79,7 @@ type Options struct {
 	// looked up by its key. Default 50; tests look up all.
 	lookupRows int64
 	// Doubt is called when a CommitWith cannot learn whether its change was stored. Its
-	// transaction stays prepared: this DB has to give way to a new one, whose Finish knows.
+	// transaction stays prepared: this DB has to give way to a new one, whose FinishDecisions knows.
 	// Default: ignored.
 	Doubt func()
 	// packRows is from how many rows for one shard on Insert makes a part of them. Default 16:
@@ -167,6 +170,9 @@ func (o *Options) setDefaults() error {
 // DB runs transactions. It may be used by any number of goroutines.
 type DB struct {
 	opts   Options
+	router *route.Router
+	peers  peerState
+	claims claims
 	ids    *replica.TxnIDs
 	closed atomic.Bool
 	// halted ends by Halt.
@@ -206,18 +212,28 @@ func New(o Options) (*DB, error) {
 	db.halted, db.halt = context.WithCancel(context.Background())
 	db.readers.open = make(map[*Txn]struct{})
 	db.tables.init(db.opts.Host.Waits)
+	db.tables.deadlock = db.tableDeadlock
 	db.morsels.New = func() any { return new(Morsel) }
-	// The oracle forgets over a restart what was announced; the view has all of it.
-	o.Oracle.AdvanceMeta(o.Cluster.View().Rev())
+	if o.Peers != nil {
+		db.router = o.Peers.Router
+	} else {
+		db.router = route.New(route.Options{Host: o.Host})
+		// The oracle forgets over a restart what was announced; the view has all of it.
+		if err := db.announce(db.halted, o.Cluster.View().Rev()); err != nil {
+			return nil, err
+		}
+	}
+	db.peers.shared.Store(o.Peers != nil && !o.Peers.Alone)
 	db.resolver.start(db)
 	db.states.start(db)
 	db.sealer.start(db)
+	db.startPeers()
 	db.collector.start(db)
 	return db, nil
 }
 
-// Halt says that another node leads the groups from now on: what waits for them gives up, and
-// the DB there finishes what this one has begun. Close follows.
+// Halt says that this coordinator is about to end: what waits for groups gives up, and their
+// leaders finish what it has begun. Close follows.
 func (db *DB) Halt() { db.halt() }
 
 // Halted returns a context that ends by Halt.
@@ -233,8 +249,9 @@ func (db *DB) Close() error {
 	db.sealer.close()
 	db.states.close()
 	db.resolver.close()
-	db.changes.share.Hold(0)
 	db.halt()
+	db.peers.close()
+	db.changes.share.Hold(0)
 	return nil
 }
 
@@ -243,7 +260,7 @@ func (db *DB) group(id schema.GroupID) (*replica.Group, error) {
 	if g := db.opts.Host.Group(id); g != nil {
 		return g, nil
 	}
-	return nil, ErrNoGroup
+	return nil, groupError(replica.ErrNotLeader)
 }
 
 // codec returns the codec of a table's descriptor.
@@ -275,15 +292,14 @@ func sameShape(a, b *schema.Table) bool {
 	return true
 }
 
-// now returns a timestamp and a view of the cluster that is new enough for it.
-func (db *DB) now(ctx context.Context) (schema.Timestamp, *cluster.View, error) {
-	ts, rev, err := db.opts.Oracle.Now(ctx, 1)
+// stamp reserves n timestamps. It returns the first, and a view of the cluster that is new enough
+// for it.
+func (db *DB) stamp(ctx context.Context, n int) (schema.Timestamp, *cluster.View, error) {
+	ts, rev, err := db.opts.Oracle.Now(ctx, n)
 	if err != nil {
 		return 0, nil, groupError(err)
 	}
-	if v := db.opts.Cluster.View(); v.Rev() >= rev {
-		return ts, v, nil
-	}
-	v, err := db.opts.Cluster.WaitRev(ctx, rev)
+	db.noteRev(rev)
+	v, err := db.awaitViews(ctx, rev)
 	return ts, v, err
 }

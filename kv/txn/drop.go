@@ -2,14 +2,14 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -53,11 +53,11 @@ func (db *DB) clear(ctx context.Context, id schema.TableID, first func()) error 
 	if db.closed.Load() {
 		return ErrClosed
 	}
-	locks := &holder{session: replica.SessionID(0).Or(db.ids.Next())}
+	locks := db.newHolder()
 	if err := db.tables.lock(ctx, locks, id, AccessExclusive, 0, true); err != nil {
 		return err
 	}
-	defer db.tables.release(locks, 0)
+	defer db.unlockTables(locks, anyTable)
 	first()
 	return db.empty(ctx, id)
 }
@@ -85,51 +85,43 @@ func (db *DB) empty(ctx context.Context, id schema.TableID) error {
 	if err != nil {
 		return err
 	}
-	db.opts.Oracle.AdvanceMeta(rev)
-	db.emptied.note(id) // before any row goes
-	var all errgroup.Group
-	for _, g := range groups {
-		all.Go(func() error { return g.DropTable(ctx, id) })
-	}
-	if err := all.Wait(); err != nil {
-		return groupError(err)
-	}
-	rev, err = db.opts.Cluster.DropTable(ctx, id)
-	if err != nil {
+	if err := db.announce(ctx, rev); err != nil {
 		return err
 	}
-	db.opts.Oracle.AdvanceMeta(rev)
-	return nil
+	db.emptied.note(id) // before any row goes
+	if _, err := db.maintain(ctx, groups, task{kind: taskDropTable, rev: rev, storage: id}); err != nil {
+		return err
+	}
+	if rev, err = db.opts.Cluster.DropTable(ctx, id); err != nil {
+		return err
+	}
+	return db.announce(ctx, rev)
 }
 
-// groupsOf returns the groups here that have shards of a storage.
-func (db *DB) groupsOf(storage schema.TableID) (groups []*replica.Group) {
-	for _, s := range db.opts.Cluster.View().AllShards(storage) {
-		if g := db.opts.Host.Group(s.Group); g != nil && !slices.Contains(groups, g) {
-			groups = append(groups, g)
-		}
-	}
-	return groups
+// newHolder returns a holder of table locks for work outside any transaction.
+func (db *DB) newHolder() *holder {
+	id := db.ids.Next()
+	return &holder{session: replica.SessionID(0).Or(id), txn: id}
 }
 
 // CatchUp waits until what was committed is carried out in all groups.
-func (db *DB) CatchUp(ctx context.Context) error { return db.settle(ctx, db.opts.Host.Groups()) }
+func (db *DB) CatchUp(ctx context.Context) error { return db.settle(ctx, db.allGroups()) }
 
 // settle waits until what was committed is carried out in groups: a commit that
 // came after the end of its table would bring rows into the next shard of that name.
-func (db *DB) settle(ctx context.Context, groups []*replica.Group) error {
+func (db *DB) settle(ctx context.Context, groups []*route.Group) error {
 	var t Txn // holds the timestamp, which would be too old when it has been collected at
 	db.readers.enter(&t)
 	defer db.readers.leave(&t)
-	ts, _, err := db.opts.Oracle.Now(ctx, 1)
+	ts, err := db.Now(ctx)
 	if err != nil {
-		return groupError(err)
+		return err
 	}
-	var all errgroup.Group
-	for _, g := range groups {
-		all.Go(func() error { return g.ReadBarrier(ctx, ts) })
-	}
-	return groupError(all.Wait())
+	return readBarriers(ctx, groups, ts)
+}
+
+func readBarriers(ctx context.Context, groups []*route.Group, ts schema.Timestamp) error {
+	return groupError(inParallel(ctx, len(groups), func(ctx context.Context, i int) error { return groups[i].ReadBarrier(ctx, ts) }))
 }
 
 // moments tells when something has last happened to a storage. It knows them by their ids
@@ -166,27 +158,37 @@ func (g *gone) note(id schema.TableID) { g.at(id).Store(uint32(id)) }
 
 func (g *gone) has(id schema.TableID) bool { return g.at(id).Load() == uint32(id) }
 
-// Recover finishes what a crash has left halfway: the shards of storages for which
-// exists is false, and those that were being dropped. The node calls it once, before
-// it serves.
+// Recover finishes what dead coordinators have left halfway: it removes the shards of storages for
+// which exists is false, and those that were being dropped or had expired.
 func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) error {
 	view := db.opts.Cluster.View()
+	var errs []error
 	for _, id := range view.Tables() {
-		var err error
-		if !exists(id) {
-			err = db.DropTable(ctx, id)
-		} else if has(view.AllShards(id), schema.ShardDropping) {
-			err = db.clear(ctx, id, func() {})
-		} else if has(view.AllShards(id), schema.ShardExpired) {
-			if err = db.removeExpired(ctx, id); err == nil {
-				err = db.sealer.clear(ctx, id)
-			}
-		}
-		if err != nil {
-			return err
+		switch {
+		case !exists(id):
+			errs = append(errs, db.DropTable(ctx, id))
+		case slices.ContainsFunc(view.AllShards(id), func(s schema.Shard) bool { return !s.State.Live() }) && db.isPublic(id): // a temporary table is its session's business
+			errs = append(errs, db.finishRemoval(ctx, id))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
+}
+
+// finishRemoval removes the shards of a table that are on their way out. A living coordinator that
+// is removing them holds the table's lock, so they are gone once this one has it.
+func (db *DB) finishRemoval(ctx context.Context, id schema.TableID) error {
+	locks := db.newHolder()
+	if err := db.lockEverywhere(ctx, locks, id, AccessExclusive, 0, lockWait{lockPatience, ErrBusy}); err != nil {
+		return err
+	}
+	defer db.unlockTables(locks, anyTable)
+	if has(db.opts.Cluster.View().AllShards(id), schema.ShardDropping) {
+		return db.empty(ctx, id)
+	}
+	if err := db.removeExpired(ctx, id); err != nil {
+		return err
+	}
+	return db.clearSegments(ctx, id)
 }
 
 func has(shards []schema.Shard, state schema.ShardState) bool {

@@ -267,20 +267,47 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 	if w.unseen {
 		return w.judge(own, nil, cols, runs)
 	}
-	if err := w.catchUpIn(ctx, groups); err != nil {
-		return err
+	remote := w.t.db.shared() // then each probe passes its own barrier
+	if !remote {
+		if err := w.catchUpIn(ctx, groups); err != nil {
+			return err
+		}
 	}
 	if err := w.lockEntries(ctx, runs); err != nil {
 		return err
 	}
-	seek, err := mvcc.NewSeeker(w.t.db.opts.Data.Reader())
+	seek, err := w.newKeyProber(ctx, remote)
+	if err == nil && remote {
+		err = w.probeEntries(ctx, &seek, runs)
+	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.judge(own, seek, cols, runs), seek.Close())
+	return errors.Join(w.judge(own, &seek, cols, runs), seek.close())
 }
 
-func (w *table) judge(own *keySet, seek *mvcc.Seeker, cols []*vector.Vector, runs []run) error {
+// probeEntries looks up the unique keys of loaded rows at their homes.
+func (w *table) probeEntries(ctx context.Context, seek *prober, runs []run) error {
+	for i := range w.entries.list {
+		e := &w.entries.state[i]
+		for _, u := range runs {
+			for _, r := range u.rows {
+				if e.todo[r] && e.judged[r] {
+					seek.want(e.home[r].home.group.ID(), w.homedEntry(e.home[r], w.entryKey(i, r)))
+				}
+			}
+		}
+	}
+	return seek.run(ctx)
+}
+
+// homedEntry returns the store key of an entry at its home. It is valid until the next call.
+func (w *table) homedEntry(home *target, key []byte) []byte {
+	w.entries.key = append(keys.AppendIndexPrefix(w.entries.key[:0], home.home.group.ID(), home.first()), key...)
+	return w.entries.key
+}
+
+func (w *table) judge(own *keySet, seek *prober, cols []*vector.Vector, runs []run) error {
 	for i := range w.entries.list {
 		x, e := &w.entries.list[i], &w.entries.state[i]
 		for _, u := range runs {
@@ -299,9 +326,7 @@ func (w *table) judge(own *keySet, seek *mvcc.Seeker, cols []*vector.Vector, run
 				if w.unseen {
 					continue
 				}
-				h := e.home[r]
-				w.entries.key = append(keys.AppendIndexPrefix(w.entries.key[:0], h.home.group.ID(), h.first()), key...)
-				ts, value, ok, err := seek.NewestAt(w.entries.key, mvcc.MaxTimestamp)
+				ts, value, ok, err := seek.newest(w.homedEntry(e.home[r], key))
 				if err != nil {
 					return err
 				}
@@ -499,7 +524,7 @@ func (w *table) ownEntries() (*keySet, error) {
 			if !open && !p.has(w.tbl.Storage()) {
 				continue
 			}
-			ws, err := l.bytes(p, i, w.t.db.opts.Data.Reader())
+			ws, err := l.bytes(p, i, nil)
 			if err != nil {
 				return nil, err
 			}

@@ -24,12 +24,12 @@ var (
 	// ErrUnknown is returned by Commit when nobody could tell in time whether the
 	// transaction committed (08007). It may have.
 	ErrUnknown = errors.New("txn: outcome of the commit unknown")
-	// ErrNoGroup is returned when no replica of a group that a statement needs
-	// serves here (57P03).
+	// ErrNoGroup is returned when a group that a statement needs has no leader that this
+	// node can reach (57P03).
 	ErrNoGroup = errors.New("txn: replication group not available")
 	// ErrLost is returned by statements and Commit when what a group had granted the
 	// transaction, such as its locks, has ended with the term of the group's leader. Nothing
-	// was committed (57P03).
+	// was committed (40001).
 	ErrLost = errors.New("txn: the leader of a replication group has changed")
 	// ErrTableGone is returned by statements and Commit when a table they write was
 	// dropped or changed meanwhile (40001: the statement is planned anew).

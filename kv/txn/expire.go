@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -22,7 +23,7 @@ var ErrBusy = errors.New("txn: another transaction is writing the table")
 // how many shards that were. Rows at the infinities and without a time stay. current returns
 // the table's newest descriptor, nil when it is gone.
 //
-// It waits for the transactions of this node that write the table, but not longer than
+// It waits for the transactions that write the table, but not longer than
 // others would have to wait behind it, and gives up with ErrBusy then. Statements that read
 // meanwhile may miss the rows that go.
 func (db *DB) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
@@ -48,12 +49,9 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	if slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
 		return nil, ErrBusy // to wait would only hold writers up
 	}
-	locks := &holder{session: replica.SessionID(0).Or(db.ids.Next())}
-	patient, cancel := context.WithTimeout(ctx, lockPatience)
-	defer cancel()
-	storage := t.Storage()
-	if err := db.tables.lock(patient, locks, storage, AccessExclusive, 0, true); err != nil {
-		if ctx.Err() == nil {
+	locks, storage := db.newHolder(), t.Storage()
+	if err := db.lockEverywhere(ctx, locks, storage, AccessExclusive, 0, lockWait{lockPatience, ErrBusy}); err != nil {
+		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {
 			err = ErrBusy
 		}
 		return nil, err
@@ -62,11 +60,17 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	if t = current(id); t != nil && t.Storage() == storage {
 		ids, err = db.expire(ctx, t, which(t))
 	}
-	db.tables.release(locks, 0)
+	db.unlockTables(locks, anyTable)
 	if len(ids) == 0 || err != nil {
 		return ids, err
 	}
-	return ids, db.sealer.clear(ctx, storage)
+	return ids, db.clearSegments(ctx, storage)
+}
+
+// clearSegments removes the segments of a table that have no shard any more.
+func (db *DB) clearSegments(ctx context.Context, storage schema.TableID) error {
+	_, err := db.maintain(ctx, db.allGroups(), task{kind: taskClearSegments, storage: storage})
+	return err
 }
 
 // expire removes shards of a table, with its lock.
@@ -95,7 +99,9 @@ func (db *DB) removeShards(ctx context.Context, id schema.TableID, ids []schema.
 	if err != nil {
 		return err
 	}
-	db.opts.Oracle.AdvanceMeta(rev)
+	if err := db.announce(ctx, rev); err != nil {
+		return err
+	}
 	return db.removeExpired(ctx, id)
 }
 
@@ -125,26 +131,25 @@ func (db *DB) Slices(t *schema.Table, from, before int64) []schema.ShardID {
 func (db *DB) removeExpired(ctx context.Context, id schema.TableID) error {
 	groups := map[schema.GroupID][]schema.ShardID{}
 	var ids []schema.ShardID
-	for _, s := range db.opts.Cluster.View().AllShards(id) {
+	view := db.opts.Cluster.View()
+	for _, s := range view.AllShards(id) {
 		if s.State == schema.ShardExpired {
 			groups[s.Group], ids = append(groups[s.Group], s.ID), append(ids, s.ID)
 		}
 	}
 	var all errgroup.Group
 	for gid, gone := range groups {
-		g, err := db.group(gid)
-		if err != nil {
+		all.Go(func() error {
+			_, err := db.maintain(ctx, []*route.Group{db.leader(gid)}, task{kind: taskDropShards, rev: view.Rev(), storage: id, shards: gone})
 			return err
-		}
-		all.Go(func() error { return g.DropShards(ctx, gone) })
+		})
 	}
 	if err := all.Wait(); err != nil {
-		return groupError(err)
+		return err
 	}
 	rev, err := db.opts.Cluster.RemoveShards(ctx, ids)
 	if err != nil {
 		return err
 	}
-	db.opts.Oracle.AdvanceMeta(rev)
-	return nil
+	return db.announce(ctx, rev)
 }

@@ -26,6 +26,9 @@ func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 		return err
 	}
 	sel := rows.Selection()
+	if t.db.shared() {
+		return t.fetchRemote(ctx, tbl, columns, locators, sel, dst)
+	}
 	own := &ownVersions{}
 	for i, row := range sel {
 		l := locators.Bytes(int(row))
@@ -52,6 +55,22 @@ func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	}
 	err = w.fetchAll(s, own, columns, locators, sel, dst)
 	return errors.Join(err, s.Close())
+}
+
+func (t *Txn) fetchRemote(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder) error {
+	f, err := t.newRowFetcher(tbl, columns)
+	if err != nil {
+		return err
+	}
+	list := make([][]byte, len(sel))
+	for i, row := range sel {
+		list[i] = locators.Bytes(int(row))
+	}
+	count, err := f.fetch(ctx, list, dst)
+	if err == nil && count != len(list) {
+		err = fmt.Errorf("txn: table %s lacks %d of %d rows", tbl.Name, len(list)-count, len(list))
+	}
+	return err
 }
 
 func (w *table) fetchAll(s *mvcc.Scanner, own *ownVersions, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder) error {
@@ -141,9 +160,14 @@ func (o *ownVersions) overlay(locator []byte, number int) *mvcc.Overlay {
 // table.
 func (t *Txn) seen(id schema.TableID, o *ownVersions) error {
 	all, err := t.written(id)
-	if err != nil || len(all) == 0 {
+	if err != nil {
 		return err
 	}
+	return o.fill(all)
+}
+
+// fill looks the wanted keys up among the writes.
+func (o *ownVersions) fill(all map[schema.GroupID]*written) error {
 	for _, w := range all {
 		for key, at := range o.places {
 			if value, ok := w.older([]byte(key)); ok {

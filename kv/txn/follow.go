@@ -52,7 +52,7 @@ func (s *sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
 	front := slices.MaxFunc(shards, func(a, b replica.ShardStat) int {
 		return cmp.Or(cmp.Compare(a.LastTS, b.LastTS), cmp.Compare(a.ID.Start, b.ID.Start))
 	})
-	limit := min(ago(followInterval), s.db.readers.horizon())
+	limit := min(ago(followInterval), s.db.horizon())
 	for _, sh := range shards {
 		filled := sh.Rows >= s.db.opts.SealRows && !sh.Changed && s.packed[sh.ID] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -38,10 +37,10 @@ type indexScan struct {
 	cover []covered                   // by column of the scan; nil when rows are needed
 }
 
-// useIndex turns a scan into one through the index that its Spec names. It reports
-// false when the index cannot be used at the statement's timestamp, or when reading all rows costs
-// less.
-func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
+// indexShards returns the index that a scan's Spec names, the shards with its rows, and those with
+// its entries. The index is nil if it cannot be used at the statement's timestamp, or if there are
+// too many ranges to seek.
+func (t *Txn) indexShards(sc *Scan) (x *index, rows, homes []schema.Shard, err error) {
 	tbl := sc.spec.Table
 	sp := newSpread(tbl, sc.codec)
 	all := newIndexes(&sp)
@@ -49,49 +48,50 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 	ordered := sc.spec.Order.By == IndexOrder
 	if i < 0 || all[i].State != schema.IndexReady || all[i].Since > t.readTS {
 		if ordered {
-			return false, ErrIndexNewer
+			err = ErrIndexNewer
 		}
-		return false, nil
+		return nil, nil, nil, err
 	}
-	x := &all[i]
+	x = &all[i]
 	if t.db.gone.has(x.ID) { // the plan is older than the end of the index
-		t.outdated = t.outdated || t.isolation == ReadCommitted
-		return false, ErrTableGone
+		return nil, nil, nil, ErrTableGone
 	}
-	rows := t.view.Shards(tbl.Storage(), math.MinInt64, math.MaxInt64, true)
-	if tbl.Sliced() {
-		rows = t.shards(tbl.Storage(), sc.spec.Lo, sc.spec.Hi, sc.spec.Nulls)
+	rows = t.rowShards(&sc.spec)
+	if len(sc.spec.Ranges)*len(rows) > maxUnits && !ordered && !t.sendsLocators() {
+		return nil, nil, nil, nil
 	}
+	switch x.homing {
+	case entryLocal:
+		homes = rows
+	case entryPlace:
+		homes = slices.DeleteFunc(slices.Clone(rows), func(s schema.Shard) bool { return s.ID.Sequence > 0 })
+	case entryIndex:
+		homes = slices.DeleteFunc(t.only(t.view.AllShards(tbl.Storage())), func(s schema.Shard) bool { return !s.ID.Index() || !s.State.Live() })
+	}
+	return x, rows, homes, nil
+}
+
+// sendsLocators reports whether the transaction visits a site for index entries only.
+func (t *Txn) sendsLocators() bool { return t.visit != nil && t.visit.mode == sendLocators }
+
+// useIndex turns a scan into one through the index that its Spec names. It reports
+// false when the index cannot be used at the statement's timestamp, or when reading all rows costs
+// less.
+func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
+	x, rows, homes, err := t.indexShards(sc)
+	if x == nil || err != nil {
+		return false, err
+	}
+	tbl := sc.spec.Table
+	sp := newSpread(tbl, sc.codec)
 	sc.kept = len(rows)
 	sc.index = &indexScan{index: x, cover: cover(tbl, x.Index, sc.spec.Columns)}
-	if err := t.catchUp(ctx, rows); err != nil {
+	if err := t.readFrom(ctx, sc, rows); err != nil {
 		return false, err
 	}
-	if len(sc.spec.Ranges)*len(rows) > maxUnits && !ordered {
-		sc.index = nil
-		return false, nil
-	}
-	homes := rows
-	switch x.homing {
-	case entryPlace:
-		homes = nil
-		for _, s := range rows {
-			if s.ID.Sequence == 0 {
-				homes = append(homes, s)
-			}
-		}
-	case entryIndex:
-		homes = nil
-		for _, s := range t.view.AllShards(tbl.Storage()) {
-			if s.ID.Index() && s.State.Live() {
-				homes = append(homes, s)
-			}
-		}
-	}
-	if err := t.catchUp(ctx, homes); err != nil {
+	if err := t.readFrom(ctx, sc, homes); err != nil {
 		return false, err
 	}
-	var err error
 	if sc.own, err = t.written(tbl.Storage()); err != nil {
 		return false, err
 	}
@@ -102,7 +102,7 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 		w.index = true
 	}
 	x.cutAll(sc, homes, &sp)
-	if ordered {
+	if sc.spec.Order.By == IndexOrder || t.sendsLocators() {
 		return true, nil
 	}
 	worth, err := t.worthEntries(sc, rows)

@@ -31,9 +31,9 @@ func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) er
 	}
 	var ids []uint64
 	if w.codec.RowID() {
-		first, _, err := t.db.opts.Oracle.Now(ctx, len(rows))
+		first, err := t.rowIDs(ctx, len(rows))
 		if err != nil {
-			return groupError(err)
+			return err
 		}
 		if cap(w.ids) < b.Len {
 			w.ids = make([]uint64, b.Len)
@@ -79,6 +79,9 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 		if err := w.resolve(ctx, unknown); err != nil {
 			return err
 		}
+	}
+	if err := w.reserveAhead(ctx, runs); err != nil {
+		return err
 	}
 	if w.route.homing != homeNone {
 		return w.insertKeyed(ctx, cols, runs)
@@ -244,8 +247,11 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 		}
 		return err
 	}
-	if err := w.catchUp(ctx, runs); err != nil {
-		return err
+	remote := w.t.db.shared() // then each probe passes its own barrier
+	if !remote {
+		if err := w.catchUp(ctx, runs); err != nil {
+			return err
+		}
 	}
 	if err := w.judgeEntries(ctx, cols, runs); err != nil {
 		return err
@@ -253,17 +259,50 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err := w.lockInserted(ctx, runs); err != nil {
 		return err
 	}
-	seek, err := mvcc.NewSeeker(w.t.db.opts.Data.Reader())
+	seek, err := w.newKeyProber(ctx, remote)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, seek.Close()) }()
+	defer func() { err = errors.Join(err, seek.close()) }()
+	if remote {
+		if err := w.probeKeys(ctx, &seek, runs); err != nil {
+			return err
+		}
+	}
 	for _, u := range runs {
-		if err := w.insertKeyedRun(ctx, own, seek, u); err != nil {
+		if err := w.insertKeyedRun(ctx, own, &seek, u); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// probeKeys looks up the primary keys of loaded rows at their homes.
+func (w *table) probeKeys(ctx context.Context, seek *prober, runs []run) error {
+	for _, u := range runs {
+		for _, row := range u.rows {
+			_, l, err := w.locateHome(ctx, u.to, w.enc.Key(int(row)))
+			if err != nil {
+				return err
+			}
+			seek.want(l.group.ID(), w.locator)
+		}
+	}
+	return seek.run(ctx)
+}
+
+// locateHome returns the home of a key whose row belongs to tg, and sets w.locator to the key there.
+func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *list, error) {
+	shard, l := tg.first(), tg.home
+	if w.route.homing != homePlace {
+		h, err := w.homeOf(ctx, tg.place, key)
+		if err != nil {
+			return shard, nil, err
+		}
+		shard, l = h.shard.ID, h.list
+	}
+	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.group.ID(), shard), key...)
+	return shard, l, nil
 }
 
 // catchUp waits until everything that was committed before the statement is applied
@@ -314,25 +353,21 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 		return groupError(err)
 	}
 	for id := range groups {
-		g, err := w.t.db.group(id)
-		if err != nil {
-			return err
-		}
-		if err := g.ReadBarrier(ctx, ts); err != nil {
+		if err := w.t.db.leader(id).ReadBarrier(ctx, ts); err != nil {
 			return groupError(err)
 		}
 	}
 	return nil
 }
 
-func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *mvcc.Seeker, u run) error {
+func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u run) error {
 	tg := u.to
 	empty := w.unseen // or the home is, which then needs no look at single keys
-	if !empty && w.route.homing == homePlace && len(u.rows) > 1 {
+	if g := tg.home.group.Local(); !empty && g != nil && !seek.remote() && w.route.homing == homePlace && len(u.rows) > 1 {
 		home := tg.shard.ID
 		home.Sequence = 0
 		var newest [1]schema.Timestamp
-		tg.home.group.LastTS([]schema.ShardID{home}, newest[:])
+		g.LastTS([]schema.ShardID{home}, newest[:])
 		empty = newest[0] == 0
 	}
 	// Rows whose keys this transaction has removed need no check at home any more:
@@ -375,29 +410,26 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *mvcc.Seek
 	return flush(len(u.rows), check)
 }
 
-// committed reports whether a key has a row now, by what this node has applied. That a single one has
+// committed reports whether a key has a row now, by what its group has applied. That a single one has
 // none is remembered for Commit, which asks again.
-func (w *table) committed(ctx context.Context, seek *mvcc.Seeker, tg *target, key []byte, single bool) (bool, error) {
-	shard, l := tg.shard.ID, tg.home
-	if w.route.homing == homePlace {
-		shard.Sequence = 0
-	} else {
-		h, err := w.homeOf(ctx, tg.place, key)
-		if err != nil {
-			return false, err
-		}
-		shard, l = h.shard.ID, h.list
+func (w *table) committed(ctx context.Context, seek *prober, tg *target, key []byte, single bool) (bool, error) {
+	shard, l, err := w.locateHome(ctx, tg, key)
+	if err != nil {
+		return false, err
 	}
-	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.group.ID(), shard), key...)
-	if l.group.Free(shard, w.locator) {
+	var local *replica.Group // a probe has used the leader's memory already
+	if !seek.remote() {
+		local = l.group.Local()
+	}
+	if local != nil && local.Free(shard, w.locator) {
 		return false, nil
 	}
-	ts, value, ok, err := seek.NewestAt(w.locator, mvcc.MaxTimestamp)
+	ts, value, ok, err := seek.newest(w.locator)
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
-	if err == nil && !ok && single {
-		l.group.Found(shard, w.locator, 0, nil, w.t.readTS)
+	if err == nil && !ok && single && local != nil {
+		local.Found(shard, w.locator, 0, nil, w.t.readTS)
 	}
 	return ok && len(value) > 0, err
 }

@@ -118,7 +118,7 @@ func (w *table) ownKeys() (*keySet, error) {
 			if !open && !p.has(w.tbl.Storage()) {
 				continue
 			}
-			ws, err := l.bytes(p, i, w.t.db.opts.Data.Reader())
+			ws, err := l.bytes(p, i, nil)
 			if err != nil {
 				return nil, err
 			}

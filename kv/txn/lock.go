@@ -3,10 +3,12 @@ package txn
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -26,6 +28,8 @@ type Locking struct {
 	Again bool
 	// Timeout bounds each wait for a lock; 0 is for ever.
 	Timeout time.Duration
+	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.
+	Advisory *Advisory
 }
 
 // earlyInserts bounds the keys that a transaction locks for its inserts. What it inserts
@@ -34,8 +38,11 @@ const earlyInserts = 1 << 14
 
 // lockedGroup is a group in which a transaction has locks, and the term they hold in.
 type lockedGroup struct {
-	group *replica.Group
-	term  uint64
+	group *route.Group
+	// term is 0 until a request has succeeded.
+	term uint64
+	// unwritten means that some lock protects more than the transaction's writes there do.
+	unwritten bool
 }
 
 // Lock locks the rows that the locators of the given rows name, in their order, and
@@ -50,6 +57,7 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	if err != nil {
 		return held, err
 	}
+	w.lockedRows = true
 	k := locker{w: w, wait: wait, strength: s, only: true}
 	sel := rows.Selection()
 	var at located
@@ -127,6 +135,8 @@ func (k *locker) flush(ctx context.Context) error {
 	if at.term == 0 {
 		at.term = term
 	}
+	// A change of a key that other rows refer to takes a stronger lock than its write would.
+	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && len(k.w.tbl.Referrers) > 0
 	if err == nil && at.term != term {
 		err = replica.ErrLocksLost
 	}
@@ -150,12 +160,13 @@ func (k *locker) flush(ctx context.Context) error {
 }
 
 // lockedIn returns what is known of the locks in a group.
-func (t *Txn) lockedIn(g *replica.Group) *lockedGroup {
+func (t *Txn) lockedIn(g *route.Group) *lockedGroup {
 	for i := range t.locked {
 		if t.locked[i].group == g {
 			return &t.locked[i]
 		}
 	}
+	t.register()
 	t.locked = append(t.locked, lockedGroup{group: g})
 	return &t.locked[len(t.locked)-1]
 }
@@ -311,12 +322,64 @@ func (t *Txn) Restart() error {
 	return t.broken
 }
 
-// unlock gives back the locks that were taken at a level of at least from.
+// unlockTimeout bounds a request to unlock when the transaction ends. If it is lost, the leader
+// finds out within seconds that the transaction is over.
+const unlockTimeout = time.Second
+
+// unlock releases the row locks and advisory locks that were taken at a level of at least from.
 func (t *Txn) unlock(from uint32) {
+	var remote []*route.Group
 	for _, l := range t.locked {
-		l.group.Unlock(t.id, from)
+		if local := l.group.Local(); local != nil {
+			local.Unlock(t.id, from)
+		} else {
+			remote = append(remote, l.group)
+		}
+	}
+	if len(remote) > 0 {
+		t.unlockRemote(remote, from)
 	}
 	if t.advisory != nil {
 		t.advisory.release(from)
 	}
+}
+
+func (t *Txn) unlockRemote(groups []*route.Group, from uint32) {
+	limit := route.RetryFor
+	if t.done {
+		limit = unlockTimeout
+	}
+	ctx, cancel := context.WithTimeout(t.db.halted, limit)
+	defer cancel()
+	errs := make([]error, len(groups))
+	_ = inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		errs[i] = groups[i].Unlock(ctx, t.id, from)
+		return nil
+	})
+	if err := errors.Join(errs...); err != nil {
+		// The request may still arrive, and would then release locks that were taken since.
+		t.doomed = fmt.Errorf("%w: failed to release locks: %s", ErrLost, err.Error())
+	}
+}
+
+// heldLocks returns the locks that no commit record will protect, and whose leaders therefore have
+// to confirm them after the commit has its timestamp. It leaves out those on a sole voter here,
+// whose term ends only with this process.
+func (t *Txn) heldLocks() (held []replica.HeldLocks, err error) {
+	add := func(g *route.Group, term uint64, confirm bool) {
+		switch local := g.Local(); {
+		case term == 0:
+		case local != nil && !local.Holds(term):
+			err = errors.Join(ErrLost, replica.ErrLocksLost)
+		case confirm && (local == nil || !local.Sole()):
+			held = append(held, replica.HeldLocks{Group: g.ID(), Term: term})
+		}
+	}
+	for _, l := range t.locked {
+		add(l.group, l.term, l.unwritten)
+	}
+	if a := t.Advisory; a != nil && a.term.Load() != 0 && len(t.lists) > 0 {
+		add(a.group(), a.term.Load(), true)
+	}
+	return held, err
 }

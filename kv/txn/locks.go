@@ -48,7 +48,8 @@ func (m TableMode) conflicts(o TableMode) bool { return conflicts[m]>>o&1 != 0 }
 func (m TableMode) covers(o TableMode) bool { return conflicts[o]&^conflicts[m] == 0 }
 
 // tableLocks keeps transactions that write a table apart from those that change the
-// table, and from its end (X6). It knows the transactions of this node.
+// table, and from its end (X6). It knows the transactions of this node, and those of
+// other nodes by their claims.
 type tableLocks struct {
 	mu sync.Mutex
 	m  map[schema.TableID]*tableLock
@@ -59,6 +60,8 @@ type tableLocks struct {
 	waiters map[*holder]struct{}
 	// rows returns who waits for whom because of rows, a map of the caller's own.
 	rows func() map[replica.SessionID][]replica.SessionID
+	// deadlock returns an error if a waiter must give up. It is called with mu held.
+	deadlock func(context.Context, *holder) error
 }
 
 const (
@@ -73,7 +76,11 @@ const (
 // holder is who holds locks and waits for one. The locks' mu guards it.
 type holder struct {
 	session replica.SessionID // no other's
-	held    []heldTable
+	// txn, unless zero, is the transaction. Its own claims do not block it.
+	txn replica.TxnID
+	// claimRev is the revision of the claim that the holder stands for, or 0.
+	claimRev int64
+	held     []heldTable
 	// waits is the table that it waits for if it is a waiter, and mode how it wants it.
 	waits schema.TableID
 	mode  TableMode
@@ -90,11 +97,16 @@ type heldTable struct {
 	id    schema.TableID
 	mode  TableMode
 	level uint32
+	// strong means that the lock binds all nodes. claim is then the number of its claim, or 0 if it
+	// was taken while this node was alone.
+	strong bool
+	claim  uint64
 }
 
 // tableLock is the lock of one table that somebody holds or wants.
 type tableLock struct {
 	holders []tableHolder
+	claims  []*claim        // granted or not, in the order of their revisions
 	waiting [tableModes]int // who waits, by what he wants
 	changed chan struct{}   // closed at the next release
 }
@@ -106,12 +118,31 @@ type tableHolder struct {
 
 func (l *tableLocks) init(rows func() map[replica.SessionID][]replica.SessionID) {
 	l.m, l.waiters, l.rows = make(map[schema.TableID]*tableLock), make(map[*holder]struct{}), rows
+	l.deadlock = func(_ context.Context, o *holder) error { return l.localDeadlock(o) }
+}
+
+// lockOf returns the lock of a table, which the caller must enter before it releases mu.
+func (l *tableLocks) lockOf(id schema.TableID) *tableLock {
+	t := l.m[id]
+	if t == nil {
+		t = &tableLock{changed: make(chan struct{})}
+		l.m[id] = t
+	}
+	return t
+}
+
+// localDeadlock returns an error if o is part of a cycle of waits within this node; mu is held.
+func (l *tableLocks) localDeadlock(o *holder) error {
+	if cycle := l.circle(o); cycle != nil {
+		return &replica.DeadlockError{Circle: cycle}
+	}
+	return nil
 }
 
 // blockers returns who keeps o from having the lock.
 func (t *tableLock) blockers(o *holder, m TableMode) (list []*holder) {
 	for _, h := range t.holders {
-		if h.holder != o && m.conflicts(h.mode) {
+		if own := h.holder == o || h.txn == o.txn && o.txn != (replica.TxnID{}); !own && m.conflicts(h.mode) {
 			list = append(list, h.holder)
 		}
 	}
@@ -147,11 +178,7 @@ func (l *tableLocks) lock(ctx context.Context, o *holder, id schema.TableID, m T
 			polite = false
 		}
 	}
-	t := l.m[id]
-	if t == nil {
-		t = &tableLock{changed: make(chan struct{})}
-		l.m[id] = t
-	}
+	t := l.lockOf(id)
 	if !wait && len(t.blockers(o, m)) > 0 {
 		return replica.ErrLockTimeout
 	}
@@ -181,9 +208,7 @@ func (l *tableLocks) lock(ctx context.Context, o *holder, id schema.TableID, m T
 		}
 		l.mu.Lock()
 		if search {
-			if circle := l.circle(o); circle != nil {
-				err = &replica.DeadlockError{Circle: circle}
-			}
+			err = l.deadlock(ctx, o)
 		}
 		delete(l.waiters, o)
 		if err != nil {
@@ -194,7 +219,7 @@ func (l *tableLocks) lock(ctx context.Context, o *holder, id schema.TableID, m T
 	}
 	t.waiting[m]--
 	t.holders = append(t.holders, tableHolder{o, m})
-	o.held = append(o.held, heldTable{id, m, level})
+	o.held = append(o.held, heldTable{id: id, mode: m, level: level})
 	return nil
 }
 
@@ -225,16 +250,6 @@ func (l *tableLocks) circle(o *holder) []replica.SessionID {
 	return path
 }
 
-// Blockers returns the sessions that have the lock of a row, a key or a table that s waits
-// for, or stand in line for it before s, in order; none if s does not wait.
-func (db *DB) Blockers(s replica.SessionID) []replica.SessionID {
-	db.tables.mu.Lock()
-	defer db.tables.mu.Unlock()
-	list := db.tables.waits()[s]
-	slices.Sort(list)
-	return slices.Compact(list)
-}
-
 // waits returns whom each session waits for, because of rows or of tables; mu is held.
 func (l *tableLocks) waits() map[replica.SessionID][]replica.SessionID {
 	waits := l.rows()
@@ -248,14 +263,7 @@ func (l *tableLocks) waits() map[replica.SessionID][]replica.SessionID {
 	return waits
 }
 
-// release releases the locks that o took at a level of at least from.
-func (l *tableLocks) release(o *holder, from uint32) {
-	if len(o.held) == 0 {
-		return
-	}
-	l.releaseIf(o, func(h heldTable) bool { return h.level >= from })
-}
-
+// releaseIf releases the locks of o that wanted selects.
 func (l *tableLocks) releaseIf(o *holder, wanted func(h heldTable) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -278,6 +286,7 @@ func (l *tableLocks) releaseIf(o *holder, wanted func(h heldTable) bool) {
 
 // wake lets all who wait look at a lock again; mu is held.
 func (l *tableLocks) wake(id schema.TableID, t *tableLock) {
+	t.grantClaims()
 	close(t.changed)
 	t.changed = make(chan struct{})
 	if len(t.holders) == 0 && t.waiting == [tableModes]int{} {

@@ -105,10 +105,10 @@ func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 		if err != nil {
 			return err
 		}
+		if err := t.readFrom(ctx, sc, shards); err != nil {
+			return err
+		}
 		for _, sh := range shards {
-			if err := t.barrier(ctx, sh.Group); err != nil {
-				return err
-			}
 			kept[sh.ID] = struct{}{}
 		}
 		sc.addUnits(shards, 1, 1)

@@ -243,12 +243,9 @@ func (r *Reader) openMerge(from, to int) error {
 	if r.index != nil {
 		rows, own = r.index.entries, s.index.own
 	}
-	r.want = mergeFirst
-	if n := s.spec.Order.Wanted; n > 0 {
-		r.want = min(n, vector.MaxRows)
-	}
+	r.want = s.spec.Order.firstRows()
 	r.merge = newMerge(rows, s.spec.Order.Desc, to-from, r.want)
-	r.merge.entries, r.merge.group = r.index != nil, s.groups()
+	r.merge.entries, r.merge.group = r.index != nil, s.groupEnds()
 	for i := from; i < to; i++ {
 		u := &r.units[i]
 		s.begun.Add(int64(u.count))
@@ -271,8 +268,8 @@ func (r *Reader) wanted() int {
 	return n
 }
 
-// groups returns how keys are grouped in the scan's order; nil when they are not.
-func (s *Scan) groups() func(key []byte) (int, error) {
+// groupEnds returns how keys are grouped in the scan's order; nil when they are not.
+func (s *Scan) groupEnds() func(key []byte) (int, error) {
 	n := s.spec.Order.Groups
 	if n == 0 {
 		return nil

@@ -3,6 +3,7 @@ package txn
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -26,6 +27,14 @@ type Order struct {
 
 // merges reports whether one Reader merges the shards.
 func (o Order) merges() bool { return o.By == KeyOrder || o.By == IndexOrder }
+
+// firstRows returns how many rows to read before it is known whether more are wanted.
+func (o Order) firstRows() int {
+	if o.Wanted > 0 {
+		return min(o.Wanted, vector.MaxRows)
+	}
+	return mergeFirst
+}
 
 // OrderBy is what orders the rows of a scan.
 type OrderBy uint8
@@ -56,6 +65,9 @@ const (
 
 // maxStretch returns how many slices a stretch of the scan may have, by the reported row count.
 func (s *Scan) maxStretch() int {
+	if s.singleSlices {
+		return 1
+	}
 	rows, _, _ := s.db.opts.Cluster.View().TableRows(s.spec.Table.Storage())
 	if rows == 0 {
 		return stretchSlices

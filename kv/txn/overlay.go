@@ -210,6 +210,20 @@ func (w *written) overlay(c *pieceCache, r store.Reader, first, last schema.Shar
 	return o, err
 }
 
+// value returns the newest write of one row of a shard. w may be nil.
+func (w *written) value(locator []byte, shard schema.ShardID) (value []byte, ok bool, err error) {
+	if w == nil {
+		return nil, false, nil
+	}
+	from, to := keys.Bounds(locator)
+	o, err := w.overlay(nil, nil, shard, shard, from, to)
+	if err != nil {
+		return nil, false, err
+	}
+	value, ok = o.Get(locator)
+	return value, ok, nil
+}
+
 // older returns the newest write of a key that the runs have.
 func (w *written) older(key []byte) (value []byte, ok bool) {
 	for i := len(w.runs) - 1; i >= 0 && !ok; i-- {
@@ -243,7 +257,7 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 // each calls f with all writes that the runs do not have, as walk does.
 func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
 	for i := 0; i < len(w.parts) && err == nil; i++ {
-		err = w.walk(&w.parts[i], nil, w.list.txn.db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
+		err = w.walk(&w.parts[i], nil, nil, leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
 			f(key, k)
 			return true
 		})

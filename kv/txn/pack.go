@@ -162,14 +162,15 @@ func (s *sealer) newPacker(ctx context.Context, g *replica.Group, table schema.T
 	}
 	// Who is open now will insert rows with ids above the horizon, and who has left has
 	// committed below the next timestamp.
-	p.horizon = s.db.readers.horizon()
+	p.horizon = s.db.horizon()
 	if err := p.txn.Statement(ctx); err != nil {
 		return p, err
 	}
+	mark := s.db.opts.Data.Mark()
 	if err := p.txn.barrier(ctx, g.ID()); err != nil {
 		return p, err
 	}
-	p.snap = s.db.opts.Data.NewSnapshot()
+	p.snap = mark.NewSnapshot(func(id schema.GroupID) bool { return id == g.ID() })
 	// A descriptor that is newer than the snapshot has all columns that its rows can have.
 	tbl := s.db.opts.Table(table)
 	if tbl == nil {

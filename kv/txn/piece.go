@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -46,7 +47,7 @@ type block struct {
 // list is a transaction's writes in one group.
 type list struct {
 	txn    *Txn
-	group  *replica.Group
+	group  *route.Group
 	pieces []*piece // the last one may be open
 	open   bool     // the last piece takes more writes
 	// held is the bytes in memory, first the first piece that is not being staged.
@@ -63,8 +64,10 @@ type list struct {
 	calls chan struct{} // bounds the calls of Stage in flight
 	wg    sync.WaitGroup
 
-	mu  sync.Mutex // guards err and pieces' off
-	err error      // the first failure of Stage or cut
+	mu sync.Mutex // guards err, delayed and pieces' off
+	// delayed means that a copy of a call of Stage may still arrive, so its chunk must never change.
+	delayed bool
+	err     error // the first failure of Stage or cut
 }
 
 // room returns the piece that takes the next writes, with space for at least need
@@ -147,7 +150,7 @@ func (l *list) stage(end int) error {
 		l.held -= p.size
 		p.staged = make(chan struct{})
 		l.wg.Go(func() {
-			err := l.group.Stage(l.txn.ctx, l.txn.id, chunk, p.ws.Bytes())
+			err := l.stageChunk(chunk, p.ws.Bytes())
 			l.mu.Lock()
 			if err != nil && l.err == nil {
 				l.err = fmt.Errorf("stage in group %d: %w", l.group.ID(), err)
@@ -162,6 +165,20 @@ func (l *list) stage(end int) error {
 		})
 	}
 	return nil
+}
+
+// stageChunk stores a chunk in the group. It repeats a call whose outcome is unknown, so that a
+// load survives a change of the leader.
+func (l *list) stageChunk(chunk uint32, ws []byte) error {
+	for backoff := (route.Backoff{}); ; {
+		err := l.group.Stage(l.txn.ctx, l.txn.id, chunk, ws)
+		if !errors.Is(err, replica.ErrUnknown) || !l.txn.db.shared() || !backoff.Wait(l.txn.ctx) {
+			return err
+		}
+		l.mu.Lock()
+		l.delayed = true
+		l.mu.Unlock()
+	}
 }
 
 // end returns the position behind all writes. It ends the open block, so that readers meet only such as do not
@@ -198,10 +215,16 @@ func (l *list) cut(at position) error {
 	if size > 0 && size == l.pieces[n].size { // sealed as it was
 		n, size = n+1, 0
 	}
+	l.mu.Lock()
+	if l.delayed && n < l.high && err == nil {
+		l.err = fmt.Errorf("%w: a delayed write to group %d cannot be undone", ErrLost, l.group.ID())
+		err = l.err
+	}
+	l.mu.Unlock()
 	var rest *piece
 	if size > 0 && err == nil {
 		var ws []byte
-		if ws, err = l.bytes(l.pieces[n], n, l.txn.db.opts.Data.Reader()); err == nil {
+		if ws, err = l.bytes(l.pieces[n], n, nil); err == nil {
 			rest = &piece{}
 			err = rest.ws.Load(ws[:size])
 		}
@@ -238,13 +261,17 @@ func (p *piece) has(id schema.TableID) bool {
 }
 
 // bytes returns the encoded writes of a sealed piece: from memory, or as the group
-// has them. The caller must not change them.
+// has them, in the snapshot r or, if that is nil, at its leader. The caller must not change them.
 func (l *list) bytes(p *piece, chunk int, r store.Reader) ([]byte, error) {
 	l.mu.Lock()
 	ws, off := p.ws.Bytes(), p.off
 	l.mu.Unlock()
 	if !off {
 		return ws, nil
+	}
+	if r == nil {
+		ws, err := l.group.Chunk(l.txn.db.halted, l.txn.id, uint32(chunk))
+		return ws, groupError(err)
 	}
 	v, c, err := r.Get(keys.Chunk(l.group.ID(), l.txn.id, uint32(chunk)))
 	if err != nil {
@@ -290,7 +317,7 @@ func (l *list) finish() (staged uint32, rest []byte, err error) {
 // wants every number it knows.
 func (l *list) blank(n int) error {
 	for ; n < l.high; n++ {
-		if err := l.group.Stage(l.txn.ctx, l.txn.id, uint32(n), nil); err != nil {
+		if err := l.stageChunk(uint32(n), nil); err != nil {
 			return err
 		}
 	}

@@ -1,23 +1,28 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // With is what a change of the metadata is told that commits together with rows.
 type With struct {
 	// Decision, unless "", has to be stored in one with the change: from then on the rows
-	// are committed, and Finish sees to it after a crash.
+	// are committed, and FinishDecisions sees to it after a crash.
 	Decision string
 	// Since is a timestamp above that of every commit that has ended and of every
 	// statement that does not see the change, and below that of the rows.
@@ -33,14 +38,58 @@ type With struct {
 // means that the change was not made, but for etcd.ErrClosed and etcd.ErrUnavailable, which
 // become ErrUnknown.
 func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, with With) error) error {
+	if err := t.protectLockedRows(ctx); err != nil {
+		_ = t.Rollback(ctx)
+		return err
+	}
 	return t.commit(ctx, func(ctx context.Context, with With) error {
 		err := publish(ctx, with)
 		if errors.Is(err, etcd.ErrClosed) || errors.Is(err, etcd.ErrUnavailable) {
-			t.db.opts.Doubt()
-			err = errors.Join(ErrUnknown, err) // the next DB knows
+			return t.doubt(err)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		// Statements on other nodes must see the change once it has been acknowledged.
+		if err := t.db.announceCommitted(); err != nil {
+			return t.doubt(err)
+		}
+		return nil
 	})
+}
+
+// doubt gives this coordinator up, because only its death can settle the transaction.
+func (t *Txn) doubt(err error) error {
+	t.db.opts.Doubt()
+	return errors.Join(ErrUnknown, err)
+}
+
+// announceCommitted announces the newest change of the catalog, for as long as it takes.
+func (db *DB) announceCommitted() error {
+	for db.shared() {
+		if err := db.announce(db.halted, db.neededRev()); err == nil || db.halted.Err() != nil {
+			return err
+		}
+		time.Sleep(resolvePause)
+	}
+	return nil
+}
+
+// protectLockedRows locks the tables in which the transaction has locked rows that it does not
+// write. Such row locks end with their leader's term, and a commit with DDL cannot be refused for
+// that afterwards, because its commit point comes before its timestamp.
+func (t *Txn) protectLockedRows(ctx context.Context) error {
+	if !t.db.shared() || t.done {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(t.tables)) {
+		if t.tables[id].lockedRows {
+			if err := t.lockTable(ctx, id, Share, 0, t.lockWait(true)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // publish makes the change and carries out what it decides.
@@ -61,7 +110,7 @@ func (t *Txn) publish(ctx context.Context, publish func(ctx context.Context, wit
 }
 
 // decide makes the change and tells the anchor. No statement takes its snapshot meanwhile.
-func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with With) error, with With, anchor *replica.Group) (o replica.Outcome, err error) {
+func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with With) error, with With, anchor *route.Group) (o replica.Outcome, err error) {
 	t.db.publishing.Lock()
 	defer t.db.publishing.Unlock()
 	if with.Since, err = t.db.Now(ctx); err == nil {
@@ -72,18 +121,38 @@ func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with
 		return o, err
 	}
 	if o, err = decide(t.db.halted, t.id, anchor); err != nil {
-		return o, errors.Join(ErrUnknown, err)
+		return o, t.doubt(err)
 	}
-	if err := t.db.opts.Settle(t.db.halted, with.Since, o.TS); err != nil {
-		t.db.opts.Doubt() // the next DB does it
-		return o, errors.Join(ErrUnknown, err)
+	if err := t.db.closeDecision(t.db.halted, live.DecisionKey(with.Decision), with.Since, o.TS); err != nil {
+		return o, t.doubt(err) // the next coordinator does it
 	}
 	return o, nil
 }
 
+// closeDecision records in the catalog when a decision's rows were committed, and deletes it.
+func (db *DB) closeDecision(ctx context.Context, key string, since, committed schema.Timestamp) error {
+	if since != 0 {
+		if err := db.opts.Settle(ctx, since, committed); err != nil {
+			return err
+		}
+	}
+	p := db.opts.Peers
+	if p == nil {
+		return nil
+	}
+	rev, err := p.Registry.DeleteDecision(ctx, key)
+	if err == nil {
+		_, err = p.Registry.WaitRev(ctx, rev)
+	}
+	if err == nil {
+		err = db.announce(ctx, rev)
+	}
+	return err
+}
+
 // decide tells the anchor of a transaction that it is committed, until that is done, ctx
 // ends or the node does.
-func decide(ctx context.Context, txn replica.TxnID, anchor *replica.Group) (replica.Outcome, error) {
+func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replica.Outcome, error) {
 	for {
 		o, err := anchor.Decide(ctx, txn, 0, true)
 		if err == nil || errors.Is(err, replica.ErrClosed) || errors.Is(err, replica.ErrTxnUnknown) {
@@ -99,12 +168,12 @@ func decide(ctx context.Context, txn replica.TxnID, anchor *replica.Group) (repl
 
 // decision is the text of With.Decision: the transaction in hexadecimal, its anchor and
 // With.Since in decimal, with spaces between them. Older ones end with the anchor.
-func decision(txn replica.TxnID, anchor *replica.Group, since schema.Timestamp) string {
+func decision(txn replica.TxnID, anchor *route.Group, since schema.Timestamp) string {
 	return fmt.Sprintf("%s %d %d", txn, anchor.ID(), since)
 }
 
-// Decided returns the transaction of a With.Decision; ok is false for none.
-func Decided(decision string) (txn replica.TxnID, ok bool) {
+// decided returns the transaction of a With.Decision; ok is false for none.
+func decided(decision string) (txn replica.TxnID, ok bool) {
 	text, _, _ := strings.Cut(decision, " ")
 	id, err := hex.DecodeString(text)
 	if err != nil || len(id) != len(txn) {
@@ -113,10 +182,38 @@ func Decided(decision string) (txn replica.TxnID, ok bool) {
 	return replica.TxnID(id), true
 }
 
-// Finish commits the rows of the newest With.Decision that was stored, as far as a crash
-// has kept them from it. The node calls it before it serves.
-func (db *DB) Finish(ctx context.Context, decision string) error {
-	txn, ok := Decided(decision)
+// FinishDecisions commits the rows of all transactions whose change of the catalog is stored, and
+// whose coordinator has not got further. It must have run before this node takes clients.
+func (db *DB) FinishDecisions(ctx context.Context) error {
+	p := db.opts.Peers
+	_, changed := p.Catalog()
+	v := p.Registry.View()
+	if v.Rev() >= changed && len(v.Decisions()) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, learnTimeout, errUndecided)
+	defer cancel()
+	v, err := p.Registry.WaitRev(ctx, changed)
+	if err == nil {
+		err = p.WaitCatalog(ctx, v.Rev())
+	}
+	if err != nil {
+		return err
+	}
+	for _, d := range v.Decisions() {
+		if err := db.finish(ctx, d); err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	return nil
+}
+
+var errUndecided = fmt.Errorf("%w: a transaction that changed the schema cannot be finished", ErrNoGroup)
+
+// finish commits the rows of a With.Decision that was stored. Several nodes may do so at once.
+func (db *DB) finish(ctx context.Context, d live.Decision) error {
+	decision := d.Text
+	txn, ok := decided(decision)
 	if !ok {
 		return nil
 	}
@@ -126,18 +223,17 @@ func (db *DB) Finish(ctx context.Context, decision string) error {
 	if err := errors.Join(err, err2); err != nil {
 		return fmt.Errorf("txn: decision %q: %w", decision, err)
 	}
-	anchor, err := db.group(schema.GroupID(id))
-	if err != nil {
-		return err
+	if db.opts.Cluster.View().Group(schema.GroupID(id)) == nil {
+		return fmt.Errorf("txn: decision %q: %w", decision, ErrNoGroup)
 	}
-	o, err := decide(ctx, txn, anchor) // the sweeper tells the other groups
+	o, err := decide(ctx, txn, db.leader(schema.GroupID(id))) // the sweeper tells the other groups
 	if errors.Is(err, replica.ErrTxnUnknown) {
 		o.TS, err = db.Now(ctx) // it was done long ago, and most likely settled
 	}
-	if err != nil || since == 0 {
+	if err != nil {
 		return err
 	}
-	return db.opts.Settle(ctx, schema.Timestamp(since), o.TS)
+	return db.closeDecision(ctx, d.Key, schema.Timestamp(since), o.TS)
 }
 
 // Now returns a timestamp above that of every commit that has ended.

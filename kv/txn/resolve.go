@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 )
 
 const (
@@ -27,11 +28,11 @@ const (
 type resolution struct {
 	txn     replica.TxnID
 	outcome replica.Outcome
-	anchor  *replica.Group
-	groups  []*replica.Group
+	anchor  *route.Group
+	groups  []*route.Group
 	// others have no part in it, but reserved rows or staged chunks that are not
 	// wanted any more.
-	others []*replica.Group
+	others []*route.Group
 }
 
 // resolver carries out decisions in the background.
@@ -96,7 +97,7 @@ func (r *resolver) run(j resolution) {
 		err := all.Wait()
 		if err == nil {
 			if j.anchor != nil {
-				j.anchor.Forget(j.txn)
+				j.anchor.Forget(ctx, j.txn)
 			}
 			return
 		}
@@ -109,7 +110,7 @@ func (r *resolver) run(j resolution) {
 }
 
 // release tells groups that a transaction is given up which was never prepared.
-func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*replica.Group) error {
+func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*route.Group) error {
 	if len(groups) == 0 {
 		return nil
 	}
@@ -123,9 +124,9 @@ func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*replica.
 }
 
 // abort decides against a transaction that may be prepared somewhere, and tells its
-// groups. What cannot be done now the sweepers do after the next boot; until then
+// groups. What cannot be done now the groups' sweepers do later; until then
 // readers take the transaction for undecided.
-func (db *DB) abort(txn replica.TxnID, anchor *replica.Group, groups []*replica.Group) {
+func (db *DB) abort(txn replica.TxnID, anchor *route.Group, groups []*route.Group) {
 	ctx, cancel := context.WithTimeout(db.halted, releaseTimeout)
 	defer cancel()
 	for {

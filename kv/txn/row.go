@@ -23,30 +23,26 @@ func rowOf(c *mvcc.Codec, sh *schema.Shard, key []vector.Datum) oneRow {
 
 func (r *oneRow) key() []byte { return r.locator[keys.RowOffset:] }
 
-// look finds the value of a row in a shard, behind the barrier of its key; own is what the transaction has
+// movedLocator returns the locator of the same row key in another shard.
+func movedLocator(locator []byte, to *schema.Shard) []byte {
+	return append(keys.AppendRowPrefix(nil, to.Group, to.ID), locator[keys.RowOffset:]...)
+}
+
+// look finds, on a single node, the value of a row in a shard, behind the barrier of its key; own is what the transaction has
 // written in the group, nil for nothing. Of a row that lies in a part the value is a byte that is none.
 func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
-	data := t.db.opts.Data.Reader()
-	if own != nil {
-		from, to := keys.Bounds(r.locator)
-		o, err := own.overlay(nil, data, sh.ID, sh.ID, from, to)
-		if err != nil {
-			return err
-		}
-		if v, ok := o.Get(r.locator); ok {
-			r.value = v
-			return nil
-		}
+	var ok bool
+	if r.value, ok, err = own.value(r.locator, sh.ID); ok || err != nil {
+		return err
 	}
 	g, err := t.db.group(sh.Group)
 	if err != nil {
 		return err
 	}
-	var ok bool
 	if r.value, ok = g.Newest(sh.ID, r.locator, t.readTS, nil); ok {
 		return nil
 	}
-	seek, err := mvcc.NewSeeker(data)
+	seek, err := mvcc.NewSeeker(t.db.opts.Data.Reader())
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,10 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -86,8 +89,13 @@ type Scan struct {
 	snap    *store.Snapshot
 	own     map[schema.GroupID]*written
 	cache   pieceCache
-	index   *indexScan // nil without one
-	row     *oneRow    // of a scan that has looked its only row up already: it has no units and no snapshot
+	index   *indexScan  // nil without one
+	row     *oneRow     // of a scan that has looked its only row up already: it has no units and no snapshot
+	remote  *remoteScan // of a scan whose rows come from sites: it has no units and no snapshot
+	// groups are the replicas that the units lie in or refer to. Only a scan in a cluster lists them.
+	groups []*replica.Group
+	// singleSlices keeps each stretch to one slice.
+	singleSlices bool
 
 	closeOnce sync.Once
 }
@@ -109,7 +117,19 @@ type unit struct {
 
 // Scan prepares a read. The scan must be closed before the transaction's
 // commit or rollback.
-func (t *Txn) Scan(ctx context.Context, s Spec) (*Scan, error) {
+func (t *Txn) Scan(ctx context.Context, s Spec) (sc *Scan, err error) {
+	if t.db.shared() && t.visit == nil {
+		sc, err = t.scanCluster(ctx, s)
+	} else {
+		sc, err = t.scanHere(ctx, s)
+	}
+	if err != nil {
+		return nil, t.scanError(s.Table, err)
+	}
+	return sc, nil
+}
+
+func (t *Txn) newScan(ctx context.Context, s Spec) (*Scan, error) {
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
@@ -124,7 +144,27 @@ func (t *Txn) Scan(ctx context.Context, s Spec) (*Scan, error) {
 	}
 	sc := &Scan{db: t.db, spec: s, codec: codec, at: t.readTS}
 	sc.known = t.view.ShardCount(s.Table.Storage())
-	indexed := false
+	return sc, nil
+}
+
+// scanHere opens a scan of groups that this node leads.
+func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
+	sc, err := t.newScan(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if v := t.visit; v != nil {
+		if s.Table.Storage() != v.point.storage {
+			return nil, fmt.Errorf("txn: a visit to storage %d cannot read table %s", v.point.storage, s.Table.Name)
+		}
+		for id, witness := range v.witnesses {
+			ctx = replica.WithWitness(ctx, id, witness)
+		}
+		if v.mode == sendSlices {
+			sc.singleSlices = true
+		}
+	}
+	mark, indexed := t.db.opts.Data.Mark(), false
 	if s.Index != 0 {
 		if indexed, err = t.useIndex(ctx, sc); err != nil {
 			return nil, err
@@ -135,18 +175,46 @@ func (t *Txn) Scan(ctx context.Context, s Spec) (*Scan, error) {
 			return nil, err
 		}
 	}
-	if sc.row == nil {
-		sc.snap = t.db.opts.Data.NewSnapshot()
+	switch {
+	case sc.row != nil:
+	case sc.groups == nil:
+		sc.snap = mark.NewSnapshot(nil)
+	default:
+		sc.snap = mark.NewSnapshot(sc.reads)
 	}
-	if err := t.remembered(s.Table); err != nil {
+	if t.db.shared() {
+		point := t.readPoint(s.Table.Storage())
+		if point.index = 0; indexed {
+			point.index = s.Index
+		}
+		err = t.db.verify(ctx, &point, mark, sc.groups...)
+	} else {
+		err = t.remembered(s.Table.Storage())
+	}
+	if err := cmp.Or(t.checkTable(s.Table), err); err != nil {
 		return nil, errors.Join(err, sc.Close())
 	}
-	if id := s.Table.Storage(); t.db.emptied.since(id, t.moment) || t.db.gone.has(id) || t.readTS < s.Table.Since {
-		// The snapshot may have the rows of some groups only, or of none. A later one will do.
-		t.outdated = t.outdated || t.isolation == ReadCommitted
-		return nil, errors.Join(ErrTableGone, sc.Close())
-	}
 	return sc, nil
+}
+
+func (s *Scan) reads(id schema.GroupID) bool {
+	return slices.ContainsFunc(s.groups, func(g *replica.Group) bool { return g.ID() == id })
+}
+
+// readFrom passes the read barriers of the shards' groups, and notes that the scan reads them.
+func (t *Txn) readFrom(ctx context.Context, sc *Scan, shards []schema.Shard) error {
+	if t.db.shared() {
+		for i := range shards {
+			if id := shards[i].Group; (i == 0 || id != shards[i-1].Group) && !sc.reads(id) {
+				g, err := t.db.group(id)
+				if err != nil {
+					return err
+				}
+				sc.groups = append(sc.groups, g)
+			}
+		}
+	}
+	return t.catchUp(ctx, shards)
 }
 
 // prepareScan finds the units of a scan without an index.
@@ -179,7 +247,7 @@ func (t *Txn) prepareScan(ctx context.Context, sc *Scan) error {
 			return err
 		}
 	} else {
-		err = t.catchUp(ctx, shards)
+		err = t.readFrom(ctx, sc, shards)
 	}
 	if err != nil {
 		return err
@@ -200,14 +268,18 @@ func (t *Txn) prepareScan(ctx context.Context, sc *Scan) error {
 
 // keep returns the shards that may hold rows of the scan.
 func (t *Txn) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
-	s := &sc.spec
-	if len(s.Key) > 0 {
+	if len(sc.spec.Key) > 0 {
 		return t.keepKey(ctx, sc)
 	}
+	return t.rowShards(&sc.spec), nil
+}
+
+// rowShards returns the shards within the time bounds of a scan.
+func (t *Txn) rowShards(s *Spec) []schema.Shard {
 	if !s.Table.Sliced() {
-		return t.view.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true), nil
+		return t.shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true)
 	}
-	return t.shards(s.Table.Storage(), s.Lo, s.Hi, s.Nulls), nil
+	return t.shards(s.Table.Storage(), s.Lo, s.Hi, s.Nulls)
 }
 
 // shards returns the shards of a sliced table that may hold times in [lo, hi).
@@ -215,20 +287,25 @@ func (t *Txn) shards(id schema.TableID, lo, hi int64, nulls bool) []schema.Shard
 	if lo >= hi && lo != math.MaxInt64 {
 		lo, hi = math.MinInt64, math.MinInt64 // no time at all
 	}
-	return t.view.Shards(id, lo, hi, nulls)
+	return t.only(t.view.Shards(id, lo, hi, nulls))
 }
 
-// keepKey is keep of a scan that fixes a part of the key.
-func (t *Txn) keepKey(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
-	s := &sc.spec
+// keyBounds is what the leading columns of a primary key say about where its rows are.
+type keyBounds struct {
+	// at has the slice if timed is set, and the partition if partitioned is.
+	at                 place
+	timed, partitioned bool
+	lo, hi             int64
+}
+
+func boundsOfKey(s *Spec, sp *spread, key []vector.Datum) keyBounds {
 	tbl := s.Table
-	sp := newSpread(tbl, sc.codec)
 	fixed := func(o int) (vector.Datum, bool) {
 		i := slices.Index(tbl.Key, o)
-		if i < 0 || i >= len(s.Key) {
+		if i < 0 || i >= len(key) {
 			return vector.Datum{}, false
 		}
-		return s.Key[i], true
+		return key[i], true
 	}
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	timed := !tbl.Sliced()
@@ -261,27 +338,49 @@ func (t *Txn) keepKey(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
 			at.partition = sp.partitionOf(buf)
 		}
 	}
-	if len(s.Key) == len(tbl.Key) && (sp.homing == homeIndex || timed && partition) {
-		return t.keepHome(ctx, sc, &sp, at)
+	return keyBounds{at, timed, partition, lo, hi}
+}
+
+// keepKey is keep of a scan that fixes a part of the key.
+func (t *Txn) keepKey(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
+	s := &sc.spec
+	tbl := s.Table
+	sp := newSpread(tbl, sc.codec)
+	if len(s.Key) == len(tbl.Key) {
+		if t.visit != nil {
+			return nil, errors.New("txn: a lookup of whole keys cannot be divided among nodes")
+		}
+		return t.keepHome(ctx, sc, &sp)
 	}
-	shards := t.shards(tbl.Storage(), lo, hi, s.Nulls && !sp.timed)
-	if partition && tbl.Partitions > 1 {
+	b := boundsOfKey(s, &sp, s.Key)
+	shards := t.shards(tbl.Storage(), b.lo, b.hi, s.Nulls && !sp.timed)
+	if b.partitioned && tbl.Partitions > 1 {
 		shards = slices.DeleteFunc(shards, func(sh schema.Shard) bool {
-			return sh.ID.Partition != at.partition && sh.ID.Partition != schema.NullPartition
+			return sh.ID.Partition != b.at.partition && sh.ID.Partition != schema.NullPartition
 		})
 	}
 	return shards, nil
 }
 
+// homeShards returns the home of a whole key, followed by the overflow shards of that slice. It
+// returns none if the home does not exist. The slice belongs to the view.
+func (t *Txn) homeShards(sc *Scan, sp *spread, key []vector.Datum) []schema.Shard {
+	home := boundsOfKey(&sc.spec, sp, key).at
+	if sp.homing != homePlace {
+		home = sp.home(home, sc.codec.AppendKeyPrefix(nil, key))
+	}
+	shards := t.view.Slice(sc.spec.Table.Storage(), home.start, home.partition)
+	if len(shards) == 0 || !shards[0].State.Live() {
+		return nil
+	}
+	return shards
+}
+
 // keepHome looks a whole key up at its home and returns the shard of its row, none if
 // it has no row.
-func (t *Txn) keepHome(ctx context.Context, sc *Scan, sp *spread, at place) ([]schema.Shard, error) {
-	home := at
-	if sp.homing != homePlace {
-		home = sp.home(at, sc.codec.AppendKeyPrefix(nil, sc.spec.Key))
-	}
-	first := t.view.Slice(sc.spec.Table.Storage(), home.start, home.partition)
-	if len(first) == 0 || !first[0].State.Live() {
+func (t *Txn) keepHome(ctx context.Context, sc *Scan, sp *spread) ([]schema.Shard, error) {
+	first := t.homeShards(sc, sp, sc.spec.Key)
+	if len(first) == 0 {
 		return nil, nil
 	}
 	if sp.homing == homePlace && len(first) == 1 {
@@ -425,6 +524,9 @@ const (
 
 // Small reports whether to read it takes no longer than so many rows of one shard.
 func (s *Scan) Small(rows int64) bool {
+	if s.remote != nil {
+		return len(s.remote.sources) <= 1 // a second reader would find no work
+	}
 	if s.cutNext != nil {
 		return false
 	}
@@ -459,6 +561,9 @@ func (s *Scan) Close() (err error) {
 		if s.snap != nil {
 			err = s.snap.Close()
 		}
+		if s.remote != nil {
+			s.remote.close()
+		}
 	})
 	return err
 }
@@ -481,12 +586,13 @@ type Reader struct {
 	want     int          // rows of the next morsel of a merge
 	columnar *columnar    // nil when the scan may not read segments
 	sources  []source     // of the unit, that are left
+	source   batchSource  // that it has taken of a remote scan, or nil
 }
 
 // Open returns a Reader; the caller closes it. Several goroutines may call it.
 func (s *Scan) Open() (*Reader, error) {
 	withKeys := slices.ContainsFunc(s.spec.Columns, func(o int) bool { return o == Locator || s.codec.NeedsKey(o) })
-	if s.row != nil {
+	if s.row != nil || s.remote != nil {
 		r := &Reader{scan: s, m: s.db.morsels.Get().(*Morsel)}
 		r.m.columns = s.spec.Columns
 		return r, nil
@@ -538,6 +644,9 @@ func (r *Reader) next() (*Morsel, error) {
 	}
 	if r.scan.row != nil {
 		return r.single()
+	}
+	if r.scan.remote != nil {
+		return r.nextRemote()
 	}
 	for {
 		switch {
@@ -679,7 +788,7 @@ func (r *Reader) Close() error {
 	if r.m == nil {
 		return nil
 	}
-	r.m.columns = nil
+	r.m.columns, r.m.batch, r.m.slots = nil, nil, nil
 	r.m.rows.Reset()
 	r.m.window, r.m.entries, r.m.table, r.m.reader = window{}, nil, nil, nil
 	r.scan.db.morsels.Put(r.m)
@@ -704,6 +813,9 @@ type Morsel struct {
 	rows    mvcc.Morsel
 	window  window     // of a segment, instead of rows
 	entries *entryRows // of an index, instead of rows; nil without
+	// batch has rows that came from a site, instead of rows; slots are what Decode returns of it.
+	batch   *vector.Batch
+	slots   []vector.Scratch
 	columns []int
 	seq     uint64
 
@@ -719,6 +831,9 @@ func (m *Morsel) Rows() int {
 	}
 	if m.entries != nil {
 		return m.entries.rows.Len()
+	}
+	if m.batch != nil {
+		return m.batch.Len
 	}
 	return m.rows.Rows()
 }
@@ -785,6 +900,10 @@ func (m *Morsel) Decode(col, from, to int, out *vector.Vector) error {
 		*out = *m.entries.slots[col].Slice(m.entries.rows.Columns()[col], from, to)
 		return nil
 	}
+	if m.batch != nil {
+		*out = *m.slots[col].Slice(m.batch.Cols[col], from, to)
+		return nil
+	}
 	return m.damaged(m.rows.Decode(m.columns[col], from, to, out))
 }
 
@@ -795,6 +914,10 @@ func (m *Morsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error {
 	}
 	if m.entries != nil {
 		*out = *m.entries.slots[col].Select(m.entries.rows.Columns()[col], rows)
+		return nil
+	}
+	if m.batch != nil {
+		*out = *m.slots[col].Select(m.batch.Cols[col], rows)
 		return nil
 	}
 	return m.damaged(m.rows.DecodeSel(m.columns[col], rows, out))

@@ -109,7 +109,7 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 		if due {
 			last = time.Now()
 		}
-		for _, g := range s.db.opts.Host.Groups() {
+		for _, g := range s.db.ledGroups() {
 			found, err := s.follow(ctx, g, quiet)
 			if found && err == nil {
 				pause = min(followInterval, interval)
@@ -117,7 +117,7 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 			if due {
 				err = errors.Join(err, s.pass(ctx, g, quiet, 0))
 			}
-			if err != nil && ctx.Err() == nil {
+			if err != nil && ctx.Err() == nil && g.Serving() != 0 {
 				s.db.opts.Logger.Warn("failed to write columnar segments", "group", g.ID(), "error", err)
 			}
 		}
@@ -150,32 +150,6 @@ func (s *sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID
 func (s *sealer) close() {
 	s.cancel()
 	s.wg.Wait()
-}
-
-// Seal writes segments of everything in a table that has changed, without waiting for
-// it to come to rest; shards that are being written stay as they are. 0 stands for
-// every table.
-func (db *DB) Seal(ctx context.Context, id schema.TableID) error {
-	if db.closed.Load() {
-		return ErrClosed
-	}
-	if err := db.CatchUp(ctx); err != nil { // a load that was just acknowledged
-		return err
-	}
-	var failures error
-	for _, g := range db.opts.Host.Groups() {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		failures = errors.Join(failures, db.sealer.pass(ctx, g, -1, id))
-	}
-	return failures
-}
-
-// Compact makes the store rewrite all that it has of a table, without what was removed; 0 stands for
-// every table.
-func (db *DB) Compact(ctx context.Context, id schema.TableID) error {
-	return db.compact(ctx, id, keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindSegment, keys.KindColumn)
 }
 
 func (db *DB) compact(ctx context.Context, id schema.TableID, kinds ...keys.Kind) error {
@@ -291,8 +265,8 @@ func (s *sealer) renew(g *replica.Group) {
 	}
 }
 
-// clear removes the segments of a table that have no shard any more.
-func (s *sealer) clear(ctx context.Context, table schema.TableID) error {
+// clear removes the segments of a table in a group that have no shard any more.
+func (s *sealer) clear(ctx context.Context, g *replica.Group, table schema.TableID) error {
 	for !s.mu.TryLock() { // a pass may take minutes
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -304,23 +278,21 @@ func (s *sealer) clear(ctx context.Context, table schema.TableID) error {
 	// Blocks may have lost all their shards, and then no pass comes to them again.
 	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
 	view := s.db.opts.Cluster.View()
-	for _, g := range s.db.opts.Host.Groups() {
-		local := g.Local()
-		var empty []segment.ID
-		err := segment.List(s.db.opts.Data.Reader(), g.ID(), table, func(id segment.ID, h *segment.Header) {
-			// Whose rows a damaged one has nobody can say.
-			if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := view.Shard(sh.ID); return ok }) {
-				empty = append(empty, id)
-			}
-		})
-		if err != nil {
-			return err
+	local := g.Local()
+	var empty []segment.ID
+	err := segment.List(s.db.opts.Data.Reader(), g.ID(), table, func(id segment.ID, h *segment.Header) {
+		// Whose rows a damaged one has nobody can say.
+		if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := view.Shard(sh.ID); return ok }) {
+			empty = append(empty, id)
 		}
-		for _, id := range empty {
-			delete(s.headers, id)
-			if err := segment.Delete(s.db.opts.Data, local.Apply, id); err != nil {
-				return err
-			}
+	})
+	if err != nil {
+		return err
+	}
+	for _, id := range empty {
+		delete(s.headers, id)
+		if err := segment.Delete(s.db.opts.Data, local.Apply, id); err != nil {
+			return err
 		}
 	}
 	return nil

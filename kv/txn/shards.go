@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -114,16 +115,18 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	if w.tbl.MaxRows == 0 || tg.shard.ID.Index() {
 		return n, nil
 	}
+	// A small statement that is run again after a conflict leaves it to its commit to find the room,
+	// which saves a call. If that fails, the second run comes here with Early.
+	if w.unseen && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.group.Local() == nil {
+		return n, nil
+	}
 	for {
 		if tg.granted < int64(n) {
-			got, err := tg.list.group.Reserve(w.t.id, tg.shard.ID, int64(n)-tg.granted)
-			if err != nil {
+			wanted := []route.Reservation{{Shard: tg.shard.ID, Rows: int64(n) - tg.granted}}
+			if err := tg.list.group.Reserve(ctx, w.t.id, wanted); err != nil {
 				return 0, groupError(err)
 			}
-			if got > 0 {
-				tg.list.reserved = true
-			}
-			tg.granted += got
+			tg.grant(wanted[0].Rows)
 		}
 		if tg.granted > 0 {
 			return int(min(tg.granted, int64(n))), nil
@@ -132,6 +135,40 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 			return 0, err
 		}
 	}
+}
+
+func (tg *target) grant(rows int64) {
+	tg.granted += rows
+	tg.list.reserved = tg.list.reserved || rows > 0
+}
+
+// reserveAhead reserves room for all runs of a batch with one call for each group, since a load
+// may fill hundreds of shards with one batch.
+func (w *table) reserveAhead(ctx context.Context, runs []run) error {
+	if len(runs) == 1 || w.tbl.MaxRows == 0 || !w.t.db.shared() {
+		return nil
+	}
+	lists := w.t.lists
+	return inParallel(ctx, len(lists), func(ctx context.Context, i int) error {
+		var targets []*target
+		var wanted []route.Reservation
+		for _, u := range runs {
+			if u.to.list == lists[i] && u.to.granted < int64(len(u.rows)) {
+				targets = append(targets, u.to)
+				wanted = append(wanted, route.Reservation{Shard: u.to.shard.ID, Rows: int64(len(u.rows)) - u.to.granted})
+			}
+		}
+		if len(wanted) == 0 {
+			return nil
+		}
+		if err := lists[i].group.Reserve(ctx, w.t.id, wanted); err != nil {
+			return groupError(err)
+		}
+		for j, tg := range targets {
+			tg.grant(wanted[j].Rows)
+		}
+		return nil
+	})
 }
 
 // openShards returns the shards with the given ids, all of a table, ready to take
@@ -146,11 +183,9 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 		}
 	}
 	if len(want) > 0 {
-		rev, err := db.opts.Cluster.CreateShards(ctx, tbl, want, beside)
-		if err != nil {
+		if _, err := db.opts.Cluster.CreateShards(ctx, tbl, want, beside); err != nil {
 			return nil, createError(err)
 		}
-		db.opts.Oracle.AdvanceMeta(rev)
 		view = db.opts.Cluster.View()
 	}
 	open := make(map[schema.GroupID][]replica.ShardOpen)
@@ -179,14 +214,13 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 	}
 	// Whoever made a shard that we found may not have announced it yet.
 	rev := view.Rev()
-	db.opts.Oracle.AdvanceMeta(rev)
+	if err := db.announce(ctx, rev); err != nil {
+		return nil, err
+	}
 	var all errgroup.Group
 	for id, list := range open {
-		g, err := db.group(id)
-		if err != nil {
-			return nil, err
-		}
-		if !g.HasShards(list) { // the metadata hears of that a little later
+		g := db.leader(id)
+		if local := g.Local(); local == nil || !local.HasShards(list) { // the metadata hears of that a little later
 			all.Go(func() error { return g.OpenShards(ctx, list, rev) })
 		}
 	}
@@ -204,7 +238,7 @@ func createError(err error) error {
 	case errors.Is(err, cluster.ErrNoGroup), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrUnavailable):
 		return errors.Join(ErrNoGroup, err)
 	}
-	return err
+	return groupError(err)
 }
 
 // stateKeeper tells the metadata which shards are open and full, a little later and
@@ -268,7 +302,7 @@ func (k *stateKeeper) run() {
 
 // flush writes what has been noted; what fails stays as it is.
 func (k *stateKeeper) flush() {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(k.db.halted, 5*time.Second)
 	defer cancel()
 	k.flushing.Lock()
 	defer k.flushing.Unlock()

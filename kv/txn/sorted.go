@@ -66,7 +66,7 @@ func (s *sortedWrites) take(w *written) error {
 		}
 		p := &w.parts[0]
 		var all gathered
-		err := w.walk(p, nil, db.opts.Data.Reader(), leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
+		err := w.walk(p, nil, nil, leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
 			all.add(key, all.keep(k.Value))
 			s.stuck = len(all.entries) > sortWrites || all.bytes > sortBytes
 			return !s.stuck

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -39,6 +41,8 @@ type Txn struct {
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by
 	// Commit, which then rolls back.
 	broken error
+	// doomed is like broken, but no savepoint helps.
+	doomed error
 
 	// readTS is what the statement reads at, 0 before the first; view is new enough
 	// for it; barriers are the groups that have all of it.
@@ -51,6 +55,19 @@ type Txn struct {
 	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
 	// wait for one below their horizon.
 	present schema.Timestamp
+	// past is set by ReadAt.
+	past bool
+	// stamped is when the newest timestamp, lastStamp, was taken; spareIDs more follow it, which
+	// serve as row ids. Both spare calls to the oracle, and are used in a cluster only.
+	stamped   time.Time
+	lastStamp schema.Timestamp
+	spareIDs  int
+	// visit is set if the transaction stands in for one of another node.
+	visit *visit
+	// settleLater tries once more to end a commit of unknown outcome, and reports whether it is over.
+	settleLater func(context.Context) bool
+	// registered means that leaders are told that the transaction is open when they ask.
+	registered bool
 	// hold is the timestamp from which on the transaction may need versions: of readers.
 	hold schema.Timestamp
 
@@ -81,7 +98,9 @@ type Txn struct {
 // Begin starts a transaction. It costs nothing until the first Statement. The caller
 // ends it with Commit or Rollback.
 func (db *DB) Begin(i Isolation) *Txn {
-	return &Txn{db: db, id: db.ids.Next(), isolation: i}
+	t := &Txn{db: db, id: db.ids.Next(), isolation: i}
+	t.locks.txn = t.id
+	return t
 }
 
 // ID returns the transaction's id.
@@ -118,21 +137,61 @@ func (t *Txn) Statement(ctx context.Context) error {
 	t.changes = t.db.tables.changed.now()
 	moment := t.db.emptied.now()
 	if t.isolation == RepeatableRead && t.readTS != 0 {
-		t.moment = moment
-		t.view = t.db.opts.Cluster.View() // for the shards that the transaction made
-		return nil
+		view, err := t.db.awaitViews(ctx, 0) // for the shards that the transaction made
+		if err == nil {
+			t.view, t.moment = view, moment
+		}
+		return err
 	}
-	t.db.publishing.RLock()
-	t.db.readers.enter(t)
-	ts, view, err := t.db.now(ctx)
-	t.db.publishing.RUnlock()
+	ts, view, err := t.takeSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	t.db.readers.read(t, ts)
 	t.readTS, t.present, t.view, t.moment = ts, ts, view, moment
 	clear(t.barriers)
 	return nil
+}
+
+// statementIDs is how many row ids come with the timestamp of a statement in a cluster.
+const statementIDs = 16
+
+// takeSnapshot returns a timestamp to read at, and a view of the cluster that is new enough for it.
+func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View, error) {
+	db, spare := t.db, 0
+	db.publishing.RLock()
+	defer db.publishing.RUnlock()
+	if db.shared() {
+		// The caller may have planned over a change of the catalog whose rows have no timestamp yet.
+		if err := db.FinishDecisions(ctx); err != nil {
+			return 0, nil, err
+		}
+		spare = statementIDs
+	}
+	db.readers.enter(t)
+	ts, view, err := db.stamp(ctx, 1+spare)
+	if err != nil {
+		return 0, nil, err
+	}
+	db.readers.read(t, ts)
+	if spare > 0 {
+		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare
+		// Waiting for the views may have released table locks. The catalog has their changes, and
+		// the caller compares its plan with the catalog after this.
+		t.changes = db.tables.changed.now()
+	}
+	return ts, view, nil
+}
+
+// rowIDs returns the first of n consecutive row ids.
+func (t *Txn) rowIDs(ctx context.Context, n int) (schema.Timestamp, error) {
+	if n <= t.spareIDs {
+		first := t.lastStamp + 1
+		t.lastStamp, t.spareIDs = t.lastStamp+schema.Timestamp(n), t.spareIDs-n
+		return first, nil
+	}
+	t.spareIDs = 0 // ids ascend within a transaction
+	first, _, err := t.db.opts.Oracle.Now(ctx, n)
+	return first, groupError(err)
 }
 
 // Newest lets the statements that f runs see what is committed by now, also under RepeatableRead: for
@@ -157,36 +216,36 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 	if err := t.usable(); err != nil {
 		return err
 	}
-	t.db.publishing.RLock()
-	t.db.readers.enter(t)
-	now, view, err := t.db.now(ctx)
-	t.db.publishing.RUnlock()
+	// The histories that reach back to at now do so until t ends. Other tables keep nothing for it.
+	now, view, err := t.takeSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	// The histories that reach back to at now do so until t ends. Other tables keep nothing for it.
-	t.db.readers.read(t, now)
-	t.isolation, t.readTS, t.present = RepeatableRead, at, now
+	t.isolation, t.readTS, t.present, t.past = RepeatableRead, at, now, at != now
 	t.view, t.moment = view, t.db.emptied.now()
 	return nil
 }
 
-// remembered returns an error unless a snapshot of the data store that has just been taken shows
-// all of a table that the transaction has to see: a *PastError if it reads the past, and else
-// replica.ErrTooOld. That is when another node leads the groups by now, and knows nothing of it.
-func (t *Txn) remembered(tbl *schema.Table) error {
+// checkTable returns an error if the statement cannot read a table, as far as this node knows.
+func (t *Txn) checkTable(tbl *schema.Table) error {
+	id := tbl.Storage()
 	switch {
-	case t.present < t.db.opts.Host.Horizon():
-		return replica.ErrTooOld
-	case t.readTS == t.present:
-		return nil
-	case t.readTS < tbl.Changed:
+	case t.past && t.readTS < tbl.Changed:
 		return &PastError{Table: tbl, Newer: true}
+	case t.db.emptied.since(id, t.moment) || t.db.gone.has(id) || t.readTS < tbl.Since:
+		// A snapshot may have the rows of some groups only, or of none. A later one will do.
+		return ErrTableGone
 	}
-	for _, g := range t.db.opts.Host.Groups() {
-		if g.Forgot(tbl.Storage()) > t.readTS {
-			return &PastError{Table: tbl}
-		}
+	return nil
+}
+
+// remembered is DB.verify on a single node, where all groups are led here.
+func (t *Txn) remembered(storage schema.TableID) error {
+	if t.present < t.db.opts.Host.Horizon() {
+		return replica.ErrTooOld
+	}
+	if t.past && slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS }) {
+		return errForgotten
 	}
 	return nil
 }
@@ -276,16 +335,21 @@ func (t *Txn) list(id schema.GroupID) (*list, error) {
 			return l, nil
 		}
 	}
-	g, err := t.db.group(id)
-	if err != nil {
-		return nil, err
-	}
 	if t.ctx == nil {
 		t.ctx, t.cancel = context.WithCancel(context.Background())
 	}
-	l := &list{txn: t, group: g, calls: make(chan struct{}, t.db.opts.StageCalls)}
+	t.register()
+	l := &list{txn: t, group: t.db.leader(id), calls: make(chan struct{}, t.db.opts.StageCalls)}
 	t.lists = append(t.lists, l)
 	return l, nil
+}
+
+// register has to come before the first request that leaves something with a leader.
+func (t *Txn) register() {
+	if !t.registered {
+		t.registered = true
+		t.db.register(t.id, nil)
+	}
 }
 
 // grow accounts for n more bytes of writes.
@@ -304,7 +368,7 @@ func (t *Txn) usable() error {
 	case t.db.closed.Load():
 		return ErrClosed
 	}
-	return nil
+	return t.doomed
 }
 
 // table is what a transaction keeps of a table that it writes.
@@ -335,8 +399,10 @@ type table struct {
 	// inserting: the rows being stored are new to the table, not moved in it.
 	inserting bool
 	// unseen: nobody looks whether their keys are taken before Commit does.
-	unseen  bool
-	fetcher *fetcher // made by the first Fetch, since a Morsel is large
+	unseen bool
+	// lockedRows means that the transaction has locked rows of the table that it may not write.
+	lockedRows bool
+	fetcher    *fetcher // made by the first Fetch, since a Morsel is large
 }
 
 // writes returns the state of a table that the current statement writes, locking the
@@ -366,7 +432,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		return nil, ErrTableGone
 	}
 	if !t.guarded {
-		err := t.lockTable(ctx, tbl.Storage(), RowExclusive, t.level, true)
+		err := t.lockTable(ctx, tbl.Storage(), RowExclusive, t.level, t.lockWait(true))
 		if err == nil && t.db.tables.changed.since(tbl.Storage(), t.changes) {
 			err = ErrTableGone
 		}
@@ -381,7 +447,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	}
 	n := t.table(tbl, codec)
 	if w != nil { // the transaction has changed the table itself, or undone that
-		n.version, n.everArbiter = w.version, w.everArbiter
+		n.version, n.everArbiter, n.lockedRows = w.version, w.everArbiter, w.lockedRows
 		n.stale, n.entries.stale = n.keys != nil, true
 	}
 	t.keepTable(n)
@@ -431,12 +497,13 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	if err := t.db.settle(ctx, groups); err != nil {
 		return err
 	}
-	for _, g := range groups {
-		if slices.ContainsFunc(g.Shards(storage), func(s replica.ShardStat) bool { return s.LastTS > t.readTS }) {
+	return inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		last, err := groups[i].LastCommit(ctx, storage)
+		if err == nil && last > t.readTS {
 			return ErrConflict
 		}
-	}
-	return nil
+		return groupError(err)
+	})
 }
 
 // LockTable takes the lock of a storage until the transaction ends or goes back behind the
@@ -448,23 +515,25 @@ func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m TableMode
 	if err := t.usable(); err != nil {
 		return err
 	}
-	return t.lockTable(ctx, storage, m, t.level, wait)
+	return t.lockTable(ctx, storage, m, t.level, t.lockWait(wait))
+}
+
+func (t *Txn) lockWait(wait bool) lockWait {
+	if !wait {
+		return lockWait{-1, replica.ErrLockTimeout}
+	}
+	return lockWait{t.Timeout, replica.ErrLockTimeout}
 }
 
 // lockTable is LockTable at a level. Of a storage that has gone it keeps no lock: DropTable
 // waits for it.
-func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m TableMode, level uint32, wait bool) error {
-	if t.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
-		defer cancel()
-	}
+func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m TableMode, level uint32, wait lockWait) error {
 	if t.locks.session == 0 {
 		t.locks.session = t.Session.Or(t.id)
 	}
-	err := t.db.tables.lock(ctx, &t.locks, storage, m, level, wait)
+	err := t.db.lockEverywhere(ctx, &t.locks, storage, m, level, wait)
 	if err == nil && t.db.gone.has(storage) {
-		t.db.tables.releaseIf(&t.locks, func(h heldTable) bool { return h.id == storage })
+		t.db.unlockTables(&t.locks, func(h heldTable) bool { return h.id == storage })
 		err = ErrTableGone
 	}
 	return err
@@ -473,7 +542,7 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m TableMode
 // Own takes a storage that the transaction makes and nobody else knows. It has it to its
 // end, whatever is rolled back.
 func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
-	return t.lockTable(ctx, storage, AccessExclusive, 0, true)
+	return t.lockTable(ctx, storage, AccessExclusive, 0, t.lockWait(true))
 }
 
 // Mark is a point in a transaction's writes: a savepoint.
@@ -514,13 +583,13 @@ func (t *Txn) RollbackTo(m Mark) error {
 	}
 	t.recount()
 	t.unlock(m.level)
-	t.db.tables.release(&t.locks, m.level)
+	t.db.unlockTables(&t.locks, func(h heldTable) bool { return h.level >= m.level })
 	for id, w := range t.tables {
 		if w.undone = t.locks.has(id, RowExclusive); !w.undone {
 			delete(t.tables, id) // all that it has was written since
 		}
 	}
-	return t.broken
+	return cmp.Or(t.broken, t.doomed)
 }
 
 // recount makes the tables look again which keys the transaction has written.
@@ -537,12 +606,16 @@ func (t *Txn) Rollback(ctx context.Context) error {
 	if t.done {
 		return nil
 	}
+	if t.visit != nil {
+		t.endVisit()
+		return nil
+	}
 	return t.abandon(ctx)
 }
 
 // abandon ends the transaction without a commit.
 func (t *Txn) abandon(ctx context.Context) error {
-	var groups []*replica.Group
+	var groups []*route.Group
 	if t.cancel != nil {
 		// A call of Stage that is given up may still take effect after its group was
 		// told to forget the transaction; so they end by themselves, if they do.
@@ -566,8 +639,11 @@ func (t *Txn) end() {
 	if t.cancel != nil {
 		t.cancel()
 	}
-	t.db.tables.release(&t.locks, 0)
 	t.unlock(0)
+	t.db.unlockTables(&t.locks, anyTable)
+	if t.registered {
+		t.db.unregister(t.id)
+	}
 	t.db.disuse(t.indexes)
 	for _, w := range t.tables {
 		w.enc.Release()

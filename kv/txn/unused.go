@@ -63,10 +63,6 @@ func (db *DB) removeEntries(ctx context.Context, x tableIndex) error {
 	if err := db.settle(ctx, groups); err != nil { // a commit may still bring some
 		return err
 	}
-	for _, g := range groups {
-		if err := g.DropIndex(ctx, x.storage, x.index); err != nil {
-			return groupError(err)
-		}
-	}
-	return nil
+	_, err := db.maintain(ctx, groups, task{kind: taskDropIndex, storage: x.storage, index: x.index})
+	return err
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -23,20 +26,20 @@ func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed
 	}
 	storage := t.Storage()
 	// A first look without the lock, since most tables have no such shard.
-	if ids, err := db.unwrittenShards(storage); len(ids) == 0 || err != nil {
+	if ids, err := db.unwrittenShards(ctx, storage); len(ids) == 0 || err != nil {
 		return 0, err
 	}
-	locks := &holder{session: replica.SessionID(0).Or(db.ids.Next())}
-	if db.tables.lock(ctx, locks, storage, AccessExclusive, 0, false) != nil {
+	locks := db.newHolder()
+	if db.lockEverywhere(ctx, locks, storage, AccessExclusive, 0, lockWait{-1, ErrBusy}) != nil {
 		return 0, ErrBusy
 	}
-	defer db.tables.release(locks, 0)
+	defer db.unlockTables(locks, anyTable)
 	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
 	// with committed rows looks unwritten.
 	if err := db.settle(ctx, db.groupsOf(storage)); err != nil {
 		return 0, err
 	}
-	ids, err := db.unwrittenShards(storage)
+	ids, err := db.unwrittenShards(ctx, storage)
 	if len(ids) == 0 || err != nil {
 		return 0, err
 	}
@@ -45,19 +48,18 @@ func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed
 
 // unwrittenShards returns the shards of a storage whose groups report that they have no commit. A
 // shard that its group does not report stays.
-func (db *DB) unwrittenShards(storage schema.TableID) ([]schema.ShardID, error) {
+func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]schema.ShardID, error) {
 	unwritten := make(map[schema.ShardID]bool)
 	for _, g := range db.groupsOf(storage) {
-		// In this order: a transaction that is no longer prepared shows in the shards.
-		prepared := g.Info().Prepared > 0
-		for _, s := range g.Shards(storage) {
-			if s.LastTS != 0 {
-				continue
-			}
-			if prepared || s.Reserved > 0 {
-				return nil, ErrBusy
-			}
-			unwritten[s.ID] = true
+		var ids []schema.ShardID
+		err := g.Call(ctx, siteRead(methodUnwritten),
+			func(w *wire.Writer) { w.Uint(uint64(storage)) },
+			func(r *wire.Reader) { ids = route.ReadShardIDs(r) })
+		if err != nil {
+			return nil, groupError(err)
+		}
+		for _, id := range ids {
+			unwritten[id] = true
 		}
 	}
 	if len(unwritten) == 0 {
@@ -76,6 +78,35 @@ func (db *DB) unwrittenShards(storage schema.TableID) ([]schema.ShardID, error) 
 		}
 	}
 	return ids, nil
+}
+
+const methodUnwritten = "site.unwritten"
+
+// serveUnwritten lists a group's shards of a storage that have no commit. It returns ErrBusy if a
+// transaction may still commit to one.
+func serveUnwritten(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	storage := route.ReadTableID(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	// A deposed leader would miss the commits of its successor.
+	if err := g.Confirm(ctx, g.Serving()); err != nil {
+		return err
+	}
+	// In this order: a transaction that is no longer prepared shows in the shards.
+	prepared := g.Info().Prepared > 0
+	var ids []schema.ShardID
+	for _, s := range g.Shards(storage) {
+		if s.LastTS != 0 {
+			continue
+		}
+		if prepared || s.Reserved > 0 {
+			return ErrBusy
+		}
+		ids = append(ids, s.ID)
+	}
+	route.WriteShardIDs(out, ids)
+	return nil
 }
 
 // ShardCount returns how many shards a table has for its rows.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -25,7 +26,8 @@ const (
 	objectPrefix     = "/o/"
 	objectNamePrefix = "/on/"
 	revisionKey      = "/ddl"
-	decisionKey      = "/decision"
+	donePrefix       = "/done/"
+	draftOwnerPrefix = "/tdo/"
 	counterPrefix    = "/seq/"
 )
 
@@ -73,6 +75,8 @@ type Catalog struct {
 	store  *etcd.Store
 	now    func() time.Time
 	mirror *etcd.Mirror[*View]
+	// owner is the coordinator on whose behalf the catalog writes; zero for the manager.
+	owner live.Coordinator
 	// turn is held by the one who commits.
 	turn chan struct{}
 	// halted ends by Halt, with etcd.ErrClosed.
@@ -83,7 +87,7 @@ type Catalog struct {
 }
 
 // Open returns the catalog with its view filled. It does not own the store;
-// writes need the store's claim (cluster.Open makes it).
+// writes need the store's claim (cluster.Lead makes it), or a coordinator (As).
 func Open(ctx context.Context, store *etcd.Store, o Options) (*Catalog, error) {
 	if o.Now == nil {
 		o.Now = time.Now

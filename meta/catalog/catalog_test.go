@@ -303,33 +303,29 @@ func TestUnknownOutcome(t *testing.T) {
 	}
 }
 
-// TestOutcomeBehindAnother has another manager change the catalog before the first finds out
-// what became of its commit: with a decision that still stands it is known, else it is not, and
-// no error says that nothing was made.
+// TestOutcomeBehindAnother has another node change the catalog before the first finds out what
+// became of its commit. The first still learns whether the change was made, and makes it once.
 func TestOutcomeBehindAnother(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer func() { require.NoError(t, s.Close()) }()
 	c := newCatalog(t, s)
-	for i, decision := range []string{"", "x"} {
-		name := fmt.Sprint("a", i)
-		tx, table := c.Begin(), newTable(name)
-		table.ID = schema.TableID(schema.NewID)
-		_, err := tx.Apply(t.Context(), &schema.Change{At: c.View().DefinitionsRev(), Tables: []*schema.Table{&table}})
-		require.NoError(t, err)
+	for _, stored := range []bool{false, true} {
+		name, calls := fmt.Sprint("a", stored), 0
 		c.txn = func(ctx context.Context, txn etcd.Txn) (etcd.TxnResult, error) {
-			_, err := s.Txn(ctx, txn)
-			require.NoError(t, err)
-			_, err = s.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(revisionKey, []byte("another"))}})
+			if calls++; calls > 1 {
+				return s.Txn(ctx, txn)
+			}
+			if stored {
+				_, err := s.Txn(ctx, txn)
+				require.NoError(t, err)
+			}
+			_, err := s.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(revisionKey, []byte("another"))}})
 			require.NoError(t, err)
 			return etcd.TxnResult{}, etcd.ErrUncertain
 		}
-		_, err = tx.Commit(t.Context(), Rows{Decision: decision})
-		if decision == "" {
-			require.ErrorIs(t, err, etcd.ErrUnavailable)
-		} else {
-			require.NoError(t, err)
-		}
-		c.txn = s.Txn
+		_, err := c.CreateTable(t.Context(), newTable(name))
+		require.NoError(t, err)
+		require.Equal(t, map[bool]int{true: 1, false: 2}[stored], calls)
 		require.NotNil(t, c.View().Table(Public, name))
 	}
 }

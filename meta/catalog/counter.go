@@ -67,10 +67,9 @@ func (c *Catalog) MoveCounter(ctx context.Context, o *schema.Object, next func(n
 		if c.View().ObjectByID(o.ID) == nil {
 			descriptor = DraftKey(schema.TableID(o.ID))
 		}
-		res, err := c.store.Txn(ctx, etcd.Txn{
-			If:     []etcd.Cond{{Key: counterKey(o), ModRev: modRev}, {Key: descriptor, ModRev: etcd.Exists}},
-			Then:   []etcd.Op{etcd.Put(counterKey(o), []byte(n.String()))},
-			Fenced: true,
+		res, err := c.send(ctx, c.store.Txn, etcd.Txn{
+			If:   []etcd.Cond{{Key: counterKey(o), ModRev: modRev}, {Key: descriptor, ModRev: etcd.Exists}},
+			Then: []etcd.Op{etcd.Put(counterKey(o), []byte(n.String()))},
 		})
 		if err != nil || res.OK {
 			return err

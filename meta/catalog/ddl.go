@@ -120,10 +120,9 @@ func (c *Catalog) nextIDs(ctx context.Context, n int) (schema.ObjectID, error) {
 			}
 			first = schema.ObjectID(last) + 1
 		}
-		res, err := c.store.Txn(ctx, etcd.Txn{
-			If:     []etcd.Cond{{Key: lastIDKey, ModRev: kv.ModRev}},
-			Then:   []etcd.Op{etcd.Put(lastIDKey, idText(first+schema.ObjectID(n)-1))},
-			Fenced: true,
+		res, err := c.send(ctx, c.store.Txn, etcd.Txn{
+			If:   []etcd.Cond{{Key: lastIDKey, ModRev: kv.ModRev}},
+			Then: []etcd.Op{etcd.Put(lastIDKey, idText(first+schema.ObjectID(n)-1))},
 		})
 		if err == nil && !res.OK {
 			err = etcd.ErrConflict

@@ -2,10 +2,15 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -13,16 +18,32 @@ import (
 // is not committed: rows can be written to the table, which no view shows.
 func DraftKey(id schema.TableID) string { return draftPrefix + string(idText(id)) }
 
+func draftOwnerKey(id schema.TableID) string { return draftOwnerPrefix + string(idText(id)) }
+
+// appendDraft appends the operations that store a draft and its owner.
+func (c *Catalog) appendDraft(ops []etcd.Op, id schema.TableID, descriptor []byte) []etcd.Op {
+	if c.owner.Node != 0 {
+		ops = append(ops, etcd.Put(draftOwnerKey(id), strconv.AppendInt(nil, c.owner.CreateRev(), 10)))
+	}
+	return append(ops, etcd.Put(DraftKey(id), descriptor))
+}
+
 // write does what may be done again, in as many steps as it needs.
 func (c *Catalog) write(ctx context.Context, ops []etcd.Op) error {
 	for len(ops) > 0 {
+		// Operations come in pairs that must stay together, such as a draft and its owner.
 		n, size := 0, 0
-		for n < min(len(ops), etcd.MaxTxnOps) && (n == 0 || size+ops[n].Size() <= etcd.MaxTxnBytes) {
-			size += ops[n].Size()
-			n++
+		for pair := range slices.Chunk(ops, 2) {
+			for _, op := range pair {
+				size += op.Size()
+			}
+			if n > 0 && (n+len(pair) > etcd.MaxTxnOps || size > etcd.MaxTxnBytes) {
+				break
+			}
+			n += len(pair)
 		}
 		err := c.store.Retry(ctx, func(ctx context.Context) error {
-			_, err := c.store.Txn(ctx, etcd.Txn{Then: ops[:n], Fenced: true})
+			_, err := c.send(ctx, c.store.Txn, etcd.Txn{Then: ops[:n]})
 			return err
 		})
 		if err != nil {
@@ -47,20 +68,56 @@ func (c *Catalog) discard(ctx context.Context, ids []schema.ObjectID) error {
 	return nil
 }
 
-// SweepDrafts removes all drafts: those of a life of the node that is over. The shards
-// of their tables are the caller's business, afterwards.
+// SweepDrafts removes the drafts of coordinators that have died. The shards of their tables are
+// the caller's business, afterwards.
 func (c *Catalog) SweepDrafts(ctx context.Context) error {
-	kvs, _, err := c.store.List(ctx, draftPrefix)
+	kvs, _, err := c.store.List(ctx, live.Prefix, draftPrefix, draftOwnerPrefix)
 	if err != nil {
 		return fmt.Errorf("catalog: sweep drafts: %w", err)
 	}
-	var ids []schema.ObjectID
-	for _, kv := range kvs {
-		id, err := parseID(kv.Key, draftPrefix)
+	alive := map[string]bool{}
+	orphaned := map[schema.ObjectID]bool{} // has all drafts
+	var stale []etcd.Op
+	for _, kv := range kvs { // in the order of the prefixes
+		if strings.HasPrefix(kv.Key, live.Prefix) {
+			alive[strconv.FormatInt(kv.CreateRev, 10)] = true
+			continue
+		}
+		prefix := kv.Key[:strings.LastIndexByte(kv.Key, '/')+1]
+		n, err := parseID(kv.Key, prefix)
 		if err != nil {
 			return err
 		}
-		ids = append(ids, schema.ObjectID(id))
+		switch id := schema.ObjectID(n); {
+		case prefix == draftPrefix:
+			orphaned[id] = true
+		case orphaned[id]:
+			orphaned[id] = !alive[string(kv.Value)]
+		default: // the draft was committed or discarded, which leaves its owner behind
+			stale = append(stale, etcd.Delete(kv.Key))
+		}
 	}
-	return c.discard(ctx, ids)
+	maps.DeleteFunc(orphaned, func(_ schema.ObjectID, is bool) bool { return !is })
+	return errors.Join(c.discard(ctx, slices.Collect(maps.Keys(orphaned))), c.write(ctx, stale))
+}
+
+// Abandoned returns those of the storages that belong neither to a table nor to a draft. The
+// storages must have had shards before the call: then nothing will ever use these again.
+func (c *Catalog) Abandoned(ctx context.Context, storages []schema.TableID) ([]schema.TableID, error) {
+	storages = slices.DeleteFunc(slices.Clone(storages), c.View().Stores)
+	if len(storages) == 0 {
+		return nil, nil
+	}
+	// Drafts are read first, because a commit turns a draft into a table and never the other way.
+	drafts, rev, err := c.store.List(ctx, draftPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("catalog: list drafts: %w", err)
+	}
+	v, err := c.mirror.Wait(ctx, rev)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(storages, func(id schema.TableID) bool {
+		return v.Stores(id) || slices.ContainsFunc(drafts, func(kv etcd.KV) bool { return kv.Key == DraftKey(id) })
+	}), nil
 }

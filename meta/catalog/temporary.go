@@ -71,14 +71,26 @@ func (v *View) temporaries(namespace string, which func(schema.ObjectID) bool) (
 	return drop, storages
 }
 
-// SweepTemporary removes the temporary objects of all sessions: those of a life of the
-// node that is over. The rows of the tables are the caller's business, afterwards.
-func (c *Catalog) SweepTemporary(ctx context.Context) error {
+// SweepTemporary removes the temporary objects of the sessions that have ended without doing so.
+// ended judges a session as of a revision or later. The rows of the tables are the caller's
+// business, afterwards.
+func (c *Catalog) SweepTemporary(ctx context.Context, ended func(session uint64, rev int64) bool) error {
 	for _, name := range c.View().Namespaces() {
-		if schema.TemporaryNamespace(name) {
-			if _, err := c.DropTemporary(ctx, name, nil); err != nil {
-				return err
+		session, ok := schema.TemporarySession(name)
+		if !ok || !ended(session, c.View().Rev()) {
+			continue
+		}
+		// A restarted node reuses the numbers of sessions, so each attempt has to judge again.
+		_, err := c.alone(ctx, func(v *View) (*schema.Change, error) {
+			o := v.Object(schema.NamespaceObject, "", name)
+			if o == nil || !ended(session, v.Rev()) {
+				return nil, nil
 			}
+			drop, _ := v.temporaries(name, nil)
+			return &schema.Change{Drop: append(drop, o.ID)}, nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -187,8 +188,7 @@ func merge(on *View, first, next *schema.Change) *schema.Change {
 
 // Rows says what Commit publishes together with the rows of the transaction.
 type Rows struct {
-	// Decision, unless "", is stored with the change, where Decision of the next start
-	// finds it.
+	// Decision, unless "", is stored with the change, where package live finds it.
 	Decision string
 	// Since becomes the Since of the storages and indexes that tables get which others
 	// know already.
@@ -201,7 +201,7 @@ type Rows struct {
 // storages whose rows are to be removed now: those that no table has any more, and
 // drafts that came to nothing. After ErrChanged, and what Apply returns, nothing was
 // made, and Rollback has to follow; after etcd.ErrClosed it is unknown, and after
-// etcd.ErrUnavailable when another manager has taken over since. Until it is known Commit
+// etcd.ErrUnavailable when the coordinator has been declared dead since. Until it is known Commit
 // waits, whatever becomes of ctx, but for Halt.
 func (t *Tx) Commit(ctx context.Context, rows Rows) (gone []schema.TableID, err error) {
 	c := t.catalog
@@ -288,7 +288,9 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 		return err
 	}
 	if a.uncertain {
-		kv, _, _, err := c.store.Get(ctx, revisionKey)
+		// The view was taken first. If it shows another change of the catalog, the earlier attempts
+		// can no longer succeed, so a missing mark is final.
+		kv, _, _, err := c.store.Get(ctx, c.doneKey())
 		if err != nil {
 			return err
 		}
@@ -296,14 +298,7 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 			_, err = c.mirror.Wait(ctx, kv.ModRev)
 			return err
 		}
-		if kv.ModRev != a.on { // this change and then another one, or only that
-			kv, _, _, err := c.store.Get(ctx, decisionKey)
-			if err != nil || rows.Decision != "" && string(kv.Value) == rows.Decision {
-				return err
-			}
-			a.lost = true
-			return fmt.Errorf("%w: another manager has changed the catalog", etcd.ErrUnavailable)
-		}
+		a.delayed = a.delayed && v.definitionsKeyRev == a.on
 		a.uncertain = a.delayed // otherwise it is now certain that nothing was stored
 	}
 	if err := t.onto(ctx, v); err != nil {
@@ -325,12 +320,11 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 		}
 	}
 	if rows.Decision != "" {
-		txn.Then = append(txn.Then, etcd.Put(decisionKey, []byte(rows.Decision)))
+		txn.Then = append(txn.Then, etcd.Put(live.DecisionKey(rows.Decision), []byte(rows.Decision)))
 	}
 	txn.If = append(txn.If, etcd.Cond{Key: revisionKey, ModRev: v.definitionsKeyRev})
-	txn.Then = append(txn.Then, etcd.Put(revisionKey, mark))
-	txn.Fenced = true
-	res, err := c.txn(ctx, txn)
+	txn.Then = append(txn.Then, etcd.Put(revisionKey, mark), etcd.Put(c.doneKey(), mark))
+	res, err := c.send(ctx, c.txn, txn)
 	switch {
 	case errors.Is(err, etcd.ErrUncertain):
 		a.uncertain, a.on = true, v.definitionsKeyRev
@@ -364,14 +358,14 @@ func (t *Tx) Open(ctx context.Context) (opened []schema.TableID, err error) {
 			continue
 		}
 		drafts[id], opened = x, append(opened, x.Storage())
-		ops = append(ops, etcd.Put(DraftKey(x.Storage()), schema.AppendTable(nil, x)))
+		ops = t.catalog.appendDraft(ops, x.Storage(), schema.AppendTable(nil, x))
 	}
 	for _, o := range t.change.Objects {
 		if _, old := t.drafts[o.ID]; old || o.Kind != schema.SequenceObject || t.on.ObjectByID(o.ID) != nil {
 			continue
 		}
 		drafts[o.ID] = nil
-		ops = append(ops, etcd.Put(DraftKey(schema.TableID(o.ID)), schema.AppendObject(nil, o)))
+		ops = t.catalog.appendDraft(ops, schema.TableID(o.ID), schema.AppendObject(nil, o))
 	}
 	maps.Copy(t.drafts, drafts) // also of those of which it is not known whether they are stored
 	if err := t.catalog.write(ctx, ops); err != nil {
@@ -396,7 +390,7 @@ func (t *Tx) Draft(ctx context.Context, table *schema.Table) (*schema.Table, err
 		return nil, err
 	}
 	t.drafts[schema.ObjectID(nt.ID)] = nt
-	if err := t.catalog.write(ctx, []etcd.Op{etcd.Put(DraftKey(nt.ID), schema.AppendTable(nil, nt))}); err != nil {
+	if err := t.catalog.write(ctx, t.catalog.appendDraft(nil, nt.ID, schema.AppendTable(nil, nt))); err != nil {
 		return nil, fmt.Errorf("catalog: draft: %w", err)
 	}
 	return nt, nil
@@ -443,10 +437,4 @@ func (c *Catalog) Settle(ctx context.Context, since, committed schema.Timestamp)
 			return err
 		}
 	}
-}
-
-// Decision returns what the last Commit with one has stored, "" for nothing.
-func (c *Catalog) Decision(ctx context.Context) (string, error) {
-	kv, _, _, err := c.store.Get(ctx, decisionKey)
-	return string(kv.Value), err
 }

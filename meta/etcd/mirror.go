@@ -21,10 +21,11 @@ var errMirrorLags = fmt.Errorf("%w: its watch has not delivered a write in time"
 
 // Event is the change of one key.
 type Event struct {
-	Key     string
-	Value   []byte // nil when deleted; not to be changed
-	Deleted bool
-	ModRev  int64
+	Key       string
+	Value     []byte // nil when deleted; not to be changed
+	Deleted   bool
+	ModRev    int64
+	CreateRev int64 // 0 when deleted
 }
 
 // Feed says what a mirror shows and how its views are made. Both functions are
@@ -217,7 +218,7 @@ func (m *Mirror[V]) watch(ctx context.Context, rev int64) error {
 			if !m.concerns(ev.Kv.Key) {
 				continue
 			}
-			e := Event{Key: string(ev.Kv.Key), ModRev: ev.Kv.ModRevision, Deleted: ev.Type == mvccpb.DELETE}
+			e := Event{Key: string(ev.Kv.Key), ModRev: ev.Kv.ModRevision, CreateRev: ev.Kv.CreateRevision, Deleted: ev.Type == mvccpb.DELETE}
 			if !e.Deleted {
 				e.Value = ev.Kv.Value
 			}

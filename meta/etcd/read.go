@@ -17,10 +17,12 @@ type KV struct {
 	// ModRev is the revision of the last change of the key, > 0; what a
 	// condition compares with.
 	ModRev int64
+	// CreateRev is the revision at which the key was created.
+	CreateRev int64
 }
 
 func kvOf(kv *mvccpb.KeyValue) KV {
-	return KV{Key: string(kv.Key), Value: kv.Value, ModRev: kv.ModRevision}
+	return KV{Key: string(kv.Key), Value: kv.Value, ModRev: kv.ModRevision, CreateRev: kv.CreateRevision}
 }
 
 // Get returns the newest value of a key, ok false when it does not exist, and

@@ -32,6 +32,8 @@ type Cond struct {
 	// ModRev is the revision of the key's last change, 0 for "does not
 	// exist", Exists for any.
 	ModRev int64
+	// CreateRev, unless 0, replaces ModRev: the key exists and was created at this revision.
+	CreateRev int64
 	// Prefix makes the condition one on all keys that begin with Key. With
 	// ModRev 0: there are none.
 	Prefix bool
@@ -46,6 +48,7 @@ const Exists = -1
 type Op struct {
 	kind       opKind
 	key, value string
+	lease      LeaseID // of a put; 0 for none
 }
 
 type opKind uint8
@@ -158,6 +161,9 @@ func (t *Txn) build(fence *claim) ([]clientv3.Cmp, []clientv3.Op, error) {
 		if c.AtMost {
 			cmp = clientv3.Compare(clientv3.ModRevision(c.Key), "<", c.ModRev+1)
 		}
+		if c.CreateRev != 0 {
+			cmp = clientv3.Compare(clientv3.CreateRevision(c.Key), "=", c.CreateRev)
+		}
 		if c.Prefix {
 			cmp = cmp.WithPrefix()
 		}
@@ -171,7 +177,7 @@ func (t *Txn) build(fence *claim) ([]clientv3.Cmp, []clientv3.Op, error) {
 		size += o.Size()
 		switch o.kind {
 		case opPut:
-			ops = append(ops, clientv3.OpPut(o.key, o.value))
+			ops = append(ops, clientv3.OpPut(o.key, o.value, clientv3.WithLease(clientv3.LeaseID(o.lease))))
 		case opDelete:
 			ops = append(ops, clientv3.OpDelete(o.key))
 		case opDeletePrefix:

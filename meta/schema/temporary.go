@@ -13,3 +13,10 @@ func TemporaryOf(session uint64) string { return temporaryPrefix + strconv.Forma
 // TemporaryNamespace reports whether a namespace is that of some session's temporary
 // objects.
 func TemporaryNamespace(name string) bool { return strings.HasPrefix(name, temporaryPrefix) }
+
+// TemporarySession returns the session to which a temporary namespace belongs.
+func TemporarySession(name string) (session uint64, ok bool) {
+	number, ok := strings.CutPrefix(name, temporaryPrefix)
+	session, _ = strconv.ParseUint(number, 10, 64)
+	return session, ok
+}

@@ -8,18 +8,16 @@
 //	…
 //	err = n.Close(ctx)
 //
-// A node has two sets of components. It starts them in this order and stops them in reverse:
+// A node starts its components in this order and stops them in reverse:
 //
-//	always running              client listener, stores, metadata, replicas, timestamp oracle
-//	while it leads all groups   manager's claim, catalog, txn.DB, sessions
+//	always running                   listeners, stores, metadata, replicas, routing (routing.go)
+//	while it leads the system group  the manager (manager.go)
+//	until it is declared dead        the SQL coordinator (coordinator.go)
 //
-// The second set is the SQL coordinator, called the service in the code. A statement needs the
-// leaders of all groups on one node, so only that node runs the coordinator. The coordinator claims
-// the metadata with an epoch above all earlier ones, finishes the work that its predecessor left,
-// and only then accepts clients. It stops when its Raft term ends, even if statements are running.
-//
-// The other nodes proxy their client connections to the coordinator. While there is no coordinator,
-// new connections wait briefly for one.
+// Every node coordinates the transactions of its own clients, wherever the groups are led. A
+// coordinator that the cluster has declared dead can commit nothing more. The node then closes its
+// sessions and starts a new one, for which new connections wait briefly (door.go). The manager cleans
+// up after dead coordinators (janitor.go).
 //
 // # Joining a cluster
 //

@@ -16,8 +16,8 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
 	gauge("fasti_pgwire_sessions", "Client connections past start-up.", nil, func() float64 {
-		if s := n.service.Load(); s != nil {
-			return float64(s.wire.Sessions())
+		if c := n.coordinator.Load(); c != nil {
+			return float64(c.wire.Sessions())
 		}
 		return 0
 	})

@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/live"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -18,11 +20,9 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/balancer"
 	"github.com/dejaq/fasti/server/config"
@@ -52,9 +52,6 @@ type Options struct {
 }
 
 // Node is a running node. Its methods may be called by any number of goroutines.
-//
-// Its lower half is always there: stores, metadata, replicas. The upper half, the service,
-// is where the groups are led.
 type Node struct {
 	opts  Options
 	log   *slog.Logger
@@ -78,14 +75,14 @@ type Node struct {
 	cluster        *cluster.Cluster
 	host           *replica.Host
 	reporter       *balancer.Reporter
-	oracle         *tso.Oracle
+	catalog        *catalog.Catalog
+	registry       *live.Registry
+	routing        routing
 	spool          *spool.Dir
 
-	service   atomic.Pointer[service] // nil while another node serves, or none
-	incumbent atomic.Pointer[incumbent]
-	// lastTerm and attempts count the services; they belong to who opens them.
-	lastTerm, attempts uint64
-	partial            time.Time // since when it leads the system group without the others; of runLead
+	coordinator atomic.Pointer[coordinator] // nil while none runs
+	// managerTerm is the term in which this node is the manager, 0 while it is not.
+	managerTerm atomic.Uint64
 
 	joining joining
 
@@ -215,16 +212,20 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 
+	if err := n.openCatalog(ctx); err != nil {
+		return err
+	}
+
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(),
-		Gone: n.gone, Committed: n.committed, Room: n.health.disk.Load().Reserve,
+		Room:   n.health.disk.Load().Reserve,
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
+	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())
 	if n.port != nil {
 		n.openPeers()
 		host.Transport = n.peers
-		host.Beside = n.replicaBeside
 	}
 	if n.host, err = replica.Open(host); err != nil {
 		if d := store.Damage(err); d != nil {
@@ -232,38 +233,27 @@ func (n *Node) start(ctx context.Context) error {
 		}
 		return fmt.Errorf("open replication groups: %w", err)
 	}
+	n.openRouting()
 	n.onClose(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		_ = n.host.Leave(ctx) // else the others find out by themselves
+		n.routing.close()
 		return n.host.Close()
 	})
 	if server != nil {
 		server.Attach(n.cluster.ID(), n.self.Node, n.host)
 	}
-	n.startAgent()
-	if err := n.awaitSystemGroup(ctx); err != nil {
-		return err
-	}
-	n.oracle = tso.New(n.host.Group(schema.SystemGroup), time.Now)
-	n.onClose(func(context.Context) error { n.oracle.Close(); return nil })
 	if n.spool, err = spool.Open(dir.sub("spool"), n.health.disk.Load().Room); err != nil {
 		return fmt.Errorf("open folder of temporary files: %w", err)
 	}
 	registerMetrics(metrics, n, n.host, raft, n.data)
 
-	// A node that is alone leads by now, and says here what keeps it from serving.
-	n.onClose(n.retire)
-	if term := n.leads(); term != 0 {
-		if err := n.serve(ctx, term); err != nil {
-			return err
-		}
-	}
-	var lead sync.WaitGroup
-	lead.Go(func() { n.runLead(n.closing) })
-	n.onClose(func(context.Context) error { lead.Wait(); return nil })
 	if server != nil {
 		server.Ready()
+	}
+	if err := n.startRoles(ctx); err != nil {
+		return err
 	}
 	if n.port != nil && !c.Memory {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
@@ -271,6 +261,37 @@ func (n *Node) start(ctx context.Context) error {
 	close(n.ready)
 	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.path,
 		"memory", c.Memory, "cache_bytes", c.Cache, "groups", len(n.host.Groups()), "cluster", n.cluster.ID(), "version", Version)
+	return nil
+}
+
+// startRoles starts what runs on top of the replicas: the placement agent, the manager and the
+// coordinator.
+func (n *Node) startRoles(ctx context.Context) error {
+	if err := n.awaitSharing(ctx); err != nil {
+		return err
+	}
+	n.startAgent()
+	// A single node leads all groups by now, so it starts here and reports what keeps it from serving.
+	// In a cluster, the other nodes may take any time to come up.
+	alone := n.isAlone()
+	role := &managerRole{n: n}
+	n.onClose(role.stop)
+	if alone {
+		if err := role.follow(ctx); err != nil {
+			return err
+		}
+	}
+	n.onClose(every(pollEvery, role.run))
+	n.onClose(every(pollEvery, n.noticeDeaths))
+	n.onClose(n.stopCoordinator)
+	if alone {
+		if err := n.startCoordinator(ctx); err != nil {
+			return err
+		}
+	}
+	if n.opts.inspect == nil {
+		n.onClose(background(n.keepCoordinator))
+	}
 	return nil
 }
 
@@ -334,8 +355,11 @@ func (n *Node) storePath(dir *directory, name string) string {
 	return dir.sub(name)
 }
 
-// serves reports whether clients are served, here or by the node that they are passed on to.
-func (n *Node) serves() bool { return n.service.Load() != nil || n.servingAddress() != "" }
+// serves reports whether this node can run statements.
+func (n *Node) serves() bool {
+	c := n.coordinator.Load()
+	return c != nil && c.db.Connected()
+}
 
 // started reports whether all layers are there.
 func (n *Node) started() bool {

@@ -31,7 +31,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.port = servePort(n.closing, n.rpc, config, n.metaHandler.ServeClient, n.door.servePassed)
+	n.port = servePort(n.closing, n.rpc, config, n.metaHandler.ServeClient)
 	n.onClose(n.port.close)
 
 	mux := http.NewServeMux()
@@ -87,17 +87,4 @@ func (n *Node) addressOf(id schema.NodeID) string {
 		return x.RPC
 	}
 	return ""
-}
-
-// servingAddress returns where the node is reached that serves, or is about to; "" if that is
-// this one, or not known.
-func (n *Node) servingAddress() string {
-	if !n.started() {
-		return ""
-	}
-	id := schema.ReplicaNode(n.host.Group(schema.SystemGroup).Leader())
-	if id == 0 || id == n.self.Node {
-		return ""
-	}
-	return n.addressOf(id)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/placement"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/balancer"
 )
 
@@ -34,30 +33,8 @@ func (n *Node) balance(ctx context.Context) {
 	}
 	balancer.Manage(ctx, balancer.ManagerOptions{
 		Cluster: n.cluster, Network: wire.WithSelf(n.self.Node, &n.mux, others), Logger: n.log.With("component", "balancer"),
-		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter, Gathered: true},
+		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter},
 	})
-}
-
-// awaitSystemGroup waits until the manager has given a new node its replica of the system group.
-func (n *Node) awaitSystemGroup(ctx context.Context) error {
-	for n.host.Group(schema.SystemGroup) == nil {
-		select {
-		case <-time.After(leadEvery):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// replicaBeside returns the replica of a group on the node of a replica of the system group.
-func (n *Node) replicaBeside(id schema.GroupID, system uint64) (uint64, bool) {
-	g := n.cluster.View().Group(id)
-	if g == nil {
-		return 0, false
-	}
-	r, ok := g.ReplicaOn(schema.ReplicaNode(system))
-	return r.ID, ok
 }
 
 // background runs f in a goroutine until the returned function is called, which waits for it.

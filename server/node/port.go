@@ -13,7 +13,6 @@ import (
 const (
 	protocolGRPC = "h2"
 	protocolMeta = "fasti-meta" // the client API of the metadata store
-	protocolSQL  = "fasti-sql"  // a client's bytes, passed on by a node that does not serve
 )
 
 const (
@@ -30,18 +29,17 @@ type port struct {
 	client, server *tls.Config
 	grpc, http     *inlet
 	meta           func(net.Conn) bool // takes a client of the metadata store over, unless it returns false
-	sql            func(net.Conn) bool // takes a client over, unless it returns false
 
 	room chan struct{}
 	wg   sync.WaitGroup
 }
 
 // servePort serves l until close.
-func servePort(closing context.Context, l net.Listener, c *tls.Config, meta, sql func(net.Conn) bool) *port {
+func servePort(closing context.Context, l net.Listener, c *tls.Config, meta func(net.Conn) bool) *port {
 	server := c.Clone()
-	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta, protocolSQL}
+	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta}
 	p := &port{
-		l: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta, sql: sql,
+		l: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta,
 		room: make(chan struct{}, handshakesMax),
 	}
 	p.wg.Go(func() { accept(l, p.serve) })
@@ -72,8 +70,6 @@ func (p *port) give(c *tls.Conn) bool {
 		return p.grpc.put(c)
 	case protocolMeta:
 		return p.meta(c)
-	case protocolSQL:
-		return p.sql(c)
 	}
 	return p.http.put(c)
 }

@@ -71,6 +71,11 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 	if guarded && c.tls == nil {
 		return "", errPlain()
 	}
+	if s.opts.BeforeLogin != nil {
+		if err := s.opts.BeforeLogin(s.ctx); err != nil {
+			return "", err
+		}
+	}
 	account := s.opts.Account(startup.User)
 	verifier, refusal := account.Challenge(startup.User, guarded, s.opts.DecoyKey)
 	if verifier != nil {

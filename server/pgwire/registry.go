@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/binary"
+	"errors"
 	"sync"
 )
 
@@ -13,10 +14,18 @@ type registry struct {
 	mu    sync.Mutex
 	conns map[uint32]*conn // guarded by mu; bounded by Options.MaxConnections
 	last  uint32           // guarded by mu
+	node  uint16           // from 1
 }
 
-// pidMask keeps process ids positive as int32.
-const pidMask = 1<<31 - 1
+// A process id has the node, counted from 0, above a counter of pidBits bits. So it is unique in the
+// cluster and positive as an int32.
+const (
+	pidBits = 15
+	pidMask = 1<<pidBits - 1
+)
+
+// NodeOfPID returns the Options.Node of the server that has given out a process id.
+func NodeOfPID(pid uint32) uint16 { return uint16(pid>>pidBits) + 1 }
 
 // add gives c a free process id and a random secret.
 func (r *registry) add(c *conn) error {
@@ -26,13 +35,15 @@ func (r *registry) add(c *conn) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for {
-		r.last = (r.last + 1) & pidMask
-		if _, taken := r.conns[r.last]; r.last != 0 && !taken {
-			break
-		}
+	if len(r.conns) >= pidMask {
+		return errors.New("pgwire: all process ids are in use")
 	}
-	c.pid, c.secret = r.last, binary.BigEndian.Uint32(secret[:])
+	for taken := true; taken; {
+		r.last = r.last%pidMask + 1
+		c.pid = uint32(max(r.node, 1)-1)<<pidBits | r.last
+		_, taken = r.conns[c.pid]
+	}
+	c.secret = binary.BigEndian.Uint32(secret[:])
 	r.conns[c.pid] = c
 	return nil
 }

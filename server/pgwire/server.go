@@ -35,6 +35,10 @@ type Options struct {
 	// Account looks up the role that a client asks for. Default: every name is a superuser
 	// without a password.
 	Account func(user string) auth.Account
+	// BeforeLogin, unless nil, is called before Account. An error refuses the client.
+	BeforeLogin func(context.Context) error
+	// Node keeps the process ids of this server apart from those of other nodes. Default 1.
+	Node uint16
 	// DecoyKey is a secret from which the salts of missing roles are derived. It should be the
 	// same on all nodes and after a restart. Default: a random one.
 	DecoyKey []byte
@@ -87,7 +91,7 @@ type Server struct {
 // NewServer returns a server that asks open for a session per connection.
 func NewServer(open Open, o Options) *Server {
 	o.ensureDefaults()
-	s := &Server{open: open, opts: o, registry: registry{conns: map[uint32]*conn{}}}
+	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	return s
 }

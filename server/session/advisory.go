@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"math"
 	"strconv"
 	"strings"
@@ -30,8 +31,8 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 	sig := function.ByID(id)
 	switch {
 	case sig != nil && sig.Name == "pg_blocking_pids":
-		return func(_ *op.Context, args []vector.Datum) (vector.Datum, error) {
-			return f.blockers(replica.SessionID(args[0].I), types.Of(sig.Result))
+		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+			return f.blockers(q.Go, replica.SessionID(args[0].I), types.Of(sig.Result))
 		}
 	case sig != nil && sig.Name == "compact":
 		return f.s.compact
@@ -77,9 +78,9 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 }
 
 // blockers returns an array of the processes that keep a session waiting.
-func (f functions) blockers(session replica.SessionID, array types.Type) (vector.Datum, error) {
+func (f functions) blockers(ctx context.Context, session replica.SessionID, array types.Type) (vector.Datum, error) {
 	var pids []string
-	for _, s := range f.s.engine.DB.Blockers(session) {
+	for _, s := range f.s.engine.DB.Blockers(ctx, session) {
 		if s <= math.MaxInt32 { // else a transaction that no session runs
 			pids = append(pids, strconv.FormatUint(uint64(s), 10))
 		}

@@ -50,6 +50,9 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 			return plan, err
 		}
 		view := s.view()
+		if err := s.engine.DB.Sync(ctx); err != nil {
+			return nil, s.translate(err)
+		}
 		if s.tx.catalog == nil {
 			s.tx.catalog = s.engine.Catalog.Begin()
 		}

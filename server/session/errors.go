@@ -51,6 +51,9 @@ func (s *Session) translate(err error) error {
 	case errors.Is(err, txn.ErrConflict), errors.Is(err, txn.ErrTableGone), errors.Is(err, txn.ErrIndexNewer),
 		errors.Is(err, replica.ErrSchemaChanged), errors.Is(err, catalog.ErrChanged), errors.Is(err, store.ErrReplaced):
 		e = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update")
+	case errors.Is(err, txn.ErrLost):
+		e = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to a change of leader").
+			WithDetail("%v", err).WithHint("Nothing was committed. Run the transaction again.")
 	case errors.As(err, &past) && past.Newer:
 		e = sqlerr.NotSupported("AS OF SYSTEM TIME before relation \"%s\" was created or altered", past.Table.Name)
 	case errors.As(err, &past):
@@ -72,7 +75,7 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.New(sqlerr.DataCorrupted, "data is damaged").WithDetail("%v", store.Damage(err))
 	case errors.Is(err, etcd.ErrNoSpace):
 		e = sqlerr.New(sqlerr.DiskFull, "the metadata store is full").WithDetail("%v", err)
-	case errors.Is(err, txn.ErrNoGroup), errors.Is(err, txn.ErrLost), errors.Is(err, txn.ErrClosed), errors.Is(err, replica.ErrNotLeader):
+	case errors.Is(err, txn.ErrNoGroup), errors.Is(err, txn.ErrClosed), errors.Is(err, replica.ErrNotLeader):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the data is not available: %v", err)
 	case errors.Is(err, context.DeadlineExceeded):
 		// An internal deadline. Where it is statement_timeout, because puts that in its place.

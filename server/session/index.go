@@ -81,7 +81,8 @@ func (s *Session) buildConcurrently(ctx context.Context, p *portal, n *physical.
 	return err
 }
 
-// FindIndexes leaves the indexes that an earlier service was building to FinishIndexes. It comes before the first session.
+// FindIndexes leaves all half-built indexes to FinishIndexes. Call it when a coordinator has died. An
+// index whose builder is still alive does no harm: FinishIndexes waits for its lock.
 func (e *Engine) FindIndexes() {
 	for _, t := range e.Catalog.View().Tables() {
 		for i := range t.Indexes {

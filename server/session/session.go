@@ -128,7 +128,7 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 	}
 	s.sequences.session = s
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
-	s.advisory = e.DB.Advisory(replica.SessionID(st.PID))
+	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
 	switch {
 	case st.Database == DefaultDatabase:

@@ -58,9 +58,9 @@ type portal struct {
 	tag       string // of a portal that is done and gives rows, else ""
 }
 
-// prepared plans st unless the plan it has still holds. Statements that are not
+// planStatement plans st unless the plan it has still holds. Statements that are not
 // planned get none.
-func (s *Session) prepared(st *statement) (*plan, error) {
+func (s *Session) planStatement(st *statement) (*plan, error) {
 	if !planned(st.ast) {
 		return nil, nil
 	}
@@ -269,6 +269,12 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 			return s.fail(err, text)
 		}
 		s.enter() // literals may be now, the start of the transaction
+		// The client is told the result columns, which must not be those of an outdated table.
+		if planned(st.ast) {
+			if err := s.catchUp(s.running); err != nil {
+				return s.fail(err, text)
+			}
+		}
 		if _, err := s.prepared(st); err != nil {
 			return s.fail(err, text)
 		}

@@ -156,7 +156,8 @@ func (s *Session) transaction() (*txn.Txn, error) {
 		s.tx.txn = s.engine.DB.Begin(iso)
 	}
 	s.tx.txn.Locking = txn.Locking{
-		Session: replica.SessionID(s.pid), Early: !s.tx.alone, Again: s.tx.again, Timeout: s.vars.Values().LockTimeout,
+		Session: replica.SessionID(s.pid), Advisory: s.advisory,
+		Early: !s.tx.alone, Again: s.tx.again, Timeout: s.vars.Values().LockTimeout,
 	}
 	return s.tx.txn, nil
 }

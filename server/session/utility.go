@@ -19,6 +19,11 @@ import (
 // utility runs a statement that is not planned. ok is false for one that is. A
 // tag of "" has been sent already.
 func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.Writer) (tag string, ok bool, err error) {
+	if readsCatalogEarly(p.statement.ast) {
+		if err := s.catchUp(ctx); err != nil {
+			return "", true, err
+		}
+	}
 	switch st := p.statement.ast.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
 		tag, err = s.control(ctx, st)

@@ -1,0 +1,152 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	methodBeat = "manager.beat"
+	// suspectAfter is how long a coordinator may miss beats before the manager tries its port.
+	suspectAfter = 2 * idleBeat
+)
+
+// Registry is the part of *live.Registry that this package uses.
+type Registry interface {
+	View() *live.View
+	WaitRev(ctx context.Context, rev int64) (*live.View, error)
+	Expire(ctx context.Context, c live.Coordinator) (rev int64, err error)
+}
+
+// Options configures a Server. All fields are required.
+type Options struct {
+	Router   *route.Router
+	Oracle   *route.Oracle
+	Registry Registry
+	// Shards must have the claim of the manager.
+	Shards Shards
+	Logger *slog.Logger
+}
+
+// Server is the manager of one term. It is safe for concurrent use.
+type Server struct {
+	opts     Options
+	remove   []func()
+	detector detector
+
+	mu      sync.Mutex
+	reports map[live.Coordinator]report
+}
+
+// report is the last beat of a coordinator. A horizon of 0 means that none has come yet.
+type report struct {
+	horizon schema.Timestamp
+	at      time.Time
+}
+
+// Serve answers other nodes until Close.
+func Serve(o Options) *Server {
+	s := &Server{opts: o, reports: map[live.Coordinator]report{}}
+	s.detector.init(func(ctx context.Context) []Edge { return gather(ctx, o.Router, o.Registry.View()) })
+	s.remove = append(s.serveShards(),
+		o.Router.Handle(route.Reading(methodBeat), s.serveBeat),
+		o.Router.Handle(route.Reading(methodDeadlock), s.detector.serve))
+	return s
+}
+
+// Close stops answering and waits for the running calls.
+func (s *Server) Close() {
+	for _, remove := range s.remove {
+		remove()
+	}
+}
+
+func (s *Server) serveBeat(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	from := live.Coordinator{Node: schema.NodeID(in.UintMax(math.MaxUint16)), Epoch: in.Uint()}
+	horizon := route.ReadTimestamp(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	// The order matters; see the package comment.
+	oracle := s.opts.Oracle.On(g)
+	highest := oracle.Last()
+	v, err := s.opts.Registry.WaitRev(ctx, oracle.MetaRev())
+	if err != nil {
+		return err
+	}
+	// Leaving a dead coordinator out is acting on its death, which has to be announced first. A
+	// later manager starts from the newest revision, so announcing it here is enough.
+	oracle.AdvanceMeta(v.ChangedRev())
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reports[from] = report{max(horizon, s.reports[from].horizon), time.Now()}
+	safepoint := highest
+	for _, c := range v.Coordinators() {
+		safepoint = min(safepoint, s.reports[c].horizon)
+	}
+	out.Uint(uint64(safepoint))
+	out.Uint(uint64(highest))
+	out.Uint(g.Serving())
+	return nil
+}
+
+// ExpireSilent declares coordinators dead that have stopped beating and refuse connections, or have
+// been silent for the length of a lease. Their locks would otherwise block others until etcd
+// notices, or for as long as they can reach etcd but not the manager. Call it several times a second.
+func (s *Server) ExpireSilent(ctx context.Context) {
+	var all sync.WaitGroup
+	defer all.Wait()
+	for c, silence := range s.silent() {
+		all.Go(func() {
+			if silence < live.LeaseTTL && !s.refuses(ctx, c.Node) {
+				return
+			}
+			if _, err := s.opts.Registry.Expire(ctx, c); err == nil {
+				s.opts.Logger.Warn("declared the coordinator of a silent node dead", "node", c.Node, "silent_for", silence.Round(time.Millisecond))
+			}
+		})
+	}
+}
+
+// silent returns for how long each suspect coordinator has not reported.
+func (s *Server) silent() map[live.Coordinator]time.Duration {
+	v := s.opts.Registry.View()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.reports {
+		if v.Dead(c) {
+			delete(s.reports, c)
+		}
+	}
+	suspects := map[live.Coordinator]time.Duration{}
+	for _, c := range v.Coordinators() {
+		r, known := s.reports[c]
+		switch silence := time.Since(r.at); {
+		case !known:
+			s.reports[c] = report{at: time.Now()}
+		case c.Node == s.opts.Router.Self():
+		case silence > suspectAfter:
+			suspects[c] = silence
+		}
+	}
+	return suspects
+}
+
+// refuses reports whether a node cannot be connected to. A slow node does not refuse.
+func (s *Server) refuses(ctx context.Context, node schema.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	_, err := s.opts.Router.Network().Call(ctx, node, methodWaits, nil)
+	return errors.Is(err, wire.ErrUnreachable) && ctx.Err() == nil
+}

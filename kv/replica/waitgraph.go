@@ -1,0 +1,60 @@
+package replica
+
+import "context"
+
+// WaitEdge says that a session cannot go on before another has. The edges of all nodes together
+// form the graph in which deadlocks across nodes are found.
+type WaitEdge struct {
+	Waiter, Blocker SessionID
+	// Queued means that the blocker does not hold the lock, but is ahead in the queue for it.
+	Queued bool
+}
+
+// WaitEdges returns the waits for row locks in the groups that this node leads.
+func (h *Host) WaitEdges() (edges []WaitEdge) {
+	for w, x := range h.waits() {
+		if len(x.blockers)+len(x.ahead) == 0 {
+			continue
+		}
+		session := w.o.session
+		if own := SessionID(0).Or(w.o.txn); own != session {
+			edges = append(edges, WaitEdge{Waiter: own, Blocker: session})
+		}
+		for _, b := range x.blockers {
+			// The locks of a commit wait only for that transaction. Its session may be running
+			// the next one already.
+			blocker := SessionID(0).Or(b.txn)
+			if b.lasting {
+				blocker = b.session
+			}
+			edges = append(edges, WaitEdge{Waiter: session, Blocker: blocker})
+		}
+		for _, a := range x.ahead {
+			edges = append(edges, WaitEdge{Waiter: session, Blocker: a.o.session, Queued: true})
+		}
+	}
+	return edges
+}
+
+// clusterDeadlock asks Options.Deadlock about a waiter and acts on the answer.
+func (l *leader) clusterDeadlock(ctx context.Context, w *waiter) error {
+	// The search must not keep a waiter from a lock that becomes free meanwhile.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ready := w.ready
+	go func() {
+		select {
+		case <-ready:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	yield, err := l.g.h.opts.Deadlock(ctx, w.o.session)
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case yield:
+		(&wait{l: l, w: w}).overtake()
+	}
+	return err
+}

@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Witness is a replica's statement that it had not seen a term above Term when it sent a request.
+//
+// A leader confirms that it still leads by hearing from a majority in its own term (Raft's
+// ReadIndex). In a group of three voters, the leader and one witness are that majority, so a
+// request from a node that has a replica needs no extra round of heartbeats. No clock is involved.
+type Witness struct{ Replica, Term uint64 }
+
+// Witness returns this replica's statement as of now. The caller must already have everything that
+// the confirmation has to cover, such as its read timestamp. The term is stored before the replica
+// sends any message of that term, so it cannot have voted in a later one.
+func (g *Group) Witness() Witness { return Witness{g.log.replica, g.term.Load()} }
+
+type witnessKey struct{ group schema.GroupID }
+
+// WithWitness returns a context in which a group may use w to confirm its leader. It suits reads
+// and timestamps only: a refusal must be confirmed after it was reached, not before.
+func WithWitness(ctx context.Context, group schema.GroupID, w Witness) context.Context {
+	if w.Replica == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, witnessKey{group}, w)
+}
+
+// witnessed reports whether the witness in ctx and this leader form a majority in its term.
+func (l *leader) witnessed(ctx context.Context) bool {
+	g := l.g
+	w, ok := ctx.Value(witnessKey{g.id}).(Witness)
+	voters := g.voters.Load()
+	if !ok || voters == nil || len(*voters) > 3 || w.Replica == g.log.replica {
+		return false
+	}
+	return w.Term == l.term && slices.Contains(*voters, w.Replica) && slices.Contains(*voters, g.log.replica) &&
+		g.term.Load() == l.term && g.serving.Load() == l.term
+}

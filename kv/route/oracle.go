@@ -1,0 +1,213 @@
+package route
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tso"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const methodStamp = "oracle.stamp"
+
+// OracleOptions configures an Oracle. All fields are required.
+type OracleOptions struct {
+	// Clock is the wall clock that timestamps follow.
+	Clock func() time.Time
+	// Revision returns the newest revision of the metadata store. A new leader starts from it,
+	// because it does not know what was announced to earlier ones.
+	Revision func(context.Context) (int64, error)
+	// Seen returns the revision of the newest change of the catalog or of the coordinators that
+	// this node has seen. Every call announces it, so that nothing this node does because of such
+	// a change can be ordered before the change.
+	Seen func() int64
+}
+
+// Oracle is the timestamp oracle, wherever the system group is led. It runs the real one when this
+// node is the leader. It is safe for concurrent use.
+//
+// A node has one call in flight. Callers that arrive meanwhile share the next call, so the load on
+// the leader depends on the number of nodes and not on the number of statements.
+type Oracle struct {
+	opts   OracleOptions
+	group  *Group
+	remove func()
+
+	local atomic.Pointer[localOracle]
+	// wanted is the highest revision that a caller of Announce has asked for, and announced the
+	// highest that the leader has confirmed.
+	wanted, announced atomic.Int64
+
+	inFlight chan struct{} // holds a token during a call
+	mu       sync.Mutex    // guards next, and changes of local
+	next     *stampBatch   // takes callers until its call starts; nil if there are none
+}
+
+// localOracle is the real oracle over this node's replica of the system group.
+type localOracle struct {
+	*tso.Oracle
+	replica *replica.Group
+}
+
+// stampBatch is one call. Its results may be read when done is closed.
+type stampBatch struct {
+	count int
+	done  chan struct{}
+	first schema.Timestamp
+	rev   int64
+	err   error
+	// abandoned means that the caller who ran the call gave up, which is no answer for the others.
+	abandoned bool
+}
+
+// NewOracle returns the oracle of a node. The caller closes it before the Host.
+func (r *Router) NewOracle(o OracleOptions) *Oracle {
+	oracle := &Oracle{opts: o, group: r.Group(schema.SystemGroup), inFlight: make(chan struct{}, 1)}
+	oracle.remove = r.Handle(Reading(methodStamp), oracle.serve)
+	return oracle
+}
+
+// Close stops serving timestamps.
+func (o *Oracle) Close() {
+	o.remove()
+	if l := o.local.Load(); l != nil {
+		l.Close()
+	}
+}
+
+// On returns the real oracle over this node's replica of the system group. A replica that was
+// removed and added again gets a new one.
+func (o *Oracle) On(g *replica.Group) *tso.Oracle {
+	if l := o.local.Load(); l != nil && l.replica == g {
+		return l.Oracle
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	old := o.local.Load()
+	if old != nil && old.replica == g {
+		return old.Oracle
+	}
+	if old != nil {
+		old.Close()
+	}
+	l := &localOracle{tso.New(g, o.opts.Clock), g}
+	l.StartFrom(o.opts.Revision)
+	o.local.Store(l)
+	return l.Oracle
+}
+
+func (o *Oracle) stamp(ctx context.Context, g *replica.Group, n int, seen int64) (schema.Timestamp, int64, error) {
+	oracle := o.On(g)
+	oracle.AdvanceMeta(seen)
+	return oracle.Now(ctx, n)
+}
+
+func (o *Oracle) serve(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	n, seen := int(in.UintMax(tso.MaxBatch)), int64(in.UintMax(math.MaxInt64))
+	if n == 0 || g.ID() != schema.SystemGroup {
+		in.Fail("invalid request for timestamps")
+	}
+	if err := in.Done(); err != nil {
+		return err
+	}
+	first, rev, err := o.stamp(ctx, g, n, seen)
+	out.Uint(uint64(first))
+	out.Int(rev)
+	return err
+}
+
+func (o *Oracle) seen() int64 { return max(o.opts.Seen(), o.wanted.Load()) }
+
+// Now implements replica.Oracle.
+func (o *Oracle) Now(ctx context.Context, n int) (schema.Timestamp, int64, error) {
+	if g := o.group.Local(); g != nil && g.Sole() {
+		// Nobody has to be asked, so sharing a call would only add waiting.
+		if first, rev, err := o.stamp(ctx, g, n, o.seen()); !o.group.Moved(err) {
+			return first, rev, err
+		}
+	}
+	for {
+		b, offset := o.join(n)
+		select {
+		case <-b.done:
+		case o.inFlight <- struct{}{}:
+			o.run(ctx, b)
+			<-o.inFlight
+		case <-ctx.Done():
+			return 0, 0, context.Cause(ctx)
+		}
+		if !b.abandoned || ctx.Err() != nil {
+			return b.first + schema.Timestamp(offset), b.rev, b.err
+		}
+	}
+}
+
+// join adds n timestamps to the next call, and returns their position in it.
+func (o *Oracle) join(n int) (b *stampBatch, offset int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.next == nil || o.next.count+n > tso.MaxBatch {
+		o.next = &stampBatch{done: make(chan struct{})}
+	}
+	b, offset = o.next, o.next.count
+	b.count += n
+	return b, offset
+}
+
+// run makes the call of b, unless another of its callers has. The caller holds inFlight.
+func (o *Oracle) run(ctx context.Context, b *stampBatch) {
+	select {
+	case <-b.done:
+		return
+	default:
+	}
+	defer close(b.done)
+	// Later callers must not join: the timestamps could be older than a commit that they have seen.
+	o.mu.Lock()
+	if o.next == b {
+		o.next = nil
+	}
+	o.mu.Unlock()
+	defer func() { b.abandoned = b.err != nil && ctx.Err() != nil }()
+	seen := o.seen()
+	if g := o.group.Local(); g != nil {
+		if b.first, b.rev, b.err = o.stamp(ctx, g, b.count, seen); !o.group.Moved(b.err) {
+			return
+		}
+	}
+	b.err = o.group.Call(ctx, Reading(methodStamp), func(w *wire.Writer) {
+		w.Len(b.count)
+		w.Uint(uint64(seen))
+	}, func(r *wire.Reader) { b.first, b.rev = ReadTimestamp(r), r.Int() })
+}
+
+// Announce returns when every timestamp that is handed out later comes with a revision of at least rev.
+func (o *Oracle) Announce(ctx context.Context, rev int64) error {
+	if rev <= o.announced.Load() {
+		return nil
+	}
+	raise(&o.wanted, rev)
+	if g := o.group.Local(); g != nil && g.Sole() {
+		// Taking a timestamp would make an idle node write. The next call brings wanted along,
+		// and a call from another node finds it here.
+		o.On(g).AdvanceMeta(rev)
+		if g.Sole() {
+			return nil
+		}
+	}
+	_, confirmed, err := o.Now(ctx, 1)
+	if err == nil {
+		raise(&o.announced, confirmed)
+	}
+	return err
+}
+
+func raise(v *atomic.Int64, to int64) {
+	for old := v.Load(); old < to && !v.CompareAndSwap(old, to); old = v.Load() {
+	}
+}

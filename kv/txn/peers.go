@@ -1,0 +1,297 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/liveness"
+	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Registry is the part of *live.Registry that a DB uses.
+type Registry interface {
+	View() *live.View
+	WaitRev(ctx context.Context, rev int64) (*live.View, error)
+	PutLock(ctx context.Context, l live.Lock) (rev int64, err error)
+	DeleteLock(ctx context.Context, id live.LockID) (rev int64, err error)
+	DeleteDecision(ctx context.Context, key string) (rev int64, err error)
+}
+
+// Peers connects a DB to the DBs of other nodes. All fields are required.
+type Peers struct {
+	Router   *route.Router
+	Registry Registry
+	Manager  *manager.Client
+	// Catalog returns the revision that Options.Table has reached, and that of its last change.
+	Catalog func() (reached, changed int64)
+	// WaitCatalog waits until Options.Table has reached a revision.
+	WaitCatalog func(ctx context.Context, rev int64) error
+	// Alone means that the coordinator is registered as the only one, until Share.
+	Alone bool
+}
+
+// peerState is what a DB keeps in order to work with others.
+type peerState struct {
+	// shared is set once other coordinators may exist. Until then every group is led here.
+	shared atomic.Bool
+	// knownRev is the newest revision that this node knows to have been announced.
+	knownRev  atomic.Int64
+	safepoint atomic.Uint64
+	heartbeat *manager.Heartbeat
+	// answered is when the manager last answered a heartbeat.
+	answered atomic.Pointer[time.Time]
+	// freshTerms maps a group to the term in which this leader has taken a timestamp; see verify.
+	freshTerms sync.Map
+
+	mu sync.Mutex
+	// open has the transactions and sessions that may hold something at a group's leader. The value
+	// is the Advisory of a session, and nil for a transaction.
+	open map[replica.TxnID]*Advisory
+
+	stop   context.CancelFunc
+	loops  sync.WaitGroup
+	remove []func() // of handlers
+}
+
+// shared reports whether other coordinators may exist, and groups may be led elsewhere.
+func (db *DB) shared() bool { return db.peers.shared.Load() }
+
+func (db *DB) self() live.Coordinator {
+	return live.Coordinator{Node: db.opts.Node, Epoch: db.opts.Epoch}
+}
+
+// leader returns a group, wherever it is led.
+func (db *DB) leader(id schema.GroupID) *route.Group { return db.router.Group(id) }
+
+// Network returns a network that reaches every node, this one included.
+func (db *DB) Network() wire.Network { return db.router.Network() }
+
+// startPeers serves other nodes and starts the background work that they need.
+func (db *DB) startPeers() {
+	p, o := &db.peers, db.opts.Peers
+	ctx, stop := context.WithCancel(db.halted)
+	p.stop, p.remove = stop, db.serveMaintenance()
+	if o == nil {
+		return
+	}
+	p.open, p.heartbeat = map[replica.TxnID]*Advisory{}, o.Manager.Heartbeat(db.self())
+	mux := db.router.Mux()
+	p.remove = append(p.remove,
+		db.router.Handle(siteRead(methodProbe), db.serveProbe),
+		db.router.Handle(siteRead(methodFetch), db.serveFetch),
+		mux.HandleStream(methodScan, db.serveScan),
+		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
+		manager.ServeWaits(mux, db.waitEdges),
+		liveness.ServeEnded(mux, db.self(), db.isOpen, func() int64 {
+			_, changed := o.Catalog()
+			return changed
+		}))
+	p.loops.Go(func() { db.whileShared(ctx, manager.BeatEvery, func() { _ = db.beat(ctx, p.heartbeat.Tick) }) })
+	p.loops.Go(func() { db.whileShared(ctx, claimsEvery, func() { db.tendClaims(ctx) }) })
+}
+
+func (db *DB) whileShared(ctx context.Context, interval time.Duration, f func()) {
+	for {
+		pause := manager.BeatEvery // an idle single node should hardly wake up
+		if db.shared() {
+			if now := time.Now(); db.peers.answered.Load() == nil {
+				db.peers.answered.CompareAndSwap(nil, &now) // the first heartbeat gets its time too
+			}
+			f()
+			pause = interval
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (p *peerState) close() {
+	p.stop()
+	for _, remove := range p.remove {
+		remove()
+	}
+	p.loops.Wait()
+}
+
+// Share makes a DB that was alone work with others. It returns when no table lock is left that
+// only this node knows, after which other coordinators may begin.
+func (db *DB) Share(ctx context.Context) error {
+	for !db.claims.stopPrivate(&db.peers.shared) {
+		select {
+		case <-time.After(claimsEvery):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// register notes that an id may hold something at a leader, until unregister.
+func (db *DB) register(id replica.TxnID, a *Advisory) {
+	if p := &db.peers; db.opts.Peers != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.open[id] = a
+	}
+}
+
+func (db *DB) unregister(id replica.TxnID) {
+	p := &db.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.open, id)
+}
+
+func (db *DB) isOpen(id replica.TxnID) bool {
+	p := &db.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, open := p.open[id]
+	return open
+}
+
+// beat reports this node's horizon to the manager and acts on the answer.
+func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timestamp) (manager.Beat, error)) error {
+	b, err := send(ctx, db.readers.horizon())
+	if err != nil {
+		return groupError(err)
+	}
+	p := &db.peers
+	now := time.Now()
+	p.answered.Store(&now)
+	db.readers.lift(b.Highest)
+	for old := p.safepoint.Load(); old < uint64(b.Safepoint) && !p.safepoint.CompareAndSwap(old, uint64(b.Safepoint)); {
+		old = p.safepoint.Load()
+	}
+	var lost []*Advisory
+	p.mu.Lock()
+	for _, a := range p.open {
+		if a != nil && a.endedBefore(b.Term) {
+			lost = append(lost, a)
+		}
+	}
+	p.mu.Unlock()
+	for _, a := range lost {
+		a.lost()
+	}
+	return nil
+}
+
+// connectedFor is how long a node counts as connected after an answer from the manager. It is
+// longer than an election.
+const connectedFor = 4 * time.Second
+
+// Connected reports whether the manager has answered lately, which shows that this node belongs to
+// a working majority.
+func (db *DB) Connected() bool {
+	at := db.peers.answered.Load()
+	return !db.shared() || at == nil || time.Since(*at) < connectedFor
+}
+
+// horizon returns the timestamp below which no transaction of any node reads or inserts.
+func (db *DB) horizon() schema.Timestamp {
+	// Another coordinator begins only after shared is set, and so above the local horizon read here.
+	if local := db.readers.horizon(); !db.shared() {
+		return local
+	}
+	return schema.Timestamp(db.peers.safepoint.Load())
+}
+
+// announce returns when every later timestamp comes with a revision of at least rev.
+func (db *DB) announce(ctx context.Context, rev int64) error {
+	if err := db.opts.Oracle.Announce(ctx, rev); err != nil {
+		return groupError(err)
+	}
+	db.noteRev(rev)
+	return nil
+}
+
+func (db *DB) noteRev(rev int64) {
+	known := &db.peers.knownRev
+	for old := known.Load(); old < rev && !known.CompareAndSwap(old, rev); {
+		old = known.Load()
+	}
+}
+
+// neededRev returns a revision that another node must have reached before it acts for this one.
+func (db *DB) neededRev() int64 {
+	rev := db.peers.knownRev.Load()
+	if p := db.opts.Peers; p != nil {
+		_, changed := p.Catalog()
+		rev = max(rev, changed)
+	}
+	return rev
+}
+
+var errBehind = fmt.Errorf("%w: this node's copy of the metadata is out of date", ErrNoGroup)
+
+// awaitViews waits until the shards, the catalog and the table locks have reached a revision, and
+// returns the view of the shards.
+func (db *DB) awaitViews(ctx context.Context, rev int64) (v *cluster.View, err error) {
+	v, p := db.opts.Cluster.View(), db.opts.Peers
+	if v.Rev() >= rev && (!db.shared() || db.viewsReached(v.Rev())) {
+		return v, nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, route.RetryFor, errBehind)
+	defer cancel()
+	if v, err = db.opts.Cluster.WaitRev(ctx, rev); err != nil || !db.shared() {
+		return v, err
+	}
+	registry, err := p.Registry.WaitRev(ctx, v.Rev())
+	if err != nil {
+		return nil, err
+	}
+	// The catalog must not lag behind the others. A table's shards and its lock go after its
+	// descriptor has changed, and a statement must not see the former without the latter.
+	if err := p.WaitCatalog(ctx, max(v.Rev(), registry.ChangedRev())); err != nil {
+		return nil, err
+	}
+	db.applyClaims(registry)
+	return v, nil
+}
+
+func (db *DB) viewsReached(rev int64) bool {
+	registry := db.opts.Peers.Registry.View()
+	catalog, _ := db.opts.Peers.Catalog()
+	return min(registry.Rev(), catalog) >= rev && db.claims.applied.Load() >= registry.ChangedRev()
+}
+
+// Sync returns when this node knows every change of the catalog that any node has acknowledged.
+// Statement does the same. It costs nothing on a single node.
+func (db *DB) Sync(ctx context.Context) error {
+	if !db.shared() {
+		return nil
+	}
+	_, _, err := db.stamp(ctx, 1)
+	return err
+}
+
+// eachNode calls a method on every node that has a coordinator, concurrently.
+func (db *DB) eachNode(ctx context.Context, method string, request []byte) error {
+	nodes := db.opts.Peers.Registry.View().Coordinators()
+	errs := make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, c := range nodes {
+		all.Go(func() {
+			// A node that is down has nothing to do now, and catches up by itself.
+			if _, err := db.Network().Call(ctx, c.Node, method, request); err != nil && !Misrouted(err) {
+				errs[i] = Errors().Decode(err)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(append(errs, context.Cause(ctx))...)
+}

@@ -1,0 +1,28 @@
+// Package live records in etcd which coordinators are alive, and what they hold that every other
+// coordinator has to respect: strong table locks, and decisions to commit DDL together with rows.
+//
+// # Keys
+//
+//	/live/<node>                      "alone" or "shared"; exists while the node's coordinator lives
+//	/lock/<node>/<epoch>/<number>     "<storage> <mode> <session> <transaction in hexadecimal>"
+//	/decision/<transaction>           text that kv/txn writes and reads
+//	/decision                         the same, as format 1 stored its newest decision
+//
+// # Epochs
+//
+// A coordinator's epoch is 2^47 plus the revision that created its key, so it is unique in the
+// cluster and above the epochs of format 1. A coordinator is dead in a view that has reached this
+// revision and lacks the key. Death is final: a node whose coordinator has died starts a new one
+// with a new epoch.
+//
+// The key is attached to an etcd lease, so etcd deletes it when the node stops renewing. The
+// manager deletes it earlier when the node refuses connections. Either may be wrong about a node
+// that is merely slow. That is safe, because the commits and catalog changes of a dead coordinator
+// are refused (docs/commit-protocol.md).
+//
+// # A node that is alone
+//
+// The only node of a cluster registers as "alone". It needs no lease, so a suspended laptop keeps
+// its sessions, and it keeps table locks in memory only. When a second node joins, the first calls
+// Session.Share once it holds no such lock. Other coordinators wait for that before they serve.
+package live

@@ -1,0 +1,272 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/skel"
+)
+
+// coordinator runs the sessions and transactions of this node's clients. When the cluster has
+// declared it dead, the node ends it, with all its sessions, and starts a new one.
+type coordinator struct {
+	registration *live.Session
+	catalog      *catalog.Catalog
+	db           *txn.DB
+	engine       *session.Engine
+	wire         *pgwire.Server
+	closers
+	// alone is set while it is registered as the only coordinator.
+	alone atomic.Bool
+	// doubt is set when only another coordinator can learn what became of a commit.
+	doubt atomic.Bool
+}
+
+// isAlone reports whether no other node has ever joined.
+func (n *Node) isAlone() bool { return len(n.cluster.View().Nodes()) == 1 }
+
+// keepCoordinator replaces the coordinator whenever it has ended, until ctx ends.
+func (n *Node) keepCoordinator(ctx context.Context) {
+	var failure repeatedFailure
+	for pause := time.Duration(0); sleep(ctx, pause); {
+		pause = pollEvery
+		if c := n.coordinator.Load(); c != nil && n.hasEnded(c) {
+			n.log.Warn("this node lost contact with the cluster for too long; closing its sessions")
+			if err := n.stopCoordinator(ctx); err != nil {
+				n.log.Warn("failed to stop the coordinator", slog.Any("error", err))
+			}
+		}
+		if n.coordinator.Load() != nil {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, openTimeout)
+		err := n.startCoordinator(attempt)
+		cancel()
+		if failure.isNew(ctx, err) {
+			n.log.Warn("this node cannot take clients yet; trying again", slog.Any("error", err))
+		}
+		if err != nil {
+			pause = retryPause
+		}
+	}
+}
+
+func (n *Node) hasEnded(c *coordinator) bool {
+	return c.doubt.Load() || n.registry.View().Dead(c.registration.Coordinator)
+}
+
+// startCoordinator starts a coordinator. After an error nothing of it is left.
+func (n *Node) startCoordinator(ctx context.Context) error {
+	c := &coordinator{}
+	if err := n.openCoordinator(ctx, c); err != nil {
+		if c.db != nil {
+			c.db.Halt()
+		}
+		return errors.Join(err, c.end(context.WithoutCancel(ctx)))
+	}
+	n.coordinator.Store(c)
+	return nil
+}
+
+func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
+	if err := n.register(ctx, c); err != nil {
+		return err
+	}
+	if err := n.openTransactions(c); err != nil {
+		return err
+	}
+	if err := n.awaitSharing(ctx); err != nil {
+		return err
+	}
+	// This also applies the table locks that other nodes hold.
+	if err := c.db.Sync(ctx); err != nil {
+		return fmt.Errorf("reach the manager: %w", err)
+	}
+	if err := c.db.FinishDecisions(ctx); err != nil {
+		return fmt.Errorf("finish the last commit: %w", err)
+	}
+	if err := n.sweepTemporary(ctx, c, n.self.Node); err != nil {
+		return fmt.Errorf("drop old temporary tables: %w", err)
+	}
+	n.openEngine(c)
+	cleaner := &janitor{n: n, c: c}
+	if c.alone.Load() {
+		if err := cleaner.pass(ctx); err != nil {
+			return fmt.Errorf("finish dropped tables: %w", err)
+		}
+	}
+	if n.opts.inspect != nil {
+		return n.opts.inspect(ctx, c.catalog, c.db)
+	}
+	if c.alone.Load() && n.port != nil {
+		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
+	}
+	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
+	c.onClose(every(expireEvery, n.asManager((&expirer{catalog: c.catalog, db: c.db, log: n.log}).run)))
+	n.openSessions(c)
+	return nil
+}
+
+// register enters the coordinator in the metadata, and keeps it alive there until it ends.
+func (n *Node) register(ctx context.Context, c *coordinator) (err error) {
+	alone := n.isAlone()
+	if c.registration, err = n.registry.Register(ctx, n.self.Node, alone); err != nil {
+		return err
+	}
+	c.onClose(func(ctx context.Context) error {
+		// Others then release its locks at once. If this fails, its lease expires.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_, _ = n.registry.Expire(ctx, c.registration.Coordinator)
+		return nil
+	})
+	c.onClose(every(live.RenewEvery, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, 2*live.RenewEvery)
+		defer cancel()
+		_ = c.registration.Renew(ctx) // hasEnded tells whether it was too late
+	}))
+	// A node that joined just before the registration has not seen it, and may be serving already.
+	if _, err := n.cluster.WaitRev(ctx, c.registration.CreateRev()); err != nil {
+		return err
+	}
+	if alone && !n.isAlone() {
+		return c.registration.Share(ctx)
+	}
+	c.alone.Store(alone)
+	return nil
+}
+
+// stopBeingAlone makes way for other coordinators once a second node has joined.
+func (n *Node) stopBeingAlone(ctx context.Context, c *coordinator) {
+	if c.alone.Load() && !n.isAlone() && c.db.Share(ctx) == nil && c.registration.Share(ctx) == nil {
+		c.alone.Store(false)
+	}
+}
+
+// awaitSharing waits until no other node's coordinator acts as the only one. Until then that one
+// relies on leading every group and on knowing every table lock.
+func (n *Node) awaitSharing(ctx context.Context) error {
+	for {
+		v := n.registry.View()
+		if all := v.Coordinators(); !v.Alone() || len(all) == 1 && all[0].Node == n.self.Node {
+			return nil
+		}
+		if !sleep(ctx, pollEvery) {
+			return fmt.Errorf("wait for the first node to end its schema changes: %w", context.Cause(ctx))
+		}
+	}
+}
+
+func (n *Node) openTransactions(c *coordinator) (err error) {
+	tables := n.catalog.As(c.registration.Coordinator)
+	c.catalog = tables
+	c.onClose(func(context.Context) error { tables.Halt(); return nil })
+	seal := time.Duration(0) // the default
+	if n.opts.inspect != nil {
+		seal = -1
+	}
+	c.db, err = txn.New(txn.Options{
+		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster), Data: n.data,
+		Table: tables.Stored, Tables: func() []*schema.Table { return tables.View().Tables() }, Settle: tables.Settle,
+		Peers: &txn.Peers{
+			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
+			Catalog: func() (reached, changed int64) {
+				v := tables.View()
+				return v.Rev(), v.DefinitionsRev()
+			},
+			WaitCatalog: func(ctx context.Context, rev int64) error {
+				_, err := tables.WaitRev(ctx, rev)
+				return err
+			},
+		},
+		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes,
+		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal, Logger: n.log.With("component", "txn"),
+	})
+	if err != nil {
+		return fmt.Errorf("open transactions: %w", err)
+	}
+	c.onClose(func(context.Context) error { return c.db.Close() })
+	return nil
+}
+
+func (n *Node) openEngine(c *coordinator) {
+	activity := syscat.NewActivity()
+	c.engine = &session.Engine{
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.host, n.routing.oracle, activity, c.db.Builds, n.began), Activity: activity,
+		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
+		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool, Report: n.reporter.ReportAll,
+		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
+	}
+}
+
+func (n *Node) openSessions(c *coordinator) {
+	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
+	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
+		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,
+		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp,
+		TLS: n.tls, Guard: !n.opts.Config.Insecure, Logger: n.log.With("component", "pgwire"),
+	})
+	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })
+}
+
+// isSuperuser checks a login for profiles (admin.Login) by the rules for SQL clients of other
+// machines. It refuses everybody while the node has no coordinator.
+func (n *Node) isSuperuser(user, password, client string) bool {
+	c := n.coordinator.Load()
+	return c != nil && c.wire.CheckSuperuser(user, password, client)
+}
+
+// haltAfter is how long a coordinator that stops waits for running statements and for commits of
+// unknown outcome.
+const haltAfter = 20 * time.Second
+
+// stopCoordinator ends the coordinator, if there is one. It waits for running statements only while
+// they can still succeed.
+func (n *Node) stopCoordinator(ctx context.Context) error {
+	c := n.coordinator.Swap(nil)
+	if c == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		for end := time.Now().Add(haltAfter); !n.hasEnded(c) && c.db.Connected() && time.Now().Before(end); {
+			if !sleep(ctx, pollEvery) {
+				return
+			}
+		}
+		c.db.Halt()
+		c.catalog.Halt()
+		cancel()
+	})
+	err := c.end(ctx)
+	cancel()
+	watch.Wait()
+	return err
+}
+
+// indexesEvery is how often a coordinator looks for indexes that a statement has left half built.
+const indexesEvery = 2 * time.Second
+
+// skeletonBytes bounds the cache of parsed statement shapes.
+const skeletonBytes = 16 << 20
+
+// queryMemory is the budget of all running statements in bytes: as much as the
+// cache has, and at least 256 MiB.
+func queryMemory(cache int64) int64 { return max(cache, 256<<20) }

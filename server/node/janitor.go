@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/pgwire"
+)
+
+// janitorEvery is how often the manager of a cluster looks for the remains of dead coordinators.
+const janitorEvery = 2 * time.Second
+
+// janitor is the manager's job that finishes or removes what dead coordinators have left halfway.
+type janitor struct {
+	n       *Node
+	c       *coordinator
+	failure repeatedFailure
+	// term and living are the manager's term and the coordinators at the last pass.
+	term   uint64
+	living []live.Coordinator
+	// suspects are the storages that belonged to no table at the last pass.
+	suspects []schema.TableID
+}
+
+func (j *janitor) run(ctx context.Context) {
+	if j.c.alone.Load() {
+		return // the only earlier coordinator was cleaned up after at the start
+	}
+	if err := j.pass(ctx); j.failure.isNew(ctx, err) {
+		j.n.log.Warn("failed to clean up after a stopped node; trying again", slog.Any("error", err))
+	}
+}
+
+func (j *janitor) pass(ctx context.Context) error {
+	n, c := j.n, j.c
+	registry, term := n.registry.View(), n.managerTerm.Load()
+	if term != j.term || slices.ContainsFunc(j.living, registry.Dead) {
+		c.engine.FindIndexes()
+	}
+	j.term, j.living = term, registry.Coordinators()
+	for _, l := range registry.OrphanedLocks() {
+		if _, err := n.registry.DeleteLock(ctx, l.LockID); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(c.db.FinishDecisions(ctx), c.catalog.SweepDrafts(ctx), n.sweepTemporary(ctx, c, 0)); err != nil {
+		return err
+	}
+	abandoned, err := c.catalog.Abandoned(ctx, n.cluster.View().Tables())
+	if err != nil {
+		return err
+	}
+	// A living coordinator removes the rows of a table that it has dropped. It gets one pass for that.
+	suspects := j.suspects
+	j.suspects = abandoned
+	err = c.db.Recover(ctx, func(id schema.TableID) bool {
+		return !slices.Contains(abandoned, id) || !c.alone.Load() && !slices.Contains(suspects, id)
+	})
+	if errors.Is(err, txn.ErrBusy) {
+		return nil
+	}
+	return err
+}
+
+// sweepTemporary drops the temporary tables of nodes that have no coordinator, and those of the node
+// restarted, whose coordinator has no session yet.
+func (n *Node) sweepTemporary(ctx context.Context, c *coordinator, restarted schema.NodeID) error {
+	return c.catalog.SweepTemporary(ctx, func(session uint64, rev int64) bool {
+		node := schema.NodeID(pgwire.NodeOfPID(uint32(session)))
+		if node == restarted {
+			return true
+		}
+		// An older view might not have the coordinator that created the tables.
+		registry, err := n.registry.WaitRev(ctx, rev)
+		if err != nil {
+			return false
+		}
+		_, living := registry.Coordinator(node)
+		return !living
+	})
+}
