@@ -1,10 +1,6 @@
 package replica
 
 import (
-	"context"
-	"errors"
-	"slices"
-
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
@@ -65,67 +61,4 @@ func (h *Host) follow() {
 			})
 		})
 	}
-}
-
-// Leave hands the leadership of all groups over, as far as others can take it, so that
-// nobody has to wait for an election when this Host closes.
-func (h *Host) Leave(ctx context.Context) (err error) {
-	system := h.heir()
-	for _, g := range h.list() {
-		if g.serving.Load() == 0 {
-			continue
-		}
-		to, ok := system, g.id == 0
-		if !ok && system != 0 && h.opts.Beside != nil {
-			to, ok = h.opts.Beside(g.id, system)
-		}
-		if !ok {
-			to = g.successor()
-		}
-		if to != 0 {
-			err = errors.Join(err, g.Transfer(ctx, to))
-		}
-	}
-	return err
-}
-
-// heir returns the replica of the system group, led here, on whose node the most groups have
-// nearly all of the log; 0 for none.
-func (h *Host) heir() (id uint64) {
-	sys := h.Group(0)
-	if sys == nil || sys.serving.Load() == 0 {
-		return 0
-	}
-	ready := map[uint64]int{}
-	for _, r := range sys.Info().Replicas {
-		if r.ID == sys.log.replica || r.Learner || !r.Active {
-			continue
-		}
-		ready[r.ID] = 1
-		for _, g := range h.list() {
-			to, ok := r.ID, g == sys
-			if !ok && h.opts.Beside != nil {
-				to, ok = h.opts.Beside(g.id, r.ID)
-			}
-			i := g.Info()
-			if ok && slices.ContainsFunc(i.Replicas, func(r ReplicaInfo) bool { return r.ID == to && r.Match+nearEntries >= i.Last }) {
-				ready[r.ID]++
-			}
-		}
-		if ready[r.ID] > ready[id] {
-			id = r.ID
-		}
-	}
-	return id
-}
-
-// successor returns the other voter that has the most of the log, 0 for none.
-func (g *Group) successor() (id uint64) {
-	var match uint64
-	for _, r := range g.Info().Replicas {
-		if r.ID != g.log.replica && !r.Learner && r.Active && r.Match >= match {
-			id, match = r.ID, r.Match
-		}
-	}
-	return id
 }

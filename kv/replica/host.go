@@ -185,8 +185,6 @@ type Host struct {
 	sweepNow    chan struct{} // of capacity 1; see Sweep
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
-	// resigned: the groups were handed over because a snapshot met damage here.
-	resigned atomic.Bool
 
 	// ctx ends when the Host stops serving; stop is for the workers.
 	ctx       context.Context

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -148,8 +149,8 @@ func (g *Group) HasLocks() bool {
 	return g.leader != nil && len(g.leader.locks.lasting) > 0
 }
 
-// Bytes returns the size of the group's live rows and index entries before compression. Unlike
-// the size on disk it is the same on all replicas, and does not change with compactions.
+// Bytes returns the size of the group's live rows and index entries. Unlike the size on disk it
+// leaves out staged writes and old versions, and does not change with compactions.
 func (g *Group) Bytes() (total int64) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
@@ -178,4 +179,41 @@ func (g *Group) Transfer(ctx context.Context, to uint64) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// Leave hands over all groups that are led here and have another live voter, so that nobody has to
+// wait for an election when this Host closes.
+func (h *Host) Leave(ctx context.Context) error {
+	groups := h.list()
+	errs := make([]error, len(groups))
+	var wg sync.WaitGroup
+	for i, g := range groups {
+		wg.Go(func() {
+			if to := g.successor(); to != 0 {
+				errs[i] = g.Transfer(ctx, to)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// successor returns a live voter other than this replica that has the most of the log, or 0. Among
+// equals the choice depends on the group, so that one node does not inherit all groups.
+func (g *Group) successor() uint64 {
+	var best []uint64
+	var match uint64
+	for _, r := range g.Info().Replicas {
+		if r.ID == g.Replica() || r.Learner || !r.Active || r.Match < match {
+			continue
+		}
+		if r.Match > match {
+			best, match = nil, r.Match
+		}
+		best = append(best, r.ID)
+	}
+	if len(best) == 0 {
+		return 0
+	}
+	return best[int(g.id)%len(best)]
 }

@@ -122,11 +122,11 @@ const snapshotPause = 300
 // that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
 func (g *Group) snapshotFailed(to uint64, err error, took time.Duration) {
 	h, most := g.h, snapshotPause*g.h.opts.Tick
-	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && h.resigned.CompareAndSwap(false, true) {
+	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && g.resigned.CompareAndSwap(false, true) {
 		ctx, cancel := context.WithTimeout(h.ctx, most)
 		defer cancel()
-		if err := h.Leave(ctx); err != nil || g.Serving() != 0 { // nobody has taken over
-			h.resigned.Store(false)
+		if err := g.Transfer(ctx, heir); err != nil || g.Serving() != 0 { // nobody has taken over
+			g.resigned.Store(false)
 		}
 	}
 	select {
