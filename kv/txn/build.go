@@ -241,9 +241,6 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 
 // build makes the entries of stored rows: the columns of the table, then the locators.
 func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err error) {
-	if err := w.t.db.opts.Room(); err != nil {
-		return err
-	}
 	n := len(w.tbl.Columns)
 	rows, locators := batch.Rows().Selection(), batch.Cols[n]
 	full := &vector.Batch{Len: batch.Len, Cols: batch.Cols[:n:n]}
@@ -290,7 +287,7 @@ func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err
 			return err
 		}
 	}
-	return nil
+	return w.t.checkRoom()
 }
 
 // runAt is a run of rows that lie where r does.

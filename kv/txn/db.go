@@ -71,10 +71,10 @@ type Options struct {
 	// Settle is told when the rows were committed that belong to a change of the metadata with
 	// this With.Since: who reads between the two would see only the change. Default: ignored.
 	Settle func(ctx context.Context, since, committed schema.Timestamp) error
-	// Room returns an error while the disk has no room for data to grow. Inserts and large
-	// updates return it, and no segments are written; what deletes goes on, and what commits.
-	// Default: there is always room.
-	Room func() error
+	// Room returns an error while a disk that holds the group has no room for data to grow. Inserts,
+	// index builds and large updates in that group return it, and no segments are written there.
+	// Deletes and commits go on. Default: there is always room.
+	Room func(schema.GroupID) error
 	// lookupRows is how many rows are read within a batch in the time that one takes to be
 	// looked up by its key. Default 50; tests look up all.
 	lookupRows int64
@@ -159,7 +159,7 @@ func (o *Options) setDefaults() error {
 		o.Doubt = func() {}
 	}
 	if o.Room == nil {
-		o.Room = func() error { return nil }
+		o.Room = func(schema.GroupID) error { return nil }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

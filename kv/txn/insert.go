@@ -18,9 +18,6 @@ import (
 // a *TooLargeError; after any error the transaction must be rolled back, to a
 // savepoint at least.
 func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
-	if err := t.db.opts.Room(); err != nil {
-		return t.fail(err)
-	}
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
 		return err
@@ -47,7 +44,20 @@ func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) er
 	w.inserting, w.unseen = true, t.Again && !t.Early && t.bytes == 0
 	err = w.insert(ctx, b.Cols, rows, ids)
 	w.inserting, w.unseen = false, false
+	if err == nil {
+		err = t.checkRoom() // only now are the groups of the rows and their index entries known
+	}
 	return t.fail(err)
+}
+
+// checkRoom returns an error if a group that the transaction has written to may not grow.
+func (t *Txn) checkRoom() error {
+	for _, l := range t.lists {
+		if err := t.db.opts.Room(l.group.ID()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // load prepares for the rows of a batch, as it is for Insert.

@@ -133,7 +133,7 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *lis
 // Insert.
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
 	if t.bytes >= smallUpdates {
-		if err := t.db.opts.Room(); err != nil {
+		if err := t.checkRoom(); err != nil {
 			return t.fail(err)
 		}
 	}

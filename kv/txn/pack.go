@@ -238,7 +238,7 @@ func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error)
 // pack returns what is to take the place of a small shard. A larger one it packs at once, range by range, and sets
 // x.Done when it has all of them.
 func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchange, error) {
-	if p.txn.db.opts.Room() != nil { // a segment would go on having the rows
+	if p.txn.db.opts.Room(p.group.ID()) != nil { // a segment would go on having the rows
 		if sealed, err := mvcc.HasSealed(p.snap, p.group.ID(), x.ID); sealed || err != nil {
 			return nil, err
 		}

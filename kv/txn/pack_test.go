@@ -98,7 +98,7 @@ func TestPackInPieces(t *testing.T) {
 // left; segments wait.
 func TestPackWithoutRoom(t *testing.T) {
 	var full error
-	e := newEnv(t, func(o *Options) { o.SealQuiet, o.Room = -1, func() error { return full } })
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.Room = -1, func(schema.GroupID) error { return full } })
 	tbl := e.table(nil)
 	for i := range 5 {
 		rows := make([]row, 1000)

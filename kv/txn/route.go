@@ -175,6 +175,8 @@ type target struct {
 	resolved bool
 	// granted is how many more rows the group has promised; unused without a cap.
 	granted int64
+	// overflowed is set once the transaction has found a shard of the place full.
+	overflowed bool
 	// runs and rows are of the batch being routed.
 	runs, rows int
 }

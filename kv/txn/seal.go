@@ -372,7 +372,7 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		worked, done = packed, done && all
 	}
-	if s.db.opts.Room() != nil {
+	if s.db.opts.Room(g.ID()) != nil {
 		return worked, false, nil
 	}
 	rows, changed = rows+dropped, changed+dropped

@@ -61,8 +61,10 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		}
 		ids = append(ids, id)
 	}
+	// A transaction in one group commits in one phase, so a new run starts in that group. In a cluster
+	// this holds only for the table's first rows: a load in time order would otherwise stay on one node.
 	beside := schema.GroupID(0)
-	if len(w.t.lists) == 1 { // in one group a transaction commits in one phase
+	if len(w.t.lists) == 1 && (!w.directed || !view.Spread()) {
 		beside = w.t.lists[0].group.ID()
 	}
 	shards, err := w.t.db.openShards(ctx, w.tbl, ids, beside)
@@ -91,6 +93,7 @@ func (w *table) direct(tg *target, s schema.Shard) (err error) {
 		}
 	}
 	tg.shard, tg.granted, tg.resolved = s, 0, true
+	w.directed = true
 	return nil
 }
 
@@ -106,6 +109,7 @@ func (w *table) next(ctx context.Context, tg *target) error {
 		return err
 	}
 	w.t.db.states.set(schema.ShardFull, tg.shard.ID)
+	tg.overflowed = true
 	return w.direct(tg, shards[0])
 }
 
@@ -117,7 +121,7 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	}
 	// A small statement that is run again after a conflict leaves it to its commit to find the room,
 	// which saves a call. If that fails, the second run comes here with Early.
-	if w.unseen && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.group.Local() == nil {
+	if w.unseen && !tg.overflowed && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.group.Local() == nil {
 		return n, nil
 	}
 	for {

@@ -381,6 +381,8 @@ type table struct {
 	whole   *mvcc.Codec // of unpacker; nil before it is needed
 	enc     *mvcc.Encoder
 	route   router
+	// directed is set once a target of route has got its shard.
+	directed bool
 	// keys tells which primary keys the transaction has made and removed; nil for a
 	// table without one, and when it has to be made anew (stale).
 	keys    *keySet

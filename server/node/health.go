@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -43,16 +44,21 @@ func (h *health) troubles() (lines []string) {
 	return lines
 }
 
-// room returns nil while data may grow, here and on the nodes that follow, else the error that a
-// statement gets which would let it.
-func (h *health) room() error {
+// room returns nil while a group may grow, else the error for a statement that would add to it.
+// A follower's disk counts too, because the follower stops when its disk fills up.
+func (h *health) room(id schema.GroupID) error {
+	c := h.cluster.Load()
+	view := c.View()
+	// This node knows about its own disk before the manager does.
 	if err := h.disk.Load().Room(); err != nil {
-		return err
-	}
-	for _, n := range h.cluster.Load().View().Nodes() {
-		if n.Full && n.Data && n.State != cluster.NodeDead {
-			return sqlerr.New(sqlerr.DiskFull, "the disk of node %d is nearly full", n.ID).WithHint("%s", disk.Hint)
+		if g := view.Group(id); g != nil {
+			if _, here := g.ReplicaOn(c.Node()); here {
+				return err
+			}
 		}
+	}
+	if full := view.FullNode(id); full != 0 {
+		return sqlerr.New(sqlerr.DiskFull, "the disk of node %d is nearly full", full).WithHint("%s", disk.Hint)
 	}
 	return nil
 }
