@@ -8,7 +8,7 @@ import (
 )
 
 // minLeaderGain is the least by which handovers must lower the bytes that a node leads.
-const minLeaderGain = 8 << 20
+const minLeaderGain = 2 << 20
 
 // leaderships is who leads the groups of one state. Open and sealed groups are evened out
 // separately, because only the open ones take new shards.
@@ -119,7 +119,7 @@ func (p *planner) shedLeader(from *node, led leaderships) bool {
 	return false
 }
 
-// evenLedBytes plans one exchange of leaders that relieves a node whose groups hold too many bytes.
+// evenLedBytes plans one exchange of leaders if a node leads 20 % more or fewer bytes than the mean.
 // Scans run at the leaders, so a new node that led only new, empty groups would get no work.
 func (p *planner) evenLedBytes(led map[cluster.GroupState]leaderships) {
 	nodes, bytes := p.servingNodes(), map[*node]int64{}
@@ -132,7 +132,7 @@ func (p *planner) evenLedBytes(led map[cluster.GroupState]leaderships) {
 	}
 	slices.SortStableFunc(nodes, func(a, b *node) int { return cmp.Compare(bytes[b], bytes[a]) })
 	for _, from := range nodes {
-		if !overloaded(bytes[from], mean) {
+		if bytes[from] <= mean {
 			return
 		}
 		best := exchange{gain: max(minLeaderGain, mean/10)}
@@ -142,6 +142,10 @@ func (p *planner) evenLedBytes(led map[cluster.GroupState]leaderships) {
 			}
 			peers := led[give.State]
 			for _, to := range p.successors(give) {
+				// One idle node among many raises the others by less than 20 %, so it counts by itself.
+				if !overloaded(bytes[from], mean) && bytes[to] >= mean-mean/5 {
+					continue
+				}
 				if len(peers[from]) > len(peers[to]) {
 					best.consider(to, give, nil, bytes[from]-bytes[to])
 				}

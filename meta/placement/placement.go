@@ -24,8 +24,6 @@ type Policy struct {
 	// stays quick to copy. Defaults 32 GiB and 20,000.
 	SealBytes  int64
 	SealShards int
-	// Gathered leaves the leaders and the number of groups as they are.
-	Gathered bool
 }
 
 func (p Policy) withDefaults() Policy {
@@ -57,7 +55,7 @@ type Lead struct {
 	// Voters are Raft's voters. CaughtUp are the replicas that answer and have nearly all of the log.
 	Voters   []uint64 `json:"voters"`
 	CaughtUp []uint64 `json:"caught_up"`
-	// Bytes is the size of the live rows and index entries before compression.
+	// Bytes is the size of the live rows and index entries.
 	Bytes  int64 `json:"bytes,omitempty"`
 	Shards int   `json:"shards,omitempty"`
 	// Transactions counts prepared transactions and the outcomes that others may still ask for.
@@ -122,14 +120,10 @@ func Next(s State, policy Policy) Plan {
 			}
 		}
 	}
-	if !p.policy.Gathered {
-		p.resize()
-	}
+	p.resize()
 	p.evenReplicas()
 	p.evenBytes()
-	if !p.policy.Gathered {
-		p.placeLeaders()
-	}
+	p.placeLeaders()
 	for _, g := range p.groups {
 		if g.changed {
 			p.plan.Groups = append(p.plan.Groups, &g.Group)

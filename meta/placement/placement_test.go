@@ -423,7 +423,7 @@ func TestSeal(t *testing.T) {
 // Both new voters are lost between the promotion in the descriptor and that in Raft.
 func TestLostPromotion(t *testing.T) {
 	w := newWorld(t, 1)
-	w.policy.Gathered = true
+	w.policy.GroupsPerNode = 1 // a new group on the lost nodes would be lost with them
 	w.grow(2)
 	for len(voters(w.groups[1].Replicas)) == 1 {
 		w.round()
@@ -436,7 +436,7 @@ func TestLostPromotion(t *testing.T) {
 
 // A new node takes its share of the bytes and of the scans, and little else is copied.
 func TestJoinTakesShare(t *testing.T) {
-	for nodes := 3; nodes <= 7; nodes++ {
+	for nodes := 3; nodes <= 12; nodes++ {
 		w := settled(t, nodes)
 		w.load(1 << 30)
 		w.settle()
@@ -448,7 +448,8 @@ func TestJoinTakesShare(t *testing.T) {
 		require.LessOrEqual(t, most, mean*5/4)
 		require.GreaterOrEqual(t, least, mean*2/3)
 		require.LessOrEqual(t, w.copied, mean*3/2)
-		_, mean, most = w.spread(w.totals().ledBytes)
+		least, mean, most = w.spread(w.totals().ledBytes)
+		require.GreaterOrEqual(t, least, mean*2/3)
 		require.LessOrEqual(t, most, mean*3/2)
 	}
 }

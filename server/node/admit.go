@@ -14,7 +14,7 @@ import (
 )
 
 // nodesMax is how many nodes a cluster takes.
-const nodesMax = 3
+const nodesMax = 1000
 
 // handleJoining registers the requests of nodes that join, and of fasti init.
 func (n *Node) handleJoining(mux *http.ServeMux) {
