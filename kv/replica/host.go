@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -285,23 +284,11 @@ func (h *Host) awaitServing() error {
 // that it shares with others count whole, and what is in memory alone does not count.
 func (h *Host) Size(t schema.TableID) (size int64, err error) {
 	for _, g := range h.list() {
-		all, err := h.size(keys.GroupBounds(g.id))
+		n, err := g.Size(t)
 		if err != nil {
 			return 0, err
 		}
-		if t == 0 {
-			size += all
-			continue
-		}
-		var sum int64
-		for _, k := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindColumn} {
-			n, err := h.size(keys.TableBounds(g.id, k, t))
-			if err != nil {
-				return 0, err
-			}
-			sum += n
-		}
-		size += min(sum, all) // its kinds may share a block
+		size += n
 	}
 	return size, nil
 }

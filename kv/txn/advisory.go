@@ -32,6 +32,8 @@ type Advisory struct {
 	// term is that of the system group in which the locks were granted, and 0 while there are none.
 	term atomic.Uint64
 	lost func()
+	// listed is what pg_locks shows.
+	listed advisoryList
 
 	mu sync.Mutex
 	// held counts how often the session has locked what it holds beyond transactions,
@@ -117,12 +119,15 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 		a.used = true
 		a.db.register(a.owner, a)
 	}
+	a.listed.request(l, wait == replica.WaitForLock)
 	got, term, err := a.group().Lock(ctx, r, nil)
+	granted := err == nil && len(got) > 0 && got[0] == replica.Held
+	a.listed.answer(granted, r.Level)
 	if errors.Is(err, replica.ErrUnknown) && t == nil {
 		// It may have been granted, and then nothing else would release it.
 		_ = a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, r) })
 	}
-	if err != nil || len(got) == 0 || got[0] != replica.Held {
+	if !granted {
 		return false, groupError(err)
 	}
 	if a.endedBefore(term) {
@@ -156,6 +161,7 @@ func (a *Advisory) set(l advisoryLock, n int) error {
 		return nil
 	}
 	delete(a.held, l)
+	a.listed.removeSessionLock(l)
 	return a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, a.request(l)) })
 }
 
@@ -211,5 +217,6 @@ func (a *Advisory) release(from uint32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.inTxn = a.inTxn && from > 0
+	a.listed.removeFrom(advisorySession + 1 + from)
 	_ = a.unlock(func(ctx context.Context) error { return a.group().Unlock(ctx, a.owner, advisorySession+1+from) })
 }

@@ -28,6 +28,9 @@ type Counter struct {
 	Used bool
 }
 
+// Object returns the newest descriptor of an object, or nil.
+func (c *Catalog) Object(id schema.ObjectID) *schema.Object { return c.View().ObjectByID(id) }
+
 // Counter returns where a sequence stands: what has been taken from the store,
 // which sessions may hold in their caches. ok is false when nothing was written.
 func (c *Catalog) Counter(ctx context.Context, o *schema.Object) (n Counter, ok bool, err error) {
@@ -39,8 +42,17 @@ func (c *Catalog) Counter(ctx context.Context, o *schema.Object) (n Counter, ok 
 }
 
 func (c *Catalog) readCounter(ctx context.Context, o *schema.Object) (n Counter, ok bool, modRev int64, err error) {
-	kv, ok, _, err := c.store.Get(ctx, counterKey(o))
-	if err != nil || !ok {
+	kv, ok, rev, err := c.store.Get(ctx, counterKey(o))
+	if err != nil {
+		return Counter{}, false, 0, err
+	}
+	if !ok {
+		// A committed RESTART deletes the old counter. Taking that for an unused sequence would hand
+		// out its first values a second time.
+		view, err := c.mirror.Settle(ctx, rev)
+		if now := view.ObjectByID(o.ID); err == nil && now != nil && now.Version > o.Version && now.Sequence.Epoch != o.Sequence.Epoch {
+			err = fmt.Errorf("sequence %q: %w", o.Name, ErrChanged)
+		}
 		return Counter{}, false, 0, err
 	}
 	n, err = parseCounter(string(kv.Value))
@@ -53,6 +65,7 @@ func (c *Catalog) readCounter(ctx context.Context, o *schema.Object) (n Counter,
 // MoveCounter changes where a sequence stands to what next says of it, in one
 // step; next may run several times and returns its own errors. A value whose
 // outcome is unknown is lost, never handed out twice. The sequence may be a draft.
+// It returns ErrChanged if a RESTART has been committed since o.
 func (c *Catalog) MoveCounter(ctx context.Context, o *schema.Object, next func(now Counter, ok bool) (Counter, error)) error {
 	return c.store.Retry(ctx, func(ctx context.Context) error {
 		now, ok, modRev, err := c.readCounter(ctx, o)

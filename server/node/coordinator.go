@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/server/settings"
@@ -206,11 +207,18 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 }
 
 func (n *Node) openEngine(c *coordinator) {
-	activity := syscat.NewActivity()
+	activity := monitor.NewActivity()
+	watcher := monitor.New(monitor.Options{
+		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
+		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
+		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
+	})
+	c.onClose(func(context.Context) error { watcher.Close(); return nil })
 	c.engine = &session.Engine{
-		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.host, n.routing.oracle, activity, c.db.Builds, n.began), Activity: activity,
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, n.began),
+		Activity: activity, Monitor: watcher, Sequences: n.routing.sequences,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
-		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool, Report: n.reporter.ReportAll,
+		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
 	}
 }
@@ -219,10 +227,17 @@ func (n *Node) openSessions(c *coordinator) {
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,
-		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp,
+		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
 		TLS: n.tls, Guard: !n.opts.Config.Insecure, Logger: n.log.With("component", "pgwire"),
 	})
 	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })
+}
+
+// cancelStatement executes a cancel request that another node has forwarded.
+func (n *Node) cancelStatement(pid, secret uint32) {
+	if c := n.coordinator.Load(); c != nil && c.wire != nil {
+		c.wire.Cancel(pid, secret)
+	}
 }
 
 // isSuperuser checks a login for profiles (admin.Login) by the rules for SQL clients of other

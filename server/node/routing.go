@@ -14,17 +14,19 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/sequence"
 )
 
 // routing connects the replicas of this node to leaders and coordinators on all nodes.
 type routing struct {
 	// ready is closed when the other fields are set. The replicas start earlier, and may call the
 	// hooks at once.
-	ready   chan struct{}
-	router  *route.Router
-	oracle  *route.Oracle
-	judge   *liveness.Judge
-	manager *manager.Client
+	ready     chan struct{}
+	router    *route.Router
+	oracle    *route.Oracle
+	judge     *liveness.Judge
+	manager   *manager.Client
+	sequences *sequence.Service
 }
 
 // setHooks makes the replicas use r once it is ready.
@@ -85,12 +87,14 @@ func (n *Node) openRouting() {
 		Registry: n.registry, Router: r.router, Announce: r.oracle.Announce, CheckTables: n.checkTables,
 	})
 	r.manager = manager.NewClient(r.router, n.registry)
+	r.sequences = sequence.NewService(r.router)
 	n.host.SetGuard(r.judge)
 	n.host.SetOracle(r.oracle)
 	close(r.ready)
 }
 
 func (r *routing) close() {
+	r.sequences.Close()
 	r.oracle.Close()
 	r.router.Close()
 }

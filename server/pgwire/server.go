@@ -39,6 +39,8 @@ type Options struct {
 	BeforeLogin func(context.Context) error
 	// Node keeps the process ids of this server apart from those of other nodes. Default 1.
 	Node uint16
+	// ForwardCancel, unless nil, gets the cancel requests for the process ids of other nodes.
+	ForwardCancel func(ctx context.Context, pid, secret uint32)
 	// DecoyKey is a secret from which the salts of missing roles are derived. It should be the
 	// same on all nodes and after a restart. Default: a random one.
 	DecoyKey []byte
@@ -94,6 +96,19 @@ func NewServer(open Open, o Options) *Server {
 	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	return s
+}
+
+// Cancel cancels the running statement of one of this server's connections, if the secret is right.
+func (s *Server) Cancel(pid, secret uint32) { s.registry.cancel(pid, secret) }
+
+// routeCancel delivers a client's cancel request. It waits for the other node, because a client
+// takes the end of the connection as the sign that it can safely send its next statement.
+func (s *Server) routeCancel(pid, secret uint32) {
+	if s.opts.ForwardCancel != nil && NodeOfPID(pid) != max(s.opts.Node, 1) {
+		s.opts.ForwardCancel(s.ctx, pid, secret)
+	} else {
+		s.Cancel(pid, secret)
+	}
 }
 
 // Sessions returns how many connections are past start-up.

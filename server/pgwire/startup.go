@@ -49,7 +49,7 @@ func (c *conn) startup() (Startup, error) {
 				return Startup{}, err
 			}
 		case code == codeCancel && len(packet) == 12:
-			c.server.registry.cancel(binary.BigEndian.Uint32(packet[4:]), binary.BigEndian.Uint32(packet[8:]))
+			c.server.routeCancel(binary.BigEndian.Uint32(packet[4:]), binary.BigEndian.Uint32(packet[8:]))
 			return Startup{}, errSilent
 		case code>>16 == 3:
 			return c.startupMessage(packet)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -209,7 +210,7 @@ func (e *Engine) expired(until string) bool {
 }
 
 // admit returns the role of a user who connects.
-func (e *Engine) admit(user string) (*schema.Object, error) {
+func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error) {
 	view := e.Catalog.View()
 	o := view.Object(schema.RoleObject, "", user)
 	switch {
@@ -217,7 +218,7 @@ func (e *Engine) admit(user string) (*schema.Object, error) {
 		return nil, sqlerr.New(sqlerr.InvalidAuthorization, "role \"%s\" does not exist", user)
 	case !o.Role.Login:
 		return nil, sqlerr.New(sqlerr.InvalidAuthorization, "role \"%s\" is not permitted to log in", user)
-	case o.Role.Limit >= 0 && !o.Role.Superuser && e.Activity.Sessions(user) >= o.Role.Limit:
+	case o.Role.Limit >= 0 && !o.Role.Superuser && e.Monitor.CountSessions(ctx, user) >= o.Role.Limit:
 		return nil, sqlerr.New(sqlerr.TooManyConnections, "too many connections for role \"%s\"", user)
 	}
 	if database := view.Object(schema.DatabaseObject, "", DefaultDatabase); database != nil {

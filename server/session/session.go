@@ -22,7 +22,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/charset"
@@ -45,20 +47,20 @@ const DefaultDatabase = "fasti"
 
 // Engine is what all sessions of a node share.
 type Engine struct {
-	Catalog  *catalog.Catalog
-	Cluster  *cluster.Cluster
-	DB       *txn.DB
-	System   *syscat.Tables
-	Activity *syscat.Activity
-	Settings *settings.Registry
+	Catalog   *catalog.Catalog
+	Cluster   *cluster.Cluster
+	DB        *txn.DB
+	System    *syscat.Tables
+	Activity  *monitor.Activity
+	Monitor   *monitor.Monitor
+	Sequences *sequence.Service
+	Settings  *settings.Registry
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.
 	Memory *op.Account
 	// Spool is where statements put what does not fit in memory; nil for nowhere.
 	Spool *spool.Dir
-	// Report renews the counts of rows that Cluster has, from which the planner estimates; nil for never.
-	Report func(context.Context) error
 	// Workers is how many goroutines one statement may use.
 	Workers int
 	// Version is Fasti's own version.
@@ -66,8 +68,7 @@ type Engine struct {
 	Clock   func() time.Time
 	Logger  *slog.Logger
 
-	counters counters
-	indexes  leftIndexes
+	indexes leftIndexes
 }
 
 // Session is the state behind one connection.
@@ -106,9 +107,9 @@ type Session struct {
 	statements map[string]*statement // "" is the unnamed one
 	portals    map[string]*portal
 	resting    map[*planner.Prepared]operators // closed, to be opened again
-	backend    *syscat.Backend                 // what others see of this session
+	backend    *monitor.Backend                // what others see of this session
 	server     netip.AddrPort                  // where the client has come to, zero for a Unix socket
-	sequences  sequences
+	sequences  *sequence.Session
 	temporary  temporary
 	advisory   *txn.Advisory
 	foreign    *foreignkey.Enforcer
@@ -119,14 +120,14 @@ type Session struct {
 var _ pgwire.Handler = (*Session)(nil)
 
 // Open makes the session of a connection; status tells the client a setting.
-func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
+func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
 	s := &Session{
 		engine: e, user: st.User, database: st.Database, pid: st.PID,
 		vars:       e.Settings.NewVariables(),
 		statements: map[string]*statement{},
 		portals:    map[string]*portal{},
 	}
-	s.sequences.session = s
+	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
@@ -137,7 +138,7 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 	default:
 		return nil, sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", st.Database)
 	}
-	role, err := e.admit(st.User)
+	role, err := e.admit(ctx, st.User)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +155,10 @@ func (e *Engine) Open(_ context.Context, st pgwire.Startup, status func(name, va
 	for _, name := range names {
 		status(name, s.told[name])
 	}
-	s.backend = &syscat.Backend{PID: s.pid, User: s.user, Database: s.database, Client: st.Client, Start: e.Clock(), Interrupt: st.Interrupt}
+	s.backend = &monitor.Backend{
+		Identity:  monitor.Identity{PID: s.pid, User: s.user, Database: s.database, Client: st.Client, Start: e.Clock()},
+		Interrupt: st.Interrupt, Advisory: s.advisory,
+	}
 	s.server = st.Server
 	s.backend.SetApplication(s.vars.Values().ApplicationName)
 	e.Activity.Add(s.backend)
@@ -257,7 +261,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		Now: s.tx.now(), Clock: s.statementTime(), Params: params, Notice: s.notice,
 		Session: op.Session{
 			User: rights.current.Name, SessionUser: rights.session.Name, Database: s.database, Version: s.version(), SearchPath: s.path(),
-			Client: s.backend.Client, Server: s.server, BackendPID: int32(s.pid), Query: s.backend.State().Query, Random: &s.random, Setting: s.settingNow, Sequences: &s.sequences,
+			Client: s.backend.Client, Server: s.server, BackendPID: int32(s.pid), Query: s.backend.State().Query, Random: &s.random, Setting: s.settingNow, Sequences: s.sequences,
 		},
 		System: functions{s.system(), s},
 	})

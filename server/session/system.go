@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 )
@@ -103,7 +104,7 @@ func (s *Session) Cursors() []syscat.Cursor {
 // active tells others that a statement runs.
 func (s *Session) active(text string) {
 	now := s.engine.Clock()
-	s.backend.Set(syscat.BackendState{State: "active", Changed: now, Begin: now, Query: text, Transaction: s.tx.start})
+	s.backend.Set(monitor.BackendState{State: "active", Changed: now, Begin: now, Query: text, Transaction: s.tx.start})
 }
 
 // holds tells others what the running statement's memory is.

@@ -66,6 +66,12 @@ func (s *Session) needTemporary(stmt ast.Stmt) error {
 	}
 	ctx, cancel := s.aside(temporaryTimeout)
 	defer cancel()
+	// Process ids are reused, and an earlier session with this one may have failed to drop its tables.
+	if s.engine.Catalog.View().HoldsTables(s.temporary.namespace) {
+		if err := s.dropTemporaries(ctx, nil); err != nil {
+			return err
+		}
+	}
 	if err := s.engine.Catalog.MakeTemporary(ctx, s.temporary.namespace); err != nil {
 		return err
 	}

@@ -220,7 +220,7 @@ func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag str
 func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) {
 	what := strings.ToUpper(st.What)
 	if what == "ALL" || what == "SEQUENCES" {
-		s.sequences.current = nil
+		s.sequences.Discard()
 	}
 	if what == "ALL" {
 		if s.tx.status == txBlock || s.several {

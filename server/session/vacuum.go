@@ -106,10 +106,7 @@ func (s *Session) renewCounts(ctx context.Context) error {
 	if err := s.engine.DB.CatchUp(ctx); err != nil {
 		return s.translate(err)
 	}
-	if s.engine.Report == nil {
-		return nil
-	}
-	if err := s.engine.Report(ctx); err != nil && ctx.Err() == nil {
+	if err := s.engine.Monitor.Report(ctx); err != nil && ctx.Err() == nil {
 		w := sqlerr.New(sqlerr.Warning, "some counts of rows stay as they were").WithDetail("%v", err)
 		w.Severity = "WARNING"
 		s.notice(w)

@@ -1,6 +1,6 @@
 // Package syscat computes the system tables and the functions that read them. System tables have no
 // stored rows. Their rows come from the catalog view, from PostgreSQL 15's description of its
-// built-in objects, and from live statistics.
+// built-in objects, and from live statistics, which package monitor collects from all nodes.
 //
 //	fasti.tables   tables, their time column and options, rows and bytes
 //	fasti.shards   time range, sequence, group, state, rows, bytes, leader, replicas

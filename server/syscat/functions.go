@@ -146,7 +146,7 @@ func functionNamed(name string) code {
 	case "pg_relation_size", "pg_table_size", "pg_total_relation_size", "pg_indexes_size":
 		return (*call).relationSize
 	case "hypertable_size":
-		return func(c *call) (vector.Datum, error) { return c.hypertableSize(c.oid(0)), nil }
+		return func(c *call) (vector.Datum, error) { return c.hypertableSize(c.oid(0)) }
 	case "pg_tablespace_size":
 		return (*call).tablespaceSize
 	case "pg_relation_filenode":

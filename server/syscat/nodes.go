@@ -14,18 +14,20 @@ import (
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
 	"zone text, replicas int4, metadata text, disk_full bool, level int4"
 
-func (t *Tables) nodeRows() [][]vector.Datum {
-	view := t.cluster.View()
+func (r *Reader) nodeRows() [][]vector.Datum {
+	groups := r.monitor.Groups(r.q.Go)
+	view := r.cluster.View()
 	replicas := map[schema.NodeID]int{}
 	for _, g := range view.Groups() {
 		for _, r := range g.Replicas {
 			replicas[r.Node]++
 		}
 	}
+	// A node is down if the leaders of its groups have not heard from it. A node that no leader
+	// lists, such as a gateway, is left to the manager's probes.
 	led := map[schema.NodeID]int{}
 	heard := map[schema.NodeID]bool{}
-	for _, h := range t.host.Groups() {
-		g := h.Info()
+	for _, g := range groups {
 		for _, r := range g.Replicas {
 			node := schema.ReplicaNode(r.ID)
 			heard[node] = heard[node] || r.Active
@@ -37,11 +39,12 @@ func (t *Tables) nodeRows() [][]vector.Datum {
 	var rows [][]vector.Datum
 	for _, n := range view.Nodes() {
 		state := n.State.String()
+		active, listed := heard[n.ID]
 		switch {
 		case n.State == cluster.NodeDead:
 		case n.Epoch == 0:
 			state = "joining"
-		case n.Down || replicas[n.ID] > 0 && !heard[n.ID]:
+		case n.Down || listed && !active:
 			state = "down"
 		}
 		rows = append(rows, []vector.Datum{

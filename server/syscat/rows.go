@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/monitor"
 )
 
 // fastiOID is the OID of fasti.tables; the others follow. PostgreSQL gives none of
@@ -28,23 +29,30 @@ func fastiTables() []fastiTable {
 				"partition int4, sequence int4, group_id int4, state text, rows int8, bytes int8, leader int4, replicas text",
 		},
 		{
-			name{catalog.Fasti, "groups"}, (*Reader).groupRows, "group_id int4, state text, leader int4, term int8, last_index int8, committed_index int8, " +
+			name{catalog.Fasti, "groups"}, withoutCounts((*Reader).groupRows), "group_id int4, state text, leader int4, term int8, last_index int8, committed_index int8, " +
 				"applied_index int8, durable_index int8, log_bytes int8, shards int4, prepared int4, replicas text",
 		},
-		{name{catalog.Fasti, "nodes"}, (*Reader).nodeRows, nodeColumns},
-		{name{catalog.Fasti, "jobs"}, (*Reader).jobRows, jobColumns},
+		{name{catalog.Fasti, "nodes"}, withoutCounts((*Reader).nodeRows), nodeColumns},
+		{name{catalog.Fasti, "jobs"}, withoutCounts((*Reader).jobRows), jobColumns},
 	}
 }
 
 // fastiTable is a relation that PostgreSQL does not have; rows computes all of its rows.
 type fastiTable struct {
 	name
-	rows    func(*Reader) [][]vector.Datum
+	rows    rowsFunc
 	columns string
 }
 
-// source reads the rows behind every commit that was acknowledged before, like
-// any read.
+// rowsFunc computes the rows of a view. Its counts include every commit up to ts.
+type rowsFunc func(r *Reader, ts schema.Timestamp) ([][]vector.Datum, error)
+
+// withoutCounts adapts a view that shows no counts of rows, and so works while a group is unavailable.
+func withoutCounts(rows func(*Reader) [][]vector.Datum) rowsFunc {
+	return func(r *Reader, _ schema.Timestamp) ([][]vector.Datum, error) { return rows(r), nil }
+}
+
+// source reads the rows after every commit that was acknowledged earlier, like any read.
 func (f fastiTable) source() source {
 	return source{live: true, rows: func(r *Reader, e *emitter) error {
 		ts, rev, err := r.oracle.Now(r.q.Go, 1)
@@ -54,12 +62,11 @@ func (f fastiTable) source() source {
 		if _, err := r.cluster.WaitRev(r.q.Go, rev); err != nil {
 			return err
 		}
-		for _, g := range r.host.Groups() {
-			if err := g.ReadBarrier(r.q.Go, ts); err != nil {
-				return err
-			}
+		rows, err := f.rows(r, ts)
+		if err != nil {
+			return err
 		}
-		for _, row := range f.rows(r) {
+		for _, row := range rows {
 			values := make([]any, len(row))
 			for i, d := range row {
 				values[i] = d
@@ -94,16 +101,15 @@ func columnNames(t *schema.Table, ordinals []int) vector.Datum {
 	return orNull(len(names) == 0, text(strings.Join(names, ", ")))
 }
 
-func (t *Tables) tableRows() [][]vector.Datum {
-	stats := t.stats(0)
+func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Disk: true})
+	if err != nil {
+		return nil, err
+	}
 	var rows [][]vector.Datum
-	for _, d := range t.catalog.View().Tables() {
-		shards := t.cluster.View().Shards(d.Storage(), minTime, maxTime, true)
-		var count, bytes int64
-		for _, s := range shards {
-			count += stats[s.ID].Rows
-			bytes += stats[s.ID].Bytes
-		}
+	for _, d := range r.Tables.catalog.View().Tables() {
+		shards := r.cluster.View().Shards(d.Storage(), minTime, maxTime, true)
+		totals := usage.Tables[d.Storage()]
 		timeColumn := vector.NullDatum
 		if d.Sliced() {
 			timeColumn = text(d.Columns[d.Time].Name)
@@ -114,10 +120,10 @@ func (t *Tables) tableRows() [][]vector.Datum {
 			orNull(d.MaxRows == 0, number(d.MaxRows)), number(d.Partitions),
 			columnNames(d, d.PartitionBy), columnNames(d, d.OrderBy), columnNames(d, d.Key),
 			number(d.Replicas), orNull(d.Retention == 0, micros(d.Retention)), orNull(d.History == 0, micros(d.History)),
-			number(len(shards)), number(count), number(t.onDisk(d.Storage(), bytes)),
+			number(len(shards)), number(totals.Rows), number(totals.Size()),
 		})
 	}
-	return rows
+	return rows, nil
 }
 
 // The range of every time there is.
@@ -126,22 +132,24 @@ const (
 	maxTime = vector.TimeInfinity
 )
 
-func (r *Reader) shardRows() [][]vector.Datum {
-	t := r.Tables
-	stats := t.stats(0)
+func (r *Reader) shardRows(ts schema.Timestamp) ([][]vector.Datum, error) {
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Shards: true})
+	if err != nil {
+		return nil, err
+	}
 	groups := map[schema.GroupID]group{}
-	for _, g := range t.host.Groups() {
-		groups[g.ID()] = t.group(g.Info())
+	for _, info := range r.monitor.Groups(r.q.Go) {
+		groups[info.ID] = describeGroup(info)
 	}
 	var rows [][]vector.Datum
-	view := t.cluster.View()
-	for _, d := range t.catalog.View().Tables() {
+	view := r.cluster.View()
+	for _, d := range r.Tables.catalog.View().Tables() {
 		if r.view.TableByID(d.ID) == nil || !r.maySeeShards(d) {
 			continue
 		}
 		for _, s := range view.Shards(d.Storage(), minTime, maxTime, true) {
 			state := s.State
-			stat, live := stats[s.ID]
+			stat, live := usage.Shards[s.ID]
 			if live && state.Live() {
 				state = stat.State
 			}
@@ -156,35 +164,17 @@ func (r *Reader) shardRows() [][]vector.Datum {
 			})
 		}
 	}
-	return rows
-}
-
-// stats asks the leaders for the figures of a table's shards, of all for 0.
-func (t *Tables) stats(table schema.TableID) map[schema.ShardID]replica.ShardStat {
-	stats := map[schema.ShardID]replica.ShardStat{}
-	for _, g := range t.host.Groups() {
-		for _, s := range g.Shards(table) {
-			stats[s.ID] = s
-		}
-	}
-	return stats
+	return rows, nil
 }
 
 // group is what the replicas of a group look like now.
 type group struct{ leader, replicas vector.Datum }
 
-// group describes the replicas of a group: "node 1: leader at 42; node 2: insync,
-// 3 behind".
-func (t *Tables) group(info replica.GroupInfo) group {
-	nodes := map[uint64]schema.NodeID{}
-	if g := t.cluster.View().Group(info.ID); g != nil {
-		for _, r := range g.Replicas {
-			nodes[r.ID] = r.Node
-		}
-	}
+// describeGroup describes the replicas of a group: "node 1: leader at 42; node 2: insync, 3 behind".
+func describeGroup(info replica.GroupInfo) group {
 	var parts []string
 	for _, r := range info.Replicas {
-		part := fmt.Sprintf("node %d: ", nodes[r.ID])
+		part := fmt.Sprintf("node %d: ", schema.ReplicaNode(r.ID))
 		switch behind := int64(info.Last) - int64(r.Match); {
 		case r.ID == info.Leader:
 			part += fmt.Sprintf("leader at %d", info.Last)
@@ -200,24 +190,28 @@ func (t *Tables) group(info replica.GroupInfo) group {
 		}
 		parts = append(parts, part)
 	}
-	leader := nodes[info.Leader]
+	leader := schema.ReplicaNode(info.Leader)
 	return group{orNull(leader == 0, number(leader)), text(strings.Join(parts, "; "))}
 }
 
-func (t *Tables) groupRows() [][]vector.Datum {
-	view := t.cluster.View()
+// groupRows shows only the id and the state of a group that has no leader.
+func (r *Reader) groupRows() [][]vector.Datum {
+	view := r.cluster.View()
 	var rows [][]vector.Datum
-	for _, h := range t.host.Groups() {
-		info := h.Info()
+	for _, info := range r.monitor.Groups(r.q.Go) {
 		state := cluster.GroupSystem
 		if g := view.Group(info.ID); g != nil {
 			state = g.State
 		}
-		g := t.group(info)
-		rows = append(rows, []vector.Datum{
+		g := describeGroup(info)
+		row := []vector.Datum{
 			number(info.ID), text(state.String()), g.leader, number(info.Term), number(info.Last), number(info.Committed),
 			number(info.Applied), number(info.Durable), number(info.LogBytes), number(info.Shards), number(info.Prepared), g.replicas,
-		})
+		}
+		for i := 2; !info.Leading && i < len(row)-1; i++ {
+			row[i] = vector.NullDatum
+		}
+		rows = append(rows, row)
 	}
 	return rows
 }

@@ -47,11 +47,12 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 			})
 		}
 	case "hypertable_detailed_size":
-		return func(_ *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-			size, none := r.hypertableSize(uint32(args[0].I)), vector.IntDatum(0) // the figure has no parts
-			if size.Null {
-				return nil
+		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+			size, err := r.with(q).hypertableSize(uint32(args[0].I))
+			if err != nil || size.Null {
+				return err
 			}
+			none := vector.IntDatum(0) // the figure has no parts
 			return add([]vector.Datum{size, none, none, size, vector.NullDatum})
 		}
 	case "_pg_expandarray":

@@ -6,20 +6,25 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// find returns the session with a process number, nil when there is none.
-func (a *Activity) find(pid uint32) *Backend {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.backends[pid]
+// unreachable gives an error of package monitor its SQLSTATE.
+func (c *call) unreachable(err error) error {
+	if cause := c.q.Check(); cause != nil {
+		return cause
+	}
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not reach the node of process %d", c.number(0)).WithDetail("%v", err)
 }
 
-// interrupt ends the statement of another session, or with end the session. It returns
-// nil when there is none, after a warning, as pg_signal_backend of signalfuncs.c.
-func (c *call) interrupt(end bool) (*Backend, error) {
-	b := c.activity.find(uint32(c.number(0)))
+// interrupt cancels the statement of a session on any node, or with end terminates the session. If
+// there is no such session it warns and returns nil, as PostgreSQL does.
+func (c *call) interrupt(end bool) (*monitor.Identity, error) {
+	b, err := c.monitor.Find(c.q.Go, uint32(c.number(0)))
+	if err != nil {
+		return nil, c.unreachable(err)
+	}
 	if b == nil {
 		c.warn("PID %d is not a PostgreSQL backend process", c.number(0))
 		return nil, nil
@@ -39,7 +44,9 @@ func (c *call) interrupt(end bool) (*Backend, error) {
 	default:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be a member of the role whose query is being canceled or member of pg_signal_backend")
 	}
-	b.Interrupt(end)
+	if err := c.monitor.Interrupt(c.q.Go, b, end); err != nil {
+		return nil, c.unreachable(err)
+	}
 	return b, nil
 }
 
@@ -58,7 +65,14 @@ func (c *call) terminateBackend() (vector.Datum, error) {
 	if b == nil || err != nil {
 		return vector.BoolDatum(false), err
 	}
-	for end := time.Now().Add(time.Duration(wait) * time.Millisecond); wait > 0 && c.activity.find(b.PID) == b; {
+	for end := time.Now().Add(time.Duration(wait) * time.Millisecond); wait > 0; {
+		now, err := c.monitor.Find(c.q.Go, b.PID)
+		if err != nil {
+			return vector.NullDatum, c.unreachable(err)
+		}
+		if now == nil || !now.Start.Equal(b.Start) {
+			break
+		}
 		if err := c.q.Check(); err != nil {
 			return vector.NullDatum, err
 		}
@@ -70,15 +84,15 @@ func (c *call) terminateBackend() (vector.Datum, error) {
 			c.warn("backend with PID %d did not terminate within %d %s", b.PID, wait, unit)
 			return vector.BoolDatum(false), nil
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(5 * time.Millisecond)
 	}
 	return vector.BoolDatum(true), nil
 }
 
-func (c *call) warn(format string, args ...any) {
-	if c.q.Notice != nil {
+func (r *Reader) warn(format string, args ...any) {
+	if r.q.Notice != nil {
 		w := sqlerr.New(sqlerr.Warning, format, args...)
 		w.Severity = "WARNING"
-		c.q.Notice(w)
+		r.q.Notice(w)
 	}
 }

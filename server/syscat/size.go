@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -109,22 +110,10 @@ func sizeBytes(c *call) (vector.Datum, error) {
 	return vector.IntDatum(n), nil
 }
 
-// bytes is what the rows of a storage take on disk, of all for 0.
-func (t *Tables) bytes(id schema.TableID) vector.Datum {
-	var written int64
-	for _, s := range t.stats(id) {
-		written += s.Bytes
-	}
-	return vector.IntDatum(t.onDisk(id, written))
-}
-
-// onDisk is bytes for rows that took so many as they were written. They never take more: a small
-// table has no blocks of its own, and may be in memory alone.
-func (t *Tables) onDisk(id schema.TableID, written int64) int64 {
-	if size, err := t.host.Size(id); err == nil && size > 0 {
-		return min(size, written)
-	}
-	return written
+// bytes returns what one copy of a storage's rows takes on disk, or of all storages for 0.
+func (r *Reader) bytes(id schema.TableID) (vector.Datum, error) {
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{Storage: id, Disk: true})
+	return vector.IntDatum(usage.Tables[id].Size()), err
 }
 
 // relationSize is pg_relation_size and its relatives: what the table's rows take,
@@ -144,14 +133,14 @@ func (c *call) relationSize() (vector.Datum, error) {
 		return vector.NullDatum, sqlerr.New(sqlerr.InvalidParameterValue, "invalid fork name").
 			WithHint("Valid fork names are \"main\", \"fsm\", \"vm\", and \"init\".")
 	}
-	return c.bytes(schema.TableID(w.oid("relfilenode"))), nil
+	return c.bytes(schema.TableID(w.oid("relfilenode")))
 }
 
 // hypertableSize is TimescaleDB's hypertable_size: NULL for what has no time column.
-func (r *Reader) hypertableSize(oid uint32) vector.Datum {
+func (r *Reader) hypertableSize(oid uint32) (vector.Datum, error) {
 	t := r.view.TableByID(schema.TableID(oid))
 	if t == nil || !t.Sliced() {
-		return vector.NullDatum
+		return vector.NullDatum, nil
 	}
 	return r.bytes(t.Storage())
 }
@@ -164,7 +153,7 @@ func (c *call) databaseSize() (vector.Datum, error) {
 	} else if !c.byOID("pg_database", c.oid(0)).ok() {
 		return vector.NullDatum, nil
 	}
-	return c.bytes(0), nil
+	return c.bytes(0)
 }
 
 func (c *call) tablespaceSize() (vector.Datum, error) {
@@ -184,7 +173,7 @@ func (c *call) tablespaceSize() (vector.Datum, error) {
 	if space.text("spcname") != "pg_default" {
 		return vector.IntDatum(0), nil
 	}
-	return c.bytes(0), nil
+	return c.bytes(0)
 }
 
 // tablespaceLocation is "" for the two tablespaces there are.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -21,6 +22,7 @@ func statisticSources() map[string]source {
 		"pg_stat_progress_create_index": {
 			columns: "pid datid datname relid index_relid command phase tuples_total tuples_done", rows: (*Reader).buildRows, live: true,
 		},
+		"pg_locks":         {columns: lockColumns, rows: (*Reader).lockRows, live: true},
 		"pg_stat_database": {columns: "datid datname numbackends", rows: (*Reader).databaseStatisticRows, live: true},
 		"pg_stat_ssl":      {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
 		"pg_stat_gssapi":   {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
@@ -54,13 +56,14 @@ func shows(view, namespace string) bool {
 }
 
 func (r *Reader) tableStatisticRows(e *emitter) error {
-	live := map[schema.TableID]int64{}
-	for id, s := range r.stats(0) {
-		live[id.Table] += s.Rows
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{})
+	if err != nil {
+		return err
 	}
+	delete(usage.Tables, 0) // the sum; some system tables have the relfilenode 0
 	r.each("pg_class", func(w row) {
 		if ns := r.namespaceName(w.oid("relnamespace")); w.char("relkind") == 'r' && shows(e.rel.def.Name, ns) {
-			e.add(w.oid("oid"), ns, w.text("relname"), live[schema.TableID(w.oid("relfilenode"))])
+			e.add(w.oid("oid"), ns, w.text("relname"), usage.Tables[schema.TableID(w.oid("relfilenode"))].Rows)
 		}
 	})
 	return nil
@@ -78,32 +81,41 @@ func (r *Reader) indexStatisticRows(e *emitter) error {
 
 // buildRows are the indexes that are being made; one that the server goes on with after a crash has no pid.
 func (r *Reader) buildRows(e *emitter) error {
-	for _, b := range r.builds() {
+	builds, silent := r.monitor.Builds(r.q.Go)
+	r.warnOfSilent(silent)
+	for _, b := range builds {
 		var pid any
-		if b.Session != 0 {
-			pid = uint32(b.Session)
+		if b.PID != 0 {
+			pid = b.PID
 		}
 		index, command, phase := uint32(0), "CREATE INDEX", "building index: scanning table"
 		if b.Concurrent { // else the catalog does not have it yet
-			index, command = uint32(b.Table.Indexes[0].ID), "CREATE INDEX CONCURRENTLY"
+			index, command = uint32(b.Index), "CREATE INDEX CONCURRENTLY"
 		}
 		if b.Validating {
 			phase = "index validation: scanning table"
 		}
-		var rows int64
-		for _, s := range r.stats(b.Table.Storage()) {
-			rows += s.Rows
+		rows, err := r.liveRows(b.Storage)
+		if err != nil {
+			return err
 		}
 		database := r.q.Session.Database
-		e.add(pid, r.databaseOID(database), database, tableOID(b.Table), index, command, phase, max(rows, b.Rows), b.Rows)
+		e.add(pid, r.databaseOID(database), database, uint32(b.Table), index, command, phase, max(rows, b.Rows), b.Rows)
 	}
 	return nil
 }
 
+// liveRows counts the rows of a storage.
+func (r *Reader) liveRows(storage schema.TableID) (int64, error) {
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{Storage: storage})
+	return usage.Tables[storage].Rows, err
+}
+
 func (r *Reader) databaseStatisticRows(e *emitter) error {
+	sessions := r.sessions()
 	r.each("pg_database", func(w row) {
 		n := 0
-		for _, b := range r.activity.list() {
+		for _, b := range sessions {
 			if b.Database == w.text("datname") {
 				n++
 			}
@@ -114,14 +126,14 @@ func (r *Reader) databaseStatisticRows(e *emitter) error {
 }
 
 func (r *Reader) sslRows(e *emitter) error {
-	for _, b := range r.activity.list() {
+	for _, b := range r.sessions() {
 		e.add(b.PID, false)
 	}
 	return nil
 }
 
 func (r *Reader) gssRows(e *emitter) error {
-	for _, b := range r.activity.list() {
+	for _, b := range r.sessions() {
 		e.add(b.PID, false, false)
 	}
 	return nil
@@ -153,17 +165,16 @@ func statistic(name string) code {
 	switch {
 	case name == "pg_stat_get_live_tuples":
 		return func(c *call) (vector.Datum, error) {
-			var rows int64
-			if w := c.byOID("pg_class", c.oid(0)); w.ok() {
-				for _, s := range c.stats(schema.TableID(w.oid("relfilenode"))) {
-					rows += s.Rows
-				}
+			w := c.byOID("pg_class", c.oid(0))
+			if !w.ok() || w.oid("relfilenode") == 0 {
+				return vector.IntDatum(0), nil
 			}
-			return vector.IntDatum(rows), nil
+			rows, err := c.liveRows(schema.TableID(w.oid("relfilenode")))
+			return vector.IntDatum(rows), err
 		}
 	case name == "pg_stat_get_backend_pid":
 		return func(c *call) (vector.Datum, error) {
-			if list := c.activity.list(); c.number(0) >= 1 && c.number(0) <= int64(len(list)) {
+			if list := c.sessions(); c.number(0) >= 1 && c.number(0) <= int64(len(list)) {
 				return vector.IntDatum(int64(list[c.number(0)-1].PID)), nil
 			}
 			return vector.NullDatum, nil
@@ -171,7 +182,7 @@ func statistic(name string) code {
 	case name == "pg_stat_get_db_numbackends":
 		return func(c *call) (vector.Datum, error) {
 			n := 0
-			for _, b := range c.activity.list() {
+			for _, b := range c.sessions() {
 				if c.databaseOID(b.Database) == c.oid(0) {
 					n++
 				}

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -23,13 +23,9 @@ import (
 type Tables struct {
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
-	host    *replica.Host
 	oracle  replica.Oracle
 	zones   *value.Zones
-	// activity is what the sessions of the node do.
-	activity *Activity
-	// builds returns the indexes that are being made.
-	builds  func() []txn.Build
+	monitor *monitor.Monitor
 	started time.Time
 
 	relations map[name]*relation          // immutable
@@ -61,8 +57,8 @@ type source struct {
 
 // New returns the system tables over the given sources; started is when the node
 // began to serve.
-func New(c *catalog.Catalog, cl *cluster.Cluster, h *replica.Host, o replica.Oracle, a *Activity, builds func() []txn.Build, started time.Time) *Tables {
-	t := &Tables{catalog: c, cluster: cl, host: h, oracle: o, zones: value.NewZones(), activity: a, builds: builds, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
+func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.Monitor, started time.Time) *Tables {
+	t := &Tables{catalog: c, cluster: cl, oracle: o, zones: value.NewZones(), monitor: m, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
 	for _, d := range slices.Concat(fastiTables(), timescaleViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}

@@ -17,16 +17,16 @@ import (
 func timescaleViews() []fastiTable {
 	return []fastiTable{
 		{
-			name{catalog.Timescale, "hypertables"}, (*Reader).hypertableRows, "hypertable_schema name, hypertable_name name, owner name, " +
+			name{catalog.Timescale, "hypertables"}, withoutCounts((*Reader).hypertableRows), "hypertable_schema name, hypertable_name name, owner name, " +
 				"num_dimensions int2, num_chunks int8, compression_enabled bool, tablespaces _name, primary_dimension name, primary_dimension_type regtype",
 		},
 		{
-			name{catalog.Timescale, "chunks"}, (*Reader).chunkRows, "hypertable_schema name, hypertable_name name, chunk_schema name, " +
+			name{catalog.Timescale, "chunks"}, withoutCounts((*Reader).chunkRows), "hypertable_schema name, hypertable_name name, chunk_schema name, " +
 				"chunk_name text, primary_dimension name, primary_dimension_type regtype, range_start timestamptz, range_end timestamptz, " +
 				"range_start_integer int8, range_end_integer int8, is_compressed bool, chunk_tablespace name, chunk_creation_time timestamptz",
 		},
 		{
-			name{catalog.Timescale, "dimensions"}, (*Reader).dimensionRows, "hypertable_schema name, hypertable_name name, dimension_number int8, " +
+			name{catalog.Timescale, "dimensions"}, withoutCounts((*Reader).dimensionRows), "hypertable_schema name, hypertable_name name, dimension_number int8, " +
 				"column_name name, column_type regtype, dimension_type text, time_interval interval, integer_interval int8, integer_now_func name, num_partitions int2",
 		},
 	}

@@ -1,0 +1,44 @@
+package monitor
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+func requireRoundTrip(t *testing.T, q Query, u Usage) {
+	var w wire.Writer
+	q.write(&w)
+	u.write(&w)
+	r := wire.NewReader(w.B)
+	require.Equal(t, q, readQuery(r))
+	require.Equal(t, u, readUsage(r))
+	require.NoError(t, r.Done())
+}
+
+func TestRoundTrip(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for n := range 50 {
+		u := newUsage()
+		for range n {
+			id := schema.ShardID{Table: schema.TableID(random.Uint32()), Start: -random.Int64(), Sequence: uint16(n)}
+			u.Tables[id.Table] = Totals{random.Int64(), random.Int64(), random.Int64()}
+			u.Shards[id] = Shard{schema.ShardFull, random.Int64(), random.Int64()}
+		}
+		requireRoundTrip(t, Query{schema.TableID(n), schema.Timestamp(random.Uint64()), n%2 == 0, n%3 == 0}, u)
+	}
+}
+
+func FuzzUsage(f *testing.F) {
+	f.Add([]byte{5, 9, 1, 0, 1, 5, 2, 4, 6, 1, 5, 0, 0, 0, 1, 2, 4})
+	f.Fuzz(func(t *testing.T, message []byte) {
+		r := wire.NewReader(message)
+		if q, u := readQuery(r), readUsage(r); r.Done() == nil {
+			requireRoundTrip(t, q, u)
+		}
+	})
+}

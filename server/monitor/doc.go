@@ -1,0 +1,19 @@
+// Package monitor shows and controls the whole cluster from any node. The system views get their
+// live rows from it, and requests to cancel a statement reach the session's node through it.
+//
+// Activity is the list of one node's sessions. Monitor answers questions about this node, and asks
+// the others. It does not check privileges; its callers do.
+//
+// # Questions to nodes
+//
+// Sessions, locks and index builds are in the memory of their nodes. All living coordinators are
+// asked at once. One that does not answer within a second is left out and named in the result,
+// because these views are needed most when a node is in trouble. The answers are not one snapshot.
+// They are rare and small, so they travel as JSON.
+//
+// # Questions to groups
+//
+// Row counts, sizes and Raft positions come from the leader of each group, so each group counts
+// once, whether or not this node has a replica. A sum without one of its groups would be wrong, so
+// such a group is an error.
+package monitor

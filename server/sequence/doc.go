@@ -1,0 +1,22 @@
+// Package sequence hands out the values of sequences, so that all nodes together behave like one
+// PostgreSQL server: no value is returned twice, and a later nextval returns a later value.
+//
+// Three layers take part:
+//
+//   - Session has what PostgreSQL keeps for a session: currval, lastval and the values of CACHE.
+//   - Service is a node's access to the counters. It calls the manager, which may be the same node.
+//   - allocator runs on the manager. It knows the exact position of each sequence in memory.
+//
+// # Durability
+//
+// The allocator reserves a block of values in the metadata store before it hands out the first of
+// them. Its successor therefore starts after the block, and a crash costs a gap but never a
+// duplicate. A block has 32 values, as many as PostgreSQL logs ahead. It grows while a sequence is
+// busy, because each block costs a write. A manager that stops in order returns the unused values.
+//
+// # Changes of the manager
+//
+// The allocator's writes are fenced by the manager's claim on the metadata store. It also confirms
+// its leadership of the system group for every request. Otherwise a deposed manager could go on
+// with its block after its successor has handed out later values or has executed setval.
+package sequence
