@@ -276,10 +276,19 @@ func (t *Txn) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
 
 // rowShards returns the shards within the time bounds of a scan.
 func (t *Txn) rowShards(s *Spec) []schema.Shard {
-	if !s.Table.Sliced() {
-		return t.shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true)
+	lo, hi, nulls := s.times()
+	return t.shards(s.Table.Storage(), lo, hi, nulls)
+}
+
+// times returns the time bounds of a scan as the view of the shards takes them.
+func (s *Spec) times() (lo, hi int64, nulls bool) {
+	switch {
+	case !s.Table.Sliced():
+		return math.MinInt64, math.MaxInt64, true
+	case s.Lo >= s.Hi && s.Lo != math.MaxInt64:
+		return math.MinInt64, math.MinInt64, s.Nulls // no time at all
 	}
-	return t.shards(s.Table.Storage(), s.Lo, s.Hi, s.Nulls)
+	return s.Lo, s.Hi, s.Nulls
 }
 
 // shards returns the shards of a sliced table that may hold times in [lo, hi).
@@ -287,7 +296,13 @@ func (t *Txn) shards(id schema.TableID, lo, hi int64, nulls bool) []schema.Shard
 	if lo >= hi && lo != math.MaxInt64 {
 		lo, hi = math.MinInt64, math.MinInt64 // no time at all
 	}
-	return t.only(t.view.Shards(id, lo, hi, nulls))
+	if t.visit == nil {
+		return t.view.Shards(id, lo, hi, nulls)
+	}
+	return t.view.ShardsIn(id, lo, hi, nulls, func(g schema.GroupID) bool {
+		_, wanted := t.visit.witnesses[g]
+		return wanted
+	})
 }
 
 // keyBounds is what the leading columns of a primary key say about where its rows are.

@@ -63,6 +63,16 @@ func (t *Txn) planScan(ctx context.Context, s Spec) (p scanPlan, err error) {
 		p.byKey, p.divisible = true, false
 		return p, nil
 	}
+	if len(s.Key) == 0 {
+		// A large table has thousands of shards, and only the sites need to list them.
+		lo, hi, nulls := s.times()
+		var groups []schema.GroupID
+		groups, sc.kept = t.view.ShardGroups(s.Table.Storage(), lo, hi, nulls)
+		for _, id := range groups {
+			p.groups = append(p.groups, t.db.leader(id))
+		}
+		return p, nil
+	}
 	shards, err := t.keep(ctx, sc)
 	sc.kept, p.groups = len(shards), t.db.groupsWith(nil, shards)
 	return p, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -161,6 +162,7 @@ func TestCluster(t *testing.T) {
 			d.MaybeScanArgs(t, "lo", &lo)
 			d.MaybeScanArgs(t, "hi", &hi)
 			v := w.View()
+			checkShardGroups(t, v, tbl.ID, lo, hi, d.HasArg("nulls"))
 			return fmt.Sprintf("of %d\n", v.ShardCount(tbl.ID)) + print(v.Shards(tbl.ID, lo, hi, d.HasArg("nulls")))
 		case "keys":
 			prefix := "/"
@@ -548,4 +550,18 @@ func TestBeside(t *testing.T) {
 		days = append(days, schema.ShardID{Start: int64(i) * 960})
 	}
 	require.Greater(t, len(groupsOf(1, 1, days...)), 1)
+}
+
+// checkShardGroups checks that ShardGroups and ShardsIn agree with Shards.
+func checkShardGroups(t *testing.T, v *View, table schema.TableID, lo, hi int64, nulls bool) {
+	all, byGroup := v.Shards(table, lo, hi, nulls), map[schema.GroupID][]schema.Shard{}
+	for _, s := range all {
+		byGroup[s.Group] = append(byGroup[s.Group], s)
+	}
+	groups, count := v.ShardGroups(table, lo, hi, nulls)
+	require.Equal(t, slices.Sorted(maps.Keys(byGroup)), groups)
+	require.Len(t, all, count)
+	for _, id := range groups {
+		require.Equal(t, byGroup[id], v.ShardsIn(table, lo, hi, nulls, func(g schema.GroupID) bool { return g == id }))
+	}
 }

@@ -134,6 +134,8 @@ type run struct {
 	shards []schema.Shard
 	// live counts the shards for which isLive holds.
 	live int
+	// sole is the group that has all shards, or the system group if they are in several.
+	sole schema.GroupID
 	// Every start lies in [first, last], every end at or below end.
 	first, last, end int64
 }
@@ -168,8 +170,11 @@ func (r *run) with(id runID, c chunk) *run {
 		slices.SortFunc(nr.shards, compareShards)
 	}
 	nr.first, nr.last = nr.shards[0].ID.Start, nr.shards[len(nr.shards)-1].ID.Start
-	nr.end = math.MinInt64
+	nr.end, nr.sole = math.MinInt64, nr.shards[0].Group
 	for i := range nr.shards {
+		if nr.shards[i].Group != nr.sole {
+			nr.sole = schema.SystemGroup
+		}
 		nr.end = max(nr.end, nr.shards[i].End)
 		if isLive(&nr.shards[i]) {
 			nr.live++

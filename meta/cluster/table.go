@@ -127,13 +127,17 @@ func (t *tableShards) overlapping(lo, hi int64) []*run {
 }
 
 // appendRange appends the live shards that intersect [lo, hi), in order, if nulls
-// then those of rows without a time too. See View.Shards.
-func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool) []schema.Shard {
+// then those of rows without a time too. See View.Shards. It leaves out the runs for which skip
+// returns true; skip may be nil.
+func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, skip func(*run) bool) []schema.Shard {
 	base := len(dst)
 	for _, r := range t.keyed {
 		dst = appendLive(dst, r.shards)
 	}
 	runs := t.overlapping(lo, hi)
+	if skip != nil {
+		runs = slices.DeleteFunc(slices.Clone(runs), skip)
+	}
 	most := 0
 	for _, r := range runs {
 		most += r.live

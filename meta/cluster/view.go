@@ -94,9 +94,52 @@ func (v *View) Shards(table schema.TableID, lo, hi int64, nulls bool) []schema.S
 // AppendShards appends what Shards returns.
 func (v *View) AppendShards(dst []schema.Shard, table schema.TableID, lo, hi int64, nulls bool) []schema.Shard {
 	if t := v.tables[table]; t != nil {
-		return t.appendRange(dst, lo, hi, nulls)
+		return t.appendRange(dst, lo, hi, nulls, nil)
 	}
 	return dst
+}
+
+// ShardsIn returns those of the Shards that are in the wanted groups. It does not copy the others,
+// so its cost follows a node's share of a table and not the size of the table.
+func (v *View) ShardsIn(table schema.TableID, lo, hi int64, nulls bool, wanted func(schema.GroupID) bool) []schema.Shard {
+	t := v.tables[table]
+	if t == nil {
+		return nil
+	}
+	shards := t.appendRange(nil, lo, hi, nulls, func(r *run) bool { return r.sole != schema.SystemGroup && !wanted(r.sole) })
+	last, keep := schema.SystemGroup, false
+	return slices.DeleteFunc(shards, func(s schema.Shard) bool {
+		if s.Group != last {
+			last, keep = s.Group, wanted(s.Group)
+		}
+		return !keep
+	})
+}
+
+// ShardGroups returns the groups of the Shards in order, and the number of those shards. It looks at
+// single shards only where a run is in several groups or partly outside the range.
+func (v *View) ShardGroups(table schema.TableID, lo, hi int64, nulls bool) (groups []schema.GroupID, shards int) {
+	t := v.tables[table]
+	if t == nil {
+		return nil, 0
+	}
+	add := func(g schema.GroupID) {
+		if i, found := slices.BinarySearch(groups, g); !found {
+			groups = slices.Insert(groups, i, g)
+		}
+	}
+	rest := t.appendRange(nil, lo, hi, nulls, func(r *run) bool {
+		whole := r.sole != schema.SystemGroup && r.live > 0 && r.id != runPlusInf && r.first >= lo && r.end <= hi
+		if whole {
+			add(r.sole)
+			shards += r.live
+		}
+		return whole
+	})
+	for i := range rest {
+		add(rest[i].Group)
+	}
+	return groups, shards + len(rest)
 }
 
 // Slices returns the shards of a table whose slices lie in [from, before), in µs as its time column
