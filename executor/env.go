@@ -91,6 +91,31 @@ func (t *Bound) Scan(ctx context.Context, s scan.Spec) (scan.Rows, error) {
 	return overScan{rows}, nil
 }
 
+// Divisible is that of fragment.Router.
+func (t *Bound) Divisible(ctx context.Context, s scan.Spec) (bool, error) {
+	return t.Txn.Divisible(ctx, txn.Spec(s))
+}
+
+// AtSites is that of fragment.Router.
+func (t *Bound) AtSites(ctx context.Context, s scan.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
+	err := t.Txn.AtSites(ctx, txn.Spec(s), open)
+	if err == nil {
+		t.scans.Add(1)
+	}
+	return err
+}
+
+// VisitsOf returns the Visit of a node's transactions.
+func VisitsOf(db *txn.DB) Visit {
+	return func(ctx context.Context, read []byte) (Txn, func(), error) {
+		t, err := db.Visit(ctx, read)
+		if err != nil {
+			return nil, nil, err
+		}
+		return Over(t), func() { _ = t.Rollback(ctx) }, nil // a visit holds nothing but memory
+	}
+}
+
 type overScan struct{ *txn.Scan }
 
 func (s overScan) Open() (scan.Reader, error) {

@@ -70,6 +70,10 @@ func pushdownCases() [][2]string {
 		{"SELECT count(*), sum(n), max(host) FROM r WHERE n < 0", "Aggregate r/1"},
 		{"SELECT date_trunc('day', ts), host, avg(f), sum(m), stddev(n), last(n, ts) FROM r GROUP BY 1, 2", "Aggregate r/0"},
 		{"SELECT count(DISTINCT host), string_agg(host, '' ORDER BY n) FROM r WHERE n > 590", "r/1"},
+		{"SELECT date_trunc('day', ts), count(DISTINCT host), sum(DISTINCT m), count(DISTINCT m::text), max(n / 50) FROM r GROUP BY 1", "Aggregate r/0"},
+		{"SELECT count(DISTINCT host), count(*) FROM r", ""},
+		{"SELECT sum(DISTINCT 1 / (n - 5)) FILTER (WHERE n <> 5) FROM r", ""},
+		{"SELECT count(DISTINCT host || current_setting('missing')) FROM r WHERE n < 0", "r/1"},
 		{"SELECT host, count(*) FROM (SELECT host FROM r WHERE n > 9 UNION ALL SELECT host FROM h) u GROUP BY 1", "Aggregate h/0; Aggregate r/1"},
 
 		{"SELECT n, m FROM r ORDER BY m DESC, -n LIMIT 70 OFFSET 3", "Sort Sort r/0"},
@@ -155,16 +159,19 @@ func TestPushdownCutsBelowLargeJoin(t *testing.T) {
 func TestPushdownProfile(t *testing.T) {
 	d := readings(t)
 	d.profile = executor.NewProfile()
-	_, p, _, err := d.run(t, "SELECT host, count(*) FROM r WHERE n > 100 GROUP BY 1")
+	// Without GROUP BY, each worker returns a state even if it has found no rows.
+	_, p, _, err := d.run(t, "SELECT count(*) FROM r WHERE n > 100")
 	require.NoError(t, err)
-	gather := p.Plan.Inputs()[0].(*physical.Gather)
+	gather, ok := p.Plan.Inputs()[0].(*physical.Gather)
+	require.True(t, ok)
 	sites := d.profile.Of(gather).Sites
 	require.Len(t, sites, 3)
 	for i, s := range sites {
 		require.EqualValues(t, i+1, s.Node)
-		require.EqualValues(t, 7, s.Rows)
+		require.EqualValues(t, 1, s.Rows)
 		require.Positive(t, s.Bytes)
 	}
+	require.EqualValues(t, 6, d.profile.Of(gather.Input).Rows)
 	scan := d.profile.Of(gather.Input.Inputs()[0])
 	require.EqualValues(t, 500, scan.Rows)
 	require.Contains(t, scan.Figures, op.Figure{Name: "Rows Removed by Filter", Value: 100})
@@ -232,8 +239,10 @@ func TestPushdownErrorsAndNotices(t *testing.T) {
 func TestPushdownCancel(t *testing.T) {
 	d := readings(t)
 	timeout := sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout")
-	for _, sql := range readingWays() {
+	cancelled := func(sql string) error {
 		ctx, cancel := context.WithCancelCause(t.Context())
+		defer cancel(nil)
+		d := *d
 		d.ctx = ctx
 		d.cluster.beforeNext(func(q *op.Context) error {
 			cancel(timeout)
@@ -241,7 +250,10 @@ func TestPushdownCancel(t *testing.T) {
 			return q.Cause()
 		})
 		_, _, _, err := d.run(t, sql)
-		require.Equal(t, timeout, err, sql)
+		return err
+	}
+	for _, sql := range readingWays() {
+		require.Equal(t, timeout, cancelled(sql), sql)
 	}
 }
 

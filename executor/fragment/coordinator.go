@@ -147,7 +147,9 @@ func (r *Running) Report(stats func(physical.Node) *op.Stats, label physical.Nod
 		if s.end != nil && len(s.end.stats) == len(f.origins) {
 			site.Time = s.end.time
 			// The coordinator counts the rows of At and of the nodes above it.
-			stats(f.split.At).Add(&op.Stats{Figures: s.end.stats[at].Figures})
+			if at >= 0 {
+				stats(f.split.At).Add(&op.Stats{Figures: s.end.stats[at].Figures})
+			}
 			for i := at + 1; i < len(f.origins); i++ {
 				if f.origins[i] != nil {
 					stats(f.origins[i]).Add(s.end.stats[i])

@@ -52,13 +52,19 @@ func (s *Split) Bind(q *op.Context) (_ *Fragment, stays physical.Node) {
 		default:
 			c = withInput(n, f.plan)
 		}
-		if c == nil {
-			return nil, n
+		if c != nil {
+			c = f.bindExprs(q, c)
 		}
-		if c = f.bindExprs(q, c); c == nil {
+		switch {
+		case c == nil && s.distinct != nil: // n may be a node that the statement's plan does not have
+			return nil, s.At
+		case c == nil:
 			return nil, n
 		}
 		f.push(c, n)
+	}
+	if s.distinct != nil {
+		f.origins[0], f.origins[1] = s.distinct.Input, nil
 	}
 	if s.limit != nil {
 		if !f.limitTo(q, s.limit.Count, s.limit.Offset) {
@@ -144,6 +150,9 @@ func (f *Fragment) finish(rows op.Operator) (op.Operator, error) {
 	s := f.split
 	switch at := s.At.(type) {
 	case *physical.Aggregate:
+		if s.distinct != nil {
+			return agg.New(rows, resultTypes(f.plan), s.distinct)
+		}
 		return agg.NewFinal(rows, at)
 	case *physical.Sort:
 		if f.rows < math.MaxInt64 {

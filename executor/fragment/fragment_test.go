@@ -17,7 +17,7 @@ import (
 )
 
 func TestPortableFunctions(t *testing.T) {
-	for _, name := range strings.Fields(portableStable) {
+	for name := range strings.FieldsSeq(portableStable) {
 		require.True(t, slices.ContainsFunc(function.All(), func(s *function.Signature) bool {
 			return s.Name == name && s.Volatility == function.Stable
 		}), "no stable function is called %s", name)
@@ -47,8 +47,8 @@ func fillExprs(v reflect.Value) (n int) {
 		v.Set(reflect.New(t.Elem()))
 		return fillExprs(v.Elem())
 	case t.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			n += fillExprs(v.Field(i))
+		for _, field := range v.Fields() {
+			n += fillExprs(field)
 		}
 	}
 	return n
@@ -64,7 +64,7 @@ func TestMapExprsSeesEveryField(t *testing.T) {
 		for range 2 { // the second time shows that the first has changed only its copy
 			seen := 0
 			mapExprs(n, func(e expr.Expr, _ []physical.Field) expr.Expr {
-				if e.(expr.Param).N == 1 {
+				if p, ok := e.(expr.Param); ok && p.N == 1 {
 					seen++
 				}
 				return expr.Param{N: 2}

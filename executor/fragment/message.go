@@ -46,7 +46,7 @@ var ErrVersion = errors.New("the node runs another version of Fasti")
 // package's own come first, so that ErrVersion has the same number in every release.
 func knownErrors() wire.Errors {
 	own := wire.Errors{Sentinels: []error{ErrVersion}, Details: []wire.Detail{wire.DetailOf(writeError, readError)}}
-	return own.With(wire.Errors{Sentinels: []error{txn.ErrLost}})
+	return own.With(txn.Errors())
 }
 
 func errorTexts(e *sqlerr.Error) []*string {

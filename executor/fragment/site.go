@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor/agg"
@@ -41,7 +42,12 @@ type Site struct {
 	// Version is the release of this node. A coordinator with another one gets ErrVersion.
 	Version string
 	Logger  *slog.Logger
+	// Counters, if not nil, counts the fragments.
+	Counters *Counters
 }
+
+// Counters says how many fragments a node has begun, and how many of them still run.
+type Counters struct{ Total, Running atomic.Int64 }
 
 // Task is a fragment that a site has received and checked.
 type Task struct {
@@ -56,10 +62,15 @@ type Task struct {
 
 // Serve is the wire.StreamHandler of Method.
 func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err error) {
+	if c := s.Counters; c != nil {
+		c.Total.Add(1)
+		c.Running.Add(1)
+		defer c.Running.Add(-1)
+	}
 	defer func() {
 		// A bug in an operator ends one statement, as it does in a session, and not the node.
 		if p := recover(); p != nil {
-			s.Logger.Error("failed to run a fragment", "panic", p, "stack", string(debug.Stack()))
+			s.Logger.Error("failed to run a fragment", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
 			err = sqlerr.New(sqlerr.InternalError, "internal error in a fragment of the statement")
 		}
 		err = knownErrors().Encode(err)
@@ -89,7 +100,8 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 			if err := side.receive(pipe, chunks[0], budget); err != nil {
 				return err
 			}
-			task.Inputs[j.Right.(*physical.Input)], chunks, budget = side.Reader(), chunks[1:], budget-side.bytes
+			input, _ := j.Right.(*physical.Input) // checkPlan has seen to it
+			task.Inputs[input], chunks, budget = side.Reader(), chunks[1:], budget-side.bytes
 		}
 	}
 	var stats []*op.Stats

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // Split is a way to divide a plan between the sites and the coordinator.
@@ -17,10 +18,12 @@ type Split struct {
 	// Joins are the joins that the sites run, the lowest first.
 	Joins []*physical.Join
 
-	plan  physical.Node      // what a site runs: At, or a DistinctOn above it
+	plan  physical.Node      // what a site runs
 	merge []physical.SortKey // the order of each site's rows, which must be kept; nil for none
 	limit *physical.Limit    // the sites apply it on top of plan; nil for none
 	local []int              // positions in Scan.Filter of the conditions that the coordinator applies
+	// distinct computes At from the distinct rows that the sites send; nil if they send others.
+	distinct *physical.Aggregate
 }
 
 // Find returns the split with the highest fragment that ends at n, or nil if there is none or it
@@ -187,7 +190,8 @@ func saves(n physical.Node) bool {
 	return true
 }
 
-// aggregate splits an aggregate that the planner left whole because its scan uses an index.
+// aggregate splits an aggregate that the planner left whole, because its scan uses an index or a
+// call has DISTINCT.
 func (f finder) aggregate(n *physical.Aggregate) *Split {
 	if n.Mode != physical.Single {
 		return nil
@@ -195,7 +199,42 @@ func (f finder) aggregate(n *physical.Aggregate) *Split {
 	if s := f.unordered(n.Input); s != nil && f.moves(n) {
 		return &Split{At: n, plan: n, Scan: s}
 	}
-	return nil
+	return f.deduplicated(n)
+}
+
+// deduplicated splits an aggregate like count(DISTINCT x), whose calls all ignore repeated values.
+// It has no partial state, but each site can send every combination of keys and arguments once.
+func (f finder) deduplicated(n *physical.Aggregate) *Split {
+	g, ok := n.Input.(*physical.Gather)
+	if !ok || f.stays[n] || len(n.Aggs) == 0 || slices.ContainsFunc(n.Aggs, countsRepeats) {
+		return nil
+	}
+	groups := &physical.Aggregate{Input: g.Input, Mode: physical.Partial}
+	columns := func(exprs []expr.Expr) []expr.Expr {
+		return editedAll(exprs, func(e *expr.Expr) {
+			column := expr.Column{Index: len(groups.Keys), T: (*e).Type()}
+			groups.Keys, groups.Out = append(groups.Keys, *e), append(groups.Out, physical.Field{Type: column.T})
+			*e = column
+		})
+	}
+	s := &Split{At: n, plan: &physical.Gather{Input: groups}}
+	s.distinct = edited(n, func(a *physical.Aggregate) {
+		a.Keys = columns(a.Keys)
+		a.Aggs = editedAll(a.Aggs, func(call *physical.Agg) { call.Args = columns(call.Args) })
+	})
+	if s.Scan = f.reduced(s.plan); s.Scan == nil {
+		return nil
+	}
+	return s
+}
+
+// countsRepeats reports whether a call needs more than the set of its arguments' values.
+func countsRepeats(g physical.Agg) bool {
+	if g.Filter != nil || len(g.Order) > 0 {
+		return true
+	}
+	name := function.ByID(g.Func).Name
+	return !g.Distinct && name != "min" && name != "max"
 }
 
 // distinct pushes DISTINCT ON down. The first row of a key is also the first on its own site.

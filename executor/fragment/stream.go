@@ -100,9 +100,9 @@ func (s *stream) next() (d delivery, err error) {
 	return d, lost(err)
 }
 
-// lost marks a failure of the transport as one after which the statement may run again.
+// lost marks the failure of a site or of the transport as one after which the statement may run again.
 func lost(err error) error {
-	if errors.Is(err, wire.ErrBroken) || errors.Is(err, wire.ErrUnreachable) {
+	if txn.Misrouted(err) {
 		return fmt.Errorf("%w: %w", txn.ErrLost, err)
 	}
 	return err

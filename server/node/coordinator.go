@@ -224,6 +224,8 @@ func (n *Node) openEngine(c *coordinator) {
 }
 
 func (n *Node) openSessions(c *coordinator) {
+	stopFragments := n.serveFragments(c.engine)
+	c.onClose(func(context.Context) error { stopFragments(); return nil })
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,

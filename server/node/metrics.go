@@ -13,6 +13,7 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
 	}
+	registerTrafficMetrics(reg, n)
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
 	gauge("fasti_pgwire_sessions", "Client connections past start-up.", nil, func() float64 {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
@@ -67,6 +68,7 @@ type Node struct {
 	door           door
 	port           *port // nil without rpc
 	peers          *rpc.Peers
+	fragments      fragment.Counters
 	mux            wire.Mux // handlers of calls from other nodes
 	data           *store.Store
 	meta           *etcd.Store

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/planner"
@@ -36,7 +37,12 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 }
 
 func (s *Session) env(t *executor.Bound, input op.Operator) *executor.Env {
-	return &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.system().Scan, Keys: s.foreign.Watch, Input: input}
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.system().Scan, Keys: s.foreign.Watch, Input: input}
+	// A single node does not even look for parts of a plan that could run elsewhere.
+	if e := s.engine; s.vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
+		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
+	}
+	return env
 }
 
 // little reports whether the operators have met little text in a run: they hold some of it until the next.

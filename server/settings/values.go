@@ -30,6 +30,8 @@ type Values struct {
 	// ReplicaRole says that session_replication_role is replica, which turns foreign keys off.
 	ReplicaRole    bool
 	CopyFromAtomic bool
+	// Pushdown lets parts of a plan run on the nodes that lead their shards.
+	Pushdown bool
 
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout time.Duration
@@ -87,6 +89,7 @@ func (v *Variables) rebuild() {
 		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
 		ReplicaRole:              v.text("session_replication_role") == "replica",
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
+		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		LockTimeout:              v.duration("lock_timeout"),
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),
