@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm resize soak slt slt-record bench bench-slices differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm resize soak slt slt-record bench bench-slices scale sql-cluster differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -95,6 +95,12 @@ bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=pat
 
 bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
+
+scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with the bytes and the shares of CPU time
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestScale -scale -v -count 1 -timeout 30m
+
+sql-cluster: deps ## the sqllogictest files and the differential tests on three data nodes, with pushdown on and off
+	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/differential -count 1 -timeout 60m || exit 1; done
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)

@@ -6,6 +6,7 @@
 //
 // A file is a list of records, separated by blank lines; # starts a comment line.
 // Each file runs in one session on a fresh server, once for each configuration.
+// make sql-cluster runs the files on a cluster.
 //
 //	statement ok
 //	CREATE TABLE t (a int)
@@ -25,7 +26,8 @@
 // (no columns), and backslash, tab, newline and carriage return in a value are
 // escaped. An error has its SQLSTATE and its
 // whole message. A record behind the line "onlyif fasti" is not run on PostgreSQL
-// and keeps the result it has; "query error" does not exist: an error is a
+// and keeps the result it has. "onlyif single" says the same, and that it is not run
+// on a cluster either. "query error" does not exist: an error is a
 // statement error. What returns rows is a query, whatever else it does: as a
 // statement it fails, and recording makes a query of it.
 package logictest
@@ -47,6 +49,7 @@ type record struct {
 	line      int      // of its first line
 	head      []string // comment and onlyif lines before it
 	fastiOnly bool
+	single    bool // its result is that of a single node
 	sql       string
 	sorted    bool
 	expect    outcome
@@ -109,8 +112,8 @@ func parse(text string) ([]record, error) {
 	for i := 0; i < len(lines); {
 		var r record
 		for i < len(lines) && (lines[i] == "" || lines[i][0] == '#' || strings.HasPrefix(lines[i], "onlyif ")) {
-			if lines[i] == "onlyif fasti" {
-				r.fastiOnly = true
+			if lines[i] == "onlyif fasti" || lines[i] == "onlyif single" {
+				r.fastiOnly, r.single = true, lines[i] == "onlyif single"
 			} else if strings.HasPrefix(lines[i], "onlyif ") {
 				return nil, fmt.Errorf("line %d: %s", i+1, lines[i])
 			}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -39,26 +40,56 @@ var configurations = map[string]map[string]string{
 // each outcome with the recorded one.
 func TestFiles(t *testing.T) {
 	total := 0
+	shared := ""
+	if fastitest.SuiteNodes() > 0 {
+		// A cluster takes too long to start for each file, so the files share one, as in TestRecord.
+		shared = fastitest.StartForSuite(t)
+	}
 	for _, file := range files(t) {
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
 		for configuration, parameters := range configurations {
-			t.Run(name+"/"+configuration, func(t *testing.T) { total += runFile(t, file, parameters) })
+			t.Run(name+"/"+configuration, func(t *testing.T) { total += runFile(t, shared, file, parameters) })
 		}
 	}
 	t.Logf("%d records", total)
 }
 
-// runFile returns how many records it ran.
-func runFile(t *testing.T, file string, parameters map[string]string) (total int) {
+// clean removes the schemas and roles that an earlier file has left.
+func clean(t *testing.T, c *pgconn.PgConn) {
+	exec := func(sql string) []*pgconn.Result {
+		results, err := c.Exec(t.Context(), sql).ReadAll()
+		require.NoError(t, err, sql)
+		return results
+	}
+	for _, row := range exec(`SELECT format('DROP SCHEMA %I CASCADE', nspname) FROM pg_namespace
+		WHERE nspname !~ '^(pg_|fasti$|information_schema$|_?timescaledb)'`)[0].Rows {
+		exec(string(row[0]))
+	}
+	for _, row := range exec(`SELECT format('DROP OWNED BY %1$I; DROP ROLE %1$I', rolname) FROM pg_roles WHERE rolname !~ '^(pg_|fasti$|postgres$)'`)[0].Rows {
+		exec(string(row[0]))
+	}
+	exec("CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
+}
+
+// firstIDs matches the ids that the first tables of a database get.
+var firstIDs = regexp.MustCompile(`(?m)^\(?16[34]\d\d\b`)
+
+// runFile returns how many records it ran. It uses the server at dsn, unless that is "" or the file
+// expects the ids of a new database.
+func runFile(t *testing.T, dsn, file string, parameters map[string]string) (total int) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	records, err := parse(string(text))
 	require.NoError(t, err)
-	s := fastitest.Start(t, "--memory")
-	c := connect(t, s.DSN(), parameters)
+	if dsn == "" || firstIDs.Match(text) {
+		dsn = fastitest.StartForSuite(t)
+	} else {
+		clean(t, connect(t, dsn, nil))
+	}
+	c := connect(t, dsn, parameters)
 	for i := range records {
 		r := &records[i]
-		if r.line == 0 {
+		if r.line == 0 || r.single && fastitest.SuiteNodes() > 0 {
 			continue
 		}
 		total++
