@@ -39,7 +39,7 @@ var order = []string{
 	"executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/syscat",
-	"server/settings", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/balancer", "server/node",
+	"server/settings", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/balancer", "server/node",
 
 	"cmd/fasti",
 

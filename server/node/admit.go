@@ -67,7 +67,7 @@ func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
 		return nil, refuse("%v", err)
 	}
 	if lost := n.cluster.View().Node(a.Replace); lost != nil && lost.State != cluster.NodeDead {
-		if status, err := askStatus(ctx, n.port.client, lost.RPC); err == nil && status.Node == lost.ID {
+		if status, err := askStatus(ctx, n.port.ClientTLS(), lost.RPC); err == nil && status.Node == lost.ID {
 			return nil, refuse("node %d is up and cannot be replaced", lost.ID)
 		}
 	}

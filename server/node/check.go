@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/datadir"
 )
 
 // inspector looks into a node instead of letting it serve. The node works on the data
@@ -35,20 +35,17 @@ var errInspected = errors.New("node: inspected")
 // them after a start, the tables with their shards, indexes and columnar copies. It writes to
 // out how far it is and what is wrong, and returns how many findings that were.
 func Check(ctx context.Context, c config.Config, out io.Writer, logger *slog.Logger) (findings int, err error) {
-	if _, err := os.Stat(filepath.Join(c.Data, formatFile)); err != nil {
-		return 0, fmt.Errorf("%s is no data directory: %w", c.Data, err)
-	}
-	dir, err := openDirectory(c.Data)
+	dir, err := datadir.OpenExisting(c.Data)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, dir.close()) }()
+	defer func() { err = errors.Join(err, dir.Close()) }()
 	k := check{config: c, out: out, logger: logger, said: time.Now()}
 	if err := k.stores(ctx); err != nil || k.findings > 0 {
 		// What stands on damaged files would only repeat it.
 		return k.findings, err
 	}
-	if i, err := readIdentity(c.Data); err == nil && i.Members != nil {
+	if i, err := datadir.ReadIdentity(c.Data); err == nil && i.Members != nil {
 		k.say("the tables are not verified: that needs the other nodes of the cluster")
 		return k.findings, nil
 	}

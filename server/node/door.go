@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -38,7 +39,7 @@ func (n *Node) openDoor() {
 	}, pgwire.Options{TLS: n.tls, Logger: n.log.With("component", "pgwire")})
 	n.onClose(d.close)
 	for _, l := range n.doors() {
-		d.wg.Go(func() { accept(l, d.serve) })
+		d.wg.Go(func() { peer.Accept(l, d.serve) })
 	}
 }
 

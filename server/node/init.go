@@ -9,17 +9,18 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/peer"
 )
 
 // Init founds a cluster from nodes that were started with Config.Join and wait for one. It asks the
 // nodes at the RPC addresses in turn, until one has founded the cluster or ctx ends. The other nodes
 // then join by themselves. If the cluster exists already, Init changes nothing and returns false.
 func Init(ctx context.Context, addresses []string, token string) (founded bool, err error) {
-	s, err := parseToken(token)
+	s, err := peer.ParseToken(token)
 	if err != nil {
 		return false, err
 	}
-	c, err := s.tls()
+	c, err := s.TLS()
 	if err != nil {
 		return false, err
 	}

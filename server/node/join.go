@@ -84,7 +84,7 @@ func (n *Node) survey(ctx context.Context) (others []surveyed, listed bool) {
 	var requests sync.WaitGroup
 	for i, address := range n.opts.Config.Join {
 		requests.Go(func() {
-			status, err := askStatus(ctx, n.port.client, address)
+			status, err := askStatus(ctx, n.port.ClientTLS(), address)
 			all[i] = surveyed{address, status, err}
 		})
 	}
@@ -120,7 +120,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 			err = errors.New("it waits for a cluster too")
 		case err == nil:
 			var a admission
-			if err = ask(ctx, n.port.client, http.MethodPost, other.address, joinPath, request, &a); err == nil {
+			if err = ask(ctx, n.port.ClientTLS(), http.MethodPost, other.address, joinPath, request, &a); err == nil {
 				return n.becomeNode(a.Node, a.Members)
 			} else if isRefusal(err) {
 				return fmt.Errorf("the cluster does not take this node: %w", err)
@@ -137,7 +137,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 
 // becomeNode stores the identity that the node keeps from now on.
 func (n *Node) becomeNode(id schema.NodeID, members []etcd.Member) error {
-	if err := n.self.update(n.dir.path, func() { n.self.Node, n.self.Members = id, members }); err != nil {
+	if err := n.self.Update(n.dir, func() { n.self.Node, n.self.Members = id, members }); err != nil {
 		return err
 	}
 	n.joining.set(id, false)

@@ -5,26 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/peer"
 )
 
 // openMetadata opens the metadata store, as a member or as a client, and records this boot in it.
 func (n *Node) openMetadata(ctx context.Context, raft *store.Store) (err error) {
-	c, name, members := &n.opts.Config, nodeName(n.self.Node), n.self.members()
+	c, name, members := &n.opts.Config, nodeName(n.self.Node), n.self.KnownMembers()
 	// A node that knows other members can do without a copy of its own.
 	if !slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Name != name }) {
-		if err := n.dir.checkMetadata(raft, n.data); err != nil {
+		if err := n.dir.CheckMetadata(raft, n.data); err != nil {
 			return err
 		}
 	}
 	options := etcd.Options{
-		Dir: n.dir.sub("etcd"), NodeName: name,
+		Dir: n.dir.Sub("etcd"), NodeName: name,
 		Logger: n.log.With(slog.String("component", "etcd")), NoSync: c.Memory, OnFatal: n.opts.OnFatal,
 	}
 	if members != nil {
@@ -55,20 +55,18 @@ func (n *Node) openMetadata(ctx context.Context, raft *store.Store) (err error) 
 // leaveCluster records that the node is dead, so that later starts are refused without asking the
 // cluster. It returns the error that says so.
 func (n *Node) leaveCluster() error {
-	return errors.Join(n.self.leftError(), n.self.update(n.dir.path, func() { n.self.Left = true }))
+	return errors.Join(leftError(n.self.Node), n.self.Update(n.dir, func() { n.self.Left = true }))
 }
 
 // metaPeer says how this node shares the metadata store.
 func (n *Node) metaPeer() *etcd.Peer {
-	cert := n.dir.sub(certFile)
+	cert := n.dir.Sub(certFile)
 	p := &etcd.Peer{
-		Address: n.advertised(), Handler: &n.metaHandler, CA: cert, Cert: cert, Key: n.dir.sub(keyFile), ServerName: serverName,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return n.port.dial(ctx, address, protocolMeta)
-		},
+		Address: n.advertised(), Handler: &n.metaHandler, CA: cert, Cert: cert, Key: n.dir.Sub(keyFile), ServerName: peer.ServerName,
+		Dial:      n.port.DialMeta,
 		OnMembers: n.rememberMembers,
 	}
-	for _, m := range n.self.members() {
+	for _, m := range n.self.KnownMembers() {
 		p.Seeds = append(p.Seeds, m.Address)
 	}
 	// --join helps a node that was down while all members were exchanged.
@@ -82,7 +80,7 @@ func (n *Node) metaPeer() *etcd.Peer {
 
 // rememberMembers stores the members of the metadata store, where the next start looks for them.
 func (n *Node) rememberMembers(members []etcd.Member) {
-	if err := n.self.update(n.dir.path, func() { n.self.Members, n.self.HasStores = members, true }); err != nil {
+	if err := n.self.Update(n.dir, func() { n.self.Members, n.self.HasStores = members, true }); err != nil {
 		n.log.Warn("failed to store the addresses of the metadata members", slog.Any("error", err))
 	}
 }
@@ -91,9 +89,9 @@ func (n *Node) rememberMembers(members []etcd.Member) {
 // admitted, and does nothing from then on.
 func (n *Node) share(ctx context.Context) error {
 	// This is stored first, because a store that has other members must never start as if alone.
-	if n.self.members() == nil {
+	if n.self.KnownMembers() == nil {
 		self := []etcd.Member{{Name: nodeName(n.self.Node), Address: n.advertised()}}
-		if err := n.self.update(n.dir.path, func() { n.self.Members = self }); err != nil {
+		if err := n.self.Update(n.dir, func() { n.self.Members = self }); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,9 @@ import (
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/balancer"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"
+	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/session"
 )
 
@@ -62,11 +64,11 @@ type Node struct {
 
 	sql, http, rpc net.Listener
 	socket         net.Listener // of SQL too
-	dir            *directory
-	self           *identity
+	dir            *datadir.Dir
+	self           *datadir.Identity
 	tls            *tls.Config // of SQL clients, nil for none
 	door           door
-	port           *port // nil without rpc
+	port           *peer.Port // nil without rpc
 	peers          *rpc.Peers
 	fragments      fragment.Counters
 	mux            wire.Mux // handlers of calls from other nodes
@@ -151,9 +153,9 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.dir = dir
-	n.onClose(func(context.Context) error { return dir.close() })
-	if err := dir.upgrade(); err != nil {
-		return fmt.Errorf("upgrade data directory %s: %w", dir.path, err)
+	n.onClose(func(context.Context) error { return dir.Close() })
+	if err := dir.Upgrade(); err != nil {
+		return fmt.Errorf("upgrade data directory %s: %w", dir.Path(), err)
 	}
 	if n.self, err = n.identify(dir); err != nil {
 		return err
@@ -178,7 +180,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	if !c.Memory && n.opts.inspect == nil {
 		w, err := disk.Watch(disk.Options{
-			Dir: dir.path, Stop: n.opts.OnStop, Reclaim: func() { n.health.reclaim(n.log) }, Logger: n.log,
+			Dir: dir.Path(), Stop: n.opts.OnStop, Reclaim: func() { n.health.reclaim(n.log) }, Logger: n.log,
 		})
 		if err != nil {
 			return err
@@ -246,7 +248,7 @@ func (n *Node) start(ctx context.Context) error {
 	if server != nil {
 		server.Attach(n.cluster.ID(), n.self.Node, n.host)
 	}
-	if n.spool, err = spool.Open(dir.sub("spool"), n.health.disk.Load().Room); err != nil {
+	if n.spool, err = spool.Open(dir.Sub("spool"), n.health.disk.Load().Room); err != nil {
 		return fmt.Errorf("open folder of temporary files: %w", err)
 	}
 	registerMetrics(metrics, n, n.host, raft, n.data)
@@ -261,7 +263,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	close(n.ready)
-	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.path,
+	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.Path(),
 		"memory", c.Memory, "cache_bytes", c.Cache, "groups", len(n.host.Groups()), "cluster", n.cluster.ID(), "version", Version)
 	return nil
 }
@@ -333,28 +335,28 @@ func closeListener(l net.Listener) func(context.Context) error {
 	}
 }
 
-func (n *Node) openDirectory() (*directory, store.FS, error) {
+func (n *Node) openDirectory() (*datadir.Dir, store.FS, error) {
 	if n.opts.inspect != nil {
-		return inspectedDirectory(n.opts.Config.Data)
+		return datadir.OpenInspected(n.opts.Config.Data)
 	}
 	if !n.opts.Config.Memory {
-		dir, err := openDirectory(n.opts.Config.Data)
+		dir, err := datadir.Open(n.opts.Config.Data)
 		return dir, nil, err
 	}
-	dir, err := temporaryDirectory()
+	dir, err := datadir.OpenTemporary()
 	return dir, store.MemFS(), err
 }
 
 // storePath is where a store lies: in the directory, or at the root of the memory
 // file system.
-func (n *Node) storePath(dir *directory, name string) string {
+func (n *Node) storePath(dir *datadir.Dir, name string) string {
 	if n.opts.Config.Memory {
 		return name
 	}
 	if n.opts.inspect != nil {
 		return filepath.Join(n.opts.Config.Data, name)
 	}
-	return dir.sub(name)
+	return dir.Sub(name)
 }
 
 // serves reports whether this node can run statements.

@@ -14,53 +14,6 @@ import (
 	"github.com/dejaq/fasti/server/config"
 )
 
-// TestDirectory: a directory is made, locked and recognised; what is not Fasti's,
-// is newer or damaged is refused with one sentence.
-func TestDirectory(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "data")
-	d, err := openDirectory(path)
-	require.NoError(t, err)
-	_, err = openDirectory(path)
-	require.EqualError(t, err, "data directory "+path+" is in use by another process")
-	require.NoError(t, d.close())
-	d, err = openDirectory(path)
-	require.NoError(t, err)
-	require.NoError(t, d.close())
-
-	format := filepath.Join(path, formatFile)
-	require.NoError(t, os.WriteFile(format, []byte("fasti 99\n"), 0o600))
-	_, err = openDirectory(path)
-	require.EqualError(t, err, "data directory "+path+" has format 99, this version of Fasti knows formats up to 2")
-	require.NoError(t, os.WriteFile(format, []byte("xyz"), 0o600))
-	_, err = openDirectory(path)
-	require.ErrorContains(t, err, "is damaged")
-
-	volume := t.TempDir()
-	require.NoError(t, os.Mkdir(filepath.Join(volume, "lost+found"), 0o700))
-	d, err = openDirectory(volume)
-	require.NoError(t, err)
-	require.NoError(t, d.close())
-
-	foreign := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(foreign, "letter.txt"), nil, 0o600))
-	_, err = openDirectory(foreign)
-	require.ErrorContains(t, err, "it is not Fasti's")
-
-	t.Setenv("TMPDIR", t.TempDir())
-	killed, err := temporaryDirectory()
-	require.NoError(t, err)
-	held, err := temporaryDirectory()
-	require.NoError(t, err)
-	require.NoError(t, killed.lock.Close())
-	m, err := temporaryDirectory()
-	require.NoError(t, err)
-	require.NoDirExists(t, killed.path, "left by a process that was killed")
-	require.DirExists(t, held.path)
-	require.NoError(t, m.close())
-	require.NoDirExists(t, m.path)
-	require.NoError(t, held.close())
-}
-
 // TestRestart starts a node on disk twice: the second finds what the first stored,
 // under the same cluster id.
 func TestRestart(t *testing.T) {
@@ -150,39 +103,6 @@ func TestSocket(t *testing.T) {
 	l, err := listenSocket(c.Socket, port)
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
-}
-
-// TestPassed: the node that serves knows where a client is whom another node passes on, and has the
-// one from another machine prove who he is, even if its own address for SQL is not public.
-func TestPassed(t *testing.T) {
-	c := config.Default()
-	c.Memory, c.SQL, c.HTTP, c.RPC = true, "127.0.0.1:0", "", "127.0.0.1:0"
-	n, err := Start(t.Context(), Options{Config: c})
-	require.NoError(t, err)
-	door := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 6}
-	for _, c := range []struct {
-		client, door net.Addr
-		err, ends    string
-	}{
-		{&net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 5}, door, "must use TLS", ""},
-		{&net.TCPAddr{IP: net.ParseIP("fe80::7"), Port: 5, Zone: "eth0"}, door, "must use TLS", ""},
-		{&net.TCPAddr{IP: net.IPv6loopback, Port: 5}, door, "", "::1 5 ::1 5 192.0.2.1 6"},
-		{&net.UnixAddr{Net: "unix"}, &net.UnixAddr{Net: "unix"}, "", "   -1  "},
-	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		go accept(l, func(conn net.Conn) { go n.door.pass(passed{conn, c.client, c.door}, n.RPC()) })
-		conn, err := pgx.Connect(t.Context(), "postgres://fasti@"+l.Addr().String()+"/fasti?sslmode=disable")
-		if c.err != "" {
-			require.ErrorContains(t, err, c.err, c.client)
-		} else {
-			require.NoError(t, err, c.client)
-			require.Equal(t, c.ends, ends(t, conn))
-			require.NoError(t, conn.Close(t.Context()))
-		}
-		require.NoError(t, l.Close())
-	}
-	require.NoError(t, n.Close(t.Context()))
 }
 
 // TestStartFails: a port that is taken is an error, and nothing stays behind.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/peer"
 )
 
 // What etcd reads from files, made from the secret at each start.
@@ -22,26 +23,26 @@ const (
 // openPort lets other nodes in: to the metadata store and to join at once, to the replicas when
 // the server gets them.
 func (n *Node) openPort() (*rpc.Server, error) {
-	config, err := n.self.Secret.tls()
+	config, err := n.self.Secret.TLS()
 	if err != nil {
 		return nil, err
 	}
-	cert, key, err := n.self.Secret.certificate()
-	err = errors.Join(err, os.WriteFile(n.dir.sub(certFile), cert, 0o600), os.WriteFile(n.dir.sub(keyFile), key, 0o600))
+	cert, key, err := n.self.Secret.Certificate()
+	err = errors.Join(err, os.WriteFile(n.dir.Sub(certFile), cert, 0o600), os.WriteFile(n.dir.Sub(keyFile), key, 0o600))
 	if err != nil {
 		return nil, err
 	}
-	n.port = servePort(n.closing, n.rpc, config, n.metaHandler.ServeClient)
-	n.onClose(n.port.close)
+	n.port = peer.Serve(n.closing, n.rpc, config, n.metaHandler.ServeClient)
+	n.onClose(func(context.Context) error { n.port.Close(); return nil })
 
 	mux := http.NewServeMux()
 	n.handleJoining(mux)
 	mux.Handle("/", &n.metaHandler)
 	web := &http.Server{
-		Handler: mux, ReadHeaderTimeout: handshakeTimeout, ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelWarn),
+		Handler: mux, ReadHeaderTimeout: peer.HandshakeTimeout, ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelWarn),
 	}
 	served := make(chan error, 1)
-	go func() { served <- web.Serve(n.port.http) }()
+	go func() { served <- web.Serve(n.port.HTTP()) }()
 	n.onClose(func(context.Context) error {
 		err := web.Close()
 		if e := <-served; !errors.Is(e, http.ErrServerClosed) {
@@ -50,7 +51,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 		return err
 	})
 
-	server := rpc.Serve(n.port.grpc, rpc.ServerOptions{Mux: &n.mux})
+	server := rpc.Serve(n.port.GRPC(), rpc.ServerOptions{Mux: &n.mux})
 	n.onClose(func(context.Context) error { return server.Close() })
 	return server, nil
 }
@@ -58,7 +59,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 // openPeers finds the other nodes.
 func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
-		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.client, Address: n.addressOf,
+		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.ClientTLS(), Address: n.addressOf,
 		NodeOf: func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
 		Logger: n.log.With("component", "rpc"),
 	})

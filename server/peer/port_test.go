@@ -1,4 +1,4 @@
-package node
+package peer
 
 import (
 	"context"
@@ -12,11 +12,11 @@ import (
 
 // TestPort: a connection goes where its protocol belongs. Who does not know the secret gets nothing.
 func TestPort(t *testing.T) {
-	s, err := parseToken(newSecret().token())
+	s, err := ParseToken(NewSecret().Token())
 	require.NoError(t, err)
-	_, err = parseToken("abc")
+	_, err = ParseToken("abc")
 	require.ErrorContains(t, err, "fasti token")
-	config, err := s.tls()
+	config, err := s.TLS()
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -25,13 +25,12 @@ func TestPort(t *testing.T) {
 		_ = c.Close()
 	}
 	closing, end := context.WithCancel(t.Context())
-	p := servePort(closing, l, config, func(c net.Conn) bool { answer(c, "meta"); return true },
-		func(c net.Conn) bool { answer(c, "sql"); return true })
-	defer func() { end(); require.NoError(t, p.close(t.Context())) }()
-	go accept(p.grpc, func(c net.Conn) { answer(c, "grpc") })
-	go accept(p.http, func(c net.Conn) { answer(c, "http") })
+	p := Serve(closing, l, config, func(c net.Conn) bool { answer(c, "meta"); return true })
+	defer func() { end(); p.Close() }()
+	go Accept(p.grpc, func(c net.Conn) { answer(c, "grpc") })
+	go Accept(p.http, func(c net.Conn) { answer(c, "http") })
 
-	get := func(p *port, protocol string) string {
+	get := func(p *Port, protocol string) string {
 		c, err := p.dial(t.Context(), l.Addr().String(), protocol)
 		if err != nil {
 			return err.Error()
@@ -40,15 +39,13 @@ func TestPort(t *testing.T) {
 		_ = c.Close()
 		return string(b)
 	}
-	require.Equal(t, "sql", get(p, protocolSQL))
 	require.Equal(t, "meta", get(p, protocolMeta))
 	require.Equal(t, "grpc", get(p, protocolGRPC))
 	require.Equal(t, "http", get(p, "http/1.1"))
-	anonymous := &port{client: &tls.Config{RootCAs: config.RootCAs, ServerName: serverName}}
+	anonymous := &Port{client: &tls.Config{RootCAs: config.RootCAs, ServerName: ServerName}}
 	require.Empty(t, get(anonymous, protocolGRPC))
 	require.Empty(t, get(anonymous, protocolMeta))
-	require.Empty(t, get(anonymous, protocolSQL))
-	other, err := newSecret().tls()
+	other, err := NewSecret().TLS()
 	require.NoError(t, err)
-	require.Contains(t, get(&port{client: other}, protocolSQL), "certificate")
+	require.Contains(t, get(&Port{client: other}, protocolMeta), "certificate")
 }

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -13,32 +13,30 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 )
 
-// The data directory:
-//
-//	FASTI   "fasti <format>\n": the version of the layout
-//	LOCK    held by flock while a process uses the directory
-//	BALLAST space in reserve for a full disk (package disk)
-//	NODE    which node this is, and the secret of its cluster
-//	tls.*   the cluster's certificate and its key, made from the secret
-//	etcd/   metadata, on the nodes that store it
-//	raft/   the replication groups' logs
-//	data/   rows
 const (
 	formatFile    = "FASTI"
 	lockFile      = "LOCK"
 	formatVersion = 2
 )
 
-// directory is a locked data directory.
-type directory struct {
+// Dir is a locked data directory.
+type Dir struct {
 	path      string
 	lock      *os.File
 	temporary bool // removed on close
 	format    int  // as its format file says
 }
 
-// openDirectory makes or checks the directory and locks it.
-func openDirectory(path string) (*directory, error) {
+// OpenExisting is Open for a directory that must not be created.
+func OpenExisting(path string) (*Dir, error) {
+	if _, err := os.Stat(filepath.Join(path, formatFile)); err != nil {
+		return nil, fmt.Errorf("%s is no data directory: %w", path, err)
+	}
+	return Open(path)
+}
+
+// Open creates or checks the directory, and locks it.
+func Open(path string) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
@@ -46,7 +44,7 @@ func openDirectory(path string) (*directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	d := &directory{path: path, lock: lock}
+	d := &Dir{path: path, lock: lock}
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = lock.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
@@ -61,15 +59,14 @@ func openDirectory(path string) (*directory, error) {
 	return d, nil
 }
 
-// temporaryDirectory is the directory of a node in memory: etcd needs files, which
-// it does not sync then.
-func temporaryDirectory() (*directory, error) {
+// OpenTemporary creates the directory of a node in memory, which needs one for the files of etcd.
+func OpenTemporary() (*Dir, error) {
 	sweepTemporary()
 	path, err := os.MkdirTemp("", temporaryPrefix)
 	if err != nil {
 		return nil, err
 	}
-	d, err := openDirectory(path)
+	d, err := Open(path)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(path))
 	}
@@ -77,21 +74,21 @@ func temporaryDirectory() (*directory, error) {
 	return d, nil
 }
 
-// inspectedDirectory is the directory of a node that must leave the one at path as it is:
-// a temporary one with a copy of the metadata, and a file system that writes into memory.
-func inspectedDirectory(path string) (*directory, store.FS, error) {
-	d, err := temporaryDirectory()
+// OpenInspected is for a node that must not change the directory at path. It returns a temporary
+// directory with a copy of the metadata, and a file system for the stores that writes into memory.
+func OpenInspected(path string) (*Dir, store.FS, error) {
+	d, err := OpenTemporary()
 	if err != nil {
 		return nil, nil, err
 	}
-	i, err := readIdentity(path)
+	i, err := ReadIdentity(path)
 	if err == nil {
 		err = i.write(d.path)
 	} else if errors.Is(err, os.ErrNotExist) {
 		err = nil // the node makes one
 	}
-	if err = errors.Join(err, os.CopyFS(d.sub("etcd"), os.DirFS(filepath.Join(path, "etcd")))); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("copy the metadata: %w", err), d.close())
+	if err = errors.Join(err, os.CopyFS(d.Sub("etcd"), os.DirFS(filepath.Join(path, "etcd")))); err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("copy the metadata: %w", err), d.Close())
 	}
 	return d, store.Overlay(store.DiskFS()), nil
 }
@@ -118,7 +115,7 @@ func sweepTemporary() {
 }
 
 // checkFormat reads the format file, or writes it into a directory that is new.
-func (d *directory) checkFormat() error {
+func (d *Dir) checkFormat() error {
 	name := filepath.Join(d.path, formatFile)
 	content, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -132,7 +129,7 @@ func (d *directory) checkFormat() error {
 				return fmt.Errorf("data directory %s holds %q but no %s file: it is not Fasti's", d.path, e.Name(), formatFile)
 			}
 		}
-		return d.upgrade()
+		return d.Upgrade()
 	}
 	if err != nil {
 		return err
@@ -149,9 +146,9 @@ func (d *directory) checkFormat() error {
 	return nil
 }
 
-// upgrade marks the directory as having the current format, so that older releases refuse it. It
-// must be called before anything else is written. Format 2 reads all files of format 1 as they are.
-func (d *directory) upgrade() error {
+// Upgrade marks the directory as having the current format, so that older releases refuse it. It
+// must be called before anything else is written.
+func (d *Dir) Upgrade() error {
 	if d.format == formatVersion {
 		return nil
 	}
@@ -159,26 +156,26 @@ func (d *directory) upgrade() error {
 	return writeSynced(d.path, formatFile, fmt.Sprintf("fasti %d\n", formatVersion))
 }
 
-// checkWhole refuses a directory that has lost its logs or rows, because a node that has forgotten
+// CheckStores refuses a directory that has lost its logs or rows, because a node that has forgotten
 // its votes must not vote again. The stores must exist if hadStores is set, or if the metadata
 // exists, which is created after them.
-func (d *directory) checkWhole(hadStores bool) error {
-	if _, err := os.Stat(d.sub("etcd")); err != nil && !hadStores || d.temporary {
+func (d *Dir) CheckStores(hadStores bool) error {
+	if _, err := os.Stat(d.Sub("etcd")); err != nil && !hadStores || d.temporary {
 		return nil // its first start was cut off, or its stores are elsewhere
 	}
 	for _, name := range []string{"raft", "data"} {
-		if _, err := os.Stat(d.sub(name)); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(d.Sub(name)); errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("data directory %s has lost its folder %s; in a cluster, --join with --replace and a new directory takes the node's place", d.path, name)
 		}
 	}
 	return nil
 }
 
-// checkMetadata refuses a directory that has logs or rows but has lost its metadata. etcd would
+// CheckMetadata refuses a directory that has logs or rows but has lost its metadata. etcd would
 // start empty, and new tables would get the ids, and so the rows, of the old ones. The stores exist
 // before the metadata does, so empty ones only mean that the first start was interrupted.
-func (d *directory) checkMetadata(stores ...*store.Store) error {
-	if etcd.HasStore(d.sub("etcd")) {
+func (d *Dir) CheckMetadata(stores ...*store.Store) error {
+	if etcd.HasStore(d.Sub("etcd")) {
 		return nil
 	}
 	for _, s := range stores {
@@ -197,10 +194,14 @@ func (d *directory) checkMetadata(stores ...*store.Store) error {
 	return nil
 }
 
-// sub returns the path of a part of the directory.
-func (d *directory) sub(name string) string { return filepath.Join(d.path, name) }
+// Path returns the path of the directory.
+func (d *Dir) Path() string { return d.path }
 
-func (d *directory) close() error {
+// Sub returns the path of a part of the directory.
+func (d *Dir) Sub(name string) string { return filepath.Join(d.path, name) }
+
+// Close releases the lock, and removes a temporary directory.
+func (d *Dir) Close() error {
 	err := d.lock.Close()
 	if d.temporary {
 		err = errors.Join(err, os.RemoveAll(d.path))

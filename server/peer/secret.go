@@ -1,4 +1,4 @@
-package node
+package peer
 
 import (
 	"crypto/ed25519"
@@ -13,21 +13,22 @@ import (
 	"time"
 )
 
-// secret is what the nodes of a cluster know and nobody else: the seed of an ed25519 key. They
-// all show the certificate that this key has signed for itself, and trust no other. Whoever has
-// the secret is a node, and may read and write everything.
-type secret []byte
+// Secret is the seed of the ed25519 key that the nodes of a cluster share. Anyone who has it can act
+// as a node, and so read and write everything.
+type Secret []byte
 
-func newSecret() secret {
-	s := make(secret, ed25519.SeedSize)
+// NewSecret returns a random secret.
+func NewSecret() Secret {
+	s := make(Secret, ed25519.SeedSize)
 	_, _ = rand.Read(s) // never fails
 	return s
 }
 
-// token is the secret as people copy it.
-func (s secret) token() string { return hex.EncodeToString(s) }
+// Token returns the secret as text, for an operator to copy.
+func (s Secret) Token() string { return hex.EncodeToString(s) }
 
-func parseToken(token string) (secret, error) {
+// ParseToken is the inverse of Secret.Token.
+func ParseToken(token string) (Secret, error) {
 	s, err := hex.DecodeString(token)
 	if err != nil || len(s) != ed25519.SeedSize {
 		return nil, errors.New("--token is not what fasti token prints on a node of the cluster")
@@ -35,15 +36,15 @@ func parseToken(token string) (secret, error) {
 	return s, nil
 }
 
-// serverName is the name in the certificate.
-const serverName = "fasti"
+// ServerName is the name in the certificate.
+const ServerName = "fasti"
 
-// certificate returns the certificate and its key as PEM. They are the same on all nodes, and have
+// Certificate returns the certificate and its key as PEM. They are the same on all nodes, and have
 // no end: new ones would need a new secret.
-func (s secret) certificate() (cert, key []byte, err error) {
+func (s Secret) Certificate() (cert, key []byte, err error) {
 	private := ed25519.NewKeyFromSeed(s)
 	c := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: serverName}, DNSNames: []string{serverName},
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: ServerName}, DNSNames: []string{ServerName},
 		NotBefore: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // RFC 5280, 4.1.2.5
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -58,9 +59,9 @@ func (s secret) certificate() (cert, key []byte, err error) {
 	return encode("CERTIFICATE", cert), encode("PRIVATE KEY", key), nil
 }
 
-// tls returns the configuration of connections between nodes, of either side.
-func (s secret) tls() (*tls.Config, error) {
-	cert, key, err := s.certificate()
+// TLS returns the configuration of connections between nodes, of either side.
+func (s Secret) TLS() (*tls.Config, error) {
+	cert, key, err := s.Certificate()
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +72,6 @@ func (s secret) tls() (*tls.Config, error) {
 	trusted := x509.NewCertPool()
 	trusted.AppendCertsFromPEM(cert)
 	return &tls.Config{
-		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ServerName: serverName, MinVersion: tls.VersionTLS13,
+		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ServerName: ServerName, MinVersion: tls.VersionTLS13,
 	}, nil
 }

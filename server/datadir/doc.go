@@ -1,0 +1,16 @@
+// Package datadir manages a node's data directory: its lock, its format version, and the identity
+// of the node that it belongs to.
+//
+//	FASTI    "fasti <format>\n": the version of the layout
+//	LOCK     held with flock while a process uses the directory
+//	BALLAST  space in reserve for a full disk (package disk)
+//	NODE     the Identity, as JSON
+//	tls.*    the cluster's certificate and its key, made from the secret at each start
+//	etcd/    metadata, on the nodes that store it
+//	raft/    the replication groups' logs
+//	data/    rows
+//	spool/   temporary files of statements
+//
+// In format 1, every node had the folder etcd. Format 2 reads all files of format 1 as they are, but
+// writes records that the releases of format 1 cannot read.
+package datadir

@@ -1,0 +1,11 @@
+// Package peer authenticates the nodes of a cluster to each other, and serves the one port on which
+// they talk.
+//
+// The nodes share a Secret. Each derives the same self-signed certificate from it, presents that
+// certificate as client and as server, and trusts no other. A Port accepts such connections, and
+// sorts them by the protocol that they negotiate with ALPN:
+//
+//	h2          gRPC: Raft messages and calls between nodes (kv/rpc)
+//	fasti-meta  the client API of the metadata store (meta/etcd)
+//	any other   HTTP/1.1: the traffic between etcd's members, and requests to join
+package peer
