@@ -337,7 +337,7 @@ func TestSchemaCheck(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
 	defer n.close()
 	n.openShards(0, 1, 2)
-	n.SetSchema(schemaFunc(func(rev int64, tables []TableVersion) error {
+	n.SetGuard(schemaFunc(func(rev int64, tables []TableVersion) error {
 		if rev != 1 || tables[0].Version != 7 {
 			return ErrSchemaChanged
 		}
@@ -367,7 +367,7 @@ func TestSchemaCheck(t *testing.T) {
 
 type schemaFunc func(rev int64, tables []TableVersion) error
 
-func (f schemaFunc) Check(_ context.Context, rev int64, tables []TableVersion) error {
+func (f schemaFunc) Check(_ context.Context, rev int64, _ TxnID, tables []TableVersion, _ []HeldLocks) error {
 	return f(rev, tables)
 }
 

@@ -170,6 +170,8 @@ func postponed(rows []row) []row {
 // shut ends a node without its metadata.
 func (e *env) shut() {
 	_ = e.db.Close()
+	e.router.Close()
+	e.registry.Close()
 	e.oracle.Close()
 	_ = e.host.Close()
 	_ = e.data.Close()

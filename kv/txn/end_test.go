@@ -138,11 +138,11 @@ func TestTableLockTurn(t *testing.T) {
 	time.Sleep(20 * time.Millisecond)
 	go func() { third <- l.lock(bg, c, 1, RowExclusive, 0, true) }()
 	time.Sleep(20 * time.Millisecond)
-	l.release(a, 0)
+	l.releaseIf(a, anyTable)
 	require.NoError(t, <-alone)
 	require.Empty(t, third)
 
-	l.release(b, 0)
+	l.releaseIf(b, anyTable)
 	require.NoError(t, <-third)
 	ctx, cancel := context.WithCancel(bg)
 	go func() { alone <- l.lock(ctx, b, 1, AccessExclusive, 0, true) }()
@@ -150,8 +150,8 @@ func TestTableLockTurn(t *testing.T) {
 	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true)) // after lockPatience
 	cancel()
 	require.ErrorIs(t, <-alone, context.Canceled)
-	l.release(a, 0)
-	l.release(c, 0)
+	l.releaseIf(a, anyTable)
+	l.releaseIf(c, anyTable)
 	require.Empty(t, l.m)
 }
 
@@ -164,7 +164,7 @@ func TestTableLockDeadlock(t *testing.T) {
 	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true))
 	require.NoError(t, l.lock(bg, a, 1, AccessExclusive, 0, true))
 	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true))
-	l.release(a, 0)
+	l.releaseIf(a, anyTable)
 	require.Empty(t, l.m)
 
 	// Each has a table, and wants that of the next.
@@ -189,7 +189,7 @@ func TestTableLockDeadlock(t *testing.T) {
 			}
 			go func() {
 				ends <- l.lock(bg, o, id, AccessExclusive, 0, true)
-				l.release(o, 0)
+				l.releaseIf(o, anyTable)
 			}()
 		}
 		var deadlock *replica.DeadlockError
@@ -214,8 +214,8 @@ func TestTableModes(t *testing.T) {
 			err := l.lock(bg, b, 1, TableMode(o), 0, false)
 			require.Equal(t, cell == 'X', errors.Is(err, replica.ErrLockTimeout), "%d %d", m, o)
 			require.NoError(t, l.lock(bg, a, 1, TableMode(m), 0, false), "who has it has it")
-			l.release(a, 0)
-			l.release(b, 0)
+			l.releaseIf(a, anyTable)
+			l.releaseIf(b, anyTable)
 			require.Empty(t, l.m)
 		}
 	}

@@ -15,6 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/meta/live"
+
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -33,26 +37,28 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // env is a node without SQL: everything below this package, in memory.
 type env struct {
-	t       testing.TB
-	tune    func(*Options)
-	dir     string             // of meta
-	disk    *store.CrashableFS // nil: the real one
-	cache   *store.Cache       // nil: each store has a small one
-	meta    *etcd.Store
-	catalog *catalog.Catalog
-	cluster *cluster.Cluster
-	log     *store.Store
-	data    *store.Store
-	host    *replica.Host
-	oracle  *tso.Oracle
-	db      *DB
-	tables  int
-	groups  int
-	locks   int           // replica.Options.LocksMax
-	syncs   sync.RWMutex  // while it is locked, nothing is synced
-	still   atomic.Int64  // the time at which the oracle's clock stands, 0 while it goes
-	ending  atomic.Bool   // TestCrash closes the metadata
-	off     chan struct{} // closed when it has the image of the crash
+	t        testing.TB
+	tune     func(*Options)
+	dir      string             // of meta
+	disk     *store.CrashableFS // nil: the real one
+	cache    *store.Cache       // nil: each store has a small one
+	meta     *etcd.Store
+	catalog  *catalog.Catalog
+	registry *live.Registry
+	router   *route.Router
+	cluster  *cluster.Cluster
+	log      *store.Store
+	data     *store.Store
+	host     *replica.Host
+	oracle   *tso.Oracle
+	db       *DB
+	tables   int
+	groups   int
+	locks    int           // replica.Options.LocksMax
+	syncs    sync.RWMutex  // while it is locked, nothing is synced
+	still    atomic.Int64  // the time at which the oracle's clock stands, 0 while it goes
+	ending   atomic.Bool   // TestCrash closes the metadata
+	off      chan struct{} // closed when it has the image of the crash
 }
 
 var bg = context.Background()
@@ -79,6 +85,8 @@ func (e *env) openMeta() {
 	e.meta, err = etcd.Open(bg, etcd.Options{Dir: e.dir, NoSync: true})
 	require.NoError(e.t, err)
 	e.catalog, err = catalog.Open(bg, e.meta, catalog.Options{})
+	require.NoError(e.t, err)
+	e.registry, err = live.Open(bg, e.meta)
 	require.NoError(e.t, err)
 }
 
@@ -107,6 +115,15 @@ func (e *env) start() {
 	o := Options{Host: e.host, Oracle: e.oracle, Cluster: e.cluster, Table: e.catalog.Stored, Data: e.data, Node: e.cluster.Node(), Epoch: e.cluster.Epoch()}
 	o.Tables = func() []*schema.Table { return e.catalog.View().Tables() }
 	o.Settle = e.catalog.Settle
+	e.router = route.New(route.Options{Host: e.host, Self: e.cluster.Node()})
+	o.Peers = &Peers{
+		Router: e.router, Registry: e.registry, Manager: manager.NewClient(e.router, e.registry), Alone: true,
+		Catalog: func() (reached, changed int64) { return e.catalog.View().Rev(), e.catalog.View().DefinitionsRev() },
+		WaitCatalog: func(ctx context.Context, rev int64) error {
+			_, err := e.catalog.WaitRev(ctx, rev)
+			return err
+		},
+	}
 	if _, ok := e.t.(*testing.B); !ok { // benchmarks run as servers do
 		o.SealQuiet, o.SealRows = time.Millisecond, 1 // segments of all that rests for a moment
 		o.lookupRows, o.packRows, o.sealAdded, o.searchRows, o.sortWalks = -1, 2, 1, 2, 3
@@ -129,13 +146,7 @@ func (e *env) now() time.Time {
 // the latest. Nothing from before waits for one: all commits are carried out in all groups. Nor do
 // timestamps run out meanwhile: the oracle would have to sync that it gives more.
 func (e *env) holdSyncs() (release func()) {
-	var groups []*replica.Group
-	for _, g := range e.host.Groups() {
-		if g.ID() != schema.SystemGroup {
-			groups = append(groups, g)
-		}
-	}
-	require.NoError(e.t, e.db.settle(bg, groups))
+	require.NoError(e.t, e.db.settle(bg, e.db.allGroups()))
 	e.still.Store(time.Now().UnixNano())
 	_, _, err := e.oracle.Now(bg, 1)
 	require.NoError(e.t, err)
@@ -159,6 +170,7 @@ func (e *env) crash(unsynced int, seed uint64) {
 
 func (e *env) stop() {
 	require.NoError(e.t, e.db.Close())
+	e.router.Close()
 	e.oracle.Close()
 	require.NoError(e.t, e.host.Close())
 	require.NoError(e.t, e.data.Close())
@@ -168,6 +180,7 @@ func (e *env) stop() {
 
 func (e *env) close() {
 	e.stop()
+	e.registry.Close()
 	require.NoError(e.t, e.catalog.Close())
 	require.NoError(e.t, e.meta.Close())
 }

@@ -80,7 +80,7 @@ func TestExpire(t *testing.T) {
 
 	rev, err := e.cluster.SetShardState(bg, e.db.expired(tbl, at(100)), schema.ShardExpired)
 	require.NoError(t, err)
-	e.db.opts.Oracle.AdvanceMeta(rev)
+	e.oracle.AdvanceMeta(rev)
 	require.NoError(t, e.db.Recover(context.Background(), func(schema.TableID) bool { return true }))
 	require.Len(t, e.all(tbl), left)
 }

@@ -81,7 +81,7 @@ func TestFill(t *testing.T) {
 // versions refuses commits of tables that have changed.
 type versions struct{ *catalog.Catalog }
 
-func (v versions) Check(_ context.Context, _ int64, tables []replica.TableVersion) error {
+func (v versions) Check(_ context.Context, _ int64, _ replica.TxnID, tables []replica.TableVersion, _ []replica.HeldLocks) error {
 	for _, t := range tables {
 		if now := v.View().TableByID(t.Table); now == nil || now.Version != t.Version {
 			return replica.ErrSchemaChanged
@@ -95,7 +95,7 @@ func (v versions) Check(_ context.Context, _ int64, tables []replica.TableVersio
 // ErrTableGone and never an empty table; who waited to write cannot commit.
 func TestNewStorage(t *testing.T) {
 	e := newEnv(t, nil)
-	e.host.SetSchema(versions{e.catalog})
+	e.host.SetGuard(versions{e.catalog})
 	old := e.table(func(t *schema.Table) { t.Key = []int{1} })
 	e.insert(old, row{0, 1, "a", 1}, row{5e6, 2, "b", 2})
 	before := e.begin(RepeatableRead)

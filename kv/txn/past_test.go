@@ -132,10 +132,8 @@ func TestReadAtHalf(t *testing.T) {
 		})
 		if crash {
 			require.ErrorIs(t, err, ErrUnknown)
-			decision, err := e.catalog.Decision(bg)
-			require.NoError(t, err)
-			require.NoError(t, e.db.Finish(bg, decision))
-			require.NoError(t, e.db.Finish(bg, decision))
+			require.NoError(t, e.db.FinishDecisions(bg))
+			require.NoError(t, e.db.FinishDecisions(bg))
 		} else {
 			require.NoError(t, err)
 		}

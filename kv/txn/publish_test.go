@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dejaq/fasti/meta/live"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -15,7 +17,7 @@ import (
 
 // Rows of several groups commit with the change of the metadata or not at all: after a
 // refused change there are none, and when only the change was stored before the node
-// went down, Finish brings them at the next start. It may run again.
+// went down, FinishDecisions brings them. It may run again.
 func TestCommitWith(t *testing.T) {
 	e := newEnv(t, nil)
 	tbl := e.table(nil)
@@ -32,21 +34,23 @@ func TestCommitWith(t *testing.T) {
 	require.Empty(t, e.all(tbl))
 	require.ErrorIs(t, e.begin(ReadCommitted).CommitWith(bg, func(context.Context, With) error { return etcd.ErrClosed }), ErrUnknown)
 
-	tx, change, decision := write(), e.catalog.Begin(), ""
+	tx, change := write(), e.catalog.Begin()
 	err := tx.CommitWith(bg, func(ctx context.Context, with With) error {
 		_, err := change.Commit(ctx, catalog.Rows(with))
 		require.NoError(t, err)
 		return etcd.ErrClosed
 	})
 	require.ErrorIs(t, err, ErrUnknown)
-	decision, err = e.catalog.Decision(bg)
+	stored, err := e.registry.WaitRev(bg, e.catalog.View().Rev())
 	require.NoError(t, err)
-	for range 2 {
-		require.NoError(t, e.db.Finish(bg, decision))
-		require.Len(t, e.all(tbl), 5)
-	}
-	require.Error(t, e.db.Finish(bg, decision[:32]+" 99"))
-	require.NoError(t, e.db.Finish(bg, ""))
+	require.Len(t, stored.Decisions(), 1)
+	decision := stored.Decisions()[0]
+	require.NoError(t, e.db.FinishDecisions(bg))
+	require.Len(t, e.all(tbl), 5)
+	require.NoError(t, e.db.finish(bg, decision)) // as a second node might
+	require.Len(t, e.all(tbl), 5)
+	require.Error(t, e.db.finish(bg, live.Decision{Key: decision.Key, Text: decision.Text[:32] + " 99"}))
+	require.NoError(t, e.db.finish(bg, live.Decision{}))
 }
 
 // New statements begin as soon as it is decided whether a change of the metadata and its rows

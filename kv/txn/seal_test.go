@@ -329,7 +329,7 @@ func TestRoomOfSealedRows(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, tbl, flightBatch(at, 4000)))
 	}
 	require.NoError(t, tx.Commit(bg))
-	require.NoError(t, errors.Join(e.db.settle(bg, e.host.Groups()), e.data.Flush()))
+	require.NoError(t, errors.Join(e.db.settle(bg, e.db.allGroups()), e.data.Flush()))
 	loaded, err := e.host.Size(tbl.Storage())
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {

@@ -434,13 +434,21 @@ func TestInsertAlone(t *testing.T) {
 // An outcome in doubt is asked for until there is one; when nobody can tell, the
 // answer is that it is unknown.
 func TestLearn(t *testing.T) {
-	tx := &Txn{db: &DB{halted: bg}}
-	n := 0
-	answers := []error{replica.ErrUnknown, replica.ErrNotLeader, nil}
-	require.NoError(t, tx.learn(func(context.Context) error { n++; return answers[n-1] }))
-	require.Equal(t, 3, n)
-	require.ErrorIs(t, tx.learn(func(context.Context) error { return replica.ErrAborted }), replica.ErrAborted)
-	require.ErrorIs(t, tx.learn(func(context.Context) error { return replica.ErrExpired }), ErrUnknown)
+	e := newEnv(t, nil)
+	tx := e.begin(ReadCommitted)
+	learn := func(answers ...error) error {
+		_, err := tx.learn(e.db.leader(1), tx.Snapshot(), func(context.Context) (replica.Outcome, error) {
+			answer := answers[0]
+			answers = answers[1:]
+			return replica.Outcome{}, answer
+		})
+		require.Empty(t, answers)
+		return err
+	}
+	require.NoError(t, learn(replica.ErrUnknown, replica.ErrNotLeader, nil))
+	require.ErrorIs(t, learn(replica.ErrAborted), replica.ErrAborted)
+	require.ErrorIs(t, learn(replica.ErrExpired), ErrUnknown)
+	require.NoError(t, tx.Rollback(bg))
 }
 
 // A group whose leader is gone before it has promised to commit is not available: nothing has

@@ -56,8 +56,7 @@ func ProcessFileLimits() FileLimits {
 }
 
 func fileLimits(descriptors int) FileLimits {
-	// A client whose connection is proxied to another node takes two descriptors, so three
-	// eighths of them for sockets can become three quarters.
+	// The other descriptors are for store files, temporary files and connections between nodes.
 	sockets := min(max(descriptors*3/8, 8), 4096)
 	return FileLimits{
 		SQLSockets:  sockets,
