@@ -27,7 +27,8 @@
 // escaped. An error has its SQLSTATE and its
 // whole message. A record behind the line "onlyif fasti" is not run on PostgreSQL
 // and keeps the result it has. "onlyif single" says the same, and that it is not run
-// on a cluster either. "query error" does not exist: an error is a
+// on a cluster either; "onlyif unspilled" that it is not run when every operator is
+// forced to spill. "query error" does not exist: an error is a
 // statement error. What returns rows is a query, whatever else it does: as a
 // statement it fails, and recording makes a query of it.
 package logictest
@@ -50,6 +51,7 @@ type record struct {
 	head      []string // comment and onlyif lines before it
 	fastiOnly bool
 	single    bool // its result is that of a single node
+	unspilled bool // its order of rows holds only while joins stay in memory
 	sql       string
 	sorted    bool
 	expect    outcome
@@ -114,6 +116,8 @@ func parse(text string) ([]record, error) {
 		for i < len(lines) && (lines[i] == "" || lines[i][0] == '#' || strings.HasPrefix(lines[i], "onlyif ")) {
 			if lines[i] == "onlyif fasti" || lines[i] == "onlyif single" {
 				r.fastiOnly, r.single = true, lines[i] == "onlyif single"
+			} else if lines[i] == "onlyif unspilled" {
+				r.fastiOnly, r.unspilled = true, true
 			} else if strings.HasPrefix(lines[i], "onlyif ") {
 				return nil, fmt.Errorf("line %d: %s", i+1, lines[i])
 			}

@@ -89,7 +89,7 @@ func runFile(t *testing.T, dsn, file string, parameters map[string]string) (tota
 	c := connect(t, dsn, parameters)
 	for i := range records {
 		r := &records[i]
-		if r.line == 0 || r.single && fastitest.SuiteNodes() > 0 {
+		if r.line == 0 || r.single && fastitest.SuiteNodes() > 0 || r.unspilled && parameters["fasti.spill"] == "on" {
 			continue
 		}
 		total++
