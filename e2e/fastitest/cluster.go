@@ -214,16 +214,16 @@ func AwaitValue(t testing.TB, dsn, sql, want string) {
 	})
 }
 
-// Serving returns the index of the node that serves.
-func (c *Cluster) Serving(t testing.TB) (i int) {
+// Manager returns the index of the node that leads the system group.
+func (c *Cluster) Manager(t testing.TB) (i int) {
 	t.Helper()
-	eventually(t, "a node serves", func(ctx context.Context) error {
+	eventually(t, "there is a manager", func(ctx context.Context) error {
 		conn, err := pgx.Connect(ctx, c.DSN())
 		if err != nil {
 			return err
 		}
 		defer func() { _ = conn.Close(ctx) }()
-		return conn.QueryRow(ctx, "SELECT node_id - 1 FROM fasti.nodes WHERE groups_led > 0").Scan(&i)
+		return conn.QueryRow(ctx, "SELECT leader - 1 FROM fasti.groups WHERE group_id = 0").Scan(&i)
 	})
 	return i
 }

@@ -191,7 +191,7 @@ func TestCluster(t *testing.T) {
 // nobody can tell it what became of their commits.
 func TestStopAlone(t *testing.T) {
 	c := fastitest.StartCluster(t)
-	serving := c.Nodes[c.Serving(t)]
+	serving := c.Nodes[c.Manager(t)]
 	_, err := serving.Connect(t).Exec(t.Context(), "CREATE TABLE k (k int8 PRIMARY KEY)")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())

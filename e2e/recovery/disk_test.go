@@ -109,7 +109,7 @@ func TestFullDisk(t *testing.T) {
 // grow, as for its own, before the other has to stop.
 func TestFullDiskOfAnother(t *testing.T) {
 	c := fastitest.StartCluster(t)
-	at := (c.Serving(t) + 1) % len(c.Nodes)
+	at := (c.Manager(t) + 1) % len(c.Nodes)
 	n := c.Nodes[at]
 	n.Kill()
 	kept := t.TempDir()
@@ -133,7 +133,7 @@ func TestFullDiskOfAnother(t *testing.T) {
 	hog := newHog(t, n.Dir)
 	hog.leave(190 << 20) // between the marks, as above
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "53100" }, 30*time.Second, 10*time.Millisecond)
-	require.Contains(t, health(t, c.Nodes[c.Serving(t)].Server), fmt.Sprintf("the disk of node %d is nearly full", at+1))
+	require.Contains(t, health(t, c.Nodes[c.Manager(t)].Server), fmt.Sprintf("the disk of node %d is nearly full", at+1))
 	require.Empty(t, code("DELETE FROM k"))
 	hog.release()
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "" }, 30*time.Second, 10*time.Millisecond)

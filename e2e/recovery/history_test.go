@@ -41,7 +41,7 @@ func TestHistoryOutlivesNode(t *testing.T) {
 			require.Equal(t, [2]int{100 - i, i * (100 - i)}, [2]int{rows, sum})
 		}
 		if taken == 0 {
-			c.Nodes[c.Serving(t)].Kill()
+			c.Nodes[c.Manager(t)].Kill()
 			conn = c.Connect(t)
 		}
 	}

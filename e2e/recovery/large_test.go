@@ -38,7 +38,7 @@ func TestLargeRows(t *testing.T) {
 	require.ErrorContains(t, exec("INSERT INTO k VALUES ($1, '')", noise[:2<<20]), "key is too big")
 	require.ErrorContains(t, exec("INSERT INTO k VALUES ('', $1)", noise[:2<<20]), "key is too big")
 
-	cluster.Nodes[cluster.Serving(t)].Kill()
+	cluster.Nodes[cluster.Manager(t)].Kill()
 	rows, err := cluster.Connect(t).Query(t.Context(), "SELECT body FROM m ORDER BY id")
 	require.NoError(t, err)
 	bodies, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])

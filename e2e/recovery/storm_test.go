@@ -59,14 +59,14 @@ func (s *server) strike(t *testing.T) {
 type trio struct{ *fastitest.Cluster }
 
 func (c trio) strike(t *testing.T) {
-	serving := c.Serving(t)
-	i := serving
+	manager := c.Manager(t)
+	i := manager
 	if rand.IntN(3) == 0 {
 		i = rand.IntN(len(c.Nodes))
 	}
 	n, away := c.Nodes[i], time.Duration(rand.IntN(4000))*time.Millisecond
 	how := []string{"frozen", "deaf", "killed", "killed"}[rand.IntN(4)]
-	t.Logf("node %d is %s for %v, node %d serves", i+1, how, away, serving+1)
+	t.Logf("node %d is %s for %v, node %d is the manager", i+1, how, away, manager+1)
 	switch how {
 	case "frozen":
 		require.NoError(t, n.Signal(syscall.SIGSTOP))

@@ -75,7 +75,7 @@ var allMutants = []struct {
 		{"kv/replica/sweep.go", "if _, ok := l.resolved[txn]; ok && len(d.resolved)", "if len(d.resolved)"},
 	}},
 	{"a scan does not ask whether another leader has collected what it has to see", [2]string{"kv/txn", "TestCollectedByTheNext"}, []edit{
-		{"kv/txn/txn.go", "	case t.present < t.db.opts.Host.Horizon():\n", "	case t.db.closed.Load():\n"},
+		{"kv/txn/txn.go", "	if t.present < t.db.opts.Host.Horizon() {\n", "	if t.db.closed.Load() {\n"},
 	}},
 	{"rows are put into parts that somebody has changed since they were read", [2]string{"kv/replica", "TestRewrite"}, []edit{
 		{"kv/replica/repack.go", "s == nil || s.lastTS != last {", "s == nil {"},
