@@ -7,8 +7,8 @@
 //   - Deadlocks across nodes are found in the union of all nodes' waits.
 //   - Coordinators that refuse connections are declared dead before their lease expires.
 //
-// A manager keeps no state that a successor needs. Coordinators repeat their reports every second,
-// and waiters their questions.
+// A manager keeps no state that a successor needs. Coordinators repeat their reports at least twice
+// a second, and waiting transactions repeat their deadlock checks.
 //
 // # The safepoint
 //

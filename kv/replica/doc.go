@@ -115,8 +115,8 @@
 //	applier     records it in the log store, ingests the files and loads the state
 //	worker      restarts the log after the snapshot, and writes what it held back
 //
-// With Options.Beside, one node leads all groups. The leader of the system group makes its replicas
-// of the other groups campaign, and any other leader transfers its leadership to that node.
+// Each group has its own leader, which package balancer moves between nodes. Only the simulation
+// and tests set Options.Beside, which gathers all leaders on the node that leads the system group.
 //
 // # Rewriting cold rows
 //
@@ -200,8 +200,12 @@
 //
 // # Limits
 //
-// Package txn uses only groups that are led on its own node, and coordinators send no heartbeats.
-// A transaction counts as abandoned only when its coordinator's epoch has ended; until then, only
-// the transaction itself releases its locks. A coordinator on another node would also have to
-// prepare in the groups where it holds locks but has no writes.
+// A Group serves requests only on its leader and does not forward them; package route finds the
+// leader. Locks that no prepare record covers are lost with the leader's term, even in an orderly
+// transfer. A commit that depends on such locks lists them in DecideRequest.Held.
+//
+// This package cannot tell whether a coordinator is alive. It asks the hooks in Options and the
+// Guard, which package liveness provides. Locks have no timeout, so a silent coordinator keeps its
+// locks until it is declared dead. A Host sees only the waits in the groups that it leads, and asks
+// Options.Deadlock about cycles across nodes.
 package replica

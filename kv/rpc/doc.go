@@ -1,13 +1,14 @@
 // Package rpc connects the nodes of a cluster. It runs one gRPC server on the node's RPC address
 // and keeps connections to the other nodes.
 //
-// Peers implements replica.Transport and carries Raft messages and snapshots. Other packages
-// register their own services on the Server and call them through Peers.Conn. The standard health
-// service (grpc.health.v1.Health) tells a supervisor whether the node is serving.
+// Peers implements replica.Transport, which carries Raft messages and snapshots, and wire.Network,
+// which carries the calls of all other packages. Those packages register their handlers in the
+// Server's wire.Mux. The standard health service (grpc.health.v1.Health) tells a supervisor whether
+// the node is serving.
 //
 // # Streams
 //
-// A node has one connection to each node that it sends to, with these streams:
+// Raft uses one connection to each other node, with these streams:
 //
 //	/fasti.Raft/Urgent     heartbeats and elections, so that they never queue behind log entries
 //	/fasti.Raft/Log        all other Raft messages
@@ -22,6 +23,13 @@
 //
 // All messages queued for a stream are sent as one frame. Messages are dropped when the queue is
 // full or the node is unreachable. Raft is notified and sends them again.
+//
+// # Calls
+//
+// The calls and streams of package wire use /fasti.Raft/Call. Each of the two kinds has its own
+// connection, so that rows delay neither small calls nor Raft. A call borrows an idle gRPC stream,
+// because opening one costs more than the call itself. Each gRPC message is a packet: one byte for
+// its kind, then its body. packet.go lists the kinds. A long body is split into several packets.
 //
 // # Security
 //

@@ -42,6 +42,12 @@
 //   - S5: all replicas of a group hold the same data, including segments (I9), and no transaction is
 //     left prepared.
 //
+// # Limits
+//
+// A world runs package txn as one coordinator, on the node that leads all groups. It does not cover
+// calls between coordinators (packages route, liveness and manager). It replaces replicas with
+// Group.Change, but does not run the moves of package balancer.
+//
 // # Replay
 //
 // The seed determines everything in its world, so a failure can be replayed message for message. To

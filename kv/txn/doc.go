@@ -4,6 +4,22 @@
 // and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
 // ARCHITECTURE.md defines the terms slice, shard, part and segment.
 //
+// # In a cluster
+//
+// Every node has one DB, which coordinates the transactions of that node's clients. It calls the
+// leader of each group through package route, and asks the manager to create shards. Options.Peers
+// connects it to the other nodes. While the node is alone, the DB leads every group and skips the
+// calls described here; Share ends that state.
+//
+// A node that reads the groups that it leads for a coordinator is called a site (site.go). The
+// coordinator sends the read timestamp and the transaction's uncommitted writes. The site scans
+// them through a read-only stand-in for the transaction (Visit). AtSites lets the executor run
+// parts of a plan in the same way.
+//
+// Each timestamp comes with a revision of the metadata. A statement waits until this node's copies
+// of the shards, the catalog and the table locks have reached that revision. It therefore sees all
+// DDL that any node has acknowledged.
+//
 // # Routing a row
 //
 //	row ──▶ (slice, partition) ──▶ shard with the highest ──▶ group
@@ -96,6 +112,14 @@
 // since a statement began, the statement's first write also counts as a conflict, because its plan
 // may be for an older definition of the table.
 //
+// Modes up to RowExclusive do not conflict with each other, so they stay in this node's memory. For
+// a stronger mode, a transaction in a cluster stores a claim in etcd (claim.go). Every coordinator
+// takes the lock in its own lock table on behalf of the claim, and the transaction has the lock
+// once all live coordinators have done so.
+//
+// Row locks end with the term of their group's leader, and the transaction then fails with ErrLost.
+// Advisory locks are row locks in the system group, so they end when the manager changes.
+//
 // # Parts
 //
 // A part stores rows of one shard column by column. If a table has no primary key, an Insert of at
@@ -155,7 +179,9 @@
 // An open transaction pins the timestamp at which it reads. Once it has written, it also pins the
 // timestamp at which its first write was checked. Ten times a second, the garbage collector removes
 // the versions that no pinned timestamp can see. An idle transaction that has written, or that is
-// REPEATABLE READ, therefore retains every version replaced since it began.
+// REPEATABLE READ, therefore retains every version replaced since it began. In a cluster, each DB
+// reports its oldest pinned timestamp to the manager and collects only below the minimum of all
+// reports, the safepoint. An open transaction on one node therefore retains versions on all nodes.
 //
 // Tables with a gc_ttl retain more versions, for transactions that read the past (ReadAt). Each
 // group knows below which timestamp it has discarded versions, so such a read is either exact or

@@ -1,6 +1,7 @@
 // Package catalog records which tables and other SQL objects exist. It turns DDL into
 // compare-and-set transactions on the metadata store. Readers use an immutable in-memory View,
-// which a watch on the store replaces after each change.
+// which a watch on the store replaces after each change. Every node has its own View and may commit
+// changes. A View can lag behind another node's commit, and WaitRev waits for it to catch up.
 //
 // # Keys
 //
@@ -10,8 +11,10 @@
 //	/on/<kind>/<namespace>/<name>  ID of an object that is not a relation
 //	/id/table                      the last ID assigned
 //	/td/<id>                       draft: the uncommitted descriptor of a storage or a sequence
+//	/tdo/<id>                      the draft's owner: the revision that registered its coordinator
 //	/ddl                           rewritten by every change; its revision is the catalog's
-//	/decision                      the last transaction with both DDL and rows (Rows.Decision)
+//	/done/<node>                   identifies the node's last change, in case the answer is lost
+//	/decision/<transaction>        an unfinished commit of both DDL and rows; see package live
 //	/seq/<id>/<epoch>              a sequence's counter since its last RESTART: "last used"
 //
 // IDs are decimal, and names are path-escaped.
@@ -33,13 +36,14 @@
 //   - I5: a table's layout (schema.Table.SameLayout) does not change while its storage has a shard,
 //     and no shard is created for an outdated layout. A rewritten table gets its new storage and
 //     the matching layout together.
-//   - I6: every write is fenced by the cluster manager's claim.
+//   - I6: every write is fenced. The writes of a coordinator's Catalog (As) succeed only while that
+//     coordinator is alive. Any other write needs the cluster manager's claim.
 //   - I7: a change commits only if every object that it touches or depends on is unchanged since
 //     the change was made. Commits are serialized on /ddl, and Tx.Commit is atomic. A committed
 //     object therefore never refers to a missing one. Sequence counters advance without touching
 //     /ddl.
 //   - I8: a draft is stored before its storage gets any shards, and is removed when its change
-//     commits or rolls back. The next start removes any drafts that a crash has left.
+//     commits or rolls back. SweepDrafts removes the drafts of dead coordinators.
 //
 // # Concurrency
 //
