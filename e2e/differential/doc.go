@@ -10,13 +10,15 @@
 //
 // Further tests generate their statements in other ways:
 //
-//   - TestSentences uses the grammars in testdata. They cover the functions, casts and formats of
-//     PostgreSQL's manual, windows, grouping sets, LATERAL, WITH and writes.
-//   - TestPrepared prepares such statements with parameters in place of constants. It compares the
-//     types of parameters and columns, and the binary format of rows.
-//   - TestPaths makes queries that a time column, a primary key or an index can serve.
-//   - TestPlans makes joins and subqueries over keys and indexes, on tables whose sizes the planner
-//     knows.
+//   - TestSentences generates statements from the grammars in testdata. The grammars cover windows,
+//     grouping sets, LATERAL, WITH, writes, and the functions, casts and formats of PostgreSQL's
+//     manual.
+//   - TestPrepared prepares generated statements with parameters in place of constants. It compares
+//     the types of parameters and columns, and the binary format of rows.
+//   - TestPaths generates queries that can use a time column, a primary key or an index to find
+//     their rows.
+//   - TestPlans generates joins and subqueries over keys and indexes, on tables whose sizes the
+//     planner knows.
 //
 // For a longer run, use the following command. It prints each difference with the schema and the
 // query that show it.

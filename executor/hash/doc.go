@@ -9,10 +9,11 @@
 //	text, bytea, numeric,          31 bits: the value's number in a separate table for that
 //	uuid, interval                 column
 //
-// A key that packs into 64 bits is looked up in a word table, whose slots hold the keys. A key of
-// up to 128 bits uses a pair table, whose slots hold a hash and a number, with the keys stored
-// separately. A longer key is numbered in steps: the number of its first columns becomes one input
-// of the next step. A single column needs no packing.
+// The packed size of a key selects the kind of table. A key of up to 64 bits goes into a word
+// table, whose slots hold the keys themselves. A key of up to 128 bits goes into a pair table,
+// whose slots hold a hash and the key's number; the keys are stored separately. A longer key takes
+// several tables: one table assigns a number to the first columns, and the next table packs that
+// number together with further columns. A key of a single column needs no packing.
 //
 // The per-column tables work the same way. Values of up to 7 bytes go into a word table and values
 // of up to 15 bytes into a pair table. Only longer values are compared in an arena. Each value of a

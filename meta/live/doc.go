@@ -1,5 +1,6 @@
-// Package live records in etcd which coordinators are alive, and what they hold that every other
-// coordinator has to respect: strong table locks, and decisions to commit DDL together with rows.
+// Package live records in etcd which coordinators are alive. It also stores two kinds of records
+// that every coordinator must see: table locks stronger than ROW EXCLUSIVE, and decisions. A
+// decision says that a transaction with both DDL and rows has passed its commit point.
 //
 // # Keys
 //

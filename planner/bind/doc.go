@@ -2,9 +2,9 @@
 // logical plan. It resolves columns, types, implicit casts, defaults, stars, ordinals and grouping
 // by PostgreSQL 15's rules and with its errors. Later stages see only ids and typed expressions.
 //
-// Queries and expressions contain each other, so they share this package. The files named select
-// bind queries, those named expr bind expressions, and those named dml bind writes. definition.go
-// has the methods with which planner/ddl binds the expressions in a definition.
+// Queries and expressions contain each other, so they share this package. The files select*.go bind
+// queries, expr*.go bind expressions, and dml*.go bind writes. definition.go has the methods that
+// planner/ddl calls to bind the expressions inside a DDL statement, such as a column's default.
 //
 // # How a query level is bound
 //

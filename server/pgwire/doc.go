@@ -14,8 +14,8 @@
 //
 // # Invariants
 //
-//   - P1: a pgproto3 decoder receives only complete frames that are within their limit and have
-//     passed guard.
+//   - P1: a pgproto3 decoder receives only complete frames that are within their size limit and
+//     that the function guard has validated. A malformed body could make a decoder panic.
 //   - P2: all output to the client passes through the type out, and only one goroutine writes it.
 //   - P3: ReadyForQuery is sent only after the statement's transaction has ended, unless a
 //     transaction block is open.
