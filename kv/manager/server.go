@@ -113,7 +113,8 @@ func (s *Server) ExpireSilent(ctx context.Context) {
 				return
 			}
 			if _, err := s.opts.Registry.Expire(ctx, c); err == nil {
-				s.opts.Logger.Warn("declared the coordinator of a silent node dead", "node", c.Node, "silent_for", silence.Round(time.Millisecond))
+				s.opts.Logger.Warn("declared the coordinator of a silent node dead",
+					slog.Int("node", int(c.Node)), slog.Duration("silent_for", silence.Round(time.Millisecond)))
 			}
 		})
 	}

@@ -41,7 +41,7 @@ func (r *Router) Handle(m Method, h Handler) (remove func()) {
 			ctx = replica.WithWitness(ctx, id, witness)
 		}
 		var response wire.Writer
-		err := error(replica.ErrNotLeader)
+		err := replica.ErrNotLeader
 		if g := r.opts.Host.Group(id); g != nil && (g.Serving() != 0 || g.Leader() == g.Replica()) {
 			err = h(ctx, g, request, &response)
 		}

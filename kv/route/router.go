@@ -75,7 +75,7 @@ func (r *Router) Group(id schema.GroupID) *Group {
 	if !ok {
 		g, _ = r.groups.LoadOrStore(id, &Group{router: r, id: id, asking: make(chan struct{}, 1)})
 	}
-	return g.(*Group)
+	return g.(*Group) //nolint:errcheck // the map holds only *Group
 }
 
 // Participant is Group in the form that replica.Options takes.

@@ -112,7 +112,7 @@ var raftService = grpc.ServiceDesc{
 		stream(methodLog, (*Server).receive),
 		stream(methodSnapshot, (*Server).receiveSnapshot),
 		{StreamName: methodCall, ClientStreams: true, ServerStreams: true, Handler: func(s any, st grpc.ServerStream) error {
-			return s.(*Server).serveCalls(st)
+			return s.(*Server).serveCalls(st) //nolint:errcheck // gRPC passes the *Server that was registered
 		}},
 	},
 }

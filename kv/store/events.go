@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -52,7 +53,8 @@ func (s *Store) listener() *pebble.EventListener {
 		}
 		// Who reads gets it as an error; what other files hold is as good as ever.
 		if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
-			s.opts.Logger.Error("found a corrupt file; stop the node and run fasti check", "store", s.kind, "error", d)
+			s.opts.Logger.Error("found a corrupt file; stop the node and run fasti check",
+				slog.Any("store", s.kind), slog.Any("error", d))
 		}
 	}
 	l.FlushEnd = func(i pebble.FlushInfo) {
@@ -63,7 +65,8 @@ func (s *Store) listener() *pebble.EventListener {
 	l.DiskSlow = s.slow
 	l.WriteStallBegin = func(i pebble.WriteStallBeginInfo) {
 		if s.opts.Logger != nil {
-			s.opts.Logger.Warn("writes are stalled until the store has flushed or compacted", "store", s.kind, "reason", i.Reason)
+			s.opts.Logger.Warn("writes are stalled until the store has flushed or compacted",
+				slog.Any("store", s.kind), slog.String("reason", i.Reason))
 		}
 	}
 	return l
@@ -86,7 +89,9 @@ func (s *Store) slow(i pebble.DiskSlowInfo) {
 	}
 	s.stalled.Store(time.Now().UnixNano())
 	if s.opts.Logger != nil {
-		s.opts.Logger.Warn("a disk operation is stalled; check the disk", "store", s.kind, "path", i.Path, "operation", i.OpType.String(), "for", i.Duration)
+		s.opts.Logger.Warn("a disk operation is stalled; check the disk",
+			slog.Any("store", s.kind), slog.String("path", i.Path),
+			slog.String("operation", i.OpType.String()), slog.Duration("for", i.Duration))
 	}
 	if i.Duration >= stallMost {
 		s.fail(fmt.Errorf("disk is stalled: %s of %s has not finished after %v", i.OpType, i.Path, i.Duration.Round(time.Second)))

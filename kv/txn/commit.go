@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -226,7 +227,8 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 		}
 	}
 	if err := t.db.release(ctx, t.id, groups); err != nil {
-		t.db.opts.Logger.Debug("failed to release a transaction's staged writes", "txn", t.id.String(), "error", err)
+		t.db.opts.Logger.Debug("failed to release a transaction's staged writes",
+			slog.String("txn", t.id.String()), slog.Any("error", err))
 	}
 }
 

@@ -15,20 +15,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dejaq/fasti/kv/manager"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/meta/live"
-
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )

@@ -181,7 +181,7 @@ func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, part *grou
 	if err != nil {
 		return nil, err
 	}
-	m := db.morsels.Get().(*Morsel)
+	m := db.morsels.Get().(*Morsel) //nolint:errcheck // the pool holds only *Morsel
 	defer func() {
 		m.rows.Reset()
 		db.morsels.Put(m)

@@ -144,8 +144,9 @@ func (db *DB) runTask(ctx context.Context, g *replica.Group, t *task) (count int
 		return 0, db.sealer.clear(ctx, g, t.storage)
 	case taskSeal:
 		return 0, db.sealer.pass(ctx, g, -1, t.storage)
+	default: // taskCollect
+		return g.Collect(ctx, db.horizons())
 	}
-	return g.Collect(ctx, db.horizons())
 }
 
 // allGroups returns every group that can have shards.

@@ -7,12 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dejaq/fasti/meta/live"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 )
 
 // Rows of several groups commit with the change of the metadata or not at all: after a

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -102,7 +103,8 @@ func (r *resolver) run(j resolution) {
 			return
 		}
 		if try == resolveTries || errors.Is(err, replica.ErrClosed) || ctx.Err() != nil {
-			r.db.opts.Logger.Debug("failed to resolve a transaction; the sweeper will retry", "txn", j.txn.String(), "error", err)
+			r.db.opts.Logger.Debug("failed to resolve a transaction; the sweeper will retry",
+				slog.String("txn", j.txn.String()), slog.Any("error", err))
 			return
 		}
 		time.Sleep(resolvePause)
@@ -136,7 +138,8 @@ func (db *DB) abort(txn replica.TxnID, anchor *route.Group, groups []*route.Grou
 			return
 		}
 		if errors.Is(err, replica.ErrClosed) || ctx.Err() != nil {
-			db.opts.Logger.Warn("failed to abort a transaction", "txn", txn.String(), "error", err)
+			db.opts.Logger.Warn("failed to abort a transaction",
+				slog.String("txn", txn.String()), slog.Any("error", err))
 			return
 		}
 		time.Sleep(resolvePause)

@@ -158,7 +158,7 @@ func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
 			return nil, fmt.Errorf("txn: a visit to storage %d cannot read table %s", v.point.storage, s.Table.Name)
 		}
 		for id, witness := range v.witnesses {
-			ctx = replica.WithWitness(ctx, id, witness)
+			ctx = replica.WithWitness(ctx, id, witness) //nolint:fatcontext // the scan needs the witness of every group
 		}
 		if v.mode == sendSlices {
 			sc.singleSlices = true

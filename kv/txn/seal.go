@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -118,12 +119,14 @@ func (s *sealer) run(ctx context.Context, quiet time.Duration) {
 				err = errors.Join(err, s.pass(ctx, g, quiet, 0))
 			}
 			if err != nil && ctx.Err() == nil && g.Serving() != 0 {
-				s.db.opts.Logger.Warn("failed to write columnar segments", "group", g.ID(), "error", err)
+				s.db.opts.Logger.Warn("failed to write columnar segments",
+					slog.Uint64("group", uint64(g.ID())), slog.Any("error", err))
 			}
 		}
 		for _, id := range s.worthCompacting(quiet) {
 			if err := s.db.compact(ctx, id, keys.KindRow, keys.KindPart); err != nil && ctx.Err() == nil {
-				s.db.opts.Logger.Warn("failed to compact sealed rows", "storage", uint32(id), "error", err)
+				s.db.opts.Logger.Warn("failed to compact sealed rows",
+					slog.Uint64("storage", uint64(id)), slog.Any("error", err))
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"log/slog"
 	"maps"
 	"sync"
 	"time"
@@ -325,7 +326,8 @@ func (k *stateKeeper) flush() {
 			}
 		}
 		if _, err := k.db.opts.Cluster.SetShardState(ctx, ids, schema.ShardOpen+schema.ShardState(i)); err != nil {
-			k.db.opts.Logger.Debug("failed to record shard states", "shards", len(ids), "error", err)
+			k.db.opts.Logger.Debug("failed to record shard states",
+				slog.Int("shards", len(ids)), slog.Any("error", err))
 		}
 	}
 }

@@ -72,10 +72,10 @@ func TestShareKeepsTheEpoch(t *testing.T) {
 // A lock that parses is written back as a key and a value that parse to the same lock.
 func FuzzParseLock(f *testing.F) {
 	seed := Lock{LockID: LockID{Coordinator{2, firstEpoch + 5}, 7}, Storage: 16384, Mode: 7, Session: 12}
-	f.Add(seed.LockID.key(), seed.value())
+	f.Add(seed.key(), seed.value())
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
 		if l, err := parseLock(key, value); err == nil {
-			again, err := parseLock(l.LockID.key(), l.value())
+			again, err := parseLock(l.key(), l.value())
 			require.NoError(t, err)
 			require.Equal(t, l, again)
 		}

@@ -94,7 +94,7 @@ func (r *Registry) Expire(ctx context.Context, c Coordinator) (rev int64, err er
 
 // PutLock requests a table lock. After an error the request may exist, or appear later.
 func (r *Registry) PutLock(ctx context.Context, l Lock) (rev int64, err error) {
-	res, err := r.write(ctx, etcd.Txn{If: []etcd.Cond{l.Alive()}, Then: []etcd.Op{etcd.Put(l.LockID.key(), l.value())}})
+	res, err := r.write(ctx, etcd.Txn{If: []etcd.Cond{l.Alive()}, Then: []etcd.Op{etcd.Put(l.key(), l.value())}})
 	if err == nil && !res.OK {
 		err = ErrDead
 	}

@@ -15,7 +15,7 @@ func lowerGapFill(n *logical.GapFill, need logical.Set) rel {
 	r := lower(n.Input, need)
 	r = narrow(gather(r, need), need)
 	c := columns{r: r}
-	bucket := n.Bucket.(expr.Call)
+	bucket := n.Bucket.(expr.Call) //nolint:errcheck // the binder stores a call, and rewrites leave it alone
 	bucket.Args = slices.Clone(bucket.Args)
 	bucket.Args[0] = n.Step
 	if n.Zone != nil {

@@ -197,7 +197,8 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 			},
 		},
 		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes,
-		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal, Logger: n.log.With("component", "txn"),
+		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal,
+		Logger: n.log.With(slog.String("component", "txn")),
 	})
 	if err != nil {
 		return fmt.Errorf("open transactions: %w", err)
@@ -219,7 +220,8 @@ func (n *Node) openEngine(c *coordinator) {
 		Activity: activity, Monitor: watcher, Sequences: n.routing.sequences,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
-		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now, Logger: n.log.With("component", "session"),
+		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now,
+		Logger: n.log.With(slog.String("component", "session")),
 	}
 }
 
@@ -230,7 +232,8 @@ func (n *Node) openSessions(c *coordinator) {
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
-		TLS: n.tls, Guard: !n.opts.Config.Insecure, Logger: n.log.With("component", "pgwire"),
+		TLS: n.tls, Guard: !n.opts.Config.Insecure,
+		Logger: n.log.With(slog.String("component", "pgwire")),
 	})
 	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })
 }

@@ -66,7 +66,7 @@ func (e *expirer) applyRetention(ctx context.Context) {
 		if t.RetentionSuspended() {
 			if e.warned[t.ID] = true; !warned[t.ID] {
 				w := ddl.SuspendedRetention(t)
-				e.log.Warn(w.Message, slog.String("hint", w.Hint))
+				e.log.Warn(w.Message, slog.String("hint", w.Hint)) //nolint:sloglint // the log repeats the warning that clients get
 			}
 			continue
 		}

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"log/slog"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/executor"
@@ -15,7 +17,8 @@ import (
 func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 	site := &fragment.Site{
 		Build: executor.VisitsOf(e.DB).Build, Memory: e.Memory, Spool: e.Spool, Workers: e.Workers,
-		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments, Logger: n.log.With("component", "fragment"),
+		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments,
+		Logger: n.log.With(slog.String("component", "fragment")),
 	}
 	return n.mux.HandleStream(fragment.Method, site.Serve)
 }

@@ -77,7 +77,7 @@ func (m *managerRole) start(ctx context.Context, term uint64) error {
 	}
 	server := manager.Serve(manager.Options{
 		Router: n.routing.router, Oracle: n.routing.oracle, Registry: n.registry, Shards: n.cluster,
-		Logger: n.log.With("component", "manager"),
+		Logger: n.log.With(slog.String("component", "manager")),
 	})
 	m.onClose(func(context.Context) error { server.Close(); return nil })
 	stopSequences := n.routing.sequences.Manage(n.catalog, term)

@@ -11,9 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/live"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/executor/fragment"
@@ -22,8 +19,10 @@ import (
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/balancer"
 	"github.com/dejaq/fasti/server/config"
@@ -263,8 +262,11 @@ func (n *Node) start(ctx context.Context) error {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	close(n.ready)
-	n.log.Info("node is up", "sql", address(n.sql), "http", address(n.http), "data", dir.Path(),
-		"memory", c.Memory, "cache_bytes", c.Cache, "groups", len(n.host.Groups()), "cluster", n.cluster.ID(), "version", Version)
+	n.log.Info("node is up",
+		slog.String("sql", address(n.sql)), slog.String("http", address(n.http)),
+		slog.String("data", dir.Path()), slog.Bool("memory", c.Memory),
+		slog.Int64("cache_bytes", c.Cache), slog.Int("groups", len(n.host.Groups())),
+		slog.String("cluster", n.cluster.ID()), slog.String("version", Version))
 	return nil
 }
 

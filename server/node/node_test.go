@@ -96,7 +96,11 @@ func TestSocket(t *testing.T) {
 	require.NoError(t, conn.Close(t.Context()))
 	_, err = listenSocket(c.Socket, port)
 	require.ErrorContains(t, err, "another server listens on ")
-	n.socket.(*limitedListener).Listener.(*net.UnixListener).SetUnlinkOnClose(false)
+	limited, ok := n.socket.(*limitedListener)
+	require.True(t, ok)
+	socket, ok := limited.Listener.(*net.UnixListener)
+	require.True(t, ok)
+	socket.SetUnlinkOnClose(false)
 	require.NoError(t, n.Close(t.Context()))
 
 	require.FileExists(t, n.socket.Addr().String())

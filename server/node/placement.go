@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/dejaq/fasti/kv/wire"
@@ -12,7 +13,7 @@ import (
 // startAgent lets the manager give this node replicas and leaders, and publishes the groups that
 // it leads. The agent stops before the layers that were started earlier.
 func (n *Node) startAgent() {
-	log := n.log.With("component", "balancer")
+	log := n.log.With(slog.String("component", "balancer"))
 	n.health.cluster.Store(n.cluster)
 	n.reporter = balancer.NewReporter(n.cluster, n.host, log)
 	if n.opts.inspect != nil {
@@ -32,7 +33,8 @@ func (n *Node) balance(ctx context.Context) {
 		others = n.peers
 	}
 	balancer.Manage(ctx, balancer.ManagerOptions{
-		Cluster: n.cluster, Network: wire.WithSelf(n.self.Node, &n.mux, others), Logger: n.log.With("component", "balancer"),
+		Cluster: n.cluster, Network: wire.WithSelf(n.self.Node, &n.mux, others),
+		Logger: n.log.With(slog.String("component", "balancer")),
 		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter},
 	})
 }

@@ -179,7 +179,8 @@ func (s *Session) remove(storages []schema.TableID) {
 	defer cancel()
 	for _, id := range storages {
 		if err := s.engine.DB.DropTable(ctx, id); err != nil {
-			s.engine.Logger.Warn("failed to delete the rows of a dropped table; the next start will delete them", "storage", uint32(id), "error", err)
+			s.engine.Logger.Warn("failed to delete the rows of a dropped table; the next start will delete them",
+				slog.Uint64("storage", uint64(id)), slog.Any("error", err))
 		}
 	}
 }
