@@ -112,6 +112,10 @@ func (s *Server) ExpireSilent(ctx context.Context) {
 			if silence < live.LeaseTTL && !s.refuses(ctx, c.Node) {
 				return
 			}
+			// A manager that wakes from a pause finds everybody silent, before it learns that it was deposed.
+			if g := s.opts.Router.Group(schema.SystemGroup).Local(); g == nil || g.Confirm(ctx, g.Serving()) != nil {
+				return
+			}
 			if _, err := s.opts.Registry.Expire(ctx, c); err == nil {
 				s.opts.Logger.Warn("declared the coordinator of a silent node dead",
 					slog.Int("node", int(c.Node)), slog.Duration("silent_for", silence.Round(time.Millisecond)))

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/dejaq/fasti/meta/live"
+
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -36,6 +38,7 @@ type Shards interface {
 func MetadataErrors() wire.Errors {
 	return route.Errors().With(wire.Errors{Sentinels: []error{
 		cluster.ErrNoTable, cluster.ErrLayout, cluster.ErrNoShard, cluster.ErrNoGroup, cluster.ErrInvalidShard, cluster.ErrDropping,
+		cluster.ErrCallerDead,
 		etcd.ErrNoSpace, etcd.ErrTooLarge, etcd.ErrUnavailable, etcd.ErrUncertain,
 	}})
 }
@@ -59,7 +62,7 @@ func (s *Server) serveShards() []func() {
 	type change func(context.Context) (int64, error)
 	handle := func(name string, decode func(*wire.Reader) change) func() {
 		return s.opts.Router.Handle(shardMethod(name), func(ctx context.Context, _ *replica.Group, in *wire.Reader, out *wire.Writer) error {
-			seen := in.Int()
+			seen, from := in.Int(), live.Coordinator{Node: schema.NodeID(in.UintMax(math.MaxUint16)), Epoch: in.Uint()}
 			run := decode(in)
 			if err := in.Done(); err != nil {
 				return err
@@ -67,7 +70,7 @@ func (s *Server) serveShards() []func() {
 			if _, err := shards.WaitRev(ctx, seen); err != nil {
 				return Deposed(err)
 			}
-			rev, err := run(ctx)
+			rev, err := run(cluster.OnBehalfOf(ctx, from.Alive()))
 			out.Int(rev)
 			return Deposed(err)
 		})
@@ -92,19 +95,24 @@ func (s *Server) serveShards() []func() {
 	}
 }
 
-// Shards returns the shards as any node may use them: it reads from local, and sends changes to the
-// manager.
-func (c *Client) Shards(local Shards) Shards { return &routedShards{local, c.system} }
+// Shards returns the shards as a coordinator may use them: it reads from local, and sends changes
+// to the manager, which refuses them once the coordinator has died.
+func (c *Client) Shards(local Shards, from live.Coordinator) Shards {
+	return &routedShards{local, c.system, from}
+}
 
 type routedShards struct {
 	Shards
 	system *route.Group
+	from   live.Coordinator
 }
 
 // change runs a change at the manager, and waits until the local view shows it.
 func (s *routedShards) change(ctx context.Context, name string, write func(*wire.Writer)) (rev int64, err error) {
 	err = s.system.Call(ctx, shardMethod(name), func(w *wire.Writer) {
 		w.Int(s.View().Rev())
+		w.Uint(uint64(s.from.Node))
+		w.Uint(s.from.Epoch)
 		write(w)
 	}, func(r *wire.Reader) { rev = r.Int() })
 	if err != nil || s.View().Rev() >= rev {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -167,6 +168,10 @@ func (db *DB) isOpen(id replica.TxnID) bool {
 func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timestamp) (manager.Beat, error)) error {
 	b, err := send(ctx, db.readers.horizon())
 	if err != nil {
+		// The majority may have a new manager by now, which gives the same locks to others.
+		if ctx.Err() == nil && !db.Connected() {
+			db.loseAdvisory(math.MaxUint64)
+		}
 		return groupError(err)
 	}
 	p := &db.peers
@@ -176,10 +181,17 @@ func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timest
 	for old := p.safepoint.Load(); old < uint64(b.Safepoint) && !p.safepoint.CompareAndSwap(old, uint64(b.Safepoint)); {
 		old = p.safepoint.Load()
 	}
+	db.loseAdvisory(b.Term)
+	return nil
+}
+
+// loseAdvisory ends the sessions that hold advisory locks of a term before the given one.
+func (db *DB) loseAdvisory(term uint64) {
+	p := &db.peers
 	var lost []*Advisory
 	p.mu.Lock()
 	for _, a := range p.open {
-		if a != nil && a.endedBefore(b.Term) {
+		if a != nil && a.endedBefore(term) {
 			lost = append(lost, a)
 		}
 	}
@@ -187,7 +199,6 @@ func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timest
 	for _, a := range lost {
 		a.lost()
 	}
-	return nil
 }
 
 // connectedFor is how long a node counts as connected after an answer from the manager. It is

@@ -137,6 +137,13 @@ func (t *Txn) Statement(ctx context.Context) error {
 	t.changes = t.db.tables.changed.now()
 	moment := t.db.emptied.now()
 	if t.isolation == RepeatableRead && t.readTS != 0 {
+		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
+		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
+		if t.db.shared() {
+			if err := t.db.FinishDecisions(ctx); err != nil {
+				return err
+			}
+		}
 		view, err := t.db.awaitViews(ctx, 0) // for the shards that the transaction made
 		if err == nil {
 			t.view, t.moment = view, moment

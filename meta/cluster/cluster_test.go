@@ -370,6 +370,30 @@ func TestFenced(t *testing.T) {
 	require.Len(t, w.View().AllShards(tbl.ID), 1)
 }
 
+// The manager changes no shard for a coordinator that has died, even if its node has a new one.
+func TestOnBehalfOf(t *testing.T) {
+	w := newWorld(t)
+	tbl := w.sliced(t, "t", 1)
+	ids := []schema.ShardID{{Table: tbl.ID}}
+	write := func(op etcd.Op) int64 {
+		res, err := w.store.Txn(t.Context(), etcd.Txn{Then: []etcd.Op{op}})
+		require.NoError(t, err)
+		return res.Rev
+	}
+	const key = "/live/1"
+	ctx := OnBehalfOf(t.Context(), etcd.Cond{Key: key, CreateRev: write(etcd.Put(key, nil))})
+	_, err := w.CreateShards(ctx, tbl, ids, 0)
+	require.NoError(t, err)
+	for _, op := range []etcd.Op{etcd.Delete(key), etcd.Put(key, nil)} {
+		write(op)
+		_, err = w.SetShardState(ctx, ids, schema.ShardExpired)
+		require.ErrorIs(t, err, ErrCallerDead)
+		_, err = w.RemoveShards(ctx, ids)
+		require.ErrorIs(t, err, ErrCallerDead)
+	}
+	require.True(t, w.View().AllShards(tbl.ID)[0].State.Live())
+}
+
 // TestUnknownOutcome leaves the store no time to answer: the call gives up with
 // ErrUnavailable, and the same call later finishes what was begun, whether or not
 // the first one has taken place.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -42,6 +43,10 @@ func (c *Cluster) update(ctx context.Context, plan func(ctx context.Context, v *
 		rev = v.Rev()
 		for _, t := range txns {
 			t.Fenced = true
+			alive, onBehalf := ctx.Value(callerKey{}).(etcd.Cond)
+			if onBehalf {
+				t.If = append(slices.Clip(t.If), alive)
+			}
 			res, err := c.store.Txn(ctx, t)
 			if err != nil {
 				uncertain = uncertain || errors.Is(err, etcd.ErrUncertain)
@@ -50,6 +55,15 @@ func (c *Cluster) update(ctx context.Context, plan func(ctx context.Context, v *
 			rev = res.Rev
 			if res.OK {
 				continue
+			}
+			if onBehalf {
+				kv, _, _, err := c.store.Get(ctx, alive.Key)
+				if err != nil {
+					return err
+				}
+				if kv.CreateRev != alive.CreateRev {
+					return ErrCallerDead
+				}
 			}
 			if _, err := c.mirror.Settle(ctx, rev); err != nil {
 				return err
@@ -60,6 +74,18 @@ func (c *Cluster) update(ctx context.Context, plan func(ctx context.Context, v *
 		return err
 	})
 	return rev, err
+}
+
+// ErrCallerDead is returned by a change that was made OnBehalfOf a coordinator that has died.
+var ErrCallerDead = errors.New("cluster: the coordinator that asked for the change has been declared dead")
+
+type callerKey struct{}
+
+// OnBehalfOf returns a context under which shards change only while a coordinator lives. A dead one
+// has lost its table locks, so others may have written to the shards that it wants to remove. alive
+// is the condition on the creation revision of the coordinator's key.
+func OnBehalfOf(ctx context.Context, alive etcd.Cond) context.Context {
+	return context.WithValue(ctx, callerKey{}, alive)
 }
 
 // batch gathers changes of runs into as few transactions as their bounds allow.

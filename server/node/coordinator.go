@@ -119,7 +119,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
-	c.onClose(every(expireEvery, n.asManager((&expirer{catalog: c.catalog, db: c.db, log: n.log}).run)))
+	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).run))
 	n.openSessions(c)
 	return nil
 }
@@ -183,7 +183,8 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		seal = -1
 	}
 	c.db, err = txn.New(txn.Options{
-		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster), Data: n.data,
+		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
+		Data:  n.data,
 		Table: tables.Stored, Tables: func() []*schema.Table { return tables.View().Tables() }, Settle: tables.Settle,
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
@@ -268,7 +269,7 @@ func (n *Node) stopCoordinator(ctx context.Context) error {
 	watch.Go(func() {
 		for end := time.Now().Add(haltAfter); !n.hasEnded(c) && c.db.Connected() && time.Now().Before(end); {
 			if !sleep(ctx, pollEvery) {
-				return
+				break
 			}
 		}
 		c.db.Halt()

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
+
+	"github.com/dejaq/fasti/server/pgwire"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -24,11 +27,26 @@ type expirer struct {
 	catalog *catalog.Catalog
 	db      *txn.DB
 	log     *slog.Logger
+	// inCharge reports whether this node looks after a table.
+	inCharge func(*schema.Table) bool
 	// warned holds the tables whose suspended retention has been logged.
 	warned map[schema.TableID]bool
 	// checked holds how many shards each storage had when none of them was unwritten.
 	checked      map[schema.TableID]int
 	retentionRan time.Time
+}
+
+// expires reports whether this node's expirer looks after a table. The lock of a temporary table
+// exists only on the node of its session, so the manager could not keep that session out.
+func (n *Node) expires(t *schema.Table) bool {
+	if t.Temporary != 0 {
+		return schema.NodeID(pgwire.NodeOfPID(uint32(t.Temporary))) == n.self.Node
+	}
+	return n.managerTerm.Load() != 0
+}
+
+func (e *expirer) tables() []*schema.Table {
+	return slices.DeleteFunc(slices.Clone(e.catalog.View().Tables()), func(t *schema.Table) bool { return !e.inCharge(t) })
 }
 
 func (e *expirer) run(ctx context.Context) {
@@ -43,7 +61,7 @@ func (e *expirer) run(ctx context.Context) {
 func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 	before := e.checked
 	e.checked = map[schema.TableID]int{}
-	for _, t := range e.catalog.View().Tables() {
+	for _, t := range e.tables() {
 		shards := e.db.ShardCount(t)
 		if shards == before[t.Storage()] {
 			e.checked[t.Storage()] = shards
@@ -62,7 +80,7 @@ func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 func (e *expirer) applyRetention(ctx context.Context) {
 	warned := e.warned
 	e.warned = map[schema.TableID]bool{}
-	for _, t := range e.catalog.View().Tables() {
+	for _, t := range e.tables() {
 		if t.RetentionSuspended() {
 			if e.warned[t.ID] = true; !warned[t.ID] {
 				w := ddl.SuspendedRetention(t)

@@ -42,6 +42,7 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		return nil, err
 	}
 	for {
+		planned := s.view().DefinitionsRev()
 		plan, err := s.prepared(st)
 		if err == nil && plan != nil {
 			err = s.readsPast(ctx, plan.AsOf)
@@ -73,7 +74,7 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		if err := s.refresh(ctx); err != nil {
 			return nil, err
 		}
-		if s.view().DefinitionsRev() == view.DefinitionsRev() {
+		if s.view().DefinitionsRev() == planned {
 			return plan, nil
 		}
 	}
@@ -168,7 +169,7 @@ func (s *Session) giveUp(c *catalog.Tx) {
 }
 
 // aside returns a context for what is done whether or not the client still waits: it lasts at most
-// so long, and ends with the service.
+// so long, and ends with the coordinator.
 func (s *Session) aside(limit time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(s.engine.DB.Halted(), limit)
 }

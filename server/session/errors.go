@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
+
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -85,7 +87,8 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 	case errors.Is(err, replica.ErrUnknown), errors.Is(err, replica.ErrClosed):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the data is not available: %v", err)
-	case errors.Is(err, etcd.ErrUnavailable), errors.Is(err, etcd.ErrUncertain), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrClosed):
+	case errors.Is(err, etcd.ErrUnavailable), errors.Is(err, etcd.ErrUncertain), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrClosed),
+		errors.Is(err, cluster.ErrCallerDead):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the metadata is not available: %v", err)
 	default:
 		return err
