@@ -103,10 +103,11 @@ func (w *counter) run(ctx context.Context, s *fastitest.Server, from int64) {
 	}
 }
 
-// TestCluster makes three processes one cluster and writes through each of them. The one that
-// serves is killed, the others go on with all that was acknowledged; it comes back; one alone
+// TestCluster makes three processes one cluster and writes through each of them. The first
+// is killed, the others go on with all that was acknowledged; it comes back; one alone
 // refuses; two go on, and get a third.
 func TestCluster(t *testing.T) {
+	const groups = 1 + 3*4 // the system group, and four for each data node
 	n := &nodes{t: t}
 	n.start(0)
 	bin, err := fastitest.Binary()
@@ -119,7 +120,7 @@ func TestCluster(t *testing.T) {
 	n.start(1)
 	n.start(2)
 	n.eventually(2, "SELECT count(*) FROM fasti.nodes WHERE state = 'active'", 3)
-	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 3%' AND replicas NOT LIKE '%learner%'", 9)
+	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 3%' AND replicas NOT LIKE '%learner%'", groups)
 	require.Eventually(t, func() bool { return strings.Count(n.all[0].Log(), "a node votes from now on") == 2 }, 30*time.Second, 100*time.Millisecond)
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -165,7 +166,7 @@ func TestCluster(t *testing.T) {
 
 	n.start(0)
 	n.eventually(0, "SELECT count(*) FROM fasti.nodes WHERE state = 'active'", 3)
-	n.eventually(0, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 1: insync%'", 9)
+	n.eventually(0, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 1: insync%'", groups)
 	whole(0)
 	n.all[1].Kill()
 	n.all[2].Kill()
@@ -180,7 +181,7 @@ func TestCluster(t *testing.T) {
 	// The second node is lost for good. Another takes its place, and the first can go.
 	n.dirs[1] = ""
 	n.start(1, "--replace", "2")
-	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 4%' AND replicas NOT LIKE '%node 2%' AND replicas NOT LIKE '%learner%'", 9)
+	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 4%' AND replicas NOT LIKE '%node 2%' AND replicas NOT LIKE '%learner%'", groups)
 	require.Eventually(t, func() bool { return strings.Contains(n.all[0].Log()+n.all[2].Log(), "node=node4") }, 30*time.Second, 100*time.Millisecond)
 	n.all[0].Kill()
 	n.eventually(1, "SELECT 1::int8", 1)

@@ -432,7 +432,7 @@ func TestCommitAtQuota(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer func() { require.NoError(t, s.Close()) }()
 	c := newCatalog(t, s)
-	for _, outcome := range []string{"stored", "refused", "unknown"} {
+	for _, outcome := range []string{"stored", "refused", "overtaken", "unknown"} {
 		tx, table := c.Begin(), newTable(outcome)
 		table.ID = schema.TableID(schema.NewID)
 		_, err := tx.Apply(t.Context(), &schema.Change{At: c.View().DefinitionsRev(), Tables: []*schema.Table{&table}})
@@ -450,14 +450,17 @@ func TestCommitAtQuota(t *testing.T) {
 				_, err := s.Txn(ctx, txn)
 				require.NoError(t, err)
 			}
-			if outcome == "unknown" {
-				_, err := s.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(revisionKey, []byte("another manager"))}})
+			switch outcome {
+			case "overtaken": // another node's change does not hide this one
+				_, err := s.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(revisionKey, []byte("another node"))}})
 				require.NoError(t, err)
+			case "unknown":
+				c.Halt()
 			}
 			return etcd.TxnResult{}, errors.Join(etcd.ErrUncertain, etcd.ErrNoSpace)
 		}
 		_, err = tx.Commit(t.Context(), Rows{})
-		require.ErrorIs(t, err, map[string]error{"refused": etcd.ErrNoSpace, "unknown": etcd.ErrUnavailable}[outcome], outcome)
+		require.ErrorIs(t, err, map[string]error{"refused": etcd.ErrNoSpace, "unknown": etcd.ErrClosed}[outcome], outcome)
 		gone, err := tx.Rollback(t.Context())
 		require.NoError(t, err)
 		v, err := c.mirror.WaitNewest(t.Context())

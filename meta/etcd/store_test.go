@@ -89,7 +89,7 @@ func TestTxn(t *testing.T) {
 	kv, ok, _, err := s.Get(ctx, "/a")
 	require.NoError(t, err)
 	require.True(t, ok)
-	require.Equal(t, KV{Key: "/a", Value: []byte("2"), ModRev: rev + 2}, kv)
+	require.Equal(t, KV{Key: "/a", Value: []byte("2"), ModRev: rev + 2, CreateRev: rev}, kv)
 
 	do(true, Txn{Then: []Op{Delete("/a"), Delete("/nothing")}})
 	_, ok, _, err = s.Get(ctx, "/a")

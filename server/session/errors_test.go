@@ -21,12 +21,12 @@ import (
 func TestTranslate(t *testing.T) {
 	for code, errs := range map[string][]error{
 		sqlerr.CannotConnectNow: {
-			txn.ErrNoGroup, txn.ErrLost, txn.ErrClosed, replica.ErrNotLeader, replica.ErrUnknown, replica.ErrClosed,
+			txn.ErrNoGroup, txn.ErrClosed, replica.ErrNotLeader, replica.ErrUnknown, replica.ErrClosed,
 			etcd.ErrUnavailable, etcd.ErrUncertain, etcd.ErrNotManager, etcd.ErrClosed,
 			context.DeadlineExceeded, // an internal deadline is not the user's cancel
 		},
 		sqlerr.TransactionResolutionUnknown: {txn.ErrUnknown, fmt.Errorf("%w: %w", txn.ErrUnknown, etcd.ErrClosed)},
-		sqlerr.SerializationFailure:         {txn.ErrConflict, txn.ErrTableGone, txn.ErrIndexNewer, replica.ErrSchemaChanged, catalog.ErrChanged},
+		sqlerr.SerializationFailure:         {txn.ErrConflict, txn.ErrLost, txn.ErrTableGone, txn.ErrIndexNewer, replica.ErrSchemaChanged, catalog.ErrChanged},
 		sqlerr.QueryCanceled:                {context.Canceled, fmt.Errorf("%w: %w", replica.ErrUnknown, context.Canceled)},
 		sqlerr.DiskFull:                     {etcd.ErrNoSpace},
 		sqlerr.LockNotAvailable:             {replica.ErrLockTimeout},
