@@ -190,6 +190,8 @@ func (e *env) table(change func(*schema.Table)) *schema.Table {
 	e.tables++
 	t := schema.Table{
 		Namespace: "public", Name: fmt.Sprintf("t%d", e.tables), Time: 0, Width: 1e6, Partitions: 1, Replicas: 1,
+		// The origin decides which slices share a group. By default it is the present time.
+		Origin: time.Date(2026, 12, 26, 15, 33, 0, 0, time.UTC).UnixMicro() - vector.EpochUnixMicro,
 		Columns: []schema.Column{
 			{ID: 1, Name: "ts", Type: types.Of(types.Timestamp)},
 			{ID: 2, Name: "id", Type: types.Of(types.Int8)},
