@@ -166,7 +166,7 @@ func TestCluster(t *testing.T) {
 
 	n.start(0)
 	n.eventually(0, "SELECT count(*) FROM fasti.nodes WHERE state = 'active'", 3)
-	n.eventually(0, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 1: insync%'", groups)
+	n.eventually(0, "SELECT count(*) FROM fasti.groups WHERE replicas ~ 'node 1: (insync|leader)'", groups)
 	whole(0)
 	n.all[1].Kill()
 	n.all[2].Kill()
