@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/dejaq/fasti/meta/live"
-
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -7,12 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/server/pgwire"
-
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/server/pgwire"
 )
 
 const (

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
-
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
