@@ -105,8 +105,8 @@ func TestFullDisk(t *testing.T) {
 	s.Stop(t)
 }
 
-// TestFullDiskOfAnother fills the disk of a node that follows: the one that serves refuses what would
-// grow, as for its own, before the other has to stop.
+// TestFullDiskOfAnother fills the disk of one node. The other nodes refuse writes that would add data
+// to its replicas, before it has to stop.
 func TestFullDiskOfAnother(t *testing.T) {
 	c := fastitest.StartCluster(t)
 	at := (c.Manager(t) + 1) % len(c.Nodes)
@@ -122,7 +122,8 @@ func TestFullDiskOfAnother(t *testing.T) {
 	require.NoError(t, os.CopyFS(n.Dir, os.DirFS(kept)))
 	n.Restart(t)
 	c.Await(t)
-	conn := c.Connect(t)
+	other := c.Nodes[(at+1)%len(c.Nodes)]
+	conn := other.Connect(t)
 	_, err := conn.Exec(t.Context(), "CREATE TABLE k (k int)")
 	require.NoError(t, err)
 	code := func(sql string) string {
@@ -133,7 +134,7 @@ func TestFullDiskOfAnother(t *testing.T) {
 	hog := newHog(t, n.Dir)
 	hog.leave(190 << 20) // between the marks, as above
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "53100" }, 30*time.Second, 10*time.Millisecond)
-	require.Contains(t, health(t, c.Nodes[c.Manager(t)].Server), fmt.Sprintf("the disk of node %d is nearly full", at+1))
+	require.Contains(t, health(t, other.Server), fmt.Sprintf("the disk of node %d is nearly full", at+1))
 	require.Empty(t, code("DELETE FROM k"))
 	hog.release()
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "" }, 30*time.Second, 10*time.Millisecond)
