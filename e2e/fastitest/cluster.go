@@ -100,7 +100,7 @@ func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	return n
 }
 
-// Launch starts the node's process anew, under the same addresses, after Kill or Stop. The caller
+// Launch starts the node's process again, under the same addresses, after Kill or Stop. The caller
 // then calls AwaitReady. Nodes that wait for each other are restarted this way. args are added to
 // the node's flags.
 func (n *ClusterNode) Launch(t testing.TB, args ...string) {

@@ -64,7 +64,7 @@ func maintenance() route.Method {
 // maintain has the leaders of the groups do a task, and returns the sum of their counts. One group
 // that fails does not keep the others from it.
 func (db *DB) maintain(ctx context.Context, groups []*route.Group, t task) (count int, err error) {
-	// A later revision would take a shard that has been created anew for the one that is to go.
+	// With a later revision, a recreated shard could be mistaken for the one being dropped.
 	if t.kind != taskDropShards {
 		t.rev = max(t.rev, db.neededRev())
 	}

@@ -36,7 +36,7 @@ type route struct {
 	abandon   context.CancelFunc
 }
 
-// client returns the client of the member that takes requests now. Callers ask anew for each
+// client returns the client of the member that takes requests now. Callers ask again for each
 // request, because the answer changes when a member fails.
 func (s *Store) client() *clientv3.Client { return s.route.Load().client }
 

@@ -60,7 +60,7 @@ func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along [
 	return along, nil
 }
 
-// truncateRestart binds TRUNCATE … RESTART IDENTITY: the tables are written anew without
+// truncateRestart binds TRUNCATE … RESTART IDENTITY: the tables are rewritten without
 // rows, and the sequences that they own begin again in the same change.
 func (b *binder) truncateRestart(tables []*schema.Table) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())

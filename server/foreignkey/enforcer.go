@@ -32,7 +32,7 @@ type Session interface {
 	BlockWriters(ctx context.Context, t *schema.Table) error
 	// Run runs a statement without privilege checks, and restarts it after a write conflict. Each
 	// attempt calls each(nil) and statement, and then passes its non-empty batches to each. The
-	// text is built anew for each attempt because a table may have been renamed meanwhile.
+	// text is rebuilt for each attempt because a table may have been renamed meanwhile.
 	Run(ctx context.Context, statement func() Statement, each func(*vector.Batch)) error
 	// EstimateRows returns about how many rows t has, if that is known.
 	EstimateRows(t *schema.Table) (rows int64, ok bool)

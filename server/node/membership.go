@@ -39,7 +39,7 @@ func (r *repeatedFailure) isNew(ctx context.Context, err error) bool {
 type membershipManager struct {
 	n       *Node
 	failure repeatedFailure
-	// downSince is when this manager first saw each node down. A new manager starts the wait anew.
+	// downSince is when this manager first saw each node down. A new manager restarts the wait.
 	downSince map[schema.NodeID]time.Time
 }
 

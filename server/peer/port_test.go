@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPort: a connection goes where its protocol belongs. Who does not know the secret gets nothing.
+// TestPort: a connection goes where its protocol belongs. A client without the secret gets nothing.
 func TestPort(t *testing.T) {
 	s, err := ParseToken(NewSecret().Token())
 	require.NoError(t, err)
