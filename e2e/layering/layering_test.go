@@ -22,7 +22,7 @@ var order = []string{
 	"meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/segment",
-	"kv/mvcc", "kv/wire", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager", "kv/txn", "kv/sim",
+	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/txnid", "kv/rowlock", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager", "kv/txn", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
@@ -46,10 +46,11 @@ var order = []string{
 	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/recovery", "e2e/cluster", "e2e/bench",
 }
 
-// doors names, for each large dependency, the one package that imports it.
+// doors names, for each large dependency, the one package that imports it. Raft has a second one,
+// which implements its storage.
 var doors = map[string]string{
 	"go.etcd.io/etcd":                    "meta/etcd",
-	"go.etcd.io/raft":                    "kv/replica",
+	"go.etcd.io/raft":                    "kv/replica kv/raftlog",
 	"github.com/cockroachdb/pebble":      "kv/store",
 	"github.com/pingcap/tidb/pkg/parser": "sql/skel",
 	"github.com/jackc/pgproto3":          "server/pgwire",
@@ -116,7 +117,7 @@ func TestImportsPointDown(t *testing.T) {
 // its own folder: the printer's test parses, a low package's test uses a helper.
 func forbidden(pkg, imp string, test bool) string {
 	for dep, door := range doors {
-		if strings.HasPrefix(imp, dep) && pkg != door {
+		if strings.HasPrefix(imp, dep) && !slices.Contains(strings.Fields(door), pkg) {
 			return "only " + door + " may"
 		}
 	}

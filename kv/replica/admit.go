@@ -6,12 +6,13 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // admission is a request that holds its locks and has passed its checks.
 type admission struct {
-	o *owner
+	o *rowlock.Owner
 	// extra is what the request had to reserve beyond what Reserve gave it.
 	extra []*shard
 	rows  []int64
@@ -31,7 +32,7 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 		return nil, err
 	}
 	w.sum()
-	a := &admission{o: &owner{txn: r.Txn, session: r.Session.Or(r.Txn), strength: w.strength, hashes: w.hashes, blind: w.blind()}, shards: w.shards}
+	a := &admission{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}, shards: w.shards}
 	if err := l.lock(ctx, a.o, r); err != nil {
 		return nil, err
 	}
@@ -53,10 +54,10 @@ func (l *leader) giveBack(a *admission) {
 	if !l.alive() {
 		return
 	}
-	l.locks.release(a.o)
+	l.locks.Release(a.o)
 	for i, s := range a.extra {
 		s.reserved -= a.rows[i]
-		if r := l.reserved[a.o.txn]; r != nil {
+		if r := l.reserved[a.o.Txn]; r != nil {
 			r[s] -= a.rows[i]
 		}
 	}
@@ -152,14 +153,14 @@ func (l *leader) room(a *admission, w *writes) error {
 		if s.maxRows == 0 {
 			continue
 		}
-		need := u.inserts - l.reserved[a.o.txn][s]
+		need := u.inserts - l.reserved[a.o.Txn][s]
 		if need <= 0 {
 			continue
 		}
 		if need > s.room() {
 			return fmt.Errorf("%w: %v", ErrShardFull, id)
 		}
-		l.promise(a.o.txn, s, need)
+		l.promise(a.o.Txn, s, need)
 		a.extra, a.rows = append(a.extra, s), append(a.rows, need)
 	}
 	return nil

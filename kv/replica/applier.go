@@ -244,7 +244,7 @@ func (g *Group) setSole(c *pb.ConfState) {
 		voters = new(slices.Clone(c.Voters))
 	}
 	g.voters.Store(voters)
-	g.sole.Store(len(c.Voters) == 1 && c.Voters[0] == g.log.replica && len(c.VotersOutgoing) == 0)
+	g.sole.Store(len(c.Voters) == 1 && c.Voters[0] == g.log.Replica && len(c.VotersOutgoing) == 0)
 	g.followed.Store(!single(c))
 	g.shared.Store(!single(c) && g.m.alike)
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -53,10 +54,10 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	if err := l.confirm(ctx); err != nil {
 		return err
 	}
-	matters := func(*owner) bool { return true }
+	matters := func(*rowlock.Owner) bool { return true }
 	if key != nil {
-		h := l.locks.hash(key)
-		matters = func(o *owner) bool { return o == nil || o.writes(key.Shard, h) }
+		h := l.locks.Hash(key)
+		matters = func(o *rowlock.Owner) bool { return o == nil || o.Writes(key.Shard, h) }
 	}
 	g.m.mu.Lock()
 	if !l.alive() {

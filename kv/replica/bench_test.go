@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -134,7 +135,7 @@ func BenchmarkPutVersions(b *testing.B) {
 	const perShard = 190
 	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Kind: store.Data})
 	require.NoError(b, err)
-	m, err := newMachine(1, data, bootIndex, bootTerm)
+	m, err := newMachine(1, data, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(b, err)
 	var w mvcc.WriteSet
 	rows := 0

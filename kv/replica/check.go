@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -71,27 +72,30 @@ func groupsIn(s *store.Store) (ids []schema.GroupID, err error) {
 func checkGroup(log, data *store.Store, id schema.GroupID) (entries uint64, err error) {
 	boot := log.NewBatch()
 	defer func() { err = errors.Join(err, boot.Close()) }()
-	l, err := openLog(log, id, 0, boot, 0, nil)
+	l, err := raftlog.Open(log, id, 0, boot, 0, nil)
 	if err != nil {
 		return 0, err
 	}
 	if !boot.Empty() {
 		return 0, errors.New("the log has no beginning")
 	}
-	m, err := newMachine(id, data, bootIndex, bootTerm)
+	m, err := newMachine(id, data, raftlog.BootIndex, raftlog.BootTerm)
 	if err != nil {
 		return 0, err
 	}
 	if err := m.close(); err != nil {
 		return 0, err
 	}
-	first, last := l.first.Load(), l.last.Load()
+	first, last := l.First(), l.Last()
 	if m.applied+1 < first || m.applied > last {
 		return 0, fmt.Errorf("the data is at index %d, the log has entries %d to %d", m.applied, first, last)
 	}
-	term := l.truncTerm
+	term, err := l.Term(first - 1)
+	if err != nil {
+		return 0, err
+	}
 	for at := first; at <= last; {
-		es, _, err := l.read(at, last+1, checkBytes)
+		es, err := l.Entries(at, last+1, checkBytes)
 		if err != nil {
 			return entries, err
 		}
@@ -109,7 +113,7 @@ func checkGroup(log, data *store.Store, id schema.GroupID) (entries uint64, err 
 		at += uint64(len(es))
 		entries += uint64(len(es))
 	}
-	if hard := l.hard.GetTerm(); hard < term {
+	if hard := l.Hard.GetTerm(); hard < term {
 		return entries, fmt.Errorf("the log has term %d, its last vote term %d", term, hard)
 	}
 	return entries, nil

@@ -65,7 +65,7 @@ func (f *flushes) check() error {
 		applied += g.m.applied
 		g.m.mu.Unlock()
 		durable += g.durable.Load()
-		bytes += g.log.unflushed.Load()
+		bytes += g.log.Unflushed()
 	}
 	f.idle++
 	if applied != f.applied {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -103,4 +104,32 @@ func appendBlob(dst, b []byte) []byte {
 
 func appendTS(dst []byte, ts schema.Timestamp) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(ts))
+}
+
+func appendUint64s(dst []byte, vs ...uint64) []byte {
+	for _, v := range vs {
+		dst = binary.LittleEndian.AppendUint64(dst, v)
+	}
+	return dst
+}
+
+// takeUint64s splits the exact encoding of len(out) integers.
+func takeUint64s(b []byte, out ...*uint64) error {
+	if len(b) != 8*len(out) {
+		return fmt.Errorf("replica: %d bytes where %d integers are expected", len(b), len(out))
+	}
+	for i, p := range out {
+		*p = binary.LittleEndian.Uint64(b[8*i:])
+	}
+	return nil
+}
+
+// getCopy returns a copy of a value, or store.ErrNotFound.
+func getCopy(s store.Reader, key []byte) ([]byte, error) {
+	v, c, err := s.Get(key)
+	if err != nil {
+		return nil, err
+	}
+	out := append([]byte(nil), v...)
+	return out, c.Close()
 }

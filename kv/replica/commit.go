@@ -279,7 +279,7 @@ func (l *leader) finishCommits(batch []*commitRequest, result func(int) commitRe
 		if res.err != nil {
 			l.giveBack(c.a)
 		} else {
-			l.locks.release(c.a.o)
+			l.locks.Release(c.a.o)
 			l.unreserve(c.w.Txn)
 		}
 		c.leave()

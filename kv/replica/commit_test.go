@@ -89,7 +89,7 @@ func TestCommitRefused(t *testing.T) {
 	require.ErrorIs(t, err, mvcc.ErrCorrupt)
 	_, err = n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), Staged: 3}})
 	require.ErrorIs(t, err, ErrTxnUnknown)
-	require.Empty(t, n.g(1).leader.locks.holders.all())
+	require.Zero(t, n.g(1).leader.locks.Held())
 	n.mustCommit(1, insert("z", "1"), update("a", "3"))
 }
 
@@ -156,8 +156,7 @@ func TestCommitContention(t *testing.T) {
 		wg.Wait()
 		require.Equal(t, []int{1, 7, 7}, []int{won, conflicts, duplicates})
 	}
-	require.Empty(t, n.g(1).leader.locks.holders.all())
-	require.Empty(t, n.g(1).leader.locks.queues)
+	require.True(t, n.g(1).leader.locks.Idle())
 	require.Empty(t, n.g(1).leader.active)
 }
 
@@ -253,7 +252,7 @@ func TestCommitCancelled(t *testing.T) {
 	eventually(t, "the first has the lock", func() bool {
 		n.g(1).m.mu.Lock()
 		defer n.g(1).m.mu.Unlock()
-		return len(n.g(1).leader.locks.holders.all()) == 1
+		return n.g(1).leader.locks.Held() == 1
 	})
 	_, err := n.g(1).Commit(short, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "2"))}})
 	require.ErrorIs(t, err, context.DeadlineExceeded)

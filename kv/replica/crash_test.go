@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -272,7 +273,7 @@ func TestCrash(t *testing.T) {
 			for _, g := range n.Groups() {
 				i := g.Info()
 				replayed += i.Applied - i.Durable
-				truncated += i.First - bootIndex - 1
+				truncated += i.First - raftlog.BootIndex - 1
 			}
 			n.close()
 			// What was acknowledged after the image was taken may be lost with it.

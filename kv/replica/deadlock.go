@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dejaq/fasti/kv/rowlock"
 )
 
 // DeadlockError says in which circle of waits a request was the one to give up.
@@ -24,10 +26,10 @@ func (e *DeadlockError) Error() string {
 // wait is a waiter as the search for circles sees it.
 type wait struct {
 	l *leader
-	w *waiter
+	w *rowlock.Waiter
 	// blockers hold the key, ahead stands in line before it.
-	blockers []*owner
-	ahead    []*waiter
+	blockers []*rowlock.Owner
+	ahead    []*rowlock.Waiter
 }
 
 // overtakings bounds how many circles one search ends by changing the order of lines.
@@ -41,7 +43,7 @@ const overtakings = 16
 // The groups are looked at one after the other. A circle that is found is therefore
 // looked at again: if each of its waits still is what it was, all of them were there
 // between the two looks.
-func (h *Host) deadlock(w *waiter) error {
+func (h *Host) deadlock(w *rowlock.Waiter) error {
 	h.detecting.Lock()
 	defer h.detecting.Unlock()
 	for range overtakings {
@@ -76,13 +78,7 @@ func (x *wait) overtake() {
 	mu := &x.l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
-	t := x.l.locks
-	q := t.queues[x.w.hash]
-	if i := slices.Index(q, x.w); i > 0 {
-		copy(q[1:], q[:i])
-		q[0] = x.w
-		t.wake(x.w.hash)
-	}
+	x.l.locks.Overtake(x.w)
 }
 
 // giveUp takes x out of its line.
@@ -90,29 +86,27 @@ func (x *wait) giveUp(circle []*wait) error {
 	mu := &x.l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
-	if x.w.woken {
+	if x.w.Woken {
 		return nil
 	}
-	x.l.locks.leave(x.w)
+	x.l.locks.Leave(x.w)
 	e := &DeadlockError{}
 	for _, y := range circle {
-		e.Circle = append(e.Circle, y.w.o.session)
+		e.Circle = append(e.Circle, y.w.Owner.Session)
 	}
-	e.Circle = append(e.Circle, x.w.o.session)
+	e.Circle = append(e.Circle, x.w.Owner.Session)
 	return e
 }
 
 // waits returns all who wait in the groups of this node.
-func (h *Host) waits() map[*waiter]*wait {
-	all := map[*waiter]*wait{}
+func (h *Host) waits() map[*rowlock.Waiter]*wait {
+	all := map[*rowlock.Waiter]*wait{}
 	for _, g := range h.list() {
 		g.m.mu.Lock()
 		if l := g.leader; l != nil {
-			for hash, q := range l.locks.queues {
-				for i, w := range q {
-					if !w.woken {
-						all[w] = l.describe(hash, q[:i], w)
-					}
+			for w := range l.locks.Waiters() {
+				if !w.Woken {
+					all[w] = l.describe(w)
 				}
 			}
 		}
@@ -135,60 +129,31 @@ func (h *Host) Waits() map[SessionID][]SessionID {
 func (h *Host) blockers() map[SessionID][]SessionID {
 	all := map[SessionID][]SessionID{}
 	for w, x := range h.waits() {
-		s := w.o.session
+		s := w.Owner.Session
 		for _, b := range x.blockers {
-			all[s] = append(all[s], b.session)
+			all[s] = append(all[s], b.Session)
 		}
 		for _, a := range x.ahead {
-			all[s] = append(all[s], a.o.session)
+			all[s] = append(all[s], a.Owner.Session)
 		}
 	}
 	return all
 }
 
-func (l *leader) describe(hash uint64, before []*waiter, w *waiter) *wait {
+func (l *leader) describe(w *rowlock.Waiter) *wait {
 	x := &wait{l: l, w: w}
-	l.locks.any(hash, func(o *owner) bool {
-		if !w.o.passes(o) && o.strength.excludes(w.o.strength) {
-			x.blockers = append(x.blockers, o)
-		}
-		return false
-	})
-	if l.locks.any(hash, w.o.passes) {
-		return x
-	}
-	for _, q := range slices.Backward(before) {
-		if !q.o.strength.excludes(w.o.strength) {
-			continue
-		}
-		x.ahead = append(x.ahead, q)
-		if q.o.strength >= w.o.strength {
-			break // it waits for all before it that w waits for
-		}
-	}
+	x.blockers, x.ahead = l.locks.Blockers(w)
 	return x
 }
 
 // waitsFor reports whether x cannot go on before y has.
 func (x *wait) waitsFor(y *wait) bool {
-	return slices.Contains(x.ahead, y.w) || slices.ContainsFunc(x.blockers, y.w.o.delays)
-}
-
-// delays reports whether o, which waits, keeps b from being released. A request that
-// holds its locks waits for nothing, its PREP for the transaction's other requests.
-func (o *owner) delays(b *owner) bool {
-	switch {
-	case b.lasting:
-		return o.session == b.session
-	case b.prepared.Load():
-		return o.txn == b.txn
-	}
-	return false
+	return slices.Contains(x.ahead, y.w) || slices.ContainsFunc(x.blockers, y.w.Owner.Delays)
 }
 
 // circleOf returns a circle of waits through w, which is its first. lines says that who
 // stands in line before somebody counts too.
-func circleOf(all map[*waiter]*wait, w *waiter, lines bool) []*wait {
+func circleOf(all map[*rowlock.Waiter]*wait, w *rowlock.Waiter, lines bool) []*wait {
 	start := all[w]
 	if start == nil {
 		return nil
@@ -196,8 +161,8 @@ func circleOf(all map[*waiter]*wait, w *waiter, lines bool) []*wait {
 	// Who waits, by what others may wait for.
 	bySession, byTxn := map[SessionID][]*wait{}, map[TxnID][]*wait{}
 	for _, x := range all {
-		bySession[x.w.o.session] = append(bySession[x.w.o.session], x)
-		byTxn[x.w.o.txn] = append(byTxn[x.w.o.txn], x)
+		bySession[x.w.Owner.Session] = append(bySession[x.w.Owner.Session], x)
+		byTxn[x.w.Owner.Txn] = append(byTxn[x.w.Owner.Txn], x)
 	}
 	seen := map[*wait]bool{}
 	var path []*wait
@@ -214,12 +179,12 @@ func circleOf(all map[*waiter]*wait, w *waiter, lines bool) []*wait {
 			}
 		}
 		for _, b := range x.blockers {
-			next := byTxn[b.txn]
-			if b.lasting {
-				next = bySession[b.session]
+			next := byTxn[b.Txn]
+			if b.Lasting {
+				next = bySession[b.Session]
 			}
 			for _, y := range next {
-				if y.w.o.delays(b) && visit(y) {
+				if y.w.Owner.Delays(b) && visit(y) {
 					return true
 				}
 			}
@@ -238,7 +203,5 @@ func (x *wait) stands(next *wait) bool {
 	mu := &x.l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
-	q := x.l.locks.queues[x.w.hash]
-	i := slices.Index(q, x.w)
-	return x.l.alive() && i >= 0 && !x.w.woken && x.l.describe(x.w.hash, q[:i], x.w).waitsFor(next)
+	return x.l.alive() && !x.w.Woken && x.l.describe(x.w).waitsFor(next)
 }

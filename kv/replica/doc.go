@@ -56,17 +56,9 @@
 //	'y'    Raft index u64 BE           outcomes of that entry's one-phase commits: uvarint count,
 //	                                   then for each: transaction 16, commit timestamp u64 LE
 //
-// # Log store format
+// # Log entries
 //
-// All groups share one store, which has a write-ahead log. Keys begin with the group ID, u32 BE.
-// Integers in values are u64 LE.
-//
-//	'c'                   replica ID and initial members: uvarint ID, then four lists of uvarints
-//	                      (voters, learners, outgoing, next learners), then auto leave u8
-//	'e' │ index u64 BE    log entry: term, Raft's entry type u8, data
-//	'h'                   hard state: term, vote, commit
-//	'i'                   index and term of a snapshot that is being installed
-//	't'                   index and term of the last truncated entry
+// Package raftlog stores the logs.
 //
 // The data of a log entry is a header (see headerSize) and one command. A bare number such as 16 is
 // a length in bytes.

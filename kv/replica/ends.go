@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/hashtable"
 	"github.com/dejaq/fasti/kv/keys"
 )
 
@@ -30,7 +31,7 @@ const (
 // machine opened. The machine's mu guards it.
 type ends struct {
 	seed   maphash.Seed
-	series hashed[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
+	series hashtable.Table[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
 	newest []newestEnds
 	epoch  uint32 // from 1; it changes when there are too many series, and all begin anew
 
@@ -88,17 +89,17 @@ func (e *ends) publish() {
 		if a.shard.ends != e.epoch {
 			continue
 		}
-		at := e.series.get(a.series)
+		at := e.series.Get(a.series)
 		if at == 0 {
 			e.newest = append(e.newest, newestEnds{})
 			at = uint32(len(e.newest))
-			e.series.put(a.series, at)
+			e.series.Put(a.series, at)
 		}
 		e.newest[at-1].add(a.end)
 	}
 	e.added = e.added[:0]
 	if len(e.newest) > endsMost {
-		e.series, e.newest = hashed[uint32]{}, e.newest[:0]
+		e.series, e.newest = hashtable.Table[uint32]{}, e.newest[:0]
 		e.epoch++
 	}
 }
@@ -110,6 +111,6 @@ func (e *ends) free(s *shard, locator []byte) bool {
 		return false
 	}
 	series, end := e.split(locator)
-	at := e.series.get(series)
+	at := e.series.Get(series)
 	return at == 0 || e.newest[at-1].free(end)
 }

@@ -17,7 +17,7 @@ func (h *Host) gather() {
 		return
 	}
 	lead := sys.leaderID.Load()
-	if lead == 0 || lead == sys.log.replica {
+	if lead == 0 || lead == sys.log.Replica {
 		return
 	}
 	for _, g := range h.list() {
@@ -36,7 +36,7 @@ func (g *Group) handOver(to uint64) {
 		return
 	}
 	g.raft.WithProgress(func(id uint64, typ raft.ProgressType, p tracker.Progress) {
-		if id == to && typ == raft.ProgressTypePeer && p.State == tracker.StateReplicate && p.Match+nearEntries >= g.log.last.Load() {
+		if id == to && typ == raft.ProgressTypePeer && p.State == tracker.StateReplicate && p.Match+nearEntries >= g.log.Last() {
 			defer g.raft.TransferLeader(to)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -26,7 +27,7 @@ type Group struct {
 	h   *Host
 	id  schema.GroupID
 	m   *machine // m.mu guards leader and commits too
-	log *groupLog
+	log *raftlog.Log
 	w   *worker
 	in  inbox
 
@@ -92,11 +93,11 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, vo
 	g.applyq.init()
 	var err error
 	cache := cacheBytes / max(len(h.opts.Groups), len(h.list())+1)
-	if g.log, err = openLog(h.opts.Log, id, cache, boot, replica, voters); err != nil {
+	if g.log, err = raftlog.Open(h.opts.Log, id, cache, boot, replica, voters); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", id, err)
 	}
-	g.log.state = func() (*pb.SnapshotMetadata, error) { return g.snapshotOf(h.opts.Data.Reader()) }
-	index, term := g.log.origin()
+	g.log.State = func() (*pb.SnapshotMetadata, error) { return g.snapshotOf(h.opts.Data.Reader()) }
+	index, term := g.log.Origin()
 	if g.m, err = newMachine(id, h.opts.Data, index, term); err != nil {
 		return nil, err
 	}
@@ -107,31 +108,31 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, vo
 		default:
 		}
 	}
-	if err := g.log.finishInstall(boot, g.m.applied, g.m.appliedTerm); err != nil {
+	if err := g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", id, err)
 	}
 	if g.m.members != nil {
-		g.log.conf = g.m.members
+		g.log.Conf = g.m.members
 	}
-	if g.m.applied == index || single(g.log.conf) {
+	if g.m.applied == index || single(g.log.Conf) {
 		if err := errors.Join(g.m.setAlike(), g.m.applyBatch()); err != nil {
 			return nil, err
 		}
 	}
-	g.setSole(g.log.conf)
+	g.setSole(g.log.Conf)
 	applied := g.m.applied
-	if last := g.log.last.Load(); applied > last {
+	if last := g.log.Last(); applied > last {
 		return nil, fmt.Errorf("group %d: data at index %d is ahead of the log at %d: the log is lost or of another node", id, applied, last)
 	}
-	if first := g.log.first.Load(); applied < first-1 {
+	if first := g.log.First(); applied < first-1 {
 		return nil, fmt.Errorf("group %d: data at index %d, the log begins at %d: the data is lost or of another node", id, applied, first)
 	}
-	if g.log.hard.GetCommit() < applied {
+	if g.log.Hard.GetCommit() < applied {
 		// A new commit index alone is not synced.
-		g.log.hard.Commit = &applied
+		g.log.Hard.Commit = &applied
 	}
-	g.term.Store(g.log.hard.GetTerm())
-	g.commit.Store(g.log.hard.GetCommit())
+	g.term.Store(g.log.Hard.GetTerm())
+	g.commit.Store(g.log.Hard.GetCommit())
 	return g, nil
 }
 
@@ -349,9 +350,9 @@ func (g *Group) Written(since schema.Timestamp) (out []ShardStat) {
 // replicas are.
 func (g *Group) Info() GroupInfo {
 	i := GroupInfo{
-		ID: g.id, Replica: g.log.replica, Leader: g.leaderID.Load(), Leading: g.serving.Load() != 0,
-		Term: g.term.Load(), First: g.log.first.Load(), Last: g.log.last.Load(), Committed: g.commit.Load(),
-		Durable: g.durable.Load(), LogBytes: g.log.bytes.Load(),
+		ID: g.id, Replica: g.log.Replica, Leader: g.leaderID.Load(), Leading: g.serving.Load() != 0,
+		Term: g.term.Load(), First: g.log.First(), Last: g.log.Last(), Committed: g.commit.Load(),
+		Durable: g.durable.Load(), LogBytes: g.log.Bytes(),
 	}
 	g.m.mu.Lock()
 	i.Applied, i.Shards, i.Prepared = g.m.applied, len(g.m.shards), len(g.m.preps)
@@ -370,7 +371,7 @@ func (g *Group) Info() GroupInfo {
 // replicas describes the members; the worker calls it.
 func (g *Group) replicas() (out []ReplicaInfo) {
 	for id, p := range g.raft.Status().Progress {
-		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.replica})
+		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica})
 	}
 	slices.SortFunc(out, func(a, b ReplicaInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return out

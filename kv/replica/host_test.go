@@ -166,7 +166,7 @@ func (n *node) nextTerm(group int) {
 	other, next := uint64(9), term+1
 	g.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
-			_ = g.raft.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &other, To: &g.log.replica, Term: &next})
+			_ = g.raft.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &other, To: &g.log.Replica, Term: &next})
 		})
 	})
 	eventually(n.t, "a new term", func() bool { return g.serving.Load() > term })

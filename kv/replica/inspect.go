@@ -31,9 +31,9 @@ func (h *Host) RowWaits() (edges []WaitEdge) {
 		switch {
 		case x.l.g.id == schema.SystemGroup:
 		case len(x.blockers) > 0:
-			edges = append(edges, WaitEdge{Waiter: x.w.o.session, Blocker: x.blockers[0].session})
+			edges = append(edges, WaitEdge{Waiter: x.w.Owner.Session, Blocker: x.blockers[0].Session})
 		case len(x.ahead) > 0:
-			edges = append(edges, WaitEdge{Waiter: x.w.o.session, Blocker: x.ahead[0].o.session, Queued: true})
+			edges = append(edges, WaitEdge{Waiter: x.w.Owner.Session, Blocker: x.ahead[0].Owner.Session, Queued: true})
 		}
 	}
 	return edges

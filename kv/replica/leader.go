@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -22,7 +23,7 @@ type leader struct {
 	// up is closed when ready becomes true or the term ends, lost when it ends.
 	up, lost chan struct{}
 
-	locks *lockTable
+	locks *rowlock.Table
 	// active holds the requests that commit, prepare or decide a transaction, one
 	// at a time each; the channel is closed when the request ends.
 	active map[TxnID]chan struct{}
@@ -31,7 +32,7 @@ type leader struct {
 	deciding map[*deciding]struct{}
 	changed  chan struct{}
 	// prepared holds the locks of the PREPs (I8, I12).
-	prepared map[TxnID]*owner
+	prepared map[TxnID]*rowlock.Owner
 	// reserved holds what shards with a cap have promised to transactions: not by ids, which come back.
 	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
@@ -52,8 +53,8 @@ type leader struct {
 type deciding struct {
 	txn    TxnID
 	ts     schema.Timestamp
-	locks  *owner     // nil if they are not known
-	shards []shardUse // of a commit of one phase
+	locks  *rowlock.Owner // nil if they are not known
+	shards []shardUse     // of a commit of one phase
 }
 
 // proposal is an entry on its way through the log.
@@ -70,8 +71,8 @@ type proposal struct {
 func (g *Group) elected(term uint64) {
 	l := &leader{
 		g: g, term: term, up: make(chan struct{}), lost: make(chan struct{}),
-		locks: newLockTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{}, changed: make(chan struct{}),
-		prepared: map[TxnID]*owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
+		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{}, changed: make(chan struct{}),
+		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
 	}
 	g.leaderTerm = term
@@ -128,10 +129,10 @@ func (l *leader) recover() error {
 			return fmt.Errorf("transaction %s: %w", txn, err)
 		}
 		w.sum()
-		o := &owner{txn: txn, session: SessionID(0).Or(txn), strength: w.strength, hashes: w.hashes, blind: w.blind()}
-		o.prepared.Store(true)
+		o := &rowlock.Owner{Txn: txn, Session: SessionID(0).Or(txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}
+		o.Prepared.Store(true)
 		l.g.m.mu.Lock()
-		l.locks.adopt(o)
+		l.locks.Adopt(o)
 		l.prepared[txn] = o
 		for _, u := range w.shards {
 			if s := l.g.m.shards[u.id]; s != nil && s.maxRows > 0 {
@@ -265,7 +266,7 @@ func (g *Group) prepGone(txn TxnID) {
 	}
 	if o := l.prepared[txn]; o != nil {
 		delete(l.prepared, txn)
-		l.locks.release(o)
+		l.locks.Release(o)
 	}
 	l.unreserve(txn)
 }
@@ -306,7 +307,7 @@ func (w *writes) add(l *leader, ws []byte) error {
 		if it.Write.Check == mvcc.None && it.Write.Kind != mvcc.Lock {
 			u.blind = true
 		} else {
-			w.hashes = append(w.hashes, l.locks.hash(&it.Write))
+			w.hashes = append(w.hashes, l.locks.Hash(&it.Write))
 			if it.Write.Kind != mvcc.Replace {
 				w.strength = Update
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -51,7 +52,7 @@ func (h *Host) publish(id schema.GroupID, g *Group) {
 }
 
 // Replica returns the ID of this replica in its group.
-func (g *Group) Replica() uint64 { return g.log.replica }
+func (g *Group) Replica() uint64 { return g.log.Replica }
 
 // Add creates a replica of a group and starts it. voters are the first members of a new group.
 // Without voters the replica is empty until the group's leader sends it a snapshot. Adding a
@@ -88,7 +89,7 @@ func (h *Host) openReplica(id schema.GroupID, replica uint64, voters []uint64, b
 	if len(h.list()) >= MaxReplicas {
 		return nil, fmt.Errorf("replica: a node holds at most %d replicas", MaxReplicas)
 	}
-	switch removed, err := removedReplica(h.opts.Log, id); {
+	switch _, removed, err := raftlog.Replicas(h.opts.Log, id); {
 	case err != nil:
 		return nil, err
 	case removed != 0 && replica <= removed:
@@ -206,15 +207,7 @@ func (g *Group) fatal(err error) {
 
 // erase deletes the log and the data of a replica that is not running.
 func (h *Host) erase(id schema.GroupID, replica uint64) error {
-	b := h.opts.Log.NewBatch()
-	defer b.Close()
-	err := errors.Join(
-		b.DeleteRange(appendLogKey(nil, id, 0), appendLogKey(nil, id, 0xff), nil),
-		b.Set(appendLogKey(nil, id, logRemoved), appendUint64s(nil, replica), nil))
-	if err != nil {
-		return err
-	}
-	if err := h.opts.Log.Apply(b, true); err != nil {
+	if err := raftlog.Erase(h.opts.Log, id, replica); err != nil {
 		return err
 	}
 	return h.eraseData(id)
@@ -261,28 +254,9 @@ func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
 // storedReplica returns the ID of the replica of a group that has keys in the log store, or 0 if
 // only a tombstone is left.
 func storedReplica(log *store.Store, id schema.GroupID) (uint64, error) {
-	v, err := getCopy(log.Reader(), appendLogKey(nil, id, logBoot))
-	if errors.Is(err, store.ErrNotFound) {
-		removed, err := removedReplica(log, id)
-		if err == nil && removed == 0 {
-			err = errors.New("the log has no beginning")
-		}
-		return 0, err
-	} else if err != nil {
-		return 0, err
+	stored, erased, err := raftlog.Replicas(log, id)
+	if err == nil && stored == 0 && erased == 0 {
+		err = errors.New("the log has no beginning")
 	}
-	replica, _, err := decodeBoot(v)
-	return replica, err
-}
-
-// removedReplica returns the ID in a group's tombstone, or 0 if there is none.
-func removedReplica(log *store.Store, id schema.GroupID) (replica uint64, err error) {
-	v, err := getCopy(log.Reader(), appendLogKey(nil, id, logRemoved))
-	if errors.Is(err, store.ErrNotFound) {
-		return 0, nil
-	} else if err != nil {
-		return 0, err
-	}
-	err = takeUint64s(v, &replica)
-	return replica, err
+	return stored, err
 }

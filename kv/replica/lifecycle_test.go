@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -84,10 +85,7 @@ func TestRemoveAtOpen(t *testing.T) {
 		n.mustCommit(id, insert("a", "1"))
 	}
 	require.NoError(t, n.Close())
-	b := n.log.NewBatch()
-	require.NoError(t, b.DeleteRange(appendLogKey(nil, 1, 0), appendLogKey(nil, 1, 0xff), nil))
-	require.NoError(t, b.Set(appendLogKey(nil, 1, logRemoved), appendUint64s(nil, 1), nil))
-	require.NoError(t, errors.Join(n.log.Apply(b, true), b.Close()))
+	require.NoError(t, raftlog.Erase(n.log, 1, 1))
 	groups, _, err := Check(n.log, n.data, func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	require.Equal(t, []schema.GroupID{2, 3}, groups)

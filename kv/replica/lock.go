@@ -2,29 +2,15 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
 )
-
-// SessionID names who waits for locks and holds them, so that a circle of waits can be
-// found and told: a session has one transaction at a time, and locks of its own beside.
-// It is below 1<<63; 0 stands for a transaction that is its own session.
-type SessionID uint64
-
-// Or returns s, or what stands for the session of a transaction that has none.
-func (s SessionID) Or(txn TxnID) SessionID {
-	if s == 0 {
-		const counterBits = 47 // leaves room for the node
-		s = 1<<63 | SessionID(txn.Node())<<counterBits | SessionID(binary.BigEndian.Uint64(txn[8:]))&(1<<counterBits-1)
-	}
-	return s
-}
 
 // Wait says what Lock does about a key that somebody else has locked.
 type Wait uint8
@@ -82,9 +68,9 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 		return dst, 0, err
 	}
 	from := len(dst)
-	o := &owner{txn: r.Txn, session: r.Session.Or(r.Txn), strength: r.Strength, lasting: true, level: r.Level}
+	o := &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: r.Strength, Lasting: true, Level: r.Level}
 	if r.Brief {
-		o.brief = make(chan struct{})
+		o.Brief = make(chan struct{})
 	}
 	for it := mvcc.ReadWrites(r.Keys); ; {
 		if !it.Next() {
@@ -93,7 +79,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 			}
 			break
 		}
-		ok, err := l.lockKey(ctx, o, l.locks.hash(&it.Write), r)
+		ok, err := l.lockKey(ctx, o, l.locks.Hash(&it.Write), r)
 		switch {
 		case errors.Is(err, errBusy):
 			return dst, l.term, &LockedError{it.Write.Shard, slices.Clone(it.Write.Key)}
@@ -113,29 +99,29 @@ var errBusy = errors.New("replica: locked")
 
 // lockKey takes one lock for a transaction; ok is false when it is to be skipped. o says
 // who wants it.
-func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest) (ok bool, err error) {
+func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest) (ok bool, err error) {
 	mu := &l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
 	t := l.locks
-	if t.has(o, h, r.Apart) {
+	if t.Has(o, h, r.Apart) {
 		return true, nil
 	}
-	if t.taken >= l.g.h.opts.LocksMax {
+	if t.Kept() >= l.g.h.opts.LocksMax {
 		return false, ErrTooManyLocks
 	}
-	var w *waiter
+	var w *rowlock.Waiter
 	for pushed := false; l.alive(); {
-		if t.free(o, h, w) {
-			t.keep(o, h)
+		if t.Free(o, h, w) {
+			t.Keep(o, h)
 			if w != nil {
-				t.leave(w)
+				t.Leave(w)
 			}
 			return true, nil
 		}
-		if x := t.find(h, o.outlasts); x != nil && r.Wait != WaitForLock {
+		if x := t.Find(h, o.Outlasts); x != nil && r.Wait != WaitForLock {
 			mu.Unlock()
-			err := l.waitFor(ctx, x.brief)
+			err := l.waitFor(ctx, x.Brief)
 			mu.Lock()
 			if err != nil {
 				return false, err
@@ -144,8 +130,8 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 		}
 		// A transaction that has committed holds its locks until its groups have heard of it. Its
 		// client has the answer already, and must not find the rows locked.
-		if x := t.find(h, func(x *owner) bool { return x.prepared.Load() }); x != nil && r.Wait != WaitForLock && !pushed {
-			if p := l.g.m.preps[x.txn]; p != nil {
+		if x := t.Find(h, func(x *rowlock.Owner) bool { return x.Prepared.Load() }); x != nil && r.Wait != WaitForLock && !pushed {
+			if p := l.g.m.preps[x.Txn]; p != nil {
 				pushed = true
 				mu.Unlock()
 				_, err := l.push(ctx, p, mvcc.MaxTimestamp)
@@ -162,15 +148,15 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 		case r.Wait == NoWait:
 			return false, errBusy
 		case w == nil:
-			w = t.enqueue(o, h)
+			w = t.Enqueue(o, h)
 		default:
-			w.again()
+			w.Again()
 		}
 		mu.Unlock()
 		err := l.await(ctx, w, r.Timeout)
 		mu.Lock()
 		if err != nil {
-			t.leave(w)
+			t.Leave(w)
 			return false, err
 		}
 	}
@@ -179,8 +165,8 @@ func (l *leader) lockKey(ctx context.Context, o *owner, h uint64, r *LockRequest
 
 // look finds out which of the locked rows have a version that is newer than what the
 // request knows.
-func (l *leader) look(r *LockRequest, o *owner, got []Locked) (err error) {
-	k := lookup{m: l.g.m, shared: !r.Strength.excludes(NoKeyUpdate)}
+func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error) {
+	k := lookup{m: l.g.m, shared: !r.Strength.Excludes(NoKeyUpdate)}
 	defer func() { err = k.close(err) }()
 	var shard schema.ShardID
 	newest, first := schema.Timestamp(0), true
@@ -209,27 +195,17 @@ func (l *leader) look(r *LockRequest, o *owner, got []Locked) (err error) {
 			got[i] = Gone
 		}
 		if r.Wait == SkipLocked {
-			l.unlockKey(o, l.locks.hash(w))
+			l.unlockKey(o, l.locks.Hash(w))
 		}
 	}
 	return it.Err()
 }
 
 // unlockKey gives back a key that Lock has just taken.
-func (l *leader) unlockKey(o *owner, h uint64) {
+func (l *leader) unlockKey(o *rowlock.Owner, h uint64) {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	t := l.locks
-	for _, x := range t.lasting[o.txn] {
-		if n := len(x.hashes); n > 0 && x.strength == o.strength && x.level == o.level {
-			if i := slices.Index(x.hashes, h); i >= 0 {
-				x.hashes = slices.Delete(x.hashes, i, i+1)
-				t.taken--
-				t.drop(x, h)
-				t.wake(h)
-			}
-		}
-	}
+	l.locks.UnlockKey(o, h)
 }
 
 // Unlock releases what a transaction has locked at a level of at least from. It does
@@ -238,7 +214,7 @@ func (g *Group) Unlock(txn TxnID, from uint32) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	if g.leader != nil {
-		g.leader.locks.unlock(txn, from)
+		g.leader.locks.Unlock(txn, from)
 	}
 }
 
@@ -251,10 +227,10 @@ func (g *Group) UnlockKeys(r *LockRequest) error {
 	if l == nil {
 		return nil // the locks are lost with the term
 	}
-	o := &owner{txn: r.Txn, strength: r.Strength, level: r.Level}
+	o := &rowlock.Owner{Txn: r.Txn, Strength: r.Strength, Level: r.Level}
 	it := mvcc.ReadWrites(r.Keys)
 	for it.Next() {
-		l.unlockKey(o, l.locks.hash(&it.Write))
+		l.unlockKey(o, l.locks.Hash(&it.Write))
 	}
 	return it.Err()
 }
@@ -262,100 +238,53 @@ func (g *Group) UnlockKeys(r *LockRequest) error {
 // Holds reports whether locks of a term are still valid.
 func (g *Group) Holds(term uint64) bool { return g.serving.Load() == term }
 
-// has reports whether o's transaction has locked a key at least as strongly and as long
-// as o wants it, or, apart, exactly so.
-func (t *lockTable) has(o *owner, h uint64, apart bool) bool {
-	return t.any(h, func(x *owner) bool {
-		if apart {
-			return o.passes(x) && x.strength == o.strength && x.level == o.level
-		}
-		return o.passes(x) && x.strength >= o.strength && x.level <= o.level
-	})
-}
-
-// keep gives a free key to a transaction until unlock; o says how.
-func (t *lockTable) keep(o *owner, h uint64) {
-	all := t.lasting[o.txn]
-	i := slices.IndexFunc(all, func(x *owner) bool { return x.strength == o.strength && x.level == o.level })
-	if i < 0 {
-		i = len(all)
-		all = append(all, &owner{txn: o.txn, session: o.session, strength: o.strength, hashes: o.hashes, lasting: o.lasting, level: o.level, brief: o.brief})
-		t.lasting[o.txn] = all
-	}
-	all[i].hashes = append(all[i].hashes, h)
-	t.taken++
-	t.hold(all[i], h)
-}
-
-func (t *lockTable) unlock(txn TxnID, from uint32) {
-	left := slices.DeleteFunc(t.lasting[txn], func(o *owner) bool {
-		if o.level < from {
-			return false
-		}
-		t.taken -= len(o.hashes)
-		t.release(o)
-		if o.brief != nil {
-			close(o.brief)
-		}
-		return true
-	})
-	if len(left) == 0 {
-		delete(t.lasting, txn)
-	} else {
-		t.lasting[txn] = left
-	}
-}
-
 // lock takes all locks of a request, waiting for others until ctx or the term ends.
-func (l *leader) lock(ctx context.Context, o *owner, r *Write) error {
-	if len(o.hashes) == 0 {
+func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
+	if len(o.Hashes) == 0 {
 		return nil
 	}
 	mu := &l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
-	var w *waiter
+	var w *rowlock.Waiter
 	for {
 		if !l.alive() {
 			return ErrNotLeader
 		}
-		hash, ok := l.locks.take(o, w)
+		hash, ok := l.locks.Take(o, w)
 		switch {
-		case w != nil && !ok && hash == w.hash:
-			w.again()
+		case w != nil && !ok && hash == w.Hash:
+			w.Again()
 		case w != nil:
 			// Out of the old line only now: nobody behind may overtake.
-			l.locks.leave(w)
+			l.locks.Leave(w)
 			w = nil
 		}
 		if ok {
 			return nil
 		}
-		if r.Again && l.locks.any(hash, func(x *owner) bool { return x.lasting }) {
+		if r.Again && l.locks.Any(hash, func(x *rowlock.Owner) bool { return x.Lasting }) {
 			if w != nil {
-				l.locks.leave(w)
+				l.locks.Leave(w)
 			}
 			return ErrLocked
 		}
 		if w == nil {
-			w = l.locks.enqueue(o, hash)
+			w = l.locks.Enqueue(o, hash)
 		}
 		mu.Unlock()
 		err := l.await(ctx, w, r.LockTimeout)
 		mu.Lock()
 		if err != nil {
-			l.locks.leave(w)
+			l.locks.Leave(w)
 			return err
 		}
 	}
 }
 
-// again makes a waiter whose turn passed without the key wait for the next.
-func (w *waiter) again() { w.woken, w.ready = false, make(chan struct{}) }
-
 // await waits for w's turn. After each Options.DeadlockTimeout it asks for the fate of
 // a prepared transaction that stands in the way, and looks for a circle.
-func (l *leader) await(ctx context.Context, w *waiter, timeout time.Duration) error {
+func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Duration) error {
 	var late <-chan time.Time
 	if timeout > 0 {
 		t := time.NewTimer(timeout)
@@ -363,7 +292,7 @@ func (l *leader) await(ctx context.Context, w *waiter, timeout time.Duration) er
 		late = t.C
 	}
 	first := l.g.h.opts.DeadlockTimeout
-	if !w.o.lasting {
+	if !w.Owner.Lasting {
 		// Two that are prepared in several groups at once meet in a circle easily.
 		first /= 50
 	}
@@ -371,7 +300,7 @@ func (l *leader) await(ctx context.Context, w *waiter, timeout time.Duration) er
 	defer check.Stop()
 	for {
 		select {
-		case <-w.ready:
+		case <-w.Ready:
 			return nil
 		case <-l.lost:
 			return ErrNotLeader
@@ -397,12 +326,12 @@ func (l *leader) await(ctx context.Context, w *waiter, timeout time.Duration) er
 }
 
 // prepOf returns a PREP that w waits for, nil if there is none.
-func (l *leader) prepOf(w *waiter) (p *prep) {
+func (l *leader) prepOf(w *rowlock.Waiter) (p *prep) {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	l.locks.any(w.hash, func(o *owner) bool {
-		if o.prepared.Load() {
-			p = l.g.m.preps[o.txn]
+	l.locks.Any(w.Hash, func(o *rowlock.Owner) bool {
+		if o.Prepared.Load() {
+			p = l.g.m.preps[o.Txn]
 		}
 		return p != nil
 	})

@@ -26,7 +26,7 @@ func TestStrengths(t *testing.T) {
 	}
 	for a := range KeyShare + 4 {
 		for b := range KeyShare + 4 {
-			require.Equal(t, want[a][b], a.excludes(b), "%d %d", a, b)
+			require.Equal(t, want[a][b], a.Excludes(b), "%d %d", a, b)
 		}
 	}
 }
@@ -45,8 +45,8 @@ func (n *node) waiting(group int) (c int) {
 	g := n.g(group)
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	for _, q := range g.leader.locks.queues {
-		c += len(q)
+	for range g.leader.locks.Waiters() {
+		c++
 	}
 	return c
 }
@@ -132,10 +132,7 @@ func TestLock(t *testing.T) {
 	require.Equal(t, "b's", n.get(1, n.oracle.now(), "a"))
 
 	g.Unlock(a, 0)
-	require.Empty(t, g.leader.locks.holders.all())
-	require.Empty(t, g.leader.locks.sharers)
-	require.Empty(t, g.leader.locks.lasting)
-	require.Zero(t, g.leader.locks.taken)
+	require.True(t, g.leader.locks.Idle())
 }
 
 // Locks end with the term, and a commit that counts on them fails: somebody else may
@@ -220,7 +217,7 @@ func TestLockModel(t *testing.T) {
 					mine[[2]int{g, k}] = s
 					held[g][k][s].Add(1)
 					for o := range KeyShare + 4 {
-						if others := held[g][k][o].Load(); o.excludes(s) && (others > 1 || others == 1 && o != s) {
+						if others := held[g][k][o].Load(); o.Excludes(s) && (others > 1 || others == 1 && o != s) {
 							t.Errorf("key %d of group %d is locked %d and %d", k, g, s, o)
 						}
 					}
@@ -238,12 +235,7 @@ func TestLockModel(t *testing.T) {
 	require.NotZero(t, got.Load())
 	require.NotZero(t, victims.Load())
 	for g := 1; g <= 2; g++ {
-		lt := n.g(g).leader.locks
-		require.Empty(t, lt.holders.all())
-		require.Empty(t, lt.sharers)
-		require.Empty(t, lt.queues)
-		require.Empty(t, lt.lasting)
-		require.Zero(t, lt.taken)
+		require.True(t, n.g(g).leader.locks.Idle())
 	}
 }
 

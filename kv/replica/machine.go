@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -193,7 +194,7 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		m.applied, m.appliedTerm = r.uint64(), r.uint64()
 	case kindMembers:
 		var err error
-		_, m.members, err = decodeBoot(v)
+		_, m.members, err = raftlog.DecodeMembers(v)
 		return err
 	case kindBound:
 		m.bound = r.ts()
@@ -353,7 +354,7 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 // setMembers applies a change of the group's members.
 func (m *machine) setMembers(index, term uint64, members *pb.ConfState, done func()) error {
 	m.key = keys.AppendEnd(keys.AppendPrefix(m.key[:0], m.gid, kindMembers))
-	if err := m.batch.Set(m.key, encodeBoot(0, members), nil); err != nil {
+	if err := m.batch.Set(m.key, raftlog.EncodeMembers(0, members), nil); err != nil {
 		return err
 	}
 	if single(members) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -129,7 +130,7 @@ func TestReplicasEqual(t *testing.T) {
 		a, b := openReplica(rt, store.MemFS(), 0), openReplica(rt, store.MemFS(), 64<<10)
 		// Rapid ends a check anywhere, when its data runs out.
 		defer func() { a.close(); b.close() }()
-		e := &entryGen{t: rt, index: bootIndex, term: 2, ts: 100}
+		e := &entryGen{t: rt, index: raftlog.BootIndex, term: 2, ts: 100}
 		for range rapid.IntRange(1, 60).Draw(rt, "entries") {
 			data, term := e.entry()
 			var ra, rb *result
@@ -158,7 +159,7 @@ type replicaState struct {
 func openReplica(t require.TestingT, fs store.FS, memtable uint64) *replicaState {
 	s, err := store.Open(store.Options{Dir: "d", FS: fs, Kind: store.Data, MemTableSize: memtable})
 	require.NoError(t, err)
-	m, err := newMachine(7, s, bootIndex, bootTerm)
+	m, err := newMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)
 	return &replicaState{fs, s, m}
 }
@@ -206,7 +207,7 @@ func TestShardCounts(t *testing.T) {
 func TestApplyRefusesDamage(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: "d", FS: store.MemFS(), Kind: store.Data})
 	require.NoError(t, err)
-	m, err := newMachine(7, s, bootIndex, bootTerm)
+	m, err := newMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)
 	none := func(*result) { t.Fatal("published") }
 	head := func(c command) []byte { return appendHeader(nil, c, 2, 1) }
@@ -219,10 +220,10 @@ func TestApplyRefusesDamage(t *testing.T) {
 		"long decide":     append(head(cmdDecide), make([]byte, 26)...),
 		"huge count":      append(head(cmdOpenShards), 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255, 15),
 	} {
-		require.Error(t, m.apply(bootIndex+1, 2, data, none), name)
+		require.Error(t, m.apply(raftlog.BootIndex+1, 2, data, none), name)
 		m.batch.Reset()
 	}
-	require.Error(t, m.apply(bootIndex+2, 2, nil, none), "gap")
+	require.Error(t, m.apply(raftlog.BootIndex+2, 2, nil, none), "gap")
 	require.NoError(t, errors.Join(m.close(), s.Close()))
 }
 
@@ -246,7 +247,6 @@ func FuzzDecode(f *testing.F) {
 		_, _ = decodeRewrite(b)
 		_, _ = decodeShard(sh(1, 1), b)
 		_, _ = decodeDecision(b)
-		_, _, _ = decodeBoot(b)
 		_, _, _, _, _ = decodeHeader(b)
 		r := reader{b: b}
 		for range r.count(commitItemSize) {

@@ -98,7 +98,7 @@ func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) 
 	}
 	alive := 0
 	for _, id := range want.Voters {
-		if id == g.log.replica || g.heard(id) {
+		if id == g.log.Replica || g.heard(id) {
 			alive++
 		}
 		if _, ok := s.Config.Voters[0][id]; !ok {
@@ -125,7 +125,7 @@ func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	m := &pb.Message{Type: pb.MsgProp.Enum(), From: &g.log.replica, Entries: []*pb.Entry{{Type: &typ, Data: data}}}
+	m := &pb.Message{Type: pb.MsgProp.Enum(), From: &g.log.Replica, Entries: []*pb.Entry{{Type: &typ, Data: data}}}
 	if err := g.raft.Step(m); err != nil {
 		return false, fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
@@ -146,7 +146,7 @@ func (g *Group) Changing() bool {
 func (g *Group) HasLocks() bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	return g.leader != nil && len(g.leader.locks.lasting) > 0
+	return g.leader != nil && g.leader.locks.Kept() > 0
 }
 
 // Bytes returns the size of the group's live rows and index entries. Unlike the size on disk it

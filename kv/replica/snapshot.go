@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -57,10 +58,10 @@ func (g *Group) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
 	if err := takeUint64s(v, &index, &term); err != nil {
 		return nil, err
 	}
-	members := g.log.boot
+	members := g.log.Boot
 	switch v, err = getCopy(r, keys.AppendEnd(keys.AppendPrefix(nil, g.id, kindMembers))); {
 	case err == nil:
-		if _, members, err = decodeBoot(v); err != nil {
+		if _, members, err = raftlog.DecodeMembers(v); err != nil {
 			return nil, err
 		}
 	case !errors.Is(err, store.ErrNotFound):
@@ -137,13 +138,8 @@ func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
 // entries that came before.
 func (g *Group) install(m *pb.Message) error {
 	s := g.incoming
-	note := g.h.opts.Log.NewBatch()
-	defer note.Close()
 	meta := m.GetSnapshot().GetMetadata()
-	if err := note.Set(appendLogKey(nil, g.id, logInstalls), appendUint64s(nil, meta.GetIndex(), meta.GetTerm()), nil); err != nil {
-		return err
-	}
-	if err := g.h.opts.Log.Apply(note, true); err != nil {
+	if err := g.log.BeginInstall(meta); err != nil {
 		return err
 	}
 	g.m.collector.turn <- struct{}{} // nobody removes versions meanwhile
@@ -195,7 +191,7 @@ func (s *incoming) refuse() error {
 func (g *Group) goOn(t *turn) error {
 	held := g.held
 	g.held = nil
-	if err := g.log.reset(t.batch, held[0].GetSnapshot().GetMetadata()); err != nil {
+	if err := g.log.Reset(t.batch, held[0].GetSnapshot().GetMetadata()); err != nil {
 		return err
 	}
 	for _, m := range held {
@@ -219,7 +215,7 @@ type incoming struct {
 // when this replica goes on from it or has refused it.
 func (h *Host) ReceiveSnapshot(ctx context.Context, gid schema.GroupID, m *Message, r io.Reader) (err error) {
 	g := h.Group(gid)
-	if g == nil || m.GetTo() != g.log.replica || m.GetType() != pb.MsgSnap || raft.IsEmptySnap(m.GetSnapshot()) {
+	if g == nil || m.GetTo() != g.log.Replica || m.GetType() != pb.MsgSnap || raft.IsEmptySnap(m.GetSnapshot()) {
 		return errSnapshotRefused
 	}
 	select {

@@ -140,7 +140,7 @@ func (g *Group) find() (*leader, *findings) {
 	}
 	f := &findings{preps: maps.Clone(g.m.preps), commits: map[TxnID]*decision{}}
 	seen := map[TxnID]struct{}{}
-	holders := []iter.Seq[TxnID]{maps.Keys(g.m.preps), maps.Keys(g.m.staged), maps.Keys(l.locks.lasting), maps.Keys(l.reserved)}
+	holders := []iter.Seq[TxnID]{maps.Keys(g.m.preps), maps.Keys(g.m.staged), l.locks.Transactions(), maps.Keys(l.reserved)}
 	for _, txns := range holders {
 		for txn := range txns {
 			_, twice := seen[txn]

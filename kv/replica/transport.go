@@ -68,7 +68,7 @@ const inboxMax = 4096
 // that is not here, or not any more, is dropped.
 func (h *Host) Receive(gid schema.GroupID, m *Message) {
 	g := h.Group(gid)
-	if g == nil || m.GetTo() != g.log.replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
+	if g == nil || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
 	g.post(func(in *letters) {
@@ -81,7 +81,7 @@ func (h *Host) Receive(gid schema.GroupID, m *Message) {
 // send passes a message on to where it belongs.
 func (g *Group) send(m *Message) {
 	switch {
-	case m.GetTo() == g.log.replica:
+	case m.GetTo() == g.log.Replica:
 		g.postMessage(m)
 	case g.h.opts.Transport == nil:
 	case m.GetType() == pb.MsgSnap:

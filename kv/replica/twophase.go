@@ -43,7 +43,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 	}, func(res *result) {
 		if res.err == nil && !res.outcome.Committed {
 			// From here on the locks are the PREP's.
-			a.o.prepared.Store(true)
+			a.o.Prepared.Store(true)
 			l.prepared[r.Txn] = a.o
 		} else {
 			l.giveBack(a)

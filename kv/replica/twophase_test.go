@@ -58,7 +58,7 @@ func TestTwoPhaseCommit(t *testing.T) {
 	require.Equal(t, StatusCommitted, st)
 	for _, g := range parts {
 		require.Empty(t, n.g(g).m.preps)
-		require.Empty(t, n.g(g).leader.locks.holders.all())
+		require.Zero(t, n.g(g).leader.locks.Held())
 		require.Empty(t, n.g(g).leader.prepared)
 	}
 }
@@ -373,6 +373,6 @@ func TestBank(t *testing.T) {
 	require.NotZero(t, committed.Load())
 	require.NotZero(t, died.Load())
 	for g := 1; g <= groups; g++ {
-		require.Empty(t, n.g(g).leader.locks.holders.all())
+		require.Zero(t, n.g(g).leader.locks.Held())
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -258,10 +259,7 @@ func TestBeside(t *testing.T) {
 // awaitInstall waits until the applier of group 1 is about to install a snapshot.
 func (n *node) awaitInstall() {
 	n.t.Helper()
-	eventually(n.t, "a snapshot is installed", func() bool {
-		_, c, err := n.log.Get(appendLogKey(nil, 1, logInstalls))
-		return err == nil && c.Close() == nil
-	})
+	eventually(n.t, "a snapshot is installed", n.g(1).log.Installing)
 }
 
 // A snapshot lacks the versions that its sender has collected: reads that need them are refused from
@@ -388,7 +386,7 @@ func TestLearner(t *testing.T) {
 	}
 	eventually(t, "a flush", func() bool { i := l.g(1).Info(); return i.Durable == i.Applied })
 	time.Sleep(50 * time.Millisecond) // some ticks, at which logs are truncated
-	require.EqualValues(t, bootIndex+1, l.g(1).Info().First)
+	require.EqualValues(t, raftlog.BootIndex+1, l.g(1).Info().First)
 	n.start(t, disk, oracle, 2)
 	n.equal(t)
 	for id := range n.nodes {

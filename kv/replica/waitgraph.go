@@ -1,6 +1,10 @@
 package replica
 
-import "context"
+import (
+	"context"
+
+	"github.com/dejaq/fasti/kv/rowlock"
+)
 
 // WaitEdge says that a session cannot go on before another has. The edges of all nodes together
 // form the graph in which deadlocks across nodes are found.
@@ -16,32 +20,32 @@ func (h *Host) WaitEdges() (edges []WaitEdge) {
 		if len(x.blockers)+len(x.ahead) == 0 {
 			continue
 		}
-		session := w.o.session
-		if own := SessionID(0).Or(w.o.txn); own != session {
+		session := w.Owner.Session
+		if own := SessionID(0).Or(w.Owner.Txn); own != session {
 			edges = append(edges, WaitEdge{Waiter: own, Blocker: session})
 		}
 		for _, b := range x.blockers {
 			// The locks of a commit wait only for that transaction. Its session may be running
 			// the next one already.
-			blocker := SessionID(0).Or(b.txn)
-			if b.lasting {
-				blocker = b.session
+			blocker := SessionID(0).Or(b.Txn)
+			if b.Lasting {
+				blocker = b.Session
 			}
 			edges = append(edges, WaitEdge{Waiter: session, Blocker: blocker})
 		}
 		for _, a := range x.ahead {
-			edges = append(edges, WaitEdge{Waiter: session, Blocker: a.o.session, Queued: true})
+			edges = append(edges, WaitEdge{Waiter: session, Blocker: a.Owner.Session, Queued: true})
 		}
 	}
 	return edges
 }
 
 // clusterDeadlock asks Options.Deadlock about a waiter and acts on the answer.
-func (l *leader) clusterDeadlock(ctx context.Context, w *waiter) error {
+func (l *leader) clusterDeadlock(ctx context.Context, w *rowlock.Waiter) error {
 	// The search must not keep a waiter from a lock that becomes free meanwhile.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ready := w.ready
+	ready := w.Ready
 	go func() {
 		select {
 		case <-ready:
@@ -49,7 +53,7 @@ func (l *leader) clusterDeadlock(ctx context.Context, w *waiter) error {
 		case <-ctx.Done():
 		}
 	}()
-	yield, err := l.g.h.opts.Deadlock(ctx, w.o.session)
+	yield, err := l.g.h.opts.Deadlock(ctx, w.Owner.Session)
 	switch {
 	case ctx.Err() != nil:
 		return nil

@@ -17,7 +17,7 @@ type Witness struct{ Replica, Term uint64 }
 // Witness returns this replica's statement as of now. The caller must already have everything that
 // the confirmation has to cover, such as its read timestamp. The term is stored before the replica
 // sends any message of that term, so it cannot have voted in a later one.
-func (g *Group) Witness() Witness { return Witness{g.log.replica, g.term.Load()} }
+func (g *Group) Witness() Witness { return Witness{g.log.Replica, g.term.Load()} }
 
 type witnessKey struct{ group schema.GroupID }
 
@@ -35,9 +35,9 @@ func (l *leader) witnessed(ctx context.Context) bool {
 	g := l.g
 	w, ok := ctx.Value(witnessKey{g.id}).(Witness)
 	voters := g.voters.Load()
-	if !ok || voters == nil || len(*voters) > 3 || w.Replica == g.log.replica {
+	if !ok || voters == nil || len(*voters) > 3 || w.Replica == g.log.Replica {
 		return false
 	}
-	return w.Term == l.term && slices.Contains(*voters, w.Replica) && slices.Contains(*voters, g.log.replica) &&
+	return w.Term == l.term && slices.Contains(*voters, w.Replica) && slices.Contains(*voters, g.log.Replica) &&
 		g.term.Load() == l.term && g.serving.Load() == l.term
 }

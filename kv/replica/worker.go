@@ -271,7 +271,7 @@ func (w *worker) runSync() {
 func (g *Group) answer(msgs []*pb.Message, alone bool) {
 	own := msgs[:0]
 	for _, m := range msgs {
-		if m.GetTo() == g.log.replica {
+		if m.GetTo() == g.log.Replica {
 			own = append(own, m)
 		} else {
 			g.send(m)
@@ -303,7 +303,7 @@ func (g *Group) step(t *turn) error {
 		g.ticks++
 	}
 	for _, m := range in.msgs {
-		if m.GetFrom() != g.log.replica {
+		if m.GetFrom() != g.log.Replica {
 			g.lastHeard[m.GetFrom()] = g.ticks
 		}
 		// Step refuses messages of replicas it does not know; that is no failure.
@@ -344,7 +344,7 @@ func (g *Group) step(t *turn) error {
 	if len(g.held) > 0 || in.ticks == 0 {
 		return nil
 	}
-	g.log.cache.max = cacheBytes / max(1, len(g.h.list())) // replicas come and go
+	g.log.SetCacheBytes(cacheBytes / max(1, len(g.h.list()))) // replicas come and go
 	return g.truncateLog(t.batch)
 }
 
@@ -373,7 +373,7 @@ func (g *Group) stepProposals(props []*proposal) {
 	if len(ents) == 0 {
 		return
 	}
-	err := g.raft.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: &g.log.replica, Entries: ents})
+	err := g.raft.Step(&pb.Message{Type: pb.MsgProp.Enum(), From: &g.log.Replica, Entries: ents})
 	if err != nil {
 		for _, p := range taken {
 			g.finishProposal(p, fmt.Errorf("%w: %w", ErrNotLeader, err))
@@ -423,10 +423,10 @@ func (g *Group) write(t *turn, m *pb.Message) error {
 		hard = &pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
 	}
 	g.hard = nil
-	if hard != nil && !raft.MustSync(hard, &g.log.hard, len(m.Entries)) {
+	if hard != nil && !raft.MustSync(hard, &g.log.Hard, len(m.Entries)) {
 		g.hard, hard = hard, nil
 	}
-	if err := g.log.append(t.batch, m.Entries, hard); err != nil {
+	if err := g.log.Append(t.batch, m.Entries, hard); err != nil {
 		return err
 	}
 	if len(m.Responses) > 0 {
@@ -472,21 +472,21 @@ const (
 // that is worth a range deletion.
 func (g *Group) truncateLog(b *store.Batch) error {
 	to := g.durable.Load()
-	g.log.setFlushed(to)
+	g.log.SetFlushed(to)
 	if to = min(to, g.raft.BasicStatus().Applied); g.worthTruncating(to) && g.followed.Load() {
 		to = min(to, g.behindOthers())
 	}
 	if !g.worthTruncating(to) {
 		return nil
 	}
-	return g.log.truncate(b, to)
+	return g.log.Truncate(b, to)
 }
 
 // behindOthers returns up to which entry no other replica needs the log. One that is away
 // has Options.LogKeep to come back; for one that catches up, by a snapshot perhaps, the log
 // stays as long as it is shorter than another snapshot.
 func (g *Group) behindOthers() uint64 {
-	to, most := g.log.behind(g.h.opts.LogKeep), g.log.behind(max(g.h.opts.LogKeep, g.size.Load()))
+	to, most := g.log.Behind(g.h.opts.LogKeep), g.log.Behind(max(g.h.opts.LogKeep, g.size.Load()))
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if g.leading && g.heard(id) {
 			to = min(to, max(p.Match, most))
@@ -503,14 +503,14 @@ func (g *Group) heard(id uint64) bool {
 }
 
 func (g *Group) worthTruncating(to uint64) bool {
-	first := g.log.first.Load()
-	return to >= first+g.h.opts.TruncateMin || to >= first && g.log.upTo(to)-g.log.dropped >= truncateBytes
+	first := g.log.First()
+	return to >= first+g.h.opts.TruncateMin || to >= first && g.log.BytesUpTo(to) >= truncateBytes
 }
 
 // raftConfig returns the configuration of a group's raft.
 func (g *Group) raftConfig() *raft.Config {
 	return &raft.Config{
-		ID:                        g.log.replica,
+		ID:                        g.log.Replica,
 		ElectionTick:              electionTicks,
 		HeartbeatTick:             2,
 		Storage:                   g.log,

@@ -60,7 +60,7 @@ var allMutants = []struct {
 		{"kv/replica/admit.go", "	err := l.validate(r, &w)\n", "	var err error\n"},
 	}},
 	{"locks go with their transaction instead of who took them", [2]string{}, []edit{
-		{"kv/replica/locks.go", "	if t.holders.get(h) == o {", "	if x := t.holders.get(h); x != nil && x.txn == o.txn {"},
+		{"kv/rowlock/table.go", "	if t.holders.Get(h) == o {", "	if x := t.holders.Get(h); x != nil && x.Txn == o.Txn {"},
 	}},
 	{"a request is taken for new when its record may have been dropped", [2]string{}, []edit{
 		{"kv/replica/machine_txn.go", "	if attempt != 0 && attempt < floor {", "	if attempt != 0 && attempt < floor && false {"},

@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"encoding/binary"
@@ -14,11 +14,11 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Every replica starts from this state, as if it had received a raft snapshot of
+// The first replicas of a group start from this state, as if it had received a raft snapshot of
 // an empty group, so that no election is needed to agree on the first members.
 const (
-	bootIndex = 10
-	bootTerm  = 1
+	BootIndex = 10
+	BootTerm  = 1
 )
 
 // Kinds of keys in the log store, behind the group.
@@ -49,40 +49,27 @@ func appendEntryKey(dst []byte, gid schema.GroupID, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendLogKey(dst, gid, logEntry), index)
 }
 
-func appendUint64s(dst []byte, vs ...uint64) []byte {
-	for _, v := range vs {
-		dst = binary.LittleEndian.AppendUint64(dst, v)
-	}
-	return dst
-}
-
-// takeUint64s splits the exact encoding of len(out) integers.
-func takeUint64s(b []byte, out ...*uint64) error {
-	if len(b) != 8*len(out) {
-		return fmt.Errorf("replica: %d bytes where %d integers are expected", len(b), len(out))
-	}
-	for i, p := range out {
-		*p = binary.LittleEndian.Uint64(b[8*i:])
-	}
-	return nil
-}
-
-// groupLog is the raft log of one group in the shared log store. It belongs to the
-// group's worker; only the atomic fields may be read by others.
+// Log is the raft log of one group in the shared log store. It belongs to one
+// goroutine at a time. Others may only read Replica and Boot, and call First, Last, Bytes and Unflushed.
 //
 // Invariant L1: the entries first … last are in the store or in a batch that the
 // worker applies before it lets raft run again, and the newest of them, in one
 // run, in the cache.
-type groupLog struct {
+type Log struct {
 	db  *store.Store
 	gid schema.GroupID
-	// replica is this replica's id in the group.
-	replica uint64
-	hard    pb.HardState  // as it is stored
-	boot    *pb.ConfState // first members; none if this replica came later
-	conf    *pb.ConfState // as of the applied index at Open
-	cache   entryCache
-	state   func() (*pb.SnapshotMetadata, error) // of the data store
+	// Replica is the ID of this replica in the group. It never changes.
+	Replica uint64
+	// Hard is the hard state as it is stored.
+	Hard pb.HardState
+	// Boot are the group's first members. It has none if this replica was added later.
+	Boot *pb.ConfState
+	// Conf are the members with which Raft starts. They are Boot unless the owner sets newer ones.
+	Conf *pb.ConfState
+	// State describes the state that a snapshot would have now. The owner sets it.
+	State func() (*pb.SnapshotMetadata, error)
+
+	cache entryCache
 	// truncTerm is the term of entry first-1.
 	truncTerm uint64
 
@@ -102,12 +89,12 @@ type byteMark struct {
 	written int64
 }
 
-var _ raft.Storage = (*groupLog)(nil)
+var _ raft.Storage = (*Log)(nil)
 
-// openLog loads what the store holds of a group's log. A group that it does not
+// Open loads what the store holds of a group's log. A group that it does not
 // know is added to boot with voters as its members and itself as replica.
-func openLog(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Batch, replica uint64, voters []uint64) (*groupLog, error) {
-	l := &groupLog{db: db, gid: gid, cache: entryCache{max: cacheBytes}}
+func Open(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Batch, replica uint64, voters []uint64) (*Log, error) {
+	l := &Log{db: db, gid: gid, cache: entryCache{max: cacheBytes}}
 	v, err := getCopy(db.Reader(), appendLogKey(nil, gid, logBoot))
 	switch {
 	case err == store.ErrNotFound:
@@ -115,10 +102,10 @@ func openLog(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Ba
 	case err != nil:
 		return nil, err
 	}
-	if l.replica, l.boot, err = decodeBoot(v); err != nil {
+	if l.Replica, l.Boot, err = DecodeMembers(v); err != nil {
 		return nil, err
 	}
-	l.conf = l.boot
+	l.Conf = l.Boot
 	var truncated, term, vote, commit uint64
 	if v, err = getCopy(db.Reader(), appendLogKey(nil, gid, logTruncated)); err != nil {
 		return nil, fmt.Errorf("truncated state: %w", err)
@@ -132,7 +119,7 @@ func openLog(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Ba
 	if err = takeUint64s(v, &term, &vote, &commit); err != nil {
 		return nil, err
 	}
-	l.hard = pb.HardState{Term: &term, Vote: &vote, Commit: &commit}
+	l.Hard = pb.HardState{Term: &term, Vote: &vote, Commit: &commit}
 	l.first.Store(truncated + 1)
 	l.last.Store(truncated)
 	from, to := appendEntryKey(nil, gid, truncated+1), appendEntryKey(nil, gid, math.MaxUint64)
@@ -158,12 +145,12 @@ func openLog(db *store.Store, gid schema.GroupID, cacheBytes int, boot *store.Ba
 	return l, nil
 }
 
-func (l *groupLog) bootstrap(b *store.Batch, replica uint64, voters []uint64) error {
-	l.replica, l.boot = replica, &pb.ConfState{Voters: voters}
-	l.conf = l.boot
-	index, term := l.origin()
+func (l *Log) bootstrap(b *store.Batch, replica uint64, voters []uint64) error {
+	l.Replica, l.Boot = replica, &pb.ConfState{Voters: voters}
+	l.Conf = l.Boot
+	index, term := l.Origin()
 	vote, commit := uint64(0), index
-	l.hard = pb.HardState{Term: &term, Vote: &vote, Commit: &commit}
+	l.Hard = pb.HardState{Term: &term, Vote: &vote, Commit: &commit}
 	l.truncTerm = term
 	l.first.Store(index + 1)
 	l.last.Store(index)
@@ -171,7 +158,7 @@ func (l *groupLog) bootstrap(b *store.Batch, replica uint64, voters []uint64) er
 		kind  byte
 		value []byte
 	}{
-		{logBoot, encodeBoot(replica, l.conf)},
+		{logBoot, EncodeMembers(replica, l.Conf)},
 		{logTruncated, appendUint64s(nil, index, term)},
 		{logHard, appendUint64s(nil, term, vote, commit)},
 	} {
@@ -182,19 +169,19 @@ func (l *groupLog) bootstrap(b *store.Batch, replica uint64, voters []uint64) er
 	return nil
 }
 
-// origin returns the index and the term of the state that this replica began with: that of
+// Origin returns the index and the term of the state that this replica began with: that of
 // the group's first members, or, if it came later, nothing, so that the leader sends it a
 // snapshot.
-func (l *groupLog) origin() (index, term uint64) {
-	if len(l.boot.Voters) == 0 {
+func (l *Log) Origin() (index, term uint64) {
+	if len(l.Boot.Voters) == 0 {
 		return 0, 0
 	}
-	return bootIndex, bootTerm
+	return BootIndex, BootTerm
 }
 
-// finishInstall does what a crash has interrupted in the installation of a snapshot: if
+// FinishInstall does what a crash has interrupted in the installation of a snapshot: if
 // the data has it already, the log begins behind it.
-func (l *groupLog) finishInstall(b *store.Batch, applied, appliedTerm uint64) error {
+func (l *Log) FinishInstall(b *store.Batch, applied, appliedTerm uint64) error {
 	v, err := getCopy(l.db.Reader(), appendLogKey(nil, l.gid, logInstalls))
 	if err == store.ErrNotFound {
 		return nil
@@ -208,20 +195,20 @@ func (l *groupLog) finishInstall(b *store.Batch, applied, appliedTerm uint64) er
 	if applied != index || appliedTerm != term {
 		return b.Delete(appendLogKey(nil, l.gid, logInstalls), nil)
 	}
-	if err := l.reset(b, &pb.SnapshotMetadata{Index: &index, Term: &term}); err != nil {
+	if err := l.Reset(b, &pb.SnapshotMetadata{Index: &index, Term: &term}); err != nil {
 		return err
 	}
-	l.hard.Commit = &index
-	if l.hard.GetTerm() < term {
+	l.Hard.Commit = &index
+	if l.Hard.GetTerm() < term {
 		vote := uint64(0)
-		l.hard.Term, l.hard.Vote = &term, &vote
+		l.Hard.Term, l.Hard.Vote = &term, &vote
 	}
-	return l.append(b, nil, &l.hard)
+	return l.Append(b, nil, &l.Hard)
 }
 
-// append adds entries, which follow each other and the log or replace its end, and
+// Append adds entries, which follow each other and the log or replace its end, and
 // a hard state, nil for none, to a batch.
-func (l *groupLog) append(b *store.Batch, ents []*pb.Entry, hard *pb.HardState) error {
+func (l *Log) Append(b *store.Batch, ents []*pb.Entry, hard *pb.HardState) error {
 	if len(ents) > 0 && ents[0].GetIndex() <= l.last.Load() {
 		l.marks = slices.DeleteFunc(l.marks, func(m byteMark) bool { return m.index >= ents[0].GetIndex() })
 	}
@@ -247,7 +234,7 @@ func (l *groupLog) append(b *store.Batch, ents []*pb.Entry, hard *pb.HardState) 
 		l.last.Store(last)
 	}
 	if hard != nil {
-		l.hard.Term, l.hard.Vote, l.hard.Commit = hard.Term, hard.Vote, hard.Commit
+		l.Hard.Term, l.Hard.Vote, l.Hard.Commit = hard.Term, hard.Vote, hard.Commit
 		d := b.SetDeferred(5, 24)
 		appendLogKey(d.Key[:0], l.gid, logHard)
 		appendUint64s(d.Value[:0], hard.GetTerm(), hard.GetVote(), hard.GetCommit())
@@ -256,7 +243,7 @@ func (l *groupLog) append(b *store.Batch, ents []*pb.Entry, hard *pb.HardState) 
 	return nil
 }
 
-func (l *groupLog) addBytes(index uint64, n int64) {
+func (l *Log) addBytes(index uint64, n int64) {
 	l.written += n
 	l.count()
 	switch at := len(l.marks) - 1; {
@@ -265,20 +252,20 @@ func (l *groupLog) addBytes(index uint64, n int64) {
 	}
 }
 
-// setFlushed notes that the data store has the effects up to an entry durably.
-func (l *groupLog) setFlushed(index uint64) {
+// SetFlushed notes that the data store has the effects up to an entry durably.
+func (l *Log) SetFlushed(index uint64) {
 	l.flushed = l.upTo(index)
 	l.count()
 }
 
 // count publishes the sums.
-func (l *groupLog) count() {
+func (l *Log) count() {
 	l.bytes.Store(l.written - l.dropped)
 	l.unflushed.Store(l.written - max(l.dropped, l.flushed))
 }
 
 // upTo returns how many bytes were written up to an entry that is held, or to a little before.
-func (l *groupLog) upTo(index uint64) int64 {
+func (l *Log) upTo(index uint64) int64 {
 	if index >= l.last.Load() {
 		return l.written
 	}
@@ -292,8 +279,8 @@ func (l *groupLog) upTo(index uint64) int64 {
 	return n
 }
 
-// behind returns the entry behind which the log has at most n bytes.
-func (l *groupLog) behind(n int64) uint64 {
+// Behind returns the entry behind which the log has at most n bytes.
+func (l *Log) Behind(n int64) uint64 {
 	if l.written-l.dropped <= n {
 		return l.first.Load() - 1
 	}
@@ -305,10 +292,10 @@ func (l *groupLog) behind(n int64) uint64 {
 	return l.last.Load()
 }
 
-// truncate drops the entries up to and including index, which is applied and
+// Truncate drops the entries up to and including index, which is applied and
 // durable in the data store. The batch need not be synced: what it deletes is not
 // needed, and comes back with the old truncated state if it is lost.
-func (l *groupLog) truncate(b *store.Batch, index uint64) error {
+func (l *Log) Truncate(b *store.Batch, index uint64) error {
 	term, err := l.Term(index)
 	if err != nil {
 		return fmt.Errorf("truncate at %d: %w", index, err)
@@ -330,8 +317,8 @@ func (l *groupLog) truncate(b *store.Batch, index uint64) error {
 	return nil
 }
 
-// reset begins the log anew behind a snapshot that the data store holds.
-func (l *groupLog) reset(b *store.Batch, s *pb.SnapshotMetadata) error {
+// Reset begins the log anew behind a snapshot that the data store holds.
+func (l *Log) Reset(b *store.Batch, s *pb.SnapshotMetadata) error {
 	index, term := s.GetIndex(), s.GetTerm()
 	if err := b.DeleteRange(appendEntryKey(nil, l.gid, 0), appendEntryKey(nil, l.gid, math.MaxUint64), nil); err != nil {
 		return err
@@ -348,17 +335,52 @@ func (l *groupLog) reset(b *store.Batch, s *pb.SnapshotMetadata) error {
 	return b.Delete(appendLogKey(nil, l.gid, logInstalls), nil)
 }
 
+// BeginInstall durably notes that a snapshot is about to replace the group's data, so that
+// FinishInstall can complete the installation after a crash. Any goroutine may call it.
+func (l *Log) BeginInstall(s *pb.SnapshotMetadata) error {
+	b := l.db.NewBatch()
+	defer b.Close()
+	if err := b.Set(appendLogKey(nil, l.gid, logInstalls), appendUint64s(nil, s.GetIndex(), s.GetTerm()), nil); err != nil {
+		return err
+	}
+	return l.db.Apply(b, true)
+}
+
+// Installing reports whether the note of BeginInstall is stored. Any goroutine may call it.
+func (l *Log) Installing() bool {
+	_, err := getCopy(l.db.Reader(), appendLogKey(nil, l.gid, logInstalls))
+	return err == nil
+}
+
+// First returns the index of the first entry that is held.
+func (l *Log) First() uint64 { return l.first.Load() }
+
+// Last returns the index of the last entry, which is First - 1 if none is held.
+func (l *Log) Last() uint64 { return l.last.Load() }
+
+// Bytes estimates the size of the entries that are held.
+func (l *Log) Bytes() int64 { return l.bytes.Load() }
+
+// Unflushed estimates the size of the entries that a restart would have to apply again.
+func (l *Log) Unflushed() int64 { return l.unflushed.Load() }
+
+// BytesUpTo estimates how much a truncation at an entry would drop.
+func (l *Log) BytesUpTo(index uint64) int64 { return l.upTo(index) - l.dropped }
+
+// SetCacheBytes limits the newest entries that stay in memory, from the next Append on.
+func (l *Log) SetCacheBytes(n int) { l.cache.max = n }
+
 // InitialState implements raft.Storage.
-func (l *groupLog) InitialState() (*pb.HardState, *pb.ConfState, error) { return &l.hard, l.conf, nil }
+func (l *Log) InitialState() (*pb.HardState, *pb.ConfState, error) { return &l.Hard, l.Conf, nil }
 
 // FirstIndex implements raft.Storage.
-func (l *groupLog) FirstIndex() (uint64, error) { return l.first.Load(), nil }
+func (l *Log) FirstIndex() (uint64, error) { return l.first.Load(), nil }
 
 // LastIndex implements raft.Storage.
-func (l *groupLog) LastIndex() (uint64, error) { return l.last.Load(), nil }
+func (l *Log) LastIndex() (uint64, error) { return l.last.Load(), nil }
 
 // Term implements raft.Storage.
-func (l *groupLog) Term(i uint64) (uint64, error) {
+func (l *Log) Term(i uint64) (uint64, error) {
 	switch first := l.first.Load(); {
 	case i == first-1:
 		return l.truncTerm, nil
@@ -382,7 +404,7 @@ func (l *groupLog) Term(i uint64) (uint64, error) {
 }
 
 // Entries implements raft.Storage.
-func (l *groupLog) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
+func (l *Log) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	if lo < l.first.Load() {
 		return nil, raft.ErrCompacted
 	}
@@ -412,7 +434,7 @@ func (l *groupLog) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 }
 
 // read returns entries from the store, at least one, and their size.
-func (l *groupLog) read(lo, hi, maxSize uint64) (out []*pb.Entry, size uint64, err error) {
+func (l *Log) read(lo, hi, maxSize uint64) (out []*pb.Entry, size uint64, err error) {
 	it, err := l.db.NewIter(&store.IterOptions{LowerBound: appendEntryKey(nil, l.gid, lo), UpperBound: appendEntryKey(nil, l.gid, hi)})
 	if err != nil {
 		return nil, 0, err
@@ -449,52 +471,10 @@ func (l *groupLog) read(lo, hi, maxSize uint64) (out []*pb.Entry, size uint64, e
 
 // Snapshot implements raft.Storage: it names the state that sendSnapshot will send, or an
 // older one.
-func (l *groupLog) Snapshot() (*pb.Snapshot, error) {
-	s, err := l.state()
+func (l *Log) Snapshot() (*pb.Snapshot, error) {
+	s, err := l.State()
 	if err != nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &pb.Snapshot{Metadata: s}, nil
-}
-
-// encodeBoot encodes the replica's id and a configuration.
-func encodeBoot(replica uint64, c *pb.ConfState) []byte {
-	b := binary.AppendUvarint(nil, replica)
-	for _, ids := range [][]uint64{c.Voters, c.Learners, c.VotersOutgoing, c.LearnersNext} {
-		b = binary.AppendUvarint(b, uint64(len(ids)))
-		for _, id := range ids {
-			b = binary.AppendUvarint(b, id)
-		}
-	}
-	if c.GetAutoLeave() {
-		return append(b, 1)
-	}
-	return append(b, 0)
-}
-
-func decodeBoot(b []byte) (replica uint64, c *pb.ConfState, err error) {
-	r := reader{b: b}
-	replica = r.uvarint()
-	c = &pb.ConfState{}
-	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.VotersOutgoing, &c.LearnersNext} {
-		n := r.uvarint()
-		for ; n > 0 && r.err == nil; n-- {
-			*ids = append(*ids, r.uvarint())
-		}
-	}
-	if r.byte() == 1 {
-		leave := true
-		c.AutoLeave = &leave
-	}
-	return replica, c, r.done()
-}
-
-// getCopy returns a copy of a value, or store.ErrNotFound.
-func getCopy(s store.Reader, key []byte) ([]byte, error) {
-	v, c, err := s.Get(key)
-	if err != nil {
-		return nil, err
-	}
-	out := append([]byte(nil), v...)
-	return out, c.Close()
 }

@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import pb "go.etcd.io/raft/v3/raftpb"
 

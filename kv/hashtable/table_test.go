@@ -1,4 +1,4 @@
-package replica
+package hashtable
 
 import (
 	"maps"
@@ -8,48 +8,36 @@ import (
 	"pgregory.net/rapid"
 )
 
-// all returns what a table has.
-func (t *hashed[V]) all() map[uint64]V {
-	var none V
-	all := map[uint64]V{}
-	for _, s := range t.slots {
-		if s.value != none {
-			all[s.hash] = s.value
-		}
-	}
-	return all
-}
-
 // A table does what a map does, with hashes that crowd around the end of its slots.
-func TestHashed(t *testing.T) {
+func TestTable(t *testing.T) {
 	hash := rapid.Custom(func(t *rapid.T) uint64 {
 		return uint64(rapid.IntRange(-4, 4).Draw(t, "slot")) + uint64(rapid.IntRange(0, 7).Draw(t, "above"))<<32
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		var table hashed[int]
+		var table Table[int]
 		model := map[uint64]int{}
 		for range 200 {
 			h, v := hash.Draw(t, "hash"), rapid.IntRange(1, 3).Draw(t, "value")
 			switch op := rapid.IntRange(0, 40).Draw(t, "op"); {
 			case op == 40:
-				table.removeAll(v)
+				table.RemoveAll(v)
 				maps.DeleteFunc(model, func(_ uint64, x int) bool { return x == v })
 			case op%3 == 1 && model[h] != 0:
-				table.remove(h)
+				table.Remove(h)
 				delete(model, h)
 			default:
-				table.put(h, v)
+				table.Put(h, v)
 				model[h] = v
 			}
 			if table.n != len(model) {
 				t.Fatalf("%d of %d", table.n, len(model))
 			}
 			for h, v := range model {
-				if table.get(h) != v {
+				if table.Get(h) != v {
 					t.Fatalf("%x is lost", h)
 				}
 			}
 		}
-		require.Equal(t, model, table.all())
+		require.Equal(t, model, maps.Collect(table.All()))
 	})
 }

@@ -1,0 +1,12 @@
+// Package rowlock is the table of row locks that the leader of a group keeps in memory. The locks
+// are lost when its term ends. Package replica does the waiting and searches for deadlocks.
+//
+// A key is locked by its 64-bit hash, so a lock costs 30 to 50 bytes. Two keys with the same hash
+// conflict needlessly, which happens once in 10⁷ transactions of 3 million rows and does no harm.
+//
+// There are two kinds of owners. A request (a commit or a prepare) takes all its locks at once or
+// none, so it holds none while it waits. A transaction takes lasting locks one by one and keeps
+// them until it unlocks them. Its own requests do not conflict with them, and take them over.
+//
+// The waiters for a key form a queue, first come first served.
+package rowlock

@@ -1,0 +1,76 @@
+package rowlock
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txnid"
+)
+
+// This file has the locks that a transaction takes one by one and keeps between statements.
+
+// Kept returns the number of lasting locks.
+func (t *Table) Kept() int { return t.taken }
+
+// Transactions iterates over the transactions that have taken lasting locks.
+func (t *Table) Transactions() iter.Seq[txnid.ID] { return maps.Keys(t.lasting) }
+
+// Has reports whether o's transaction has locked a key at least as strongly and as long
+// as o wants it, or, apart, exactly so.
+func (t *Table) Has(o *Owner, h uint64, apart bool) bool {
+	return t.Any(h, func(x *Owner) bool {
+		if apart {
+			return o.passes(x) && x.Strength == o.Strength && x.Level == o.Level
+		}
+		return o.passes(x) && x.Strength >= o.Strength && x.Level <= o.Level
+	})
+}
+
+// Keep gives a free key to a transaction until unlock; o says how.
+func (t *Table) Keep(o *Owner, h uint64) {
+	all := t.lasting[o.Txn]
+	i := slices.IndexFunc(all, func(x *Owner) bool { return x.Strength == o.Strength && x.Level == o.Level })
+	if i < 0 {
+		i = len(all)
+		all = append(all, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
+		t.lasting[o.Txn] = all
+	}
+	all[i].Hashes = append(all[i].Hashes, h)
+	t.taken++
+	t.hold(all[i], h)
+}
+
+// Unlock releases the lasting locks of a transaction whose level is at least from.
+func (t *Table) Unlock(txn txnid.ID, from uint32) {
+	left := slices.DeleteFunc(t.lasting[txn], func(o *Owner) bool {
+		if o.Level < from {
+			return false
+		}
+		t.taken -= len(o.Hashes)
+		t.Release(o)
+		if o.Brief != nil {
+			close(o.Brief)
+		}
+		return true
+	})
+	if len(left) == 0 {
+		delete(t.lasting, txn)
+	} else {
+		t.lasting[txn] = left
+	}
+}
+
+// UnlockKey releases one lasting lock with the transaction, strength and level of o.
+func (t *Table) UnlockKey(o *Owner, h uint64) {
+	for _, x := range t.lasting[o.Txn] {
+		if n := len(x.Hashes); n > 0 && x.Strength == o.Strength && x.Level == o.Level {
+			if i := slices.Index(x.Hashes, h); i >= 0 {
+				x.Hashes = slices.Delete(x.Hashes, i, i+1)
+				t.taken--
+				t.drop(x, h)
+				t.wake(h)
+			}
+		}
+	}
+}
