@@ -96,8 +96,8 @@ bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=pat
 bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
 
-scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with the bytes and the shares of CPU time
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestScale -scale -v -count 1 -timeout 30m
+scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency on three nodes
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'TestScale|TestReplicationCost' -scale -v -count 1 -timeout 30m
 
 sql-cluster: deps ## the sqllogictest files and the differential tests on three data nodes, with pushdown on and off
 	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/differential -count 1 -timeout 60m || exit 1; done

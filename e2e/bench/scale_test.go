@@ -15,7 +15,7 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-var scaleFlag = flag.Bool("scale", false, "run TestScale; the environment variable FLIGHTS names the csv.gz to load")
+var scaleFlag = flag.Bool("scale", false, "run TestScale and TestReplicationCost; the environment variable FLIGHTS names the csv.gz to load")
 
 const (
 	scaleNodes = 5

@@ -131,7 +131,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 // replica that alone has a vote is sure at once; others ask their followers.
 func (l *leader) confirm(ctx context.Context) error {
 	g := l.g
-	if g.sole.Load() && g.serving.Load() == l.term || l.witnessed(ctx) {
+	if g.sole.Load() && g.serving.Load() == l.term || l.witnessed(ctx) || l.askWitness(ctx) {
 		return nil
 	}
 	id := g.h.proposals.Add(1)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/invariants"
@@ -22,6 +23,11 @@ type leader struct {
 	ready bool
 	// up is closed when ready becomes true or the term ends, lost when it ends.
 	up, lost chan struct{}
+
+	// asking is held by the caller of askWitness. It guards witness, the position among the voters
+	// of the follower to ask.
+	asking  sync.Mutex
+	witness int
 
 	locks *rowlock.Table
 	// active holds the requests that commit, prepare or decide a transaction, one

@@ -32,10 +32,43 @@ func WithWitness(ctx context.Context, group schema.GroupID, w Witness) context.C
 
 // witnessed reports whether the witness in ctx and this leader form a majority in its term.
 func (l *leader) witnessed(ctx context.Context) bool {
+	w, ok := ctx.Value(witnessKey{l.g.id}).(Witness)
+	return ok && l.majorityWith(w)
+}
+
+// WitnessAsker is a Transport that can ask a follower for its Witness faster than Raft exchanges
+// a heartbeat.
+type WitnessAsker interface {
+	// AskWitness returns a statement that the follower made after the call began. It gives up
+	// quickly, because the leader can still ask through Raft.
+	AskWitness(ctx context.Context, g schema.GroupID, follower uint64) (w Witness, ok bool)
+}
+
+// askWitness reports whether a follower, asked now, and this leader form a majority in its term.
+// Only one caller asks at a time. The others use Raft's ReadIndex, where they share one round.
+func (l *leader) askWitness(ctx context.Context) bool {
 	g := l.g
-	w, ok := ctx.Value(witnessKey{g.id}).(Witness)
+	asker, ok := g.h.opts.Transport.(WitnessAsker)
 	voters := g.voters.Load()
-	if !ok || voters == nil || len(*voters) > 3 || w.Replica == g.log.Replica {
+	if !ok || voters == nil || len(*voters) < 2 || len(*voters) > 3 || !l.asking.TryLock() {
+		return false
+	}
+	defer l.asking.Unlock()
+	if (*voters)[l.witness%len(*voters)] == g.log.Replica {
+		l.witness++
+	}
+	w, ok := asker.AskWitness(ctx, g.id, (*voters)[l.witness%len(*voters)])
+	if ok && l.majorityWith(w) {
+		return true
+	}
+	l.witness++ // that follower may be down, so the next caller asks the other one
+	return false
+}
+
+func (l *leader) majorityWith(w Witness) bool {
+	g := l.g
+	voters := g.voters.Load()
+	if voters == nil || len(*voters) > 3 || w.Replica == g.log.Replica {
 		return false
 	}
 	return w.Term == l.term && slices.Contains(*voters, w.Replica) && slices.Contains(*voters, g.log.Replica) &&

@@ -43,10 +43,11 @@ type pool struct {
 	idle []*channel
 }
 
-// channel is a gRPC stream that carries one call after the other.
+// channel is a gRPC stream or a direct connection. It carries one call after the other.
 type channel struct {
-	stream grpc.ClientStream
+	stream packetStream
 	cancel context.CancelFunc
+	direct context.Context // ends with the direct connection; nil for a gRPC stream
 }
 
 // Call implements wire.Network.
@@ -59,9 +60,14 @@ func (p *Peers) Call(ctx context.Context, node schema.NodeID, method string, req
 	if err != nil {
 		return nil, err
 	}
+	return c.finish()
+}
+
+// finish waits for the response of a call, and closes the call.
+func (c *call) finish() ([]byte, error) {
 	defer c.Close()
-	if _, err = c.Recv(); err == nil {
-		return nil, fmt.Errorf("%w: %s is a stream", wire.ErrBroken, method)
+	if _, err := c.Recv(); err == nil {
+		return nil, fmt.Errorf("%w: the method is a stream", wire.ErrBroken)
 	} else if !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -84,7 +90,6 @@ func (p *Peers) Stream(ctx context.Context, node schema.NodeID, method string, r
 
 // start sends a request on an idle channel, or on a new one.
 func (p *pool) start(ctx context.Context, method string, request []byte) (*call, error) {
-	p.traffic.count.Add(1)
 	for {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w: %w", wire.ErrUnreachable, context.Cause(ctx))
@@ -97,20 +102,29 @@ func (p *pool) start(ctx context.Context, method string, request []byte) (*call,
 				return nil, p.unreachable(err)
 			}
 		}
-		c := &call{pool: p, channel: ch, ctx: ctx, detach: context.AfterFunc(ctx, ch.cancel)}
-		var head wire.Writer
-		head.String(method)
-		err := c.send(kindRequest, head.B, request)
+		c, err := p.startOn(ctx, ch, method, request)
 		if err == nil {
 			return c, nil
 		}
 		// The last packet did not leave, so no handler runs. An idle channel may have broken
 		// with an earlier connection, which says nothing about the present one.
-		c.Close()
 		if !reused {
 			return nil, p.unreachable(err)
 		}
 	}
+}
+
+// startOn sends a request on a channel. It closes the channel if that fails.
+func (p *pool) startOn(ctx context.Context, ch *channel, method string, request []byte) (*call, error) {
+	c := &call{pool: p, channel: ch, ctx: ctx, detach: context.AfterFunc(ctx, ch.cancel)}
+	var head wire.Writer
+	head.String(method)
+	if err := c.send(kindRequest, head.B, request); err != nil {
+		c.Close()
+		return nil, err
+	}
+	p.traffic.count.Add(1)
+	return c, nil
 }
 
 // unreachable keeps only the text of err: gRPC's own io.EOF must not look like the end of a stream.
@@ -119,6 +133,11 @@ func (p *pool) unreachable(err error) error {
 }
 
 func (p *pool) takeIdle() *channel {
+	if r := p.remote; p == &r.calls {
+		if ch := r.direct.take(); ch != nil {
+			return ch
+		}
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := len(p.idle)
@@ -144,7 +163,7 @@ func (p *pool) open(ctx context.Context) (*channel, error) {
 		cancel()
 		return nil, err
 	}
-	return &channel{stream, cancel}, nil
+	return &channel{stream: stream, cancel: cancel}, nil
 }
 
 // call is the calling side of a call or stream.
@@ -212,6 +231,10 @@ func (c *call) Close() {
 	}
 	c.channel = nil
 	if c.detach() && c.end != nil && !errors.Is(c.end, wire.ErrUnreachable) {
+		if ch.direct != nil {
+			p.remote.direct.put(ch)
+			return
+		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if len(p.idle) < idleMax {

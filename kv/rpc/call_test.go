@@ -14,7 +14,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// eachNetwork runs a test over gRPC and over the loopback, which must behave alike. Node 2 serves mux.
+// eachNetwork runs a test over the loopback, gRPC and a direct connection, which must behave alike.
+// Node 2 serves mux.
 func eachNetwork(t *testing.T, test func(t *testing.T, mux *wire.Mux, network wire.Network)) {
 	t.Helper()
 	t.Run("loopback", func(t *testing.T) {
@@ -31,6 +32,11 @@ func eachNetwork(t *testing.T, test func(t *testing.T, mux *wire.Mux, network wi
 			return map[schema.NodeID]string{2: l.Addr().String()}[id]
 		}})
 		defer func() { require.NoError(t, errors.Join(peers.Close(), server.Close())) }()
+		test(t, mux, peers)
+	})
+	t.Run("direct", func(t *testing.T) {
+		mux := new(wire.Mux)
+		peers, _ := connectDirectly(t, mux)
 		test(t, mux, peers)
 	})
 }

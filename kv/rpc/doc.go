@@ -31,6 +31,10 @@
 // because opening one costs more than the call itself. Each gRPC message is a packet: one byte for
 // its kind, then its body. packet.go lists the kinds. A long body is split into several packets.
 //
+// To save latency, a call prefers an idle direct connection, which carries the same packets
+// without gRPC (direct.go). Its first packet names the cluster and the destination node. A node
+// opens a few of them on demand, and uses gRPC when they are busy.
+//
 // # Security
 //
 // The listener passed to Serve decides whether connections use TLS. With TLS, a Raft stream

@@ -132,6 +132,7 @@ func (l *lane) stream(ctx context.Context) (opened bool, err error) {
 	defer l.setOpen(false)
 	if l.method == methodUrgent {
 		l.r.p.opts.Logger.Info("node is reachable", slog.Int("node", int(l.r.id)))
+		l.r.p.wg.Go(func() { l.r.direct.run(ctx) })
 	}
 	var f frame
 	for {

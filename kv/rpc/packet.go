@@ -39,7 +39,7 @@ func (p *packet) decode(b []byte) error {
 	return nil
 }
 
-// packetStream is either side of a gRPC stream.
+// packetStream is either side of a gRPC stream or of a direct connection.
 type packetStream interface {
 	SendMsg(any) error
 	RecvMsg(any) error

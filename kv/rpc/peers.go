@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -54,6 +55,9 @@ type PeersOptions struct {
 	Address func(schema.NodeID) string
 	// NodeOf returns the node of a replica of a group.
 	NodeOf func(g schema.GroupID, replica uint64) (schema.NodeID, bool)
+	// DialDirect connects to the ServerOptions.Direct of the node at an address. Default: all calls
+	// use gRPC.
+	DialDirect func(ctx context.Context, address string) (net.Conn, error)
 	// SnapshotRate bounds in bytes per second what snapshots send. Default 64 MiB.
 	SnapshotRate int
 	// Logger hears of nodes that come and go. Default: nothing.
@@ -68,6 +72,7 @@ type Peers struct {
 	wg     sync.WaitGroup
 
 	calls, streams traffic
+	direct         atomic.Int32 // open direct connections
 
 	mu     sync.Mutex
 	closed bool
@@ -83,6 +88,7 @@ type remote struct {
 	conn           *grpc.ClientConn
 	urgent, log    *lane
 	calls, streams pool
+	direct         directPool
 }
 
 // ErrClosed is returned after Close.
@@ -115,6 +121,7 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 	}
 	r := &remote{p: p, id: id}
 	r.calls.remote, r.calls.traffic = r, &p.calls
+	r.direct.remote, r.direct.wanted = r, make(chan struct{}, 1)
 	r.streams.remote, r.streams.traffic = r, &p.streams
 	for _, conn := range []**grpc.ClientConn{&r.conn, &r.calls.conn, &r.streams.conn} {
 		var err error

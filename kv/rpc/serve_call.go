@@ -34,13 +34,13 @@ func (s *Server) serveCalls(stream grpc.ServerStream) error {
 }
 
 // refuse tells the caller that no handler ran, and returns reason to end the stream.
-func refuse(stream grpc.ServerStream, reason error) error {
+func refuse(stream packetStream, reason error) error {
 	_ = sendMessage(stream, kindRefusal, nil, []byte(status.Convert(reason).Message()))
 	return reason
 }
 
 // serveCall answers the next request. An error means that the stream is unusable.
-func (s *Server) serveCall(ctx context.Context, stream grpc.ServerStream, hangUp func()) error {
+func (s *Server) serveCall(ctx context.Context, stream packetStream, hangUp func()) error {
 	kind, body, err := receiveMessage(stream)
 	if err != nil || kind == kindMessage { // a message that the last handler did not read
 		return err
@@ -67,7 +67,7 @@ func (s *Server) serveCall(ctx context.Context, stream grpc.ServerStream, hangUp
 }
 
 // serverPipe is the handler's side of a stream.
-type serverPipe struct{ stream grpc.ServerStream }
+type serverPipe struct{ stream packetStream }
 
 func (p serverPipe) Send(message []byte) error {
 	if err := sendMessage(p.stream, kindMessage, nil, message); err != nil {

@@ -35,6 +35,9 @@ type ServerOptions struct {
 	Register func(grpc.ServiceRegistrar)
 	// Mux has the handlers of calls from other nodes. Default: none.
 	Mux *wire.Mux
+	// Direct accepts the connections of PeersOptions.DialDirect. It must admit only nodes of the
+	// cluster. The Server closes it. Default: none.
+	Direct net.Listener
 }
 
 // Server answers other nodes.
@@ -43,7 +46,8 @@ type Server struct {
 	health *health.Server
 	served chan error
 	mux    *wire.Mux
-	calls  sync.WaitGroup           // goroutines of serveCalls
+	calls  sync.WaitGroup           // goroutines of serveCalls and of direct connections
+	stop   context.CancelFunc       // ends the direct connections
 	raft   atomic.Pointer[attached] // nil before Attach
 }
 
@@ -74,6 +78,11 @@ func Serve(l net.Listener, o ServerOptions) *Server {
 	if o.Register != nil {
 		o.Register(s.grpc)
 	}
+	s.mux.Handle(methodWitness, s.serveWitness)
+	ctx, stop := context.WithCancel(context.Background())
+	if s.stop = stop; o.Direct != nil {
+		s.calls.Go(func() { s.acceptDirect(ctx, o.Direct) })
+	}
 	go func() { s.served <- s.grpc.Serve(l) }()
 	return s
 }
@@ -91,6 +100,7 @@ func (s *Server) Ready() { s.health.SetServingStatus("", healthpb.HealthCheckRes
 // handlers.
 func (s *Server) Close() error {
 	s.health.Shutdown()
+	s.stop()
 	s.grpc.Stop()
 	s.calls.Wait()
 	return <-s.served
@@ -145,10 +155,6 @@ func (s *Server) welcome(ctx context.Context) (*attached, error) {
 			return nil, status.Error(codes.Unauthenticated, "rpc: nodes need a certificate of their cluster")
 		}
 	}
-	a := s.raft.Load()
-	if a == nil {
-		return nil, status.Error(codes.Unavailable, "rpc: this node has no replicas yet")
-	}
 	md, _ := metadata.FromIncomingContext(ctx)
 	get := func(key string) string {
 		if v := md.Get(key); len(v) == 1 {
@@ -156,7 +162,15 @@ func (s *Server) welcome(ctx context.Context) (*attached, error) {
 		}
 		return ""
 	}
-	switch cluster, to := get(keyCluster), get(keyTo); {
+	return s.addressee(get(keyCluster), get(keyTo))
+}
+
+// addressee returns this node's replicas if it is the node and in the cluster that a caller names.
+func (s *Server) addressee(cluster, to string) (*attached, error) {
+	a := s.raft.Load()
+	switch {
+	case a == nil:
+		return nil, status.Error(codes.Unavailable, "rpc: this node has no replicas yet")
 	case cluster != a.cluster:
 		return nil, status.Errorf(codes.FailedPrecondition, "rpc: node %d belongs to cluster %s, not to %q", a.self, a.cluster, cluster)
 	case to != node(a.self):

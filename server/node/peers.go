@@ -51,7 +51,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 		return err
 	})
 
-	server := rpc.Serve(n.port.GRPC(), rpc.ServerOptions{Mux: &n.mux})
+	server := rpc.Serve(n.port.GRPC(), rpc.ServerOptions{Mux: &n.mux, Direct: n.port.Direct()})
 	n.onClose(func(context.Context) error { return server.Close() })
 	return server, nil
 }
@@ -60,8 +60,8 @@ func (n *Node) openPort() (*rpc.Server, error) {
 func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
 		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.ClientTLS(), Address: n.addressOf,
-		NodeOf: func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
-		Logger: n.log.With("component", "rpc"),
+		NodeOf:     func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
+		DialDirect: n.port.DialDirect, Logger: n.log.With("component", "rpc"),
 	})
 	n.onClose(func(context.Context) error { return n.peers.Close() })
 }

@@ -11,8 +11,9 @@ import (
 
 // The protocols of a Port, as ALPN names them. Any other is HTTP/1.1.
 const (
-	protocolGRPC = "h2"
-	protocolMeta = "fasti-meta"
+	protocolGRPC   = "h2"
+	protocolMeta   = "fasti-meta"
+	protocolDirect = "fasti-call"
 )
 
 const (
@@ -24,11 +25,11 @@ const (
 
 // Port accepts the connections of other nodes, and passes each to the server of its protocol.
 type Port struct {
-	listener       net.Listener
-	closing        context.Context // ends the handshakes
-	client, server *tls.Config
-	grpc, http     *inlet
-	meta           func(net.Conn) bool
+	listener           net.Listener
+	closing            context.Context // ends the handshakes
+	client, server     *tls.Config
+	grpc, http, direct *inlet
+	meta               func(net.Conn) bool
 
 	handshakes chan struct{} // holds one element for each
 	wg         sync.WaitGroup
@@ -39,10 +40,10 @@ type Port struct {
 // whether it has taken the connection over.
 func Serve(closing context.Context, l net.Listener, c *tls.Config, meta func(net.Conn) bool) *Port {
 	server := c.Clone()
-	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta}
+	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta, protocolDirect}
 	p := &Port{
 		listener: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta,
-		handshakes: make(chan struct{}, maxHandshakes),
+		direct: newInlet(l.Addr()), handshakes: make(chan struct{}, maxHandshakes),
 	}
 	p.wg.Go(func() { Accept(l, p.serve) })
 	return p
@@ -53,6 +54,9 @@ func (p *Port) GRPC() net.Listener { return p.grpc }
 
 // HTTP returns the listener for the HTTP server.
 func (p *Port) HTTP() net.Listener { return p.http }
+
+// Direct returns the listener for the connections of DialDirect.
+func (p *Port) Direct() net.Listener { return p.direct }
 
 // ClientTLS returns the configuration for connections to the ports of other nodes.
 func (p *Port) ClientTLS() *tls.Config { return p.client }
@@ -80,6 +84,8 @@ func (p *Port) dispatch(c *tls.Conn) bool {
 	switch c.ConnectionState().NegotiatedProtocol {
 	case protocolGRPC:
 		return p.grpc.put(c)
+	case protocolDirect:
+		return p.direct.put(c)
 	case protocolMeta:
 		return p.meta(c)
 	}
@@ -89,13 +95,18 @@ func (p *Port) dispatch(c *tls.Conn) bool {
 // Close closes the listeners and waits for the handshakes. It leaves open the connections that
 // were passed on.
 func (p *Port) Close() {
-	_, _, _ = p.listener.Close(), p.grpc.Close(), p.http.Close()
+	_, _, _, _ = p.listener.Close(), p.grpc.Close(), p.http.Close(), p.direct.Close()
 	p.wg.Wait()
 }
 
 // DialMeta connects to the client API of the metadata store on another node's port.
 func (p *Port) DialMeta(ctx context.Context, address string) (net.Conn, error) {
 	return p.dial(ctx, address, protocolMeta)
+}
+
+// DialDirect opens a connection for calls that bypass gRPC; see package rpc.
+func (p *Port) DialDirect(ctx context.Context, address string) (net.Conn, error) {
+	return p.dial(ctx, address, protocolDirect)
 }
 
 func (p *Port) dial(ctx context.Context, address, protocol string) (net.Conn, error) {
