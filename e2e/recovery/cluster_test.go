@@ -121,7 +121,7 @@ func TestCluster(t *testing.T) {
 	n.start(2)
 	n.eventually(2, "SELECT count(*) FROM fasti.nodes WHERE state = 'active'", 3)
 	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 3%' AND replicas NOT LIKE '%learner%'", groups)
-	require.Eventually(t, func() bool { return strings.Count(n.all[0].Log(), "a node votes from now on") == 2 }, 30*time.Second, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Count(n.all[0].Log(), "promoted a node to voter") == 2 }, 30*time.Second, 100*time.Millisecond)
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

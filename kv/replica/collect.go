@@ -254,7 +254,7 @@ func (h *Host) runCollector() {
 				continue
 			}
 			if _, err := g.collect(h.ctx, told, func() error { return nil }); err != nil && g.ctx.Err() == nil {
-				h.logger.Warn("old versions are not removed", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
+				h.logger.Warn("failed to garbage-collect old row versions", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
 			}
 		}
 	}
@@ -483,7 +483,7 @@ func (r *collection) scan() error {
 			err = r.shard(id, keys.AppendIndexPrefix(nil, r.m.gid, id), at)
 		}
 		if damaged(err) {
-			r.logger.Warn("old versions of a damaged shard stay", slog.Any("shard", id), slog.Any("error", err))
+			r.logger.Warn("failed to garbage-collect a corrupt shard; run fasti check", slog.Any("shard", id), slog.Any("error", err))
 		} else if err != nil {
 			return err
 		}

@@ -57,7 +57,7 @@ var (
 	// to see may be gone.
 	ErrTooOld = errors.New("replica: timestamp too old")
 	// ErrNoQuorum is returned by Change when too few of the new voters are alive.
-	ErrNoQuorum = errors.New("replica: no majority of the new voters is alive")
+	ErrNoQuorum = errors.New("replica: a majority of the new voters is not reachable")
 	// ErrClosed is returned after Close, and after a fatal error.
 	ErrClosed = errors.New("replica: closed")
 )

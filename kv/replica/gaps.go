@@ -27,7 +27,7 @@ func (h *Host) look(from, to []byte) {
 		h.wg.Go(func() {
 			defer g.looking.Store(false)
 			if err := h.findGap(from, to); err != nil {
-				h.logger.Warn("removed keys", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
+				h.logger.Warn("failed to scan for deleted key ranges", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
 			}
 		})
 	})

@@ -19,7 +19,7 @@ type Members struct {
 }
 
 // errChanging: raft takes one change at a time.
-var errChanging = errors.New("replica: another change of members")
+var errChanging = errors.New("replica: another membership change is in progress")
 
 // Change makes a group consist of the given members, in one step whatever their number
 // (joint consensus), and returns when they are in charge. A new replica should be a learner

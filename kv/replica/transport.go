@@ -101,7 +101,7 @@ func (g *Group) sendSnapshot(m *Message) {
 	to := m.GetTo()
 	took, err := g.h.sendState(g, m)
 	if err != nil && g.ctx.Err() == nil {
-		g.h.logger.Warn("snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
+		g.h.logger.Warn("failed to send a snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
 		g.snapshotFailed(to, err, took)
 	}
 	g.post(func(in *letters) {

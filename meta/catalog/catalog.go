@@ -41,7 +41,7 @@ var (
 	ErrNoNamespace = errors.New("catalog: no such namespace")
 	// ErrChanged is returned when the stored version is not the one that the
 	// change started from.
-	ErrChanged = errors.New("catalog: changed meanwhile")
+	ErrChanged = errors.New("catalog: changed concurrently")
 	// ErrObjectExists is returned when the name of an object is taken.
 	ErrObjectExists = errors.New("catalog: object exists")
 	// ErrNoObject is returned when there is no object with the id.

@@ -15,7 +15,7 @@ var (
 	ErrUncertain = errors.New("etcd: outcome unknown")
 	// ErrConflict is what a function inside Retry returns when the state it
 	// read has changed: it is run again at once.
-	ErrConflict = errors.New("etcd: state changed meanwhile")
+	ErrConflict = errors.New("etcd: changed concurrently")
 	// ErrNotManager is returned by a fenced Txn of a Store that has claimed
 	// nothing, or whose claim a newer manager has replaced.
 	ErrNotManager = errors.New("etcd: this node is not the manager")
@@ -27,7 +27,7 @@ var (
 	ErrTooLarge = errors.New("etcd: transaction too large")
 	// ErrUnavailable is returned when the store has not answered for
 	// Options.RetryFor; it wraps the last failure.
-	ErrUnavailable = errors.New("etcd: metadata store does not answer")
+	ErrUnavailable = errors.New("etcd: metadata store is not responding")
 	// ErrClosed is returned by everything once the Store or Mirror is closed.
 	ErrClosed = errors.New("etcd: closed")
 )

@@ -245,7 +245,7 @@ func (s *Store) watchdog(r *localMember) {
 	if r.retired.Load() {
 		return
 	}
-	err := errors.New("etcd: the metadata store has stopped by itself")
+	err := errors.New("etcd: the metadata store stopped unexpectedly")
 	if s.peer.Load() != nil && s.wasRemoved(r) {
 		s.lifecycle.Lock()
 		err = s.deleteMember(r)

@@ -49,7 +49,7 @@ func (s *Store) reclaim(ctx context.Context, bytes int64) error {
 		return fmt.Errorf("disarm the alarm: %w", err)
 	}
 	s.full.Store(false)
-	s.opts.Logger.Info("the metadata store has room again")
+	s.opts.Logger.Info("the metadata store has free space again")
 	return nil
 }
 

@@ -350,7 +350,7 @@ func TestFatal(t *testing.T) {
 	s.local.Load().server.Server.HardStop()
 	select {
 	case err := <-fatal:
-		require.ErrorContains(t, err, "stopped by itself")
+		require.ErrorContains(t, err, "stopped unexpectedly")
 	case <-time.After(10 * time.Second):
 		t.Fatal("OnFatal was not called")
 	}

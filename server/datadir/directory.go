@@ -30,7 +30,7 @@ type Dir struct {
 // OpenExisting is Open for a directory that must not be created.
 func OpenExisting(path string) (*Dir, error) {
 	if _, err := os.Stat(filepath.Join(path, formatFile)); err != nil {
-		return nil, fmt.Errorf("%s is no data directory: %w", path, err)
+		return nil, fmt.Errorf("%s is not a Fasti data directory: %w", path, err)
 	}
 	return Open(path)
 }
@@ -126,7 +126,7 @@ func (d *Dir) checkFormat() error {
 		for _, e := range entries {
 			// mkfs puts lost+found into the root of a new volume.
 			if e.Name() != lockFile && e.Name() != formatFile+".tmp" && e.Name() != "lost+found" {
-				return fmt.Errorf("data directory %s holds %q but no %s file: it is not Fasti's", d.path, e.Name(), formatFile)
+				return fmt.Errorf("data directory %s contains %q but no %s file, so it is not Fasti's; choose an empty directory with --data", d.path, e.Name(), formatFile)
 			}
 		}
 		return d.Upgrade()
@@ -140,7 +140,7 @@ func (d *Dir) checkFormat() error {
 	case !ok || err != nil || version < 1:
 		return fmt.Errorf("data directory %s is damaged: its %s file says %q", d.path, formatFile, content)
 	case version > formatVersion:
-		return fmt.Errorf("data directory %s has format %d, this version of Fasti knows formats up to %d", d.path, version, formatVersion)
+		return fmt.Errorf("data directory %s has format %d, but this version of Fasti reads formats up to %d; use a newer version", d.path, version, formatVersion)
 	}
 	d.format = version
 	return nil

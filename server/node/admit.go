@@ -45,7 +45,7 @@ func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		n.log.Warn("failed to admit a node", slog.String("address", a.Address), slog.Any("error", err))
 	} else {
-		n.log.Info("a node joins", slog.Int("node", int(answer.Node)), slog.String("address", a.Address))
+		n.log.Info("a node is joining", slog.Int("node", int(answer.Node)), slog.String("address", a.Address))
 	}
 	reply(w, answer, err)
 }

@@ -35,7 +35,7 @@ func clientTLS(c *config.Config, log *slog.Logger) (*tls.Config, error) {
 			return nil, fmt.Errorf("make a certificate for SQL clients: %w", err)
 		}
 		t.Certificates = []tls.Certificate{made}
-		log.Info("SQL clients get a certificate that nobody vouches for; --tls-cert gives them another")
+		log.Info("using a self-signed certificate for SQL clients; set --tls-cert and --tls-key to use your own")
 	default:
 		return nil, nil
 	}

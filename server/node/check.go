@@ -46,7 +46,7 @@ func Check(ctx context.Context, c config.Config, out io.Writer, logger *slog.Log
 		return k.findings, err
 	}
 	if i, err := datadir.ReadIdentity(c.Data); err == nil && i.Members != nil {
-		k.say("the tables are not verified: that needs the other nodes of the cluster")
+		k.say("the tables are not verified, because that needs the other nodes of the cluster")
 		return k.findings, nil
 	}
 	k.config.SQL, k.config.HTTP, k.config.RPC = "", "", ""
@@ -59,7 +59,7 @@ func Check(ctx context.Context, c config.Config, out io.Writer, logger *slog.Log
 	case ctx.Err() != nil:
 		return k.findings, ctx.Err()
 	}
-	k.report(fmt.Errorf("a node would not start: %w", err))
+	k.report(fmt.Errorf("a node would fail to start: %w", err))
 	return k.findings, nil
 }
 

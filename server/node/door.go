@@ -35,7 +35,7 @@ func (n *Node) openDoor() {
 			return nil, sqlerr.New(sqlerr.CannotConnectNow, "the database system is starting up")
 		}
 		return nil, sqlerr.New(sqlerr.CannotConnectNow, "this node cannot reach a majority of the cluster").
-			WithHint("A majority of the nodes must be up and reach each other.")
+			WithHint("A majority of the nodes must be running and able to reach each other.")
 	}, pgwire.Options{TLS: n.tls, Logger: n.log.With("component", "pgwire")})
 	n.onClose(d.close)
 	for _, l := range n.doors() {

@@ -91,9 +91,9 @@ func (e *expirer) applyRetention(ctx context.Context) {
 		switch {
 		case errors.Is(err, txn.ErrBusy): // the next time
 		case err != nil && ctx.Err() == nil:
-			e.log.Warn("old slices are not dropped", slog.String("table", t.Name), slog.Any("error", err))
+			e.log.Warn("failed to drop expired slices", slog.String("table", t.Name), slog.Any("error", err))
 		case n > 0:
-			e.log.Info("old slices dropped", slog.String("table", t.Name), slog.Int("shards", n))
+			e.log.Info("dropped expired slices", slog.String("table", t.Name), slog.Int("shards", n))
 		}
 	}
 }

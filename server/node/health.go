@@ -77,7 +77,7 @@ func (h *health) reclaim(log *slog.Logger) {
 	defer h.mu.Unlock()
 	for _, s := range h.stores {
 		if _, err := s.FlushAsync(); err != nil {
-			log.Warn("no flush", slog.Any("store", s.Kind()), slog.Any("error", err))
+			log.Warn("failed to flush a store", slog.Any("store", s.Kind()), slog.Any("error", err))
 		}
 	}
 }

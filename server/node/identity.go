@@ -45,7 +45,7 @@ func (n *Node) identify(dir *datadir.Dir) (*datadir.Identity, error) {
 		return i, i.Update(dir, func() { i.Node, i.Secret = founder, peer.NewSecret() })
 	}
 	if _, err := os.Stat(dir.Sub("etcd")); err == nil {
-		return nil, fmt.Errorf("data directory %s belongs to a cluster of its own: a node that joins needs a new one", dir.Path())
+		return nil, fmt.Errorf("data directory %s belongs to another cluster; to join, start with an empty directory", dir.Path())
 	}
 	s, err := peer.ParseToken(c.Token)
 	return &datadir.Identity{Secret: s}, err
@@ -58,7 +58,7 @@ const founder schema.NodeID = 1
 func Token(dir string) (string, error) {
 	i, err := datadir.ReadIdentity(dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("no node has run in %s yet", dir)
+		return "", fmt.Errorf("no node has run in %s yet; name a node's data directory with --data", dir)
 	} else if err != nil {
 		return "", err
 	}

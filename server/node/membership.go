@@ -108,7 +108,7 @@ func (m *membershipManager) take(ctx context.Context, step cluster.MetaStep) (er
 		return n.cluster.UpdateNode(ctx, step.Node.ID, func(x *cluster.Node) { x.MetaVoter = step.Voter() })
 	case cluster.MetaPromote:
 		if err = n.meta.Promote(ctx, step.Member.ID); err == nil {
-			n.log.Info("a node votes from now on", slog.String("node", step.Member.Name))
+			n.log.Info("promoted a node to voter", slog.String("node", step.Member.Name))
 		}
 	case cluster.MetaRemove:
 		if err = n.meta.Remove(ctx, step.Member.ID); err == nil {

@@ -16,7 +16,7 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 	registerTrafficMetrics(reg, n)
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
-	gauge("fasti_pgwire_sessions", "Client connections past start-up.", nil, func() float64 {
+	gauge("fasti_pgwire_sessions", "Open client sessions.", nil, func() float64 {
 		if c := n.coordinator.Load(); c != nil {
 			return float64(c.wire.Sessions())
 		}
@@ -24,7 +24,7 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 	})
 	free := func() float64 { f, _ := n.health.disk.Load().Space(); return float64(f) }
 	gauge("fasti_disk_free_bytes", "Free bytes of the data directory's disk; 0 in memory.", nil, free)
-	gauge("fasti_troubles", "Lines of /healthz that want an operator: a disk that is nearly full or stalls.", nil, func() float64 { return float64(len(n.health.troubles())) })
+	gauge("fasti_troubles", "Number of warnings in /healthz: a nearly full disk, a stalled disk or a corrupt file.", nil, func() float64 { return float64(len(n.health.troubles())) })
 	sum := func(f func(replica.GroupInfo) int64) func() float64 {
 		return func() float64 {
 			var total int64
@@ -47,7 +47,7 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 		labels := prometheus.Labels{"store": name}
 		gauge("fasti_store_disk_bytes", "Bytes of the store's files.", labels, func() float64 { return float64(s.Metrics().DiskSpaceUsage()) })
 		gauge("fasti_store_memtable_bytes", "Bytes of the store's memtables.", labels, func() float64 { return float64(s.Metrics().MemTable.Size) })
-		gauge("fasti_store_read_amplification", "Files and memtables in which a read may have to look.", labels, func() float64 { return float64(s.Metrics().ReadAmp()) })
-		gauge("fasti_store_compaction_debt_bytes", "Bytes that compactions have still to rewrite.", labels, func() float64 { return float64(s.Metrics().Compact.EstimatedDebt) })
+		gauge("fasti_store_read_amplification", "Files and memtables that one read may have to search.", labels, func() float64 { return float64(s.Metrics().ReadAmp()) })
+		gauge("fasti_store_compaction_debt_bytes", "Bytes that compactions still have to rewrite.", labels, func() float64 { return float64(s.Metrics().Compact.EstimatedDebt) })
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (e *Engine) CatchUp(ctx context.Context) error {
 	if err := e.DB.Sync(ctx); err != nil {
 		refusal := sqlerr.New(sqlerr.CannotConnectNow, "this node cannot reach a majority of the cluster").
-			WithDetail("%v", err).WithHint("A majority of the nodes must be up and reach each other.")
+			WithDetail("%v", err).WithHint("A majority of the nodes must be running and able to reach each other.")
 		refusal.Cause = err
 		return refusal
 	}
