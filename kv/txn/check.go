@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
@@ -163,7 +164,7 @@ func (c *checker) row(i uint16, at *located) error {
 	if c.key = w.appendRowKey(c.key[:0], int(i), c.ids(i, at)); string(c.key) != string(at.rowKey) {
 		c.report(fmt.Errorf("a row of %s is stored under key %x, but its columns give key %x", shardText(w.tbl, at.shard), at.rowKey, c.key))
 	}
-	if p := w.route.placeOf(w.enc.Columns(), int(i), place{}, math.MinInt64); p.start != at.shard.Start || len(w.route.hashed) > 0 && p.partition != at.shard.Partition {
+	if p := w.route.placeOf(w.enc.Columns(), int(i), layout.Place{}, math.MinInt64); p.Start != at.shard.Start || len(w.route.Hashed) > 0 && p.Partition != at.shard.Partition {
 		c.report(fmt.Errorf("the row at key %x of %s belongs to another shard", at.rowKey, shardText(w.tbl, at.shard)))
 	}
 	c.entriesOf(i, at, func(id schema.TableID) { count(c.want, id, c.entryHash()) })
@@ -186,8 +187,8 @@ func (c *checker) ids(i uint16, at *located) []uint64 {
 // value of each entry that loaded row i has in an index, and of its stub.
 func (c *checker) entriesOf(i uint16, at *located, f func(id schema.TableID)) {
 	w := c.w
-	if w.route.homing != homeNone && !w.route.isHome(at.shard) {
-		group, home := w.firstAt(w.route.home(at.place(), at.rowKey))
+	if w.route.KeyCheck != layout.NoKey && !w.route.ChecksKeys(at.shard) {
+		group, home := w.firstAt(w.route.KeyPlace(at.place(), at.rowKey))
 		c.key = append(keys.AppendRowPrefix(c.key[:0], group, home), at.rowKey...)
 		c.value = mvcc.AppendStub(c.value[:0], at.shard)
 		f(0)
@@ -274,8 +275,8 @@ func (c *checker) checkCopies(ctx context.Context) error {
 	err := c.read(ctx, false, func(b *vector.Batch, _ *unit) error {
 		c.w.enc.Load(b)
 		for i := range b.Len {
-			at := c.w.route.placeOf(c.w.enc.Columns(), i, place{}, math.MinInt64) // a batch may span blocks
-			count(c.columns, segment.Block(c.w.tbl, at.start), c.rowHash(i))
+			at := c.w.route.placeOf(c.w.enc.Columns(), i, layout.Place{}, math.MinInt64) // a batch may span blocks
+			count(c.columns, segment.Block(c.w.tbl, at.Start), c.rowHash(i))
 		}
 		return nil
 	})
@@ -293,7 +294,7 @@ func (c *checker) checkCopies(ctx context.Context) error {
 // readStubs sums up what stands for rows at the homes of their keys.
 func (c *checker) readStubs() error {
 	for _, s := range c.t.view.AllShards(c.w.tbl.Storage()) {
-		if !c.w.route.hasStubs(c.t.view, s.ID) {
+		if !c.w.route.MayForward(c.t.view, s.ID) {
 			continue
 		}
 		from, to := keys.ShardBounds(s.Group, s.ID)

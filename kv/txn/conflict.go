@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -39,20 +40,20 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 	seek := t.newProber(tbl.Storage(), t.readTS, remote)
 	locators := make([][]byte, len(rows))
 	for i, row := range rows {
-		p := w.route.placeOf(w.enc.Columns(), int(row), place{}, 0)
+		p := w.route.placeOf(w.enc.Columns(), int(row), layout.Place{}, 0)
 		var key []byte
-		var h place
+		var h layout.Place
 		if at < 0 {
 			key = w.enc.Key(int(row))
-			h = w.route.home(p, key)
+			h = w.route.KeyPlace(p, key)
 		} else {
 			if e := &w.entries.state[at]; !e.todo[row] || !e.judged[row] {
 				continue
 			}
 			key = w.entryKey(at, row)
-			h = w.entries.list[at].place(&w.route.spread, p, key)
+			h = w.entries.list[at].place(&w.route.Layout, p, key)
 		}
-		first := t.view.Slice(tbl.Storage(), h.start, h.partition)
+		first := t.view.Slice(tbl.Storage(), h.Start, h.Partition)
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
 		}

@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"errors"
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -13,9 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 )
 
 // chunks counts the staged chunks in the data store.
@@ -242,18 +239,6 @@ func TestTruncateBesideReader(t *testing.T) {
 		require.NoError(t, tx.Rollback(bg))
 		e.insert(tbl, row{0, 1, "a", 1})
 	}
-}
-
-// Dates beyond the range of µs keep their order in shards.
-func TestFarDates(t *testing.T) {
-	s := spread{tbl: &schema.Table{Time: 0, Columns: []schema.Column{{Type: types.Of(types.Date)}}}}
-	last := int64(math.MinInt64)
-	for _, days := range []int64{vector.DateNegInfinity, -2451545, 0, 106751991, 106751992, 2145031948} {
-		us := s.instant(days)
-		require.GreaterOrEqual(t, us, last, "%d", days)
-		last = us
-	}
-	require.Less(t, last, s.instant(vector.DateInfinity))
 }
 
 // The rows that a transaction writes together in a keyed table and in one with a time column

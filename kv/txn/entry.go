@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -48,8 +49,8 @@ type indexKey struct {
 }
 
 // newIndexes describes the indexes of a table that have entries.
-func newIndexes(s *spread) []index {
-	t := s.tbl
+func newIndexes(s *layout.Layout) []index {
+	t := s.Table
 	var all []index
 	derived := len(t.Columns)
 	for i := range t.Indexes {
@@ -75,8 +76,8 @@ func newIndexes(s *spread) []index {
 		if x.Unique {
 			x.timed = t.Sliced() && slices.Contains(columns, t.Time)
 			x.homing = entryIndex
-			spread := t.Partitions == 1 || len(s.hashed) > 0
-			for _, o := range s.hashed {
+			spread := t.Partitions == 1 || len(s.Hashed) > 0
+			for _, o := range s.Hashed {
 				spread = spread && slices.Contains(columns, o)
 			}
 			if spread && (x.timed || !t.Sliced()) {
@@ -113,16 +114,16 @@ func (x *index) holds(cols []*vector.Vector, row int) bool {
 func (x *index) judges(null bool) bool { return x.Unique && (!null || x.NullsNotDistinct) }
 
 // place returns the place of an entry that is not local, of a row at a place.
-func (x *index) place(s *spread, at place, entryKeys []byte) place {
+func (x *index) place(s *layout.Layout, at layout.Place, entryKeys []byte) layout.Place {
 	if x.homing == entryPlace {
 		return at
 	}
-	h := place{partition: schema.IndexPartition + uint16(xxhash.Sum64(entryKeys)%homePartitions)}
+	h := layout.Place{Partition: schema.IndexPartition + uint16(xxhash.Sum64(entryKeys)%layout.KeyPartitions)}
 	switch {
-	case x.timed && at.partition != schema.NullPartition:
-		h.start = at.start
-	case s.tbl.Sliced():
-		h.start = s.tbl.SliceStart(0)
+	case x.timed && at.Partition != schema.NullPartition:
+		h.Start = at.Start
+	case s.Table.Sliced():
+		h.Start = s.Table.SliceStart(0)
 	}
 	return h
 }
@@ -202,7 +203,7 @@ type entries struct {
 }
 
 func (w *table) initEntries() {
-	w.entries = entries{list: newIndexes(&w.route.spread)}
+	w.entries = entries{list: newIndexes(&w.route.Layout)}
 	w.entries.state = make([]entryState, len(w.entries.list))
 	w.entries.starts = make([][]uint32, len(w.entries.list))
 	w.entries.own = newKeySet()
@@ -247,7 +248,7 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 				if !e.todo[r] {
 					continue
 				}
-				h, err := w.entryHome(ctx, x, u.to.place, w.entryKey(i, r))
+				h, err := w.entryHome(ctx, x, u.to.Place, w.entryKey(i, r))
 				if err != nil {
 					return err
 				}
@@ -352,8 +353,8 @@ func (tg *target) first() schema.ShardID {
 }
 
 // entryHome returns the target whose first shard has an entry that is not local.
-func (w *table) entryHome(ctx context.Context, x *index, at place, key []byte) (*target, error) {
-	h := w.route.target(x.place(&w.route.spread, at, key))
+func (w *table) entryHome(ctx context.Context, x *index, at layout.Place, key []byte) (*target, error) {
+	h := w.route.target(x.place(&w.route.Layout, at, key))
 	if h.resolved {
 		return h, nil
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -48,7 +49,7 @@ func (s *sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
 	if err != nil || c.RowID() || !c.Packs() { // pass reports the error; loads without a key are parts
 		return nil
 	}
-	homes, view := newSpread(t, c), s.db.opts.Cluster.View()
+	homes, view := layout.Of(t), s.db.opts.Cluster.View()
 	front := slices.MaxFunc(shards, func(a, b replica.ShardStat) int {
 		return cmp.Or(cmp.Compare(a.LastTS, b.LastTS), cmp.Compare(a.ID.Start, b.ID.Start))
 	})
@@ -56,7 +57,7 @@ func (s *sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
 	for _, sh := range shards {
 		filled := sh.Rows >= s.db.opts.SealRows && !sh.Changed && s.packed[sh.ID] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start
-		if filled && left && c.PacksIn(sh.ID) && !sh.ID.Index() && !homes.hasStubs(view, sh.ID) {
+		if filled && left && c.PacksIn(sh.ID) && !sh.ID.Index() && !homes.MayForward(view, sh.ID) {
 			passed = append(passed, sh.ID)
 		}
 	}

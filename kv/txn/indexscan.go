@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -42,7 +43,7 @@ type indexScan struct {
 // too many ranges to seek.
 func (t *Txn) indexShards(sc *Scan) (x *index, rows, homes []schema.Shard, err error) {
 	tbl := sc.spec.Table
-	sp := newSpread(tbl, sc.codec)
+	sp := layout.Of(tbl)
 	all := newIndexes(&sp)
 	i := slices.IndexFunc(all, func(x index) bool { return x.ID == sc.spec.Index })
 	ordered := sc.spec.Order.By == IndexOrder
@@ -83,7 +84,7 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 		return false, err
 	}
 	tbl := sc.spec.Table
-	sp := newSpread(tbl, sc.codec)
+	sp := layout.Of(tbl)
 	sc.kept = len(rows)
 	sc.index = &indexScan{index: x, cover: cover(tbl, x.Index, sc.spec.Columns)}
 	if err := t.readFrom(ctx, sc, rows); err != nil {
@@ -114,7 +115,7 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 
 // cutAll makes the units of a scan, and its stretches when it is in IndexOrder: what is
 // merged at once.
-func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *spread) {
+func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *layout.Layout) {
 	ranges, o := sc.spec.Ranges, sc.spec.Order
 	cut := func(homes []schema.Shard) {
 		for k := range ranges {
@@ -131,7 +132,7 @@ func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *spread) {
 	}
 	sc.stretches = []int{}
 	switch {
-	case sp.tbl.Sliced() && lead < len(x.keys) && x.keys[lead].column == sp.tbl.Time && x.homing != entryIndex:
+	case sp.Table.Sliced() && lead < len(x.keys) && x.keys[lead].column == sp.Table.Time && x.homing != entryIndex:
 		k := x.keys[lead].order
 		sc.cutSlices(homes, k.Desc != o.Desc, k.NullsFirst != o.Desc, cut)
 	case o.Skip == 0:
@@ -148,7 +149,7 @@ func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *spread) {
 }
 
 // cut makes a unit of each shard that may have entries of a range.
-func (x *index) cut(sc *Scan, r *IndexRange, homes []schema.Shard, sp *spread) {
+func (x *index) cut(sc *Scan, r *IndexRange, homes []schema.Shard, sp *layout.Layout) {
 	prefix := binary.BigEndian.AppendUint32(nil, uint32(x.ID))
 	skip := keys.RowOffset + len(prefix)
 	for i, d := range r.Equal {
@@ -161,7 +162,7 @@ func (x *index) cut(sc *Scan, r *IndexRange, homes []schema.Shard, sp *spread) {
 		skip = keys.RowOffset + len(prefix)
 	}
 	whole := len(r.Equal) == len(x.keys)
-	partition := x.place(sp, place{}, prefix).partition
+	partition := x.place(sp, layout.Place{}, prefix).Partition
 	for _, s := range homes {
 		if whole && x.homing == entryIndex && s.ID.Partition != partition {
 			continue

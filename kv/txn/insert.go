@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -93,7 +94,7 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 	if err := w.reserveAhead(ctx, runs); err != nil {
 		return err
 	}
-	if w.route.homing != homeNone {
+	if w.route.KeyCheck != layout.NoKey {
 		return w.insertKeyed(ctx, cols, runs)
 	}
 	if w.inserting && len(w.tbl.OrderBy) > 0 && w.codec.Packs() {
@@ -114,7 +115,7 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 func (w *table) sort(runs []run, rows []uint16, ids []uint64) {
 	first := ids[rows[0]]
 	w.sorted = append(w.sorted[:0], rows...)
-	sortRows(&w.sorter, w.enc.Columns(), w.tbl.OrderBy, w.sorted)
+	layout.SortRows(&w.sorter, w.enc.Columns(), w.tbl.OrderBy, w.sorted)
 	for i, r := range w.sorted {
 		ids[r] = first + uint64(i)
 	}
@@ -145,7 +146,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 			return err
 		}
 		c := check
-		if tg.shard.ID.Sequence > 0 || w.route.homing == homeIndex {
+		if tg.shard.ID.Sequence > 0 || w.route.KeyCheck == layout.InKeyShard {
 			c = mvcc.None // judged at home
 		}
 		if least := w.t.db.opts.packRows; w.inserting && least > 0 && n >= least && w.codec.RowID() && w.codec.Packs() {
@@ -304,8 +305,8 @@ func (w *table) probeKeys(ctx context.Context, seek *prober, runs []run) error {
 // locateHome returns the home of a key whose row belongs to tg, and sets w.locator to the key there.
 func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *list, error) {
 	shard, l := tg.first(), tg.home
-	if w.route.homing != homePlace {
-		h, err := w.homeOf(ctx, tg.place, key)
+	if w.route.KeyCheck != layout.InRowPlace {
+		h, err := w.homeOf(ctx, tg.Place, key)
 		if err != nil {
 			return shard, nil, err
 		}
@@ -320,10 +321,10 @@ func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.
 func (w *table) catchUp(ctx context.Context, runs []run) error {
 	if len(runs) == 1 && len(runs[0].rows) == 1 && w.t.isolation == ReadCommitted {
 		to, key := runs[0].to, w.enc.Key(int(runs[0].rows[0]))
-		if w.route.homing == homePlace {
+		if w.route.KeyCheck == layout.InRowPlace {
 			return w.t.keyBarrier(ctx, to.home.group.ID(), to.first(), key)
 		}
-		h, err := w.homeOf(ctx, to.place, key)
+		h, err := w.homeOf(ctx, to.Place, key)
 		if err != nil {
 			return err
 		}
@@ -331,12 +332,12 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	}
 	groups := make(map[schema.GroupID]struct{})
 	for _, u := range runs {
-		if w.route.homing == homePlace {
+		if w.route.KeyCheck == layout.InRowPlace {
 			groups[u.to.home.group.ID()] = struct{}{}
 			continue
 		}
 		for _, row := range u.rows {
-			h, err := w.homeOf(ctx, u.to.place, w.enc.Key(int(row)))
+			h, err := w.homeOf(ctx, u.to.Place, w.enc.Key(int(row)))
 			if err != nil {
 				return err
 			}
@@ -373,7 +374,7 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u run) error {
 	tg := u.to
 	empty := w.unseen // or the home is, which then needs no look at single keys
-	if g := tg.home.group.Local(); !empty && g != nil && !seek.remote() && w.route.homing == homePlace && len(u.rows) > 1 {
+	if g := tg.home.group.Local(); !empty && g != nil && !seek.remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
 		home := tg.shard.ID
 		home.Sequence = 0
 		var newest [1]schema.Timestamp
@@ -446,8 +447,8 @@ func (w *table) committed(ctx context.Context, seek *prober, tg *target, key []b
 
 // homeOf returns the target that stands for the home of a key, in a table that has
 // shards for homes.
-func (w *table) homeOf(ctx context.Context, at place, key []byte) (*target, error) {
-	h := w.route.target(w.route.home(at, key))
+func (w *table) homeOf(ctx context.Context, at layout.Place, key []byte) (*target, error) {
+	h := w.route.target(w.route.KeyPlace(at, key))
 	if h.resolved {
 		return h, nil
 	}
@@ -458,7 +459,7 @@ func (w *table) homeOf(ctx context.Context, at place, key []byte) (*target, erro
 // there.
 func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, check mvcc.Check) error {
 	return w.insertRun(ctx, tg, rows, check, nil, func(rows []uint16) error {
-		if w.route.homing == homePlace && tg.shard.ID.Sequence == 0 {
+		if w.route.KeyCheck == layout.InRowPlace && tg.shard.ID.Sequence == 0 {
 			return nil
 		}
 		stub := mvcc.AppendStub(nil, tg.shard.ID)
@@ -476,8 +477,8 @@ func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, chec
 func (w *table) putStub(ctx context.Context, tg *target, check mvcc.Check, key, stub []byte) error {
 	shard, l := tg.shard.ID, tg.home
 	shard.Sequence = 0
-	if w.route.homing == homeIndex {
-		h, err := w.homeOf(ctx, tg.place, key)
+	if w.route.KeyCheck == layout.InKeyShard {
+		h, err := w.homeOf(ctx, tg.Place, key)
 		if err != nil {
 			return err
 		}

@@ -125,7 +125,7 @@ func (w *table) ownKeys() (*keySet, error) {
 			it := mvcc.ReadWrites(ws)
 			for it.Next() {
 				// One home knows all about a key, in order.
-				if k := &it.Write; k.Shard.Table == w.tbl.Storage() && w.route.isHome(k.Shard) && k.Kind != mvcc.Lock && !k.Index {
+				if k := &it.Write; k.Shard.Table == w.tbl.Storage() && w.route.ChecksKeys(k.Shard) && k.Kind != mvcc.Lock && !k.Index {
 					w.keys.set(k.Key, !k.Kind.Tombstone())
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -237,8 +238,8 @@ func (w *table) lockInserted(ctx context.Context, runs []run) error {
 		shard, l := u.to.first(), u.to.home
 		for _, row := range u.rows {
 			key := w.enc.Key(int(row))
-			if w.route.homing == homeIndex {
-				h, err := w.homeOf(ctx, u.to.place, key)
+			if w.route.KeyCheck == layout.InKeyShard {
+				h, err := w.homeOf(ctx, u.to.Place, key)
 				if err != nil {
 					return err
 				}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -44,7 +45,9 @@ func (w *table) locate(l []byte, last *located) (r located, err error) {
 	return r, err
 }
 
-func (r *located) place() place { return place{r.shard.Start, r.shard.Partition} }
+func (r *located) place() layout.Place {
+	return layout.Place{Start: r.shard.Start, Partition: r.shard.Partition}
+}
 
 // Delete removes the rows that the locators of the given rows name: each once, and
 // each as a scan of this statement gave it. old has the same rows with all columns of
@@ -90,11 +93,11 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located) error {
 	if err := w.putKey(r.list, r.shard, mvcc.Delete, mvcc.Unchanged, r.rowKey, nil); err != nil {
 		return err
 	}
-	if w.route.homing == homeNone {
+	if w.route.KeyCheck == layout.NoKey {
 		return nil
 	}
 	own.set(r.rowKey, false)
-	if w.route.isHome(r.shard) {
+	if w.route.ChecksKeys(r.shard) {
 		return nil
 	}
 	home, l, err := w.homeOfRow(ctx, r)
@@ -109,7 +112,7 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located) error {
 
 // homeOfRow returns the home of a row that lies elsewhere.
 func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *list, error) {
-	if w.route.homing == homeIndex {
+	if w.route.KeyCheck == layout.InKeyShard {
 		h, err := w.homeOf(ctx, r.place(), r.rowKey)
 		if err != nil {
 			return schema.ShardID{}, nil, err
@@ -191,9 +194,9 @@ func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []ui
 
 // moves reports whether a loaded row belongs elsewhere than the stored one that it replaces, or under another key.
 func (w *table) moves(row int, at *located) bool {
-	to := w.route.placeOf(w.enc.Columns(), row, place{}, 0)
-	if len(w.route.hashed) == 0 && to.partition == w.route.any && at.shard.Partition < schema.IndexPartition {
-		to.partition = at.shard.Partition // any partition will do
+	to := w.route.placeOf(w.enc.Columns(), row, layout.Place{}, 0)
+	if len(w.route.Hashed) == 0 && to.Partition == w.route.any && at.shard.Partition < schema.IndexPartition {
+		to.Partition = at.shard.Partition // any partition will do
 	}
 	return to != at.place() || !w.sameKey(row, at.rowKey)
 }

@@ -209,7 +209,7 @@ func (p *packer) shard(ctx context.Context, id schema.ShardID, last schema.Times
 }
 
 // shards packs shards as of their newest commits, small ones together. One is not done when it has had a newer
-// commit, or a first stub (spread.hasStubs). It ends at the first that fails.
+// commit, or a first stub (layout.Layout.MayForward). It ends at the first that fails.
 func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error) {
 	for len(all) > 0 && err == nil {
 		var small []replica.Exchange

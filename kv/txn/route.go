@@ -7,148 +7,17 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
 
-const dayMicros = 24 * 3600 * 1000000
-
-// homePartitions is over how many shards the keys are spread that have no home beside
-// their rows. It is part of the format: the hash of a key finds its home.
-const homePartitions = 8
-
-// place is a slice and a partition of a table: where a row belongs, whatever the
-// sequence.
-type place struct {
-	start     int64
-	partition uint16
-}
-
-// homing is where the keys of a table are judged; doc.go says more.
-type homing uint8
-
-const (
-	homeNone  homing = iota // no primary key
-	homePlace               // sequence 0 of the row's place
-	homeIndex               // a shard of homes
-)
-
-// spread says how the rows and keys of a table are spread over places.
-type spread struct {
-	tbl    *schema.Table
-	codec  *mvcc.Codec
-	homing homing
-	// timed: the key names the time.
-	timed bool
-	// hashed lists the columns that decide the partition; none: any will do.
-	hashed []int
-}
-
-func newSpread(tbl *schema.Table, c *mvcc.Codec) spread {
-	s := spread{tbl: tbl, codec: c}
-	if tbl.Partitions > 1 {
-		s.hashed = tbl.PartitionBy
-		if len(s.hashed) == 0 {
-			s.hashed = tbl.Key
-		}
-	}
-	if len(tbl.Key) == 0 {
-		return s
-	}
-	s.timed = tbl.Sliced() && slices.Contains(tbl.Key, tbl.Time)
-	s.homing = homePlace
-	if tbl.Sliced() && !s.timed {
-		s.homing = homeIndex
-	}
-	for _, o := range s.hashed {
-		if !slices.Contains(tbl.Key, o) {
-			s.homing = homeIndex
-		}
-	}
-	return s
-}
-
-// isHome reports whether a shard is the home of the keys written to it.
-func (s *spread) isHome(id schema.ShardID) bool {
-	switch s.homing {
-	case homePlace:
-		return id.Sequence == 0 && !id.Index()
-	case homeIndex:
-		return id.Index()
-	}
-	return false
-}
-
-// hasStubs reports whether a shard may have stubs: it is a home without rows, or a full one, behind
-// which others follow.
-func (s *spread) hasStubs(view *cluster.View, id schema.ShardID) bool {
-	next := id
-	next.Sequence++
-	_, full := view.Shard(next)
-	return s.isHome(id) && (full || id.Index())
-}
-
-// home returns the home of a key whose row belongs to a place.
-func (s *spread) home(at place, rowKey []byte) place {
-	if s.homing == homePlace {
-		return at
-	}
-	h := place{partition: schema.IndexPartition + uint16(xxhash.Sum64(rowKey)%homePartitions)}
-	switch {
-	case s.timed:
-		h.start = at.start
-	case s.tbl.Sliced():
-		h.start = s.tbl.SliceStart(0)
-	}
-	return h
-}
-
-// micros returns the time of a row in µs; ok is false when it is NULL.
-func (s *spread) micros(v *vector.Vector, row int) (us int64, ok bool) {
-	if v.IsNull(row) {
-		return 0, false
-	}
-	return s.instant(v.Int(row)), true
-}
-
-// instant converts a value of the time column to µs. Dates reach further than µs do:
-// those beyond share the instant next to the infinity.
-func (s *spread) instant(v int64) int64 {
-	switch s.tbl.Columns[s.tbl.Time].Type.ID {
-	case types.Date:
-		switch v {
-		case vector.DateInfinity:
-			return vector.TimeInfinity
-		case vector.DateNegInfinity:
-			return vector.TimeNegInfinity
-		}
-		const last = (math.MaxInt64 - 1) / dayMicros
-		switch {
-		case v > last:
-			return math.MaxInt64 - 1
-		case v < -last:
-			return math.MinInt64 + 1
-		}
-		return v * dayMicros
-	case types.Timestamp, types.Timestamptz:
-		return v
-	}
-	return s.tbl.IntegerTime(v)
-}
-
-// partitionOf hashes the encoded partition columns.
-func (s *spread) partitionOf(encoded []byte) uint16 {
-	return uint16(xxhash.Sum64(encoded) % uint64(s.tbl.Partitions))
-}
-
 // router finds the target of each row of a batch.
 type router struct {
-	spread
+	layout.Layout
 	t       *Txn
-	targets map[place]*target
+	targets map[layout.Place]*target
 	// any is the partition of rows that no column spreads.
 	any uint16
 
@@ -166,7 +35,7 @@ type run struct {
 
 // target is where rows of one place are inserted.
 type target struct {
-	place
+	layout.Place
 	// shard is the last sequence of the place, list its group's; resolved says that
 	// they are known.
 	shard    schema.Shard
@@ -181,18 +50,18 @@ type target struct {
 	runs, rows int
 }
 
-func (r *router) init(t *Txn, tbl *schema.Table, c *mvcc.Codec) {
-	r.spread, r.t, r.targets = newSpread(tbl, c), t, make(map[place]*target)
+func (r *router) init(t *Txn, tbl *schema.Table) {
+	r.Layout, r.t, r.targets = layout.Of(tbl), t, make(map[layout.Place]*target)
 	if tbl.Partitions > 1 {
 		r.any = uint16(xxhash.Sum64(t.id[:]) % uint64(tbl.Partitions))
 	}
 }
 
 // target returns the target of a place.
-func (r *router) target(p place) *target {
+func (r *router) target(p layout.Place) *target {
 	tg := r.targets[p]
 	if tg == nil {
-		tg = &target{place: p}
+		tg = &target{Place: p}
 		r.targets[p] = tg
 	}
 	return tg
@@ -207,15 +76,15 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 	r.runs = r.runs[:0]
 	var tg *target
 	from := 0
-	at, end := place{}, int64(math.MinInt64) // rows in [at.start, end) are of tg's slice
-	var times []int64                        // where they alone decide, and are µs
-	if t := r.tbl; t.Sliced() && len(r.hashed) == 0 && cols[t.Time].Nulls == nil {
+	at, end := layout.Place{}, int64(math.MinInt64) // rows in [at.start, end) are of tg's slice
+	var times []int64                               // where they alone decide, and are µs
+	if t := r.Table; t.Sliced() && len(r.Hashed) == 0 && cols[t.Time].Nulls == nil {
 		if id := t.Columns[t.Time].Type.ID; id == types.Timestamp || id == types.Timestamptz {
 			times = cols[t.Time].I64
 		}
 	}
 	for i, row := range rows {
-		if times != nil && times[row] >= at.start && times[row] < end {
+		if times != nil && times[row] >= at.Start && times[row] < end {
 			continue
 		}
 		p := r.placeOf(cols, int(row), at, end)
@@ -228,8 +97,8 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 		}
 		at, tg = p, r.target(p)
 		end = math.MinInt64
-		if r.tbl.Sliced() && p.partition != schema.NullPartition {
-			end = r.tbl.SliceEnd(p.start)
+		if r.Table.Sliced() && p.Partition != schema.NullPartition {
+			end = r.Table.SliceEnd(p.Start)
 		}
 	}
 	if tg != nil {
@@ -239,26 +108,26 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 }
 
 // placeOf returns the place of a row; rows in [at.start, end) are of at's slice.
-func (r *router) placeOf(cols []*vector.Vector, row int, at place, end int64) (p place) {
-	if r.tbl.Sliced() {
-		us, ok := r.micros(cols[r.tbl.Time], row)
+func (r *router) placeOf(cols []*vector.Vector, row int, at layout.Place, end int64) (p layout.Place) {
+	if r.Table.Sliced() {
+		us, ok := r.RowTime(cols[r.Table.Time], row)
 		switch {
 		case !ok:
-			return place{0, schema.NullPartition}
-		case us >= at.start && us < end:
-			p.start = at.start
+			return layout.Place{Start: 0, Partition: schema.NullPartition}
+		case us >= at.Start && us < end:
+			p.Start = at.Start
 		default:
-			p.start = r.tbl.SliceStart(us)
+			p.Start = r.Table.SliceStart(us)
 		}
 	}
-	if r.tbl.Partitions > 1 {
-		p.partition = r.any
-		if len(r.hashed) > 0 {
+	if r.Table.Partitions > 1 {
+		p.Partition = r.any
+		if len(r.Hashed) > 0 {
 			r.buf = r.buf[:0]
-			for _, o := range r.hashed {
-				r.buf = keys.AppendRow(r.buf, r.tbl.Columns[o].Type, true, cols[o], row)
+			for _, o := range r.Hashed {
+				r.buf = keys.AppendRow(r.buf, r.Table.Columns[o].Type, true, cols[o], row)
 			}
-			p.partition = r.partitionOf(r.buf)
+			p.Partition = r.PartitionOf(r.buf)
 		}
 	}
 	return p

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
@@ -85,9 +86,9 @@ func (t *Txn) planIndexScan(p *scanPlan, x *index, rows, homes []schema.Shard) {
 		return
 	}
 	p.rowGroups = t.db.groupsWith(t.db.groupsWith(nil, rows), homes)
-	if ranges := p.scan.spec.Ranges; x.homing == entryIndex && len(ranges) < homePartitions {
+	if ranges := p.scan.spec.Ranges; x.homing == entryIndex && len(ranges) < layout.KeyPartitions {
 		// A lookup of a few unique keys needs only the shards to which they hash.
-		sp, cut := newSpread(p.scan.spec.Table, p.scan.codec), Scan{spec: p.scan.spec}
+		sp, cut := layout.Of(p.scan.spec.Table), Scan{spec: p.scan.spec}
 		for i := range ranges {
 			x.cut(&cut, &ranges[i], homes, &sp)
 		}
@@ -140,13 +141,13 @@ func (t *Txn) scanKeys(ctx context.Context, sc *Scan) error {
 		}
 	}
 	// A key is looked up at its home. That has the row, or else a stub that names the row's shard.
-	sp := newSpread(s.Table, sc.codec)
+	sp := layout.Of(s.Table)
 	var locators [][]byte
 	stubs, packed := false, false
 	for _, key := range wanted {
 		if home := t.homeShards(sc, &sp, key); len(home) > 0 {
 			locators = append(locators, rowOf(sc.codec, &home[0], key).locator)
-			stubs = stubs || sp.homing != homePlace || len(home) > 1
+			stubs = stubs || sp.KeyCheck != layout.InRowPlace || len(home) > 1
 			packed = packed || sc.codec.Packs() && sc.codec.PacksIn(home[0].ID)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
@@ -326,7 +327,7 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	limit := ago(quiet)
 	var all []sealShard
 	packs := c.Packs() && s.db.opts.packRows > 0
-	homes, view := newSpread(t, c), s.db.opts.Cluster.View()
+	homes, view := layout.Of(t), s.db.opts.Cluster.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64
 	done = true
@@ -336,7 +337,7 @@ func (s *sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
 		done = done && rests
-		full := packs && homes.hasStubs(view, sh.ID)
+		full := packs && homes.MayForward(view, sh.ID)
 		if has := sealed[sh.ID]; full && rests && has != nil && has.LastTS != sh.LastTS {
 			// Rows that the segment alone has stay there, below what has changed.
 			only, err := mvcc.HasSealed(s.db.opts.Data.Reader(), g.ID(), sh.ID)
@@ -571,7 +572,7 @@ type sealBuffer struct {
 	order  []int           // columns
 	share  *store.Share    // has rows
 	most   int64           // bytes of their values
-	sorter sorter
+	sorter layout.Sorter
 	sorted []uint32
 	// sortedAll says that the last shard is sorted as a whole: by its keys, or at once.
 	sortedAll bool
@@ -618,7 +619,7 @@ func (b *sealBuffer) flush() error {
 		b.sorted = append(b.sorted, uint32(i))
 	}
 	cols := b.rows.Columns()
-	sortRows(&b.sorter, cols, b.order, b.sorted)
+	layout.SortRows(&b.sorter, cols, b.order, b.sorted)
 	for rows := range slices.Chunk(b.sorted, vector.MaxRows) {
 		if err := b.w.AppendRows(cols, rows); err != nil {
 			return err

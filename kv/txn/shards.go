@@ -27,7 +27,7 @@ func (t *Txn) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*v
 		return err
 	}
 	cols, flat := make([]*vector.Vector, len(tbl.Columns)), make([]vector.Scratch, len(tbl.Columns))
-	needed := w.route.hashed
+	needed := w.route.Hashed
 	if tbl.Sliced() {
 		needed = append(needed[:len(needed):len(needed)], tbl.Time)
 	}
@@ -56,8 +56,8 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 	var ids []schema.ShardID
 	view := w.t.db.opts.Cluster.View()
 	for _, tg := range targets {
-		id := schema.ShardID{Table: w.tbl.Storage(), Start: tg.start, Partition: tg.partition}
-		if have := view.Slice(w.tbl.Storage(), tg.start, tg.partition); len(have) > 0 {
+		id := schema.ShardID{Table: w.tbl.Storage(), Start: tg.Start, Partition: tg.Partition}
+		if have := view.Slice(w.tbl.Storage(), tg.Start, tg.Partition); len(have) > 0 {
 			id = have[len(have)-1].ID
 		}
 		ids = append(ids, id)
@@ -88,7 +88,7 @@ func (w *table) direct(tg *target, s schema.Shard) (err error) {
 	if s.ID.Sequence == 0 {
 		tg.home = tg.list
 	} else if tg.home == nil {
-		first := w.t.db.opts.Cluster.View().Slice(w.tbl.Storage(), tg.start, tg.partition)
+		first := w.t.db.opts.Cluster.View().Slice(w.tbl.Storage(), tg.Start, tg.Partition)
 		if tg.home, err = w.t.list(first[0].Group); err != nil {
 			return err
 		}

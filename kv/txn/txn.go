@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -397,7 +398,7 @@ type table struct {
 	ids     []uint64 // memory for row ids of a batch, by row
 	part    []byte   // memory for a part
 	locator []byte   // memory for one
-	sorter  sorter
+	sorter  layout.Sorter
 	sorted  []uint16 // rows in the order of the table
 	entries entries
 	// arbiters are the unique indexes, 0 the primary key, that the statement asks for
@@ -480,7 +481,7 @@ func (t *Txn) keepTable(w *table) {
 // table returns the state of a table that has not been written.
 func (t *Txn) table(tbl *schema.Table, codec *mvcc.Codec) *table {
 	w := &table{t: t, tbl: tbl, version: tbl.Version, codec: codec, enc: mvcc.NewEncoder(codec)}
-	w.route.init(t, tbl, codec)
+	w.route.init(t, tbl)
 	w.initEntries()
 	if len(tbl.Key) > 0 {
 		w.keys = newKeySet()

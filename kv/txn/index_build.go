@@ -292,5 +292,5 @@ func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err
 
 // runAt is a run of rows that lie where r does.
 func runAt(r *located, rows []uint16) run {
-	return run{&target{place: r.place(), list: r.list, shard: schema.Shard{ID: r.shard}}, rows}
+	return run{&target{Place: r.place(), list: r.list, shard: schema.Shard{ID: r.shard}}, rows}
 }

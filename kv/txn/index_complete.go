@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -169,14 +170,14 @@ func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids 
 	group, in := at.list.group.ID(), at.shard
 	w.makeEntry(i, r, group, in, ids, x.homing == entryLocal)
 	if x.homing != entryLocal {
-		group, in = w.firstAt(x.place(&w.route.spread, at.place(), w.entryKey(i, r)))
+		group, in = w.firstAt(x.place(&w.route.Layout, at.place(), w.entryKey(i, r)))
 	}
 	return append(keys.AppendIndexPrefix(dst, group, in), w.entries.key...)
 }
 
 // firstAt returns the first shard of a place, and its group: the system's, which has no rows, if it is not there.
-func (w *table) firstAt(p place) (schema.GroupID, schema.ShardID) {
-	id := schema.ShardID{Table: w.tbl.Storage(), Start: p.start, Partition: p.partition}
+func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
+	id := schema.ShardID{Table: w.tbl.Storage(), Start: p.Start, Partition: p.Partition}
 	s, _ := w.t.view.Shard(id)
 	return s.Group, id
 }

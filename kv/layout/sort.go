@@ -1,4 +1,4 @@
-package txn
+package layout
 
 import (
 	"bytes"
@@ -9,10 +9,8 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// sorter sorts rows by the columns that a table is ordered by. Rows that are alike
-// then lie together, take less room, and are searched for where a segment says that they are sorted. NULLs may lie
-// anywhere. Its memory is used again.
-type sorter struct {
+// Sorter holds the memory that SortRows reuses between calls. The zero Sorter is ready for use.
+type Sorter struct {
 	all         []uint64 // the keys of a column, by row
 	keys, spare []sortKey
 	texts       encoding.Encoder
@@ -24,8 +22,10 @@ type sortKey struct {
 	row uint32
 }
 
-// sortRows sorts rows of the columns cols by those with the ordinals by.
-func sortRows[I uint16 | uint32](s *sorter, cols []*vector.Vector, by []int, rows []I) {
+// SortRows sorts the row numbers in rows by the columns of cols that by lists, usually a table's
+// order_by columns. Sorted rows compress better, and a scan can search them. The position of NULLs
+// is unspecified.
+func SortRows[I uint16 | uint32](s *Sorter, cols []*vector.Vector, by []int, rows []I) {
 	if len(by) == 2 && cols[by[1]].Kind == vector.Int64 && cols[by[1]].Form == vector.Flat {
 		// Each series usually comes in the order of time, also where all of them together do not.
 		if sortBy(s, cols[by[0]], rows) && s.riseBetween(cols[by[1]].I64) {
@@ -41,7 +41,7 @@ func sortRows[I uint16 | uint32](s *sorter, cols []*vector.Vector, by []int, row
 
 // sortBy sorts rows by one column, and leaves their keys in that order; false says that it has too many
 // different texts.
-func sortBy[I uint16 | uint32](s *sorter, v *vector.Vector, rows []I) bool {
+func sortBy[I uint16 | uint32](s *Sorter, v *vector.Vector, rows []I) bool {
 	if !s.load(v) {
 		return false
 	}
@@ -63,7 +63,7 @@ func sortBy[I uint16 | uint32](s *sorter, v *vector.Vector, rows []I) bool {
 }
 
 // riseBetween reports whether rows with equal keys are in the order of their values.
-func (s *sorter) riseBetween(vals []int64) bool {
+func (s *Sorter) riseBetween(vals []int64) bool {
 	for i := 1; i < len(s.keys); i++ {
 		if a, b := s.keys[i-1], s.keys[i]; a.key == b.key && vals[a.row] > vals[b.row] {
 			return false
@@ -73,7 +73,7 @@ func (s *sorter) riseBetween(vals []int64) bool {
 }
 
 // load makes the keys of all rows of a column; false says that it has too many different texts.
-func (s *sorter) load(v *vector.Vector) bool {
+func (s *Sorter) load(v *vector.Vector) bool {
 	all := slices.Grow(s.all[:0], v.Len)
 	s.all = all[:v.Len]
 	add := func(key uint64) { all = append(all, key) }
@@ -114,7 +114,7 @@ func (s *sorter) load(v *vector.Vector) bool {
 }
 
 // sort sorts the keys, which lie between least and most, digit by digit.
-func (s *sorter) sort(least, most uint64) {
+func (s *Sorter) sort(least, most uint64) {
 	const digit = 11
 	s.spare = slices.Grow(s.spare[:0], len(s.keys))[:len(s.keys)]
 	for shift := 0; shift < 64 && (most-least)>>shift > 0; shift += digit {
