@@ -5,7 +5,7 @@
 //   - The safepoint is the timestamp below which no transaction on any node reads or inserts. Old row
 //     versions are collected, and rows are packed, only below it.
 //   - Deadlocks across nodes are found in the union of all nodes' waits.
-//   - Coordinators that refuse connections are declared dead before their lease expires.
+//   - Coordinators that are silent, refuse connections or have lost their lease are declared dead.
 //
 // A manager keeps no state that a successor needs. Coordinators repeat their reports at least twice
 // a second, and waiting transactions repeat their deadlock checks.

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -19,6 +20,8 @@ const (
 	methodBeat = "manager.beat"
 	// suspectAfter is how long a coordinator may miss beats before the manager tries its port.
 	suspectAfter = 2 * idleBeat
+	// lapseGrace is how long a coordinator has to replace a lease that etcd has revoked.
+	lapseGrace = 3 * live.RenewEvery
 )
 
 // Registry is the part of *live.Registry that this package uses.
@@ -46,6 +49,8 @@ type Server struct {
 
 	mu      sync.Mutex
 	reports map[live.Coordinator]report
+	// lapsedAt is when each coordinator that has no lease was first seen without one.
+	lapsedAt map[live.Coordinator]time.Time
 }
 
 // report is the last beat of a coordinator. A horizon of 0 means that none has come yet.
@@ -102,8 +107,8 @@ func (s *Server) serveBeat(ctx context.Context, g *replica.Group, in *wire.Reade
 }
 
 // ExpireSilent declares coordinators dead that have stopped beating and refuse connections, or have
-// been silent for the length of a lease. Their locks would otherwise block others until etcd
-// notices, or for as long as they can reach etcd but not the manager. Call it several times a second.
+// not reached the manager or etcd for the length of a lease. Their locks would otherwise block
+// others. Call it several times a second.
 func (s *Server) ExpireSilent(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -124,7 +129,7 @@ func (s *Server) ExpireSilent(ctx context.Context) {
 	}
 }
 
-// silent returns for how long each suspect coordinator has not reported.
+// silent returns for how long each suspect coordinator has not reported to the manager or to etcd.
 func (s *Server) silent() map[live.Coordinator]time.Duration {
 	v := s.opts.Registry.View()
 	s.mu.Lock()
@@ -135,12 +140,21 @@ func (s *Server) silent() map[live.Coordinator]time.Duration {
 		}
 	}
 	suspects := map[live.Coordinator]time.Duration{}
+	lapsedAt := s.lapsedAt
+	s.lapsedAt = map[live.Coordinator]time.Time{}
 	for _, c := range v.Coordinators() {
+		var lapse time.Duration
+		if v.Lapsed(c) {
+			s.lapsedAt[c] = cmp.Or(lapsedAt[c], time.Now())
+			lapse = time.Since(s.lapsedAt[c])
+		}
 		r, known := s.reports[c]
 		switch silence := time.Since(r.at); {
 		case !known:
 			s.reports[c] = report{at: time.Now()}
 		case c.Node == s.opts.Router.Self():
+		case lapse > lapseGrace:
+			suspects[c] = live.LeaseTTL + lapse
 		case silence > suspectAfter:
 			suspects[c] = silence
 		}

@@ -5,6 +5,7 @@
 // # Keys
 //
 //	/live/<node>                      "alone" or "shared"; exists while the node's coordinator lives
+//	/lease/<node>                     empty; attached to the lease of a shared coordinator
 //	/lock/<node>/<epoch>/<number>     "<storage> <mode> <session> <transaction in hexadecimal>"
 //	/decision/<transaction>           text that kv/txn writes and reads
 //	/decision                         the same, as format 1 stored its newest decision
@@ -16,10 +17,14 @@
 // revision and lacks the key. Death is final: a node whose coordinator has died starts a new one
 // with a new epoch.
 //
-// The key is attached to an etcd lease, so etcd deletes it when the node stops renewing. The
-// manager deletes it earlier when the node refuses connections. Either may be wrong about a node
-// that is merely slow. That is safe, because the commits and catalog changes of a dead coordinator
-// are refused (docs/commit-protocol.md).
+// The manager deletes the key when the node refuses connections, has been silent for LeaseTTL, or
+// has let its etcd lease lapse. The manager may be wrong about a node that is merely slow. That is
+// safe, because the commits and catalog changes of a dead coordinator are refused
+// (docs/commit-protocol.md).
+//
+// The lease has a key of its own, because etcd sometimes revokes leases that were renewed in time:
+// a leader that wakes from a pause finds them all expired, and the new leader carries out its
+// revocations. A healthy coordinator then takes a new lease before the manager acts.
 //
 // # A node that is alone
 //

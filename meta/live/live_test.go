@@ -69,6 +69,35 @@ func TestShareKeepsTheEpoch(t *testing.T) {
 	require.False(t, v.Dead(s.Coordinator))
 }
 
+// A coordinator outlives a lease that etcd has revoked, and its next renewal takes a new one. A dead
+// coordinator gets none.
+func TestLostLeaseIsReplaced(t *testing.T) {
+	r, ctx := openRegistry(t), t.Context()
+	newest := func() *View {
+		v, err := r.mirror.WaitNewest(ctx)
+		require.NoError(t, err)
+		return v
+	}
+	s, err := r.Register(ctx, 1, true)
+	require.NoError(t, err)
+	require.False(t, newest().Lapsed(s.Coordinator), "a coordinator that is alone needs no lease")
+	require.NoError(t, s.Share(ctx))
+	require.False(t, newest().Lapsed(s.Coordinator))
+
+	_, err = r.write(ctx, etcd.Txn{Then: []etcd.Op{etcd.Delete(s.leaseKey())}}) // as a revocation does
+	require.NoError(t, err)
+	require.True(t, newest().Lapsed(s.Coordinator))
+	require.NoError(t, s.Renew(ctx))
+	require.False(t, newest().Lapsed(s.Coordinator))
+	require.False(t, newest().Dead(s.Coordinator))
+
+	_, err = r.Expire(ctx, s.Coordinator)
+	require.NoError(t, err)
+	s.lease.Add(1) // a lease that etcd does not know
+	require.ErrorIs(t, s.Renew(ctx), ErrDead)
+	require.Empty(t, newest().values)
+}
+
 // A lock that parses is written back as a key and a value that parse to the same lock.
 func FuzzParseLock(f *testing.F) {
 	seed := Lock{LockID: LockID{Coordinator{2, firstEpoch + 5}, 7}, Storage: 16384, Mode: 7, Session: 12}

@@ -22,7 +22,7 @@ type Registry struct {
 // Open returns the registry with its view filled. It does not own the store.
 func Open(ctx context.Context, store *etcd.Store) (*Registry, error) {
 	mirror, err := etcd.NewMirror(ctx, store, etcd.Feed[*View]{
-		Prefixes: []string{Prefix, lockPrefix, decisionPrefix}, Reset: reset, Apply: apply,
+		Prefixes: []string{Prefix, leasePrefix, lockPrefix, decisionPrefix}, Reset: reset, Apply: apply,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("live: open: %w", err)
@@ -64,13 +64,15 @@ func (r *Registry) Register(ctx context.Context, node schema.NodeID, alone bool)
 				return err
 			}
 		}
-		put := etcd.Put(s.key(), []byte(valueAlone))
+		puts := []etcd.Op{etcd.Put(s.key(), []byte(valueAlone))}
 		if !alone {
-			if put, err = s.leasedPut(ctx); err != nil {
+			var lease etcd.LeaseID
+			if puts, lease, err = s.leasedPuts(ctx); err != nil {
 				return err
 			}
+			s.lease.Store(int64(lease))
 		}
-		res, err := r.store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: s.key()}}, Then: []etcd.Op{put}})
+		res, err := r.store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: s.key()}}, Then: puts})
 		if err == nil && !res.OK {
 			err = etcd.ErrConflict
 		}
@@ -88,7 +90,7 @@ func (r *Registry) Register(ctx context.Context, node schema.NodeID, alone bool)
 
 // Expire declares a coordinator dead.
 func (r *Registry) Expire(ctx context.Context, c Coordinator) (rev int64, err error) {
-	res, err := r.write(ctx, etcd.Txn{If: []etcd.Cond{c.Alive()}, Then: []etcd.Op{etcd.Delete(c.key())}})
+	res, err := r.write(ctx, etcd.Txn{If: []etcd.Cond{c.Alive()}, Then: []etcd.Op{etcd.Delete(c.key()), etcd.Delete(c.leaseKey())}})
 	return res.Rev, err
 }
 

@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -9,7 +10,7 @@ import (
 )
 
 const (
-	// LeaseTTL is how long a coordinator may stay silent before etcd declares it dead.
+	// LeaseTTL is how long a coordinator may stay silent before it is declared dead.
 	LeaseTTL = 10 * time.Second
 	// RenewEvery is how often a coordinator should call Session.Renew.
 	RenewEvery = time.Second
@@ -22,34 +23,41 @@ type Session struct {
 	lease    atomic.Int64 // 0 while the coordinator is alone
 }
 
-// leasedPut creates a lease, and returns the operation that attaches the coordinator's key to it.
-func (s *Session) leasedPut(ctx context.Context) (etcd.Op, error) {
+// leasedPuts creates a lease, and returns the operations that store a shared coordinator's keys.
+func (s *Session) leasedPuts(ctx context.Context) ([]etcd.Op, etcd.LeaseID, error) {
 	lease, err := s.registry.store.Grant(ctx, LeaseTTL)
-	if err != nil {
-		return etcd.Op{}, err
-	}
-	s.lease.Store(int64(lease))
-	return etcd.PutLeased(s.key(), []byte(valueShared), lease), nil
+	return []etcd.Op{etcd.Put(s.key(), []byte(valueShared)), etcd.PutLeased(s.leaseKey(), nil, lease)}, lease, err
 }
 
 // Share tells other coordinators that this one no longer acts as if it were alone. It keeps its epoch.
 func (s *Session) Share(ctx context.Context) error {
-	put, err := s.leasedPut(ctx)
+	puts, lease, err := s.leasedPuts(ctx)
 	if err != nil {
 		return err
 	}
-	res, err := s.registry.write(ctx, etcd.Txn{If: []etcd.Cond{s.Alive()}, Then: []etcd.Op{put}})
-	if err == nil && !res.OK {
-		err = ErrDead
+	res, err := s.registry.write(ctx, etcd.Txn{If: []etcd.Cond{s.Alive()}, Then: puts})
+	switch {
+	case err != nil:
+		return err
+	case !res.OK:
+		return ErrDead
 	}
-	return err
+	s.lease.Store(int64(lease))
+	return nil
 }
 
-// Renew extends the lease, if there is one. A failure proves nothing: only View.Dead says whether
-// the coordinator has died.
+// Renew extends the lease, if there is one, and replaces a lease that etcd has revoked. A failure
+// proves nothing: only View.Dead says whether the coordinator has died.
 func (s *Session) Renew(ctx context.Context) error {
-	if lease := s.lease.Load(); lease != 0 {
-		return s.registry.store.Renew(ctx, etcd.LeaseID(lease))
+	lease := s.lease.Load()
+	if lease == 0 {
+		return nil
 	}
-	return nil
+	// A renewal can succeed on a lease that has lost its key to a delayed, earlier attempt to Share.
+	if !s.registry.View().Lapsed(s.Coordinator) {
+		if err := s.registry.store.Renew(ctx, etcd.LeaseID(lease)); !errors.Is(err, etcd.ErrLeaseExpired) {
+			return err
+		}
+	}
+	return s.Share(ctx)
 }

@@ -17,6 +17,7 @@ import (
 const Prefix = "/live/"
 
 const (
+	leasePrefix    = "/lease/"
 	lockPrefix     = "/lock/"
 	decisionPrefix = "/decision"
 
@@ -33,6 +34,8 @@ type Coordinator struct {
 }
 
 func (c Coordinator) key() string { return Prefix + strconv.Itoa(int(c.Node)) }
+
+func (c Coordinator) leaseKey() string { return leasePrefix + strconv.Itoa(int(c.Node)) }
 
 // CreateRev returns the revision that created the coordinator's key.
 func (c Coordinator) CreateRev() int64 { return int64(c.Epoch) - firstEpoch }
@@ -127,6 +130,13 @@ func (v *View) Dead(c Coordinator) bool {
 	return living != c && c.CreateRev() <= v.rev
 }
 
+// Lapsed reports whether a living coordinator has lost its lease and has not replaced it yet.
+func (v *View) Lapsed(c Coordinator) bool {
+	_, leased := v.values[c.leaseKey()]
+	living, _ := v.Coordinator(c.Node)
+	return living == c && !leased && string(v.values[c.key()].Value) == valueShared
+}
+
 // Alone reports whether some coordinator still acts as the only one.
 func (v *View) Alone() bool { return v.alone }
 
@@ -176,6 +186,7 @@ func newView(values map[string]etcd.Event, rev int64) (*View, error) {
 			}
 			v.coordinators = append(v.coordinators, Coordinator{schema.NodeID(node), firstEpoch + uint64(e.CreateRev)})
 			v.alone = v.alone || string(e.Value) == valueAlone
+		case strings.HasPrefix(key, leasePrefix): // Lapsed looks it up
 		case strings.HasPrefix(key, lockPrefix):
 			l, err := parseLock(key, e.Value)
 			if err != nil {
