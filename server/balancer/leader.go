@@ -34,7 +34,7 @@ type leadership struct {
 	term  uint64
 	// agreed is the newest generation of the descriptor that Raft's members are known to equal.
 	agreed uint64
-	// handingTo is the node that the manager wants as the leader, 0 for none.
+	// handingTo is the node that should become the leader, 0 for none.
 	handingTo schema.NodeID
 	// busy is set while a goroutine works on the group.
 	busy bool
@@ -57,6 +57,9 @@ func (a *Agent) syncLeaders(ctx context.Context) error {
 			l = &leadership{group: g, term: term}
 			a.leads[g.ID()] = l
 		}
+		if isDown(view, a.opts.Cluster.Node()) && l.handingTo == 0 {
+			l.handingTo = reachableHeir(view, g)
+		}
 		if l.busy || l.agreed >= desc.Generation && l.handingTo == 0 {
 			continue
 		}
@@ -65,6 +68,29 @@ func (a *Agent) syncLeaders(ctx context.Context) error {
 		a.wg.Go(func() { a.work(ctx, l, desc, agreed, to) })
 	}
 	return nil
+}
+
+func isDown(view *cluster.View, id schema.NodeID) bool {
+	n := view.Node(id)
+	return n == nil || n.Down
+}
+
+// reachableHeir returns the node that should take a group over from a leader that the manager has
+// marked as down, or 0 if there is none. Such a leader can still reach its followers, so Raft keeps
+// it. But it gets no commit timestamps, and the manager cannot ask it to hand over.
+func reachableHeir(view *cluster.View, g *replica.Group) schema.NodeID {
+	if g.ID() == schema.SystemGroup {
+		return 0 // this node has become the manager, and will clear the mark
+	}
+	info := g.Info()
+	voters := raftMembers(&info).Voters
+	heirs := slices.DeleteFunc(caughtUp(&info), func(id uint64) bool {
+		return !slices.Contains(voters, id) || isDown(view, schema.ReplicaNode(id))
+	})
+	if len(heirs) == 0 {
+		return 0
+	}
+	return schema.ReplicaNode(heirs[int(g.ID())%len(heirs)])
 }
 
 // work does one step for a group: a handover if to is not 0, else a change of members.
