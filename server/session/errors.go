@@ -62,7 +62,10 @@ func (s *Session) translate(err error) error {
 			WithDetail("The row versions of relation \"%s\" from that time have been removed.", past.Table.Name).
 			WithHint("Set the table option gc_ttl to keep old row versions longer.")
 	case errors.Is(err, replica.ErrTooOld):
-		e = sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old")
+		// An open transaction holds the horizon back, unless its node was declared dead and does not
+		// know it yet. So unlike a read of the past, this one succeeds when it is run again.
+		e = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access because the snapshot was released").
+			WithDetail("This node lost contact with the cluster for too long.").WithHint("Nothing was committed. Run the transaction again.")
 	case errors.As(err, &large) && large.What != "":
 		e = sqlerr.New(sqlerr.ProgramLimitExceeded, "%s is too big: size %d, maximum size %d", large.What, large.Size, large.Limit)
 	case errors.As(err, &large):

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -26,11 +27,11 @@ func TestTranslate(t *testing.T) {
 			context.DeadlineExceeded, // an internal deadline is not the user's cancel
 		},
 		sqlerr.TransactionResolutionUnknown: {txn.ErrUnknown, fmt.Errorf("%w: %w", txn.ErrUnknown, etcd.ErrClosed)},
-		sqlerr.SerializationFailure:         {txn.ErrConflict, txn.ErrLost, txn.ErrTableGone, txn.ErrIndexNewer, replica.ErrSchemaChanged, catalog.ErrChanged},
+		sqlerr.SerializationFailure:         {txn.ErrConflict, txn.ErrLost, txn.ErrTableGone, txn.ErrIndexNewer, replica.ErrSchemaChanged, catalog.ErrChanged, replica.ErrTooOld},
 		sqlerr.QueryCanceled:                {context.Canceled, fmt.Errorf("%w: %w", replica.ErrUnknown, context.Canceled)},
 		sqlerr.DiskFull:                     {etcd.ErrNoSpace},
 		sqlerr.LockNotAvailable:             {replica.ErrLockTimeout},
-		sqlerr.SnapshotTooOld:               {replica.ErrTooOld},
+		sqlerr.SnapshotTooOld:               {&txn.PastError{Table: &schema.Table{}}},
 	} {
 		for _, err := range errs {
 			var e *sqlerr.Error
