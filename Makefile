@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm resize soak slt slt-record bench bench-slices scale sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm cluster-storm soak slt slt-record bench bench-slices scale sql-cluster differential deps
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -77,8 +77,8 @@ mutants: ## the simulation catches each broken rule within SEEDS clusters
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
 
-resize: ## a cluster grows to seven nodes and shrinks to four for LENGTH while clients work: nothing lost
-	$(GO) test ./e2e/cluster -run GrowAndShrink -resize $(LENGTH) -count 1 -v -timeout 24h
+cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added and removed while clients work: nothing lost, no stale read
+	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h
 
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk
 	$(GO) test ./e2e/recovery -run Soak -soak $(LENGTH) -count 1 -v -timeout 24h

@@ -16,8 +16,13 @@ type Proxy struct {
 	mu     sync.Mutex
 	closed bool
 	conns  map[net.Conn]struct{}
-	pass   chan struct{} // closed while bytes pass
+	hold   Filter        // nil while all bytes pass
+	change chan struct{} // closed when hold changes
 }
+
+// Filter reports whether a proxy holds back bytes of the connection that it has accepted as client.
+// reply is true for the bytes that travel towards the client.
+type Filter func(client net.Conn, reply bool) bool
 
 // NewProxy returns a proxy on 127.0.0.1 that connects to the address which to returns then.
 // It ends with the test.
@@ -27,8 +32,7 @@ func NewProxy(t testing.TB, to func() string) *Proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Proxy{l: l, to: to, conns: map[net.Conn]struct{}{}, pass: make(chan struct{})}
-	close(p.pass)
+	p := &Proxy{l: l, to: to, conns: map[net.Conn]struct{}{}, change: make(chan struct{})}
 	p.wg.Go(p.run)
 	t.Cleanup(p.close)
 	return p
@@ -47,25 +51,17 @@ func (p *Proxy) Break() {
 }
 
 // Cut holds back all bytes, of new connections too, and tells nobody.
-func (p *Proxy) Cut() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	select {
-	case <-p.pass:
-		p.pass = make(chan struct{})
-	default:
-	}
-}
+func (p *Proxy) Cut() { p.Hold(func(net.Conn, bool) bool { return true }) }
 
 // Heal lets the bytes pass again, those held back first.
-func (p *Proxy) Heal() {
+func (p *Proxy) Heal() { p.Hold(nil) }
+
+// Hold is Cut for only the bytes that f selects. It replaces the previous filter.
+func (p *Proxy) Hold(f Filter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	select {
-	case <-p.pass:
-	default:
-		close(p.pass)
-	}
+	close(p.change)
+	p.hold, p.change = f, make(chan struct{})
 }
 
 func (p *Proxy) run() {
@@ -79,7 +75,7 @@ func (p *Proxy) run() {
 		}
 		p.wg.Go(func() {
 			defer p.remove(in)
-			p.wait()
+			p.wait(in, false)
 			out, err := net.Dial("tcp", p.to())
 			if err != nil || !p.add(out) {
 				return
@@ -88,22 +84,22 @@ func (p *Proxy) run() {
 			back := make(chan struct{})
 			go func() {
 				defer close(back)
-				p.copy(in, out)
+				p.copy(in, out, func() { p.wait(in, true) })
 			}()
-			p.copy(out, in)
+			p.copy(out, in, func() { p.wait(in, false) })
 			<-back
 		})
 	}
 }
 
 // copy passes bytes on until one side ends, and then ends both.
-func (p *Proxy) copy(to, from net.Conn) {
+func (p *Proxy) copy(to, from net.Conn, wait func()) {
 	defer to.Close()
 	defer from.Close()
 	b := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(b)
-		p.wait()
+		wait()
 		if n > 0 {
 			if _, err := to.Write(b[:n]); err != nil {
 				return
@@ -115,11 +111,17 @@ func (p *Proxy) copy(to, from net.Conn) {
 	}
 }
 
-func (p *Proxy) wait() {
-	p.mu.Lock()
-	pass := p.pass
-	p.mu.Unlock()
-	<-pass
+// wait returns when the filter lets bytes of a connection pass in the given direction.
+func (p *Proxy) wait(client net.Conn, reply bool) {
+	for {
+		p.mu.Lock()
+		hold, change := p.hold, p.change
+		p.mu.Unlock()
+		if hold == nil || !hold(client, reply) {
+			return
+		}
+		<-change
+	}
 }
 
 // add makes c end with the proxy; after that it closes c.

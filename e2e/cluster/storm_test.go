@@ -1,0 +1,219 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/meta/live"
+)
+
+var stormFlag = flag.Duration("storm", 0, "for how long TestStorm runs; also enables the slow tests of single faults")
+
+func skipUnlessStorm(t *testing.T) {
+	if *stormFlag == 0 {
+		t.Skip("slow; make cluster-storm runs it")
+	}
+}
+
+// fault is a kind of harm that is done to one node, or to the link between two.
+type fault struct {
+	name string
+	// onLink is true if the fault touches the peer as well as the victim.
+	onLink bool
+	// begin starts the fault and returns the function that ends it.
+	begin func(w *workload, victim, peer *member) (end func())
+}
+
+var faults = []fault{
+	{"kill -9", false, func(w *workload, victim, _ *member) func() {
+		victim.Kill()
+		return func() { victim.Restart(w.t) }
+	}},
+	{"SIGSTOP", false, func(w *workload, victim, _ *member) func() {
+		require.NoError(w.t, victim.Signal(syscall.SIGSTOP))
+		return func() { require.NoError(w.t, victim.Signal(syscall.SIGCONT)) }
+	}},
+	{"two-way cut of a node", false, cutNode(twoWay)},
+	{"one-way cut of a node", false, cutNode(oneWay)},
+	{"two-way cut of a link", true, cutLink(twoWay)},
+	{"one-way cut of a link", true, cutLink(oneWay)},
+}
+
+// cutShape chooses how a link breaks. It returns a description, and the cuts for a link.
+type cutShape func() (string, func(victim, peer *fastitest.ClusterNode) []fastitest.Cut)
+
+func twoWay() (string, func(victim, peer *fastitest.ClusterNode) []fastitest.Cut) {
+	return "both ways", func(victim, peer *fastitest.ClusterNode) []fastitest.Cut {
+		return []fastitest.Cut{{From: victim, To: peer}, {From: peer, To: victim}}
+	}
+}
+
+func oneWay() (string, func(victim, peer *fastitest.ClusterNode) []fastitest.Cut) {
+	inbound, firewall := rand.IntN(2) == 0, rand.IntN(2) == 0
+	return fmt.Sprintf("inbound=%t firewall=%t", inbound, firewall), func(from, to *fastitest.ClusterNode) []fastitest.Cut {
+		if inbound {
+			from, to = to, from
+		}
+		return []fastitest.Cut{{From: from, To: to, Firewall: firewall}}
+	}
+}
+
+func cutNode(shape cutShape) func(*workload, *member, *member) func() {
+	return func(w *workload, victim, _ *member) func() { return w.cut(shape, victim, w.cluster.Nodes...) }
+}
+
+func cutLink(shape cutShape) func(*workload, *member, *member) func() {
+	return func(w *workload, victim, peer *member) func() { return w.cut(shape, victim, peer.ClusterNode) }
+}
+
+// cut breaks the links between victim and peers, and returns the function that heals them.
+func (w *workload) cut(shape cutShape, victim *member, peers ...*fastitest.ClusterNode) (heal func()) {
+	description, link := shape()
+	w.t.Logf("  cut: %s", description)
+	var cuts []fastitest.Cut
+	for _, peer := range peers {
+		if peer != victim.ClusterNode {
+			cuts = append(cuts, link(victim.ClusterNode, peer)...)
+		}
+	}
+	w.cluster.SetCuts(cuts...)
+	return func() { w.cluster.SetCuts() }
+}
+
+// strike lets a fault last for the given time, and waits until every node commits again. It returns
+// how long it took from the start of the fault until an insert had committed through every
+// untouched node.
+func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (resumed time.Duration) {
+	touched, name := []*member{victim}, fmt.Sprint(victim.id)
+	if f.onLink {
+		touched, name = append(touched, peer), fmt.Sprint(victim.id, " and ", peer.id)
+	}
+	w.t.Logf("%s %s: node %s, for %v", time.Now().Format("15:04:05.000"), f.name, name, length.Round(100*time.Millisecond))
+	witness := victim.Connect(w.t)
+	for _, m := range touched {
+		m.phase.Add(1)
+	}
+	logs := w.followLogs()
+	end := f.begin(w, victim, peer)
+	began := time.Now()
+	time.Sleep(length)
+
+	// The victim's usual reader has been stuck since the fault began. This read asks for a write
+	// that the victim has missed, and reaches it while it still believes that it leads its groups.
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	reading.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), hangAfter)
+		defer cancel()
+		_ = w.read(ctx, witness, victim) // it may fail, but read reports a wrong answer
+		_ = witness.Close(ctx)
+	})
+	time.Sleep(50 * time.Millisecond)
+	end()
+
+	w.awaitProgress()
+	for _, m := range w.members {
+		if slices.Contains(touched, m) {
+			m.phase.Add(1)
+		} else {
+			resumed = max(resumed, w.awaitInsert(m, began).Sub(began))
+		}
+	}
+	w.t.Logf("  writes resumed after %v; all nodes work %v after the fault's end",
+		resumed.Round(10*time.Millisecond), (time.Since(began) - length).Round(10*time.Millisecond))
+	if resumed > slowResume {
+		w.t.Logf("  the nodes logged:\n%s", logs())
+	}
+	return resumed
+}
+
+// slowResume is the time without writes from which the test shows the nodes' logs.
+const slowResume = 6 * time.Second
+
+// followLogs returns a function that returns what the nodes have logged since, in order of time.
+func (w *workload) followLogs() func() string {
+	seen := map[*fastitest.Server]int{}
+	for _, n := range w.cluster.Nodes {
+		seen[n.Server] = len(n.Log())
+	}
+	return func() string {
+		var lines []string
+		for _, n := range w.cluster.Nodes {
+			for line := range strings.Lines(n.Log()[seen[n.Server]:]) {
+				lines = append(lines, strings.Replace(line, " ", fmt.Sprintf(" on=%d ", n.ID), 1))
+			}
+		}
+		slices.Sort(lines) // they begin with the time
+		return strings.Join(lines, "")
+	}
+}
+
+// TestStorm grows a cluster from three nodes to five and seven, and shrinks it to four. Meanwhile
+// one fault follows another, and clients on every node run transfers, inserts, COPY and queue claims.
+// No acknowledged write may be lost or doubled, no read may be stale, and connections to untouched
+// nodes must stay open.
+func TestStorm(t *testing.T) {
+	skipUnlessStorm(t)
+	w := startWorkload(t, fastitest.StartCluster(t), 200*time.Millisecond)
+	defer w.stop()
+	w.awaitProgress()
+
+	resumed, next, began := map[string][]time.Duration{}, rand.IntN(len(faults)), time.Now()
+	for _, stage := range []struct {
+		size  int
+		until float64 // as a share of the storm's length
+	}{{3, 0.1}, {5, 0.65}, {7, 0.8}, {4, 1}} {
+		t.Logf("%s the cluster goes to %d nodes", time.Now().Format("15:04:05.000"), stage.size)
+		w.resize(stage.size) // the next faults hit while replicas move
+		for first := true; !t.Failed() && (first || time.Since(began).Seconds() < stage.until*stormFlag.Seconds()); first = false {
+			time.Sleep(500*time.Millisecond + rand.N(2*time.Second))
+			f := faults[next%len(faults)]
+			next++
+			// Every fault outlasts an election, and some also outlast the victim's lease.
+			length := 3500*time.Millisecond + rand.N(2*time.Second)
+			if rand.IntN(3) == 0 {
+				length += live.LeaseTTL
+			}
+			victim, peer := w.chooseVictims()
+			resumed[f.name] = append(resumed[f.name], w.strike(f, victim, peer, length))
+		}
+	}
+	w.awaitSettled()
+	w.audit()
+
+	var all []time.Duration
+	report := func(name string, times []time.Duration) {
+		if slices.Sort(times); len(times) > 0 {
+			t.Logf("%-22s %3d faults; writes resumed after %.2f s (median), %.2f s (longest)",
+				name, len(times), times[len(times)/2].Seconds(), times[len(times)-1].Seconds())
+		}
+	}
+	for _, f := range faults {
+		report(f.name, resumed[f.name])
+		all = append(all, resumed[f.name]...)
+	}
+	report("all", all)
+}
+
+// chooseVictims returns two different members. The first is the manager more often than by chance.
+func (w *workload) chooseVictims() (victim, peer *member) {
+	order := slices.Clone(w.members)
+	rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	manager := w.cluster.Manager(w.t) + 1
+	if i := slices.IndexFunc(order, func(m *member) bool { return m.id == manager }); i > 0 && rand.IntN(4) == 0 {
+		order[0], order[i] = order[i], order[0]
+	}
+	w.t.Logf("node %d is the manager", manager)
+	return order[0], order[1]
+}
