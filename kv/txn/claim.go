@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -35,22 +36,8 @@ const (
 	claimYield = 100 * time.Millisecond
 )
 
-// claim is another transaction's, or this node's own, cluster-wide lock in this node's lock table.
-type claim struct {
-	holder
-	id      live.LockID
-	storage schema.TableID
-	// granted is closed when this node has granted the lock.
-	granted   chan struct{}
-	isGranted bool
-}
-
-// claims is a DB's record of cluster-wide table locks.
+// claims is a DB's record of the cluster-wide table locks that its own transactions want.
 type claims struct {
-	// applied is the revision of the registry that the lock table reflects.
-	applied atomic.Int64
-	all     map[live.LockID]*claim // guarded by tableLocks.mu
-
 	mu     sync.Mutex
 	last   uint64
 	wanted map[uint64]bool // numbers of this coordinator's claims that should exist
@@ -106,8 +93,8 @@ type lockWait struct {
 }
 
 // lockEverywhere takes the lock of a storage against the transactions of all nodes.
-func (db *DB) lockEverywhere(ctx context.Context, o *holder, storage schema.TableID, m TableMode, level uint32, wait lockWait) error {
-	if m <= RowExclusive || o.has(storage, m) || !db.isPublic(storage) {
+func (db *DB) lockEverywhere(ctx context.Context, o *tablelock.Holder, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+	if m <= tablelock.RowExclusive || o.Has(storage, m) || !db.isPublic(storage) {
 		return db.lockHere(ctx, o, storage, m, level, wait)
 	}
 	for {
@@ -116,7 +103,7 @@ func (db *DB) lockEverywhere(ctx context.Context, o *holder, storage schema.Tabl
 		if number != 0 {
 			err = db.awaitClaim(ctx, live.Lock{
 				LockID: live.LockID{Coordinator: db.self(), Number: number}, Storage: storage, Mode: uint8(m),
-				Session: uint64(o.session), Txn: o.txn,
+				Session: uint64(o.Session), Txn: o.Txn,
 			}, wait)
 			wait := lockWait{-1, wait.expired} // the granted claim keeps everybody else away
 			if err == nil {
@@ -126,8 +113,7 @@ func (db *DB) lockEverywhere(ctx context.Context, o *holder, storage schema.Tabl
 			err = db.lockHere(ctx, o, storage, m, level, wait)
 		}
 		if err == nil {
-			held := &o.held[len(o.held)-1]
-			held.strong, held.claim = true, number
+			o.SetClusterWide(number)
 			return nil
 		}
 		db.endClaim(number)
@@ -150,25 +136,25 @@ func (db *DB) isPublic(storage schema.TableID) bool {
 }
 
 // lockHere takes the lock of a storage against the transactions of this node, and against claims.
-func (db *DB) lockHere(ctx context.Context, o *holder, storage schema.TableID, m TableMode, level uint32, wait lockWait) error {
+func (db *DB) lockHere(ctx context.Context, o *tablelock.Holder, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
 	if wait.limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, wait.limit, wait.expired)
 		defer cancel()
 	}
-	return db.tables.lock(ctx, o, storage, m, level, wait.limit >= 0)
+	return db.tables.Lock(ctx, o, storage, m, level, wait.limit >= 0)
 }
 
 // unlockTables releases the table locks of o that wanted selects.
-func (db *DB) unlockTables(o *holder, wanted func(heldTable) bool) {
-	if len(o.held) == 0 {
+func (db *DB) unlockTables(o *tablelock.Holder, wanted func(tablelock.Held) bool) {
+	if !o.HasAny() {
 		return
 	}
 	var claims []uint64
-	db.tables.releaseIf(o, func(h heldTable) bool {
+	db.tables.ReleaseIf(o, func(h tablelock.Held) bool {
 		is := wanted(h)
-		if is && h.strong {
-			claims = append(claims, h.claim)
+		if is && h.ClusterWide {
+			claims = append(claims, h.Claim)
 		}
 		return is
 	})
@@ -178,8 +164,6 @@ func (db *DB) unlockTables(o *holder, wanted func(heldTable) bool) {
 	}
 	all.Wait()
 }
-
-func anyTable(heldTable) bool { return true }
 
 // endClaim deletes a claim. If that fails, tendClaims tries again.
 func (db *DB) endClaim(number uint64) {
@@ -231,7 +215,7 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 			return fmt.Errorf("%w: node %d does not answer, so the table cannot be locked", ErrNoGroup, silent)
 		case blocked && wait.limit != 0 && blockedFor >= wait.limit:
 			return wait.expired
-		case blockedFor-checkedAt >= deadlockAfter:
+		case blockedFor-checkedAt >= tablelock.DeadlockAfter:
 			checkedAt = blockedFor
 			if yield, err := p.Manager.Deadlock(ctx, replica.SessionID(l.Session)); yield {
 				return errYield
@@ -291,23 +275,21 @@ func (db *DB) serveAwaitClaim(ctx context.Context, request []byte) ([]byte, erro
 	if _, err := db.awaitViews(ctx, rev); err != nil {
 		return nil, err
 	}
-	db.tables.mu.Lock()
-	c := db.claims.all[id]
-	db.tables.mu.Unlock()
+	c := db.tables.Claim(id)
 	if c == nil {
 		return nil, errors.New("txn: the table lock is not known on this node")
 	}
 	select {
-	case <-c.granted:
+	case <-c.Granted():
 	case <-time.After(poll):
 	case <-ctx.Done():
 	}
 	var w wire.Writer
 	select {
-	case <-c.granted:
+	case <-c.Granted():
 		// The holder may remove shards, so no state of theirs may still be on its way from here.
-		if c.mode == AccessExclusive {
-			db.states.forget(c.storage)
+		if c.Mode() == tablelock.AccessExclusive {
+			db.states.forget(c.Storage())
 		}
 		w.Bool(true)
 	default:
@@ -332,78 +314,11 @@ func (db *DB) tendClaims(ctx context.Context) {
 // applyClaims makes the lock table reflect a view of the registry. The catalog must have reached
 // the view's last change.
 func (db *DB) applyClaims(v *live.View) {
-	l := &db.tables
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if v.ChangedRev() <= db.claims.applied.Load() {
-		return
-	}
-	current := make(map[live.LockID]*claim, len(v.Locks()))
-	for _, lock := range v.Locks() {
-		c := db.claims.all[lock.LockID]
-		if c == nil {
-			c = &claim{id: lock.LockID, storage: lock.Storage, granted: make(chan struct{})}
-			c.holder = holder{session: replica.SessionID(lock.Session), txn: lock.Txn, mode: min(TableMode(lock.Mode), AccessExclusive), claimRev: lock.Rev}
-			l.addClaim(c)
+	db.tables.ApplyClaims(v, func(storage schema.TableID) {
+		if db.opts.Table(storage) == nil {
+			db.gone.note(storage)
 		}
-		current[c.id] = c
-	}
-	for id, c := range db.claims.all {
-		if current[id] != nil {
-			continue
-		}
-		if db.opts.Table(c.storage) == nil {
-			db.gone.note(c.storage)
-		}
-		l.removeClaim(c)
-	}
-	db.claims.all = current
-	db.claims.applied.Store(v.ChangedRev())
-}
-
-// addClaim queues a claim behind all earlier ones; mu is held.
-func (l *tableLocks) addClaim(c *claim) {
-	t := l.lockOf(c.storage)
-	t.claims = append(t.claims, c)
-	t.waiting[c.mode]++
-	t.grantClaims()
-}
-
-// removeClaim releases or withdraws a claim; mu is held.
-func (l *tableLocks) removeClaim(c *claim) {
-	t := l.m[c.storage]
-	t.claims = slices.DeleteFunc(t.claims, func(x *claim) bool { return x == c })
-	if !c.isGranted {
-		t.waiting[c.mode]--
-	} else if c.mode == AccessExclusive {
-		l.changed.note(c.storage)
-	}
-	t.holders = slices.DeleteFunc(t.holders, func(h tableHolder) bool { return h.holder == &c.holder })
-	l.wake(c.storage, t)
-}
-
-// claimBlockers returns what keeps the claim at position i from being granted. Earlier claims count
-// even while they wait, so that all nodes grant conflicting claims in the same order.
-func (t *tableLock) claimBlockers(i int) []*holder {
-	c := t.claims[i]
-	list := t.blockers(&c.holder, c.mode)
-	for _, earlier := range t.claims[:i] {
-		if !earlier.isGranted && earlier.txn != c.txn && c.mode.conflicts(earlier.mode) {
-			list = append(list, &earlier.holder)
-		}
-	}
-	return list
-}
-
-func (t *tableLock) grantClaims() {
-	for i, c := range t.claims {
-		if !c.isGranted && len(t.claimBlockers(i)) == 0 {
-			t.waiting[c.mode]--
-			t.holders = append(t.holders, tableHolder{&c.holder, c.mode})
-			c.isGranted = true
-			close(c.granted)
-		}
-	}
+	})
 }
 
 // waitEdges returns all waits on this node, for rows and for tables.
@@ -411,40 +326,18 @@ func (db *DB) waitEdges() (edges []manager.Edge) {
 	for _, e := range db.opts.Host.WaitEdges() {
 		edges = append(edges, manager.Edge{WaitEdge: e})
 	}
-	add := func(waiter *holder, blockers []*holder) {
-		for _, b := range blockers {
-			edges = append(edges, manager.Edge{
-				WaitEdge: replica.WaitEdge{Waiter: waiter.session, Blocker: b.session}, For: waiter.claimRev, Behind: b.claimRev,
-			})
-		}
-	}
-	l := &db.tables
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for o := range l.waiters {
-		if t := l.m[o.waits]; t != nil {
-			add(o, t.blockers(o, o.mode))
-		}
-	}
-	for _, t := range l.m {
-		for i, c := range t.claims {
-			if !c.isGranted {
-				add(&c.holder, t.claimBlockers(i))
-			}
-		}
+	for _, w := range db.tables.Waits() {
+		edges = append(edges, manager.Edge{
+			WaitEdge: replica.WaitEdge{Waiter: w.Waiter, Blocker: w.Blocker}, For: w.WaiterRev, Behind: w.BlockerRev,
+		})
 	}
 	return edges
 }
 
-// tableDeadlock returns a *replica.DeadlockError if a waiter for a table is part of a cycle and
-// has to give up. The caller holds the lock table's mu, which may be released meanwhile.
-func (db *DB) tableDeadlock(ctx context.Context, o *holder) error {
-	if !db.shared() {
-		return db.tables.localDeadlock(o)
-	}
-	db.tables.mu.Unlock()
-	defer db.tables.mu.Lock()
-	_, err := db.opts.Peers.Manager.Deadlock(ctx, o.session)
+// clusterDeadlock returns a *replica.DeadlockError if the manager finds that a session is part of a
+// cycle of waits and has to give up.
+func (db *DB) clusterDeadlock(ctx context.Context, s replica.SessionID) error {
+	_, err := db.opts.Peers.Manager.Deadlock(ctx, s)
 	return err
 }
 
@@ -458,9 +351,7 @@ func (db *DB) Blockers(ctx context.Context, s replica.SessionID) (list []replica
 			}
 		}
 	} else {
-		db.tables.mu.Lock()
-		list = db.tables.waits()[s]
-		db.tables.mu.Unlock()
+		list = db.tables.Blockers(s)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -176,7 +177,7 @@ func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
 // versions returns the tables written that others may have changed.
 func (t *Txn) versions() (list []replica.TableVersion) {
 	for id, tb := range t.tables {
-		if !t.guarded && !t.locks.has(id, AccessExclusive) {
+		if !t.guarded && !t.locks.Has(id, tablelock.AccessExclusive) {
 			list = append(list, replica.TableVersion{Table: tb.tbl.ID, Version: tb.version})
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -178,10 +179,10 @@ type DB struct {
 	// halted ends by Halt.
 	halted context.Context
 	halt   context.CancelFunc
-	tables tableLocks
+	tables *tablelock.Manager
 	// emptied has when a table was about to lose its rows, its shards being out of sight:
 	// statements that began before may meet it half emptied.
-	emptied moments
+	emptied tablelock.EventClock
 	// publishing is held by a commit that is one with a change of the metadata, until both
 	// have happened: a statement that takes its timestamp before it sees neither, one that
 	// does after it both.
@@ -211,8 +212,7 @@ func New(o Options) (*DB, error) {
 	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), changes: newChangeCache(o.Data)}
 	db.halted, db.halt = context.WithCancel(context.Background())
 	db.readers.open = make(map[*Txn]struct{})
-	db.tables.init(db.opts.Host.Waits)
-	db.tables.deadlock = db.tableDeadlock
+	db.tables = tablelock.New(tablelock.Options{RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock})
 	db.morsels.New = func() any { return new(Morsel) }
 	if o.Peers != nil {
 		db.router = o.Peers.Router

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -54,10 +55,10 @@ func (db *DB) clear(ctx context.Context, id schema.TableID, first func()) error 
 		return ErrClosed
 	}
 	locks := db.newHolder()
-	if err := db.tables.lock(ctx, locks, id, AccessExclusive, 0, true); err != nil {
+	if err := db.tables.Lock(ctx, locks, id, tablelock.AccessExclusive, 0, true); err != nil {
 		return err
 	}
-	defer db.unlockTables(locks, anyTable)
+	defer db.unlockTables(locks, tablelock.All)
 	first()
 	return db.empty(ctx, id)
 }
@@ -88,7 +89,7 @@ func (db *DB) empty(ctx context.Context, id schema.TableID) error {
 	if err := db.announce(ctx, rev); err != nil {
 		return err
 	}
-	db.emptied.note(id) // before any row goes
+	db.emptied.Record(id) // before any row goes
 	if _, err := db.maintain(ctx, groups, task{kind: taskDropTable, rev: rev, storage: id}); err != nil {
 		return err
 	}
@@ -99,9 +100,9 @@ func (db *DB) empty(ctx context.Context, id schema.TableID) error {
 }
 
 // newHolder returns a holder of table locks for work outside any transaction.
-func (db *DB) newHolder() *holder {
+func (db *DB) newHolder() *tablelock.Holder {
 	id := db.ids.Next()
-	return &holder{session: replica.SessionID(0).Or(id), txn: id}
+	return &tablelock.Holder{Session: replica.SessionID(0).Or(id), Txn: id}
 }
 
 // CatchUp waits until what was committed is carried out in all groups.
@@ -122,28 +123,6 @@ func (db *DB) settle(ctx context.Context, groups []*route.Group) error {
 
 func readBarriers(ctx context.Context, groups []*route.Group, ts schema.Timestamp) error {
 	return groupError(inParallel(ctx, len(groups), func(ctx context.Context, i int) error { return groups[i].ReadBarrier(ctx, ts) }))
-}
-
-// moments tells when something has last happened to a storage. It knows them by their ids
-// modulo its size: to one something may seem to have happened.
-type moments struct {
-	n  atomic.Uint64
-	at [256]atomic.Uint64
-}
-
-// now returns the present moment.
-func (e *moments) now() uint64 { return e.n.Load() }
-
-// note says that it happens to a storage now.
-func (e *moments) note(id schema.TableID) {
-	n, at := e.n.Add(1), &e.at[uint(id)%uint(len(e.at))]
-	for old := at.Load(); old < n && !at.CompareAndSwap(old, n); old = at.Load() {
-	}
-}
-
-// since reports whether it may have happened to a storage after a moment.
-func (e *moments) since(id schema.TableID, moment uint64) bool {
-	return e.at[uint(id)%uint(len(e.at))].Load() > moment
 }
 
 // gone remembers the storages that were dropped last: a statement that was planned before
@@ -178,10 +157,10 @@ func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) err
 // is removing them holds the table's lock, so they are gone once this one has it.
 func (db *DB) finishRemoval(ctx context.Context, id schema.TableID) error {
 	locks := db.newHolder()
-	if err := db.lockEverywhere(ctx, locks, id, AccessExclusive, 0, lockWait{lockPatience, ErrBusy}); err != nil {
+	if err := db.lockEverywhere(ctx, locks, id, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy}); err != nil {
 		return err
 	}
-	defer db.unlockTables(locks, anyTable)
+	defer db.unlockTables(locks, tablelock.All)
 	if has(db.opts.Cluster.View().AllShards(id), schema.ShardDropping) {
 		return db.empty(ctx, id)
 	}

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -121,101 +119,6 @@ func TestTruncateState(t *testing.T) {
 	e.db.states.flush()
 	e.insert(tbl, row{0, 1, "a", 1})
 	require.Len(t, e.all(tbl), 1)
-}
-
-// Whoever waits for a table alone gets it although writers come one after another
-// without a gap, but those do not give way for ever.
-func TestTableLockTurn(t *testing.T) {
-	var l tableLocks
-	l.init(func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} })
-	a, b, c := &holder{session: 1}, &holder{session: 2}, &holder{session: 3}
-	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true))
-	alone, third := make(chan error, 1), make(chan error, 1)
-	go func() { alone <- l.lock(bg, b, 1, AccessExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
-	go func() { third <- l.lock(bg, c, 1, RowExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
-	l.releaseIf(a, anyTable)
-	require.NoError(t, <-alone)
-	require.Empty(t, third)
-
-	l.releaseIf(b, anyTable)
-	require.NoError(t, <-third)
-	ctx, cancel := context.WithCancel(bg)
-	go func() { alone <- l.lock(ctx, b, 1, AccessExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
-	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true)) // after lockPatience
-	cancel()
-	require.ErrorIs(t, <-alone, context.Canceled)
-	l.releaseIf(a, anyTable)
-	l.releaseIf(c, anyTable)
-	require.Empty(t, l.m)
-}
-
-// Who writes a table may go on to have it alone. Of two that do so at once, and of three
-// that wait in a circle, one gives up, and then the others go on.
-func TestTableLockDeadlock(t *testing.T) {
-	var l tableLocks
-	l.init(func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} })
-	a, b, c := &holder{session: 1}, &holder{session: 2}, &holder{session: 3}
-	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true))
-	require.NoError(t, l.lock(bg, a, 1, AccessExclusive, 0, true))
-	require.NoError(t, l.lock(bg, a, 1, RowExclusive, 0, true))
-	l.releaseIf(a, anyTable)
-	require.Empty(t, l.m)
-
-	// Each has a table, and wants that of the next.
-	for _, want := range [][]*holder{{a, b}, {a, b, c}} {
-		shared := len(want) == 2
-		for i, o := range want {
-			id := schema.TableID(i + 1)
-			if shared {
-				id = 1
-			}
-			mode := AccessExclusive
-			if shared {
-				mode = RowExclusive
-			}
-			require.NoError(t, l.lock(bg, o, id, mode, 0, true))
-		}
-		ends := make(chan error, len(want))
-		for i, o := range want {
-			id := schema.TableID((i+1)%len(want) + 1)
-			if shared {
-				id = 1
-			}
-			go func() {
-				ends <- l.lock(bg, o, id, AccessExclusive, 0, true)
-				l.releaseIf(o, anyTable)
-			}()
-		}
-		var deadlock *replica.DeadlockError
-		require.ErrorAs(t, <-ends, &deadlock)
-		for range want[1:] {
-			require.NoError(t, <-ends)
-		}
-		require.Eventually(t, func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.m) == 0 }, time.Second, time.Millisecond)
-	}
-}
-
-// What conflicts is the table of PostgreSQL's manual, 13.3.1.
-func TestTableModes(t *testing.T) {
-	for m, row := range []string{
-		".......X", "......XX", "....XXXX", "...XXXXX", "..XX.XXX", "..XXXXXX", ".XXXXXXX", "XXXXXXXX",
-	} {
-		for o, cell := range row {
-			var l tableLocks
-			l.init(func() map[replica.SessionID][]replica.SessionID { return nil })
-			a, b := &holder{session: 1}, &holder{session: 2}
-			require.NoError(t, l.lock(bg, a, 1, TableMode(m), 0, false))
-			err := l.lock(bg, b, 1, TableMode(o), 0, false)
-			require.Equal(t, cell == 'X', errors.Is(err, replica.ErrLockTimeout), "%d %d", m, o)
-			require.NoError(t, l.lock(bg, a, 1, TableMode(m), 0, false), "who has it has it")
-			l.releaseIf(a, anyTable)
-			l.releaseIf(b, anyTable)
-			require.Empty(t, l.m)
-		}
-	}
 }
 
 // A statement that began before a TRUNCATE does not read what is left halfway; the

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -50,7 +51,7 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 		return nil, ErrBusy // to wait would only hold writers up
 	}
 	locks, storage := db.newHolder(), t.Storage()
-	if err := db.lockEverywhere(ctx, locks, storage, AccessExclusive, 0, lockWait{lockPatience, ErrBusy}); err != nil {
+	if err := db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy}); err != nil {
 		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {
 			err = ErrBusy
 		}
@@ -60,7 +61,7 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	if t = current(id); t != nil && t.Storage() == storage {
 		ids, err = db.expire(ctx, t, which(t))
 	}
-	db.unlockTables(locks, anyTable)
+	db.unlockTables(locks, tablelock.All)
 	if len(ids) == 0 || err != nil {
 		return ids, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -157,7 +158,7 @@ type wantedKey struct {
 // await waits, for the session of t, until who has the key now has ended: so a circle of waits is found.
 func (x *wantedKey) await(ctx context.Context, t *Txn) error {
 	once := t.db.Begin(ReadCommitted)
-	once.Locking = Locking{Session: t.locks.session, Timeout: t.Timeout}
+	once.Locking = Locking{Session: t.locks.Session, Timeout: t.Timeout}
 	defer once.end()
 	k := locker{w: &table{t: once}, strength: replica.Share}
 	return errors.Join(k.add(ctx, x.list, x.shard, mvcc.Retract, x.index, x.key), k.flush(ctx))
@@ -185,7 +186,7 @@ func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
 // How long ChangeTableYielding stands in line at a time, at first and at most, and how many times that it stays away then.
 const (
 	yieldWait     = 10 * time.Millisecond
-	yieldWaitMost = lockPatience / 4
+	yieldWaitMost = tablelock.YieldTime / 4
 	yieldAway     = 4
 )
 
@@ -201,7 +202,7 @@ func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) e
 	for wait := yieldWait; ; wait = min(wait+wait/4, yieldWaitMost) {
 		err := t.usable()
 		if err == nil {
-			err = t.lockTable(ctx, storage, AccessExclusive, t.level, lockWait{wait, errLater})
+			err = t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, lockWait{wait, errLater})
 		}
 		if err == nil {
 			return t.ChangeTable(ctx, storage)

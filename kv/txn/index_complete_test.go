@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -110,7 +111,7 @@ func (e *env) completeIndex(id schema.TableID, name string, derive Derive) error
 	tx := e.db.Begin(ReadCommitted)
 	tx.Session = builderSession
 	defer func() { _ = tx.Rollback(bg) }()
-	if err := tx.LockTable(bg, id, ShareUpdateExclusive, true); err != nil {
+	if err := tx.LockTable(bg, id, tablelock.ShareUpdateExclusive, true); err != nil {
 		return err
 	}
 	tbl := e.catalog.Table(id).Clone()

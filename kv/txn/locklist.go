@@ -2,48 +2,18 @@ package txn
 
 import (
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/meta/live"
 )
 
 // This file lists locks for pg_locks. Nothing here affects who gets a lock.
 
-// TableLock is a table lock that a session holds or waits for.
-type TableLock struct {
-	Session replica.SessionID
-	Storage schema.TableID
-	Mode    TableMode
-	Granted bool
-}
-
 // TableLocks returns the table locks of this node's transactions, in no particular order.
-func (db *DB) TableLocks() (list []TableLock) {
-	l := &db.tables
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for o := range l.waiters {
-		list = append(list, TableLock{o.session, o.waits, o.mode, false})
-	}
-	for storage, t := range l.m {
-		from := len(list)
-		for _, h := range t.holders {
-			if h.claimRev == 0 {
-				list = append(list, TableLock{h.session, storage, h.mode, true})
-			}
-		}
-		// That this node has granted a claim says nothing about the other nodes. The transaction
-		// waits until it appears among the holders itself.
-		for _, c := range t.claims {
-			held := slices.Contains(list[from:], TableLock{c.session, storage, c.mode, true})
-			if !held && c.id.Coordinator == db.self() && db.claims.isWanted(c.id.Number) {
-				list = append(list, TableLock{c.session, storage, c.mode, false})
-			}
-		}
-	}
-	return list
+func (db *DB) TableLocks() []tablelock.Entry {
+	return db.tables.List(func(id live.LockID) bool { return id.Coordinator == db.self() && db.claims.isWanted(id.Number) })
 }
 
 // RowWaits returns the waits for rows in the groups that this node leads.

@@ -134,7 +134,7 @@ func (db *DB) runTask(ctx context.Context, g *replica.Group, t *task) (count int
 		if db.opts.Table(t.storage) == nil && db.shared() {
 			db.gone.note(t.storage)
 		}
-		db.emptied.note(t.storage)
+		db.emptied.Record(t.storage)
 		return 0, g.DropTable(ctx, t.storage)
 	case taskDropShards:
 		return 0, g.DropShards(ctx, slices.DeleteFunc(slices.Clone(t.shards), func(id schema.ShardID) bool {

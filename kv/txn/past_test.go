@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -118,7 +119,7 @@ func TestReadAtHalf(t *testing.T) {
 		_, err := change.Apply(bg, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{renamed}})
 		require.NoError(t, err)
 		tx := e.begin(ReadCommitted)
-		require.NoError(t, tx.LockTable(bg, tbl.ID, AccessExclusive, true))
+		require.NoError(t, tx.LockTable(bg, tbl.ID, tablelock.AccessExclusive, true))
 		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, 2, "b", 2}})))
 		err = tx.CommitWith(bg, func(ctx context.Context, with With) error {
 			_, err := change.Commit(ctx, catalog.Rows(with))

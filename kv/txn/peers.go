@@ -277,7 +277,7 @@ func (db *DB) awaitViews(ctx context.Context, rev int64) (v *cluster.View, err e
 func (db *DB) viewsReached(rev int64) bool {
 	registry := db.opts.Peers.Registry.View()
 	catalog, _ := db.opts.Peers.Catalog()
-	return min(registry.Rev(), catalog) >= rev && db.claims.applied.Load() >= registry.ChangedRev()
+	return min(registry.Rev(), catalog) >= rev && db.tables.AppliedRev() >= registry.ChangedRev()
 }
 
 // Sync returns when this node knows every change of the catalog that any node has acknowledged.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -84,7 +85,7 @@ func (t *Txn) protectLockedRows(ctx context.Context) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(t.tables)) {
 		if t.tables[id].lockedRows {
-			if err := t.lockTable(ctx, id, Share, 0, t.lockWait(true)); err != nil {
+			if err := t.lockTable(ctx, id, tablelock.Share, 0, t.lockWait(true)); err != nil {
 				return err
 			}
 		}

@@ -142,7 +142,7 @@ func TestSegmentsStay(t *testing.T) {
 	var others sync.WaitGroup
 	others.Go(func() {
 		for ctx.Err() == nil {
-			e.db.emptied.note(tbl.Storage() + 256)
+			e.db.emptied.Record(tbl.Storage() + 256)
 			time.Sleep(200 * time.Microsecond)
 		}
 	})

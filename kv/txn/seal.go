@@ -498,7 +498,7 @@ func (s *sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	if err := old.copy(); err != nil {
 		return nil, err
 	}
-	if s.db.emptied.since(id.Table, p.txn.moment) {
+	if s.db.emptied.Since(id.Table, p.txn.moment) {
 		return nil, ErrTableGone
 	}
 	h, err = w.Finish()

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -81,7 +82,7 @@ func (t *Txn) readPoint(storage schema.TableID) readPoint {
 	}
 	return readPoint{
 		txn: t.id, at: t.readTS, present: t.present, rev: t.db.neededRev(), storage: storage,
-		locked: t.guarded || t.locks.has(storage, AccessShare), past: t.past,
+		locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), past: t.past,
 	}
 }
 

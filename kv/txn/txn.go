@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -38,7 +39,7 @@ type Txn struct {
 	// guarded: who runs the transaction holds the lock of the table that it writes, or
 	// nobody else knows the table.
 	guarded bool
-	locks   holder
+	locks   tablelock.Holder
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by
 	// Commit, which then rolls back.
 	broken error
@@ -49,7 +50,7 @@ type Txn struct {
 	// for it; barriers are the groups that have all of it.
 	readTS schema.Timestamp
 	view   *cluster.View
-	// moment and changes are when the statement began, for DB.emptied and tableLocks.changed.
+	// moment and changes are when the statement began, for DB.emptied and tablelock.Manager.Changed.
 	moment   uint64
 	changes  uint64
 	barriers map[schema.GroupID]struct{}
@@ -100,7 +101,7 @@ type Txn struct {
 // ends it with Commit or Rollback.
 func (db *DB) Begin(i Isolation) *Txn {
 	t := &Txn{db: db, id: db.ids.Next(), isolation: i}
-	t.locks.txn = t.id
+	t.locks.Txn = t.id
 	return t
 }
 
@@ -135,8 +136,8 @@ func (t *Txn) Statement(ctx context.Context) error {
 	for _, w := range t.tables {
 		clear(w.arbiters)
 	}
-	t.changes = t.db.tables.changed.now()
-	moment := t.db.emptied.now()
+	t.changes = t.db.tables.Changed.Now()
+	moment := t.db.emptied.Now()
 	if t.isolation == RepeatableRead && t.readTS != 0 {
 		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
 		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
@@ -185,7 +186,7 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare
 		// Waiting for the views may have released table locks. The catalog has their changes, and
 		// the caller compares its plan with the catalog after this.
-		t.changes = db.tables.changed.now()
+		t.changes = db.tables.Changed.Now()
 	}
 	return ts, view, nil
 }
@@ -230,7 +231,7 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 		return err
 	}
 	t.isolation, t.readTS, t.present, t.past = RepeatableRead, at, now, at != now
-	t.view, t.moment = view, t.db.emptied.now()
+	t.view, t.moment = view, t.db.emptied.Now()
 	return nil
 }
 
@@ -240,7 +241,7 @@ func (t *Txn) checkTable(tbl *schema.Table) error {
 	switch {
 	case t.past && t.readTS < tbl.Changed:
 		return &PastError{Table: tbl, Newer: true}
-	case t.db.emptied.since(id, t.moment) || t.db.gone.has(id) || t.readTS < tbl.Since:
+	case t.db.emptied.Since(id, t.moment) || t.db.gone.has(id) || t.readTS < tbl.Since:
 		// A snapshot may have the rows of some groups only, or of none. A later one will do.
 		return ErrTableGone
 	}
@@ -437,13 +438,13 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	case w.tbl.Version == tbl.Version:
 		w.tbl = tbl
 		return w, nil
-	case !t.locks.has(tbl.Storage(), AccessExclusive):
+	case !t.locks.Has(tbl.Storage(), tablelock.AccessExclusive):
 		// Somebody else has changed the table: rows of two descriptors do not commit together.
 		return nil, ErrTableGone
 	}
 	if !t.guarded {
-		err := t.lockTable(ctx, tbl.Storage(), RowExclusive, t.level, t.lockWait(true))
-		if err == nil && t.db.tables.changed.since(tbl.Storage(), t.changes) {
+		err := t.lockTable(ctx, tbl.Storage(), tablelock.RowExclusive, t.level, t.lockWait(true))
+		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.changes) {
 			err = ErrTableGone
 		}
 		if err != nil {
@@ -467,7 +468,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 // keepTable makes w the state of its table.
 func (t *Txn) keepTable(w *table) {
 	id := w.tbl.Storage()
-	if t.tables[id] == nil && t.locks.has(id, AccessExclusive) {
+	if t.tables[id] == nil && t.locks.Has(id, tablelock.AccessExclusive) {
 		if committed := t.db.opts.Table(id); committed != nil { // RollbackTo may take the transaction's own change back
 			w.version = committed.Version
 		}
@@ -494,7 +495,7 @@ func (t *Txn) table(tbl *schema.Table, codec *mvcc.Codec) *table {
 // write its rows under both descriptors. Errors are those of LockTable, and ErrConflict if
 // the transaction keeps a snapshot that does not show all rows.
 func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
-	err := t.LockTable(ctx, storage, AccessExclusive, true)
+	err := t.LockTable(ctx, storage, tablelock.AccessExclusive, true)
 	if tbl := t.db.opts.Table(storage); err == nil && tbl != nil {
 		for i := range tbl.Indexes {
 			t.indexes = append(t.indexes, tableIndex{storage, tbl.Indexes[i].ID})
@@ -521,7 +522,7 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 // returns replica.ErrLockTimeout instead of waiting. Other errors are a
 // *replica.DeadlockError, replica.ErrLockTimeout, and ErrTableGone if the table has another
 // storage by now, or none.
-func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m TableMode, wait bool) error {
+func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m tablelock.Mode, wait bool) error {
 	if err := t.usable(); err != nil {
 		return err
 	}
@@ -537,13 +538,13 @@ func (t *Txn) lockWait(wait bool) lockWait {
 
 // lockTable is LockTable at a level. Of a storage that has gone it keeps no lock: DropTable
 // waits for it.
-func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m TableMode, level uint32, wait lockWait) error {
-	if t.locks.session == 0 {
-		t.locks.session = t.Session.Or(t.id)
+func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+	if t.locks.Session == 0 {
+		t.locks.Session = t.Session.Or(t.id)
 	}
 	err := t.db.lockEverywhere(ctx, &t.locks, storage, m, level, wait)
 	if err == nil && t.db.gone.has(storage) {
-		t.db.unlockTables(&t.locks, func(h heldTable) bool { return h.id == storage })
+		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage })
 		err = ErrTableGone
 	}
 	return err
@@ -552,7 +553,7 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m TableMode
 // Own takes a storage that the transaction makes and nobody else knows. It has it to its
 // end, whatever is rolled back.
 func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
-	return t.lockTable(ctx, storage, AccessExclusive, 0, t.lockWait(true))
+	return t.lockTable(ctx, storage, tablelock.AccessExclusive, 0, t.lockWait(true))
 }
 
 // Mark is a point in a transaction's writes: a savepoint.
@@ -593,9 +594,9 @@ func (t *Txn) RollbackTo(m Mark) error {
 	}
 	t.recount()
 	t.unlock(m.level)
-	t.db.unlockTables(&t.locks, func(h heldTable) bool { return h.level >= m.level })
+	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })
 	for id, w := range t.tables {
-		if w.undone = t.locks.has(id, RowExclusive); !w.undone {
+		if w.undone = t.locks.Has(id, tablelock.RowExclusive); !w.undone {
 			delete(t.tables, id) // all that it has was written since
 		}
 	}
@@ -650,7 +651,7 @@ func (t *Txn) end() {
 		t.cancel()
 	}
 	t.unlock(0)
-	t.db.unlockTables(&t.locks, anyTable)
+	t.db.unlockTables(&t.locks, tablelock.All)
 	if t.registered {
 		t.db.unregister(t.id)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -29,10 +30,10 @@ func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed
 		return 0, err
 	}
 	locks := db.newHolder()
-	if db.lockEverywhere(ctx, locks, storage, AccessExclusive, 0, lockWait{-1, ErrBusy}) != nil {
+	if db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{-1, ErrBusy}) != nil {
 		return 0, ErrBusy
 	}
-	defer db.unlockTables(locks, anyTable)
+	defer db.unlockTables(locks, tablelock.All)
 	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
 	// with committed rows looks unwritten.
 	if err := db.settle(ctx, db.groupsOf(storage)); err != nil {

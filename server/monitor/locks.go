@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -27,7 +28,7 @@ type Lock struct {
 	Kind LockKind
 	// PID is 0 for a background job.
 	PID     uint32
-	Mode    txn.TableMode
+	Mode    tablelock.Mode
 	Granted bool
 	// Storage is set for a RelationLock, and Key for an AdvisoryLock.
 	Storage schema.TableID
@@ -56,9 +57,9 @@ func (m *Monitor) localLocks(context.Context, struct{}) (list []Lock, _ error) {
 	}
 	for _, b := range m.opts.Activity.list(filter{}) {
 		for _, l := range b.Advisory.List() {
-			mode := txn.Exclusive
+			mode := tablelock.Exclusive
 			if l.Shared {
-				mode = txn.Share
+				mode = tablelock.Share
 			}
 			list = append(list, Lock{Kind: AdvisoryLock, PID: b.PID, Mode: mode, Granted: l.Granted, Key: l.Key})
 		}
@@ -66,8 +67,8 @@ func (m *Monitor) localLocks(context.Context, struct{}) (list []Lock, _ error) {
 	for _, w := range m.opts.DB.RowWaits() {
 		owner := pidOf(w.Blocker)
 		list = append(list,
-			Lock{Kind: TransactionLock, PID: owner, Mode: txn.Exclusive, Granted: true, Owner: owner},
-			Lock{Kind: TransactionLock, PID: pidOf(w.Waiter), Mode: txn.Share, Owner: owner})
+			Lock{Kind: TransactionLock, PID: owner, Mode: tablelock.Exclusive, Granted: true, Owner: owner},
+			Lock{Kind: TransactionLock, PID: pidOf(w.Waiter), Mode: tablelock.Share, Owner: owner})
 	}
 	return list, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
@@ -82,7 +83,7 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 	for {
 		t, err := s.transaction()
 		if err == nil {
-			err = t.LockTable(ctx, p.Copy.Table.Storage(), txn.RowExclusive, true)
+			err = t.LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
 		}
 		if err != nil && !errors.Is(err, txn.ErrTableGone) {
 			return nil, s.translate(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -189,7 +190,7 @@ func (e *Engine) keepTable(ctx context.Context, t *txn.Txn, id schema.TableID) (
 		if tbl == nil {
 			return nil, nil
 		}
-		err := t.LockTable(ctx, tbl.Storage(), txn.ShareUpdateExclusive, true)
+		err := t.LockTable(ctx, tbl.Storage(), tablelock.ShareUpdateExclusive, true)
 		if err != nil && !errors.Is(err, txn.ErrTableGone) {
 			return nil, err
 		}

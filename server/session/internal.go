@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -44,7 +45,7 @@ func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
 	if err != nil {
 		return err
 	}
-	return x.LockTable(ctx, t.Storage(), txn.Share, true)
+	return x.LockTable(ctx, t.Storage(), tablelock.Share, true)
 }
 
 func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {

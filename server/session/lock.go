@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -14,10 +15,10 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-var tableModes = map[string]txn.TableMode{
-	"ACCESS SHARE": txn.AccessShare, "ROW SHARE": txn.RowShare, "ROW EXCLUSIVE": txn.RowExclusive,
-	"SHARE UPDATE EXCLUSIVE": txn.ShareUpdateExclusive, "SHARE": txn.Share, "SHARE ROW EXCLUSIVE": txn.ShareRowExclusive,
-	"EXCLUSIVE": txn.Exclusive, "ACCESS EXCLUSIVE": txn.AccessExclusive,
+var tableModes = map[string]tablelock.Mode{
+	"ACCESS SHARE": tablelock.AccessShare, "ROW SHARE": tablelock.RowShare, "ROW EXCLUSIVE": tablelock.RowExclusive,
+	"SHARE UPDATE EXCLUSIVE": tablelock.ShareUpdateExclusive, "SHARE": tablelock.Share, "SHARE ROW EXCLUSIVE": tablelock.ShareRowExclusive,
+	"EXCLUSIVE": tablelock.Exclusive, "ACCESS EXCLUSIVE": tablelock.AccessExclusive,
 }
 
 // lock runs LOCK TABLE. A view's tables are locked with it; tables of the system need no
@@ -60,16 +61,16 @@ func (s *Session) lock(ctx context.Context, st *ast.LockTable) error {
 }
 
 // lockable returns the storages behind a name that the session may lock in a mode.
-func (s *Session) lockable(name ast.Name, m txn.TableMode) (storages []schema.TableID, err error) {
+func (s *Session) lockable(name ast.Name, m tablelock.Mode) (storages []schema.TableID, err error) {
 	a, err := s.authority()
 	if err != nil {
 		return nil, err
 	}
 	need := schema.Update | schema.Delete | schema.Truncate
 	switch m {
-	case txn.AccessShare:
+	case tablelock.AccessShare:
 		need = schema.Select
-	case txn.RowExclusive:
+	case tablelock.RowExclusive:
 		need |= schema.Insert
 	}
 	var wrong error

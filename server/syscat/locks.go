@@ -3,17 +3,17 @@ package syscat
 import (
 	"cmp"
 
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/server/monitor"
 )
 
 const lockColumns = "locktype database relation transactionid classid objid objsubid pid mode granted fastpath"
 
 // lockModes has PostgreSQL's names of the modes.
-var lockModes = map[txn.TableMode]string{
-	txn.AccessShare: "AccessShareLock", txn.RowShare: "RowShareLock", txn.RowExclusive: "RowExclusiveLock",
-	txn.ShareUpdateExclusive: "ShareUpdateExclusiveLock", txn.Share: "ShareLock", txn.ShareRowExclusive: "ShareRowExclusiveLock",
-	txn.Exclusive: "ExclusiveLock", txn.AccessExclusive: "AccessExclusiveLock",
+var lockModes = map[tablelock.Mode]string{
+	tablelock.AccessShare: "AccessShareLock", tablelock.RowShare: "RowShareLock", tablelock.RowExclusive: "RowExclusiveLock",
+	tablelock.ShareUpdateExclusive: "ShareUpdateExclusiveLock", tablelock.Share: "ShareLock", tablelock.ShareRowExclusive: "ShareRowExclusiveLock",
+	tablelock.Exclusive: "ExclusiveLock", tablelock.AccessExclusive: "AccessExclusiveLock",
 }
 
 // lockRows are the rows of pg_locks, which every role may read.

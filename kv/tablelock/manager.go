@@ -1,0 +1,235 @@
+package tablelock
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Options connects a Manager to the other kinds of waits, for finding deadlocks.
+type Options struct {
+	// RowWaits returns, in a new map, the sessions for whose row locks each session waits.
+	RowWaits func() map[replica.SessionID][]replica.SessionID
+	// InCluster reports whether a cycle of waits may include other nodes. Nil means never.
+	InCluster func() bool
+	// ClusterDeadlock returns an error if a session is part of a cycle and has to give up. It is
+	// called instead of the local search while InCluster is true, and may call the Manager.
+	ClusterDeadlock func(context.Context, replica.SessionID) error
+}
+
+// Manager has the table locks of one node. It is safe for concurrent use.
+type Manager struct {
+	// Changed records when an AccessExclusive lock was released, after which the table's definition
+	// may be different.
+	Changed EventClock
+
+	opts Options
+	// applied is the revision of the registry that claims reflects.
+	applied atomic.Int64
+
+	mu      sync.Mutex
+	m       map[schema.TableID]*tableLock
+	waiters map[*Holder]struct{}
+	claims  map[live.LockID]*Claim
+}
+
+// New returns a Manager without locks.
+func New(o Options) *Manager {
+	return &Manager{opts: o, m: make(map[schema.TableID]*tableLock), waiters: make(map[*Holder]struct{})}
+}
+
+const (
+	// YieldTime is how long a request lets waiters for a stronger mode go first. It is limited because
+	// two transactions that each queue behind such a waiter could otherwise block each other for ever.
+	YieldTime = time.Second
+	// DeadlockAfter is how long a request waits before it looks for a deadlock.
+	DeadlockAfter = time.Second
+)
+
+// Holder is a transaction that holds locks and waits for at most one. Only the goroutine that runs
+// the transaction may call its methods or pass it to the Manager.
+type Holder struct {
+	// Session identifies the holder in searches for deadlocks, so no other holder may have it.
+	Session replica.SessionID
+	// Txn is the transaction, or zero. Claims of the same transaction do not block the holder.
+	Txn replica.TxnID
+
+	// claimRev is the revision of the claim that the holder stands for, or 0.
+	claimRev int64
+	held     []Held
+	// waits and mode are the table and the mode that a waiter wants.
+	waits schema.TableID
+	mode  Mode
+}
+
+// Has reports whether o holds a table in m or in a mode that covers m.
+func (o *Holder) Has(id schema.TableID, m Mode) bool {
+	return slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
+}
+
+// HasAny reports whether o holds a lock.
+func (o *Holder) HasAny() bool { return len(o.held) > 0 }
+
+// SetClusterWide marks the lock that o has taken last as binding all nodes; see Held.
+func (o *Holder) SetClusterWide(claim uint64) {
+	last := &o.held[len(o.held)-1]
+	last.ClusterWide, last.Claim = true, claim
+}
+
+// Held is one lock of a Holder, which may have several on one table.
+type Held struct {
+	Storage schema.TableID
+	mode    Mode
+	// Level is the savepoint level at which the lock was taken.
+	Level uint32
+	// ClusterWide means that the lock binds all nodes. Claim is then the number of its claim, or 0 if
+	// the lock was taken while this node was alone.
+	ClusterWide bool
+	Claim       uint64
+}
+
+// All selects every lock in a call of ReleaseIf.
+func All(Held) bool { return true }
+
+// tableLock is the lock of one table that is held or wanted.
+type tableLock struct {
+	holders []tableHolder
+	claims  []*Claim      // granted or not, in the order of their revisions
+	waiting [numModes]int // the number of waiters for each mode
+	changed chan struct{} // closed at the next release
+}
+
+type tableHolder struct {
+	*Holder
+	mode Mode
+}
+
+// lockOf returns the lock of a table, which the caller must enter before it releases mu.
+func (l *Manager) lockOf(id schema.TableID) *tableLock {
+	t := l.m[id]
+	if t == nil {
+		t = &tableLock{changed: make(chan struct{})}
+		l.m[id] = t
+	}
+	return t
+}
+
+// blockers returns the holders that keep o from taking the lock in mode m.
+func (t *tableLock) blockers(o *Holder, m Mode) (list []*Holder) {
+	for _, h := range t.holders {
+		if own := h.Holder == o || h.Txn == o.Txn && o.Txn != (replica.TxnID{}); !own && m.conflicts(h.mode) {
+			list = append(list, h.Holder)
+		}
+	}
+	return list
+}
+
+// wanted reports whether somebody waits for a stronger mode that conflicts with m.
+func (t *tableLock) wanted(m Mode) bool {
+	for o := m + 1; o < numModes; o++ {
+		if t.waiting[o] > 0 && m.conflicts(o) {
+			return true
+		}
+	}
+	return false
+}
+
+// Lock takes the lock of a table for o, at a savepoint level. It waits until ctx ends, and returns a
+// *replica.DeadlockError if it would wait for ever. If wait is false, it returns
+// replica.ErrLockTimeout instead of waiting.
+func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode, level uint32, wait bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// A holder that has a lock on the table already does not queue behind other waiters, because
+	// they may be waiting for that very lock.
+	polite := true
+	for i := range o.held {
+		if h := &o.held[i]; h.Storage == id {
+			if h.mode.covers(m) {
+				h.Level = min(h.Level, level)
+				return nil
+			}
+			polite = false
+		}
+	}
+	t := l.lockOf(id)
+	if !wait && len(t.blockers(o, m)) > 0 {
+		return replica.ErrLockTimeout
+	}
+	t.waiting[m]++ // which keeps t in the map
+	var patience, deadlock <-chan time.Time
+	for wait && polite && t.wanted(m) || len(t.blockers(o, m)) > 0 {
+		if patience == nil {
+			timer, search := time.NewTimer(YieldTime), time.NewTicker(DeadlockAfter)
+			defer timer.Stop()
+			defer search.Stop()
+			patience, deadlock = timer.C, search.C
+		}
+		o.waits, o.mode = id, m
+		l.waiters[o] = struct{}{}
+		changed := t.changed
+		l.mu.Unlock()
+		var err error
+		search := false
+		select {
+		case <-changed:
+		case <-patience:
+			polite = false
+		case <-deadlock:
+			search = true
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+		l.mu.Lock()
+		if search {
+			err = l.deadlock(ctx, o)
+		}
+		delete(l.waiters, o)
+		if err != nil {
+			t.waiting[m]--
+			l.wake(id, t) // requests that were yielding to o can go on
+			return err
+		}
+	}
+	t.waiting[m]--
+	t.holders = append(t.holders, tableHolder{o, m})
+	o.held = append(o.held, Held{Storage: id, mode: m, Level: level})
+	return nil
+}
+
+// ReleaseIf releases the locks of o that wanted selects.
+func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	o.held = slices.DeleteFunc(o.held, func(h Held) bool {
+		if !wanted(h) {
+			return false
+		}
+		t := l.m[h.Storage]
+		if h.mode == AccessExclusive {
+			l.Changed.Record(h.Storage)
+		}
+		i, last := slices.Index(t.holders, tableHolder{o, h.mode}), len(t.holders)-1
+		t.holders[i] = t.holders[last]
+		t.holders[last] = tableHolder{}
+		t.holders = t.holders[:last]
+		l.wake(h.Storage, t)
+		return true
+	})
+}
+
+// wake makes all waiters check a lock again; mu is held.
+func (l *Manager) wake(id schema.TableID, t *tableLock) {
+	t.grantClaims()
+	close(t.changed)
+	t.changed = make(chan struct{})
+	if len(t.holders) == 0 && t.waiting == [numModes]int{} {
+		delete(l.m, id)
+	}
+}

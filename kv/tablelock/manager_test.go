@@ -1,0 +1,107 @@
+package tablelock
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+var bg = context.Background()
+
+// Whoever waits for a table alone gets it although writers come one after another
+// without a gap, but those do not give way for ever.
+func TestTableLockTurn(t *testing.T) {
+	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
+	a, b, c := &Holder{Session: 1}, &Holder{Session: 2}, &Holder{Session: 3}
+	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true))
+	alone, third := make(chan error, 1), make(chan error, 1)
+	go func() { alone <- l.Lock(bg, b, 1, AccessExclusive, 0, true) }()
+	time.Sleep(20 * time.Millisecond)
+	go func() { third <- l.Lock(bg, c, 1, RowExclusive, 0, true) }()
+	time.Sleep(20 * time.Millisecond)
+	l.ReleaseIf(a, All)
+	require.NoError(t, <-alone)
+	require.Empty(t, third)
+
+	l.ReleaseIf(b, All)
+	require.NoError(t, <-third)
+	ctx, cancel := context.WithCancel(bg)
+	go func() { alone <- l.Lock(ctx, b, 1, AccessExclusive, 0, true) }()
+	time.Sleep(20 * time.Millisecond)
+	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true)) // after YieldTime
+	cancel()
+	require.ErrorIs(t, <-alone, context.Canceled)
+	l.ReleaseIf(a, All)
+	l.ReleaseIf(c, All)
+	require.Empty(t, l.m)
+}
+
+// Who writes a table may go on to have it alone. Of two that do so at once, and of three
+// that wait in a circle, one gives up, and then the others go on.
+func TestTableLockDeadlock(t *testing.T) {
+	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
+	a, b, c := &Holder{Session: 1}, &Holder{Session: 2}, &Holder{Session: 3}
+	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true))
+	require.NoError(t, l.Lock(bg, a, 1, AccessExclusive, 0, true))
+	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true))
+	l.ReleaseIf(a, All)
+	require.Empty(t, l.m)
+
+	// Each has a table, and wants that of the next.
+	for _, want := range [][]*Holder{{a, b}, {a, b, c}} {
+		shared := len(want) == 2
+		for i, o := range want {
+			id := schema.TableID(i + 1)
+			if shared {
+				id = 1
+			}
+			mode := AccessExclusive
+			if shared {
+				mode = RowExclusive
+			}
+			require.NoError(t, l.Lock(bg, o, id, mode, 0, true))
+		}
+		ends := make(chan error, len(want))
+		for i, o := range want {
+			id := schema.TableID((i+1)%len(want) + 1)
+			if shared {
+				id = 1
+			}
+			go func() {
+				ends <- l.Lock(bg, o, id, AccessExclusive, 0, true)
+				l.ReleaseIf(o, All)
+			}()
+		}
+		var deadlock *replica.DeadlockError
+		require.ErrorAs(t, <-ends, &deadlock)
+		for range want[1:] {
+			require.NoError(t, <-ends)
+		}
+		require.Eventually(t, func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.m) == 0 }, time.Second, time.Millisecond)
+	}
+}
+
+// What conflicts is the table of PostgreSQL's manual, 13.3.1.
+func TestTableModes(t *testing.T) {
+	for m, row := range []string{
+		".......X", "......XX", "....XXXX", "...XXXXX", "..XX.XXX", "..XXXXXX", ".XXXXXXX", "XXXXXXXX",
+	} {
+		for o, cell := range row {
+			l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return nil }})
+			a, b := &Holder{Session: 1}, &Holder{Session: 2}
+			require.NoError(t, l.Lock(bg, a, 1, Mode(m), 0, false))
+			err := l.Lock(bg, b, 1, Mode(o), 0, false)
+			require.Equal(t, cell == 'X', errors.Is(err, replica.ErrLockTimeout), "%d %d", m, o)
+			require.NoError(t, l.Lock(bg, a, 1, Mode(m), 0, false), "who has it has it")
+			l.ReleaseIf(a, All)
+			l.ReleaseIf(b, All)
+			require.Empty(t, l.m)
+		}
+	}
+}
