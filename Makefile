@@ -11,6 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm cluster-storm soak slt slt-record bench bench-slices scale sql-cluster differential deps
+.PHONY: test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -23,24 +24,56 @@ cluster: build ## start five nodes on this machine, with their data in fasti-clu
 build: ## the binary, into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti
 
+# Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
+# Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
+# GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
+CHECKS = lint test test-binary test-race test-e2e test-short
+CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
+$(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
+$(CHECKS): export CGO_ENABLED = 0
+$(CHECKS): export GOGC = 400
+# Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
+$(CHECKS): export RAPID_SEED ?= 1
+$(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
+# -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
+GOTEST = $(GO) test -vet=off -count 1 -timeout 20m -exec 'env -u GOGC'
+# The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
+GOTEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
+
+# The packages that take longest start first, so that none of them is left to run alone at the end.
+LONGEST = %/e2e/recovery %/e2e/cluster %/e2e/logictest %/e2e/isolation %/kv/txn %/kv/sim %/e2e/clients %/kv/replica %/meta/etcd
+longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),$1)
+PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
+# These suites are clients of separate server processes, so the race detector would see only the tests' own code.
+# e2e/clients is not among them, because it also embeds a node.
+E2E = $(addprefix %/e2e/,bench cluster differential isolation layering logictest manual recovery)
+
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel$$
 
-# Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
-test: export RAPID_SEED ?= 1
-test: deps ## every test, race detector on; installs psql, PostgreSQL 15 and Python drivers when missing
-	FASTI_BUILD=release GORACE=atexit_sleep_ms=0 $(GO) test -race -vet=off -p 3 -timeout 20m -skip '$(SLOW)' $(PKG)
-	$(GO) test -race -vet=off ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
-	$(GO) test -vet=off -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
+# The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
+test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15 and Python drivers when missing
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-e2e
+	$(GOTEST) -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
+
+test-race: test-binary
+	@set -- $(filter-out $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
+	$(GOTEST_RACE) ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+
+test-e2e: test-binary
+	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -p 2 "$$@"
+
+# The server of the end-to-end suites, built once for all of them.
+test-binary:
+	$(GO) build -o bin/test/fasti ./cmd/fasti
 
 # Leaves out the simulation, the crash and model tests, and the end-to-end suites that kill servers or start PostgreSQL.
 # With -short, property tests try a fifth of their cases.
 SHORT = $(filter-out %/kv/sim,$(shell $(GO) list ./meta/... ./kv/... ./sql/... ./planner/... ./executor/... ./server/...)) \
 	./e2e/layering ./e2e/logictest ./e2e/manual
 
-test-short: export RAPID_SEED ?= 1
-test-short: deps ## the quick tests, without the race detector, for use while working
-	@$(GO) test -short -vet=off -p 4 -skip '$(SLOW)|^TestCrash$$' $(SHORT)
+test-short: deps test-binary ## the quick tests, without the race detector, for use while working
+	@$(GOTEST) -short -p 4 -skip '$(SLOW)|^TestCrash$$' $(call longest_first,$(SHORT))
 
 check: lint test ## what a push needs
 
