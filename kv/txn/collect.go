@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -129,11 +130,6 @@ func (c *collector) close() {
 	c.wg.Wait()
 }
 
-// past returns the oldest timestamp that a table's history has to reach back to from another one.
-func past(t *schema.Table, from schema.Timestamp) schema.Timestamp {
-	return from - min(from>>schema.LogicalBits, schema.Timestamp(t.History/1000))<<schema.LogicalBits
-}
-
 // Collect removes the versions of rows and index entries that no open or future
 // transaction can read and no table's history has, and returns how many; and the entries of indexes
 // that no table has any more.
@@ -153,7 +149,7 @@ func (db *DB) horizons() replica.Horizons {
 	h := replica.Horizons{All: db.horizon(), Kept: map[schema.TableID]schema.Timestamp{}}
 	for _, t := range db.opts.Tables() {
 		if t.History > 0 {
-			h.Kept[t.Storage()] = past(t, h.All)
+			h.Kept[t.Storage()] = layout.HistoryStart(t, h.All)
 		}
 	}
 	return h

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -197,7 +198,7 @@ type DB struct {
 	morsels  sync.Pool    // of *Morsel, with the memory they have grown to
 	resolver resolver
 	states   stateKeeper
-	sealer   sealer
+	sealer   *seal.Sealer
 	changes  *changeCache
 
 	readers   readers
@@ -226,7 +227,7 @@ func New(o Options) (*DB, error) {
 	db.peers.shared.Store(o.Peers != nil && !o.Peers.Alone)
 	db.resolver.start(db)
 	db.states.start(db)
-	db.sealer.start(db)
+	db.startSealer()
 	db.startPeers()
 	db.collector.start(db)
 	return db, nil
@@ -246,7 +247,7 @@ func (db *DB) Close() error {
 		return nil
 	}
 	db.collector.close()
-	db.sealer.close()
+	db.sealer.Close()
 	db.states.close()
 	db.resolver.close()
 	db.halt()

@@ -128,32 +128,14 @@
 // updates and deletes are stored as row versions, which override the rows of parts. A scan reads
 // first the rows of parts that have no version, then the versions.
 //
-// The sealer, a background job, repacks the parts and versions of an idle shard into new parts. It
-// waits until no transaction reads below the shard's newest commit. It does not wait for the shard
-// to become idle if a load of rows with a primary key has moved on to the next slice (follow.go).
-// In a shard that is never idle, the garbage collector removes each part whose rows have all been
-// updated or deleted, unless those rows are stored in a segment.
-//
-// Rows with a primary key are packed only by the sealer, and only in time-partitioned tables,
-// because the rows of other tables change too often. Shards that hold forwarding entries
-// (uniqueness shards and full shards) are not repacked once the first such entry has arrived.
+// The sealer (package seal) repacks the parts and versions of idle shards in the background. Only
+// it packs rows with a primary key. In a shard that is never idle, the garbage collector removes
+// each part whose rows have all been updated or deleted, unless those rows are stored in a segment.
 //
 // # Segments
 //
-// The sealer also copies idle shards into segments (package segment), one segment for up to 96
-// slices. In a segment, a shard's rows are sorted by the table's order_by columns, or else by row
-// key. New shards are added to the existing segment. When much of a segment has been changed or
-// dropped, the sealer copies the changed shards again and keeps the others.
-//
-// Once no transaction reads below a shard's newest commit, the sealer replaces the shard's parts
-// with sealed parts, which only point into the segment (release.go). From then on the segment is
-// the only copy of the rows. Code that reads parts follows the pointers, and versions override
-// sealed parts like any others. Before such a shard is copied again, its rows get ordinary parts
-// back (unseal). Shards that keep their versions store them in addition to the segment.
-//
-// When the sealer has released a quarter of a table and has no more work, it asks the store to
-// compact the freed key range. All replicas receive what the sealer writes (replica.Local), so
-// scans are as fast after a failover as before.
+// The sealer also copies idle shards into segments (package segment). It then replaces their parts
+// with sealed parts, which only point into the segment.
 //
 // A scan reads a shard from its segment if the shard's newest commit is at or below the read
 // timestamp and the transaction has not written to the shard itself. There are two exceptions. A

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -24,8 +25,8 @@ func TestFollow(t *testing.T) {
 	}
 	follow := func(parts, versions int) {
 		t.Helper()
-		time.Sleep(2 * followInterval)
-		_, err := e.db.sealer.follow(bg, e.host.Group(1), time.Hour)
+		time.Sleep(2 * seal.FollowInterval)
+		_, err := e.db.sealer.Follow(bg, e.host.Group(1), time.Hour)
 		require.NoError(t, err)
 		require.Equal(t, []int{parts, versions}, []int{e.count(keys.KindPart), e.count(keys.KindRow)})
 		require.Equal(t, slices.SortedFunc(slices.Values(want), compareRows), e.all(tbl))

@@ -144,9 +144,9 @@ func (db *DB) runTask(ctx context.Context, g *replica.Group, t *task) (count int
 	case taskDropIndex:
 		return 0, g.DropIndex(ctx, t.storage, t.index)
 	case taskClearSegments:
-		return 0, db.sealer.clear(ctx, g, t.storage)
+		return 0, db.sealer.RemoveOrphans(ctx, g, t.storage)
 	case taskSeal:
-		return 0, db.sealer.pass(ctx, g, -1, t.storage)
+		return 0, db.sealNow(ctx, g, t.storage)
 	default: // taskCollect
 		return g.Collect(ctx, db.horizons())
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -74,7 +75,7 @@ func (w *table) unpacker() (_ *mvcc.Codec, err error) {
 		return w.codec, nil
 	}
 	if w.whole == nil {
-		w.whole, err = mvcc.NewCodec(undropped(w.tbl))
+		w.whole, err = mvcc.NewCodec(layout.WithDroppedColumns(w.tbl))
 	}
 	return w.whole, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -89,8 +90,8 @@ func TestPackInPieces(t *testing.T) {
 		e.insert(tbl, rows...)
 	}
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
-	pieces := 20 * 1500 * len(text) / packBytes
-	require.Greater(t, e.count(keys.KindPart), 20*1500/packAlways+pieces/2)
+	pieces := 20 * 1500 * len(text) / seal.PackBytes
+	require.Greater(t, e.count(keys.KindPart), 20*1500/seal.PackAlways+pieces/2)
 	require.Len(t, e.all(tbl), 20*1500+1)
 }
 
@@ -134,7 +135,9 @@ func TestLongRows(t *testing.T) {
 	require.Equal(t, rows/4, e.count(keys.KindPart))
 	require.Equal(t, rows, e.read(tbl, []int{2}, func(m *Morsel) { require.Equal(t, 4, m.Rows()) }))
 
+	e.db.sealer.Close()
 	e.db.opts.SealRows = 1
+	e.db.startSealer()
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	require.NotZero(t, e.count(keys.KindSegment))
 	require.Equal(t, rows/4, e.count(keys.KindPart))

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -283,17 +284,17 @@ func TestSealPastFailure(t *testing.T) {
 
 	// In the background it is left alone, for longer each time.
 	var wait time.Duration
-	for id, f := range e.db.sealer.failed {
+	for id, f := range e.db.sealer.Status().Failed {
 		require.Equal(t, broken.ID, id.Table)
-		wait = f.wait
+		wait = f
 	}
-	require.Equal(t, sealRetry, wait)
+	require.Equal(t, seal.FirstRetry, wait)
 	for _, g := range e.host.Groups() {
-		require.NoError(t, e.db.sealer.pass(bg, g, 0, 0))
+		require.NoError(t, e.db.sealer.Pass(bg, g, 0, 0))
 	}
 	require.Error(t, e.db.Seal(bg, broken.ID))
-	for _, f := range e.db.sealer.failed {
-		require.Equal(t, 2*sealRetry, f.wait)
+	for _, f := range e.db.sealer.Status().Failed {
+		require.Equal(t, 2*seal.FirstRetry, f)
 	}
 }
 
@@ -367,7 +368,7 @@ func TestDropBesideSealer(t *testing.T) {
 	none := func(schema.TableID) bool { return false }
 	require.NoError(t, e.db.CheckStorages(none, func(err error) { t.Error(err) }))
 	require.NoError(t, e.db.Seal(bg, 0))
-	require.Empty(t, e.db.sealer.headers)
+	require.Zero(t, e.db.sealer.Status().CachedHeaders)
 }
 
 // asked is a context that calls f whenever it is asked whether it has ended.

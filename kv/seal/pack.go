@@ -1,12 +1,14 @@
-package txn
+package seal
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -15,12 +17,12 @@ import (
 )
 
 const (
-	// packAlways is up to how many rows a shard is packed whatever has changed in it; a
-	// larger one when packGrowth, a divisor, of its rows have versions.
-	packAlways = mvcc.PartRows
+	// PackAlways is up to how many rows a shard is repacked after any change. A larger shard is
+	// repacked when 1/packGrowth of its rows have versions.
+	PackAlways = mvcc.PartRows
 	packGrowth = 8
-	// packBytes is from how many bytes on new parts take the place of old ones.
-	packBytes = 1 << 20
+	// PackBytes is how many bytes of new parts are collected before they replace the old ones.
+	PackBytes = 1 << 20
 	// packShards bounds the small shards that are packed together: the group applies nothing else meanwhile.
 	packShards = 256
 	// packedMax bounds what is remembered of packed shards.
@@ -31,7 +33,7 @@ const (
 // removed since they were packed, and parts of a few rows. worked says that there were some;
 // done is false when something is left to do that has to wait. It goes on while the disk is
 // nearly full, since what it writes is smaller than what it removes.
-func (s *sealer) pack(ctx context.Context, g *replica.Group, shards []schema.ShardID) (worked, done bool, err error) {
+func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.ShardID) (worked, done bool, err error) {
 	if g.Serving() == 0 { // Repack would refuse
 		return false, true, nil
 	}
@@ -45,7 +47,7 @@ func (s *sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	if p == nil || err != nil {
 		return false, false, err
 	}
-	defer func() { err = errors.Join(err, p.close(ctx)) }()
+	defer func() { err = errors.Join(err, p.close()) }()
 	// What the snapshot shows is the newest state of a shard that has not changed since.
 	g.LastTS(shards, last)
 	if len(s.packed) > packedMax {
@@ -66,7 +68,7 @@ func (s *sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 
 // worthPacking returns the shards that are to be packed now, as of their commits last; all is false when others
 // have to wait.
-func (s *sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.Timestamp) (due []replica.Exchange, all bool, err error) {
+func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.Timestamp) (due []replica.Exchange, all bool, err error) {
 	it, err := p.snap.NewIter(nil)
 	if err != nil {
 		return nil, false, err
@@ -78,7 +80,7 @@ func (s *sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 			continue
 		}
 		st, _ := p.group.Shard(id)
-		few := st.Rows > 0 && st.Rows < int64(s.db.opts.packRows) // their versions are smaller
+		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
 		if few || !loose(it, p.group.ID(), id, st.Rows) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
@@ -99,10 +101,10 @@ func (s *sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 func loose(it *store.Iterator, g schema.GroupID, id schema.ShardID, rows int64) bool {
 	from, to := keys.ShardBounds(g, id)
 	most := int64(0)
-	if rows > packAlways {
+	if rows > PackAlways {
 		most = rows / packGrowth
 	}
-	return longer(it, from, to, most) || it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), 4+rows/packAlways*2)
+	return longer(it, from, to, most) || it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), 4+rows/PackAlways*2)
 }
 
 // longer reports whether a range has more than so many keys.
@@ -115,17 +117,13 @@ func longer(it *store.Iterator, from, to []byte, most int64) bool {
 	return n > most
 }
 
-// undropped returns a table with the columns that stored rows still have: statements that were
-// planned before a column was dropped go on reading it.
-func undropped(t *schema.Table) *schema.Table {
-	all := *t
-	all.Columns, all.Dropped = slices.Concat(t.Columns, t.Dropped), nil
-	return &all
-}
+// morsels has the row buffers of packers, which are large.
+var morsels = sync.Pool{New: func() any { return new(mvcc.Morsel) }}
 
 // packer gives the rows of shards at rest another form: parts.
 type packer struct {
-	txn   *Txn
+	node  Coordinator
+	read  *Read
 	group *replica.Group
 	local replica.Local
 	snap  *store.Snapshot
@@ -133,72 +131,56 @@ type packer struct {
 	// ids (M4 of package mvcc).
 	horizon schema.Timestamp
 
-	codec  *mvcc.Codec
-	rows   *mvcc.Scanner
-	m      *mvcc.Morsel // of morsel, which is the DB's
-	morsel *Morsel
-	enc    *mvcc.Encoder // of values with so many columns, which are those of the table with ordinals
-	count  int
-	order  []int
-	cols   []vector.Vector
-	ids    []uint64
-	sel    []uint16
+	codec *mvcc.Codec
+	rows  *mvcc.Scanner
+	m     *mvcc.Morsel
+	enc   *mvcc.Encoder // of values with so many columns, which are those of the table with ordinals
+	count int
+	order []int
+	cols  []vector.Vector
+	ids   []uint64
+	sel   []uint16
 }
 
 // newPacker returns a packer of shards of a table, nil when there is no such table any more. It writes
 // beside the state that the pass has begun with: another has other shards in its segments.
-func (s *sealer) newPacker(ctx context.Context, g *replica.Group, table schema.TableID) (p *packer, err error) {
-	p = &packer{txn: s.db.Begin(ReadCommitted), group: g, local: s.state[g.ID()]}
-	p.morsel = s.db.morsels.Get().(*Morsel)
-	p.m = &p.morsel.rows
+func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.TableID) (p *packer, err error) {
+	read, err := s.node.BeginRead(ctx, g.ID())
+	if err != nil {
+		return nil, err
+	}
+	p = &packer{node: s.node, read: read, group: g, local: s.state[g.ID()], snap: read.Snapshot, horizon: read.Horizon}
+	p.m = morsels.Get().(*mvcc.Morsel)
 	ok := false
 	defer func() {
 		if !ok {
-			p, err = nil, errors.Join(err, p.close(ctx))
+			p, err = nil, errors.Join(err, p.close())
 		}
 	}()
-	if err := p.txn.Statement(ctx); err != nil {
-		return p, err
-	}
-	// Who is open now will insert rows with ids above the horizon, and who has left has
-	// committed below the next timestamp.
-	p.horizon = s.db.horizon()
-	if err := p.txn.Statement(ctx); err != nil {
-		return p, err
-	}
-	mark := s.db.opts.Data.Mark()
-	if err := p.txn.barrier(ctx, g.ID()); err != nil {
-		return p, err
-	}
-	p.snap = mark.NewSnapshot(func(id schema.GroupID) bool { return id == g.ID() })
 	// A descriptor that is newer than the snapshot has all columns that its rows can have.
-	tbl := s.db.opts.Table(table)
+	tbl := s.node.Table(table)
 	if tbl == nil {
 		return p, nil
 	}
-	p.horizon = past(tbl, p.horizon) // who reads the past may be open for longer than the history is
+	p.horizon = layout.HistoryStart(tbl, p.horizon) // who reads the past may be open for longer than the history is
 	if p.codec, err = mvcc.NewCodec(tbl); err == nil && p.codec.Packs() {
-		p.codec, err = mvcc.NewCodec(undropped(tbl))
+		p.codec, err = mvcc.NewCodec(layout.WithDroppedColumns(tbl))
 	}
 	if err != nil {
 		return p, err
 	}
-	p.rows, err = mvcc.NewScanner(p.snap, p.codec, p.txn.readTS, true)
+	p.rows, err = mvcc.NewScanner(p.snap, p.codec, p.read.Timestamp, true)
 	ok = err == nil
 	return p, err
 }
 
-func (p *packer) close(ctx context.Context) (err error) {
+func (p *packer) close() (err error) {
 	if p.rows != nil {
 		err = p.rows.Close()
 	}
-	if p.snap != nil {
-		err = errors.Join(err, p.snap.Close())
-	}
 	p.m.Reset()
-	p.txn.db.morsels.Put(p.morsel)
-	_ = p.txn.Rollback(context.WithoutCancel(ctx)) // it has written nothing
-	return err
+	morsels.Put(p.m)
+	return errors.Join(err, p.read.End())
 }
 
 // shard is shards for one, and returns whether it is done.
@@ -214,7 +196,7 @@ func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error)
 	for len(all) > 0 && err == nil {
 		var small []replica.Exchange
 		var places []*replica.Exchange
-		for size := 0; len(all) > 0 && err == nil && size < packBytes && len(small) < packShards; all = all[1:] {
+		for size := 0; len(all) > 0 && err == nil && size < PackBytes && len(small) < packShards; all = all[1:] {
 			x := &all[0]
 			var whole *replica.Exchange
 			if whole, err = p.pack(ctx, x); whole == nil {
@@ -226,7 +208,7 @@ func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error)
 			}
 		}
 		if len(small) > 0 {
-			err = errors.Join(err, groupError(p.local.Exchange(ctx, small)))
+			err = errors.Join(err, p.local.Exchange(ctx, small))
 		}
 		for i, x := range places {
 			x.Done = small[i].Done
@@ -238,7 +220,7 @@ func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error)
 // pack returns what is to take the place of a small shard. A larger one it packs at once, range by range, and sets
 // x.Done when it has all of them.
 func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchange, error) {
-	if p.txn.db.opts.Room(p.group.ID()) != nil { // a segment would go on having the rows
+	if p.node.CheckDiskSpace(p.group.ID()) != nil { // a segment would go on having the rows
 		if sealed, err := mvcc.HasSealed(p.snap, p.group.ID(), x.ID); sealed || err != nil {
 			return nil, err
 		}
@@ -250,7 +232,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchan
 	size := 0
 	for more, whole := true, true; more; {
 		p.m.Reset()
-		if size < packBytes {
+		if size < PackBytes {
 			more, err = p.rows.Fill(p.m)
 		} else { // an old part goes as a whole
 			more, err = p.rows.FillPart(p.m)
@@ -271,7 +253,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchan
 			}
 			parts, size = append(parts, part), size+len(part.Part)
 		}
-		if more && (n == 0 || size < packBytes || p.rows.InPart()) {
+		if more && (n == 0 || size < PackBytes || p.rows.InPart()) {
 			continue
 		}
 		if whole && !more {
@@ -282,7 +264,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchan
 			to = keys.AppendAfter(nil, p.m.LocatorOf(n-1))
 		}
 		if ok, err := p.local.Repack(ctx, x.ID, x.Last, from, to, parts); !ok || err != nil {
-			return nil, groupError(err)
+			return nil, err
 		}
 		from, parts, size, whole = to, nil, 0, false
 	}

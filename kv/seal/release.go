@@ -1,4 +1,4 @@
-package txn
+package seal
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 
 // release leaves the rows of shards at rest to the segment that has them: in the place of their
 // parts come such as say where they are in it (mvcc.Sealed). worked and done are as of pack.
-func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h *segment.Header, shards []schema.ShardID) (worked, done bool, err error) {
+func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h *segment.Header, shards []schema.ShardID) (worked, done bool, err error) {
 	if g.Serving() == 0 { // Repack would refuse
 		return false, true, nil
 	}
@@ -41,7 +41,7 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	if p == nil || err != nil {
 		return false, false, err
 	}
-	defer func() { err = errors.Join(err, p.close(ctx)) }()
+	defer func() { err = errors.Join(err, p.close()) }()
 	r := releaser{packer: p, id: id}
 	if err := r.open(); err != nil {
 		return false, false, err
@@ -60,7 +60,7 @@ func (s *sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		if sealed == nil || sealed.LastTS != last[i] {
 			continue // somebody writes it
 		}
-		if sealed.Rows < uint32(s.db.opts.packRows) { // it is not worth it
+		if sealed.Rows < uint32(s.opts.PackRows) { // it is not worth it
 			s.released[sh] = last[i]
 			continue
 		}
@@ -131,7 +131,7 @@ func (r *releaser) open() (err error) {
 	if r.reader, err = segment.NewReader(r.snap); err != nil {
 		return err
 	}
-	if r.parts, err = mvcc.NewParts(r.snap, r.txn.readTS); err != nil {
+	if r.parts, err = mvcc.NewParts(r.snap, r.read.Timestamp); err != nil {
 		return errors.Join(err, r.reader.Close())
 	}
 	return nil
@@ -212,7 +212,7 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 	return x, nil
 }
 
-var errReleased = errors.New("txn: a segment does not have the rows that its shard has")
+var errReleased = errors.New("seal: a segment does not have the rows that its shard has")
 
 // same reports whether the n rows of the segment from one on, of all that the shard has, begin and
 // end with these row keys.
@@ -285,7 +285,7 @@ func mix(x uint64) uint64 {
 // unseal gives shards that have changed since a segment was written, and whose rows that alone
 // has, parts of their own, so that they can come into its next generation. Those for which that
 // has to wait rest no longer; due says that others are left for the segment.
-func (s *sealer) unseal(ctx context.Context, g *replica.Group, sealed map[schema.ShardID]*segment.Shard, all []sealShard) (due bool, err error) {
+func (s *Sealer) unseal(ctx context.Context, g *replica.Group, sealed map[schema.ShardID]*segment.Shard, all []sealShard) (due bool, err error) {
 	var p *packer
 	for i := range all {
 		sh := &all[i]
@@ -298,7 +298,7 @@ func (s *sealer) unseal(ctx context.Context, g *replica.Group, sealed map[schema
 				if p, err = s.newPacker(ctx, g, sh.id.Table); p == nil || err != nil {
 					return false, err
 				}
-				defer func() { err = errors.Join(err, p.close(ctx)) }()
+				defer func() { err = errors.Join(err, p.close()) }()
 			}
 			only, err := mvcc.HasSealed(p.snap, g.ID(), sh.id)
 			if only && err == nil && sh.last <= p.horizon && g.Serving() != 0 {

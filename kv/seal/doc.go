@@ -1,0 +1,33 @@
+// Package seal rewrites idle shards in the background, so that they take less space and are faster
+// to scan. Each node has one Sealer, which works on the groups that the node leads. It never changes
+// which rows a transaction sees. All replicas receive what it writes (replica.Local), so scans are as
+// fast after a failover as before. ARCHITECTURE.md defines the terms shard, part and segment.
+//
+// # Packing
+//
+// The sealer repacks the parts and row versions of an idle shard into new parts (pack.go). It waits
+// until no transaction reads below the shard's newest commit. It does not wait for the shard to
+// become idle if a load of rows with a primary key has moved on to the next slice (follow.go).
+//
+// Rows with a primary key are packed only in time-partitioned tables, because the rows of other
+// tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)
+// are not repacked once the first such entry has arrived.
+//
+// # Segments
+//
+// The sealer also copies idle shards into segments (write.go), one segment for up to 96 slices. In a
+// segment, a shard's rows are sorted by the table's order_by columns, or else by row key. New shards
+// are added to the existing segment. When much of a segment has been changed or dropped, the sealer
+// copies the changed shards again and keeps the others.
+//
+// # Releasing
+//
+// Once no transaction reads below a shard's newest commit, the sealer replaces the shard's parts
+// with sealed parts, which only point into the segment (release.go). From then on the segment is
+// the only copy of the rows. Code that reads parts follows the pointers, and versions override
+// sealed parts like any others. Before such a shard is copied again, its rows get ordinary parts
+// back (unseal). Shards that keep their versions store them in addition to the segment.
+//
+// When the sealer has released a quarter of a table and has no more work, it asks the store to
+// compact the freed key range.
+package seal

@@ -1,0 +1,398 @@
+package seal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	// sealInterval is how often the sealer looks for shards that have come to rest.
+	sealInterval = time.Second
+	// sealGrowth is the part, as a divisor, of a block's rows that must have changed
+	// before all that has changed in its segment is written anew.
+	sealGrowth = 4
+	// FirstRetry is how long the sealer skips a slice group that it has failed to seal. Each further
+	// failure doubles the delay, up to maxRetry.
+	FirstRetry = 10 * time.Second
+	maxRetry   = 10 * time.Minute
+	// sortedRows and sortedBytes bound the rows of a shard that are sorted at a time, and so does a share of the cache.
+	sortedRows  = 128 << 10
+	sortedBytes = 64 << 20
+)
+
+// Sealer packs idle shards and writes their segments. In the background it works at most half of the
+// time. It is safe for concurrent use.
+type Sealer struct {
+	node   Coordinator
+	opts   Options
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu      sync.Mutex                       // held while sealing
+	state   map[schema.GroupID]replica.Local // that the others are known of
+	headers map[segment.ID]*segment.Header
+	settled map[schema.GroupID]uint64 // applied index up to which there is nothing to do
+	failed  map[segment.ID]failure    // blocks that could not be sealed
+	// finished holds the state in which a block needed no more work. While that is unchanged,
+	// background passes skip the block, so that writes to one slice do not cost a look at all others.
+	finished map[segment.ID]blockState
+	storages map[schema.TableID]bool // that have blocks in headers, failed or finished
+	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
+	packed, released map[schema.ShardID]schema.Timestamp
+	freed            map[schema.TableID]freedRows
+}
+
+// blockState changes with the table's descriptor and with every commit in a block, and when one of
+// its shards comes or goes.
+type blockState struct {
+	version uint32
+	shards  int
+	commits uint64 // the sum of the shards' newest commit timestamps
+}
+
+func stateOfBlock(t *schema.Table, shards []replica.ShardStat) blockState {
+	state := blockState{version: t.Version, shards: len(shards)}
+	for i := range shards {
+		state.commits += uint64(shards[i].LastTS)
+	}
+	return state
+}
+
+// freedRows counts the rows of a storage that were left to segments since it was compacted; at is when the last were.
+type freedRows struct {
+	rows int64
+	at   time.Time
+}
+
+// failure says when a block that could not be sealed is tried again.
+type failure struct {
+	at   time.Time
+	wait time.Duration // that it was put off for
+}
+
+// Start returns a running Sealer. The caller closes it.
+func Start(node Coordinator, o Options) *Sealer {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &Sealer{node: node, opts: o, cancel: cancel, state: map[schema.GroupID]replica.Local{}}
+	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
+	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
+	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
+	s.storages = map[schema.TableID]bool{}
+	if o.Quiet >= 0 {
+		s.wg.Go(func() { s.run(ctx, o.Quiet) })
+	}
+	return s
+}
+
+// run makes a pass over all groups now and then, and follows loads in between.
+func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
+	interval := min(sealInterval, max(quiet, time.Millisecond))
+	for pause, last := interval, time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, interval)
+		due := time.Since(last) >= interval
+		if due {
+			last = time.Now()
+		}
+		for _, g := range s.node.LedGroups() {
+			found, err := s.Follow(ctx, g, quiet)
+			if found && err == nil {
+				pause = min(FollowInterval, interval)
+			}
+			if due {
+				err = errors.Join(err, s.Pass(ctx, g, quiet, 0))
+			}
+			if err != nil && ctx.Err() == nil && g.Serving() != 0 {
+				s.opts.Logger.Warn("failed to write columnar segments",
+					slog.Uint64("group", uint64(g.ID())), slog.Any("error", err))
+			}
+		}
+		for _, id := range s.worthCompacting(quiet) {
+			if err := s.node.CompactRows(ctx, id); err != nil && ctx.Err() == nil {
+				s.opts.Logger.Warn("failed to compact sealed rows",
+					slog.Uint64("storage", uint64(id)), slog.Any("error", err))
+			}
+		}
+	}
+}
+
+// worthCompacting returns the storages of which the store has many rows twice: as they were written, and in segments. By
+// itself it drops the former when enough new ones have come, which after a load may be never.
+func (s *Sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, freed := range s.freed {
+		all, _, _ := s.node.View().TableRows(id)
+		due := time.Since(freed.at) >= quiet && freed.rows >= s.opts.CompactRows && freed.rows*sealGrowth >= all
+		if due {
+			storages = append(storages, id)
+		}
+		if due || s.node.Dropped(id) {
+			delete(s.freed, id)
+		}
+	}
+	return storages
+}
+
+// Close stops the background work and waits for it.
+func (s *Sealer) Close() {
+	s.cancel()
+	s.wg.Wait()
+}
+
+// Pass seals the shards of a group that have been unchanged for quiet, in the table only, or in every
+// table if only is 0. A negative quiet selects all that has changed. A slice group that fails does not
+// keep the others from being sealed; unless quiet is negative, it is skipped until its retry is due.
+func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration, only schema.TableID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.renew(g)
+	applied := g.Info().Applied
+	if quiet >= 0 && s.settled[g.ID()] == applied {
+		return nil
+	}
+	s.forgetDropped()
+	settled := true
+	var failures error
+	var tbl *schema.Table
+	shards := g.Shards(only)
+	for len(shards) > 0 {
+		n, storage := 1, shards[0].ID.Table
+		if tbl == nil || tbl.Storage() != storage {
+			if tbl = s.node.Table(storage); tbl == nil {
+				for n < len(shards) && shards[n].ID.Table == storage {
+					n++
+				}
+				shards, settled = shards[n:], false
+				continue
+			}
+			s.storages[storage] = true
+		}
+		id := segment.ID{Group: g.ID(), Table: storage, Block: segment.Block(tbl, shards[0].ID.Start)}
+		for n < len(shards) && shards[n].ID.Table == storage && segment.Block(tbl, shards[n].ID.Start) == id.Block {
+			n++
+		}
+		block := shards[:n]
+		shards = shards[n:]
+		state := stateOfBlock(tbl, block)
+		if quiet >= 0 && s.finished[id] == state {
+			continue
+		}
+		if quiet >= 0 && time.Now().Before(s.failed[id].at) {
+			settled = false
+			continue
+		}
+		started := time.Now()
+		worked, done, err := s.block(ctx, g, tbl, id, block, quiet)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("block %d of table %d: %w", id.Block, id.Table, err))
+			wait := min(max(2*s.failed[id].wait, FirstRetry), maxRetry)
+			s.failed[id] = failure{at: time.Now().Add(wait), wait: wait}
+		} else if worked {
+			delete(s.failed, id)
+		}
+		settled = settled && done && err == nil
+		if done && err == nil {
+			s.finished[id] = state
+		} else {
+			delete(s.finished, id)
+		}
+		if worked && quiet >= 0 {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(time.Since(started)):
+			}
+		}
+	}
+	if settled && only == 0 {
+		s.settled[g.ID()] = applied
+	}
+	return failures
+}
+
+// forgetDropped forgets the blocks of storages that were dropped. It looks only when there is one.
+func (s *Sealer) forgetDropped() {
+	before := len(s.storages)
+	maps.DeleteFunc(s.storages, func(id schema.TableID, _ bool) bool { return s.node.Dropped(id) })
+	if len(s.storages) == before {
+		return
+	}
+	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return !s.storages[id.Table] })
+	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return !s.storages[id.Table] })
+	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return !s.storages[id.Table] })
+}
+
+// renew forgets what is known of an earlier term of a group: a snapshot may have brought other segments.
+func (s *Sealer) renew(g *replica.Group) {
+	if state := g.Local(); s.state[g.ID()] != state {
+		s.state[g.ID()] = state
+		clear(s.headers)
+		clear(s.finished)
+		clear(s.packed)
+		clear(s.released)
+	}
+}
+
+// RemoveOrphans deletes the segments of a table in a group whose shards have all been dropped.
+func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table schema.TableID) error {
+	for !s.mu.TryLock() { // a pass may take minutes
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer s.mu.Unlock()
+	// Blocks may have lost all their shards, and then no pass comes to them again.
+	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
+	view := s.node.View()
+	local := g.Local()
+	var empty []segment.ID
+	err := segment.List(s.opts.Data.Reader(), g.ID(), table, func(id segment.ID, h *segment.Header) {
+		// Whose rows a damaged one has nobody can say.
+		if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := view.Shard(sh.ID); return ok }) {
+			empty = append(empty, id)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, id := range empty {
+		delete(s.headers, id)
+		if err := segment.Delete(s.opts.Data, local.Apply, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// block seals the shards of one block when that is worth it: worked says that it was.
+// done is false when it has to be looked at again although nothing changes.
+func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID, shards []replica.ShardStat, quiet time.Duration) (worked, done bool, err error) {
+	c, err := s.node.Codec(t)
+	if err != nil {
+		return true, false, err
+	}
+	h, known := s.headers[id]
+	if !known {
+		if h, err = segment.Find(s.opts.Data.Reader(), id); err != nil {
+			return true, false, err
+		}
+		s.headers[id] = h
+	}
+	sealed := map[schema.ShardID]*segment.Shard{}
+	dropped := int64(0) // rows in the segment of shards that are gone
+	if h != nil {
+		for i := range h.Shards {
+			sealed[h.Shards[i].ID] = &h.Shards[i]
+			dropped += int64(h.Shards[i].Rows)
+		}
+	}
+	limit := ago(quiet)
+	var all []sealShard
+	packs := c.Packs() && s.opts.PackRows > 0
+	homes, view := layout.Of(t), s.node.View()
+	var rest []schema.ShardID // to pack
+	var rows, changed, added int64
+	done = true
+	for _, sh := range shards {
+		if sh.ID.Index() {
+			continue
+		}
+		rests := quiet < 0 || sh.LastTS <= limit
+		done = done && rests
+		full := packs && homes.MayForward(view, sh.ID)
+		if has := sealed[sh.ID]; full && rests && has != nil && has.LastTS != sh.LastTS {
+			// Rows that the segment alone has stay there, below what has changed.
+			only, err := mvcc.HasSealed(s.opts.Data.Reader(), g.ID(), sh.ID)
+			if err != nil {
+				return true, false, err
+			}
+			rests = !only
+		}
+		few := sh.Rows > 0 && sh.Rows < int64(s.opts.PackRows) // they stay versions
+		if packs && rests && !full && !few && c.PacksIn(sh.ID) {
+			// What a history may be asked for stays as it was written.
+			if keeps := c.Table().History > 0 && sh.LastTS > layout.HistoryStart(c.Table(), limit); keeps {
+				done = false
+			} else {
+				rest = append(rest, sh.ID)
+			}
+		}
+		if sh.Rows > 0 || sealed[sh.ID] != nil { // else it has no place in a segment
+			all = append(all, sealShard{sh.ID, sh.LastTS, rests})
+		}
+		switch has := sealed[sh.ID]; {
+		case has != nil:
+			dropped -= int64(has.Rows)
+			n := max(sh.Rows, int64(has.Rows))
+			if rows += n; rests && has.LastTS != sh.LastTS {
+				changed += n
+			}
+		case rests:
+			rows, changed, added = rows+sh.Rows, changed+sh.Rows, added+sh.Rows
+		}
+	}
+	if packs && len(rest) > 0 {
+		packed, all, err := s.pack(ctx, g, rest)
+		if err != nil {
+			return true, false, err
+		}
+		worked, done = packed, done && all
+	}
+	if s.node.CheckDiskSpace(g.ID()) != nil {
+		return worked, false, nil
+	}
+	rows, changed = rows+dropped, changed+dropped
+	whole := quiet < 0 || changed*sealGrowth >= rows
+	if changed > 0 && rows >= s.opts.SegmentRows && (whole || added >= s.opts.AddRows) {
+		if packs && whole {
+			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 || err != nil {
+				return err != nil, false, err
+			}
+		}
+		if h, err = s.write(ctx, g, id, all, whole); err != nil {
+			return true, false, err
+		}
+		s.headers[id], worked = h, true
+	}
+	if packs && h != nil && len(rest) > 0 {
+		released, all, err := s.release(ctx, g, id, h, rest)
+		if released && !all && err == nil { // what had versions is packed by now
+			_, all, err = s.release(ctx, g, id, h, rest)
+		}
+		if err != nil {
+			return true, false, err
+		}
+		worked, done = worked || released, done && all
+	}
+	return worked, done, nil
+}
+
+// sealShard is a shard of a block that has rows, as of its newest commit: rests says that it has
+// come to rest.
+type sealShard struct {
+	id    schema.ShardID
+	last  schema.Timestamp
+	rests bool
+}
