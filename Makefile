@@ -132,8 +132,8 @@ bench-slices: deps ## the part of bench that shows cost against slices: one row 
 scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency on three nodes
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'TestScale|TestReplicationCost' -scale -v -count 1 -timeout 30m
 
-sql-cluster: deps ## the sqllogictest files and the differential tests on three data nodes, with pushdown on and off
-	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/differential -count 1 -timeout 60m || exit 1; done
+sql-cluster: deps ## the logic, isolation and differential tests on three data nodes and a gateway, with pushdown on and off
+	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential -p 1 -count 1 -timeout 60m || exit 1; done
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestDifferential runs random queries on both servers and compares the results.
 func TestDifferential(t *testing.T) {
-	ours, theirs := connect(t, fastitest.StartForSuite(t)), connect(t, fastitest.StartPostgres(t))
+	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	_, err := theirs.Exec(t.Context(), "SET log_min_messages = panic; SET log_min_error_statement = panic").ReadAll()
 	require.NoError(t, err)
 	known := map[string]bool{}

@@ -189,9 +189,14 @@ func (s *Server) DSN() string {
 // Connect opens a pgx connection that ends with the test.
 func (s *Server) Connect(t testing.TB) *pgx.Conn {
 	t.Helper()
+	return connect(t, s.DSN())
+}
+
+func connect(t testing.TB, dsn string) *pgx.Conn {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	c, err := pgx.Connect(ctx, s.DSN())
+	c, err := pgx.Connect(ctx, dsn)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -1,6 +1,7 @@
 package fastitest
 
 import (
+	"sync/atomic"
 	"bufio"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,25 +21,72 @@ func SuiteNodes() int {
 	return n
 }
 
-// StartForSuite starts what a suite that compares SQL results runs on, and returns its connection
-// string. That is a single node in memory, or SuiteNodes data nodes. Clients then connect to a
-// gateway, so that all rows are on other nodes, or with TEST_GATEWAY=off to a data node.
-// TEST_PUSHDOWN sets fasti.pushdown.
-func StartForSuite(t testing.TB) (dsn string) {
+// Suite is what the suites that compare SQL results run on: a single node, or SuiteNodes data nodes
+// and a gateway, for whose clients all rows are on other nodes. TEST_GATEWAY=off leaves the gateway
+// out, and TEST_PUSHDOWN sets fasti.pushdown.
+type Suite struct {
+	// Either single, which was started with args, or cluster is set.
+	single  *Server
+	args    []string
+	cluster *Cluster
+}
+
+// StartSuite starts a Suite. A single node gets args as its flags; a cluster is always on disk.
+func StartSuite(t testing.TB, args ...string) *Suite {
 	t.Helper()
 	if SuiteNodes() == 0 {
-		return Start(t, "--memory").DSN()
+		return &Suite{single: Start(t, args...), args: args}
 	}
 	specs := make([]NodeSpec, SuiteNodes())
 	if os.Getenv("TEST_GATEWAY") != "off" {
 		specs = append(specs, NodeSpec{Roles: "gateway"})
 	}
-	dsn = StartNodes(t, specs...).Nodes[len(specs)-1].DSN()
-	AwaitLeaders(t, dsn, SuiteNodes())
+	s := &Suite{cluster: StartNodes(t, specs...)}
+	AwaitLeaders(t, s.cluster.DSN(), SuiteNodes())
+	return s
+}
+
+// suiteTurn counts the calls of Suite.DSN. All suites share it, so that tests with one connection
+// each also use different nodes.
+var suiteTurn atomic.Int64
+
+// DSN returns the connection string for one connection. In a cluster each call names the next node.
+func (s *Suite) DSN() string {
+	if s.single != nil {
+		return s.single.DSN()
+	}
+	nodes := s.cluster.Nodes
+	dsn := nodes[int(suiteTurn.Add(1))%len(nodes)].DSN()
 	if pushdown := os.Getenv("TEST_PUSHDOWN"); pushdown != "" {
 		dsn += "&fasti.pushdown=" + pushdown
 	}
 	return dsn
+}
+
+// Connect opens a pgx connection to the next node. It ends with the test.
+func (s *Suite) Connect(t testing.TB) *pgx.Conn {
+	t.Helper()
+	return connect(t, s.DSN())
+}
+
+// Crash kills all nodes and starts them again.
+func (s *Suite) Crash(t testing.TB) {
+	t.Helper()
+	if s.single != nil {
+		s.single.Kill()
+		s.single = Start(t, s.args...)
+		return
+	}
+	for _, n := range s.cluster.Nodes {
+		n.Kill()
+	}
+	for _, n := range s.cluster.Nodes {
+		n.Launch(t)
+	}
+	for _, n := range s.cluster.Nodes {
+		require.NoError(t, n.AwaitReady())
+	}
+	AwaitLeaders(t, s.cluster.DSN(), SuiteNodes())
 }
 
 // AwaitLeaders waits until each of so many data nodes leads about as many groups as the others, and

@@ -17,7 +17,7 @@ func TestCopyWaits(t *testing.T) {
 	var c [2]*pgx.Conn
 	for i := range c {
 		var err error
-		c[i], err = pgx.Connect(t.Context(), dsn)
+		c[i], err = pgx.Connect(t.Context(), dsn())
 		require.NoError(t, err)
 		defer func() { _ = c[i].Close(context.Background()) }()
 	}

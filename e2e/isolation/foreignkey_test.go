@@ -17,7 +17,7 @@ import (
 func TestNoOrphans(t *testing.T) {
 	const rounds, clients, each, parents = 12, 8, 6, 8
 	dsn := server(t)
-	c, err := pgx.Connect(t.Context(), dsn)
+	c, err := pgx.Connect(t.Context(), dsn())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()
 	for _, action := range []string{"NO ACTION", "NO ACTION DEFERRABLE INITIALLY DEFERRED", "RESTRICT", "CASCADE", "SET NULL"} {

@@ -1,5 +1,6 @@
 // Package isolation plays scripts of several connections at once against the server:
 // who waits, who sees what, who fails. The answers are recorded from PostgreSQL 15.
+// make sql-cluster plays them on a cluster, where the connections take turns among the nodes.
 package isolation
 
 import (
@@ -39,12 +40,7 @@ const patience = 700 * time.Millisecond
 //
 // To record: go test ./e2e/isolation -postgres -rewrite
 func TestIsolation(t *testing.T) {
-	dsn := ""
-	if *postgresFlag {
-		dsn = fastitest.StartPostgres(t)
-	} else {
-		dsn = fastitest.Start(t, "--memory").DSN()
-	}
+	dsn := serverWith(t, "--memory")
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "levels" {
@@ -59,7 +55,7 @@ func TestIsolation(t *testing.T) {
 	})
 }
 
-func play(t *testing.T, dsn, script string) string {
+func play(t *testing.T, dsn func() string, script string) string {
 	s := stage{dsn: dsn, t: t, players: map[string]*player{}}
 	defer s.close()
 	for step := range strings.Lines(script) {
@@ -71,7 +67,7 @@ func play(t *testing.T, dsn, script string) string {
 // stage is a running script.
 type stage struct {
 	t       *testing.T
-	dsn     string
+	dsn     func() string
 	players map[string]*player
 	waiting []string // players, in the order of their steps
 	out     strings.Builder
@@ -86,7 +82,7 @@ type player struct {
 func (s *stage) player(name string) *player {
 	p := s.players[name]
 	if p == nil {
-		conn, err := pgconn.Connect(s.t.Context(), s.dsn)
+		conn, err := pgconn.Connect(s.t.Context(), s.dsn())
 		require.NoError(s.t, err)
 		p = &player{conn, make(chan string, 1)}
 		s.players[name] = p
@@ -143,7 +139,7 @@ func (s *stage) close() {
 		_ = p.conn.Close(ctx)
 		cancel()
 	}
-	conn, err := pgconn.Connect(s.t.Context(), s.dsn)
+	conn, err := pgconn.Connect(s.t.Context(), s.dsn())
 	require.NoError(s.t, err)
 	defer func() { _ = conn.Close(context.Background()) }()
 	results, err := conn.Exec(s.t.Context(), "SELECT tablename FROM pg_tables WHERE schemaname = 'public'").ReadAll()

@@ -17,7 +17,7 @@ import (
 func TestOneWinner(t *testing.T) {
 	const clients, keys = 16, 60
 	dsn := server(t)
-	c, err := pgx.Connect(t.Context(), dsn)
+	c, err := pgx.Connect(t.Context(), dsn())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()
 	for _, table := range []string{
@@ -85,7 +85,7 @@ func TestOneWinner(t *testing.T) {
 func TestUpserts(t *testing.T) {
 	const clients, each, words = 16, 60, 5
 	dsn := server(t)
-	c, err := pgx.Connect(t.Context(), dsn)
+	c, err := pgx.Connect(t.Context(), dsn())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()
 	_, err = c.Exec(t.Context(), "CREATE TABLE word (w int PRIMARY KEY, n int)")

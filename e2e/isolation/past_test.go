@@ -33,8 +33,7 @@ func contents(t *testing.T, c *pgx.Conn, query string) string {
 // AS OF SYSTEM TIME shows a table as it was at every moment that is asked for, by scans, by its key and
 // by an index, from versions and from columns, in a statement and in a block, also after a restart.
 func TestPast(t *testing.T) {
-	dir := t.TempDir()
-	s := fastitest.Start(t, "--data", dir)
+	s := fastitest.StartSuite(t, "--data", t.TempDir())
 	c := s.Connect(t)
 	exec := func(sql string) {
 		_, err := c.Exec(t.Context(), sql)
@@ -75,15 +74,14 @@ func TestPast(t *testing.T) {
 			require.Equal(t, m.rows, contents(t, c, "SELECT k, v FROM p ORDER BY k"))
 			exec("COMMIT")
 		}
-		s.Kill()
-		s = fastitest.Start(t, "--data", dir)
+		s.Crash(t)
 		c = s.Connect(t)
 	}
 }
 
 // What AS OF SYSTEM TIME cannot do is refused.
 func TestNoPast(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.StartSuite(t, "--memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE q (k int PRIMARY KEY, v int); CREATE TABLE r (k int)")
 	require.NoError(t, err)
 	time.Sleep(2 * time.Millisecond)

@@ -12,7 +12,7 @@ import (
 
 // A portal that has failed while another statement took its rows does not begin anew.
 func TestFailedPortal(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.StartSuite(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n; CREATE TABLE u AS TABLE t`)
 	exec(t, a, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t LIMIT 1")
@@ -25,7 +25,7 @@ func TestFailedPortal(t *testing.T) {
 
 // A block that was planning without a newer index, and has failed, refuses to describe a statement and goes on.
 func TestDescribeInFailedBlock(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.StartSuite(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n`)
 	require.Empty(t, send(t, a, &pgproto3.Parse{Name: "s", Query: `SELECT n FROM t`}))

@@ -17,20 +17,24 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// server starts what the flags ask for, on disk.
-func server(t *testing.T) (dsn string) {
+// server starts what the flags ask for, on disk. Each connection calls dsn, which in a cluster names
+// another node each time.
+func server(t *testing.T) (dsn func() string) { return serverWith(t, "--data", t.TempDir()) }
+
+func serverWith(t *testing.T, args ...string) (dsn func() string) {
 	if *postgresFlag {
-		return fastitest.StartPostgres(t)
+		postgres := fastitest.StartPostgres(t)
+		return func() string { return postgres }
 	}
-	return fastitest.Start(t, "--data", t.TempDir()).DSN()
+	return fastitest.StartSuite(t, args...).DSN
 }
 
 // workers runs f on so many connections at once and returns how long it took.
-func workers(t *testing.T, dsn string, n int, f func(ctx context.Context, worker int, c *pgx.Conn) error) time.Duration {
+func workers(t *testing.T, dsn func() string, n int, f func(ctx context.Context, worker int, c *pgx.Conn) error) time.Duration {
 	t.Helper()
 	conns := make([]*pgx.Conn, n)
 	for i := range conns {
-		c, err := pgx.Connect(t.Context(), dsn)
+		c, err := pgx.Connect(t.Context(), dsn())
 		require.NoError(t, err)
 		defer func() { _ = c.Close(context.Background()) }()
 		conns[i] = c
@@ -58,7 +62,7 @@ func TestClaims(t *testing.T) {
 		jobs, clients = 100000, 64
 	}
 	dsn := server(t)
-	c, err := pgx.Connect(t.Context(), dsn)
+	c, err := pgx.Connect(t.Context(), dsn())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()
 	for _, block := range []bool{false, true} {
@@ -137,7 +141,7 @@ func TestClaims(t *testing.T) {
 func TestIncrements(t *testing.T) {
 	const n, each, rows = 16, 40, 4
 	dsn := server(t)
-	c, err := pgx.Connect(t.Context(), dsn)
+	c, err := pgx.Connect(t.Context(), dsn())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()
 	_, err = c.Exec(t.Context(), "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter SELECT i, 0 FROM generate_series(0, 3) i")

@@ -40,10 +40,10 @@ var configurations = map[string]map[string]string{
 // each outcome with the recorded one.
 func TestFiles(t *testing.T) {
 	total := 0
-	shared := ""
+	var shared *fastitest.Suite
 	if fastitest.SuiteNodes() > 0 {
 		// A cluster takes too long to start for each file, so the files share one, as in TestRecord.
-		shared = fastitest.StartForSuite(t)
+		shared = fastitest.StartSuite(t)
 	}
 	for _, file := range files(t) {
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
@@ -74,19 +74,20 @@ func clean(t *testing.T, c *pgconn.PgConn) {
 // firstIDs matches the ids that the first tables of a database get.
 var firstIDs = regexp.MustCompile(`(?m)^\(?16[34]\d\d\b`)
 
-// runFile returns how many records it ran. It uses the server at dsn, unless that is "" or the file
+// runFile returns how many records it ran. It uses the running servers, unless they are nil or the file
 // expects the ids of a new database.
-func runFile(t *testing.T, dsn, file string, parameters map[string]string) (total int) {
+func runFile(t *testing.T, servers *fastitest.Suite, file string, parameters map[string]string) (total int) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	records, err := parse(string(text))
 	require.NoError(t, err)
-	if dsn == "" || firstIDs.Match(text) {
-		dsn = fastitest.StartForSuite(t)
+	if servers == nil || firstIDs.Match(text) {
+		servers = fastitest.StartSuite(t, "--memory")
 	} else {
-		clean(t, connect(t, dsn, nil))
+		clean(t, connect(t, servers.DSN(), nil))
+		servers.DSN() // an odd number of turns for each file, so that the files visit all four nodes
 	}
-	c := connect(t, dsn, parameters)
+	c := connect(t, servers.DSN(), parameters)
 	for i := range records {
 		r := &records[i]
 		if r.line == 0 || r.single && fastitest.SuiteNodes() > 0 || r.unspilled && parameters["fasti.spill"] == "on" {
