@@ -38,16 +38,22 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestDifferential runs random queries on both servers and compares the results.
 func TestDifferential(t *testing.T) {
-	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
+	servers, theirs := fastitest.StartSuite(t, "--memory"), connect(t, fastitest.StartPostgres(t))
+	// In a cluster one node creates the tables, and the queries take turns among all nodes.
+	nodes := make([]*pgconn.PgConn, servers.Nodes())
+	for i := range nodes {
+		nodes[i] = connect(t, servers.DSN())
+		if *spill {
+			_, err := nodes[i].Exec(t.Context(), "SET fasti.spill = on").ReadAll()
+			require.NoError(t, err)
+		}
+	}
+	ours := nodes[0]
 	_, err := theirs.Exec(t.Context(), "SET log_min_messages = panic; SET log_min_error_statement = panic").ReadAll()
 	require.NoError(t, err)
 	known := map[string]bool{}
 	for _, row := range run(t, theirs, "SELECT proname FROM pg_proc UNION SELECT oprname FROM pg_operator").rows {
 		known[row[0]] = true
-	}
-	if *spill {
-		_, err := ours.Exec(t.Context(), "SET fasti.spill = on").ReadAll()
-		require.NoError(t, err)
 	}
 	var compared, failed, open, excused, differences int
 	unsupported := map[string]int{}
@@ -61,9 +67,9 @@ func TestDifferential(t *testing.T) {
 			}
 		}
 		g := newGenerator(r, tables, known)
-		for range min(queriesPerSchema, *queries-n) {
+		for i := range min(queriesPerSchema, *queries-n) {
 			q := g.query()
-			want, got := run(t, theirs, q.sql), run(t, ours, q.sql)
+			want, got := run(t, theirs, q.sql), run(t, nodes[i%len(nodes)], q.sql)
 			switch compare(q, &want, &got) {
 			case same:
 				compared++

@@ -1,13 +1,13 @@
 package fastitest
 
 import (
-	"sync/atomic"
 	"bufio"
 	"fmt"
 	"net/http"
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -44,6 +44,14 @@ func StartSuite(t testing.TB, args ...string) *Suite {
 	s := &Suite{cluster: StartNodes(t, specs...)}
 	AwaitLeaders(t, s.cluster.DSN(), SuiteNodes())
 	return s
+}
+
+// Nodes returns how many nodes accept connections.
+func (s *Suite) Nodes() int {
+	if s.single != nil {
+		return 1
+	}
+	return len(s.cluster.Nodes)
 }
 
 // suiteTurn counts the calls of Suite.DSN. All suites share it, so that tests with one connection

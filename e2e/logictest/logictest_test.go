@@ -81,13 +81,15 @@ func runFile(t *testing.T, servers *fastitest.Suite, file string, parameters map
 	require.NoError(t, err)
 	records, err := parse(string(text))
 	require.NoError(t, err)
-	if servers == nil || firstIDs.Match(text) {
+	fresh := servers == nil || firstIDs.Match(text)
+	if fresh {
 		servers = fastitest.StartSuite(t, "--memory")
-	} else {
-		clean(t, connect(t, servers.DSN(), nil))
-		servers.DSN() // an odd number of turns for each file, so that the files visit all four nodes
 	}
-	c := connect(t, servers.DSN(), parameters)
+	dsn := servers.DSN()
+	if !fresh {
+		clean(t, connect(t, dsn, nil))
+	}
+	c := connect(t, dsn, parameters)
 	for i := range records {
 		r := &records[i]
 		if r.line == 0 || r.single && fastitest.SuiteNodes() > 0 || r.unspilled && parameters["fasti.spill"] == "on" {
