@@ -61,8 +61,12 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx)
 		return groupError(err)
 	}
-	held, err := t.heldLocks()
-	if err == nil && len(held) > 0 && (len(parts) == 0 || publish != nil) {
+	held, err := t.heldLocks(publish != nil)
+	switch {
+	case err != nil || len(held) == 0:
+	case publish != nil:
+		publish = t.confirmBefore(publish, held)
+	case len(parts) == 0:
 		// No anchor will confirm them.
 		err = t.commitError(liveness.Confirm(ctx, t.db.router, held))
 	}
@@ -99,6 +103,17 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		t.end()
 	}
 	return err
+}
+
+// confirmBefore returns a publish function that first confirms locks. No anchor can refuse a commit
+// with DDL, so the last chance is just before its commit point, after Prepare has waited for others.
+func (t *Txn) confirmBefore(publish func(context.Context, With) error, held []replica.HeldLocks) func(context.Context, With) error {
+	return func(ctx context.Context, with With) error {
+		if err := liveness.Confirm(ctx, t.db.router, held); err != nil {
+			return t.commitError(err)
+		}
+		return publish(ctx, with)
+	}
 }
 
 // lingerFor is how long a transaction of unknown outcome keeps its locks and its timestamp. Groups

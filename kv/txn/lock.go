@@ -365,8 +365,9 @@ func (t *Txn) unlockRemote(groups []*route.Group, from uint32) {
 
 // heldLocks returns the locks that no commit record will protect, and whose leaders therefore have
 // to confirm them after the commit has its timestamp. It leaves out those on a sole voter here,
-// whose term ends only with this process.
-func (t *Txn) heldLocks() (held []replica.HeldLocks, err error) {
+// whose term ends only with this process. Advisory locks matter only to a transaction that writes
+// rows or, withDDL, changes the catalog.
+func (t *Txn) heldLocks(withDDL bool) (held []replica.HeldLocks, err error) {
 	add := func(g *route.Group, term uint64, confirm bool) {
 		switch local := g.Local(); {
 		case term == 0:
@@ -379,7 +380,7 @@ func (t *Txn) heldLocks() (held []replica.HeldLocks, err error) {
 	for _, l := range t.locked {
 		add(l.group, l.term, l.unwritten)
 	}
-	if a := t.Advisory; a != nil && a.term.Load() != 0 && len(t.lists) > 0 {
+	if a := t.Advisory; a != nil && a.term.Load() != 0 && (withDDL || len(t.lists) > 0) {
 		add(a.group(), a.term.Load(), true)
 	}
 	return held, err
