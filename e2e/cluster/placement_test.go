@@ -141,11 +141,14 @@ func TestPlacement(t *testing.T) {
 	delete(zones, 4)
 	awaitBalanced(t, gateway.DSN(), zones)
 	retry(t, func(c require.TestingT) { require.Equal(c, "node 4 is down\n", healthz(c, gateway)) })
+	const short = "SELECT count(*) FROM fasti.groups WHERE under_replicated IS NOT FALSE OR live_replicas <> 3"
+	fastitest.AwaitValue(t, gateway.DSN(), short, "0")
 	c.Nodes[2].Kill()
 	fastitest.AwaitValue(t, gateway.DSN(), "SELECT (SELECT count(*) FROM flights) + (SELECT count(*) FROM capped)", fmt.Sprint(days*perDay+55))
 	retry(t, func(c require.TestingT) {
 		require.Contains(c, healthz(c, gateway), "groups with fewer than three live replicas: 0, 1, 2, ")
 	})
+	require.Subset(t, ints("SELECT group_id FROM fasti.groups WHERE under_replicated AND live_replicas = 2"), []int{0, 1, 2})
 }
 
 // attempt is a require.TestingT that only remembers its failure.

@@ -92,6 +92,7 @@ func requireState(t *testing.T, state string, err error) {
 func TestSessions(t *testing.T) {
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	t.Run("sequences", func(t *testing.T) { testSequences(t, c) })
+	t.Run("transaction IDs", func(t *testing.T) { testTransactionIDs(t, c) })
 	t.Run("cancel", func(t *testing.T) { testCancel(t, c) })
 	t.Run("roles", func(t *testing.T) { testRoles(t, c) })
 	t.Run("locks", func(t *testing.T) { testLocks(t, c) })
@@ -128,6 +129,22 @@ func testSequences(t *testing.T, c *fastitest.Cluster) {
 	require.Equal(t, "1", s[3].run("SELECT nextval('cached')"))
 	require.Equal(t, "11", s[0].run("SELECT nextval('cached')"))
 	require.Equal(t, "2", s[3].run("SELECT nextval('cached')"))
+}
+
+// Transaction IDs rise in the order in which they are assigned, and not in the order in which the
+// transactions began by their nodes' clocks.
+func testTransactionIDs(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	for _, session := range slices.Backward(s) {
+		session.run("BEGIN")
+	}
+	last := "0"
+	for _, session := range s {
+		require.Equal(t, "|t", session.run("SELECT txid_status(%s), txid_current() > %[1]s", last))
+		last = session.run("SELECT txid_current()")
+		require.Equal(t, last+"|in progress", session.run("SELECT txid_current(), txid_status(%s)", last))
+	}
+	require.Equal(t, "t", s[3].run("COMMIT AND CHAIN; SELECT txid_current() > %s", last))
 }
 
 // sendCancel sends a CancelRequest to a node, and waits until the node has dealt with it.

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -115,6 +116,8 @@ type Session struct {
 	foreign    *foreignkey.Enforcer
 	internal   map[string]*statement // the server's own statements, by text and parameter types
 	random     op.Random
+	// txID is what txid_current returns in this transaction, and 0 before its first call.
+	txID atomic.Uint64
 }
 
 var _ pgwire.Handler = (*Session)(nil)

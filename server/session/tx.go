@@ -138,6 +138,7 @@ func (s *Session) Patience() (time.Duration, error) {
 // enter opens an implicit transaction when there is none.
 func (s *Session) enter() {
 	if s.tx.status == txNone {
+		s.txID.Store(0)
 		s.tx = transaction{
 			status: txImplicit, start: s.engine.Clock(), saved: s.vars.Save(),
 			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s),

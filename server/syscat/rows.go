@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/monitor"
 )
@@ -30,7 +31,8 @@ func fastiTables() []fastiTable {
 		},
 		{
 			name{catalog.Fasti, "groups"}, withoutCounts((*Reader).groupRows), "group_id int4, state text, leader int4, term int8, last_index int8, committed_index int8, " +
-				"applied_index int8, durable_index int8, log_bytes int8, shards int4, prepared int4, replicas text",
+				"applied_index int8, durable_index int8, log_bytes int8, shards int4, prepared int4, replicas text, " +
+				"live_replicas int4, under_replicated bool",
 		},
 		{name{catalog.Fasti, "nodes"}, withoutCounts((*Reader).nodeRows), nodeColumns},
 		{name{catalog.Fasti, "jobs"}, withoutCounts((*Reader).jobRows), jobColumns},
@@ -194,14 +196,16 @@ func describeGroup(info replica.GroupInfo) group {
 	return group{orNull(leader == 0, number(leader)), text(strings.Join(parts, "; "))}
 }
 
-// groupRows shows only the id and the state of a group that has no leader.
+// groupRows shows only what the metadata says of a group that has no leader: its id, its state and
+// whether it is under-replicated.
 func (r *Reader) groupRows() [][]vector.Datum {
 	view := r.cluster.View()
 	var rows [][]vector.Datum
 	for _, info := range r.monitor.Groups(r.q.Go) {
-		state := cluster.GroupSystem
+		state, live, short := cluster.GroupSystem, vector.NullDatum, vector.NullDatum
 		if g := view.Group(info.ID); g != nil {
-			state = g.State
+			have, want := placement.LiveVoters(view.Nodes(), g)
+			state, live, short = g.State, number(have), vector.BoolDatum(have < want)
 		}
 		g := describeGroup(info)
 		row := []vector.Datum{
@@ -211,7 +215,7 @@ func (r *Reader) groupRows() [][]vector.Datum {
 		for i := 2; !info.Leading && i < len(row)-1; i++ {
 			row[i] = vector.NullDatum
 		}
-		rows = append(rows, row)
+		rows = append(rows, append(row, live, short))
 	}
 	return rows
 }

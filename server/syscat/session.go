@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,10 @@ type Session interface {
 	// Statements and Cursors return the prepared statements and the open cursors.
 	Statements() []Statement
 	Cursors() []Cursor
+	// TransactionID returns the ID of the current transaction, and assigns one if it has none.
+	// AssignedTransactionID returns 0 in that case.
+	TransactionID(ctx context.Context) (uint64, error)
+	AssignedTransactionID() uint64
 }
 
 // Setting is one run-time parameter.

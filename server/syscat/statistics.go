@@ -195,25 +195,31 @@ func statistic(name string) code {
 	return always(vector.IntDatum(0))
 }
 
-// transactionID is txid_current: the snapshot's timestamp stands for it, which
-// grows as numbers of transactions do.
+// transactionID is txid_current. It assigns the transaction's ID on the first call.
 func (c *call) transactionID() (vector.Datum, error) {
-	return c.result(strconv.FormatInt(c.q.Now.UnixMicro(), 10))
+	id, err := c.session.TransactionID(c.q.Go)
+	if err != nil {
+		return vector.NullDatum, err
+	}
+	return c.result(strconv.FormatUint(id, 10))
 }
 
-// transactionStatus is txid_status. How a transaction has ended is not kept by its number, which
-// is what NULL says.
+// transactionStatus is txid_status. Outcomes are not stored by transaction ID, so it returns NULL
+// for other transactions, as PostgreSQL does for very old ones.
 func (c *call) transactionStatus() (vector.Datum, error) {
-	switch id, now := uint64(c.number(0)), uint64(c.q.Now.UnixMicro()); {
-	case id > now:
-		return vector.NullDatum, sqlerr.New(sqlerr.InvalidParameterValue, "transaction ID %d is in the future", id)
-	case id == now:
+	id := uint64(c.number(0))
+	if own := c.session.AssignedTransactionID(); own != 0 && id == own {
 		return vector.StringDatum("in progress"), nil
 	}
-	return vector.NullDatum, nil
+	now, _, err := c.oracle.Now(c.q.Go, 1)
+	if err == nil && id > uint64(now) {
+		err = sqlerr.New(sqlerr.InvalidParameterValue, "transaction ID %d is in the future", id)
+	}
+	return vector.NullDatum, err
 }
 
-// xid is what the system columns have of transactionID, never 0.
+// xid is the xmax of a row that the transaction has changed. It only has to differ from 0, which
+// is not worth a call to the timestamp oracle.
 func (c *call) xid() (vector.Datum, error) {
 	return vector.IntDatum(int64(int32(max(1, uint32(c.q.Now.UnixMicro()))))), nil
 }
