@@ -1,8 +1,9 @@
 // Package executor runs physical plans. Build creates an operator for each node of a plan, and Run
 // pulls batches from the top operator.
 //
-// In a cluster, Build puts a pushdown operator wherever a part of the plan could run on the nodes
-// that lead its shards. That operator decides when it is opened; see package fragment.
+// In a cluster, part of a plan can run on the nodes that lead the shards that it scans. Build puts
+// a pushdown operator above each such part. When that operator is opened, it decides whether to
+// send the part to those nodes or to run it here; see package fragment.
 //
 // # Concurrency
 //

@@ -24,9 +24,10 @@
 // new leaders. After that, a stream that stops without its end message fails the statement with
 // txn.ErrLost, so a result never lacks the rows of a site. Closing the stream cancels the fragment.
 //
-// The transport's window is the back-pressure. A paced fragment also waits for a reply after each
-// message of rows. That keeps an ordered scan from reading far ahead of a consumer that may want
-// only a few rows, and lets EXPLAIN ANALYZE collect the statistics of a fragment that it stops early.
+// The transport's flow control stops a site that sends faster than the coordinator reads. The
+// coordinator can also ask for a paced fragment, which waits for a reply after each message of
+// rows. That keeps an ordered scan from reading far ahead of a consumer that may want only a few
+// rows, and lets EXPLAIN ANALYZE collect the statistics of a fragment that it stops early.
 //
 // # Limits
 //

@@ -19,9 +19,10 @@
 // of up to 15 bytes into a pair table. Only longer values are compared in an arena. Each value of a
 // dictionary vector is looked up once, and its codes then map directly to numbers.
 //
-// Sorted input has runs of equal keys. Map looks up only the first row of each run, and Runs
-// reports where the runs end. If a key column arrives as vector.Runs and all other key columns are
-// constant, the runs need not be searched for. Otherwise Map expands that column.
+// Sorted input has runs of equal keys. Table.Map looks up only the first row of each run, and
+// Table.Runs reports where the runs end. Finding the runs is free if one key column is already
+// run-length encoded (vector.Runs) and all other key columns are constant. Otherwise Map expands
+// such a column to one value for each row.
 //
 // Keys are compared as in GROUP BY: NULL equals NULL, NaN equals NaN, -0 equals 0, 1.10 equals 1.1,
 // and 24 hours equal one day. The first key seen represents its group.

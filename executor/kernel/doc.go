@@ -14,21 +14,24 @@
 //
 // # NULL
 //
-// For a strict function the interpreter handles NULL. It merges the null bitmaps of the arguments
-// before the call, removes the NULL rows from a row kernel's selection, and zeroes their slots
-// afterwards. Any other kernel tests its arguments and calls SetNull itself.
+// A strict function returns NULL if any argument is NULL, and the interpreter handles that for its
+// kernel. It merges the null bitmaps of the arguments before the call, removes the NULL rows from a
+// row kernel's selection, and zeroes their slots afterwards. Any other kernel tests its arguments
+// and calls SetNull itself.
 //
 // # Memory and cancellation
 //
 // A call of repeat over one batch can ask for terabytes, so each run of a program has a budget for
 // the text that it produces. A kernel whose results may be longer than its arguments calls
-// Env.Reserve before it appends one. A kernel whose results are about as long calls Env.CheckSize
-// after one or a few. Both cost one comparison while the budget lasts. Beyond it they return
-// ErrBatchTooLarge, or charge the statement if the batch cannot be split.
+// Env.Reserve before it appends each result. A kernel whose results are about as long as its
+// arguments may append first, and calls Env.CheckSize after every few results. Both calls cost one
+// comparison while the budget lasts. When it is used up, they return ErrBatchTooLarge, and the
+// interpreter runs again on fewer rows. If the batch cannot be split, they charge the excess to the
+// statement's memory instead.
 //
-// A kernel whose work on one value has no small bound calls Env.Work, which notices that the
-// statement has been cancelled. Lower packages, such as the JSON parser, do the same through the
-// Progress function of Env.Values.
+// A kernel that can spend a long time on one value calls Env.Work as it goes, to find out whether
+// the statement has been cancelled. Lower packages, such as the JSON parser, do the same through
+// the Progress function of Env.Values.
 //
 // # Performance
 //

@@ -17,9 +17,9 @@
 //
 // With a limit (top-n), the sort keeps only a few more rows than the limit. Whenever it has too
 // many, it sorts and truncates them, and the first word of the last row becomes a threshold. Each
-// new batch is compared with the threshold in its existing form, including the codes of a sorted
-// dictionary, and most batches are discarded there. If many rows of a batch pass, only the best are
-// kept, which lowers the threshold.
+// new batch is compared with the threshold before any of it is copied or converted, and most
+// batches are discarded at that point. A sorted dictionary is compared by its codes. If many rows
+// of a batch pass, only the best are kept, which lowers the threshold.
 //
 // Input that does not fit in memory is written to temporary files as sorted runs. The runs are then
 // merged, fanIn at a time, by comparing rows.
@@ -27,6 +27,6 @@
 // An Incremental sort handles partly sorted input, such as the scan windows of a time column or
 // rows that are already ordered by the first keys. It sorts each piece separately.
 //
-// Values and its Finders search for values in the same order. Ordered compares the keys of rows
-// that are already sorted.
+// The package also has helpers that use the same order. The type Values and its Finders search
+// sorted values, and Ordered compares the keys of rows that are already sorted.
 package sort

@@ -20,9 +20,9 @@
 //	            as one batch; then, in one critical section, publishes
 //	            the new state, releases the locks and answers the caller
 //
-// Waking a goroutine takes as long as some of these steps. Each goroutine therefore does the next
-// step itself if that step is short and its goroutine is idle. On a single node, a lone commit
-// passes only from the caller to the syncer and back.
+// Waking a goroutine takes as long as some of these steps. A goroutine therefore runs the next step
+// itself if that step is short and the goroutine that normally runs it is idle. On a single node
+// without other load, a commit passes only from the caller to the syncer and back.
 //
 // A transaction can take row locks earlier, with Lock; its commit request then takes them over.
 // Locks exist only in the leader's memory and are lost when its term ends.
@@ -113,13 +113,13 @@
 // # Rewriting cold rows
 //
 // Rows are first stored as versions or parts. When a shard becomes idle, package txn repacks its
-// rows and moves them into segments. It does so on the leader, through a Local. The log entries of
-// a Local carry the finished bytes and the key ranges that they replace, so followers end up with
-// the same data without knowing about tables or transactions.
+// rows and moves them into segments. It does so on the leader, through the type Local, which writes
+// log entries called rewrites. A rewrite carries the finished bytes and the key ranges that they
+// replace, so followers end up with the same data without knowing about tables or transactions.
 //
-// Such an entry names the newest commit of each shard that it rewrites. If a newer commit has been
-// applied in the meantime, every replica skips the rewrite. Only one rewrite entry is in flight at a
-// time, so that commits do not queue behind many of them.
+// A rewrite names the newest commit of each shard that it rewrites. If a newer commit has been
+// applied in the meantime, every replica skips the rewrite. Only one rewrite entry is in flight at
+// a time, so that commits do not queue behind many of them.
 //
 // A group with a single replica writes the same data directly, bypassing the log, and may lose the
 // rewrite in a crash. It flushes before it adds a replica, and the new replica starts from a
@@ -147,21 +147,24 @@
 // are marked in their state and scanned once. A shard with a corrupt block is retried after ten
 // minutes.
 //
-// The removals are not in the log, so replicas differ below their horizons, where no one reads. A
-// removal survives a crash only together with the entries applied before it. Replay therefore never
-// restores a version whose successor is already stored. The leader's collect command tells the
-// followers that they have applied every commit below the horizon.
+// Each replica removes old versions by itself, without a log entry. Replicas therefore differ below
+// their horizons, where no one reads. A removal survives a crash only if the entries applied before
+// it survive too, so replaying the log never brings back a version that was removed. Followers
+// learn their horizon from the leader's collect command: once they reach it in the log, they have
+// applied every commit below that horizon.
 //
 // Tables that retain history (gc_ttl) have their own horizons. The collect command carries those
-// too, so that the next leader still has the history. Keys of such tables stay listed for a long
-// time, so they may use only half of the list. Shards whose keys do not fit are scanned a few times
-// in each history period. Forgot returns the timestamp below which this replica lacks versions of a
-// table, and a read of the past uses it to check that it is complete.
+// too, so that the next leader still has the history. The overwritten keys of such tables must stay
+// on the applier's list until their history expires, so they may use only half of the list. If a
+// shard's keys do not fit, the shard is instead scanned for old versions a few times in each gc_ttl
+// period. Forgot returns the timestamp below which this replica lacks versions of a table, and a
+// read of the past uses it to check that it is complete.
 //
 // Pebble keeps deleted keys until a compaction, so a reader at the head of a queue would step over
-// all of them. A scanner that meets many deleted keys asks for the range to be examined. The applier
-// registers the range in mvcc.Gaps between two entries, and another goroutine finds out how much of
-// it is empty. Later scans skip that gap. The applier shrinks the gap before it writes into it.
+// all of them. To avoid that, the replica remembers empty key ranges in mvcc.Gaps, and scans skip
+// them. When a scan meets many deleted keys, it reports the range. The applier registers the range
+// between two log entries, and another goroutine then finds out how much of it is empty. Before the
+// applier writes a key inside a gap, it shrinks the gap.
 //
 // # Invariants
 //
@@ -196,8 +199,8 @@
 // leader. Locks that no prepare record covers are lost with the leader's term, even in an orderly
 // transfer. A commit that depends on such locks lists them in DecideRequest.Held.
 //
-// This package cannot tell whether a coordinator is alive. It asks the hooks in Options and the
-// Guard, which package liveness provides. Locks have no timeout, so a silent coordinator keeps its
-// locks until it is declared dead. A Host sees only the waits in the groups that it leads, and asks
-// Options.Deadlock about cycles across nodes.
+// This package cannot tell whether a coordinator is alive. It learns that from the hooks in Options
+// and from the Guard interface, which package liveness provides. Locks have no timeout, so a silent
+// coordinator keeps its locks until it is declared dead. A Host sees only the waits in the groups
+// that it leads, and asks Options.Deadlock about cycles across nodes.
 package replica

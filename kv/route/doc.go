@@ -1,4 +1,4 @@
-// Package route lets a node use every replication group, wherever the group is led.
+// Package route lets a node use every replication group, whichever node is the group's leader.
 //
 // A Group has the operations of replica.Group. If this node leads the group, an operation is a
 // plain method call. Otherwise it is sent to the leader through package wire, and the same Router

@@ -4,9 +4,11 @@
 // A key is locked by its 64-bit hash, so a lock costs 30 to 50 bytes. Two keys with the same hash
 // conflict needlessly, which happens once in 10⁷ transactions of 3 million rows and does no harm.
 //
-// There are two kinds of owners. A request (a commit or a prepare) takes all its locks at once or
-// none, so it holds none while it waits. A transaction takes lasting locks one by one and keeps
-// them until it unlocks them. Its own requests do not conflict with them, and take them over.
+// A lock is owned either by a request or by a transaction. A request, which is a commit or a
+// prepare, takes all its locks at once or none, so it holds none while it waits. A transaction
+// takes locks one by one as its statements run, and keeps them until it unlocks them. When the
+// transaction later sends a commit or prepare request, that request takes over the transaction's
+// locks instead of waiting for them.
 //
 // The waiters for a key form a queue, first come first served.
 package rowlock

@@ -33,17 +33,20 @@
 //   - I3: a descriptor's Version grows with each change. If two changes start from the same
 //     version, one fails with ErrChanged.
 //   - I4: when a method that writes returns, the view shows the write.
-//   - I5: a table's layout (schema.Table.SameLayout) does not change while its storage has a shard,
-//     and no shard is created for an outdated layout. A rewritten table gets its new storage and
-//     the matching layout together.
-//   - I6: every write is fenced. The writes of a coordinator's Catalog (As) succeed only while that
-//     coordinator is alive. Any other write needs the cluster manager's claim.
+//   - I5: a table's layout is the set of options that assign rows to shards
+//     (schema.Table.SameLayout). Once a shard exists under the table's storage ID, the layout does
+//     not change, and no shard is created for an outdated layout. To change the layout, the table
+//     is rewritten under a new storage ID, and one catalog change stores both.
+//   - I6: a node that has lost its role cannot write. The Catalog that Catalog.As returns for a
+//     coordinator writes only while that coordinator is alive. Any other write succeeds only while
+//     this node is the cluster manager.
 //   - I7: a change commits only if every object that it touches or depends on is unchanged since
 //     the change was made. Commits are serialized on /ddl, and Tx.Commit is atomic. A committed
 //     object therefore never refers to a missing one. Sequence counters advance without touching
 //     /ddl.
-//   - I8: a draft is stored before its storage gets any shards, and is removed when its change
-//     commits or rolls back. SweepDrafts removes the drafts of dead coordinators.
+//   - I8: a draft is the descriptor of a table's storage or of a sequence whose transaction has not
+//     committed. It is stored before any shard is created for it, and is removed when the
+//     transaction commits or rolls back. SweepDrafts removes the drafts of dead coordinators.
 //
 // # Concurrency
 //

@@ -50,10 +50,11 @@
 // leads the fewest runs of its table, and an overflow shard to a group with another leader
 // (spread.go).
 //
-// Two exceptions let small transactions commit in one phase. A table with neither a time column nor
-// partition columns stays in one group, its home. On a single node all such tables have the same
-// home, and in a cluster those do that are tied by foreign keys. And when a table with one partition
-// starts a new run, the run is placed in a group that the writing transaction has already written to.
+// Two exceptions let small transactions commit in one phase. First, a table with neither a time
+// column nor partition columns stays in one group, its home. On a single node all such tables have
+// the same home. In a cluster, tables share a home if foreign keys connect them. Second, when a
+// table with one partition starts a new run, the run is placed in a group that the writing
+// transaction has already written to.
 //
 // # Invariants
 //
@@ -61,8 +62,9 @@
 //     dropping, expired.
 //   - I2: a shard is created only while its table's descriptor exists and has the layout that the
 //     shard follows. No shard therefore outlives DROP TABLE, and no table mixes two layouts.
-//   - I3: every write is fenced by the manager's claim, with two exceptions: a group's status, which
-//     the group's term guards, and a node's record of its own boot.
+//   - I3: a write succeeds only while this node is the cluster manager, with two exceptions. A
+//     group's leader writes the group's status, guarded by its Raft term, and each node records its
+//     own start.
 //   - I4: when a method that writes returns, the view shows the write.
 //   - I5: a node's boot epoch grows with each Open and is never reused.
 //

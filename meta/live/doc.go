@@ -13,22 +13,24 @@
 // # Epochs
 //
 // A coordinator's epoch is 2^47 plus the revision that created its key, so it is unique in the
-// cluster and above the epochs of format 1. A coordinator is dead in a view that has reached this
-// revision and lacks the key. Death is final: a node whose coordinator has died starts a new one
-// with a new epoch.
+// cluster and above the epochs of format 1. A node knows that a coordinator is dead when the node's
+// copy of the metadata has reached that revision but does not contain the key. Death is final: a
+// node whose coordinator has died starts a new one with a new epoch.
 //
 // The manager deletes the key when the node refuses connections, has been silent for LeaseTTL, or
 // has let its etcd lease lapse. The manager may be wrong about a node that is merely slow. That is
 // safe, because the commits and catalog changes of a dead coordinator are refused
 // (docs/commit-protocol.md).
 //
-// The lease has a key of its own, because etcd sometimes revokes leases that were renewed in time:
-// a leader that wakes from a pause finds them all expired, and the new leader carries out its
-// revocations. A healthy coordinator then takes a new lease before the manager acts.
+// The lease is attached to a separate key, so that losing the lease does not by itself kill the
+// coordinator. etcd sometimes revokes leases that were renewed in time: an etcd leader that wakes
+// from a pause finds all leases expired, and its successor carries out those revocations. A healthy
+// coordinator then takes a new lease before the manager declares it dead.
 //
 // # A node that is alone
 //
 // The only node of a cluster registers as "alone". It needs no lease, so a suspended laptop keeps
-// its sessions, and it keeps table locks in memory only. When a second node joins, the first calls
-// Session.Share once it holds no such lock. Other coordinators wait for that before they serve.
+// its sessions, and it keeps table locks in memory only. When a second node joins, the first waits
+// until it holds no strong table lock, and then calls Session.Share to register as "shared". Other
+// coordinators wait for that before they serve.
 package live

@@ -14,9 +14,9 @@
 // column is tagged with its position in the text (see tag). The grouping check then replaces the
 // expressions that equal a grouping key, and reports any tagged column that is left.
 //
-// A subquery in an expression is joined to the input of its clause (see attachment). Under CASE,
-// COALESCE, AND and OR it carries their conditions, so that it cannot fail for rows that never
-// reach it (see guard).
+// A subquery in an expression is joined to the input of its clause (see attachment). A subquery
+// inside CASE, COALESCE, AND or OR is evaluated only for the rows that reach it (see guard). For
+// example, CASE WHEN n <> 0 THEN (SELECT 1/n) END must not fail for n = 0.
 //
 // The size of a plan must not grow exponentially with the text. A construct that reads an operand
 // twice, such as BETWEEN, must pass the operand through shareLarge or evaluateOnce.

@@ -17,7 +17,8 @@
 // # Parallel workers
 //
 // A chain is a part of a plan that several workers can run: table scans, the filters, projections
-// and left sides of joins above them, and a UNION ALL of chains. A chain stays open (rel.chain)
-// until it meets an operator that reads all its input, which closes it with a Gather. An aggregate
-// or a top-n puts its first half below the Gather.
+// and left sides of joins above them, and a UNION ALL of chains. Lowering extends a chain upwards
+// (rel.chain) until it reaches an operator that must see all rows. There it adds a Gather, which
+// merges the workers' output. An aggregate or a top-n is split into a partial step below the Gather
+// and a final step above it.
 package lower

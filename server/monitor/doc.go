@@ -14,6 +14,6 @@
 // # Questions to groups
 //
 // Row counts, sizes and Raft positions come from the leader of each group, so each group counts
-// once, whether or not this node has a replica. A sum without one of its groups would be wrong, so
-// such a group is an error.
+// once, whether or not this node has a replica. If a group's leader does not answer, the request
+// fails, because a sum without that group would be wrong.
 package monitor

@@ -16,8 +16,8 @@
 //
 // Every node coordinates the transactions of its own clients, wherever the groups are led. A
 // coordinator that the cluster has declared dead can commit nothing more. The node then closes its
-// sessions and starts a new one, for which new connections wait briefly (door.go). The manager cleans
-// up after dead coordinators (janitor.go).
+// sessions and starts a new coordinator, while new connections wait briefly (door.go). The manager
+// cleans up after dead coordinators (janitor.go).
 //
 // # Joining a cluster
 //
@@ -27,7 +27,7 @@
 // the metadata under an ID that is never reused (admit.go). If none of them has a cluster, it waits
 // until Init tells one of them to found it (init.go).
 //
-// A new node is a client of the metadata store. The manager appoints up to three nodes with the meta
-// role as members. An appointed node starts its member, and the manager gives it a vote once there
-// are three (membership.go).
+// A new node is a client of the metadata store. The manager chooses up to three nodes with the meta
+// role to be etcd members. A chosen node starts its etcd server as a learner, which has no vote.
+// Once there are three members, the manager promotes the learners to voters (membership.go).
 package node

@@ -12,11 +12,13 @@
 // The allocator reserves a block of values in the metadata store before it hands out the first of
 // them. Its successor therefore starts after the block, and a crash costs a gap but never a
 // duplicate. A block has 32 values, as many as PostgreSQL logs ahead. It grows while a sequence is
-// busy, because each block costs a write. A manager that stops in order returns the unused values.
+// busy, because each block costs a write. A manager that shuts down cleanly returns the unused
+// values.
 //
 // # Changes of the manager
 //
-// The allocator's writes are fenced by the manager's claim on the metadata store. It also confirms
-// its leadership of the system group for every request. Otherwise a deposed manager could go on
-// with its block after its successor has handed out later values or has executed setval.
+// A deposed manager must not keep handing out its reserved values after its successor has handed
+// out later values or has executed setval. The allocator therefore confirms for every request that
+// its node still leads the system group. In addition, the metadata store refuses its writes once
+// another node has become the manager.
 package sequence

@@ -19,9 +19,9 @@
 //	stmt  := query | INSERT INTO tN query | INSERT INTO tN VALUES () |
 //	         UPDATE tN SET tN = e, … [WHERE e] [ORDER BY …] [LIMIT n] | DELETE FROM tN …
 //
-// The first field of a block, its head, says what kind of block it is. The kinds are a SELECT (the
-// head carries the DISTINCT ON expressions), a VALUES list (it carries the values that need
-// encoding), and a parenthesized query, written SELECT fN((query)).
+// The first field of a block, its head, says what kind of block it is. There are three kinds. In a
+// SELECT, the head's operands are the DISTINCT ON expressions. In a VALUES list, they are the
+// values that are not simple (see below). A parenthesized query is written SELECT fN((query)).
 //
 // The operands of a set operation are always blocks, so the list is flat and TiDB's rules for
 // parentheses do not matter. INTERSECT binds tighter and gets its own block. The n of LIMIT is a

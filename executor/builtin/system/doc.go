@@ -1,4 +1,4 @@
-// Package system has the kernels that ask or change the session instead of computing with their
-// arguments: settings, sequences, random numbers and pg_sleep. It passes the functions over the
-// system catalogs on to the session's op.System.
+// Package system has the kernels that read or change the state of the session: settings, sequences,
+// random numbers and pg_sleep. Functions that read the system catalogs are forwarded to the
+// session's op.System.
 package system
