@@ -166,17 +166,6 @@ func (p *Peers) dial(ctx context.Context, id schema.NodeID) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", a)
 }
 
-// Conn returns the connection to another node for the services that its Server has. It is
-// shared and belongs to Peers. Calls fail at once while the node cannot be reached, unless
-// they are made with grpc.WaitForReady.
-func (p *Peers) Conn(id schema.NodeID) (*grpc.ClientConn, error) {
-	r, err := p.remote(id)
-	if err != nil {
-		return nil, err
-	}
-	return r.conn, nil
-}
-
 // Alive reports whether a node takes messages: of one that was lost without a word it is
 // known within pingAfter + pingTimeout.
 func (p *Peers) Alive(id schema.NodeID) bool {
