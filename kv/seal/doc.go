@@ -20,6 +20,9 @@
 // are added to the existing segment. When much of a segment has been changed or dropped, the sealer
 // copies the changed shards again and keeps the others.
 //
+// A slice group with few rows gets no segment. If a table has many such slice groups, the sealer
+// copies them into one span segment (segment.Span). Their shards are never released.
+//
 // # Releasing
 //
 // Once no transaction reads below a shard's newest commit, the sealer replaces the shard's parts

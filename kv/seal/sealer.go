@@ -27,6 +27,9 @@ const (
 	// failure doubles the delay, up to maxRetry.
 	FirstRetry = 10 * time.Second
 	maxRetry   = 10 * time.Minute
+	// maxSpanShards limits a span segment's header, which lists every shard, to a few megabytes. A span
+	// of a table without partitions has fewer shards than this.
+	maxSpanShards = 128 << 10
 	// sortedRows and sortedBytes bound the rows of a shard that are sorted at a time, and so does a share of the cache.
 	sortedRows  = 128 << 10
 	sortedBytes = 64 << 20
@@ -168,66 +171,122 @@ func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration
 		return nil
 	}
 	s.forgetDropped()
-	settled := true
-	var failures error
-	var tbl *schema.Table
-	shards := g.Shards(only)
-	for len(shards) > 0 {
-		n, storage := 1, shards[0].ID.Table
-		if tbl == nil || tbl.Storage() != storage {
-			if tbl = s.node.Table(storage); tbl == nil {
-				for n < len(shards) && shards[n].ID.Table == storage {
-					n++
-				}
-				shards, settled = shards[n:], false
-				continue
-			}
+	p := sealPass{Sealer: s, group: g, quiet: quiet, settled: true}
+	for shards := g.Shards(only); len(shards) > 0 && ctx.Err() == nil; {
+		storage := shards[0].ID.Table
+		n := leading(shards, func(id schema.ShardID) bool { return id.Table == storage })
+		if t := s.node.Table(storage); t != nil {
 			s.storages[storage] = true
-		}
-		id := segment.ID{Group: g.ID(), Table: storage, Block: segment.Block(tbl, shards[0].ID.Start)}
-		for n < len(shards) && shards[n].ID.Table == storage && segment.Block(tbl, shards[n].ID.Start) == id.Block {
-			n++
-		}
-		block := shards[:n]
-		shards = shards[n:]
-		state := stateOfBlock(tbl, block)
-		if quiet >= 0 && s.finished[id] == state {
-			continue
-		}
-		if quiet >= 0 && time.Now().Before(s.failed[id].at) {
-			settled = false
-			continue
-		}
-		started := time.Now()
-		worked, done, err := s.block(ctx, g, tbl, id, block, quiet)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			failures = errors.Join(failures, fmt.Errorf("block %d of table %d: %w", id.Block, id.Table, err))
-			wait := min(max(2*s.failed[id].wait, FirstRetry), maxRetry)
-			s.failed[id] = failure{at: time.Now().Add(wait), wait: wait}
-		} else if worked {
-			delete(s.failed, id)
-		}
-		settled = settled && done && err == nil
-		if done && err == nil {
-			s.finished[id] = state
+			p.table(ctx, t, shards[:n])
 		} else {
-			delete(s.finished, id)
+			p.settled = false
 		}
-		if worked && quiet >= 0 {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(time.Since(started)):
-			}
-		}
+		shards = shards[n:]
 	}
-	if settled && only == 0 {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if p.settled && only == 0 {
 		s.settled[g.ID()] = applied
 	}
-	return failures
+	return p.failures
+}
+
+// leading returns how many shards at the start of a list fulfil a condition; the first one counts in
+// any case.
+func leading(shards []replica.ShardStat, same func(schema.ShardID) bool) int {
+	n := 1
+	for n < len(shards) && same(shards[n].ID) {
+		n++
+	}
+	return n
+}
+
+// sealPass is one pass of the sealer over a group.
+type sealPass struct {
+	*Sealer
+	group    *replica.Group
+	quiet    time.Duration
+	settled  bool // no block has to be looked at again unless it changes
+	failures error
+}
+
+// table seals the shards of a table, span by span.
+func (p *sealPass) table(ctx context.Context, t *schema.Table, shards []replica.ShardStat) {
+	for len(shards) > 0 && ctx.Err() == nil {
+		span, inSpan := segment.Span(t, shards[0].ID.Start)
+		n := leading(shards, func(id schema.ShardID) bool {
+			other, ok := segment.Span(t, id.Start)
+			return other == span && ok == inSpan
+		})
+		small, blocks := p.blocks(ctx, t, shards[:n])
+		shards = shards[n:]
+		if !inSpan || ctx.Err() != nil {
+			continue
+		}
+		// The newest block of every table is small at first, and must not be copied twice for that. So
+		// a span segment is for many small blocks, and one that has lost them is written empty and goes.
+		if blocks < p.opts.SpanBlocks || len(small) > maxSpanShards {
+			small = nil
+		}
+		p.seal(ctx, t, segment.ID{Group: p.group.ID(), Table: t.Storage(), Block: span}, small, true)
+	}
+}
+
+// blocks seals shards block by block. It returns the shards of the blocks that have too few rows for a
+// segment, and the number of these blocks. The former take the memory of shards.
+func (p *sealPass) blocks(ctx context.Context, t *schema.Table, shards []replica.ShardStat) (small []replica.ShardStat, blocks int) {
+	small = shards[:0]
+	for len(shards) > 0 && ctx.Err() == nil {
+		id := segment.ID{Group: p.group.ID(), Table: t.Storage(), Block: segment.Block(t, shards[0].ID.Start)}
+		block := shards[:leading(shards, func(sh schema.ShardID) bool { return segment.Block(t, sh.Start) == id.Block })]
+		shards = shards[len(block):]
+		p.seal(ctx, t, id, block, false)
+		rows := int64(0)
+		for i := range block {
+			rows += block[i].Rows
+		}
+		if h, known := p.headers[id]; known && h == nil && rows < p.opts.SegmentRows {
+			small, blocks = append(small, block...), blocks+1
+		}
+	}
+	return small, blocks
+}
+
+// seal seals one block or span, unless it is finished or has failed lately.
+func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat, span bool) {
+	state, background := stateOfBlock(t, shards), p.quiet >= 0
+	if background && p.finished[id] == state {
+		return
+	}
+	if background && time.Now().Before(p.failed[id].at) {
+		p.settled = false
+		return
+	}
+	started := time.Now()
+	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet, span)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		p.failures = errors.Join(p.failures, fmt.Errorf("block %d of table %d: %w", id.Block, id.Table, err))
+		wait := min(max(2*p.failed[id].wait, FirstRetry), maxRetry)
+		p.failed[id] = failure{at: time.Now().Add(wait), wait: wait}
+	} else if worked {
+		delete(p.failed, id)
+	}
+	if done && err == nil {
+		p.finished[id] = state
+	} else {
+		delete(p.finished, id)
+		p.settled = false
+	}
+	if worked && background {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Since(started)):
+		}
+	}
 }
 
 // forgetDropped forgets the blocks of storages that were dropped. It looks only when there is one.
@@ -288,7 +347,10 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 
 // block seals the shards of one block when that is worth it: worked says that it was.
 // done is false when it has to be looked at again although nothing changes.
-func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID, shards []replica.ShardStat, quiet time.Duration) (worked, done bool, err error) {
+//
+// With span set it writes a span segment. That is only a copy: its shards keep their versions and
+// parts, so that their block can get a segment of its own at any time.
+func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID, shards []replica.ShardStat, quiet time.Duration, span bool) (worked, done bool, err error) {
 	c, err := s.node.Codec(t)
 	if err != nil {
 		return true, false, err
@@ -310,7 +372,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	limit := ago(quiet)
 	var all []sealShard
-	packs := c.Packs() && s.opts.PackRows > 0
+	packs := c.Packs() && s.opts.PackRows > 0 && !span
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64
@@ -365,7 +427,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows
-	if changed > 0 && rows >= s.opts.SegmentRows && (whole || added >= s.opts.AddRows) {
+	if changed > 0 && (span || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows) {
 		if packs && whole {
 			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 || err != nil {
 				return err != nil, false, err

@@ -39,10 +39,10 @@ type columnar struct {
 	changed []int // numbers in the segment of those that have changed, and their commits
 	commits []schema.Timestamp
 
-	// The header that was looked up last, which may be nil, and where the last unit has ended in it.
-	id     segment.ID
-	header *segment.Header
-	passed sealed
+	// block is the segment of the block that was looked up last. spans holds span segments, of which
+	// a scan goes back and forth between those of several groups.
+	block  foundSegment
+	spans  map[segment.ID]*foundSegment
 	groups segment.Cursor
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
@@ -54,6 +54,16 @@ type columnar struct {
 	gone    []uint16
 	goneEnd []int
 }
+
+// foundSegment is a segment that a reader has looked up, and where the last unit has ended in it.
+type foundSegment struct {
+	id     segment.ID
+	header *segment.Header // nil if there is none that serves the scan
+	passed sealed
+}
+
+// maxFoundSpans bounds columnar.spans.
+const maxFoundSpans = 256
 
 // cachedRows bounds what one scan adds to the cache: some 128 KiB a column.
 const cachedRows = 1 << 17
@@ -226,7 +236,9 @@ func (c *columnar) blocks(u *unit, dst []source) ([]source, error) {
 			if found {
 				n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) >= next })
 			}
-			dst = c.unsealed(dst, u.group, rest[0], rest[n-1])
+			if dst, err = c.fromSpans(u.group, rest[:n], dst); err != nil {
+				return nil, err
+			}
 		}
 		rest = rest[n:]
 	}
@@ -236,37 +248,97 @@ func (c *columnar) blocks(u *unit, dst []source) ([]source, error) {
 // stored is blocks for a unit within one block.
 func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 	id := segment.ID{Group: u.group, Table: c.scan.spec.Table.Storage(), Block: u.block}
-	var h *segment.Header
-	if c.scan.readsSegments() {
-		if c.id != id {
-			var err error
-			if c.header, err = c.cache.Find(c.reader, id); err != nil && !errors.Is(err, segment.ErrCorrupt) {
+	if c.block.id != id {
+		if err := c.lookUp(id, &c.block); err != nil {
+			return nil, err
+		}
+	}
+	if c.block.header == nil {
+		return c.fromSpans(u.group, u.shards, dst)
+	}
+	return c.fromSegment(&c.block, u.shards, dst)
+}
+
+// lookUp finds a segment. A damaged one counts as none, because the rows or their parts will tell.
+func (c *columnar) lookUp(id segment.ID, found *foundSegment) error {
+	*found = foundSegment{id: id}
+	if !c.scan.readsSegments() {
+		return nil
+	}
+	h, err := c.cache.Find(c.reader, id)
+	if err != nil && !errors.Is(err, segment.ErrCorrupt) {
+		return err
+	}
+	if h != nil && c.scan.has(h, c.scan.spec.Columns) {
+		found.header = h
+	}
+	return nil
+}
+
+// fromSpans adds the sources of neighbouring shards whose blocks have no segments.
+func (c *columnar) fromSpans(g schema.GroupID, shards []schema.ShardID, dst []source) (_ []source, err error) {
+	// The header of a span segment lists thousands of shards, which is too much for a short scan.
+	if c.scan.kept < c.scan.db.opts.spanShards {
+		return c.unsealed(dst, g, shards[0], shards[len(shards)-1]), nil
+	}
+	t := c.scan.spec.Table
+	for len(shards) > 0 {
+		span, ok := segment.Span(t, shards[0].Start)
+		n := 1
+		found := new(foundSegment)
+		if ok {
+			n = sort.Search(len(shards), func(i int) bool {
+				other, ok := segment.Span(t, shards[i].Start)
+				return !ok || other != span
+			})
+			if found, err = c.span(segment.ID{Group: g, Table: t.Storage(), Block: span}); err != nil {
 				return nil, err
 			}
-			c.id, c.passed = id, sealed{}
 		}
-		h = c.header
+		if found.header == nil {
+			dst = c.unsealed(dst, g, shards[0], shards[n-1])
+		} else if dst, err = c.fromSegment(found, shards[:n], dst); err != nil {
+			return nil, err
+		}
+		shards = shards[n:]
 	}
-	if h == nil || !c.scan.has(h, c.scan.spec.Columns) { // a damaged one is as good as none: rows have it all
-		return c.unsealed(dst, u.group, u.first, u.last), nil
+	return dst, nil
+}
+
+// span returns a span segment.
+func (c *columnar) span(id segment.ID) (*foundSegment, error) {
+	if found := c.spans[id]; found != nil {
+		return found, nil
 	}
-	x, err := c.find(u, id, h)
+	if c.spans == nil || len(c.spans) == maxFoundSpans {
+		c.spans = make(map[segment.ID]*foundSegment)
+	}
+	found := new(foundSegment)
+	c.spans[id] = found
+	return found, c.lookUp(id, found)
+}
+
+// fromSegment adds the sources of neighbouring shards that a segment may have.
+func (c *columnar) fromSegment(found *foundSegment, shards []schema.ShardID, dst []source) ([]source, error) {
+	id, h := found.id, found.header
+	x, err := c.find(found, shards)
 	if err != nil {
 		return nil, err
 	}
 	c.added = c.added[:0]
-	rows := 0
-	for i, sh := range u.shards {
+	rows, served := 0, 0
+	for i, sh := range shards {
 		p := c.places[i]
 		prev := len(dst) - 1
 		if p.number < 0 || c.last[i] > c.scan.at || c.last[i] != x.last(h, p.number) {
-			dst = c.unsealed(dst, u.group, sh, sh)
+			dst = c.unsealed(dst, id.Group, sh, sh)
 			continue
 		}
-		c.scan.columnar.Add(1)
+		served++
 		n := int(h.Shards[p.number].Rows)
 		rows += n
-		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].end == p.row {
+		// A unit may come to a span segment twice, and know more of its changes the second time.
+		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].end == p.row {
 			dst[prev].end += n
 		} else if n > 0 {
 			dst = append(dst, source{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
@@ -279,6 +351,7 @@ func (c *columnar) stored(u *unit, dst []source) ([]source, error) {
 			}
 		}
 	}
+	c.scan.columnar.Add(int64(served))
 	c.first = c.scan.come.Add(int64(rows)) <= cachedRows
 	return append(dst, c.added...), nil
 }
@@ -298,21 +371,22 @@ func (c *columnar) unsealed(dst []source, g schema.GroupID, first, last schema.S
 	return append(dst, source{kind: kind, from: from, to: to})
 }
 
-// find fills last and places for the shards of u, and returns the changes of its segment as
+// find fills last and places for some shards, and returns the changes of their segment as
 // far as they matter and are known, else nil.
-func (c *columnar) find(u *unit, id segment.ID, h *segment.Header) (*changes, error) {
-	g, err := c.scan.db.group(u.group)
+func (c *columnar) find(found *foundSegment, shards []schema.ShardID) (*changes, error) {
+	id, h := found.id, found.header
+	g, err := c.scan.db.group(id.Group)
 	if err != nil {
 		return nil, err
 	}
-	c.last = slices.Grow(c.last[:0], len(u.shards))[:len(u.shards)]
-	g.LastTS(u.shards, c.last)
+	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
+	g.LastTS(shards, c.last)
 	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
-	at, row := c.passed.number, c.passed.row
-	if at > 0 && h.Shards[at-1].ID.Compare(u.first) >= 0 {
+	at, row := found.passed.number, found.passed.row
+	if at > 0 && h.Shards[at-1].ID.Compare(shards[0]) >= 0 {
 		at, row = 0, 0
 	}
-	for i, sh := range u.shards {
+	for i, sh := range shards {
 		for at < len(h.Shards) && h.Shards[at].ID.Compare(sh) < 0 {
 			row += int(h.Shards[at].Rows)
 			at++
@@ -327,7 +401,7 @@ func (c *columnar) find(u *unit, id segment.ID, h *segment.Header) (*changes, er
 			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
 		}
 	}
-	if c.passed = (sealed{at, row}); len(c.changed) == 0 || c.locators {
+	if found.passed = (sealed{at, row}); len(c.changed) == 0 || c.locators {
 		return nil, nil
 	}
 	return c.changes(id, h, c.changed, c.commits)

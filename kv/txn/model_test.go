@@ -193,6 +193,7 @@ var configurations = []struct {
 	{"writes in memory", func(*Options) {}},
 	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows = 1, 2 }},
 	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
+	{"span segments", func(o *Options) { o.SealRows, o.spanBlocks = 8, 1 }},
 	{"versions alone", func(o *Options) { o.SealQuiet, o.packRows, o.SealRows = -1, -1, math.MaxInt64 }},
 }
 

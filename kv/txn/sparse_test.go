@@ -31,7 +31,7 @@ func TestSparseScan(t *testing.T) {
 	for name, key := range map[string][]int{"no key": nil, "key": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
 			e := newEnv(t, func(o *Options) { o.SealQuiet, o.SealRows = -1, 4 })
-			tbl := e.table(func(tbl *schema.Table) { tbl.Key = key })
+			tbl := e.table(func(tbl *schema.Table) { tbl.Key, tbl.Origin = key, 40*blockWidth })
 			rows := sparseRows(2048)
 			e.insert(tbl, rows...)
 
@@ -42,6 +42,24 @@ func TestSparseScan(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, slices.Equal(rows, inOrder))
 			require.NoError(t, tx.Commit(bg))
+
+			// Span segments copy nearly all of the small blocks.
+			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			sealed := fromSegments.Load()
+			require.True(t, slices.Equal(rows, e.all(tbl)))
+			require.Greater(t, fromSegments.Load()-sealed, int64(len(rows)), "in the two scans without locators")
+
+			// Each of these changes hides a row of a span segment, also where a unit crosses into the next span.
+			tx = e.begin(ReadCommitted)
+			var some []found
+			for i, f := range scan(t, tx, Spec{Table: tbl}) {
+				if i%16 == 7 {
+					some = append(some, f)
+				}
+			}
+			require.NoError(t, tx.Update(bg, tbl, locatorsOf(some), batchOf(rowsOf(some)), batchOf(rowsOf(some))))
+			require.NoError(t, tx.Commit(bg))
+			require.True(t, slices.Equal(rows, e.all(tbl)))
 
 			// Some blocks get enough rows for a part, and others, neighbours among them, for a segment.
 			var more []row
@@ -56,7 +74,7 @@ func TestSparseScan(t *testing.T) {
 			more = append(more, row{vector.TimeNegInfinity, 1, "c", 1}, row{vector.TimeInfinity, 1, "c", 1})
 			e.insert(tbl, more...)
 			require.NoError(t, e.db.Seal(bg, tbl.ID))
-			late := []row{{rows[4].ts, 6000, "d", 1}, {rows[5].ts + tbl.Width, 6000, "d", 1}}
+			late := []row{{rows[4].ts, 6000, "d", 1}, {rows[5].ts + tbl.Width, 6000, "d", 1}, {rows[900].ts, 6000, "d", 1}}
 			e.insert(tbl, late...)
 			want := slices.SortedFunc(slices.Values(slices.Concat(rows, more, late)), compareRows)
 			before := fromSegments.Load()
