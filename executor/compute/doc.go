@@ -48,8 +48,8 @@
 //
 //   - P1: the results of Run and Next are valid until the Program's next Run, Next or Filter, and no
 //     longer than the input batch.
-//   - P2: unselected rows may hold any value, but they never cause an error, and their spans lie
-//     inside their arena.
+//   - P2: unselected rows may hold any value, but they never cause an error, and the byte range of
+//     an unselected string still lies inside its vector's buffer (the arena).
 //   - P3: after warm-up a program allocates nothing for a batch, unless a kernel needs big numbers
 //     or returns an error.
 //   - P4: a program with side effects runs exactly once for each row.

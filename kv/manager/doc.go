@@ -8,7 +8,8 @@
 //     reads or inserts. Old row versions are collected, and rows are packed into columns, only
 //     below it.
 //   - Deadlocks: the manager collects the lock waits of all nodes and searches them for a cycle.
-//   - Coordinators that are silent, refuse connections or have lost their lease are declared dead.
+//   - Failure detection: the manager declares a coordinator dead if it is silent, refuses
+//     connections or has lost its lease.
 //
 // A manager keeps no state that a successor needs. Coordinators repeat their reports at least twice
 // a second, and waiting transactions repeat their deadlock checks.

@@ -8,8 +8,9 @@
 //
 // Every node has one DB, which coordinates the transactions of that node's clients. It calls the
 // leader of each group through package route, and asks the manager to create shards. Options.Peers
-// connects it to the other nodes. While the node is alone, the DB leads every group and skips the
-// calls described here; Share ends that state.
+// connects it to the other nodes. A node that is not in a cluster leads every group itself, so its
+// DB skips the network calls described here. When a second node joins, the first calls DB.Share,
+// which turns those calls on.
 //
 // A node that reads the groups that it leads for a coordinator is called a site (site.go). The
 // coordinator sends the read timestamp and the transaction's uncommitted writes. The site scans

@@ -14,7 +14,8 @@
 // On a single node, etcd has one voter and no listener, and is reached by function calls. Share
 // makes that member reachable through a Handler, which the node serves on its RPC port. Every other
 // node opens its Store as a client of the members. A client becomes a member with Join, and a
-// member that is removed becomes a client again. Mirrors and claims survive both changes.
+// member that is removed becomes a client again. Across both changes the Store's mirrors keep
+// running, and a node that is the cluster manager stays so.
 //
 // A shared Store sends all requests and watches to one member at a time, its route. It prefers its
 // own member. Twice a second, and after each failed request, it probes the route with a linearizable
