@@ -57,6 +57,11 @@ func (t *Txn) indexShards(sc *Scan) (x *index, rows, homes []schema.Shard, err e
 	if t.db.gone.has(x.ID) { // the plan is older than the end of the index
 		return nil, nil, nil, ErrTableGone
 	}
+	// A fragment's plan still names an index that the coordinator has decided against. The site then
+	// has been given the groups of the rows, which need not have the entries of those rows.
+	if t.visit != nil && t.visit.point.index != x.ID && x.homing != entryLocal {
+		return nil, nil, nil, nil
+	}
 	rows = t.rowShards(&sc.spec)
 	if len(sc.spec.Ranges)*len(rows) > maxUnits && !ordered && !t.sendsLocators() {
 		return nil, nil, nil, nil
