@@ -84,6 +84,8 @@ func TestFragments(t *testing.T) {
 	t.Run("Bytes", c.testBytes)
 	t.Run("Explain", c.testExplain)
 	t.Run("Answers", c.testAnswers)
+	t.Run("UniqueIndex", c.testUniqueIndex)
+	t.Run("WideRows", c.testWideRows)
 	t.Run("Timeout", c.testTimeout)
 	t.Run("Fails", c.testFails)
 }
@@ -162,6 +164,33 @@ func (c *fragmentCluster) testAnswers(t *testing.T) {
 				INSERT INTO reading VALUES ('2024-02-01 12:00Z', 'h1', 0, 1)`)
 		}
 	}
+}
+
+// The entries of a unique index without the time column are not in the groups of their rows. With
+// so many values and shards the coordinator decides to read all rows instead, and a site, which has
+// fewer shards, must not decide otherwise.
+func (c *fragmentCluster) testUniqueIndex(t *testing.T) {
+	c.lines(t, `CREATE TABLE event (ts timestamptz NOT NULL, id int); CREATE UNIQUE INDEX ON event (id);
+		INSERT INTO event SELECT '2024-01-01Z'::timestamptz + i * interval '15 min', i FROM generate_series(1, 300) i`)
+	require.Equal(t, []string{"[250]"}, c.lines(t, "SELECT count(*) FROM event WHERE id = ANY (array(SELECT generate_series(1, 250)))"))
+	require.Equal(t, []string{"[250]"}, c.lines(t, "SELECT count(*) FROM event JOIN generate_series(1, 250) i ON id = i"))
+}
+
+// Rows that are looked up by key come a few megabytes at a time, however many keys there are.
+func (c *fragmentCluster) testWideRows(t *testing.T) {
+	const rows, width = 48, 256 << 10
+	c.lines(t, fmt.Sprintf(`CREATE TABLE document (id int PRIMARY KEY, body text);
+		INSERT INTO document SELECT i, rpad(i::text, %d) FROM generate_series(1, %d) i`, width, rows))
+	const lookup = "SELECT id, body FROM document WHERE id = ANY (array(SELECT generate_series(-3, 60)))"
+	require.Less(t, c.growth(t, fastitest.CallBytes, lookup+" LIMIT 1"), float64(rows*width/2))
+	const upsert = "INSERT INTO document SELECT generate_series(1, 48) ON CONFLICT DO NOTHING"
+	require.Less(t, c.growth(t, fastitest.CallBytes, upsert), float64(width), "a check of uniqueness needs no columns")
+
+	const whole = "SELECT count(*), sum(id) FROM (" + lookup + " OFFSET 0) d WHERE rtrim(body) = id::text"
+	require.Equal(t, []string{"[48 1176]"}, c.lines(t, whole))
+	c.lines(t, "BEGIN; DELETE FROM document WHERE id % 10 = 0; UPDATE document SET body = body || ' ' WHERE id BETWEEN 11 AND 32")
+	defer c.lines(t, "ROLLBACK")
+	require.Equal(t, []string{"[44 1076]"}, c.lines(t, whole))
 }
 
 // The sites would compare 36,000,000,000 pairs, unless the timeout stops them too.

@@ -66,7 +66,13 @@ func (t *Txn) fetchRemote(ctx context.Context, tbl *schema.Table, columns []int,
 	for i, row := range sel {
 		list[i] = locators.Bytes(int(row))
 	}
-	count, err := f.fetch(ctx, list, dst)
+	x, err := f.start(list)
+	count := 0
+	for err == nil && !x.done() {
+		var n int
+		n, err = x.next(ctx, dst)
+		count += n
+	}
 	if err == nil && count != len(list) {
 		err = fmt.Errorf("txn: table %s lacks %d of %d rows", tbl.Name, len(list)-count, len(list))
 	}

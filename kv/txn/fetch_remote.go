@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -42,84 +41,115 @@ func kindsOf(t *schema.Table, columns []int) []vector.Kind {
 	return kinds
 }
 
+// fetch is a list of locators whose rows are being read. Rows can be wide, so it holds only one
+// morsel of each group at a time: about mvcc.MorselBytes.
+type fetch struct {
+	fetcher *rowFetcher
+	groups  []*groupFetch
+	// pending has the group of each locator that next has not passed yet.
+	pending []*groupFetch
+}
+
 // groupFetch is the part of a fetch that goes to one group.
 type groupFetch struct {
+	id schema.GroupID
+	// locators are those that the leader has not answered yet. own has, for each of them, what the
+	// transaction has written there.
 	locators [][]byte
-	// own has, for each locator, what the transaction has written there.
-	own []ownVersion
+	own      []ownVersion
 
-	exists  []bool // for each locator
+	// exists is what remains of the leader's last answer, with an entry for each locator. The first
+	// of these rows that exists is rows[nextRow].
+	exists  []bool
 	rows    *vector.Builder
-	next    int // the locator, and nextRow the row, that fetch takes next
 	nextRow uint32
 }
 
-// fetch appends the rows that exist to dst, in the order of their locators, and returns how many.
-func (f *rowFetcher) fetch(ctx context.Context, locators [][]byte, dst *vector.Builder) (count int, err error) {
+// start prepares to read the rows of the locators.
+func (f *rowFetcher) start(locators [][]byte) (*fetch, error) {
 	own := &ownVersions{}
 	if len(f.own) > 0 {
 		for i, l := range locators {
 			own.want(l, i)
 		}
 		if err := own.fill(f.own); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
-	byGroup, of := map[schema.GroupID]*groupFetch{}, make([]*groupFetch, len(locators))
+	x := &fetch{fetcher: f, pending: make([]*groupFetch, len(locators))}
+	byID := map[schema.GroupID]*groupFetch{}
 	for i, l := range locators {
 		id, _, _, err := mvcc.SplitLocator(l)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		if byGroup[id] == nil {
-			byGroup[id] = &groupFetch{}
+		g := byID[id]
+		if g == nil {
+			g = &groupFetch{id: id}
+			byID[id], x.groups = g, append(x.groups, g)
 		}
 		value, found := own.get(i)
-		of[i] = byGroup[id]
-		of[i].locators, of[i].own = append(of[i].locators, l), append(of[i].own, ownVersion{value, found})
+		x.pending[i], g.locators, g.own = g, append(g.locators, l), append(g.own, ownVersion{value, found})
 	}
-	groups := slices.Sorted(maps.Keys(byGroup))
-	err = inParallel(ctx, len(groups), func(ctx context.Context, i int) error { return f.fetchGroup(ctx, groups[i], byGroup[groups[i]]) })
+	return x, nil
+}
+
+func (x *fetch) done() bool { return len(x.pending) == 0 }
+
+// next appends the next rows that exist to dst, in the order of their locators, and returns how
+// many. That may be none, even if the fetch is not done.
+func (x *fetch) next(ctx context.Context, dst *vector.Builder) (count int, err error) {
+	exhausted := slices.DeleteFunc(slices.Clone(x.groups), func(g *groupFetch) bool { return len(g.exists) > 0 || len(g.locators) == 0 })
+	err = inParallel(ctx, len(exhausted), func(ctx context.Context, i int) error { return x.fetcher.fetchGroup(ctx, exhausted[i]) })
 	if err != nil {
 		return 0, err
 	}
-	// Copy runs of neighbouring rows that came from one group.
 	var run []uint32
-	for i, g := range of {
-		if g.exists[g.next] {
-			run = append(run, g.nextRow)
-			g.nextRow++
-		}
-		if g.next++; len(run) > 0 && (i+1 == len(of) || of[i+1] != g) {
-			if err := dst.AppendRows(g.rows.Columns(), run); err != nil {
-				return 0, err
+	for limit := dst.Used() + mvcc.MorselBytes; !x.done() && len(x.pending[0].exists) > 0 && dst.Used() < limit; {
+		// Copy a run of neighbouring rows that came from one group.
+		g := x.pending[0]
+		for run = run[:0]; !x.done() && x.pending[0] == g && len(g.exists) > 0; x.pending, g.exists = x.pending[1:], g.exists[1:] {
+			if g.exists[0] {
+				run = append(run, g.nextRow)
+				g.nextRow++
 			}
-			count, run = count+len(run), run[:0]
 		}
+		if len(run) == 0 {
+			continue
+		}
+		if err := dst.AppendRows(g.rows.Columns(), run); err != nil {
+			return 0, err
+		}
+		count += len(run)
 	}
 	return count, nil
 }
 
-func (f *rowFetcher) fetchGroup(ctx context.Context, id schema.GroupID, part *groupFetch) error {
-	kinds := kindsOf(f.table, f.columns)
-	return f.db.atLeader(ctx, id, methodFetch, func(g *replica.Group) (err error) {
+// fetchGroup gets the leader's answer for at least one of the group's remaining locators.
+func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
+	// The transaction's own rows travel with the request, so it is bounded like the answer.
+	asked := 0
+	for bytes := 0; asked < len(part.own) && bytes < mvcc.MorselBytes; asked++ {
+		bytes += len(part.own[asked].value)
+	}
+	kinds, locators, own := kindsOf(f.table, f.columns), part.locators[:asked], part.own[:asked]
+	err := f.db.atLeader(ctx, part.id, methodFetch, func(g *replica.Group) (err error) {
 		part.rows = vector.NewBuilder(kinds...)
-		part.exists, err = f.fetchHere(ctx, g, part, part.rows.Append)
+		part.exists, err = f.fetchHere(ctx, g, locators, own, part.rows.Append)
 		return err
 	}, func(w *wire.Writer) {
 		f.point.write(w)
 		route.WriteTable(w, f.table)
 		writeColumns(w, f.columns)
-		wire.WriteList(w, part.locators, w.Bytes)
-		for _, v := range part.own {
+		wire.WriteList(w, locators, w.Bytes)
+		for _, v := range own {
 			w.Bool(v.found)
 			w.Bytes(v.value)
 		}
 	}, func(r *wire.Reader) {
-		part.rows, part.exists = vector.NewBuilder(kinds...), make([]bool, len(part.locators))
-		decoder, expected := vector.NewBlockDecoder(kinds...), 0
-		for r.Bool() {
-			b, err := decoder.Decode(r.Bytes())
+		part.rows = vector.NewBuilder(kinds...)
+		if r.Bool() {
+			b, err := vector.NewBlockDecoder(kinds...).Decode(r.Bytes())
 			if err == nil {
 				err = part.rows.Append(b)
 			}
@@ -127,15 +157,24 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, id schema.GroupID, part *gr
 				r.Fail(err.Error())
 			}
 		}
-		for i := range part.exists {
-			if part.exists[i] = r.Bool(); part.exists[i] {
+		expected := 0
+		part.exists = wire.ReadList(r, r.Bool)
+		for _, exists := range part.exists {
+			if exists {
 				expected++
 			}
 		}
-		if expected != part.rows.Len() {
+		if expected != part.rows.Len() || len(part.exists) == 0 || len(part.exists) > asked {
 			r.Fail("wrong number of rows")
 		}
 	})
+	if err != nil {
+		part.exists = nil
+		return err
+	}
+	answered := len(part.exists)
+	part.locators, part.own, part.nextRow = part.locators[answered:], part.own[answered:], 0
+	return nil
 }
 
 func (db *DB) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
@@ -144,35 +183,35 @@ func (db *DB) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 		return err
 	}
 	f.columns = readColumns(in, f.table)
-	part := groupFetch{locators: readStoreKeys(in, g.ID())}
-	for range part.locators {
-		part.own = append(part.own, ownVersion{found: in.Bool(), value: in.Bytes()})
+	locators := readStoreKeys(in, g.ID())
+	own := make([]ownVersion, len(locators))
+	for i := range own {
+		own[i] = ownVersion{found: in.Bool(), value: in.Bytes()}
 	}
 	if err := in.Done(); err != nil {
 		return err
 	}
-	var encoder vector.BlockEncoder
 	var block []byte
-	exists, err := f.fetchHere(ctx, g, &part, func(b *vector.Batch) error {
-		block = encoder.Append(block[:0], b)
-		out.Bool(true)
-		out.Bytes(block)
+	exists, err := f.fetchHere(ctx, g, locators, own, func(b *vector.Batch) error {
+		block = new(vector.BlockEncoder).Append(nil, b)
 		return nil
 	})
-	out.Bool(false)
-	for _, e := range exists {
-		out.Bool(e)
+	if out.Bool(block != nil); block != nil {
+		out.Bytes(block)
 	}
+	wire.WriteList(out, exists, out.Bool)
 	return err
 }
 
-// fetchHere passes the rows that exist to emit. They count only if it returns no error.
-func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, part *groupFetch, emit func(*vector.Batch) error) (exists []bool, err error) {
+// fetchHere looks up the first locators, as many as fill one morsel, and reports for each whether
+// its row exists. It calls emit once with those rows, if there are any. They count only if it
+// returns no error.
+func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, locators [][]byte, own []ownVersion, emit func(*vector.Batch) error) (exists []bool, err error) {
 	db := f.db
 	mark := db.opts.Data.Mark()
 	codec, err := db.codec(f.table)
 	if err == nil {
-		err = db.barrierFor(ctx, g, &f.point, part.locators)
+		err = db.barrierFor(ctx, g, &f.point, locators)
 	}
 	if err != nil {
 		return nil, err
@@ -187,24 +226,21 @@ func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, part *grou
 		db.morsels.Put(m)
 		err = errors.Join(err, scanner.Close())
 	}()
-	cols := make([]vector.Vector, len(f.columns))
-	for len(exists) < len(part.locators) {
-		for m.rows.Reset(); len(exists) < len(part.locators) && !m.rows.Full(); {
-			locator, own, before := part.locators[len(exists)], part.own[len(exists)], m.rows.Rows()
-			var overlay *mvcc.Overlay
-			if own.found {
-				overlay = mvcc.NewOverlay([]mvcc.OverlayEntry{{Key: locator, Value: own.value}})
-			}
-			scanner.SeekKey(locator, overlay)
-			if _, err := scanner.Fill(&m.rows); err != nil {
-				return nil, err
-			}
-			exists = append(exists, m.rows.Rows() > before)
+	m.rows.Reset()
+	for i := 0; i < len(locators) && !m.rows.Full(); i++ {
+		var overlay *mvcc.Overlay
+		if own[i].found {
+			overlay = mvcc.NewOverlay([]mvcc.OverlayEntry{{Key: locators[i], Value: own[i].value}})
 		}
-		b := vector.Batch{Len: m.rows.Rows()}
-		if b.Len == 0 {
-			continue
+		before := m.rows.Rows()
+		scanner.SeekKey(locators[i], overlay)
+		if _, err := scanner.Fill(&m.rows); err != nil {
+			return nil, err
 		}
+		exists = append(exists, m.rows.Rows() > before)
+	}
+	if b := (vector.Batch{Len: m.rows.Rows()}); b.Len > 0 {
+		cols := make([]vector.Vector, len(f.columns))
 		for i, c := range f.columns {
 			if err := m.rows.Decode(c, 0, b.Len, &cols[i]); err != nil {
 				return nil, err

@@ -22,7 +22,7 @@ const methodProbe = "site.probe"
 // version is the newest version of a key at some timestamp.
 type version struct {
 	ts    schema.Timestamp // 0 if it is not known, which is so only for a version that the statement sees
-	value []byte           // empty for a tombstone
+	value []byte           // empty for a tombstone; see probed for that of a row
 	found bool
 }
 
@@ -195,6 +195,16 @@ func (db *DB) barrierFor(ctx context.Context, g *replica.Group, p *readPoint, li
 	return g.ReadBarrier(ctx, p.present)
 }
 
+// probed returns what a probe of a list of keys answers for the value of one. Only a lookup of a
+// single row reads its columns. Otherwise the row is cut to one byte, which says that it exists,
+// because thousands of wide rows would not fit into a message.
+func probed(list [][]byte, key, value []byte) []byte {
+	if len(list) == 1 || len(value) == 0 || !isRowKey(key) || mvcc.IsStub(value) {
+		return value
+	}
+	return value[:1]
+}
+
 func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, list [][]byte) (found []version, err error) {
 	mark := db.opts.Data.Mark()
 	if err := db.barrierFor(ctx, g, p, list); err != nil {
@@ -210,6 +220,7 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 			}
 			if p.at != mvcc.MaxTimestamp {
 				if v.value, v.found = g.Newest(shardOfKey(key), key, p.at, nil); v.found {
+					v.value = probed(list, key, v.value)
 					continue
 				}
 			}
@@ -223,7 +234,7 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 		if v.ts, v.value, v.found, err = seeker.NewestAt(key, p.at); err != nil {
 			return nil, err
 		}
-		v.value = bytes.Clone(v.value)
+		v.value = bytes.Clone(probed(list, key, v.value))
 	}
 	if err := db.verify(ctx, p, mark, g); err != nil {
 		return nil, err

@@ -255,16 +255,23 @@ func mergeLocators(streams []*siteStream, o Order) func() ([][]byte, error) {
 
 // fetchFrom returns a source of the rows of the locators that next yields, until it yields none.
 func (s *remoteScan) fetchFrom(f *rowFetcher, next func() ([][]byte, error)) batchSource {
-	var rows *vector.Builder
+	current := new(fetch)
 	var seq uint64
 	return func() (*vector.Batch, error) {
 		for {
-			locators, err := next()
-			if len(locators) == 0 || err != nil {
-				return nil, err
+			if current.done() {
+				locators, err := next()
+				if len(locators) == 0 || err != nil {
+					return nil, err
+				}
+				started, err := f.start(locators)
+				if err != nil {
+					return nil, err
+				}
+				current = started
 			}
-			rows = vector.NewBuilder(kindsOf(f.table, f.columns)...)
-			count, err := f.fetch(s.ctx, locators, rows)
+			rows := vector.NewBuilder(kindsOf(f.table, f.columns)...)
+			count, err := current.next(s.ctx, rows)
 			if errors.Is(err, errForgotten) {
 				err = &PastError{Table: f.table}
 			}
