@@ -86,6 +86,7 @@ func TestFragments(t *testing.T) {
 	t.Run("Answers", c.testAnswers)
 	t.Run("UniqueIndex", c.testUniqueIndex)
 	t.Run("WideRows", c.testWideRows)
+	t.Run("StagedWrites", c.testStagedWrites)
 	t.Run("Timeout", c.testTimeout)
 	t.Run("Fails", c.testFails)
 }
@@ -166,13 +167,22 @@ func (c *fragmentCluster) testAnswers(t *testing.T) {
 	}
 }
 
+// integers returns a list for IN.
+func integers(first, last int) string {
+	var list []string
+	for i := first; i <= last; i++ {
+		list = append(list, strconv.Itoa(i))
+	}
+	return "(" + strings.Join(list, ", ") + ")"
+}
+
 // The entries of a unique index without the time column are not in the groups of their rows. With
 // so many values and shards the coordinator decides to read all rows instead, and a site, which has
 // fewer shards, must not decide otherwise.
 func (c *fragmentCluster) testUniqueIndex(t *testing.T) {
 	c.lines(t, `CREATE TABLE event (ts timestamptz NOT NULL, id int); CREATE UNIQUE INDEX ON event (id);
 		INSERT INTO event SELECT '2024-01-01Z'::timestamptz + i * interval '15 min', i FROM generate_series(1, 300) i`)
-	require.Equal(t, []string{"[250]"}, c.lines(t, "SELECT count(*) FROM event WHERE id = ANY (array(SELECT generate_series(1, 250)))"))
+	require.Equal(t, []string{"[250]"}, c.lines(t, "SELECT count(*) FROM event WHERE id IN "+integers(1, 250)))
 	require.Equal(t, []string{"[250]"}, c.lines(t, "SELECT count(*) FROM event JOIN generate_series(1, 250) i ON id = i"))
 }
 
@@ -181,16 +191,29 @@ func (c *fragmentCluster) testWideRows(t *testing.T) {
 	const rows, width = 48, 256 << 10
 	c.lines(t, fmt.Sprintf(`CREATE TABLE document (id int PRIMARY KEY, body text);
 		INSERT INTO document SELECT i, rpad(i::text, %d) FROM generate_series(1, %d) i`, width, rows))
-	const lookup = "SELECT id, body FROM document WHERE id = ANY (array(SELECT generate_series(-3, 60)))"
+	lookup := "SELECT id, body FROM document WHERE id IN " + integers(-3, 60)
 	require.Less(t, c.growth(t, fastitest.CallBytes, lookup+" LIMIT 1"), float64(rows*width/2))
 	const upsert = "INSERT INTO document SELECT generate_series(1, 48) ON CONFLICT DO NOTHING"
 	require.Less(t, c.growth(t, fastitest.CallBytes, upsert), float64(width), "a check of uniqueness needs no columns")
 
-	const whole = "SELECT count(*), sum(id) FROM (" + lookup + " OFFSET 0) d WHERE rtrim(body) = id::text"
+	whole := "SELECT count(*), sum(id) FROM (" + lookup + " OFFSET 0) d WHERE rtrim(body) = id::text"
 	require.Equal(t, []string{"[48 1176]"}, c.lines(t, whole))
 	c.lines(t, "BEGIN; DELETE FROM document WHERE id % 10 = 0; UPDATE document SET body = body || ' ' WHERE id BETWEEN 11 AND 32")
 	defer c.lines(t, "ROLLBACK")
 	require.Equal(t, []string{"[44 1076]"}, c.lines(t, whole))
+}
+
+// A lookup of many keys reads the transaction's staged writes back a few times, not once per key.
+// The table overflows, so the keys are first looked up at their home.
+func (c *fragmentCluster) testStagedWrites(t *testing.T) {
+	const rows, width = 24, 256 << 10
+	c.lines(t, fmt.Sprintf(`BEGIN;
+		CREATE TABLE draft (ts timestamptz DEFAULT '2024-01-01Z', id int, body text, PRIMARY KEY (ts, id)) WITH (max_rows = %d);
+		INSERT INTO draft (id, body) SELECT i, rpad('', %d) FROM generate_series(1, %d) i`, rows-1, width, rows))
+	defer c.lines(t, "ROLLBACK")
+	lookup := "SELECT count(*) FROM draft WHERE ts = '2024-01-01Z' AND id IN " + integers(0, rows+1)
+	require.Less(t, c.growth(t, fastitest.CallBytes, lookup), float64(6*rows*width))
+	require.Equal(t, []string{"[24]"}, c.lines(t, lookup))
 }
 
 // The sites would compare 36,000,000,000 pairs, unless the timeout stops them too.

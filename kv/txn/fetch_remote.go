@@ -65,16 +65,37 @@ type groupFetch struct {
 	nextRow uint32
 }
 
-// start prepares to read the rows of the locators.
-func (f *rowFetcher) start(locators [][]byte) (*fetch, error) {
+// ownVersions looks the locators up among the transaction's writes. It makes one pass for all of
+// them, because each pass reads the staged chunks back from their leaders.
+func (f *rowFetcher) ownVersions(locators [][]byte) (*ownVersions, error) {
 	own := &ownVersions{}
-	if len(f.own) > 0 {
-		for i, l := range locators {
-			own.want(l, i)
+	if len(f.own) == 0 {
+		return own, nil
+	}
+	for i, l := range locators {
+		own.want(l, i)
+	}
+	if len(locators) > 1 {
+		return own, own.fill(f.own)
+	}
+	// A single key needs only the chunks that write its shard.
+	for i, l := range locators {
+		group, shard, _, err := mvcc.SplitLocator(l)
+		if err == nil {
+			own.values[i].value, own.values[i].found, err = f.own[group].value(l, shard)
 		}
-		if err := own.fill(f.own); err != nil {
+		if err != nil {
 			return nil, err
 		}
+	}
+	return own, nil
+}
+
+// start prepares to read the rows of the locators.
+func (f *rowFetcher) start(locators [][]byte) (*fetch, error) {
+	own, err := f.ownVersions(locators)
+	if err != nil {
+		return nil, err
 	}
 	x := &fetch{fetcher: f, pending: make([]*groupFetch, len(locators))}
 	byID := map[schema.GroupID]*groupFetch{}

@@ -178,27 +178,30 @@ func (t *Txn) scanKeys(ctx context.Context, sc *Scan) error {
 	return nil
 }
 
-// values returns what the statement sees under each locator: a row, a stub, or nothing.
+// values returns what the statement sees under each locator: a row, a stub, or nothing. A row is
+// whole only if there is a single locator.
 func (f *rowFetcher) values(ctx context.Context, locators [][]byte) ([][]byte, error) {
-	values, own := make([][]byte, len(locators)), make([]bool, len(locators))
+	own, err := f.ownVersions(locators)
+	if err != nil {
+		return nil, err
+	}
 	p := f.db.remoteProber(f.point)
 	for i, l := range locators {
-		group, shard, _, err := mvcc.SplitLocator(l)
-		if err == nil {
-			values[i], own[i], err = f.own[group].value(l, shard)
-		}
+		group, _, _, err := mvcc.SplitLocator(l)
 		if err != nil {
 			return nil, err
 		}
-		if !own[i] {
+		if _, written := own.get(i); !written {
 			p.want(group, l)
 		}
 	}
 	if err := p.run(ctx); err != nil {
 		return nil, err
 	}
+	values := make([][]byte, len(locators))
 	for i, l := range locators {
-		if !own[i] {
+		var written bool
+		if values[i], written = own.get(i); !written {
 			values[i] = p.found[string(l)].value
 		}
 	}
