@@ -80,8 +80,14 @@ func (t *Txn) readPoint(storage schema.TableID) readPoint {
 	if t.visit != nil {
 		return t.visit.point
 	}
+	rev := t.db.neededRev()
+	if t.isolation != ReadCommitted && t.tables[storage] != nil && t.view != nil {
+		// The transaction may have written to a shard that another node created after its only
+		// timestamp. A site that does not know that shard yet would leave those rows out.
+		rev = max(rev, t.view.Rev())
+	}
 	return readPoint{
-		txn: t.id, at: t.readTS, present: t.present, rev: t.db.neededRev(), storage: storage,
+		txn: t.id, at: t.readTS, present: t.present, rev: rev, storage: storage,
 		locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), past: t.past,
 	}
 }
