@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -92,9 +93,9 @@ func (w *workload) cut(shape cutShape, victim *member, peers ...*fastitest.Clust
 }
 
 // strike lets a fault last for the given time, and waits until every node commits again. It returns
-// how long it took from the start of the fault until an insert had committed through every
-// untouched node.
-func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (resumed time.Duration) {
+// how long it took from the start of the fault until a new insert had committed through every
+// untouched node, and the longest time without an insert on one of them. Both include a client's pause.
+func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (resumed, stall time.Duration) {
 	touched, name := []*member{victim}, fmt.Sprint(victim.id)
 	if f.onLink {
 		touched, name = append(touched, peer), fmt.Sprint(victim.id, " and ", peer.id)
@@ -128,18 +129,19 @@ func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (
 			m.phase.Add(1)
 		} else {
 			resumed = max(resumed, w.awaitInsert(m, began).Sub(began))
+			stall = max(stall, w.longestStall(m, began))
 		}
 	}
-	w.t.Logf("  writes resumed after %v; all nodes work %v after the fault's end",
-		resumed.Round(10*time.Millisecond), (time.Since(began) - length).Round(10*time.Millisecond))
-	if resumed > slowResume {
+	w.t.Logf("  writes resumed after %v; longest stall %v; all nodes work %v after the fault's end",
+		resumed.Round(10*time.Millisecond), stall.Round(10*time.Millisecond), (time.Since(began) - length).Round(10*time.Millisecond))
+	if stall > slowResume {
 		w.t.Logf("  the nodes logged:\n%s", logs())
 	}
-	return resumed
+	return resumed, stall
 }
 
 // slowResume is the time without writes from which the test shows the nodes' logs.
-const slowResume = 6 * time.Second
+const slowResume = 5 * time.Second
 
 // followLogs returns a function that returns what the nodes have logged since, in order of time.
 func (w *workload) followLogs() func() string {
@@ -169,7 +171,8 @@ func TestStorm(t *testing.T) {
 	defer w.stop()
 	w.awaitProgress()
 
-	resumed, next, began := map[string][]time.Duration{}, rand.IntN(len(faults)), time.Now()
+	resumed, stalls := map[string][]time.Duration{}, map[string][]time.Duration{}
+	next, began := rand.IntN(len(faults)), time.Now()
 	for _, stage := range []struct {
 		size  int
 		until float64 // as a share of the storm's length
@@ -186,24 +189,22 @@ func TestStorm(t *testing.T) {
 				length += live.LeaseTTL
 			}
 			victim, peer := w.chooseVictims()
-			resumed[f.name] = append(resumed[f.name], w.strike(f, victim, peer, length))
+			after, stall := w.strike(f, victim, peer, length)
+			for _, name := range []string{f.name, "all"} {
+				resumed[name], stalls[name] = append(resumed[name], after), append(stalls[name], stall)
+			}
 		}
 	}
 	w.awaitSettled()
 	w.audit()
 
-	var all []time.Duration
-	report := func(name string, times []time.Duration) {
-		if slices.Sort(times); len(times) > 0 {
-			t.Logf("%-22s %3d faults; writes resumed after %.2f s (median), %.2f s (longest)",
-				name, len(times), times[len(times)/2].Seconds(), times[len(times)-1].Seconds())
-		}
+	summarize := func(times []time.Duration) string {
+		slices.Sort(times)
+		return fmt.Sprintf("median %5.2f s, worst %5.2f s", times[len(times)/2].Seconds(), times[len(times)-1].Seconds())
 	}
-	for _, f := range faults {
-		report(f.name, resumed[f.name])
-		all = append(all, resumed[f.name]...)
+	for _, name := range slices.Sorted(maps.Keys(resumed)) {
+		t.Logf("%-21s %2d faults; writes resumed: %s; longest stall: %s", name, len(resumed[name]), summarize(resumed[name]), summarize(stalls[name]))
 	}
-	report("all", all)
 }
 
 // chooseVictims returns two different members. The first is the manager more often than by chance.

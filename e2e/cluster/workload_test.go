@@ -58,7 +58,7 @@ var (
 
 // timeOf advances with the IDs, so that the writes keep opening slices.
 func timeOf(id int64) string {
-	return time.Date(2001, 1, 1, 0, 0, 20*int(id), 0, time.UTC).Format(time.DateTime)
+	return time.Date(2001, 1, 1, 0, int(id), 0, 0, time.UTC).Format(time.DateTime)
 }
 
 func transfer(ctx context.Context, conn *pgx.Conn, id int64) error {
@@ -318,6 +318,18 @@ func (w *workload) awaitInsert(m *member, since time.Time) (at time.Time) {
 		return !at.IsZero()
 	}, hangAfter, 20*time.Millisecond, "no insert commits through node %d", m.id)
 	return at
+}
+
+// longestStall returns the longest time after since in which no insert has committed through m.
+func (w *workload) longestStall(m *member, since time.Time) (stall time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, insert := range m.inserted {
+		if ended := insert[1]; ended.After(since) {
+			stall, since = max(stall, ended.Sub(since)), ended
+		}
+	}
+	return stall
 }
 
 // awaitProgress waits until every node has committed a new write.
