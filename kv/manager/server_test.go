@@ -29,6 +29,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type node struct {
 	*Server
 	client      *Client
+	meta        *etcd.Store
 	registry    *live.Registry
 	shards      *recordedShards
 	self, other live.Coordinator
@@ -45,7 +46,7 @@ func (*recordedShards) View() *cluster.View { return new(cluster.View) }
 func (s *recordedShards) WaitRev(context.Context, int64) (*cluster.View, error) { return s.View(), nil }
 
 func (s *recordedShards) record(args ...any) (int64, error) {
-	s.last = fmt.Sprint(args)
+	s.last = fmt.Sprintln(args...)
 	return 42, s.err
 }
 
@@ -73,7 +74,7 @@ func startNode(t testing.TB, voters ...uint64) *node {
 	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	closeLater(meta)
-	n := &node{shards: &recordedShards{}}
+	n := &node{meta: meta, shards: &recordedShards{}}
 	n.registry, err = live.Open(ctx, meta)
 	require.NoError(t, err)
 	t.Cleanup(n.registry.Close)
@@ -151,6 +152,22 @@ func TestExpireSilent(t *testing.T) {
 	n := startNode(t, 1)
 	require.Equal(t, []schema.NodeID{1, 2}, n.survivors(t, -time.Hour))
 	require.Equal(t, []schema.NodeID{1}, n.survivors(t, live.LeaseTTL))
+}
+
+// A coordinator that beats but has lost its lease is declared dead only after time to replace it.
+func TestExpireLapsed(t *testing.T) {
+	n := startNode(t, 1)
+	session, err := n.registry.Register(t.Context(), 2, false)
+	require.NoError(t, err)
+	n.other = session.Coordinator
+	res, err := n.meta.Txn(t.Context(), etcd.Txn{Then: []etcd.Op{etcd.Delete("/lease/2")}}) // as a revocation does
+	require.NoError(t, err)
+	_, err = n.registry.WaitRev(t.Context(), res.Rev)
+	require.NoError(t, err)
+	require.Equal(t, []schema.NodeID{1, 2}, n.survivors(t, -time.Hour))
+	require.Contains(t, n.lapsedAt, n.other)
+	n.lapsedAt[n.other] = n.lapsedAt[n.other].Add(-2 * lapseGrace)
+	require.Equal(t, []schema.NodeID{1}, n.survivors(t, -time.Hour))
 }
 
 // A manager that wakes from a pause finds everybody silent. It has been deposed, and must not act on that.
