@@ -387,7 +387,8 @@ func (w *workload) audit() {
 		}
 		for _, write := range w.writes {
 			count := stored[write.id]
-			if whole, absent := count == write.kind.rows, count == 0; !(whole && write.outcome != refused || absent && write.outcome != committed) {
+			asTold := count == write.kind.rows && write.outcome != refused || count == 0 && write.outcome != committed
+			if !asTold {
 				w.errorf(m, "%s %d has %d rows for %d, and node %d answered it with the error %v",
 					write.kind.name, write.id, count, write.kind.rows, write.node, write.err)
 			}
@@ -402,10 +403,12 @@ func (w *workload) audit() {
 	}
 	acknowledged, unknowns := map[string]int{}, 0
 	for _, write := range w.writes {
-		if write.outcome == committed {
+		switch write.outcome {
+		case committed:
 			acknowledged[write.kind.name]++
-		} else if write.outcome == unknown {
+		case unknown:
 			unknowns++
+		case refused: // counted by SQLSTATE
 		}
 	}
 	t.Logf("acknowledged: %v; outcome unknown: %d; reads of another node's write: %d; errors by SQLSTATE: %v",

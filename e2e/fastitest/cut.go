@@ -67,7 +67,7 @@ type dialers struct {
 }
 
 func formatPorts(from, to net.Addr) string {
-	return fmt.Sprintf("%04X %04X", from.(*net.TCPAddr).Port, to.(*net.TCPAddr).Port)
+	return fmt.Sprintf("%04X %04X", from.(*net.TCPAddr).Port, to.(*net.TCPAddr).Port) //nolint:errcheck // proxies listen on TCP
 }
 
 // find returns the process that has opened an accepted connection, or 0.
