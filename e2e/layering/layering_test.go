@@ -23,7 +23,7 @@ var order = []string{
 
 	"kv/invariants", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/txnid", "kv/rowlock", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/seal", "kv/txn", "kv/sim",
+	"kv/layout", "kv/tablelock", "kv/seal", "kv/txn", "kv/balancer", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
@@ -40,7 +40,7 @@ var order = []string{
 	"executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/syscat",
-	"server/settings", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/balancer", "server/node",
+	"server/settings", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/node",
 
 	"cmd/fasti",
 

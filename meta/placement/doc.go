@@ -1,5 +1,5 @@
 // Package placement decides where replicas and leaders belong. Next is a pure function from the
-// stored descriptors and the nodes' latest reports to the next steps. Package server/balancer
+// stored descriptors and the nodes' latest reports to the next steps. Package kv/balancer
 // collects the reports and carries the steps out.
 //
 // # Priorities

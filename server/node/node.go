@@ -15,6 +15,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/balancer"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
@@ -24,7 +25,6 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/server/admin"
-	"github.com/dejaq/fasti/server/balancer"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"

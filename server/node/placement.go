@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dejaq/fasti/kv/balancer"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/placement"
-	"github.com/dejaq/fasti/server/balancer"
 )
 
 // startAgent lets the manager give this node replicas and leaders, and publishes the groups that
