@@ -57,6 +57,11 @@
 //   - R4: every write that makes a decision for the cluster is Fenced.
 //   - R5: a mirror applies each transaction atomically.
 //
+// # Simulation
+//
+// Memory stands in for the servers in kv/sim. A Store that is connected to it runs its usual code
+// for transactions, retries and mirrors, over a Link that the simulation controls.
+//
 // # Concurrency
 //
 // Store and Mirror are safe for concurrent use, and their Close methods wait for their goroutines.
