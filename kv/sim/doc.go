@@ -1,30 +1,50 @@
-// Package sim tests replication and transactions by simulation. Several nodes run the real code of
-// packages replica, tso, mvcc, store and txn in one process, with simulated disks, a simulated
-// network and simulated time (testing/synctest). A seed chooses the faults, and the run of one seed
-// is called a world. The package exports nothing; run it with
+// Package sim tests replication, transactions and the cluster's protocols by simulation. Four nodes
+// run the real code in one process, with simulated disks, a simulated network and simulated time
+// (testing/synctest). A seed chooses the faults, and the run of one seed is called a world. The
+// package exports nothing; run it with
 //
 //	make sim SEEDS=1000 [SEED=first]
 //
+// # Worlds
+//
+// With an even seed, the clients call the groups directly and coordinate their own commits. These
+// worlds test packages replica, tso, mvcc and store.
+//
+// With an odd seed, the world is a whole cluster below the SQL layer. Every node runs a coordinator
+// (package txn) and the balancer's agent, and the leader of the system group runs the manager. Node
+// 1 founds the cluster, and the balancer spreads the replicas and leaders. The nodes call each other
+// through package route. Packages live, catalog and cluster keep their data in etcd.Memory, because
+// a real etcd cannot run in simulated time.
+//
+// The clients of such a cluster use any node. They cover statements with and without locks, both
+// isolation levels, savepoints, staged writes and segments. Three in five of these worlds collect old
+// versions, so the final check knows fewer commit timestamps. In two of five, the rows also move into
+// segments whenever the clients pause.
+//
 // # Faults
 //
+// In all worlds:
+//
 //   - Nodes crash and keep an arbitrary part of their unsynced writes.
-//   - Nodes are cut off in one or both directions. Messages are lost, delayed, duplicated and
+//   - Nodes are cut off in one or both directions. Raft messages are lost, delayed, duplicated and
 //     reordered.
-//   - Leaders are asked to step down. Logs are truncated, so that a follower needs a snapshot. A
-//     fourth node replaces another.
+//   - Leaders are asked to step down. Logs are truncated, so that a follower needs a snapshot.
+//   - A group may have dropped an outcome record by the time a client asks for it.
+//
+// With an even seed:
+//
 //   - Clients lose replies, call the wrong node, and die between the two phases of a commit. Their
-//     requests may arrive a second time, much later.
-//   - Timestamps arrive late, and a group may have dropped an outcome record by the time a client
-//     asks for it.
+//     requests may arrive a second time, much later. Timestamps arrive late.
+//   - The fourth node replaces another.
 //
-// # Workloads
+// With an odd seed:
 //
-// With an even seed, the clients call the groups directly and coordinate their own commits. With an
-// odd seed they use package txn, which runs on the node that leads all groups and moves with the
-// leadership. Those worlds cover statements with and without locks, both isolation levels, staged
-// writes and segments. Most of them collect old versions, so the final check knows fewer commit
-// timestamps. In half of them the table has no primary key, and its rows move into segments whenever
-// the clients pause. Only the metadata store is real; simulated time stands still while it works.
+//   - Calls to other nodes and to etcd are delayed, lost, or lose their answer. A request may arrive
+//     after its caller has repeated it or has gone on. Scans break off between two messages.
+//   - Coordinators are declared dead while they run, and may serve their clients for another second.
+//   - A node's copy of the metadata stands still for up to two seconds.
+//   - The balancer moves replicas, those of the system group too, because a node reports a full disk,
+//     stays silent, or stops being a member of the metadata store.
 //
 // # Checks
 //
@@ -40,13 +60,17 @@
 //     in none, and one without an answer in all or none (I3, I14).
 //   - S4: a timestamp is above those of all transactions acknowledged before it was requested (T2).
 //   - S5: all replicas of a group hold the same data, including segments (I9), and no transaction is
-//     left prepared.
+//     left prepared. In a cluster, each group ends with three voters, and no other node keeps a replica.
+//   - S6: a row that a transaction has locked without writing it does not change before that
+//     transaction commits.
+//   - S7: no transaction of a living coordinator finds that the versions it needs were collected.
 //
 // # Limits
 //
-// A world runs package txn as one coordinator, on the node that leads all groups. It does not cover
-// calls between coordinators (packages route, liveness and manager). It replaces replicas with
-// Group.Change, but does not run the moves of package balancer.
+// The table never changes, so DDL, table locks and advisory locks are left to e2e/cluster. So are
+// pushed-down plans, and the step from a single node to a cluster. etcd itself never fails; only the
+// connections to it do. The simulation connects the packages of a node by itself (roles_test.go), so
+// a mistake in package server/node does not show here.
 //
 // # Replay
 //

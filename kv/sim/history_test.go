@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -47,8 +48,10 @@ type transaction struct {
 	at     schema.Timestamp // of its first read
 	reads  map[key]read
 	writes []key
-	fate   fate
-	ts     schema.Timestamp // of the commit, if the client was told
+	// locks has the rows that it locked without writing them, and the timestamps at which it read them.
+	locks map[key]schema.Timestamp
+	fate  fate
+	ts    schema.Timestamp // of the commit, if the client was told
 }
 
 // read is what a transaction found in a key at a timestamp: numbers, four bytes each.
@@ -87,7 +90,7 @@ func (h *history) coordinator(last uint64) (ids *replica.TxnIDs, epoch uint64) {
 func (h *history) begin() *transaction {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}}
+	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}, locks: map[key]schema.Timestamp{}}
 	h.txns = append(h.txns, t)
 	return t
 }
@@ -254,7 +257,7 @@ func (w *world) settle() {
 	for i := 0; ; i++ {
 		synctest.Wait() // for what sweepers do at this very moment too
 		last := ""
-		for id := schema.GroupID(0); id <= groups && last == ""; id++ {
+		for id := schema.GroupID(0); id <= w.groups && last == ""; id++ {
 			if last = w.unsettled(id); last != "" {
 				last = fmt.Sprintf("group %d: %s", id, last)
 			}
@@ -272,7 +275,7 @@ func (w *world) settle() {
 // members returns the nodes with a replica of a group, its leader first.
 func (w *world) members(id schema.GroupID) (out []led, info replica.GroupInfo) {
 	for _, n := range w.nodes {
-		if g := n.now.host.Group(id); g.Serving() != 0 {
+		if g := n.now.leads(id); g != nil {
 			out, info = append(out, led{g, n.now}), g.Info()
 		}
 	}
@@ -280,7 +283,7 @@ func (w *world) members(id schema.GroupID) (out []led, info replica.GroupInfo) {
 		return nil, info
 	}
 	for _, r := range info.Replicas {
-		if n := w.nodes[r.ID-1]; n.now != out[0].boot {
+		if n := w.node(schema.ReplicaNode(r.ID)); n.now != out[0].boot {
 			out = append(out, led{n.now.host.Group(id), n.now})
 		}
 	}
@@ -294,6 +297,11 @@ func (w *world) unsettled(id schema.GroupID) string {
 		return "no leader"
 	case info.Prepared > 0:
 		return fmt.Sprint(info.Prepared, " prepared")
+	}
+	if w.meta != nil {
+		if why := w.misplaced(id, all[0], info); why != "" {
+			return why
+		}
 	}
 	for _, m := range all {
 		if i := m.Info(); i.Applied != info.Applied || i.Applied != info.Last {
@@ -314,7 +322,7 @@ func (w *world) check() {
 	t := w.t
 	versions := map[key][]version{}
 	landed := map[uint32]map[key]schema.Timestamp{}
-	for id := schema.GroupID(1); id <= groups; id++ {
+	for id := schema.GroupID(1); id <= w.groups; id++ {
 		all, _ := w.members(id)
 		first := contents(w, all[0], id, func(k keys.Key, v []byte) {
 			if w.packs {
@@ -328,11 +336,9 @@ func (w *world) check() {
 		}
 	}
 	if w.packs { // and when each version was written nobody knows any more
-		w.serving(func(ctx context.Context, s *service) {
-			for k, v := range w.all(ctx, s) {
-				versions[key{row: k}] = []version{{mvcc.MaxTimestamp, v + "\x00\x00\x00\x00"}}
-			}
-		})
+		for k, v := range w.all() {
+			versions[key{row: k}] = []version{{mvcc.MaxTimestamp, v + "\x00\x00\x00\x00"}}
+		}
 	}
 	land := func(k key, number string, ts schema.Timestamp) {
 		n := binary.BigEndian.Uint32([]byte(number))
@@ -382,6 +388,21 @@ func (w *world) check() {
 				ts = at
 			}
 			require.True(t, ts == at || at == 0, "transaction %d at %d, in %v at %d (S3)", x.n, ts, k, at)
+		}
+		if ts != 0 {
+			w.checkLocks(x, ts, versions)
+		}
+	}
+	require.Empty(t, landed[math.MaxUint32], "a write that was rolled back to a savepoint is there (S3)")
+}
+
+// checkLocks checks that the rows which a transaction has locked did not change before its commit.
+func (w *world) checkLocks(x *transaction, commit schema.Timestamp, versions map[key][]version) {
+	for k, from := range x.locks {
+		w.Locks++
+		for _, v := range versions[k] {
+			require.False(w.t, from < v.ts && v.ts < commit,
+				"transaction %d locked %v at %d and committed at %d, but the row changed at %d (S6)", x.n, k, from, commit, v.ts)
 		}
 	}
 }

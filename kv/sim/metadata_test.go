@@ -3,77 +3,89 @@ package sim
 import (
 	"context"
 	"fmt"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
 
-// metadata is the store of the metadata of all worlds. It is the real one and stands outside their time,
-// which does not go on while they wait for it.
+// metadata is the simulated etcd of a world, and what the world itself knows and decides about the
+// cluster.
 type metadata struct {
-	*cluster.Cluster
-	catalog *catalog.Catalog
-	table   *schema.Table // of the present world: k int8, v bytea, and at timestamp if it is sliced
-	codec   *mvcc.Codec
-	tables  int
+	etcd *etcd.Memory
+	// store and registry are the world's own connection, which has no faults.
+	store    *etcd.Store
+	registry *live.Registry
 
-	// mu makes calls take turns; both channels and who serves them are outside.
-	mu    sync.Mutex
-	calls chan func()
-	done  chan struct{}
-	epoch uint64 // of the newest service, which alone may write
+	table *schema.Table // k int8, v bytea, and at timestamp if it is time-partitioned
+	codec *mvcc.Codec
+
+	// full is the node that reports a full disk, or 0. The balancer moves its replicas away.
+	full atomic.Uint32
+	// outsider is the node that is no member of the metadata store, and so must have no replica of
+	// the system group.
+	outsider atomic.Uint32
 }
 
 func newMetadata(t *testing.T) *metadata {
-	m := &metadata{calls: make(chan func()), done: make(chan struct{})}
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
+	m := &metadata{etcd: etcd.NewMemory()}
+	m.outsider.Store(4)
+	var err error
+	m.store, err = m.etcd.Connect(perfectLink{}, etcd.Options{})
 	require.NoError(t, err)
-	m.catalog, err = catalog.Open(t.Context(), store, catalog.Options{Now: func() time.Time { return time.Unix(1e9, 0) }})
+	m.registry, err = live.Open(t.Context(), m.store)
 	require.NoError(t, err)
-	m.Cluster, err = cluster.Open(t.Context(), store, cluster.Options{Groups: groups})
-	require.NoError(t, err)
-	require.NoError(t, m.Lead(t.Context(), 1))
-	go func() {
-		for f := range m.calls {
-			f()
-			m.done <- struct{}{}
-		}
-	}()
-	t.Cleanup(func() {
-		close(m.calls)
-		require.NoError(t, m.Cluster.Close())
-		require.NoError(t, m.catalog.Close())
-		require.NoError(t, store.Close())
-	})
 	return m
 }
 
-// outside runs f in real time. Nothing of the simulated one may be waited for in it.
-func (m *metadata) outside(f func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.calls <- f
-	<-m.done
+func (m *metadata) close(t *testing.T) {
+	m.registry.Close()
+	require.NoError(t, m.store.Close())
 }
 
-// createTable makes the table of the next world, in which k is the primary key; where rows are packed
-// there is none, or k and the time.
+// room implements balancer.AgentOptions.Room.
+func (m *metadata) room(id schema.NodeID) int64 {
+	if m.full.Load() == uint32(id) {
+		return -1
+	}
+	return 1 << 40
+}
+
+// isDead reports whether a coordinator has been declared dead by now.
+func (m *metadata) isDead(t *testing.T, c live.Coordinator) bool {
+	kv, _, _, err := m.store.Get(context.Background(), c.Alive().Key)
+	require.NoError(t, err)
+	return kv.CreateRev != c.CreateRev()
+}
+
+// declareDead ends the registration of a node's coordinator although the node may be running, as
+// the expiry of its lease would.
+func (w *world) declareDead(n *node) {
+	if c, ok := w.meta.registry.View().Coordinator(n.id); ok {
+		_, err := w.meta.registry.Expire(context.Background(), c)
+		require.NoError(w.t, err)
+		w.Deaths++
+	}
+}
+
+// createTable creates the table, in which k is the primary key. Where rows are packed there is no
+// key, or the key is k and the time.
 func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
-	m.tables++
 	tbl := schema.Table{
-		Namespace: "public", Name: fmt.Sprint("list", m.tables), Time: -1, Partitions: 8, PartitionBy: []int{0}, Replicas: 1,
-		Key: []int{0}, KeyName: fmt.Sprintf("list%d_pkey", m.tables),
+		Namespace: "public", Name: "list", Time: -1, Partitions: 8, PartitionBy: []int{0}, Replicas: 1,
+		Key: []int{0}, KeyName: "list_pkey",
 		Columns: []schema.Column{{ID: 1, Name: "k", Type: types.Of(types.Int8), NotNull: true}, {ID: 2, Name: "v", Type: types.Of(types.Bytea)}},
 	}
 	switch {
@@ -83,17 +95,31 @@ func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
 	case packs:
 		tbl.Key, tbl.KeyName, tbl.Partitions, tbl.PartitionBy = nil, "", 1, nil
 	}
-	var err error
-	m.outside(func() {
-		if m.table, err = m.catalog.CreateTable(context.Background(), tbl); err == nil {
-			// Else the world would see the revision of the shards move whenever the machine comes to it.
-			_, err = m.Cluster.WaitRev(context.Background(), m.catalog.View().Rev())
-		}
-	})
+	_, err := m.store.Claim(t.Context(), etcd.Manager{Node: 1, Epoch: 1}) // below the epoch of every manager
 	require.NoError(t, err)
+	tables, err := catalog.Open(t.Context(), m.store, catalog.Options{})
+	require.NoError(t, err)
+	m.table, err = tables.CreateTable(t.Context(), tbl)
+	require.NoError(t, err)
+	require.NoError(t, tables.Close())
 	m.codec, err = mvcc.NewCodec(m.table)
 	require.NoError(t, err)
-	m.epoch = 0
+}
+
+// misplaced returns how a group differs from its descriptor or from three voters, or "".
+func (w *world) misplaced(id schema.GroupID, leader led, info replica.GroupInfo) string {
+	desc := leader.roles.cluster.View().Group(id)
+	if len(desc.Replicas) != placement.Replicas || len(info.Replicas) != placement.Replicas {
+		return fmt.Sprintf("replicas %+v, in Raft %+v", desc.Replicas, info.Replicas)
+	}
+	for _, n := range w.nodes {
+		r, listed := desc.ReplicaOn(n.id)
+		votes := slices.ContainsFunc(info.Replicas, func(x replica.ReplicaInfo) bool { return x.ID == r.ID && !x.Learner })
+		if g := n.up().host.Group(id); listed != (g != nil) || listed && (!r.Voter() || !votes || g.Replica() != r.ID) {
+			return fmt.Sprintf("node %d does not follow %+v, in Raft %+v", n.id, desc.Replicas, info.Replicas)
+		}
+	}
+	return ""
 }
 
 // sealed reports whether a node has rows of the table in a segment alone.
@@ -116,7 +142,7 @@ func (w *world) sealed(n *node) (found bool) {
 // unpacked reports whether a node has rows of the table as versions.
 func (w *world) unpacked() (found bool) {
 	for _, n := range w.nodes {
-		for g := schema.GroupID(1); g <= groups; g++ {
+		for g := schema.GroupID(1); g <= w.groups; g++ {
 			from, to := keys.TableBounds(g, keys.KindRow, w.meta.table.Storage())
 			it, err := n.up().data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 			require.NoError(w.t, err)
@@ -134,40 +160,4 @@ func (m *metadata) row(k keys.Key, v []byte) (key, string) {
 		panic(err)
 	}
 	return key{row: byte(d[0].I)}, d[1].S
-}
-
-// claim is the metadata as the service of an epoch sees it: txn.Cluster.
-type claim struct {
-	*metadata
-	epoch uint64
-}
-
-func (c claim) write(f func(ctx context.Context) (int64, error)) (rev int64, err error) {
-	c.outside(func() {
-		if err = etcd.ErrNotManager; c.epoch == c.metadata.epoch {
-			rev, err = f(context.Background())
-		}
-	})
-	return rev, err
-}
-
-func (c claim) WaitRev(_ context.Context, rev int64) (v *cluster.View, err error) {
-	c.outside(func() { v, err = c.Cluster.WaitRev(context.Background(), rev) })
-	return v, err
-}
-
-func (c claim) CreateShards(_ context.Context, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (int64, error) {
-	return c.write(func(ctx context.Context) (int64, error) { return c.Cluster.CreateShards(ctx, t, want, beside) })
-}
-
-func (c claim) SetShardState(_ context.Context, ids []schema.ShardID, state schema.ShardState) (int64, error) {
-	return c.write(func(ctx context.Context) (int64, error) { return c.Cluster.SetShardState(ctx, ids, state) })
-}
-
-func (c claim) RemoveShards(_ context.Context, ids []schema.ShardID) (int64, error) {
-	return c.write(func(ctx context.Context) (int64, error) { return c.Cluster.RemoveShards(ctx, ids) })
-}
-
-func (c claim) DropTable(_ context.Context, id schema.TableID) (int64, error) {
-	return c.write(func(ctx context.Context) (int64, error) { return c.Cluster.DropTable(ctx, id) })
 }

@@ -25,6 +25,46 @@ type network struct {
 	fair bool                  // nothing goes wrong any more
 	deaf map[schema.NodeID]int // bits: 1 it is not heard, 2 it does not hear
 	n    counts
+	// stalled has the time until which the watches of a node receive nothing from etcd.
+	stalled map[schema.NodeID]time.Time
+	unlucky string // one of unluckyMethods
+
+	// calls counts the requests that are under way. Their handlers end with open.
+	calls sync.WaitGroup
+	open  context.Context
+	close context.CancelFunc
+}
+
+func newNetwork(w *world) *network {
+	n := &network{w: w, rng: rand.New(rand.NewPCG(w.seed, 2)), deaf: map[schema.NodeID]int{}, stalled: map[schema.NodeID]time.Time{}}
+	n.open, n.close = context.WithCancel(context.Background())
+	return n
+}
+
+func (n *network) setFair(fair bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.fair = fair
+}
+
+// chance returns true once in so many calls, and never while the network is fair.
+func (n *network) chance(odds int) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.fair && n.rng.IntN(odds) == 0
+}
+
+// stall keeps a node's copy of the metadata as it is for some time.
+func (n *network) stall(id schema.NodeID, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stalled[id] = time.Now().Add(d)
+}
+
+func (n *network) isStalled(id schema.NodeID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Now().Before(n.stalled[id])
 }
 
 func (n *network) cut(id schema.NodeID, mute, deaf bool) {
@@ -56,14 +96,16 @@ func (n *network) pick(below int) int {
 func (n *network) trace(g schema.GroupID, m *replica.Message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	mix := func(words ...uint64) {
-		for _, w := range words {
-			n.n.Trace = 31*n.n.Trace + int(w)
-		}
-	}
-	mix(uint64(time.Now().UnixNano()), uint64(g), uint64(m.GetType()), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetIndex(), m.GetCommit())
+	n.mix(uint64(time.Now().UnixNano()), uint64(g), uint64(m.GetType()), m.GetFrom(), m.GetTo(), m.GetTerm(), m.GetIndex(), m.GetCommit())
 	for _, e := range m.GetEntries() {
-		mix(xxhash.Sum64(e.GetData()))
+		n.mix(xxhash.Sum64(e.GetData()))
+	}
+}
+
+// mix takes words into counts.Trace. The caller holds mu.
+func (n *network) mix(words ...uint64) {
+	for _, w := range words {
+		n.n.Trace = 31*n.n.Trace + int(w)
 	}
 }
 
@@ -96,14 +138,14 @@ func (n *network) delays(from, to schema.NodeID) (out []time.Duration) {
 	return out
 }
 
-// wire is the Transport of one boot of a node.
-type wire struct {
+// transport is the Transport of one boot of a node.
+type transport struct {
 	*network
 	from *boot
 }
 
-func (w wire) Send(g schema.GroupID, m *replica.Message) bool {
-	to := schema.NodeID(m.GetTo())
+func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
+	to := schema.ReplicaNode(m.GetTo())
 	if w.from.dead.Load() {
 		return false
 	}
@@ -119,12 +161,12 @@ func (w wire) Send(g schema.GroupID, m *replica.Message) bool {
 	return true
 }
 
-func (w wire) SendSnapshot(ctx context.Context, g schema.GroupID, m *replica.Message, write func(io.Writer) error) error {
+func (w transport) SendSnapshot(ctx context.Context, g schema.GroupID, m *replica.Message, write func(io.Writer) error) error {
 	var state bytes.Buffer
 	if err := write(&state); err != nil {
 		return err
 	}
-	to := schema.NodeID(m.GetTo())
+	to := schema.ReplicaNode(m.GetTo())
 	delays := w.delays(w.from.id, to)
 	if len(delays) == 0 {
 		return errLost

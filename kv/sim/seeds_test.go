@@ -97,14 +97,10 @@ func TestWorld(t *testing.T) {
 	}
 	s, err := strconv.ParseUint(text, 10, 64)
 	require.NoError(t, err)
-	debug.SetGCPercent(400) // worlds are small and short
-	var m *metadata
-	if withTxn(s) {
-		m = newMetadata(t)
-	}
+	debug.SetGCPercent(400)          // worlds are small and short
 	cryptotest.SetGlobalRandom(t, s) // raft draws its timeouts from there
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, s, m)
+		w := newWorld(t, s)
 		w.run()
 		fmt.Print(outcome)
 		require.NoError(t, json.NewEncoder(os.Stdout).Encode(w.counts))

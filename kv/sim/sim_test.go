@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -13,50 +12,61 @@ import (
 // TestSim runs a few worlds of both kinds with Go's own scheduler: there goroutines run at once, and the race detector
 // has something to look at.
 func TestSim(t *testing.T) {
-	m := newMetadata(t)
-	synctest.Test(t, func(t *testing.T) {
-		for s := uint64(1); s <= 8 && !t.Failed(); s++ {
-			t.Logf("seed %d", s) // first: a world may end with the process
-			if withTxn(s) {
-				newWorld(t, s, m).run()
-			} else {
-				newWorld(t, s, nil).run()
-			}
-		}
-	})
-}
-
-// TestTakeover lets rows rest, and then loses the node that has put them into a segment: the next has it.
-func TestTakeover(t *testing.T) {
-	m := newMetadata(t)
-	for _, keyed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) { takeover(t, m, keyed) })
+	for s := uint64(1); s <= 4 && !t.Failed(); s++ {
+		t.Logf("seed %d", s) // first: a world may end with the process
+		synctest.Test(t, func(t *testing.T) { newWorld(t, s).run() })
 	}
 }
 
-func takeover(t *testing.T, m *metadata, keyed bool) {
-	w := newWorld(t, 1, m)
+// TestTakeover lets rows become idle, and then loses the node that has put them into a segment. The
+// other replicas have the segment too.
+func TestTakeover(t *testing.T) {
+	for _, keyed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) { takeover(t, keyed) })
+	}
+}
+
+func takeover(t *testing.T, keyed bool) {
+	w := newWorld(t, 1)
 	defer w.stop()
-	w.packs = true
-	m.createTable(t, true, keyed)
-	w.start()
+	w.packs, w.collects = true, true
+	w.startCluster(keyed)
+	w.settle()
 	w.fill()
 	time.Sleep(time.Second)
 	w.settle()
-	for _, n := range w.nodes {
-		require.True(t, w.sealed(n), "node %d", n.id)
+	group := w.nodes[0].up().roles.cluster.View().AllShards(w.meta.table.Storage())[0].Group
+	replicas, _ := w.members(group)
+	for _, r := range replicas {
+		require.True(t, w.sealed(w.node(r.id)), "node %d", r.id)
 	}
-	w.crash(w.serving(func(ctx context.Context, s *service) { w.all(ctx, s) }))
-	require.True(t, w.sealed(w.serving(func(ctx context.Context, s *service) { w.all(ctx, s) })))
+	w.crash(w.node(replicas[0].id))
+	w.all()
+}
+
+// startCluster starts a world with metadata, and leaves its network fair.
+func (w *world) startCluster(keyed bool) {
+	w.meta.createTable(w.t, w.packs, keyed)
+	w.net.setFair(true)
+	w.start()
 }
 
 // run lets clients work in a world where things go wrong, heals it and holds it against
 // what they saw.
 func (w *world) run() {
 	defer w.stop()
-	w.start()
-	if w.packs {
-		w.fill()
+	if w.meta == nil {
+		w.start()
+	} else {
+		w.startCluster(w.rng.IntN(2) == 0)
+		// In the other worlds, the faults begin while the groups grow from one replica to three.
+		if w.rng.IntN(4) > 0 {
+			w.settle()
+		}
+		if w.packs {
+			w.fill()
+		}
+		w.net.setFair(false)
 	}
 	stop := make(chan struct{})
 	for range clients {
@@ -72,6 +82,7 @@ func (w *world) run() {
 	w.heal()
 	w.wg.Wait()
 	if w.collects {
+		w.settle()
 		w.collectAll()
 	}
 	w.settle()
@@ -85,6 +96,10 @@ func (w *world) trouble() {
 		n := w.leading()
 		if w.packs && w.sealed(n) {
 			w.Sealed++
+		}
+		if w.meta != nil && w.rng.IntN(2) == 0 {
+			w.troubleCluster()
+			continue
 		}
 		switch w.rng.IntN(8) {
 		case 0, 1:
@@ -103,7 +118,30 @@ func (w *world) trouble() {
 		case 6:
 			w.transfer(n)
 		case 7:
-			w.replace()
+			if w.meta == nil {
+				w.replace()
+			} else {
+				w.net.heal()
+			}
 		}
+	}
+}
+
+// troubleCluster causes one of the faults that need metadata.
+func (w *world) troubleCluster() {
+	anyNode := func() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
+	stall := func() { w.net.stall(anyNode().id, time.Duration(w.rng.IntN(2000))*time.Millisecond) }
+	switch w.rng.IntN(8) {
+	case 0, 1:
+		w.declareDead(anyNode())
+	case 2, 3:
+		stall() // so that the nodes disagree about the death
+		w.declareDead(anyNode())
+	case 4:
+		stall()
+	case 5, 6:
+		w.meta.full.Store(uint32(anyNode().id))
+	case 7:
+		w.meta.outsider.Store(uint32(anyNode().id))
 	}
 }

@@ -16,11 +16,12 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tso"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
-	groups   = 3 // besides the system group
+	groups   = 3 // of a world without metadata, besides the system group
 	clients  = 6
 	patience = 5 * time.Second // of a client that asks for the outcome of a transaction
 )
@@ -29,8 +30,15 @@ const (
 type counts struct {
 	Commits, Refused, Unknown, Reads int
 	Lost, Snapshots, Crashes         int
-	Services                         int // that clients were served by, with metadata
-	Sealed                           int // faults that met a node with rows that a segment alone has
+	// Calls counts the calls to other nodes and to etcd, and Broken those whose connection broke.
+	Calls, Broken int
+	// Coordinators counts those that served, and Deaths those that the world declared dead.
+	Coordinators, Deaths int
+	// Moves counts the replicas that the balancer has removed from a running node.
+	Moves int
+	// Locks counts the row locks that were checked against a commit timestamp (S6).
+	Locks  int
+	Sealed int // faults that met a node with rows that a segment alone has
 	// Trace is a hash of all messages between nodes and of when they were sent: equal in two runs that were.
 	Trace int
 }
@@ -48,7 +56,10 @@ type world struct {
 	seed uint64
 	rng  *rand.Rand // of run alone
 	net  *network
-	// nodes 1 to 3 are the first members of all groups, 4 comes later.
+	// groups is the highest group ID.
+	groups schema.GroupID
+	// Without metadata, nodes 1 to 3 are the first members of all groups, and 4 comes later. With
+	// metadata, node 1 founds the cluster and the balancer spreads the groups.
 	nodes []*node
 	wg    sync.WaitGroup
 
@@ -63,7 +74,7 @@ type world struct {
 	counts
 }
 
-// node is a machine with its disk; replicas have the id of their node in all groups.
+// node is a machine with its disk; without metadata, replicas have the id of their node.
 type node struct {
 	w  *world
 	id schema.NodeID
@@ -72,6 +83,8 @@ type node struct {
 	disk  *store.CrashableFS
 	now   *boot // nil while it is down
 	epoch uint64
+	// starting is set while restart opens the next boot.
+	starting bool
 }
 
 // boot is one run of a node's process.
@@ -79,9 +92,12 @@ type boot struct {
 	id        schema.NodeID
 	log, data *store.Store
 	host      *replica.Host
-	tso       *tso.Oracle
+	tso       *tso.Oracle // of a world without metadata
 	dead      atomic.Bool // crashed: nobody hears of it any more
-	lead      *lead       // of a world with metadata
+	// The next three fields are for a world with metadata. started is set when the boot is complete.
+	roles   *roles
+	mux     wire.Mux
+	started atomic.Bool
 	// users are clients that speak to its groups, and read data.
 	users sync.WaitGroup
 }
@@ -92,20 +108,28 @@ type led struct {
 	*boot
 }
 
-func newWorld(t *testing.T, seed uint64, m *metadata) *world {
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), meta: m}
-	w.net = &network{w: w, rng: rand.New(rand.NewPCG(seed, 2)), deaf: map[schema.NodeID]int{}}
+// newWorld returns the world of a seed. It must be called in a synctest bubble.
+func newWorld(t *testing.T, seed uint64) *world {
+	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), groups: groups}
+	w.net = newNetwork(w)
 	w.recordAge = []time.Duration{10 * time.Millisecond, 500 * time.Millisecond, 12 * time.Second}[w.net.pick(3)]
 	for id := range schema.NodeID(4) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, disk: store.NewCrashableMem()})
 	}
-	if m != nil {
-		w.packs = w.net.pick(2) == 0
-		w.collects = w.packs || w.net.pick(2) == 0
-		m.createTable(t, w.packs, w.net.pick(2) == 0)
-		w.nodes = w.nodes[:3] // one has to be able to lead all groups
+	if withTxn(seed) {
+		w.meta, w.groups = newMetadata(t), schema.GroupID(len(w.nodes))
+		kind := w.net.pick(5)
+		w.packs, w.collects = kind < 2, kind < 3
+		w.net.unlucky = unluckyMethods[w.net.pick(len(unluckyMethods))]
 	}
 	return w
+}
+
+// count adds one to a field of counts that several goroutines change.
+func (w *world) count(field *int) {
+	w.history.mu.Lock()
+	defer w.history.mu.Unlock()
+	*field++
 }
 
 func (w *world) node(id schema.NodeID) *node { return w.nodes[id-1] }
@@ -141,10 +165,20 @@ func (w *world) start() {
 // restart boots a node that is down.
 func (w *world) restart(n *node) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.now != nil {
+	skip := n.now != nil || n.starting
+	n.starting = n.starting || !skip
+	n.mu.Unlock()
+	if skip {
 		return
 	}
+	// Opening takes simulated time, which cannot pass while somebody waits for a mutex.
+	b := w.openBoot(n)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.now, n.starting = b, false
+}
+
+func (w *world) openBoot(n *node) *boot {
 	n.epoch++
 	b := &boot{id: n.id}
 	var err error
@@ -155,7 +189,7 @@ func (w *world) restart(n *node) {
 	o := replica.Options{
 		Log: b.log, Data: b.data, Node: n.id, Epoch: n.epoch, Tick: w.tick(), LogKeep: 20, TruncateMin: 20, FlushIdle: 300 * time.Millisecond,
 		SweepInterval: 100 * time.Millisecond, RecordAge: w.recordAge, RecordAgeTwo: w.recordAge,
-		Transport:   wire{w.net, b},
+		Transport:   transport{w.net, b},
 		Participant: func(g schema.GroupID) replica.Participant { return &remote{w, g} },
 		Members: func(schema.GroupID) (uint64, []uint64) {
 			if n.id > 3 {
@@ -166,23 +200,30 @@ func (w *world) restart(n *node) {
 		Gone: func(_ schema.NodeID, epoch uint64) bool { return w.gone(epoch) },
 	}
 	if w.meta != nil {
-		b.lead = &lead{w: w, b: b, stop: make(chan struct{})}
-		o.Participant, o.Gone = nil, b.gone
-		o.Beside = func(_ schema.GroupID, system uint64) (uint64, bool) { return system, true }
-	}
-	for g := range schema.GroupID(groups + 1) {
-		o.Groups = append(o.Groups, g)
+		b.roles = w.openRoles(b, &o)
+	} else {
+		for g := range w.groups + 1 {
+			o.Groups = append(o.Groups, g)
+		}
 	}
 	b.host, err = replica.Open(o)
 	require.NoError(w.t, err)
-	skew := time.Duration(n.id) * time.Second // no clock is right
-	b.tso = tso.New(b.host.Group(schema.SystemGroup), func() time.Time { return time.Now().Add(-skew) })
-	b.host.SetOracle(oracle{w})
+	clock := func() time.Time { return time.Now().Add(-time.Duration(n.id) * time.Second) } // no clock is right
 	if w.meta != nil {
-		b.host.SetOracle(b.tso)
-		b.lead.wg.Go(b.lead.run)
+		b.roles.start(clock)
+	} else {
+		b.tso = tso.New(b.host.Group(schema.SystemGroup), clock)
+		b.host.SetOracle(oracle{w})
 	}
-	n.now = b
+	return b
+}
+
+// leads returns the replica of a group if it serves here, and otherwise nil.
+func (b *boot) leads(id schema.GroupID) *replica.Group {
+	if g := b.host.Group(id); g != nil && g.Serving() != 0 {
+		return g
+	}
+	return nil
 }
 
 // tick returns raft's unit of time for one boot of a node: a slow one believes that it leads for
@@ -193,9 +234,9 @@ func (w *world) tick() time.Duration {
 
 // leading returns a node that leads some group, or any.
 func (w *world) leading() *node {
-	g := schema.GroupID(w.rng.IntN(groups + 1))
+	g := schema.GroupID(w.rng.IntN(int(w.groups) + 1))
 	for _, n := range w.nodes {
-		if b := n.up(); b != nil && b.host.Group(g).Serving() != 0 {
+		if b := n.up(); b != nil && b.leads(g) != nil {
 			return n
 		}
 	}
@@ -219,10 +260,11 @@ func (w *world) crash(n *node) {
 }
 
 func (b *boot) close(t *testing.T) {
-	if b.lead != nil {
-		b.lead.close(t)
+	if b.roles != nil {
+		b.roles.close()
+	} else {
+		b.tso.Close()
 	}
-	b.tso.Close()
 	require.NoError(t, b.host.Close())
 	b.users.Wait()
 	require.NoError(t, b.data.Close())
@@ -231,27 +273,36 @@ func (b *boot) close(t *testing.T) {
 
 func (w *world) heal() {
 	w.net.heal()
-	w.net.mu.Lock()
-	w.net.fair = true
-	w.net.mu.Unlock()
+	w.net.setFair(true)
+	if w.meta != nil {
+		w.meta.full.Store(0)
+	}
 	for _, n := range w.nodes {
 		w.restart(n)
 	}
 }
 
 func (w *world) stop() {
+	var closing sync.WaitGroup
 	for _, n := range w.nodes {
 		n.mu.Lock()
 		b := n.now
 		n.now = nil // nobody comes any more: close waits for those who are here
 		n.mu.Unlock()
 		if b != nil {
-			b.close(w.t)
+			closing.Go(func() { b.close(w.t) })
 		}
 	}
+	closing.Wait()
+	w.net.close()
+	w.wg.Wait()
+	w.net.calls.Wait()
+	if w.meta != nil {
+		w.meta.close(w.t)
+	}
 	w.net.mu.Lock()
-	w.Lost, w.Snapshots, w.Trace = w.net.n.Lost, w.net.n.Snapshots, w.net.n.Trace
-	w.net.mu.Unlock()
+	defer w.net.mu.Unlock()
+	w.add(&w.net.n)
 }
 
 // transfer has a leader on a node give up one group.
@@ -260,19 +311,24 @@ func (w *world) transfer(n *node) {
 	if b == nil {
 		return
 	}
-	g := b.host.Group(schema.GroupID(w.rng.IntN(groups + 1)))
-	to := uint64(1 + w.rng.IntN(len(w.nodes)))
+	id, heir := schema.GroupID(w.rng.IntN(int(w.groups)+1)), w.rng.IntN(12)
+	g := b.leads(id)
+	if g == nil {
+		return
+	}
 	w.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = g.Transfer(ctx, to)
+		if members := g.Info().Replicas; len(members) > 0 {
+			_ = g.Transfer(ctx, members[heir%len(members)].ID)
+		}
 	})
 }
 
 // replace brings node 4 into a group, then in the place of another.
 func (w *world) replace() {
 	g, gone := schema.GroupID(w.rng.IntN(groups+1)), uint64(1+w.rng.IntN(3))
-	if w.replaced[g] || len(w.nodes) < 4 {
+	if w.replaced[g] {
 		return
 	}
 	w.replaced[g] = true

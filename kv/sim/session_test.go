@@ -1,0 +1,332 @@
+package sim
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/rowlock"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// session is a client that runs one transaction after the other, each through any node.
+func (w *world) session(rng *rand.Rand, stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(time.Duration(rng.IntN(50)) * time.Millisecond):
+		}
+		if at := time.Now().Nanosecond(); w.packs && at < 4e8 {
+			time.Sleep(4e8 - time.Duration(at))
+		}
+		c, b := w.nodes[rng.IntN(len(w.nodes))].enterCoordinator()
+		if c == nil {
+			continue
+		}
+		t := w.begin()
+		ctx, cancel := context.WithTimeout(c.ctx, patience)
+		f, err := c.try(ctx, rng, w.meta.table, t)
+		cancel()
+		c.users.Done()
+		if errors.Is(err, replica.ErrTooOld) && !b.dead.Load() && !w.meta.isDead(w.t, c.Coordinator) {
+			w.t.Errorf("transaction %d of the living coordinator of node %d: %v (S7)", t.n, c.Node, err)
+		}
+		if b.dead.Load() {
+			// The goroutines of a crashed node run on for a while, but no client hears them.
+			f, t.at, t.reads = unknown, 0, nil
+		} else if rng.IntN(20) == 0 {
+			f = unknown
+		}
+		w.end(t, f, 0)
+	}
+}
+
+const (
+	// rows is how many keys sessions use: enough for a part in each of two slices.
+	rows = 40
+	// hotRows is how many of them some transactions keep to, so that they meet each other's locks.
+	hotRows = 5
+)
+
+// fill inserts all rows.
+func (w *world) fill() {
+	var all []vector.Datum
+	for range rows {
+		all = append(all, vector.StringDatum(""))
+	}
+	w.withCoordinator(func(c *coordinator) error {
+		x := c.db.Begin(txn.ReadCommitted)
+		require.NoError(w.t, x.Statement(c.ctx))
+		require.NoError(w.t, x.Insert(c.ctx, w.meta.table, batch(w.meta.table, 0, 0, all...)))
+		require.NoError(w.t, x.Commit(c.ctx))
+		return nil
+	})
+}
+
+// batch returns rows with the keys from k on, in one of two slices.
+func batch(t *schema.Table, k, slice int64, values ...vector.Datum) *vector.Batch {
+	b := vector.NewBuilder([]vector.Kind{vector.Int64, vector.Bytes, vector.Int64}[:len(t.Columns)]...)
+	for _, v := range values {
+		row := []vector.Datum{vector.IntDatum(k), v, vector.IntDatum(slice * t.Width)}
+		if err := b.AppendDatums(row[:len(t.Columns)]); err != nil {
+			panic(err)
+		}
+		k++
+	}
+	return b.Batch()
+}
+
+// withCoordinator calls f with the coordinator of one node after the other, until f succeeds. It
+// is for a healed world, where a call fails only because of an earlier fault or a change of leader.
+func (w *world) withCoordinator(f func(*coordinator) error) {
+	err := errors.New("no node has a coordinator")
+	for i, end := 0, time.Now().Add(time.Minute); err != nil; i++ {
+		require.True(w.t, time.Now().Before(end), "the cluster does not recover: %v", err)
+		time.Sleep(20 * time.Millisecond)
+		if c, _ := w.nodes[i%len(w.nodes)].enterCoordinator(); c != nil {
+			func() {
+				defer c.users.Done()
+				err = f(c)
+			}()
+		}
+	}
+}
+
+// all reads all rows.
+func (w *world) all() (found map[byte]string) {
+	w.withCoordinator(func(c *coordinator) error {
+		x := c.db.Begin(txn.ReadCommitted)
+		err := x.Statement(c.ctx)
+		if err == nil {
+			found, _, err = scan(c.ctx, x, txn.Spec{Table: w.meta.table, Columns: []int{0, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, 0)
+		}
+		return errors.Join(err, x.Rollback(c.ctx))
+	})
+	require.Len(w.t, found, rows)
+	return found
+}
+
+// collectAll has all replicas remove what nobody can read any more, and waits until none has rows as versions
+// if they are packed. A replica that was away collects when its group has changed and is told to collect again:
+// so all rows change, in each of the slices.
+func (w *world) collectAll() {
+	for range 2 {
+		w.withCoordinator(func(c *coordinator) error {
+			t := w.begin()
+			f, err := c.appendToAll(w.meta.table, t)
+			w.end(t, f, 0)
+			return err
+		})
+	}
+	for i := 0; i == 0 || w.packs && w.unpacked() && i < 30; i++ {
+		w.all() // older versions can be collected now
+		time.Sleep(time.Second)
+	}
+}
+
+// appendToAll appends the transaction's number to all rows.
+func (c *coordinator) appendToAll(tbl *schema.Table, t *transaction) (fate, error) {
+	r := &runner{ctx: c.ctx, x: c.db.Begin(txn.RepeatableRead), table: tbl, t: t}
+	for k := range byte(rows) {
+		if err := r.statement(k, write); err != nil {
+			return r.rollBack(err)
+		}
+	}
+	return end(r.x.Commit(c.ctx))
+}
+
+// action is what a statement does with a row after reading it.
+type action int
+
+const (
+	readOne action = iota
+	readAll        // reads the whole table
+	lock           // locks the row and leaves it as it is, like SELECT FOR SHARE
+	write          // appends the transaction's number
+	// scribble writes a number that no transaction has. The client always rolls it back.
+	scribble
+)
+
+// runner runs the statements of one transaction, and notes their results in t.
+type runner struct {
+	ctx   context.Context
+	x     *txn.Txn
+	table *schema.Table
+	t     *transaction
+}
+
+// try runs a random transaction. It uses each row in one step at most.
+func (c *coordinator) try(ctx context.Context, rng *rand.Rand, tbl *schema.Table, t *transaction) (fate, error) {
+	r := &runner{ctx: ctx, x: c.db.Begin([]txn.Isolation{txn.ReadCommitted, txn.RepeatableRead}[rng.IntN(2)]), table: tbl, t: t}
+	r.x.Locking = txn.Locking{Early: rng.IntN(2) == 0, Timeout: time.Second}
+	for i, k := range rng.Perm([]int{rows, hotRows}[rng.IntN(2)])[:1+rng.IntN(4)] {
+		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
+		if i == 0 {
+			a = []action{readAll, lock, a}[rng.IntN(3)]
+		}
+		if err := r.step(rng, byte(k), a); err != nil {
+			return r.rollBack(err)
+		}
+		// During a pause leaders change, delayed requests arrive and coordinators are declared dead.
+		switch rng.IntN(16) {
+		case 0:
+			sleep(ctx, time.Duration(rng.IntN(1500))*time.Millisecond)
+		case 1, 2:
+			sleep(ctx, time.Duration(rng.IntN(300))*time.Millisecond)
+		}
+	}
+	if rng.IntN(20) == 0 {
+		return r.rollBack(nil)
+	}
+	return end(r.x.Commit(ctx))
+}
+
+// step runs a statement. Sometimes it first writes the row under a savepoint and rolls that back,
+// so that the statement uses the same chunk number and lock level again.
+func (r *runner) step(rng *rand.Rand, k byte, a action) error {
+	if a == readAll || rng.IntN(4) > 0 {
+		return r.statement(k, a)
+	}
+	mark := r.x.Savepoint()
+	if r.statement(k, scribble) == nil { // a client may also roll back to a savepoint after an error
+		r.x.Savepoint() // stages the write
+	}
+	if err := r.x.RollbackTo(mark); err != nil {
+		return err
+	}
+	err := r.statement(k, a)
+	if err == nil {
+		r.x.Savepoint()
+		sleep(r.ctx, time.Duration(rng.IntN(200))*time.Millisecond)
+	}
+	return err
+}
+
+func (r *runner) rollBack(cause error) (fate, error) {
+	_ = r.x.Rollback(r.ctx)
+	return refused, cause
+}
+
+// end returns what a client knows after a commit that has returned err.
+func end(err error) (fate, error) {
+	switch {
+	case err == nil:
+		return committed, nil
+	case errors.Is(err, txn.ErrUnknown):
+		return unknown, err
+	default:
+		return refused, err
+	}
+}
+
+// statement runs an action, and restarts it a few times if it meets a concurrent change.
+func (r *runner) statement(k byte, a action) error {
+	for restarts := 0; ; restarts++ {
+		err := r.x.Statement(r.ctx)
+		if err == nil {
+			err = r.execute(k, a)
+		}
+		if !r.x.Outdated() || restarts == 5 {
+			return err
+		}
+		if err := r.x.Restart(); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *runner) execute(k byte, a action) error {
+	ctx, x, tbl, t := r.ctx, r.x, r.table, r.t
+	spec := txn.Spec{Table: tbl, Columns: []int{0, 1, txn.Locator}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	if a == readAll {
+		spec.Columns = spec.Columns[:2] // without locators the scan reads segments too
+	} else if len(tbl.Key) > 0 {
+		spec.Key = []vector.Datum{vector.IntDatum(int64(k))}
+	}
+	found, locators, err := scan(ctx, x, spec, k)
+	if err != nil {
+		return err
+	}
+	if t.at == 0 {
+		t.at = x.ReadTS()
+	}
+	if a == readAll {
+		for i := range byte(rows) {
+			t.reads[key{row: i}] = read{x.ReadTS(), found[i]}
+		}
+		return nil
+	}
+	t.reads[key{row: k}] = read{x.ReadTS(), found[k]}
+	switch {
+	case a == readOne, a == lock && locators.Len == 0:
+		return nil
+	case a == lock:
+		if _, err = x.Lock(ctx, tbl, locators, vector.Rows{N: 1}, rowlock.Share, replica.WaitForLock, nil); err == nil && !x.Outdated() {
+			t.locks[key{row: k}] = x.ReadTS()
+		}
+		return err
+	}
+	number := t.n
+	if a == scribble {
+		number = math.MaxUint32
+	}
+	b := batch(tbl, int64(k), int64(t.n%2), vector.StringDatum(string(binary.BigEndian.AppendUint32([]byte(found[k]), number))))
+	if locators.Len > 0 {
+		err = x.Update(ctx, tbl, locators, b, nil)
+	} else {
+		err = x.Insert(ctx, tbl, b)
+	}
+	if err == nil && !x.Outdated() && a == write {
+		t.writes = append(t.writes, key{row: k})
+	}
+	return err
+}
+
+// scan returns the values by their keys, and the locator of the row with key k if it is asked for.
+func scan(ctx context.Context, x *txn.Txn, spec txn.Spec, k byte) (found map[byte]string, locators *vector.Vector, err error) {
+	sc, err := x.Scan(ctx, spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, sc.Close()) }()
+	r, err := sc.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	found, locators = map[byte]string{}, &vector.Vector{Kind: vector.Bytes}
+	for {
+		m, err := r.Next()
+		if m == nil || err != nil {
+			return found, locators, err
+		}
+		var c [3]vector.Vector
+		for i := range spec.Columns {
+			if err := m.Decode(i, 0, m.Rows(), &c[i]); err != nil {
+				return nil, nil, err
+			}
+		}
+		for i := range m.Rows() {
+			if _, twice := found[byte(c[0].Int(i))]; twice {
+				panic(fmt.Sprintf("row %d is there twice at %d (S2)", c[0].Int(i), x.ReadTS()))
+			}
+			found[byte(c[0].Int(i))] = string(c[1].Bytes(i))
+			if len(spec.Columns) > 2 && byte(c[0].Int(i)) == k {
+				at := uint32(len(locators.Arena))
+				locators.Arena = append(locators.Arena, c[2].Bytes(i)...)
+				locators.Spans = append(locators.Spans, vector.Span{Off: at, Len: uint32(len(c[2].Bytes(i)))})
+				locators.Len++
+			}
+		}
+	}
+}
