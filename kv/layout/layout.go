@@ -79,6 +79,7 @@ func (l *Layout) ChecksKeys(id schema.ShardID) bool {
 		return id.Sequence == 0 && !id.Index()
 	case InKeyShard:
 		return id.Index()
+	case NoKey:
 	}
 	return false
 }
@@ -118,8 +119,8 @@ func (l *Layout) RowTime(v *vector.Vector, row int) (us int64, ok bool) {
 // Micros converts a value of the time column to µs. Dates have a wider range than µs, so all dates
 // beyond that range map to the instant next to the infinity.
 func (l *Layout) Micros(v int64) int64 {
-	switch l.Table.Columns[l.Table.Time].Type.ID {
-	case types.Date:
+	id := l.Table.Columns[l.Table.Time].Type.ID
+	if id == types.Date {
 		switch v {
 		case vector.DateInfinity:
 			return vector.TimeInfinity
@@ -134,7 +135,8 @@ func (l *Layout) Micros(v int64) int64 {
 			return math.MinInt64 + 1
 		}
 		return v * dayMicros
-	case types.Timestamp, types.Timestamptz:
+	}
+	if id == types.Timestamp || id == types.Timestamptz {
 		return v
 	}
 	return l.Table.IntegerTime(v)

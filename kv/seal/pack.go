@@ -150,7 +150,7 @@ func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.T
 		return nil, err
 	}
 	p = &packer{node: s.node, read: read, group: g, local: s.state[g.ID()], snap: read.Snapshot, horizon: read.Horizon}
-	p.m = morsels.Get().(*mvcc.Morsel)
+	p.m, _ = morsels.Get().(*mvcc.Morsel) // the pool has nothing else
 	ok := false
 	defer func() {
 		if !ok {
