@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -169,8 +170,8 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 		}
 	}, func(r *wire.Reader) {
 		part.rows = vector.NewBuilder(kinds...)
-		if r.Bool() {
-			b, err := vector.NewBlockDecoder(kinds...).Decode(r.Bytes())
+		for decoder := vector.NewBlockDecoder(kinds...); r.Bool(); {
+			b, err := decoder.Decode(r.Bytes())
 			if err == nil {
 				err = part.rows.Append(b)
 			}
@@ -179,9 +180,9 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 			}
 		}
 		expected := 0
-		part.exists = wire.ReadList(r, r.Bool)
-		for _, exists := range part.exists {
-			if exists {
+		part.exists = nil
+		for _, exists := range r.Rest() {
+			if part.exists = append(part.exists, exists != 0); exists != 0 {
 				expected++
 			}
 		}
@@ -198,7 +199,8 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 	return nil
 }
 
-func (db *DB) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+func (db *DB) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
+	defer db.survivePanic(&err)
 	f := rowFetcher{db: db, point: readReadPoint(in), table: route.ReadTable(in)}
 	if err := in.Err(); err != nil {
 		return err
@@ -212,16 +214,26 @@ func (db *DB) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 	if err := in.Done(); err != nil {
 		return err
 	}
-	var block []byte
-	exists, err := f.fetchHere(ctx, g, locators, own, func(b *vector.Batch) error {
-		block = new(vector.BlockEncoder).Append(nil, b)
-		return nil
-	})
-	if out.Bool(block != nil); block != nil {
-		out.Bytes(block)
+	var encoder vector.BlockEncoder
+	var exists []bool
+	// A node of an earlier release expects an answer for every locator.
+	whole := db.opts.Cluster.View().Level() < cluster.LevelPartialFetch
+	for n := 0; n < len(locators) && (n == 0 || whole); n = len(exists) {
+		more, err := f.fetchHere(ctx, g, locators[n:], own[n:], func(b *vector.Batch) error {
+			out.Bool(true)
+			out.Bytes(encoder.Append(nil, b))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		exists = append(exists, more...)
 	}
-	wire.WriteList(out, exists, out.Bool)
-	return err
+	out.Bool(false)
+	for _, e := range exists {
+		out.Bool(e)
+	}
+	return nil
 }
 
 // fetchHere looks up the first locators, as many as fill one morsel, and reports for each whether

@@ -150,7 +150,8 @@ func (db *DB) probe(ctx context.Context, group schema.GroupID, p *readPoint, lis
 	return found, err
 }
 
-func (db *DB) serveProbe(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+func (db *DB) serveProbe(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
+	defer db.survivePanic(&err)
 	p, list := readReadPoint(in), readStoreKeys(in, g.ID())
 	if err := in.Done(); err != nil {
 		return err

@@ -49,6 +49,7 @@ const maxBurst = 1 << 20
 
 func (db *DB) serveScan(ctx context.Context, request []byte, pipe wire.Pipe) (err error) {
 	defer func() { err = Errors().Encode(err) }()
+	defer db.survivePanic(&err)
 	r := wire.NewReader(request)
 	mode, read, spec := scanMode(r.UintMax(uint64(sendLocators))), r.Bytes(), readSpec(r)
 	if err := r.Done(); err != nil {

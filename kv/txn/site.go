@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -57,6 +60,18 @@ func siteRead(name string) route.Method {
 	m := route.Reading(name)
 	m.Errors = Errors
 	return m
+}
+
+// survivePanic is deferred by a site's reads. A bug in one of them then fails one statement, as it
+// does on the coordinator's own node, and does not end the process.
+func (db *DB) survivePanic(err *error) {
+	if invariants.Enabled {
+		return // tests must see the panic
+	}
+	if p := recover(); p != nil {
+		db.opts.Logger.Error("failed to read for another node", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+		*err = errors.New("txn: internal error in a read for another node")
+	}
 }
 
 // readPoint says as of when, and for whom, a site reads a table.

@@ -20,7 +20,10 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 2
+	MaxLevel = 3
+
+	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
+	LevelPartialFetch = 3
 
 	firstRollingLevel = 2
 )

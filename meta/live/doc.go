@@ -4,7 +4,7 @@
 //
 // # Keys
 //
-//	/live/<node>                      "alone" or "shared"; exists while the node's coordinator lives
+//	/live/<node>                      "alone" or "renewing"; exists while the node's coordinator lives
 //	/lease/<node>                     empty; attached to the lease of a shared coordinator
 //	/lock/<node>/<epoch>/<number>     "<storage> <mode> <session> <transaction in hexadecimal>"
 //	/decision/<transaction>           text that kv/txn writes and reads

@@ -21,7 +21,7 @@ const (
 	lockPrefix     = "/lock/"
 	decisionPrefix = "/decision"
 
-	valueAlone, valueShared = "alone", "shared"
+	valueAlone, valueShared = "alone", "renewing"
 
 	// firstEpoch lies above all epochs of format 1.
 	firstEpoch = 1 << 47
