@@ -31,6 +31,6 @@
 //
 // The only node of a cluster registers as "alone". It needs no lease, so a suspended laptop keeps
 // its sessions, and it keeps table locks in memory only. When a second node joins, the first waits
-// until it holds no strong table lock, and then calls Session.Share to register as "shared". Other
+// until it holds no strong table lock, and then calls Session.Share to register as "renewing". Other
 // coordinators wait for that before they serve.
 package live
