@@ -225,7 +225,8 @@ func dump(t testing.TB, s *store.Store, gid schema.GroupID) (out []string) {
 // eventually waits for a condition that background work brings about.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	for range 1000 {
+	// The limit is generous because reading a corrupt block takes seconds even on an idle machine.
+	for range 24000 {
 		if f() {
 			return
 		}
