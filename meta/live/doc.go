@@ -25,7 +25,8 @@
 // The lease is attached to a separate key, so that losing the lease does not by itself kill the
 // coordinator. etcd sometimes revokes leases that were renewed in time: an etcd leader that wakes
 // from a pause finds all leases expired, and its successor carries out those revocations. A healthy
-// coordinator then takes a new lease before the manager declares it dead.
+// coordinator then takes a new lease before the manager declares it dead. A release of level 2 stores
+// "shared" instead of "renewing", and attaches its lease to the coordinator's key.
 //
 // # A node that is alone
 //
