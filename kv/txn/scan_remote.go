@@ -133,7 +133,8 @@ func (s *siteStream) advance() error {
 			return nil
 		}
 		r := wire.NewReader(message)
-		if err == nil && r.Uint() == msgPaused {
+		kind := r.Uint()
+		if err == nil && kind == msgPaused {
 			if err = s.stream.Send(nil); err == nil {
 				continue
 			}
@@ -142,7 +143,9 @@ func (s *siteStream) advance() error {
 			return s.failed(Errors().Decode(err))
 		}
 		seq, begun := r.Uint(), int64(r.Uint())
-		s.sortKey = r.Bytes()
+		if s.sortKey = r.Bytes(); kind != msgBatch || r.Err() != nil {
+			return fmt.Errorf("%w: rows from node %d", wire.ErrCorrupt, s.node)
+		}
 		if s.batch, err = s.decoder.Decode(r.Rest()); err != nil {
 			return fmt.Errorf("txn: rows from node %d: %w", s.node, err)
 		}
@@ -230,6 +233,9 @@ func mergeLocators(streams []*siteStream, o Order) func() ([][]byte, error) {
 				}
 				if s.batch == nil {
 					continue
+				}
+				if s.batch.Len == 0 {
+					return nil, fmt.Errorf("%w: no locators from node %d", wire.ErrCorrupt, s.node)
 				}
 				if first == nil {
 					first = s
