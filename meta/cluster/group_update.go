@@ -18,7 +18,10 @@ func (c *Cluster) SetGroups(ctx context.Context, groups []*Group) error {
 		for _, g := range groups {
 			old := v.Group(g.ID)
 			if old == nil && g.Generation == 1 && !v.removed(g.ID) || old != nil && g.Generation == old.Generation+1 {
-				b.add(nil, []etcd.Op{etcd.Put(groupKey(g.ID), appendGroup(nil, g))})
+				// Without the condition, an attempt that has timed out could arrive after later
+				// generations and replace them. The fence does not stop it, since the manager is the same.
+				unchanged := etcd.Cond{Key: groupKey(g.ID), ModRev: v.Rev(), AtMost: true}
+				b.add([]etcd.Cond{unchanged}, []etcd.Op{etcd.Put(groupKey(g.ID), appendGroup(nil, g))})
 			}
 		}
 		return b.txns, nil
