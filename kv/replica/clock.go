@@ -26,7 +26,6 @@ func (h *Host) runClock() {
 		for _, g := range h.list() {
 			g.post(func(in *letters) { in.ticks++ })
 		}
-		h.gather()
 		if err := f.check(); err != nil {
 			h.fatal(fmt.Errorf("flush: %w", err))
 			return

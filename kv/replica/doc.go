@@ -107,8 +107,7 @@
 //	applier     records it in the log store, ingests the files and loads the state
 //	worker      restarts the log after the snapshot, and writes what it held back
 //
-// Each group has its own leader, which package balancer moves between nodes. Only the simulation
-// and tests set Options.Beside, which gathers all leaders on the node that leads the system group.
+// Each group has its own leader, which package balancer moves between nodes.
 //
 // # Rewriting cold rows
 //

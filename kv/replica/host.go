@@ -37,10 +37,6 @@ type Options struct {
 	Members func(schema.GroupID) (replica uint64, voters []uint64)
 	// Transport reaches replicas on other nodes. Default: none are reached.
 	Transport Transport
-	// Beside returns the replica of a group on the node that has the given replica of the
-	// system group. With it all groups are led where the system group is, as soon as the
-	// replica there has caught up. Default: groups are led anywhere.
-	Beside func(g schema.GroupID, system uint64) (replica uint64, ok bool)
 	// Participant finds a group wherever it is led. Default: the one of this Host.
 	Participant func(schema.GroupID) Participant
 	// Gone reports whether the boot of a coordinator is over, so that what it left

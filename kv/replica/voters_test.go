@@ -25,8 +25,6 @@ type network struct {
 	mu    sync.Mutex
 	nodes map[uint64]*node
 	apart map[uint64]bool // who is cut off
-	// beside is Options.Beside of the nodes.
-	beside func(schema.GroupID, uint64) (uint64, bool)
 	// keep is Options.LogKeep of the nodes, 5 at least.
 	keep int64
 	// tick is Options.Tick of the nodes, unless 0.
@@ -76,7 +74,6 @@ func (n *network) start(t testing.TB, fs store.FS, oracle *testOracle, id uint64
 		o.Members = func(schema.GroupID) (uint64, []uint64) { return id, first }
 		o.TruncateMin, o.LogKeep = 5, max(5, n.keep)
 		o.FlushIdle = 20 * time.Millisecond
-		o.Beside = n.beside
 		o.Tick = cmp.Or(n.tick, o.Tick)
 	}})
 	n.mu.Lock()
@@ -225,32 +222,19 @@ func TestChange(t *testing.T) {
 	}
 }
 
-// With Beside all groups are led on one node: after an election, a transfer of the system
-// group, and when the node leaves, which costs no election.
-func TestBeside(t *testing.T) {
+// A node that leaves hands its groups over, and they go on without it.
+func TestLeave(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
-	n.beside = func(_ schema.GroupID, system uint64) (uint64, bool) { return system, true }
 	for id := uint64(1); id <= 3; id++ {
 		n.start(t, store.MemFS(), oracle, id, 1, 2, 3)
 	}
-	together := func() (id uint64) {
-		eventually(t, "one leader", func() bool {
-			var x *node
-			id, x = n.leader(t)
-			return x.g(0).Serving() != 0 && x.g(1).Serving() != 0
-		})
-		return id
-	}
-	first := together()
-	n.nodes[first].openShards(0, 1)
-	second := first%3 + 1
-	require.NoError(t, n.nodes[first].g(0).Transfer(ctx, second))
-	require.Equal(t, second, together())
-	require.NoError(t, n.nodes[second].Leave(ctx))
-	third := together()
-	require.NotEqual(t, second, third)
-	n.stop(third)
-	n.nodes[together()].mustCommit(1, insert("a", "1"))
+	first, leader := n.leader(t)
+	leader.openShards(0, 1) // a follower has answered, so there is a successor
+	require.NoError(t, leader.Leave(ctx))
+	require.Zero(t, leader.g(1).Serving())
+	n.stop(first)
+	_, leader = n.leader(t)
+	leader.mustCommit(1, insert("a", "1"))
 	for id := range n.nodes {
 		n.stop(id)
 	}

@@ -452,9 +452,6 @@ func (g *Group) takeState(rd raft.Ready) {
 	case g.leading && g.leaderTerm != term:
 		g.deposed()
 		g.elected(term)
-		if g.id == 0 {
-			g.h.follow()
-		}
 	default:
 		return
 	}
