@@ -44,6 +44,9 @@ func (n *network) plan(from, to schema.NodeID, method string) (t trip) {
 	n.mix(uint64(time.Now().UnixNano()), uint64(from), uint64(to), xxhash.Sum64String(method))
 	n.n.Calls++
 	t.there, t.back = time.Millisecond, time.Millisecond
+	if method == n.delayed {
+		n.delayed, t.reset, t.there = "", true, lateBy
+	}
 	if n.fair {
 		return t
 	}
@@ -68,6 +71,16 @@ func (n *network) plan(from, to schema.NodeID, method string) (t trip) {
 		n.n.Broken++
 	}
 	return t
+}
+
+// lateBy is the delay of a call that delayNext has chosen.
+const lateBy = 200 * time.Millisecond
+
+// delayNext breaks the next call of a method, and lets its request arrive late.
+func (n *network) delayNext(method string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.delayed = method
 }
 
 // passes reports whether a message gets from one node to another now. Node 0 is etcd.

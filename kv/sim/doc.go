@@ -42,6 +42,7 @@
 //   - Calls to other nodes and to etcd are delayed, lost, or lose their answer. A request may arrive
 //     after its caller has repeated it or has gone on. Scans break off between two messages.
 //   - Coordinators are declared dead while they run, and may serve their clients for another second.
+//   - Just before a commit, a transaction loses its locks, and a rival changes a locked row.
 //   - A node's copy of the metadata stands still for up to two seconds.
 //   - The balancer moves replicas, those of the system group too, because a node reports a full disk,
 //     stays silent, or stops being a member of the metadata store.
@@ -64,6 +65,13 @@
 //   - S6: a row that a transaction has locked without writing it does not change before that
 //     transaction commits.
 //   - S7: no transaction of a living coordinator finds that the versions it needs were collected.
+//
+// # Scenarios and mutants
+//
+// Some rules matter only when several faults meet at the right moment, which takes a random world
+// many seeds. TestScenarios arranges those moments in a cluster without other faults, and ends with
+// the same checks. make mutants breaks one rule at a time, and shows that random worlds, the
+// scenarios or a unit test notice it (mutants_test.go).
 //
 // # Limits
 //

@@ -76,7 +76,7 @@ func (w *world) declareDead(n *node) {
 	if c, ok := w.meta.registry.View().Coordinator(n.id); ok {
 		_, err := w.meta.registry.Expire(context.Background(), c)
 		require.NoError(w.t, err)
-		w.Deaths++
+		w.count(&w.Deaths)
 	}
 }
 

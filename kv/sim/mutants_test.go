@@ -16,7 +16,7 @@ var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch e
 // clients hardly meet has a test of its own.
 var allMutants = []struct {
 	name string
-	// by is that test and its package; empty: the simulation.
+	// by is the package of that test and its name. If it is empty, random worlds catch the mutant.
 	by    [2]string
 	edits []edit
 }{
@@ -82,6 +82,64 @@ var allMutants = []struct {
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replica", "TestCrashBeforeInstall"}, []edit{
 		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				if err := g.goOn(t); err != nil {\n					return err\n				}\n"},
+	}},
+
+	// The rules of a cluster.
+	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/liveness/liveness.go", "case v.Dead(coordinatorOf(txn)):", "case v.Dead(coordinatorOf(txn)) && false:"},
+	}},
+	{"a commit is judged by metadata older than its timestamp", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/liveness/liveness.go", "if v.Rev() < rev {", "if v.Rev() < rev && false {"},
+	}},
+	{"nobody announces a death to the oracle", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/liveness/liveness.go", "j.opts.Announce(ctx, v.ChangedRev()); err", "j.opts.Announce(ctx, 0); err"},
+		{"kv/route/oracle.go", "max(o.opts.Seen(), o.wanted.Load())", "o.wanted.Load()"},
+		{"kv/manager/server.go", "oracle.AdvanceMeta(v.ChangedRev())", "oracle.AdvanceMeta(0)"},
+	}},
+	{"a leader acts on a death before it has announced it", [2]string{"kv/liveness", "TestDeathIsAnnouncedFirst"}, []edit{
+		{"kv/liveness/liveness.go", "j.opts.Announce(ctx, v.ChangedRev()); err", "j.opts.Announce(ctx, 0); err"},
+	}},
+	{"locks on unwritten rows are not confirmed after the commit timestamp", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/liveness/liveness.go", "if len(held) == 0 {", "if len(held) == 0 || true {"},
+	}},
+	{"a leader accepts the locks of an earlier term", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/replica/admit.go", "r.LockTerm != l.term {", "r.LockTerm != l.term && false {"},
+	}},
+	{"a chunk number is used again while a delayed Stage may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/txn/piece.go", "if l.delayed && n < l.high", "if l.delayed && false && n < l.high"},
+	}},
+	{"a transaction goes on while a delayed Unlock may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/txn/lock.go", "errors.Join(errs...); err != nil {", "errors.Join(errs...); err != nil && false {"},
+	}},
+	{"the safepoint ignores the transactions of other nodes", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/manager/server.go", "min(safepoint, s.reports[c].horizon)", "min(safepoint, max(s.reports[c].horizon, horizon))"},
+	}},
+	{"a coordinator says that an open transaction has ended", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/liveness/liveness.go", "|| isOpen(txn)", "|| isOpen(txn) && false"},
+	}},
+	{"a remote scan that breaks off counts as complete", [2]string{}, []edit{
+		{"kv/txn/scan_remote.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
+	}},
+	{"a caller shares timestamps that were requested before it came", [2]string{}, []edit{
+		{"kv/route/oracle.go", "\tif o.next == b {\n\t\to.next = nil\n\t}\n", "\tif o.next == b && false {\n\t\to.next = nil\n\t}\n\tdefer func() {\n\t\to.mu.Lock()\n\t\tdefer o.mu.Unlock()\n\t\tif o.next == b {\n\t\t\to.next = nil\n\t\t}\n\t}()\n"},
+	}},
+	{"a node deletes a replica that its view is too old to know", [2]string{"meta/cluster", "TestSetAndRemoveGroups"}, []edit{
+		{"meta/cluster/group_update.go", "g.Generation >= schema.ReplicaGeneration(replica) &&", "(g.Generation >= schema.ReplicaGeneration(replica) || true) &&"},
+	}},
+	{"shards change on behalf of a dead coordinator", [2]string{"meta/cluster", "TestOnBehalfOf"}, []edit{
+		{"meta/cluster/update.go", "if onBehalf {\n\t\t\t\tt.If", "if onBehalf && false {\n\t\t\t\tt.If"},
+	}},
+	{"a deposed manager changes the metadata", [2]string{"meta/cluster", "TestFenced"}, []edit{
+		{"meta/cluster/update.go", "t.Fenced = true", "t.Fenced = false"},
+	}},
+	{"a delayed write replaces a newer descriptor of a group", [2]string{"meta/cluster", "TestDelayedSetGroups"}, []edit{
+		{"meta/cluster/group_update.go", "ModRev: v.Rev(), AtMost", "ModRev: 1 << 62, AtMost"},
+	}},
+	{"a removed replica comes back under its old ID", [2]string{"kv/replica", "TestRemoveUnderLoad"}, []edit{
+		{"kv/replica/lifecycle.go", "replica <= removed:", "replica <= removed && false:"},
+	}},
+	{"a witness of a later term confirms a leader", [2]string{"kv/replica", "TestAskWitness"}, []edit{
+		{"kv/replica/witness.go", "return w.Term == l.term &&", "return (w.Term == l.term || true) &&"},
 	}},
 }
 

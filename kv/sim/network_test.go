@@ -27,6 +27,8 @@ type network struct {
 	n    counts
 	// stalled has the time until which the watches of a node receive nothing from etcd.
 	stalled map[schema.NodeID]time.Time
+	// delayed is a method whose next call breaks, and arrives after lateBy.
+	delayed string
 	unlucky string // one of unluckyMethods
 
 	// calls counts the requests that are under way. Their handlers end with open.
@@ -159,6 +161,30 @@ func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
 		})
 	}
 	return true
+}
+
+// AskWitness implements replica.WitnessAsker.
+func (w transport) AskWitness(ctx context.Context, g schema.GroupID, follower uint64) (replica.Witness, bool) {
+	if w.w.meta == nil {
+		return replica.Witness{}, false // these worlds confirm leaders through Raft alone
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+	defer cancel()
+	node := schema.ReplicaNode(follower)
+	var witness replica.Witness
+	if (link{w.network, w.from}).exchange(ctx, node, "witness", func(context.Context) bool {
+		b := w.w.node(node).up()
+		if b == nil {
+			return false
+		}
+		if local := b.host.Group(g); local != nil {
+			witness = local.Witness()
+		}
+		return !b.dead.Load()
+	}) != nil {
+		return replica.Witness{}, false
+	}
+	return witness, true
 }
 
 func (w transport) SendSnapshot(ctx context.Context, g schema.GroupID, m *replica.Message, write func(io.Writer) error) error {

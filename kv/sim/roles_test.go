@@ -28,6 +28,9 @@ import (
 // pollEvery is how often a node checks whether it has to start or stop a role.
 const pollEvery = 50 * time.Millisecond
 
+// zombieFor is how long a coordinator serves on after its death if world.zombies is set.
+const zombieFor = 1500 * time.Millisecond
+
 var discard = slog.New(slog.DiscardHandler)
 
 // roles is what one boot of a node runs above its replicas: the balancer's agent, a coordinator,
@@ -255,7 +258,9 @@ func (r *roles) coordinate(ctx context.Context) {
 		for !r.registry.View().Dead(self) && sleep(ctx, pollEvery) {
 		}
 		// A slow node goes on with its sessions for a while after its death.
-		if r.w.net.chance(2) {
+		if r.w.zombies {
+			sleep(ctx, zombieFor)
+		} else if r.w.net.chance(2) {
 			sleep(ctx, time.Duration(r.w.net.pick(1500))*time.Millisecond)
 		}
 		r.setCoordinator(nil)

@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -29,26 +31,45 @@ func (w *world) session(rng *rand.Rand, stop <-chan struct{}) {
 		if at := time.Now().Nanosecond(); w.packs && at < 4e8 {
 			time.Sleep(4e8 - time.Duration(at))
 		}
-		c, b := w.nodes[rng.IntN(len(w.nodes))].enterCoordinator()
-		if c == nil {
-			continue
-		}
-		t := w.begin()
-		ctx, cancel := context.WithTimeout(c.ctx, patience)
-		f, err := c.try(ctx, rng, w.meta.table, t)
-		cancel()
-		c.users.Done()
-		if errors.Is(err, replica.ErrTooOld) && !b.dead.Load() && !w.meta.isDead(w.t, c.Coordinator) {
-			w.t.Errorf("transaction %d of the living coordinator of node %d: %v (S7)", t.n, c.Node, err)
-		}
-		if b.dead.Load() {
-			// The goroutines of a crashed node run on for a while, but no client hears them.
-			f, t.at, t.reads = unknown, 0, nil
-		} else if rng.IntN(20) == 0 {
+		w.transact(rng, func(r *runner) (fate, error) { return r.try(rng) })
+	}
+}
+
+// transact runs a transaction through any node, and notes its fate.
+func (w *world) transact(rng *rand.Rand, run func(*runner) (fate, error)) {
+	isolation := []txn.Isolation{txn.ReadCommitted, txn.RepeatableRead}[rng.IntN(2)]
+	early, heard := rng.IntN(2) == 0, rng.IntN(20) > 0
+	w.transactAt(w.nodes[rng.IntN(len(w.nodes))], isolation, early, func(r *runner) (fate, error) {
+		f, err := run(r)
+		if !heard {
 			f = unknown
 		}
-		w.end(t, f, 0)
+		return f, err
+	})
+}
+
+// transactAt runs a transaction through a node, and notes and returns its fate.
+func (w *world) transactAt(n *node, isolation txn.Isolation, early bool, run func(*runner) (fate, error)) fate {
+	c, b := n.enterCoordinator()
+	if c == nil {
+		return refused
 	}
+	defer c.users.Done()
+	t := w.begin()
+	ctx, cancel := context.WithTimeout(c.ctx, patience)
+	defer cancel()
+	x := c.db.Begin(isolation)
+	x.Locking = txn.Locking{Early: early, Timeout: 500 * time.Millisecond}
+	f, err := run(&runner{ctx: ctx, x: x, node: n, table: w.meta.table, t: t})
+	if errors.Is(err, replica.ErrTooOld) && !b.dead.Load() && !w.meta.isDead(w.t, c.Coordinator) {
+		w.t.Errorf("transaction %d of the living coordinator of node %d: %v (S7)", t.n, c.Node, err)
+	}
+	if b.dead.Load() {
+		// The goroutines of a crashed node run on for a while, but no client hears them.
+		f, t.at, t.reads = unknown, 0, nil
+	}
+	w.end(t, f, 0)
+	return f
 }
 
 const (
@@ -161,15 +182,15 @@ const (
 type runner struct {
 	ctx   context.Context
 	x     *txn.Txn
+	node  *node // of the coordinator
 	table *schema.Table
 	t     *transaction
 }
 
 // try runs a random transaction. It uses each row in one step at most.
-func (c *coordinator) try(ctx context.Context, rng *rand.Rand, tbl *schema.Table, t *transaction) (fate, error) {
-	r := &runner{ctx: ctx, x: c.db.Begin([]txn.Isolation{txn.ReadCommitted, txn.RepeatableRead}[rng.IntN(2)]), table: tbl, t: t}
-	r.x.Locking = txn.Locking{Early: rng.IntN(2) == 0, Timeout: time.Second}
-	for i, k := range rng.Perm([]int{rows, hotRows}[rng.IntN(2)])[:1+rng.IntN(4)] {
+func (r *runner) try(rng *rand.Rand) (fate, error) {
+	ctx := r.ctx
+	for i, k := range rng.Perm([]int{rows, rows, hotRows}[rng.IntN(3)])[:1+rng.IntN(4)] {
 		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
 		if i == 0 {
 			a = []action{readAll, lock, a}[rng.IntN(3)]
@@ -178,7 +199,7 @@ func (c *coordinator) try(ctx context.Context, rng *rand.Rand, tbl *schema.Table
 			return r.rollBack(err)
 		}
 		// During a pause leaders change, delayed requests arrive and coordinators are declared dead.
-		switch rng.IntN(16) {
+		switch rng.IntN(32) {
 		case 0:
 			sleep(ctx, time.Duration(rng.IntN(1500))*time.Millisecond)
 		case 1, 2:
@@ -188,7 +209,46 @@ func (c *coordinator) try(ctx context.Context, rng *rand.Rand, tbl *schema.Table
 	if rng.IntN(20) == 0 {
 		return r.rollBack(nil)
 	}
+	if len(r.t.locks) > 0 && len(r.t.writes) > 0 && rng.IntN(2) == 0 {
+		r.contestLock(rng)
+	}
 	return end(r.x.Commit(ctx))
+}
+
+// contestLock lets a rival try to change a row that the transaction has locked, just before the
+// commit. It often takes the lock away first, which random faults rarely do at this moment.
+func (r *runner) contestLock(rng *rand.Rand) {
+	w := r.node.w
+	switch rng.IntN(6) {
+	case 0:
+		w.net.stall(w.nodes[rng.IntN(len(w.nodes))].id, time.Duration(rng.IntN(2))*500*time.Millisecond)
+		w.declareDead(r.node)
+	case 1:
+		for id := schema.GroupID(1); id <= w.groups; id++ {
+			for _, n := range w.nodes {
+				if rng.IntN(2) == 0 {
+					w.transferGroup(n, id, rng.IntN(12))
+				}
+			}
+		}
+	}
+	row := slices.MinFunc(slices.Collect(maps.Keys(r.t.locks)), func(a, b key) int { return int(a.row) - int(b.row) }).row
+	own := rand.New(rand.NewPCG(w.seed, rng.Uint64()))
+	w.wg.Go(func() {
+		time.Sleep(20 * time.Millisecond)
+		w.transact(own, writeRow(row))
+	})
+	sleep(r.ctx, 300*time.Millisecond)
+}
+
+// writeRow returns a transaction that only appends to a row.
+func writeRow(k byte) func(*runner) (fate, error) {
+	return func(r *runner) (fate, error) {
+		if err := r.statement(k, write); err != nil {
+			return r.rollBack(err)
+		}
+		return end(r.x.Commit(r.ctx))
+	}
 }
 
 // step runs a statement. Sometimes it first writes the row under a savepoint and rolls that back,

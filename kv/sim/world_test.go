@@ -69,6 +69,7 @@ type world struct {
 	meta      *metadata // nil: clients speak to groups, else to package txn
 	collects  bool      // versions that nobody can read are removed
 	packs     bool      // rows lie in parts and segments alone whenever clients pause, which they do together
+	zombies   bool      // every coordinator serves on after its death
 
 	history
 	counts
@@ -307,11 +308,15 @@ func (w *world) stop() {
 
 // transfer has a leader on a node give up one group.
 func (w *world) transfer(n *node) {
+	w.transferGroup(n, schema.GroupID(w.rng.IntN(int(w.groups)+1)), w.rng.IntN(12))
+}
+
+// transferGroup has a node hand a group, if it leads it, to the replica that heir selects.
+func (w *world) transferGroup(n *node, id schema.GroupID, heir int) {
 	b := n.up()
 	if b == nil {
 		return
 	}
-	id, heir := schema.GroupID(w.rng.IntN(int(w.groups)+1)), w.rng.IntN(12)
 	g := b.leads(id)
 	if g == nil {
 		return
