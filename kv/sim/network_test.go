@@ -172,7 +172,7 @@ func (w transport) AskWitness(ctx context.Context, g schema.GroupID, follower ui
 	defer cancel()
 	node := schema.ReplicaNode(follower)
 	var witness replica.Witness
-	if (link{w.network, w.from}).exchange(ctx, node, "witness", func(context.Context) bool {
+	if link(w).exchange(ctx, node, "witness", func(context.Context) bool {
 		b := w.w.node(node).up()
 		if b == nil {
 			return false

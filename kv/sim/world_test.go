@@ -128,8 +128,8 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 // count adds one to a field of counts that several goroutines change.
 func (w *world) count(field *int) {
-	w.history.mu.Lock()
-	defer w.history.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	*field++
 }
 

@@ -34,7 +34,7 @@ func TestMemoryMatchesServer(t *testing.T) {
 	for i := range 200 {
 		prefix := fmt.Sprintf("/%d/", rng.IntN(2))
 		key := fmt.Sprint(prefix, rng.IntN(3))
-		some := KV{Key: key, ModRev: 1, CreateRev: 1}
+		some := KV{Key: key, ModRev: 1}
 		if len(stored) > 0 {
 			some = stored[rng.IntN(len(stored))]
 		}
