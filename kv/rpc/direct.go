@@ -29,7 +29,9 @@ const (
 	// directBuffer is the size of the buffers that a direct connection keeps.
 	directBuffer = 16 << 10
 	// hangUpCheck is how long a handler runs before the server watches for its caller to hang up.
-	hangUpCheck = 100 * time.Millisecond
+	// It is short because a cancelled request that still waits for a lock could be granted that
+	// lock, and would block others until the leader finds that its transaction has ended.
+	hangUpCheck = 2 * time.Millisecond
 )
 
 // directStream is a packetStream over a direct connection. Each packet follows its length, which
