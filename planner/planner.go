@@ -51,6 +51,9 @@ type Options struct {
 	Rows func(*schema.Table) (rows int64, ok bool)
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
 	Check func() error
+	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
+	// table options. nil: none does.
+	Upgrading func() bool
 }
 
 // Prepared is a planned statement. It is immutable and may be executed many
@@ -161,7 +164,8 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
+		Upgrading: o.Upgrading,
+		Catalog:   o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check,
 	}

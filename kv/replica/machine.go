@@ -49,6 +49,7 @@ type machine struct {
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
 	gaps    *mvcc.Gaps // the host's; nil for none
+	watches indexWatches
 
 	mu sync.Mutex
 	replicated

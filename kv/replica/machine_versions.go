@@ -96,6 +96,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 		key := m.taken.add(m.gid, w, ts)
 		locator := key[:len(key)-keys.VersionLen]
 		m.gaps.Cut(key)
+		m.watches.report(w)
 		m.touch(s, w, len(key)+len(w.Value), ts)
 		if !w.Index {
 			m.ends.note(s, locator)

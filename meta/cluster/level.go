@@ -24,6 +24,8 @@ const (
 
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
 	LevelPartialFetch = 3
+	// LevelDeadlines allows the table options due_column and ttl_column.
+	LevelDeadlines = 3
 
 	firstRollingLevel = 2
 )

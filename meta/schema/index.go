@@ -36,6 +36,9 @@ type Index struct {
 	ConstraintComment string
 	// Hash records that the index was declared USING hash. It is stored like any other index.
 	Hash bool
+	// Purpose names the table option that owns the index, and Unit is that option's Deadline.Unit.
+	Purpose IndexPurpose
+	Unit    int64
 }
 
 // Referable reports whether a foreign key could refer to the keys of the index.
@@ -94,7 +97,7 @@ func (t *Table) TimelessIndex() string {
 // OrderBy, where they are searched for. Tables with a primary key are those of rows that come and
 // go one by one, of which an index finds the next sooner than a look at their slice.
 func (t *Table) Implies(x *Index) bool {
-	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" {
+	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" || x.Purpose != UserIndex {
 		return false
 	}
 	cols := x.Columns()
@@ -265,6 +268,9 @@ func (t *Table) validateIndexes() error {
 				return bad("included column %d", o)
 			}
 		}
+		if !t.validPurpose(x) {
+			return bad("purpose %d with unit %d does not fit its keys", x.Purpose, x.Unit)
+		}
 	}
 	return nil
 }
@@ -284,6 +290,8 @@ const (
 	indexComment          = 11 // string
 	indexConstraintNote   = 12 // string: Index.ConstraintComment
 	indexHash             = 13 // varint, 1
+	indexPurpose          = 14 // varint
+	indexUnit             = 15 // zigzag
 
 	keyColumn     = 1 // varint: IndexKey.Column + 1
 	keyExpr       = 2 // string
@@ -321,7 +329,9 @@ func appendIndex(b []byte, x *Index) []byte {
 	b = appendUint(b, indexSince, uint64(x.Since))
 	b = appendString(b, indexComment, x.Comment)
 	b = appendString(b, indexConstraintNote, x.ConstraintComment)
-	return appendFlag(b, indexHash, x.Hash)
+	b = appendFlag(b, indexHash, x.Hash)
+	b = appendUint(b, indexPurpose, uint64(x.Purpose))
+	return appendInt(b, indexUnit, x.Unit)
 }
 
 func decodeIndex(f field) (Index, error) {
@@ -359,6 +369,10 @@ func decodeIndex(f field) (Index, error) {
 			return setString(&x.ConstraintComment, f)
 		case indexHash:
 			x.Hash = f.num != 0
+		case indexPurpose:
+			return setUint(&x.Purpose, f)
+		case indexUnit:
+			return setInt(&x.Unit, f)
 		}
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -52,6 +53,17 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	}
 	if err := b.stillImmutable(t, r.Table); err != nil {
 		return nil, err
+	}
+	if err := recheckDeadlines(t); err != nil {
+		return nil, err
+	}
+	if n := newDeadlineIndexes(t); n > 0 {
+		// If the statement only adds one index, building it is enough. Otherwise a rewrite fills it.
+		if n == 1 && len(s.Actions) == 1 && !b.altered.anew && len(t.Indexes) == len(r.Table.Indexes)+1 {
+			st.Plan = &physical.CreateIndex{Table: t}
+			return st, nil
+		}
+		b.altered.anew = true
 	}
 	release(c, t, r.Table.ForeignKeys)
 	return st, b.alterRows(c, b.altered)

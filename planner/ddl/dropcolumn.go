@@ -50,6 +50,9 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	}
 	slices.Sort(gone)
 	for _, g := range slices.Backward(gone) {
+		if err := releaseDeadlineColumn(st, t, g, a.Cascade); err != nil {
+			return err
+		}
 		if err := b.removeColumn(t, g, a.Pos); err != nil {
 			return err
 		}

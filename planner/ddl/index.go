@@ -111,7 +111,7 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 	if x.Name == "" {
 		x.Name = b.freeName(t, names, "idx")
 	} else if b.relationExists(t.Namespace, x.Name) {
-		if !s.IfNotExists {
+		if !s.IfNotExists && !repeatsDeadlineIndex(t, &x) {
 			return nil, relationTaken(x.Name)
 		}
 		st.Notice("relation \"%s\" already exists, skipping", x.Name)
@@ -462,6 +462,10 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 			name := format.Ident(n.Parts[len(n.Parts)-1])
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", name, n.Parts[len(n.Parts)-1], t.Name).
 				WithHint("You can drop constraint %s on table %s instead.", n.Parts[len(n.Parts)-1], t.Name)
+		case x.Purpose != schema.UserIndex:
+			name := optionPrefix(x.Purpose) + "_column"
+			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop index %s because option %s of table %s requires it", format.Ident(x.Name), name, format.Ident(t.Name)).
+				WithHint("Use ALTER TABLE ... RESET (%s) instead.", name)
 		}
 		nt := c.Table(t)
 		nt.Indexes = slices.DeleteFunc(nt.Indexes, func(o schema.Index) bool { return o.ID == x.ID })

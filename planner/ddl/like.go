@@ -122,6 +122,9 @@ func (b *binder) likeValue(c *bound.Change, t *schema.Table, i int, l *likeColum
 func (b *binder) likeIndexes(t, src *schema.Table) {
 	ordinal := func(o int) int { return t.Column(src.Columns[o].Name) }
 	for _, x := range src.Indexes {
+		if x.Purpose != schema.UserIndex {
+			continue // it belongs to a table option, and LIKE copies no options
+		}
 		n := x
 		n.ID, n.State, n.Since, n.ConstraintComment = 0, schema.IndexReady, 0, ""
 		n.Keys, n.Include = slices.Clone(x.Keys), slices.Clone(x.Include)

@@ -31,7 +31,8 @@ const (
 const unknownUnit = "unknown"
 
 // knownOptions are listed when an option is not one of them.
-const knownOptions = "time_column, time_unit, slice, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl"
+const knownOptions = "time_column, time_unit, slice, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
+	"due_column, due_by, due_unit, ttl_column, ttl_unit"
 
 // options are the options as written; what is nil or 0 was not given.
 type options struct {
@@ -60,6 +61,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	var o options
 	hypertable, timescale := false, false
 	seen := map[string]bool{}
+	var deadlines []ast.Option
 	for _, w := range list {
 		name := strings.TrimPrefix(w.Name, "timescaledb.")
 		if name == w.Name {
@@ -73,6 +75,10 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		v, err := optionValue(w)
 		if err != nil {
 			return err
+		}
+		if isDeadlineOption(w.Name) {
+			deadlines = append(deadlines, w)
+			continue
 		}
 		if name == "oids" {
 			with, err := v.boolean(name)
@@ -115,7 +121,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if t.RetentionSuspended() { // a dump of such a table must restore
 		st.Notices = append(st.Notices, SuspendedRetention(t))
 	}
-	return nil
+	return b.setDeadlines(t, deadlines, false)
 }
 
 // tunesHeap reports whether an option tunes PostgreSQL's storage or its vacuum, and
@@ -322,7 +328,7 @@ func TableOptions(t *schema.Table) []string {
 	if t.History > 0 {
 		list = append(list, "gc_ttl="+intervalText(t.History))
 	}
-	return list
+	return append(list, deadlineOptions(t)...)
 }
 
 // layoutOptions returns where the rows of t lie as options, name=value.
@@ -368,10 +374,14 @@ func intervalText(µs int64) string {
 func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option, reset bool) error {
 	t := r.table
 	was := t.Clone()
-	var layout, others []ast.Option
+	var layout, deadlines, others []ast.Option
 	for _, w := range list {
 		if tunesHeap(w.Name) {
 			st.Notice("storage parameter \"%s\" has no effect", w.Name)
+			continue
+		}
+		if isDeadlineOption(w.Name) {
+			deadlines = append(deadlines, w)
 			continue
 		}
 		switch w.Name {
@@ -384,6 +394,9 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 		default:
 			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
 		}
+	}
+	if err := b.setDeadlines(t, deadlines, reset); err != nil {
+		return err
 	}
 	// The layout comes first, because a retention that is given as a number counts the new unit.
 	if len(layout) > 0 {

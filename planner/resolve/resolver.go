@@ -42,6 +42,9 @@ type Options struct {
 	Values *value.Settings
 	// Check is asked now and then; its error ends the binding. nil: nothing does.
 	Check func() error
+	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
+	// table options. nil: none does.
+	Upgrading func() bool
 }
 
 // Resolver looks up the names of one statement and checks the current role's privileges.

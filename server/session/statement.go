@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
@@ -122,8 +123,11 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 		User: s.userName(), SessionUser: s.vars.Values().SessionUser, Accounts: accounts{s},
 		Temporary: s.temporaryOptions(),
 		Check:     s.check,
+		Upgrading: s.engine.upgrading,
 	}
 }
+
+func (e *Engine) upgrading() bool { return e.Cluster.View().Level() < cluster.LevelDeadlines }
 
 // snapshot returns the timestamp that indexes must not be newer than, 0 for any.
 func (s *Session) snapshot() schema.Timestamp {

@@ -23,7 +23,8 @@ func fastiTables() []fastiTable {
 		{
 			name{catalog.Fasti, "tables"}, (*Reader).tableRows, "table_schema text, table_name text, table_id int4, time_column text, origin timestamp, " +
 				"slice interval, max_rows int8, partitions int4, partition_by text, order_by text, primary_key text, replicas int4, " +
-				"retention interval, gc_ttl interval, shards int8, rows int8, bytes int8",
+				"retention interval, gc_ttl interval, shards int8, rows int8, bytes int8, " +
+				"due_column text, due_by text, due_unit text, ttl_column text, ttl_unit text",
 		},
 		{
 			name{catalog.Fasti, "shards"}, (*Reader).shardRows, "table_schema text, table_name text, range_start timestamp, range_end timestamp, " +
@@ -103,6 +104,16 @@ func columnNames(t *schema.Table, ordinals []int) vector.Datum {
 	return orNull(len(names) == 0, text(strings.Join(names, ", ")))
 }
 
+// deadlineOptions returns the values of a table's due or ttl options, with NULL for those not set.
+func deadlineOptions(t *schema.Table, p schema.IndexPurpose) (column, by, unit vector.Datum) {
+	d, ok := t.Deadline(p)
+	if !ok {
+		return vector.NullDatum, vector.NullDatum, vector.NullDatum
+	}
+	keys := d.Index.Columns()
+	return columnNames(t, keys[:1]), columnNames(t, keys[1:]), orNull(d.Unit == 0, text(d.UnitName()))
+}
+
 func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Disk: true})
 	if err != nil {
@@ -116,6 +127,8 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 		if d.Sliced() {
 			timeColumn = text(d.Columns[d.Time].Name)
 		}
+		dueColumn, dueBy, dueUnit := deadlineOptions(d, schema.DueIndex)
+		ttlColumn, _, ttlUnit := deadlineOptions(d, schema.TTLIndex)
 		rows = append(rows, []vector.Datum{
 			text(d.Namespace), text(d.Name), number(d.ID), timeColumn,
 			orNull(!d.Sliced(), number(d.Origin)), orNull(!d.Sliced(), micros(d.Width)),
@@ -123,6 +136,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 			columnNames(d, d.PartitionBy), columnNames(d, d.OrderBy), columnNames(d, d.Key),
 			number(d.Replicas), orNull(d.Retention == 0, micros(d.Retention)), orNull(d.History == 0, micros(d.History)),
 			number(len(shards)), number(totals.Rows), number(totals.Size()),
+			dueColumn, dueBy, dueUnit, ttlColumn, ttlUnit,
 		})
 	}
 	return rows, nil

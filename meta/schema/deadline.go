@@ -1,0 +1,111 @@
+package schema
+
+import (
+	"math"
+
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// IndexPurpose says which table option an index belongs to. The options due_column and ttl_column
+// are stored in their indexes, so they follow a column that is renamed or moves.
+type IndexPurpose uint8
+
+const (
+	// UserIndex was created by CREATE INDEX or by a constraint.
+	UserIndex IndexPurpose = iota
+	// DueIndex has the due_column as its first key, and the due_by column, if any, as its second.
+	DueIndex
+	// TTLIndex has the ttl_column as its only key.
+	TTLIndex
+)
+
+// Deadline describes a column that holds the time at which something happens to a row: the row
+// falls due, or it expires. Nothing ever happens to a row with NULL in that column.
+type Deadline struct {
+	// Index is the ascending, non-unique index that begins with the column.
+	Index *Index
+	// Column is the column's ordinal. By is the ordinal of the due_by column, or -1.
+	Column, By int
+	// Unit is the number of nanoseconds per unit of an integer column, which counts from the Unix
+	// epoch. It is 0 for a timestamp column. A timestamp without time zone is read as UTC.
+	Unit int64
+}
+
+// Due returns the table's due_column, if it has that option.
+func (t *Table) Due() (Deadline, bool) { return t.Deadline(DueIndex) }
+
+// TTL returns the table's ttl_column, if it has that option.
+func (t *Table) TTL() (Deadline, bool) { return t.Deadline(TTLIndex) }
+
+// Deadline returns the column of the option that p stands for, if the table has that option.
+func (t *Table) Deadline(p IndexPurpose) (Deadline, bool) {
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Purpose == p {
+			d := Deadline{Index: x, Column: x.Keys[0].Column, By: -1, Unit: x.Unit}
+			if len(x.Keys) > 1 {
+				d.By = x.Keys[1].Column
+			}
+			return d, true
+		}
+	}
+	return Deadline{}, false
+}
+
+// unixTo2000 is the number of µs from the Unix epoch to 2000-01-01 UTC, the origin of timestamps.
+const unixTo2000 = 946_684_800_000_000
+
+// Reached returns the greatest value of the column whose time has come at an instant, which is
+// given in µs since the Unix epoch and must be between the years 1970 and 2262.
+func (d Deadline) Reached(unixMicros int64) int64 {
+	if d.Unit == 0 {
+		return unixMicros - unixTo2000
+	}
+	return unixMicros * 1000 / d.Unit
+}
+
+// UnixMicros returns the first µs since the Unix epoch at which a value of the column is reached.
+// The result is 0 for values before the epoch, and math.MaxInt64 for those that would overflow.
+func (d Deadline) UnixMicros(value int64) int64 {
+	switch {
+	case d.Unit == 0 && value > math.MaxInt64-unixTo2000:
+		return math.MaxInt64
+	case d.Unit == 0:
+		return max(value+unixTo2000, 0)
+	case value <= 0:
+		return 0
+	case d.Unit == 1:
+		return (value-1)/1000 + 1
+	case value > math.MaxInt64/(d.Unit/1000):
+		return math.MaxInt64
+	}
+	return value * (d.Unit / 1000)
+}
+
+// UnitName returns the unit as the options due_unit and ttl_unit spell it, or "" for none.
+func (d Deadline) UnitName() string {
+	return map[int64]string{1e9: "s", 1e6: "ms", 1e3: "us", 1: "ns"}[d.Unit]
+}
+
+// validPurpose reports whether x, whose keys are in range, has the shape that its purpose requires.
+func (t *Table) validPurpose(x *Index) bool {
+	if x.Purpose == UserIndex {
+		return x.Unit == 0
+	}
+	maxKeys := map[IndexPurpose]int{DueIndex: 2, TTLIndex: 1}[x.Purpose]
+	d, _ := t.Deadline(x.Purpose)
+	if d.Index != x || len(x.Keys) > maxKeys || x.Unique || x.Predicate != "" {
+		return false
+	}
+	for _, k := range x.Keys {
+		if k.Column < 0 || k.Desc || k.NullsFirst {
+			return false
+		}
+	}
+	switch t.Columns[d.Column].Type.ID {
+	case types.Timestamp, types.Timestamptz:
+		return d.Unit == 0
+	case types.Int4, types.Int8:
+		return d.UnitName() != ""
+	}
+	return false
+}
