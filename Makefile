@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm cluster-storm soak slt slt-record bench bench-slices scale sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm cluster-storm soak slt slt-record bench bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -123,8 +123,16 @@ slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest fil
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
 
 bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=path of the full csv.gz), and the package benchmarks
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 30m
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 45m
 	$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...
+
+BACKLOG ?= 1000000
+SPAN    ?= 8s
+bench-queue: deps ## the part of bench that runs a broker's statements on BACKLOG messages, each workload for SPAN
+	$(GO) test ./e2e/bench -run TestBroker -bench-report -queue-rows $(BACKLOG) -queue-span $(SPAN) -v -count 1 -timeout 30m
+
+bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
+	$(GO) test ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH) -v -count 1 -timeout 24h
 
 bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
