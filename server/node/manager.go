@@ -82,6 +82,8 @@ func (m *managerRole) start(ctx context.Context, term uint64) error {
 	m.onClose(func(context.Context) error { server.Close(); return nil })
 	stopSequences := n.routing.sequences.Manage(n.catalog, term)
 	m.onClose(func(ctx context.Context) error { stopSequences(ctx); return nil })
+	stopBroker := n.notifications.Manage(term)
+	m.onClose(func(context.Context) error { stopBroker(); return nil })
 	if n.opts.inspect == nil {
 		m.onClose(every(2*manager.BeatEvery, server.ExpireSilent))
 		m.onClose(every(manageMembersEvery, (&membershipManager{n: n}).run))

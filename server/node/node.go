@@ -28,6 +28,7 @@ import (
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"
+	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/session"
 )
@@ -81,6 +82,7 @@ type Node struct {
 	catalog        *catalog.Catalog
 	registry       *live.Registry
 	routing        routing
+	notifications  *notify.Hub
 	spool          *spool.Dir
 
 	coordinator atomic.Pointer[coordinator] // nil while none runs
@@ -277,6 +279,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 		return err
 	}
 	n.startAgent()
+	n.openNotifications()
 	// A single node leads all groups by now, so it starts here and reports what keeps it from serving.
 	// In a cluster, the other nodes may take any time to come up.
 	alone := n.isAlone()

@@ -1,0 +1,28 @@
+// Package notify carries the notifications of LISTEN and NOTIFY to the listeners on all nodes.
+//
+//	Transaction ─▶ Hub ─call─▶ broker, on the manager ─stream─▶ Hub ─▶ Listener ─▶ client
+//
+// Every node has one Hub, which is attached to the broker by a link. The broker gives all
+// notifications one order and sends each to the nodes that listen on its channel. The manager's own
+// hub uses method calls for its link, so a single node makes no RPC.
+//
+// # Lost notifications
+//
+// Nothing is stored. Instead, a listener that may have missed a notification is disconnected, and
+// its client does what it would do after a restart of PostgreSQL. That happens:
+//
+//   - to the listeners of a node whose link ends, because the manager changed, the connection
+//     broke, or the node fell more than maxLinkBytes behind;
+//   - to the listener with the longest backlog when a node's queue exceeds maxQueueBytes;
+//   - to all listeners when a commit may have succeeded without its notifications being published.
+//
+// To detect the last case, a coordinator declares to the broker that it sends notifications before
+// its first such commit, and withdraws the declaration when it shuts down. If its link ends or it
+// dies in between, the broker disconnects all listeners. This also makes it safe to publish again
+// over a new link after an unknown outcome: no listener that got the first copy is left.
+//
+// # Concurrency
+//
+// A Hub is safe for concurrent use. A Listener belongs to its session. The broker's lock is taken
+// before a hub's lock.
+package notify

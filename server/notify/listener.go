@@ -1,0 +1,231 @@
+package notify
+
+import (
+	"context"
+	"time"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	// maxQueueBytes bounds the notifications that wait for the sessions of one node. A notification
+	// counts once, however many sessions wait for it.
+	maxQueueBytes = 64 << 20
+	// referenceBytes is the memory of a batch in one listener's queue.
+	referenceBytes = 8
+)
+
+// batch holds the notifications of one transaction, and is shared by the listeners that want any.
+type batch struct {
+	notifications []Notification
+	bytes         int
+	references    int
+}
+
+// Client is the connection of a listening session. Its functions are called with the hub's lock
+// held, so they must not block.
+type Client struct {
+	// Wake is called when Next has something to return.
+	Wake func()
+	// Disconnect ends the connection, because it may have missed a notification for the given reason.
+	Disconnect func(reason string)
+}
+
+// Listener is the subscription of one session. The hub's lock guards its fields.
+type Listener struct {
+	hub      *Hub
+	client   Client
+	channels map[string]struct{}
+	queue    []*batch
+	backlog  int    // the bytes of the batches in queue
+	newest   uint64 // the number of the last batch that was queued
+	// active is set once a LISTEN has succeeded. Before that, the session cannot miss anything.
+	active       bool
+	disconnected bool
+}
+
+// NewListener returns a listener without channels. The caller closes it.
+func (h *Hub) NewListener(client Client) *Listener {
+	return &Listener{hub: h, client: client, channels: map[string]struct{}{}}
+}
+
+// Listen adds channels. When it returns nil, the listener gets whatever any node publishes on them.
+// After an error the caller removes them with Unlisten.
+func (l *Listener) Listen(ctx context.Context, channels []string) error {
+	h := l.hub
+	for deadline := time.Now().Add(retryFor); ; {
+		u, err := h.awaitUplink(ctx, deadline)
+		if err != nil {
+			return err
+		}
+		if l.add(u, channels) {
+			h.subscribing.Lock()
+			h.call(u, request{message: message{kind: kindListen, channels: channels}})
+			h.subscribing.Unlock()
+		}
+		// A failed call or a reset has removed all channels. A new listener then tries again.
+		h.mu.Lock()
+		disconnected, succeeded := l.disconnected, h.uplink == u && len(l.channels) > 0
+		l.active = succeeded
+		h.mu.Unlock()
+		if disconnected {
+			return sqlerr.New(sqlerr.AdminShutdown, "this session may have missed a notification")
+		}
+		if succeeded {
+			return nil
+		}
+	}
+}
+
+// add enters the listener for channels, unless the link has ended.
+func (l *Listener) add(u *uplink, channels []string) bool {
+	h := l.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.uplink != u || l.disconnected {
+		return false
+	}
+	for _, channel := range channels {
+		if h.listeners[channel] == nil {
+			h.listeners[channel] = map[*Listener]struct{}{}
+			delete(h.abandoned, channel)
+		}
+		h.listeners[channel][l] = struct{}{}
+		l.channels[channel] = struct{}{}
+	}
+	return true
+}
+
+// Unlisten removes channels, and with them their notifications that Next has not returned yet.
+func (l *Listener) Unlisten(channels []string) {
+	l.hub.mu.Lock()
+	defer l.hub.mu.Unlock()
+	for _, channel := range channels {
+		l.remove(channel)
+	}
+	if len(l.channels) == 0 {
+		l.clear()
+	}
+}
+
+// Close removes all channels.
+func (l *Listener) Close() {
+	l.hub.mu.Lock()
+	defer l.hub.mu.Unlock()
+	l.clear()
+}
+
+// Next returns the oldest waiting notifications, or nil if there are none. The caller must not
+// change them.
+func (l *Listener) Next() []Notification {
+	l.hub.mu.Lock()
+	defer l.hub.mu.Unlock()
+	for len(l.queue) > 0 {
+		if wanted := selectChannels(l.pop().notifications, l.channels); len(wanted) > 0 {
+			return wanted
+		}
+	}
+	return nil
+}
+
+// QueueUsage returns the fraction of this node's queue that is in use.
+func (h *Hub) QueueUsage() float64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return float64(h.queueBytes) / maxQueueBytes
+}
+
+// The callers of the remaining functions hold the hub's lock.
+
+func (l *Listener) remove(channel string) {
+	if _, ok := l.channels[channel]; !ok {
+		return
+	}
+	h := l.hub
+	delete(l.channels, channel)
+	delete(h.listeners[channel], l)
+	if len(h.listeners[channel]) == 0 {
+		delete(h.listeners, channel)
+		h.abandoned[channel] = struct{}{}
+		signal(h.work)
+	}
+}
+
+func (l *Listener) pop() *batch {
+	b := l.queue[0]
+	l.queue[0] = nil
+	l.queue = l.queue[1:]
+	l.backlog -= b.bytes
+	l.hub.queueBytes -= referenceBytes
+	if b.references--; b.references == 0 {
+		l.hub.queueBytes -= b.bytes
+	}
+	return b
+}
+
+func (l *Listener) clear() {
+	for channel := range l.channels {
+		l.remove(channel)
+	}
+	for len(l.queue) > 0 {
+		l.pop()
+	}
+	l.queue, l.active = nil, false
+}
+
+func (l *Listener) disconnect(reason string) {
+	if l.active {
+		l.disconnected = true
+		l.client.Disconnect(reason)
+	}
+	l.clear()
+}
+
+func (h *Hub) disconnectAll(reason string) {
+	for _, listeners := range h.listeners {
+		for l := range listeners {
+			l.disconnect(reason)
+		}
+	}
+}
+
+// enqueue gives notifications to their listeners. If the queue is then too large, it disconnects
+// the slowest listeners, because waiting for them would hold up the commits of all nodes.
+func (h *Hub) enqueue(m message) {
+	b := &batch{notifications: m.notifications, bytes: m.size()}
+	h.batches++
+	seen := map[string]bool{}
+	for _, n := range b.notifications {
+		if seen[n.Channel] {
+			continue
+		}
+		seen[n.Channel] = true
+		for l := range h.listeners[n.Channel] {
+			if l.newest == h.batches {
+				continue
+			}
+			l.newest, l.queue, l.backlog = h.batches, append(l.queue, b), l.backlog+b.bytes
+			b.references++
+			if len(l.queue) == 1 {
+				l.client.Wake()
+			}
+		}
+	}
+	if b.references > 0 {
+		h.queueBytes += b.bytes + b.references*referenceBytes
+	}
+	for h.queueBytes > maxQueueBytes {
+		h.slowestListener().disconnect("The queue of notifications is full, and this session was furthest behind.")
+	}
+}
+
+func (h *Hub) slowestListener() (slowest *Listener) {
+	for _, listeners := range h.listeners {
+		for l := range listeners {
+			if slowest == nil || l.backlog > slowest.backlog {
+				slowest = l
+			}
+		}
+	}
+	return slowest
+}
