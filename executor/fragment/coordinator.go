@@ -55,7 +55,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec scan.Spec, sides []
 		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled,
 		paced: profiled || f.split.Scan.Order.By != physical.NoOrder && f.rows == math.MaxInt64,
 		options: op.Options{
-			Params: f.params, Now: q.Now, Clock: q.Clock, Values: q.Values,
+			Params: f.params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
 			BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 		},
 	}

@@ -18,7 +18,7 @@ import (
 const Method = "fragment"
 
 // protocol is the version of the messages in this file.
-const protocol = 1
+const protocol = 2
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10
@@ -94,6 +94,7 @@ func (m *request) encode(version string) []byte {
 	wire.WriteList(&w, o.Params, func(d vector.Datum) { writeDatum(&w, d) })
 	writeTime(&w, o.Now)
 	writeTime(&w, o.Clock)
+	writeTime(&w, o.Expiry)
 	writeSettings(&w, o.Values)
 	w.Len(o.BatchRows)
 	w.Int(o.MemoryLimit)
@@ -115,7 +116,7 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	m.chunks = wire.ReadList(r, func() int { return int(r.UintMax(MaxSideBytes/messageBytes + 1)) })
 	o := &m.options
 	o.Params = wire.ReadList(r, func() vector.Datum { return readDatum(r) })
-	o.Now, o.Clock, o.Values = readTime(r), readTime(r), readSettings(r, zones)
+	o.Now, o.Clock, o.Expiry, o.Values = readTime(r), readTime(r), readTime(r), readSettings(r, zones)
 	o.BatchRows, o.MemoryLimit, o.WorkMem = int(r.UintMax(vector.MaxRows)), r.Int(), r.Int()
 	m.fileLimit, m.paced, m.profiled = r.Int(), r.Bool(), r.Bool()
 	if read = r.Rest(); r.Err() != nil {

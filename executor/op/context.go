@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -46,6 +47,7 @@ type Context struct {
 	Values     *value.Settings // time zone and output styles of the session
 	Now        time.Time       // transaction time, which now() gives
 	Clock      time.Time       // statement time, for statement_timestamp()
+	Expiry     time.Time       // rows of a table with a ttl_column are judged by it; zero: none has expired
 	Params     []vector.Datum  // $1 is Params[0]
 	Session    Session         // what current_user and the like answer
 	System     System          // the functions over the system catalogs; nil for none
@@ -119,10 +121,12 @@ type Options struct {
 	Values *value.Settings
 	// Now and Clock are the times of transaction and statement.
 	Now, Clock time.Time
-	Params     []vector.Datum
-	Session    Session
-	System     System
-	Notice     func(*sqlerr.Error)
+	// Expiry is the instant by which rows have expired. Without it the statement sees all stored rows.
+	Expiry  time.Time
+	Params  []vector.Datum
+	Session Session
+	System  System
+	Notice  func(*sqlerr.Error)
 }
 
 // NewContext returns the context of a statement that ends with ctx; the cause
@@ -146,7 +150,7 @@ func NewContext(ctx context.Context, o Options) *Context {
 	}
 	q := &Context{
 		Go: ctx, BatchRows: o.BatchRows, Workers: o.Workers, Memory: NewAccount(o.Memory, o.MemoryLimit), WorkMem: o.WorkMem, Spool: o.Spool, Pool: new(Pool),
-		Values: o.Values, Now: o.Now, Clock: o.Clock, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
+		Values: o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
 	}
 	q.Memory.statement = true
 	q.Text = NewAccount(q.Memory, math.MaxInt64)
@@ -159,9 +163,18 @@ func NewContext(ctx context.Context, o Options) *Context {
 func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
 		Go: ctx, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
-		Values: q.Values, Now: q.Now, Clock: q.Clock, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
+		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
 		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget,
 	}
+}
+
+// ExpiredUpTo returns the greatest value of a ttl_column that has expired for the statement. ok is
+// false if the statement sees all stored rows.
+func (q *Context) ExpiredUpTo(ttl schema.Deadline) (limit int64, ok bool) {
+	if q.Expiry.IsZero() {
+		return 0, false
+	}
+	return ttl.Reached(q.Expiry.UnixMicro()), true
 }
 
 // Keep sets the account of an operator that can spill to n bytes, or says that

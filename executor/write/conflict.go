@@ -22,6 +22,7 @@ type Conflict struct {
 	arbiters []arbiter
 	shared   *shared // nil if one operator alone writes the table
 
+	expired     *expiredRows // nil unless an expired row can hold a unique key
 	derive      *Deriver
 	constraints constraints
 	q           *op.Context
@@ -87,6 +88,9 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 	c := &Conflict{input: input, store: store, node: n, blocked: vector.NewBuilder(vector.Bytes)}
 	var err error
 	if c.derive, err = NewDeriver(n.Table, n.Derived); err != nil {
+		return nil, err
+	}
+	if c.expired, err = newExpiredRows(store, n.Table, n.Derived); err != nil {
 		return nil, err
 	}
 	if c.constraints, err = newConstraints(n.Table, n.Checks); err != nil {
@@ -187,6 +191,9 @@ func (c *Conflict) ask(b *vector.Batch) error {
 			if !a.holds(b.Cols, r) {
 				a.ids[r] = hash.None
 			}
+		}
+		if err := c.ignoreExpired(a); err != nil {
+			return err
 		}
 		if c.shared != nil {
 			if err := c.shared.update(a, keys, b.Rows()); err != nil {

@@ -48,7 +48,7 @@ func (i *Insert) insert(b *vector.Batch) (*vector.Batch, error) {
 	if err := i.changed(nil, b.Cols, b.Rows()); err != nil {
 		return nil, err
 	}
-	rows, err := i.storable(b)
+	rows, err := i.storable(b, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,7 @@ func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 	if err := u.changed(old, cols, b.Rows()); err != nil {
 		return nil, err
 	}
-	rows, err := u.storable(&u.rows)
+	rows, err := u.storable(&u.rows, old)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 		if err := u.changed(nil, cols, u.rows.Rows()); err != nil {
 			return nil, err
 		}
-		rows, err := u.storable(&u.rows)
+		rows, err := u.storable(&u.rows, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 	if err := u.changed(old, cols, u.rows.Rows()); err != nil {
 		return nil, err
 	}
-	rows, err := u.storable(&u.rows)
+	rows, err := u.storable(&u.rows, old)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@ type Store interface {
 	// with an equal key for each row of b that counts, NULL for none. index is an
 	// index of t, 0 for its primary key.
 	Conflicts(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error
+	// KeyHolders is Conflicts for a caller without ON CONFLICT, to which a taken key stays an error.
+	KeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error
 	// Fetch appends columns, by ordinals, of the rows that locators name to dst.
 	Fetch(ctx context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows vector.Rows, dst *vector.Builder) error
 }
@@ -52,8 +54,9 @@ type writer struct {
 	given    int // rows of kept
 	window   vector.Window
 	old      stored
-	keys     Keys    // nil for nobody
-	shared   *shared // nil if it alone writes the table
+	keys     Keys         // nil for nobody
+	shared   *shared      // nil if it alone writes the table
+	expired  *expiredRows // nil unless an expired row can hold a unique key
 	// after derives for rows to be stored, before for stored ones.
 	after, before *Deriver
 }
@@ -66,6 +69,12 @@ func newWriter(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	}
 	if w.before, err = NewDeriver(t, derived); err != nil {
 		return w, err
+	}
+	if w.expired, err = newExpiredRows(store, t, derived); err != nil {
+		return w, err
+	}
+	if w.expired != nil {
+		w.old.also(t, t.Key) // to tell whether an update changes the primary key
 	}
 	if w.rules, err = newConstraints(t, checks); err != nil || len(returning) == 0 {
 		return w, err
@@ -144,10 +153,14 @@ func (w *writer) run() error {
 	}
 }
 
-// storable returns rows that are about to be stored as the Store takes them.
-func (w *writer) storable(b *vector.Batch) (*vector.Batch, error) {
+// storable returns rows that are about to be stored as the Store takes them, and takes their keys
+// from expired rows. For an update, old has the rows that b replaces.
+func (w *writer) storable(b, old *vector.Batch) (*vector.Batch, error) {
 	b, err := w.after.Derive(w.q, b)
 	if err != nil {
+		return nil, err
+	}
+	if err := w.freeKeys(b, old); err != nil {
 		return nil, err
 	}
 	return b, w.shared.stored(b, w.account)
@@ -164,6 +177,9 @@ func (w *writer) RowsAffected() int64 { return w.affected }
 // Close closes the input and forgets the results.
 func (w *writer) Close() error {
 	w.account.Close()
+	if w.expired != nil {
+		w.expired.deleted = once{}
+	}
 	w.kept = nil
 	return w.input.Close()
 }

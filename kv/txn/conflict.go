@@ -25,6 +25,16 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		w.arbiters, w.everArbiter = make(map[schema.TableID]bool), make(map[schema.TableID]bool)
 	}
 	w.arbiters[index], w.everArbiter[index] = true, true
+	return t.KeyHolders(ctx, tbl, index, b, dst)
+}
+
+// KeyHolders appends the same locators as Conflicts, but a later insert of a key that is taken
+// still fails with a *DuplicateKeyError.
+func (t *Txn) KeyHolders(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
+	w, err := t.writes(ctx, tbl)
+	if err != nil {
+		return err
+	}
 	rows := b.Rows().Selection()
 	if len(rows) == 0 {
 		return nil

@@ -498,8 +498,11 @@ func (b *binder) retention(t *schema.Table, v *option) (err error) {
 	return err
 }
 
-// canExpire checks that old slices of t can be dropped if its retention asks for that.
+// canExpire checks that rows of t can expire, and old slices be dropped, if its options ask for that.
 func canExpire(t *schema.Table) error {
+	if _, ok := t.TTL(); ok && len(t.Referrers) > 0 {
+		return sqlerr.NotSupported("option \"ttl_column\" of a table that foreign keys refer to")
+	}
 	if t.Retention == 0 {
 		return nil
 	}

@@ -195,7 +195,7 @@ func kept(filter []expr.Expr, conds []physical.KeyCond) float64 {
 	}
 	part := 1.0
 	for i, f := range cheapFirst(filter) {
-		if decided[i] {
+		if c, ok := f.(expr.Call); decided[i] || ok && c.Func == function.Unexpired { // nearly all rows are unexpired
 			continue
 		}
 		part *= openShare

@@ -97,6 +97,9 @@ func share(conds []expr.Expr) float64 {
 	for _, c := range conds {
 		part := rangeShare
 		if call, ok := c.(expr.Call); ok {
+			if call.Func == function.Unexpired {
+				continue // expired rows are soon removed, so nearly all rows pass
+			}
 			if sig := function.ByID(call.Func); sig != nil && sig.Name == "=" {
 				part = equalShare
 			}

@@ -37,6 +37,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 	}
 	next := o.Params + 1
 	for _, rule := range []func(logical.Node) logical.Node{
+		HideExpired,
 		Decorrelate,
 		func(n logical.Node) logical.Node { return Parametrize(n, &next) },
 		Normalize,

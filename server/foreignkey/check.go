@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -68,6 +69,9 @@ func (f *Enforcer) checkReferrers(ctx context.Context, set *keySet) error {
 				return err
 			}
 		}
+		if err := f.deleteExpired(ctx, set, keys, from); err != nil {
+			return err
+		}
 		row, err := f.referred(ctx, set, keys)
 		if row < 0 || err != nil {
 			return err
@@ -79,6 +83,21 @@ func (f *Enforcer) checkReferrers(ctx context.Context, set *keySet) error {
 		e := sqlerr.New(sqlerr.ForeignKeyViolation, "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", to.Name, k.Name, from.Name)
 		return f.violation(e, from, k, to, k.Referenced, rowOf(set.keys.Keys(), row), "is still referenced from table \""+from.Name+"\"")
 	})
+}
+
+// deleteExpired deletes the expired rows of a table that refer to some keys, so that they do not
+// prevent the removal of those keys.
+func (f *Enforcer) deleteExpired(ctx context.Context, set *keySet, keys []int, from *schema.Table) error {
+	if _, ok := from.TTL(); !ok {
+		return nil
+	}
+	return f.inner(ctx, set, keys, func(k *schema.ForeignKey, from, _ *schema.Table) string {
+		if _, ok := from.TTL(); !ok { // reset meanwhile
+			return ""
+		}
+		return "DELETE FROM " + expiry.TableAs(from) + " USING " + set.source() + " WHERE " + matches(from, k.Columns) +
+			" AND " + expiry.Condition(from, f.session.ExpiryTime())
+	}, func(*vector.Batch) {})
 }
 
 // coverUnlocked makes up for rows that were removed without a lock, there being too many: nobody else may refer to

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -22,6 +23,8 @@ import (
 
 // Session is what an Enforcer needs from the session whose transaction it checks.
 type Session interface {
+	// ExpiryTime returns the instant by which the statement judges whether a row has expired.
+	ExpiryTime() time.Time
 	// View returns the catalog with the transaction's own changes.
 	View() *catalog.View
 	// Txn returns the open storage transaction.

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/session"
@@ -120,6 +121,8 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).run))
+	remover := &expiry.Remover{Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: c.engine.Clock, Log: n.log, InCharge: n.expires}
+	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
 	return nil
 }

@@ -374,7 +374,9 @@ func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 			}
 		}
 	}
-	return t.Statement(ctx)
+	err := t.Statement(ctx)
+	s.advanceExpiry()
+	return err
 }
 
 // keepAll takes the rows that are left into past and ends the plan. The cursor stays where it is.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -99,6 +100,9 @@ func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, e
 		return err
 	}
 	defer q.Close()
+	// The server's own statements see expired rows too. Another transaction may be about to commit
+	// an extension of such a row, which must not then refer to a key that is gone.
+	q.Expiry = time.Time{}
 	root, err := executor.Build(p.Plan, s.env(executor.Over(t), nil))
 	if err != nil {
 		return err

@@ -180,7 +180,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return err
 	}
 	s.foreign.BeginStatement()
-	plan, err := s.begin(ctx, p.statement)
+	plan, err := s.beginWithoutExpired(ctx, p.statement)
 	if err != nil {
 		return err
 	}

@@ -261,7 +261,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	q := op.NewContext(ctx, op.Options{
 		BatchRows: limits.BatchRows, Workers: s.engine.Workers, Memory: s.engine.Memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: s.engine.Spool.Space(limits.TempFileLimit), Values: values,
-		Now: s.tx.now(), Clock: s.statementTime(), Params: params, Notice: s.notice,
+		Now: s.tx.now(), Clock: s.statementTime(), Expiry: s.expiryTime(), Params: params, Notice: s.notice,
 		Session: op.Session{
 			User: rights.current.Name, SessionUser: rights.session.Name, Database: s.database, Version: s.version(), SearchPath: s.path(),
 			Client: s.backend.Client, Server: s.server, BackendPID: int32(s.pid), Query: s.backend.State().Query, Random: &s.random, Setting: s.settingNow, Sequences: s.sequences,

@@ -39,6 +39,8 @@ type transaction struct {
 	start   time.Time
 	// asOf is the time of AS OF SYSTEM TIME, zero for the present.
 	asOf time.Time
+	// expiry is when the current snapshot was taken; see expiryTime.
+	expiry time.Time
 	// statements counts what was executed in it, ran what read or wrote data.
 	statements, ran int
 	// wrote: one of them changed rows.

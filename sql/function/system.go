@@ -31,6 +31,7 @@ fasti_setval(oid,int8) int8 v
 fasti_setval(oid,int8,bool) int8 v
 fasti_let(any,any) any n t
 fasti_operand(any) any n t
+fasti_unexpired(any,int8) bool s n t
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
 `
@@ -62,3 +63,7 @@ const (
 	Let     ID = "fasti_let(any,any)"
 	Operand ID = "fasti_operand(any)"
 )
+
+// Unexpired reports whether a row with the given value in its table's ttl_column is still visible to
+// the statement. The second argument is the column's schema.Deadline.Unit.
+const Unexpired ID = "fasti_unexpired(any,int8)"

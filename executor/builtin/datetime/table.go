@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/compare"
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 func timeEntries() kernel.Table {
@@ -77,6 +78,8 @@ func timeEntries() kernel.Table {
 
 		"to_date(text,text)":      kernel.Bound(bindToDate),
 		"to_timestamp(text,text)": kernel.Bound(bindToTimestamp),
+
+		function.Unexpired: kernel.Bulk(kernelUnexpired),
 
 		"now()":                   kernel.Bulk(kernelNow),
 		"transaction_timestamp()": kernel.Bulk(kernelNow),

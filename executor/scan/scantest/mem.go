@@ -118,6 +118,11 @@ func (m *Mem) Conflicts(_ context.Context, t *schema.Table, _ schema.TableID, b 
 	return nil
 }
 
+// KeyHolders is Conflicts.
+func (m *Mem) KeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
+	return m.Conflicts(ctx, t, index, b, dst)
+}
+
 // Fetch appends rows by their locators.
 func (m *Mem) Fetch(_ context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows vector.Rows, dst *vector.Builder) error {
 	m.mu.Lock()

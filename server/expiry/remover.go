@@ -1,0 +1,186 @@
+package expiry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/parse"
+)
+
+const (
+	// Interval is how often a node should call Remover.Run.
+	Interval = time.Second
+	// batchRows bounds the rows that one transaction removes.
+	batchRows = 1000
+	// lockTimeout bounds the wait for a table that DDL has locked, since other tables wait too.
+	lockTimeout = 50 * time.Millisecond
+)
+
+// Condition returns the SQL condition that a row of t, named by the alias t, has expired at an
+// instant. The table must have a ttl_column.
+func Condition(t *schema.Table, at time.Time) string {
+	ttl, _ := t.TTL()
+	// A timestamp without time zone ignores the offset, and so is compared as UTC.
+	limit := at.UTC().Format("'2006-01-02 15:04:05.000000+00'")
+	if ttl.Unit != 0 {
+		limit = strconv.FormatInt(ttl.Reached(at.UnixMicro()), 10)
+	}
+	return "t." + lex.QuoteIdent(t.Columns[ttl.Column].Name) + " <= " + limit
+}
+
+// TableAs returns the SQL that names a table and gives it the alias t.
+func TableAs(t *schema.Table) string {
+	return lex.QuoteIdent(t.Namespace) + "." + lex.QuoteIdent(t.Name) + " AS t"
+}
+
+// Remover deletes expired rows. It is used by one goroutine.
+type Remover struct {
+	Catalog *catalog.Catalog
+	DB      *txn.DB
+	// Memory is the node's budget for running statements.
+	Memory *op.Account
+	Clock  func() time.Time
+	Log    *slog.Logger
+	// InCharge reports whether this node removes the rows of a table. If two nodes briefly both
+	// do, they skip each other's rows.
+	InCharge func(*schema.Table) bool
+
+	// failing has the tables whose last batch failed, so that a lasting failure is logged once.
+	failing map[schema.TableID]bool
+}
+
+// Run removes expired rows until none is left that it can lock. Tables take turns batch by batch,
+// and all are looked at again after each Interval, so one table's backlog does not delay the others.
+func (r *Remover) Run(ctx context.Context) {
+	var pending []schema.TableID
+	for listed := (time.Time{}); ctx.Err() == nil; {
+		if time.Since(listed) >= Interval {
+			pending, listed = r.tables(), time.Now()
+		}
+		if pending = slices.DeleteFunc(pending, func(id schema.TableID) bool { return !r.removeSome(ctx, id) }); len(pending) == 0 {
+			return
+		}
+	}
+}
+
+// tables lists the tables to look at, and forgets the failures of all others.
+func (r *Remover) tables() (ids []schema.TableID) {
+	failed := r.failing
+	r.failing = map[schema.TableID]bool{}
+	for _, t := range r.Catalog.View().Tables() {
+		if _, ok := t.TTL(); ok && r.InCharge(t) {
+			ids = append(ids, t.ID)
+			r.failing[t.ID] = failed[t.ID]
+		}
+	}
+	return ids
+}
+
+// removeSome removes one batch of a table, and reports whether more rows may be waiting.
+func (r *Remover) removeSome(ctx context.Context, id schema.TableID) (more bool) {
+	removed, err := r.removeBatch(ctx, id)
+	contended := errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrTableGone) || errors.Is(err, replica.ErrLockTimeout)
+	failed := err != nil && !contended && ctx.Err() == nil
+	if failed && !r.failing[id] {
+		r.Log.Warn("failed to remove expired rows", slog.Any("table", uint32(id)), slog.Any("error", err))
+	}
+	r.failing[id] = failed
+	return err == nil && removed == batchRows
+}
+
+// removeBatch deletes up to batchRows expired rows in one transaction.
+func (r *Remover) removeBatch(ctx context.Context, id schema.TableID) (removed int64, err error) {
+	// Deleting a row evaluates the expressions of its table's indexes. A panic in one of those
+	// would otherwise end the node again after every start.
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("internal error: %v", p)
+		}
+	}()
+	tx := r.DB.Begin(txn.ReadCommitted)
+	// The remover never waits for a client's row lock, so it cannot be part of a deadlock.
+	tx.Locking = txn.Locking{Again: true, Timeout: lockTimeout}
+	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
+	// The descriptor is read after the snapshot, which brings this node's catalog up to date.
+	if err := tx.Statement(ctx); err != nil {
+		return 0, err
+	}
+	view := r.Catalog.View()
+	t := view.TableByID(id)
+	if t == nil {
+		return 0, nil
+	}
+	if _, ok := t.TTL(); !ok {
+		return 0, nil
+	}
+	plan, err := planBatch(view, t, r.Clock())
+	if err != nil {
+		return 0, err
+	}
+	root, err := executor.Build(plan, &executor.Env{Txn: executor.Over(tx), DB: tx})
+	if err != nil {
+		return 0, err
+	}
+	// The context has no Expiry, so the scan returns expired rows.
+	q := op.NewContext(ctx, op.Options{Memory: r.Memory, Workers: 1})
+	defer q.Close()
+	if err := executor.Run(q, root, func(*vector.Batch) error { return nil }); err != nil {
+		return 0, err
+	}
+	if tx.Outdated() {
+		return 0, txn.ErrConflict
+	}
+	return executor.RowsAffected(root), tx.Commit(ctx)
+}
+
+// planBatch plans the deletion of the rows that expired first. The order makes the scan read the
+// option's index and stop early. SKIP LOCKED leaves out the rows that another transaction has
+// locked or has changed since the snapshot, for example to extend them.
+func planBatch(view *catalog.View, t *schema.Table, now time.Time) (*physical.Delete, error) {
+	ttl, _ := t.TTL()
+	table, options := TableAs(t), planner.Options{Catalog: oneTable{t}, View: view}
+	if t.Temporary != 0 {
+		options.Temporary = resolve.Temporary{Namespace: t.Namespace}
+	}
+	list, err := parse.Parse(fmt.Sprintf("SELECT t.ctid FROM %s WHERE %s ORDER BY t.%s LIMIT %d FOR UPDATE SKIP LOCKED; DELETE FROM %[1]s",
+		table, Condition(t, now), lex.QuoteIdent(t.Columns[ttl.Column].Name), batchRows), parse.Options{})
+	if err != nil {
+		return nil, err
+	}
+	locked, err := planner.Plan(list[0].AST, options)
+	if err != nil {
+		return nil, err
+	}
+	// A DELETE has no SKIP LOCKED, so the query becomes its input.
+	all, err := planner.Plan(list[1].AST, options)
+	if err != nil {
+		return nil, err
+	}
+	return &physical.Delete{Input: locked.Plan, Table: t, Derived: all.Plan.(*physical.Delete).Derived}, nil
+}
+
+// oneTable is a planner.Catalog with a single table.
+type oneTable struct{ table *schema.Table }
+
+func (o oneTable) Table(namespace, name string) (t *schema.Table, virtual bool) {
+	if namespace != o.table.Namespace || name != o.table.Name {
+		return nil, false
+	}
+	return o.table, false
+}
