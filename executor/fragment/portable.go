@@ -13,10 +13,10 @@ import (
 )
 
 // portableStable names the stable functions that depend only on what a request carries: the times
-// of the transaction and the statement, the time zone and the output styles. A stable function that
-// is not listed stays at the coordinator, which is slower but never wrong.
+// of the transaction, the statement and row expiry, the time zone and the output styles. A stable
+// function that is not listed stays at the coordinator, which is slower but never wrong.
 const portableStable = `
-= <> < <= > >= || + - cast assign fasti_any fasti_all
+= <> < <= > >= || + - cast assign fasti_any fasti_all fasti_unexpired
 now transaction_timestamp statement_timestamp current_timestamp localtimestamp current_date current_time localtime
 timestamptz timezone overlaps date_trunc date_part extract age make_timestamptz time_bucket
 to_timestamp to_date to_number to_char quote_literal quote_nullable concat concat_ws format array_to_string
