@@ -222,6 +222,7 @@ func (n *Node) openEngine(c *coordinator) {
 	c.engine = &session.Engine{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, n.began),
 		Activity: activity, Monitor: watcher, Sequences: n.routing.sequences,
+		Notifications: n.notifications, Epoch: c.registration.Epoch,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now,
@@ -233,6 +234,7 @@ func (n *Node) openSessions(c *coordinator) {
 	stopFragments := n.serveFragments(c.engine)
 	c.onClose(func(context.Context) error { stopFragments(); return nil })
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
+	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,

@@ -1,6 +1,6 @@
 // Package notify carries the notifications of LISTEN and NOTIFY to the listeners on all nodes.
 //
-//	Transaction ─▶ Hub ─call─▶ broker, on the manager ─stream─▶ Hub ─▶ Listener ─▶ client
+//	Session ─▶ Hub ─call─▶ broker, on the manager ─stream─▶ Hub ─▶ Session ─▶ client
 //
 // Every node has one Hub, which is attached to the broker by a link. The broker gives all
 // notifications one order and sends each to the nodes that listen on its channel. The manager's own
@@ -23,6 +23,6 @@
 //
 // # Concurrency
 //
-// A Hub is safe for concurrent use. A Listener belongs to its session. The broker's lock is taken
+// A Hub is safe for concurrent use. A Session belongs to its connection. The broker's lock is taken
 // before a hub's lock.
 package notify

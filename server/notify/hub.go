@@ -55,7 +55,7 @@ type Hub struct {
 	// lost is set until the broker has been told that notifications may be missing.
 	lost bool
 	// listeners has this node's listeners by channel.
-	listeners map[string]map[*Listener]struct{}
+	listeners map[string]map[*listener]struct{}
 	// abandoned has the channels whose last listener on this node has left, until the broker knows.
 	abandoned map[string]struct{}
 	// listened has the channels with a listener on any node.
@@ -69,7 +69,7 @@ type Hub struct {
 func NewHub(o Options) *Hub {
 	h := &Hub{
 		opts: o, work: make(chan struct{}, 1), attached: make(chan struct{}),
-		listeners: map[string]map[*Listener]struct{}{}, abandoned: map[string]struct{}{},
+		listeners: map[string]map[*listener]struct{}{}, abandoned: map[string]struct{}{},
 		listened: map[string]struct{}{}, watchers: map[*watcher]struct{}{},
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())

@@ -25,14 +25,14 @@ type batch struct {
 // Client is the connection of a listening session. Its functions are called with the hub's lock
 // held, so they must not block.
 type Client struct {
-	// Wake is called when Next has something to return.
+	// Wake is called when a notification has arrived for Session.Deliver.
 	Wake func()
 	// Disconnect ends the connection, because it may have missed a notification for the given reason.
 	Disconnect func(reason string)
 }
 
-// Listener is the subscription of one session. The hub's lock guards its fields.
-type Listener struct {
+// listener is the subscription of one session. The hub's lock guards its fields.
+type listener struct {
 	hub      *Hub
 	client   Client
 	channels map[string]struct{}
@@ -44,14 +44,13 @@ type Listener struct {
 	disconnected bool
 }
 
-// NewListener returns a listener without channels. The caller closes it.
-func (h *Hub) NewListener(client Client) *Listener {
-	return &Listener{hub: h, client: client, channels: map[string]struct{}{}}
+func (h *Hub) newListener(client Client) *listener {
+	return &listener{hub: h, client: client, channels: map[string]struct{}{}}
 }
 
-// Listen adds channels. When it returns nil, the listener gets whatever any node publishes on them.
-// After an error the caller removes them with Unlisten.
-func (l *Listener) Listen(ctx context.Context, channels []string) error {
+// listen adds channels. When it returns nil, the listener gets whatever any node publishes on them.
+// After an error the caller removes them with keepOnly.
+func (l *listener) listen(ctx context.Context, channels []string) error {
 	h := l.hub
 	for deadline := time.Now().Add(retryFor); ; {
 		u, err := h.awaitUplink(ctx, deadline)
@@ -67,6 +66,12 @@ func (l *Listener) Listen(ctx context.Context, channels []string) error {
 		h.mu.Lock()
 		disconnected, succeeded := l.disconnected, h.uplink == u && len(l.channels) > 0
 		l.active = succeeded
+		for _, channel := range channels {
+			// The broker may have got the request to unlisten before this one.
+			if h.listeners[channel] == nil {
+				h.abandoned[channel] = struct{}{}
+			}
+		}
 		h.mu.Unlock()
 		if disconnected {
 			return sqlerr.New(sqlerr.AdminShutdown, "this session may have missed a notification")
@@ -78,7 +83,7 @@ func (l *Listener) Listen(ctx context.Context, channels []string) error {
 }
 
 // add enters the listener for channels, unless the link has ended.
-func (l *Listener) add(u *uplink, channels []string) bool {
+func (l *listener) add(u *uplink, channels []string) bool {
 	h := l.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -87,7 +92,7 @@ func (l *Listener) add(u *uplink, channels []string) bool {
 	}
 	for _, channel := range channels {
 		if h.listeners[channel] == nil {
-			h.listeners[channel] = map[*Listener]struct{}{}
+			h.listeners[channel] = map[*listener]struct{}{}
 			delete(h.abandoned, channel)
 		}
 		h.listeners[channel][l] = struct{}{}
@@ -96,35 +101,43 @@ func (l *Listener) add(u *uplink, channels []string) bool {
 	return true
 }
 
-// Unlisten removes channels, and with them their notifications that Next has not returned yet.
-func (l *Listener) Unlisten(channels []string) {
+// keepOnly removes all other channels, and with them their waiting notifications.
+func (l *listener) keepOnly(channels []string) {
+	keep := make(map[string]bool, len(channels))
+	for _, channel := range channels {
+		keep[channel] = true
+	}
 	l.hub.mu.Lock()
 	defer l.hub.mu.Unlock()
-	for _, channel := range channels {
-		l.remove(channel)
+	for channel := range l.channels {
+		if !keep[channel] {
+			l.remove(channel)
+		}
 	}
 	if len(l.channels) == 0 {
 		l.clear()
 	}
 }
 
-// Close removes all channels.
-func (l *Listener) Close() {
-	l.hub.mu.Lock()
-	defer l.hub.mu.Unlock()
-	l.clear()
-}
+func (l *listener) close() { l.keepOnly(nil) }
 
-// Next returns the oldest waiting notifications, or nil if there are none. The caller must not
-// change them.
-func (l *Listener) Next() []Notification {
-	l.hub.mu.Lock()
-	defer l.hub.mu.Unlock()
-	for len(l.queue) > 0 {
-		if wanted := selectChannels(l.pop().notifications, l.channels); len(wanted) > 0 {
-			return wanted
+// drain passes the waiting notifications to send. It leaves those that arrive meanwhile for the
+// next call, so that a steady stream cannot keep the session from its client's statements. It takes
+// one batch at a time, so that the rest still counts towards the queue while send blocks.
+func (l *listener) drain(send func(Notification) error) error {
+	h := l.hub
+	h.mu.Lock()
+	for left := len(l.queue); left > 0 && len(l.queue) > 0; left-- {
+		wanted := selectChannels(l.pop().notifications, l.channels)
+		h.mu.Unlock()
+		for _, n := range wanted {
+			if err := send(n); err != nil {
+				return err
+			}
 		}
+		h.mu.Lock()
 	}
+	h.mu.Unlock()
 	return nil
 }
 
@@ -137,7 +150,7 @@ func (h *Hub) QueueUsage() float64 {
 
 // The callers of the remaining functions hold the hub's lock.
 
-func (l *Listener) remove(channel string) {
+func (l *listener) remove(channel string) {
 	if _, ok := l.channels[channel]; !ok {
 		return
 	}
@@ -151,7 +164,7 @@ func (l *Listener) remove(channel string) {
 	}
 }
 
-func (l *Listener) pop() *batch {
+func (l *listener) pop() *batch {
 	b := l.queue[0]
 	l.queue[0] = nil
 	l.queue = l.queue[1:]
@@ -163,7 +176,7 @@ func (l *Listener) pop() *batch {
 	return b
 }
 
-func (l *Listener) clear() {
+func (l *listener) clear() {
 	for channel := range l.channels {
 		l.remove(channel)
 	}
@@ -173,7 +186,7 @@ func (l *Listener) clear() {
 	l.queue, l.active = nil, false
 }
 
-func (l *Listener) disconnect(reason string) {
+func (l *listener) disconnect(reason string) {
 	if l.active {
 		l.disconnected = true
 		l.client.Disconnect(reason)
@@ -206,9 +219,7 @@ func (h *Hub) enqueue(m message) {
 			}
 			l.newest, l.queue, l.backlog = h.batches, append(l.queue, b), l.backlog+b.bytes
 			b.references++
-			if len(l.queue) == 1 {
-				l.client.Wake()
-			}
+			l.client.Wake()
 		}
 	}
 	if b.references > 0 {
@@ -219,7 +230,7 @@ func (h *Hub) enqueue(m message) {
 	}
 }
 
-func (h *Hub) slowestListener() (slowest *Listener) {
+func (h *Hub) slowestListener() (slowest *listener) {
 	for _, listeners := range h.listeners {
 		for l := range listeners {
 			if slowest == nil || l.backlog > slowest.backlog {

@@ -96,6 +96,10 @@ func (h *Hub) runUplink(tick <-chan time.Time) {
 				}
 			}
 		}
+		if u.local != h.broker.Load() {
+			signal(h.work) // this node has become the manager, so the next link can open at once
+			return
+		}
 		h.sendPending(u)
 	}
 }

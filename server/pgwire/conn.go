@@ -20,7 +20,7 @@ import (
 )
 
 // conn is one client connection. It belongs to its goroutine; only interrupt,
-// drain and signal may be called from others.
+// drain, signal, terminate and wake may be called from others.
 type conn struct {
 	server  *Server
 	net     net.Conn
@@ -37,6 +37,13 @@ type conn struct {
 	draining atomic.Bool
 	ended    atomic.Bool // by signal: nothing is waited for any more
 	idle     atomic.Bool // waiting for a message after ReadyForQuery
+	// endReason, if set, replaces the error of a shutdown.
+	endReason atomic.Pointer[sqlerr.Error]
+
+	wakeup wakeup
+	// listening is set while notifications may be sent: the session listens on a channel, and the
+	// last ReadyForQuery was outside a transaction.
+	listening bool
 
 	// skipping drops messages up to Sync after an error in the extended
 	// protocol.
@@ -182,7 +189,10 @@ func (c *conn) advance() (typ byte, body []byte, err error) {
 // awaitStatement reads the first frame after ReadyForQuery, unless the server shuts down.
 func (c *conn) awaitStatement() (typ byte, body []byte, err error) {
 	c.idle.Store(true)
-	if !c.draining.Load() {
+	if c.listening && !c.draining.Load() {
+		err = c.deliverWhileIdle()
+	}
+	if err == nil && !c.draining.Load() {
 		typ, body, err = c.frames.advance()
 	}
 	c.idle.Store(false)
@@ -405,7 +415,11 @@ func (c *conn) failExtended(err error) {
 // ready appends ReadyForQuery.
 func (c *conn) ready() {
 	c.failed, c.unsynced = false, false
-	c.out.message(&pgproto3.ReadyForQuery{TxStatus: c.handler.TxStatus()})
+	status := c.handler.TxStatus()
+	if c.listening = status == 'I' && c.handler.Listening(); c.listening {
+		c.deliver()
+	}
+	c.out.message(&pgproto3.ReadyForQuery{TxStatus: status})
 	c.patience, c.impatient = c.handler.Patience()
 }
 
@@ -424,6 +438,9 @@ func (c *conn) pace(typ byte) error {
 func (c *conn) end(err error) {
 	var e *sqlerr.Error
 	if errors.As(err, &e) {
+		if reason := c.endReason.Load(); reason != nil && e.Code == sqlerr.AdminShutdown {
+			e = reason
+		}
 		c.out.error(e)
 		_ = c.net.SetWriteDeadline(time.Now().Add(time.Second))
 		_ = c.out.flush()

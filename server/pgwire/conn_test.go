@@ -129,7 +129,11 @@ func (h *fake) Encoding() *charset.Encoding { return nil }
 func (h *fake) TxStatus() byte { return 'I' }
 
 func (h *fake) Patience() (time.Duration, error) { return 0, nil }
-func (h *fake) Close()                           { h.call("close") }
+
+func (h *fake) Listening() bool { return false }
+
+func (h *fake) Deliver(*Writer) {}
+func (h *fake) Close()          { h.call("close") }
 
 // serve runs a server with fakes and returns how to connect, past start-up.
 func serve(t *testing.T, o Options) (s *Server, dial func() (net.Conn, *fake)) {

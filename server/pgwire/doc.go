@@ -25,5 +25,6 @@
 // # Concurrency
 //
 // Each connection is served by one goroutine. Other goroutines may only cancel its running
-// statement (registry) or end it (Startup.Interrupt, Server.Close).
+// statement (registry), end it (Startup.Interrupt, Server.Close), or wake it to deliver
+// notifications (Startup.Wake).
 package pgwire

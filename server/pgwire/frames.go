@@ -140,6 +140,9 @@ func (f *frames) next() byte {
 	return b[0]
 }
 
+// hasInput reports whether any part of the next frame has been read.
+func (f *frames) hasInput() bool { return f.start < f.end || f.data > 0 }
+
 // fill makes at least n unread bytes available. The buffer grows by doubling as
 // the bytes arrive, so that an announced length alone costs nothing.
 func (f *frames) fill(n int) error {

@@ -42,6 +42,11 @@ type Handler interface {
 	// Patience returns how long the client may be silent after the next ReadyForQuery, 0
 	// for ever, and the FATAL error that ends the connection then.
 	Patience() (time.Duration, error)
+	// Listening reports whether the session listens on a channel.
+	Listening() bool
+	// Deliver sends the waiting notifications with Writer.Notification. It is called after
+	// Startup.Wake, as soon as a listening session is outside a transaction.
+	Deliver(w *Writer)
 	// Encoding returns the client's encoding, or nil for UTF-8. The connection converts statements,
 	// names and messages. The Handler converts the values of parameters, rows and COPY.
 	Encoding() *charset.Encoding
@@ -83,4 +88,8 @@ type Startup struct {
 	// Interrupt cancels the running statement, or ends the connection. It may be called by
 	// any goroutine.
 	Interrupt func(end bool)
+	// Terminate ends the connection with 57P01 (admin_shutdown) and the given texts. Wake schedules
+	// a call of Handler.Deliver. Any goroutine may call them, and they do not block.
+	Terminate func(message, detail string)
+	Wake      func()
 }

@@ -95,6 +95,7 @@ func end(a net.Addr) netip.AddrPort {
 func (c *conn) startupMessage(packet []byte) (Startup, error) {
 	minor := binary.BigEndian.Uint32(packet) & 0xffff
 	s := Startup{Parameters: map[string]string{}, PID: c.pid, Interrupt: c.signal, Client: end(c.net.RemoteAddr()), Server: end(c.net.LocalAddr())}
+	s.Terminate, s.Wake = c.terminate, c.wake
 	if !bytes.Equal(packet[4:], []byte{0}) {
 		if len(packet) < 6 || packet[len(packet)-1] != 0 || packet[len(packet)-2] != 0 {
 			return s, fatal(sqlerr.ProtocolViolation, "invalid startup packet layout: expected terminator as last byte")

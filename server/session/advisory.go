@@ -36,6 +36,10 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		}
 	case sig != nil && sig.Name == "compact":
 		return f.s.compact
+	case sig != nil && sig.Name == "pg_notify":
+		return f.s.pgNotify
+	case sig != nil && sig.Name == "pg_notification_queue_usage":
+		return f.s.queueUsage
 	case sig == nil || !strings.Contains(sig.Name, "advisory"):
 		return f.Reader.Function(id)
 	}

@@ -19,9 +19,12 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// Set is op.System's: beside the catalogs' sets TimescaleDB's show_chunks and drop_chunks.
+// Set is op.System's: the catalogs' sets, pg_listening_channels, show_chunks and drop_chunks.
 func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
 	sig := function.ByID(id)
+	if sig != nil && sig.Name == "pg_listening_channels" {
+		return f.s.listeningChannels
+	}
 	if sig == nil || sig.Name != "show_chunks" && sig.Name != "drop_chunks" {
 		return f.Reader.Set(id)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -81,6 +82,8 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.New(sqlerr.DiskFull, "the metadata store is full").WithDetail("%v", err)
 	case errors.Is(err, txn.ErrNoGroup), errors.Is(err, txn.ErrClosed), errors.Is(err, replica.ErrNotLeader):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "the data is not available: %v", err)
+	case errors.Is(err, notify.ErrUnavailable):
+		e = sqlerr.New(sqlerr.CannotConnectNow, "%v", err).WithHint("Nothing was committed. Run the transaction again.")
 	case errors.Is(err, context.DeadlineExceeded):
 		// An internal deadline. Where it is statement_timeout, because puts that in its place.
 		e = sqlerr.New(sqlerr.CannotConnectNow, "an internal operation timed out").WithDetail("%v", err).

@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/monitor"
+	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
@@ -56,6 +57,9 @@ type Engine struct {
 	Monitor   *monitor.Monitor
 	Sequences *sequence.Service
 	Settings  *settings.Registry
+	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
+	Notifications *notify.Hub
+	Epoch         uint64
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.
@@ -104,18 +108,19 @@ type Session struct {
 	// with it.
 	running context.Context
 	// due is when statement_timeout ends the statement whose messages come; zero before the first.
-	due        time.Time
-	statements map[string]*statement // "" is the unnamed one
-	portals    map[string]*portal
-	resting    map[*planner.Prepared]operators // closed, to be opened again
-	backend    *monitor.Backend                // what others see of this session
-	server     netip.AddrPort                  // where the client has come to, zero for a Unix socket
-	sequences  *sequence.Session
-	temporary  temporary
-	advisory   *txn.Advisory
-	foreign    *foreignkey.Enforcer
-	internal   map[string]*statement // the server's own statements, by text and parameter types
-	random     op.Random
+	due           time.Time
+	statements    map[string]*statement // "" is the unnamed one
+	portals       map[string]*portal
+	resting       map[*planner.Prepared]operators // closed, to be opened again
+	backend       *monitor.Backend                // what others see of this session
+	server        netip.AddrPort                  // where the client has come to, zero for a Unix socket
+	sequences     *sequence.Session
+	notifications *notify.Session
+	temporary     temporary
+	advisory      *txn.Advisory
+	foreign       *foreignkey.Enforcer
+	internal      map[string]*statement // the server's own statements, by text and parameter types
+	random        op.Random
 	// txID is what txid_current returns in this transaction, and 0 before its first call.
 	txID atomic.Uint64
 }
@@ -131,6 +136,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		portals:    map[string]*portal{},
 	}
 	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
+	s.notifications = e.openNotifications(st)
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
@@ -212,6 +218,7 @@ func (s *Session) Close() {
 	s.closeAllPortals()
 	s.rollback()
 	s.advisory.Close()
+	s.notifications.Close()
 	s.closeTemporary()
 	s.engine.Activity.Remove(s.backend)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
@@ -68,6 +69,7 @@ type savepoint struct {
 	catalog catalog.Point
 	saved   settings.Snapshot
 	keys    foreignkey.Deferred
+	notify  notify.Mark
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// readOnly is the mode to return to when the savepoint is released or rolled back to.
@@ -221,8 +223,7 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	s.closePortals()
 	s.foreign.EndTransaction()
-	s.tx.txn, s.tx.catalog = nil, nil
-	if err := s.commitRows(ctx, t.txn, t.catalog); err != nil {
+	if err := s.commitAndNotify(ctx, t.txn, t.catalog); err != nil {
 		s.rollback()
 		return s.translate(err)
 	}
@@ -261,6 +262,7 @@ func (s *Session) rollback() {
 	}
 	s.closePortals()
 	s.foreign.EndTransaction()
+	s.notifications.RollbackTo(notify.Mark{})
 	s.release()
 	s.restore(s.tx.saved)
 	s.tx = transaction{}
@@ -333,7 +335,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		}
 		s.tx.points = append(s.tx.points, savepoint{
 			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),
-			keys: s.foreign.Save(), statement: s.tx.statements, readOnly: s.tx.readOnly,
+			keys: s.foreign.Save(), notify: s.notifications.Mark(), statement: s.tx.statements, readOnly: s.tx.readOnly,
 		})
 		return "SAVEPOINT", nil
 	case *ast.Release:
@@ -481,6 +483,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	}
 	s.restore(p.saved)
 	s.foreign.Restore(p.keys)
+	s.notifications.RollbackTo(p.notify)
 	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
 	return nil
 }

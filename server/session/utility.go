@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -69,6 +70,12 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		tag, err = s.closeStatement(p, st)
 	case *ast.Vacuum:
 		tag, err = s.vacuum(ctx, st)
+	case *ast.Listen:
+		tag, err = "LISTEN", s.notifications.Listen(st.Channel)
+	case *ast.Unlisten:
+		tag, err = "UNLISTEN", s.notifications.Unlisten(st.Channel)
+	case *ast.Notify:
+		tag, err = "NOTIFY", s.notifications.Notify(st.Channel, st.Payload)
 	case *ast.NoOp:
 		tag = st.Tag
 	case *ast.Unsupported:
@@ -228,7 +235,7 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 		}
 		s.closeAllPortals()
 		clear(s.statements)
-		if err := s.advisory.UnlockAll(); err != nil {
+		if err := errors.Join(s.advisory.UnlockAll(), s.notifications.Unlisten("")); err != nil {
 			return "", err
 		}
 		s.vars.ResetAll()

@@ -123,8 +123,6 @@ func functionNamed(name string) code {
 		}
 	case "pg_trigger_depth":
 		return always(vector.IntDatum(0))
-	case "pg_notification_queue_usage":
-		return always(vector.FloatDatum(0))
 	case "pg_stat_clear_snapshot":
 		return always(vector.StringDatum(""))
 	case "txid_current", "pg_current_xact_id":

@@ -64,9 +64,8 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 			return add(r.with(q).identify(uint32(args[0].I), uint32(args[1].I), int(args[2].I)))
 		}
-	case "pg_available_extensions", "pg_available_extension_versions", "pg_listening_channels",
-		"pg_partition_ancestors", "pg_partition_tree":
-		// Fasti has no extensions, no channels and no partitioned tables.
+	case "pg_available_extensions", "pg_available_extension_versions", "pg_partition_ancestors", "pg_partition_tree":
+		// Fasti has no extensions and no partitioned tables.
 		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return nil }
 	}
 	return nil

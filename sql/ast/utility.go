@@ -261,7 +261,25 @@ type Truncate struct {
 	Cascade bool
 }
 
-// NoOp is a statement that is accepted and has no effect, as UNLISTEN *; Tag is
+// Listen is LISTEN.
+type Listen struct {
+	Pos     int
+	Channel string
+}
+
+// Unlisten is UNLISTEN. Channel is empty for UNLISTEN *.
+type Unlisten struct {
+	Pos     int
+	Channel string
+}
+
+// Notify is NOTIFY.
+type Notify struct {
+	Pos              int
+	Channel, Payload string
+}
+
+// NoOp is a statement that is accepted and has no effect, as CHECKPOINT; Tag is
 // its command tag.
 type NoOp struct {
 	Pos int
@@ -295,5 +313,8 @@ func (*Copy) stmt()           {}
 func (*CreateTable) stmt()    {}
 func (*DropTable) stmt()      {}
 func (*Truncate) stmt()       {}
+func (*Listen) stmt()         {}
+func (*Unlisten) stmt()       {}
+func (*Notify) stmt()         {}
 func (*NoOp) stmt()           {}
 func (*Unsupported) stmt()    {}

@@ -85,7 +85,16 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		dst = appendIf(appendNameList(append(dst, "TRUNCATE TABLE "...), s.Names), s.Restart, " RESTART IDENTITY")
 		return appendIf(dst, s.Cascade, " CASCADE")
 	case *ast.NoOp:
-		return appendIf(append(dst, s.Tag...), s.Tag == "UNLISTEN", " *")
+		return append(dst, s.Tag...)
+	case *ast.Listen:
+		return AppendIdent(append(dst, "LISTEN "...), s.Channel)
+	case *ast.Unlisten:
+		if s.Channel == "" {
+			return append(dst, "UNLISTEN *"...)
+		}
+		return AppendIdent(append(dst, "UNLISTEN "...), s.Channel)
+	case *ast.Notify:
+		return appendIf(AppendIdent(append(dst, "NOTIFY "...), s.Channel), s.Payload != "", ", "+String(s.Payload))
 	case *ast.Statistics:
 		return append(dst, s.Source...)
 	case *ast.Declare:

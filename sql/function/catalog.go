@@ -199,6 +199,7 @@ pg_jit_available() bool v
 pg_last_xact_replay_timestamp() timestamptz v
 pg_my_temp_schema() oid s
 pg_notification_queue_usage() float8 v
+pg_notify(text,text) void v n
 pg_opclass_is_visible(oid) bool s
 pg_operator_is_visible(oid) bool s
 pg_opfamily_is_visible(oid) bool s

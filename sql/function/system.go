@@ -48,7 +48,7 @@ ts_headline ts_rank setweight pg_stat_reset
 int4range int8range numrange daterange tsrange tstzrange int4multirange datemultirange tstzmultirange
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval
-pg_current_xact_id pg_notify
+pg_current_xact_id
 approximate_row_count time_weight candlestick_agg
 `) {
 		out[name] = true

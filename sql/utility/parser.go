@@ -89,6 +89,10 @@ func (p *parser) statement() ast.Stmt {
 		return p.fetch()
 	case lex.KwClose:
 		return p.close()
+	case lex.KwListen:
+		return p.listen()
+	case lex.KwNotify:
+		return p.notify()
 	case lex.KwUnlisten:
 		return p.unlisten()
 	case lex.KwVacuum, lex.KwAnalyze, lex.KwAnalyse:

@@ -291,12 +291,31 @@ func (p *parser) lock() ast.Stmt {
 	return s
 }
 
-// unlisten reads UNLISTEN, which has no effect: there are no channels.
+// listen reads LISTEN.
+func (p *parser) listen() ast.Stmt {
+	s := &ast.Listen{Pos: p.Pos()}
+	p.Next()
+	s.Channel = p.ColID()
+	return s
+}
+
+// unlisten reads UNLISTEN.
 func (p *parser) unlisten() ast.Stmt {
-	pos := p.Pos()
+	s := &ast.Unlisten{Pos: p.Pos()}
 	p.Next()
 	if !p.AcceptOp("*") {
-		p.ColID()
+		s.Channel = p.ColID()
 	}
-	return &ast.NoOp{Pos: pos, Tag: "UNLISTEN"}
+	return s
+}
+
+// notify reads NOTIFY.
+func (p *parser) notify() ast.Stmt {
+	s := &ast.Notify{Pos: p.Pos()}
+	p.Next()
+	s.Channel = p.ColID()
+	if p.Accept(lex.Comma) {
+		s.Payload = p.str()
+	}
+	return s
 }

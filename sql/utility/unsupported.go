@@ -29,8 +29,8 @@ var adjectives = [...]lex.Word{
 // it is not the same.
 var commands = [...]string{
 	"alter", "call", "checkpoint", "cluster", "comment", "create",
-	"do", "drop", "grant", "import foreign schema", "listen", "load",
-	"notify", "reassign owned", "refresh materialized view", "reindex", "revoke", "security label",
+	"do", "drop", "grant", "import foreign schema", "load",
+	"reassign owned", "refresh materialized view", "reindex", "revoke", "security label",
 }
 
 // cockroachCommands are statements of Cockroach's that PostgreSQL does not know.
@@ -55,13 +55,6 @@ func (p *parser) unsupported() ast.Stmt {
 		return &ast.NoOp{Pos: pos, Tag: command} // every commit is durable already
 	case "CLUSTER":
 		p.skip()
-	case "LISTEN":
-		p.ColID()
-	case "NOTIFY":
-		p.ColID()
-		if p.Accept(lex.Comma) {
-			p.str()
-		}
 	case "CALL":
 		p.expr()
 	case "DO":

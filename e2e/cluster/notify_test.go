@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+func (c client) nextNotification() (*pgconn.Notification, error) {
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	return c.WaitForNotification(ctx)
+}
+
+// exchangeNotifications has each node send one notification, which every listener must get in order.
+func exchangeNotifications(t *testing.T, listeners []client, nodes ...*fastitest.ClusterNode) {
+	t.Helper()
+	var want []pgconn.Notification
+	for i, n := range nodes {
+		sender := client{t, n.Connect(t)}
+		sender.run("NOTIFY jobs, '%d'", i)
+		want = append(want, pgconn.Notification{PID: sender.pid(), Channel: "jobs", Payload: strconv.Itoa(i)})
+	}
+	for _, l := range listeners {
+		for _, w := range want {
+			got, err := l.nextNotification()
+			require.NoError(t, err)
+			require.Equal(t, w, *got)
+		}
+	}
+}
+
+func listenOn(t *testing.T, nodes ...*fastitest.ClusterNode) (listeners []client) {
+	for _, n := range nodes {
+		l := client{t, n.Connect(t)}
+		l.run("LISTEN jobs")
+		listeners = append(listeners, l)
+	}
+	return listeners
+}
+
+func requireDisconnected(t *testing.T, listeners []client) {
+	t.Helper()
+	for _, l := range listeners {
+		_, err := l.nextNotification()
+		require.ErrorContains(t, err, "may have missed a notification (SQLSTATE 57P01)")
+	}
+}
+
+func TestNotifications(t *testing.T) {
+	c := fastitest.StartCluster(t)
+	m := c.Manager(t)
+	manager, second, third := c.Nodes[m], c.Nodes[(m+1)%3], c.Nodes[(m+2)%3]
+	listeners := listenOn(t, manager, second, third)
+	exchangeNotifications(t, listeners, c.Nodes...)
+
+	// A sender that shuts down in good order has lost nothing, so the other listeners stay.
+	third.Stop(t)
+	exchangeNotifications(t, listeners[:2], manager, second)
+	third.Restart(t)
+	c.Await(t)
+
+	// A change of the manager disconnects all listeners, and no other session.
+	m = c.Manager(t)
+	manager, second, third = c.Nodes[m], c.Nodes[(m+1)%3], c.Nodes[(m+2)%3]
+	listeners = listenOn(t, second, third)
+	bystander := client{t, second.Connect(t)}
+	manager.Kill()
+	requireDisconnected(t, listeners)
+	exchangeNotifications(t, listenOn(t, second, third), second, third)
+	bystander.run("SET application_name = 'alive'")
+}
