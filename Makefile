@@ -134,6 +134,9 @@ bench-queue: deps ## the part of bench that runs a broker's statements on BACKLO
 bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
 	$(GO) test ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH) -v -count 1 -timeout 24h
 
+bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
+	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m
+
 bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
 

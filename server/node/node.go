@@ -280,6 +280,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	}
 	n.startAgent()
 	n.openNotifications()
+	n.startDueTimers()
 	// A single node leads all groups by now, so it starts here and reports what keeps it from serving.
 	// In a cluster, the other nodes may take any time to come up.
 	alone := n.isAlone()

@@ -1,0 +1,143 @@
+package clients
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// dueSession is a connection for the tests of due_column.
+type dueSession struct {
+	*pgx.Conn
+	t *testing.T
+}
+
+func (c dueSession) do(format string, args ...any) {
+	c.t.Helper()
+	_, err := c.Exec(c.t.Context(), fmt.Sprintf(format, args...))
+	require.NoError(c.t, err)
+}
+
+// await reads notifications until it has had all the payloads, and returns when each payload first
+// arrived, including those that it did not wait for.
+func (c dueSession) await(payloads ...string) map[string]time.Time {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	got := map[string]time.Time{}
+	for slices.ContainsFunc(payloads, func(p string) bool { return got[p].IsZero() }) {
+		n, err := c.WaitForNotification(ctx)
+		require.NoError(c.t, err, "got %d payloads", len(got))
+		if got[n.Payload].IsZero() {
+			got[n.Payload] = time.Now()
+		}
+	}
+	return got
+}
+
+func timestampLiteral(at time.Time) string { return at.UTC().Format("'2006-01-02 15:04:05.000000Z'") }
+
+func TestDueRows(t *testing.T) {
+	server := fastitest.Start(t, "--data", t.TempDir())
+	connect := func(t *testing.T) dueSession { return dueSession{server.Connect(t), t} }
+
+	for name, table := range map[string]struct {
+		definition string
+		literal    func(time.Time) string
+	}{
+		"regular":      {"(id int PRIMARY KEY, at timestamptz, bucket text) WITH (", timestampLiteral},
+		"sliced":       {"(id int, at timestamp, bucket text) WITH (", timestampLiteral},
+		"partitioned":  {"(id int PRIMARY KEY, at timestamptz, bucket text) WITH (partitions = 4, ", timestampLiteral},
+		"milliseconds": {"(id int PRIMARY KEY, at int8, bucket text) WITH (due_unit = 'ms', ", func(at time.Time) string { return fmt.Sprint(at.UnixMilli()) }},
+		"nanoseconds":  {"(id int PRIMARY KEY, at int8, bucket text) WITH (due_unit = 'ns', ", func(at time.Time) string { return fmt.Sprint(at.UnixNano()) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			// The rows must be moved before their time, so a slow machine needs another attempt.
+			for attempt := 0; ; attempt++ {
+				w, l, q := connect(t), connect(t), fmt.Sprint(name, attempt)
+				w.do("CREATE TABLE %s %s due_column = 'at', due_by = 'bucket')", q, table.definition)
+				w.do("INSERT INTO %s VALUES (0, %s, 'old')", q, table.literal(time.Now().Add(-time.Hour)))
+				l.do("LISTEN %s_due", q)
+				l.await("old")
+
+				at := time.Now().Add(400 * time.Millisecond << attempt).Truncate(time.Millisecond)
+				last := at.Add(100 * time.Millisecond)
+				soon, far, past := table.literal(at), table.literal(at.Add(time.Hour)), table.literal(at.Add(-time.Hour))
+				w.do("INSERT INTO %[1]s VALUES (1, %[2]s, 'kept'), (2, %[2]s, 'moved'), (3, %[2]s, 'deleted'), (4, %[3]s, 'advanced'), "+
+					"(5, NULL, 'null'), (6, %[3]s, 'far'), (7, %[2]s, 'before'), (8, %[4]s, 'last')", q, soon, far, table.literal(last))
+				w.do("UPDATE %[1]s SET at = %[2]s WHERE id = 2; DELETE FROM %[1]s WHERE id = 3; UPDATE %[1]s SET at = %[3]s WHERE id = 4; "+
+					"UPDATE %[1]s SET bucket = 'after' WHERE id = 7", q, far, soon)
+				if !time.Now().Before(at) {
+					continue
+				}
+				w.do("BEGIN; INSERT INTO %s VALUES (9, %s, 'rolled back'); ROLLBACK", q, past)
+				w.do("BEGIN; INSERT INTO %[1]s VALUES (10, %[2]s, 'transient'); DELETE FROM %[1]s WHERE id = 10; COMMIT", q, past)
+				w.do("INSERT INTO %s VALUES (11, %s, 'overdue')", q, past)
+
+				got := l.await("kept", "advanced", "after", "last", "overdue")
+				delete(got, "old") // the catch-up after LISTEN may repeat it
+				require.Len(t, got, 5, "%v", got)
+				for _, p := range []string{"kept", "advanced", "after"} {
+					require.False(t, got[p].Before(at), "%s is early", p)
+				}
+				require.False(t, got["last"].Before(last))
+				return
+			}
+		})
+	}
+
+	t.Run("each LISTEN announces what is due", func(t *testing.T) {
+		w, first, second, third := connect(t), connect(t), connect(t), connect(t)
+		w.do("CREATE TABLE backlog (id int PRIMARY KEY, at int4, bucket int)")
+		w.do("INSERT INTO backlog SELECT i, i %% 2, nullif(i %% 3, 2) FROM generate_series(1, 2000) i")
+		w.do("INSERT INTO backlog VALUES (0, 2147483647, 99), (-1, 5, 7)")
+		w.do("ALTER TABLE backlog SET (due_column = 'at', due_by = 'bucket', due_unit = 's')")
+		first.do("LISTEN backlog_due")
+		require.Len(t, first.await("0", "1", "", "7"), 4)
+		w.do("DELETE FROM backlog WHERE bucket = 1; INSERT INTO backlog VALUES (-2, 6, 8)")
+		first.await("8")
+		second.do("LISTEN backlog_due")
+		require.Len(t, second.await("0", "", "7", "8"), 4)
+		third.do("LISTEN backlog_due")
+		require.Len(t, third.await("0", "", "7", "8"), 4)
+	})
+
+	t.Run("a large commit of due rows", func(t *testing.T) {
+		w, l := connect(t), connect(t)
+		w.do("CREATE TABLE bulk (id text PRIMARY KEY, at timestamptz, bucket int) WITH (due_column = 'at', due_by = 'bucket')")
+		w.do("INSERT INTO bulk VALUES ('', '-infinity', 0)")
+		l.do("LISTEN bulk_due")
+		l.await("0")
+		w.do("INSERT INTO bulk SELECT repeat('x', 500) || i, now() - i * interval '1 s', i FROM generate_series(1, 3000) i")
+		var all []string
+		for i := range 3000 {
+			all = append(all, fmt.Sprint(i+1))
+		}
+		l.await(all...)
+	})
+
+	t.Run("the table changes under a listener", func(t *testing.T) {
+		w, l := connect(t), connect(t)
+		l.do("LISTEN late_due")
+		w.do("CREATE TABLE late (id int PRIMARY KEY, at timestamptz, bucket text) WITH (due_column = 'at')")
+		w.do("INSERT INTO late VALUES (1, now(), 'a')")
+		l.await("")
+		w.do("ALTER TABLE late SET (due_by = 'bucket')")
+		l.await("a")
+		w.do("TRUNCATE late")
+		w.do("INSERT INTO late VALUES (1, now() + interval '50 ms', 'b')")
+		l.await("b")
+		l.do("LISTEN renamed_due")
+		w.do("ALTER TABLE late RENAME TO renamed")
+		w.do("INSERT INTO renamed VALUES (2, now(), 'c')")
+		l.await("c")
+	})
+}

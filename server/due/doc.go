@@ -1,0 +1,31 @@
+// Package due notifies the listeners of the channel <table>_due when rows of a table with the option
+// due_column fall due.
+//
+// Such a table has an index on its due time and its due_by value, whose entries are stored in the
+// shards of their rows. A node runs one timer for each of these tables that has a listener, and for
+// each group that the node leads. A timer reads only index entries, and keeps nothing on disk.
+//
+// # The timer
+//
+// The index is already sorted by time, so the timer's heap holds just one time for each shard: the
+// time of its next entry. The timer sleeps until the earliest one. Then it reads the entries that
+// have fallen due, notifies, and seeks the next entry of those shards. Its memory and its work for a
+// wake-up therefore do not depend on how many rows are waiting.
+//
+// The group's applier reports each new entry (replica.Group.WatchIndex). An entry in the future moves
+// the time of its shard forward if necessary. An entry that is already due is looked up at once.
+//
+// Removed entries are not reported. Instead the timer reads the clock first, then takes a timestamp,
+// passes the read barrier, and notifies only for entries that exist at that timestamp. A
+// notification is thus never early, and never for a row that was moved or deleted before its time.
+//
+// # Catching up
+//
+// A timer that starts announces every due_by value that has a due row, and it does so again after
+// each LISTEN. This covers a listener that reconnects, a new leader, and any failure of a timer,
+// which is simply replaced. Catching up runs in a second goroutine, so that a large backlog does not
+// delay the rows that fall due meanwhile.
+//
+// The first catch-up reads all due entries. The timer then knows which values can have due rows,
+// because it has announced each of them, and a later catch-up stops as soon as it has found those.
+package due

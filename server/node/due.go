@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/dejaq/fasti/server/due"
+	"github.com/dejaq/fasti/server/notify"
+)
+
+// startDueTimers notifies listeners when rows fall due in the groups that this node leads.
+func (n *Node) startDueTimers() {
+	if n.opts.inspect != nil {
+		return
+	}
+	hub := n.notifications
+	timers := due.Start(due.Options{
+		Host: n.host, Data: n.data, Oracle: n.routing.oracle, Catalog: n.catalog, HasListener: hub.Listened,
+		Publish: func(channel string, payloads []string) error {
+			list := make([]notify.Notification, len(payloads))
+			for i, payload := range payloads {
+				list[i] = notify.Notification{Channel: channel, Payload: payload}
+			}
+			return hub.Publish(list...)
+		},
+		Logger: n.log.With(slog.String("component", "due")),
+	})
+	stopWatching := hub.Watch(func(channel string, listened bool) {
+		if listened {
+			timers.Listened(channel)
+		}
+	})
+	n.onClose(func(context.Context) error { stopWatching(); timers.Close(); return nil })
+}
