@@ -10,25 +10,25 @@ import (
 
 // SeekLast begins the range that Seek does at its end, for PrevEntry.
 func (s *Scanner) SeekLast(from, to []byte, o *Overlay) {
+	s.last, s.held = s.last[:0], false
+	s.overlay, s.next = o, len(o.Entries())
+	if s.seekCached(from, to, true) || !s.useStore() {
+		return
+	}
 	if to = s.gaps.before(to); bytes.Compare(from, to) > 0 {
 		to = from
 	}
-	s.it.SetBounds(from, to)
+	s.stored.SetBounds(from, to)
 	var before int
 	if s.gaps != nil {
-		before = s.it.Stats().ReverseStepCount[store.InternalIterCall]
+		before = s.stored.Stats().ReverseStepCount[store.InternalIterCall]
 	}
-	if s.valid = s.it.Last(); s.gaps != nil && worthGap(s.it.Stats().ReverseStepCount[store.InternalIterCall]-before) {
+	if s.valid = s.stored.Last(); s.gaps != nil && worthGap(s.stored.Stats().ReverseStepCount[store.InternalIterCall]-before) {
 		if s.valid {
 			key := s.it.Key()
 			from = keys.AppendAfter(nil, key[:len(key)-keys.VersionLen])
 		}
 		s.gaps.look(bytes.Clone(from), bytes.Clone(to))
-	}
-	s.last, s.held = s.last[:0], false
-	s.overlay, s.next = o, 0
-	if o != nil {
-		s.next = len(o.entries)
 	}
 }
 

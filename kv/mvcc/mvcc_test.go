@@ -757,7 +757,7 @@ func TestScanPassesVersions(t *testing.T) {
 		more, err := s.Fill(&m)
 		require.NoError(t, err)
 		require.False(t, more)
-		require.Less(t, s.it.Stats().ForwardStepCount[store.InternalIterCall], 10, name)
+		require.Less(t, s.stored.Stats().ForwardStepCount[store.InternalIterCall], 10, name)
 		require.NoError(t, s.Close())
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -18,8 +19,16 @@ type Scanner struct {
 	codec *Codec
 	at    schema.Timestamp
 	keys  bool
-	it    *store.Iterator
-	valid bool // it stands on a version not yet looked at
+	it    cursor // stored or &cached
+	valid bool   // it stands on a version not yet looked at
+
+	stored *store.Iterator // nil until it is needed, if there is a view
+	view   *shardcache.View
+	cached cachedCursor
+	// missedShard is the key prefix of the last shard that was not cached. reportedSteps counts the
+	// steps in the store that the cache has been told of.
+	missedShard   []byte
+	reportedSteps int
 
 	// last is the row whose version was decided last, without its version.
 	last []byte
@@ -51,14 +60,20 @@ func NewScanner(r store.Reader, c *Codec, at schema.Timestamp, keys bool) (*Scan
 	if err != nil {
 		return nil, err
 	}
-	return &Scanner{codec: c, at: at, keys: keys, it: it, header: noHeader, reader: r}, nil
+	return &Scanner{codec: c, at: at, keys: keys, it: it, stored: it, header: noHeader, reader: r}, nil
 }
 
 // StepOver makes Seek, SeekLast and NextEntry use gaps, and look for them.
 func (s *Scanner) StepOver(gaps *Gaps) { s.gaps = gaps }
 
 // Close releases the Scanner.
-func (s *Scanner) Close() error { return errors.Join(s.closeParts(), s.it.Close()) }
+func (s *Scanner) Close() error {
+	if s.stored == nil {
+		return nil
+	}
+	s.reportSteps()
+	return errors.Join(s.closeParts(), s.stored.Close())
+}
 
 // Seek begins the half-open range [from, to) of store keys, which end as bounds do
 // (keys.Bounds). The entries of an overlay, which may be nil, lie inside it; they
@@ -80,15 +95,17 @@ func (s *Scanner) SeekVersions(from, to []byte) {
 }
 
 func (s *Scanner) seek(from, to []byte, o *Overlay) {
+	s.to, s.last = to, s.last[:0]
+	s.overlay, s.next = o, 0
+	if s.seekCached(from, to, false) || !s.useStore() {
+		return
+	}
 	from = s.gaps.after(from)
 	if bytes.Compare(from, to) > 0 {
 		from = to
 	}
-	s.it.SetBounds(from, to)
-	s.to = to
-	s.forward(from, s.it.First)
-	s.last = s.last[:0]
-	s.overlay, s.next = o, 0
+	s.stored.SetBounds(from, to)
+	s.forward(from, s.stored.First)
 }
 
 // forward moves the iterator on from a bound, and has a look taken where it passes many
@@ -98,8 +115,8 @@ func (s *Scanner) forward(from []byte, move func() bool) {
 		s.valid = move()
 		return
 	}
-	before := s.it.Stats().ForwardStepCount[store.InternalIterCall]
-	if s.valid = move(); !worthGap(s.it.Stats().ForwardStepCount[store.InternalIterCall] - before) {
+	before := s.stored.Stats().ForwardStepCount[store.InternalIterCall]
+	if s.valid = move(); !worthGap(s.stored.Stats().ForwardStepCount[store.InternalIterCall] - before) {
 		return
 	}
 	to := s.to
@@ -114,24 +131,26 @@ func (s *Scanner) forward(from []byte, move func() bool) {
 
 // pass moves the iterator on from the row in last, whose version was decided.
 func (s *Scanner) pass() {
-	if s.gaps == nil {
+	if s.gaps == nil || s.inCache() {
 		s.valid = s.it.NextPrefix()
 		return
 	}
 	s.edge = keys.AppendAfter(s.edge[:0], s.last)
 	if to := s.gaps.after(s.edge); !bytes.Equal(to, s.edge) {
-		s.valid = s.it.SeekGE(to)
+		s.valid = s.stored.SeekGE(to)
 		return
 	}
-	s.forward(s.edge, s.it.NextPrefix)
+	s.forward(s.edge, s.stored.NextPrefix)
 }
 
 // SeekKey begins the range of one row: of the locator key. Bloom filters make it
 // cheap to find that there is none.
 func (s *Scanner) SeekKey(key []byte, o *Overlay) {
-	s.it.SetBounds(nil, nil)
-	s.last = keys.AppendVersion(append(s.last[:0], key...), max(s.at, 1))
-	s.valid = (s.parts == nil || !s.parts.parts.unchanged(s.it, key)) && s.it.SeekPrefixGE(s.last)
+	if !s.seekCachedKey(key) && s.useStore() {
+		s.stored.SetBounds(nil, nil)
+		s.last = keys.AppendVersion(append(s.last[:0], key...), max(s.at, 1))
+		s.valid = (s.parts == nil || !s.parts.parts.unchanged(s.stored, key)) && s.stored.SeekPrefixGE(s.last)
+	}
 	s.last = s.last[:0]
 	s.overlay, s.next, s.packed, s.failed = o, 0, nil, nil
 	if o == nil && s.codec.Packs() {
@@ -167,33 +186,32 @@ func (s *Scanner) fill(m *Morsel) (more bool, err error) {
 	if s.overlay != nil && s.next < len(s.overlay.entries) {
 		return s.fillMerged(m)
 	}
-	it := s.it
 	at := uint64(s.at)
 	for s.valid {
 		if m.Full() {
 			return true, nil
 		}
-		key := it.Key()
+		key := s.it.Key()
 		n := len(key) - keys.VersionLen
 		if n <= keys.RowOffset {
 			return false, &CorruptError{0, "row key without version"}
 		}
 		if binary.BigEndian.Uint64(key[n+1:]) > at {
-			s.valid = it.Next()
+			s.valid = s.it.Next()
 			continue
 		}
 		// The newest version at or below the timestamp decides. The others are not stepped
 		// through: a row that many transactions change has thousands.
-		v, err := it.ValueAndErr()
+		v, err := s.it.ValueAndErr()
 		if err != nil {
 			return false, err
 		}
 		if err := s.add(m, key[:n], v); err != nil {
 			return false, err
 		}
-		s.valid = it.NextPrefix()
+		s.valid = s.it.NextPrefix()
 	}
-	return false, it.Error()
+	return false, s.it.Error()
 }
 
 // fillMerged is Fill with an overlay that has entries left.

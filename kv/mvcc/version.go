@@ -2,10 +2,12 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -22,10 +24,14 @@ func AppendVersionKey(dst []byte, g schema.GroupID, s schema.ShardID, rowKey []b
 // each other are cheap, and uses bloom filters, so that a missing key costs about a
 // microsecond. It sees the state of the store when it was made.
 type Seeker struct {
-	it     *store.Iterator
+	it     *store.Iterator // nil until it is needed, if there is a view
 	key    []byte
 	reader store.Reader
 	parts  *Parts // nil before one was looked for
+
+	view   *shardcache.View
+	since  schema.Timestamp // see NewCachedSeeker
+	cached bool             // the last answer came from the view
 }
 
 // filtered has the filters tell that a key is missing wherever it would be.
@@ -42,6 +48,9 @@ func NewSeeker(r store.Reader) (*Seeker, error) {
 
 // Close releases the Seeker.
 func (s *Seeker) Close() error {
+	if s.it == nil {
+		return nil
+	}
 	if s.parts != nil {
 		return errors.Join(s.parts.Close(), s.it.Close())
 	}
@@ -64,7 +73,7 @@ func (s *Seeker) NewestAt(locator []byte, at schema.Timestamp) (ts schema.Timest
 
 // seekRow is seek, but finds rows that lie in parts too.
 func (s *Seeker) seekRow(at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	if ts, value, ok, err = s.seek(); ok || err != nil || s.key[kindOffset] != byte(keys.KindRow) {
+	if ts, value, ok, err = s.seek(at, s.since); ok || err != nil || s.cached || s.key[kindOffset] != byte(keys.KindRow) {
 		return ts, value, ok, err
 	}
 	part, err := s.part(at)
@@ -93,20 +102,31 @@ func (s *Seeker) part(at schema.Timestamp) (*Part, error) {
 // Packed reports whether the row that a write goes to, for which NewestOf has just found no
 // version, lies in a part.
 func (s *Seeker) Packed(w *Write) (bool, error) {
-	if w.Index {
+	if w.Index || s.cached {
 		return false, nil
 	}
 	part, err := s.part(MaxTimestamp)
 	return part != nil, err
 }
 
-// NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts.
+// NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts. With a
+// view it may report no version for a key that was deleted at or before the write's check timestamp.
 func (s *Seeker) NewestOf(g schema.GroupID, w *Write, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
 	s.key = w.AppendKey(s.key[:0], g, at)
-	return s.seek()
+	return s.seek(at, cmp.Or(w.CheckTS, MaxTimestamp))
 }
 
-func (s *Seeker) seek() (ts schema.Timestamp, value []byte, ok bool, err error) {
+func (s *Seeker) seek(at, since schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
+	switch v := s.seekCached(at, since); {
+	case s.cached && v.TS() == 0:
+		return 0, nil, false, nil
+	case s.cached:
+		return v.TS(), v.Value(), true, nil
+	case s.it == nil:
+		if s.it, err = s.reader.NewIter(&filtered); err != nil {
+			return 0, nil, false, err
+		}
+	}
 	prefix := s.key[:len(s.key)-keys.VersionLen]
 	if s.parts != nil && s.parts.unchanged(s.it, prefix) {
 		return 0, nil, false, nil

@@ -95,7 +95,7 @@ func (l *leader) validate(r *Write, w *writes) error {
 		}
 	}
 	l.g.m.mu.Unlock()
-	k := lookup{m: l.g.m}
+	k := lookup{m: l.g.m, view: l.g.h.cache.View()}
 	return k.close(l.eachWrite(r, func(ws []byte) error { return l.validateSet(&k, w, ws) }))
 }
 

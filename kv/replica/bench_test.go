@@ -151,7 +151,7 @@ func BenchmarkPutVersions(b *testing.B) {
 	b.ReportAllocs()
 	ts := schema.Timestamp(1)
 	for b.Loop() {
-		require.NoError(b, m.putVersions(w.Bytes(), ts))
+		require.NoError(b, m.putVersions(w.Bytes(), ts, true))
 		require.NoError(b, m.applyBatch())
 		ts++
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,7 +21,7 @@ import (
 const (
 	// supersededMax bounds the bytes of a group's list of superseded keys, and
 	// supersededPart those that its applier hands over at once.
-	supersededMax  = 8 << 20
+	supersededMax  = 12 << 20
 	supersededPart = 64 << 10
 	// collectStep is how many versions are looked at between two looks at the context
 	// and two batches: some milliseconds of work.
@@ -103,43 +104,39 @@ type superseded struct {
 type supersededKey struct {
 	by       schema.Timestamp // the commit that superseded it
 	from, to uint32           // in keys
+	// exact says that the commit's garbage is known without a look at the store. It is the version
+	// with the timestamp older, unless that is 0, and the commit's own if that is a tombstone.
+	exact, tombstone bool
+	older            schema.Timestamp
 }
 
 func (l *superseded) key(i supersededKey) []byte { return l.keys[i.from:i.to] }
 
-func (l *superseded) size() int { return len(l.keys) + 16*len(l.items) }
+func (l *superseded) size() int { return len(l.keys) + 32*len(l.items) }
 
-// add takes a key in unless the list has a part already.
-func (l *superseded) add(by schema.Timestamp, key []byte) bool {
-	if l.size() >= supersededPart {
-		return false
-	}
-	l.append(by, key)
-	return true
-}
-
-func (l *superseded) append(by schema.Timestamp, key []byte) {
-	from := uint32(len(l.keys))
+func (l *superseded) append(k supersededKey, key []byte) {
+	k.from = uint32(len(l.keys))
 	l.keys = append(l.keys, key...)
-	l.items = append(l.items, supersededKey{by, from, uint32(len(l.keys))})
+	k.to = uint32(len(l.keys))
+	l.items = append(l.items, k)
 }
 
 // take moves the keys of a part into the list; mu is held.
 func (c *collector) take(part *superseded) {
 	for _, i := range part.items {
-		c.superseded(i.by, part.key(i))
+		c.superseded(i, part.key(i))
 	}
 	part.items, part.keys = part.items[:0], part.keys[:0]
 }
 
 // superseded notes that a commit has superseded a key; mu is held.
-func (c *collector) superseded(by schema.Timestamp, key []byte) {
-	id := shardOf(key)
+func (c *collector) superseded(k supersededKey, key []byte) {
+	id, by := shardOf(key), k.by
 	if c.list.size() >= supersededMax {
 		c.miss(by, id, 0)
 		return
 	}
-	c.list.append(by, key)
+	c.list.append(k, key)
 	if old, ok := c.list.oldest[id.Table]; ok && old <= by {
 		return
 	}
@@ -279,6 +276,8 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 		return 0, err
 	}
 	c.raise(h.All)
+	g.m.data.KeepSnapshots(h.All)
+	g.h.cache.TrimGroup(g.id, h.All)
 	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
 	defer func() { err = errors.Join(err, r.batch.Close()) }()
 	if err := errors.Join(r.listed(), r.scan()); g.ctx.Err() != nil {
@@ -317,6 +316,16 @@ type collection struct {
 	batch   *store.Batch
 	logger  *slog.Logger
 	removed int
+	// exact says that the collection has removed versions without reading the store.
+	exact bool
+}
+
+// apply applies the batch. Exact removals must be deferred, where they cancel the writes of their versions.
+func (r *collection) apply() error {
+	if r.exact {
+		return r.m.data.ApplyDeferred(r.batch)
+	}
+	return r.m.data.Apply(r.batch, false)
 }
 
 // setHorizon stores how far the replica is: horizon and clean.
@@ -370,7 +379,7 @@ func (r *collection) step(f func() (removed int, err error)) error {
 		c.forms.Lock()
 		if applied = c.reshaped == began; applied {
 			r.removed += n
-			err = errors.Join(r.setHorizon(), r.m.data.Apply(r.batch, false))
+			err = errors.Join(r.setHorizon(), r.apply())
 		}
 		c.forms.Unlock()
 		if err != nil {
@@ -403,13 +412,26 @@ func (r *collection) listed() error {
 			// The other half is for what goes soon.
 			c.miss(i.by, id, i.by+r.pause(at))
 		default:
-			c.superseded(i.by, all.key(i))
+			c.superseded(i, all.key(i))
+		}
+	}
+	if len(c.missed) > 0 {
+		// The list lacks some garbage of these shards. Removing only a tombstone could uncover it.
+		for n, i := range due {
+			if _, missed := c.missed[shardOf(all.key(i))]; missed {
+				due[n].exact = false
+			}
 		}
 	}
 	mu.Unlock()
-	// In order, so that neighbours find their blocks in the cache; each once.
-	slices.SortFunc(due, func(a, b supersededKey) int { return bytes.Compare(all.key(a), all.key(b)) })
-	due = slices.CompactFunc(due, func(a, b supersededKey) bool { return bytes.Equal(all.key(a), all.key(b)) })
+	// In order, so that neighbours find their blocks in the cache. The commits of a key are in order
+	// too, so that no tombstone is removed before the versions that it hides.
+	slices.SortFunc(due, func(a, b supersededKey) int {
+		if c := bytes.Compare(all.key(a), all.key(b)); c != 0 {
+			return c
+		}
+		return cmp.Compare(a.by, b.by)
+	})
 	for len(due) > 0 {
 		at, n := r.Of(shardOf(all.key(due[0])).Table), 1
 		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {
@@ -421,10 +443,13 @@ func (r *collection) listed() error {
 				c.miss(i.by, shardOf(all.key(i)), 0)
 			}
 			mu.Unlock()
+			for i := range due {
+				due[i].exact = false // as for the other missed shards
+			}
 		} else if err != nil {
 			mu.Lock()
 			for _, i := range due {
-				c.superseded(i.by, all.key(i))
+				c.superseded(i, all.key(i))
 			}
 			mu.Unlock()
 			return err
@@ -438,27 +463,57 @@ func damaged(err error) bool { return store.Damage(err) != nil || errors.Is(err,
 
 // keys collects a part of the list whose storages have one horizon.
 func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timestamp) (removed int, err error) {
-	c, err := mvcc.NewCollector(r.m.data.Reader(), at, r.m.collector.clean)
-	if err != nil {
-		return 0, err
+	var c *mvcc.Collector // reading the store ends the deferral of writes, so it is opened only if needed
+	if slices.ContainsFunc(part, func(k supersededKey) bool { return !k.exact }) {
+		if c, err = mvcc.NewCollector(r.m.data.Reader(), at, r.m.collector.clean); err != nil {
+			return 0, err
+		}
+		defer func() { err = errors.Join(err, c.Close()) }()
 	}
-	defer func() { err = errors.Join(err, c.Close()) }()
 	var shard schema.ShardID
-	for _, i := range part {
-		key := l.key(i)
+	for len(part) > 0 {
+		key := l.key(part[0])
 		if id := shardOf(key); id != shard {
 			shard = id
 			if err := r.forgetShard(id); err != nil {
 				return 0, err
 			}
 		}
-		n, err := c.Key(r.batch, key)
+		commits, exact := 0, true
+		for ; commits < len(part) && bytes.Equal(l.key(part[commits]), key); commits++ {
+			exact = exact && part[commits].exact
+		}
+		var n int
+		if exact {
+			n, err = r.removeExactly(key, part[:commits])
+		} else {
+			n, err = c.Key(r.batch, key)
+		}
 		if err != nil {
 			return 0, err
 		}
-		removed += n
+		removed, part = removed+n, part[commits:]
 	}
 	return removed, nil
+}
+
+// removeExactly removes the garbage of a key's commits without reading the store.
+func (r *collection) removeExactly(key []byte, commits []supersededKey) (removed int, err error) {
+	r.exact = true
+	var last schema.Timestamp
+	remove := func(ts schema.Timestamp) {
+		if ts != 0 && ts != last && err == nil { // a superseded tombstone is named twice
+			op := r.batch.SingleDeleteDeferred(len(key) + keys.VersionLen)
+			keys.AppendVersion(append(op.Key[:0], key...), ts)
+			removed, last, err = removed+1, ts, op.Finish()
+		}
+	}
+	for _, k := range commits {
+		if remove(k.older); k.tombstone {
+			remove(k.by)
+		}
+	}
+	return removed, err
 }
 
 // pause returns by how much a horizon has to move until a shard is scanned again.

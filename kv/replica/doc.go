@@ -137,6 +137,13 @@
 // prefix and this key is not among them. Both shortcuts apply only to shards that were empty when
 // the node started.
 //
+// # Cached shards
+//
+// A busy shard of a regular table is kept in memory whole (package shardcache), and the applier
+// passes its versions there too (cached.go). An entry that writes only to such shards is applied as
+// a deferred batch (store.ApplyDeferred). The cache knows which version each write supersedes, so
+// the collector removes that version without a seek, often before it has reached Pebble.
+//
 // # Garbage collection
 //
 // The applier lists the keys that each entry overwrites. Collect takes a horizon, a timestamp that

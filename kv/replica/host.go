@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -170,6 +171,7 @@ type Host struct {
 	// proposals numbers what needs a number unique in this process.
 	proposals atomic.Uint64
 	gaps      *mvcc.Gaps
+	cache     *shardcache.Cache
 	oracle    atomic.Pointer[Oracle]
 	oracleSet chan struct{} // closed when oracle is
 	setOnce   sync.Once
@@ -203,7 +205,7 @@ func Open(o Options) (*Host, error) {
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
 	h.collectable, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
-	h.gaps = mvcc.NewGaps(h.look)
+	h.gaps, h.cache = mvcc.NewGaps(h.look), shardcache.New(o.Data, h.loadShard)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if err := h.openGroups(); err != nil {
 		h.cancel()
@@ -260,6 +262,7 @@ func (h *Host) run() {
 	h.wg.Go(h.runClock)
 	h.wg.Go(h.runSweeper)
 	h.wg.Go(h.runCollector)
+	h.wg.Go(h.runCacheSweeper)
 }
 
 // awaitServing waits for the groups of which this node is the only voter.
@@ -373,6 +376,7 @@ func (h *Host) Close() error {
 
 func (h *Host) closeMachines() (err error) {
 	for _, g := range h.list() {
+		h.cache.DropGroup(g.id)
 		err = errors.Join(err, g.m.close())
 	}
 	return err

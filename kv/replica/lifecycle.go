@@ -216,6 +216,7 @@ func (h *Host) erase(id schema.GroupID, replica uint64) error {
 // eraseData durably deletes whatever the data store has of a group.
 func (h *Host) eraseData(id schema.GroupID) error {
 	from, to := keys.GroupBounds(id)
+	h.cache.DropGroup(id)
 	defer h.gaps.Forget(from, to)
 	return h.opts.Data.Clear(from, to)
 }

@@ -61,6 +61,8 @@ type machine struct {
 	taken   versions
 	touched []*shard   // with a delta not yet published
 	over    superseded // keys not yet in collector.list
+	// deferrable says that the entry being applied removes nothing that a scan could need.
+	deferrable bool
 
 	rows newestRows
 	ends ends
@@ -301,6 +303,7 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 			return err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
+		m.deferrable = cmd == cmdCommit || cmd == cmdDropRecords || cmd == cmdBound || cmd == cmdCollect
 		if cmd == cmdRewrite {
 			m.collector.forms.Lock()
 			defer m.collector.forms.Unlock()
@@ -386,7 +389,7 @@ func (m *machine) finish(index, term uint64, publish func()) error {
 	if err := op.Finish(); err != nil {
 		return err
 	}
-	if err := m.applyBatch(); err != nil {
+	if err := m.applyLastBatch(); err != nil {
 		return err
 	}
 	m.mu.Lock()

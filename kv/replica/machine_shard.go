@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -34,6 +35,9 @@ type shard struct {
 
 	// reserved is what transactions may still insert: the leader's, under mu.
 	reserved int64
+
+	// cached is the shard's copy in memory, or nil. It is the applier's.
+	cached *shardcache.Shard
 
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64
@@ -135,6 +139,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	}
 	var gone []schema.ShardID
 	for _, s := range m.order.ofTable(table) {
+		s.shard.uncache()
 		gone = append(gone, s.id)
 	}
 	m.mu.Lock()
@@ -161,6 +166,7 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	var gone []schema.ShardID
 	for range r.count(keys.ShardLen) {
 		if id := keys.Shard(r.bytes(keys.ShardLen)); m.shards[id] != nil {
+			m.shards[id].uncache()
 			gone = append(gone, id)
 		}
 	}
@@ -218,6 +224,7 @@ func (m *machine) dropIndex(body []byte) error {
 		return err
 	}
 	for _, s := range m.order.ofTable(table) {
+		s.shard.uncache()
 		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, s.id), index))
 		if err := m.batch.DeleteRange(from, to, nil); err != nil {
 			return err

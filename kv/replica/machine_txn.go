@@ -38,8 +38,9 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 		res.commits[i].ts = c.ts
 		var err error
 		if c.staged == 0 {
-			err = m.takeVersions(c.ws, c.ts)
+			err = m.takeVersions(c.ws, c.ts, true)
 		} else if err = m.putTxn(c.txn, c.staged, c.ws, c.ts); err == nil {
+			m.deferrable = false
 			staged, err = append(staged, c.txn), m.deleteChunks(c.txn)
 		}
 		if err != nil {
@@ -165,7 +166,7 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := errors.Join(m.putVersions(ws, o.TS), closer()); err != nil {
+		if err := errors.Join(m.putVersions(ws, o.TS, true), closer()); err != nil {
 			return nil, err
 		}
 	}
@@ -239,12 +240,12 @@ func (m *machine) dropPrep(txn TxnID) {
 // putTxn adds all versions of a transaction: of its chunks, then of ws.
 func (m *machine) putTxn(txn TxnID, staged uint32, ws []byte, ts schema.Timestamp) error {
 	if staged > 0 {
-		err := m.eachChunk(txn, func(_ uint32, chunk []byte) error { return m.putVersions(chunk, ts) })
+		err := m.eachChunk(txn, func(_ uint32, chunk []byte) error { return m.putVersions(chunk, ts, false) })
 		if err != nil {
 			return err
 		}
 	}
-	return m.putVersions(ws, ts)
+	return m.putVersions(ws, ts, staged == 0)
 }
 
 // prepKey returns the key of a PREP, valid until the next call.

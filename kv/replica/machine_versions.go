@@ -15,8 +15,17 @@ import (
 // of their keys: a memtable finds the place behind the last key at once, and any other by some thirty comparisons.
 type versions struct {
 	keys   []byte
-	values [][]byte // in the order of their coming; they alias write sets
+	values []versionValue // in the order of their coming
 	order  []version
+}
+
+type versionValue struct {
+	bytes []byte // aliases a write set
+	ts    schema.Timestamp
+	// cached is the version's shard if that is cached. listed says that takeVersions has seen to
+	// the key's garbage collection.
+	cached *shard
+	listed bool
 }
 
 // version has its store key at [from, to) of versions.keys.
@@ -26,11 +35,11 @@ type version struct {
 }
 
 // add returns the store key, valid until the next call.
-func (v *versions) add(g schema.GroupID, w *mvcc.Write, ts schema.Timestamp) (key []byte) {
+func (v *versions) add(g schema.GroupID, w *mvcc.Write, value versionValue) (key []byte) {
 	from := len(v.keys)
-	v.keys = w.AppendKey(v.keys, g, ts)
+	v.keys = w.AppendKey(v.keys, g, value.ts)
 	v.order = append(v.order, version{from: uint32(from), to: uint32(len(v.keys)), value: uint32(len(v.values))})
-	v.values = append(v.values, w.Value)
+	v.values = append(v.values, value)
 	return v.keys[from:]
 }
 
@@ -66,17 +75,17 @@ func (v *versions) reset() {
 	v.keys, v.values, v.order = v.keys[:0], v.values[:0], v.order[:0]
 }
 
-// putVersions adds the versions of a write set at ts to the batch.
-func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
-	if err := m.takeVersions(ws, ts); err != nil {
+// putVersions adds the versions of a write set at ts to the batch. whole is as for takeVersions.
+func (m *machine) putVersions(ws []byte, ts schema.Timestamp, whole bool) error {
+	if err := m.takeVersions(ws, ts, whole); err != nil {
 		return err
 	}
 	return m.putTaken()
 }
 
 // takeVersions takes in a write set at ts, which stays as it is until putTaken. Writes to shards that are
-// gone vanish.
-func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
+// gone vanish. whole says that the transaction has no other write set in this group.
+func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error {
 	var s *shard
 	it := mvcc.ReadWrites(ws)
 	for it.Next() {
@@ -93,7 +102,13 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 			}
 			continue
 		}
-		key := m.taken.add(m.gid, w, ts)
+		// A later write set could replace a tombstone by a row with the same timestamp, so the
+		// collector must not remove that tombstone without looking at it.
+		value := versionValue{bytes: w.Value, ts: ts, listed: s.cached == nil || !whole}
+		if s.cached != nil {
+			value.cached = s
+		}
+		key := m.taken.add(m.gid, w, value)
 		locator := key[:len(key)-keys.VersionLen]
 		m.gaps.Cut(key)
 		m.watches.report(w)
@@ -107,20 +122,28 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 		case !w.Index:
 			m.rows.note(s, w, ts, locator)
 		}
-		if w.Kind != mvcc.Insert && !m.over.add(ts, locator) {
-			m.mu.Lock()
-			m.collector.take(&m.over)
-			m.mu.Unlock()
-			m.over.add(ts, locator)
+		if w.Kind != mvcc.Insert && value.listed {
+			m.supersede(supersededKey{by: ts}, locator)
 		}
 	}
 	return it.Err()
+}
+
+// supersede lists a key for garbage collection.
+func (m *machine) supersede(k supersededKey, key []byte) {
+	if m.over.size() >= supersededPart {
+		m.mu.Lock()
+		m.collector.take(&m.over)
+		m.mu.Unlock()
+	}
+	m.over.append(k, key)
 }
 
 func (m *machine) putPart(s *shard, w *mvcc.Write, ts schema.Timestamp) error {
 	if err := m.makeRoom(); err != nil {
 		return err
 	}
+	s.uncache()
 	key, err := w.Put(m.batch, m.gid, ts)
 	m.touch(s, w, len(key)+len(w.Value), ts)
 	s.addUntold, s.addUnnoted = max(s.addUntold, ts), true
@@ -132,13 +155,25 @@ func (m *machine) putTaken() error {
 	v := &m.taken
 	defer v.reset()
 	v.sort()
-	for _, x := range v.order {
+	anyCached := false
+	for i, x := range v.order {
+		key, value := v.keys[x.from:x.to], &v.values[x.value]
+		if value.cached != nil {
+			if i+1 < len(v.order) && bytes.Equal(key, v.keys[v.order[i+1].from:v.order[i+1].to]) {
+				continue // the transaction has written the key again
+			}
+			anyCached = true
+			m.cacheVersion(value.cached, key, value.bytes, value.ts, value.listed)
+		}
 		if err := m.makeRoom(); err != nil {
 			return err
 		}
-		if err := m.batch.Set(v.keys[x.from:x.to], v.values[x.value], nil); err != nil {
+		if err := m.batch.Set(key, value.bytes, nil); err != nil {
 			return err
 		}
+	}
+	if anyCached {
+		m.trimCached()
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -205,6 +206,7 @@ func (m *machine) checkFree(w *mvcc.Write) {
 // lookup finds the newest versions of keys that are locked: in memory, else in the store.
 type lookup struct {
 	m    *machine
+	view *shardcache.View
 	seek *mvcc.Seeker // nil before it is needed
 	key  []byte
 	none bool // the last key is known to have no row in a part either
@@ -218,6 +220,8 @@ func (k *lookup) newest(w *mvcc.Write) (ts schema.Timestamp, tombstone, ok bool,
 	k.none = false
 	if !w.Index {
 		k.key = append(keys.AppendRowPrefix(k.key[:0], k.m.gid, w.Shard), w.Key...)
+	}
+	if !w.Index && k.view.Shard(k.key) == nil {
 		k.m.mu.Lock()
 		var r *newestRow
 		free := k.m.ends.free(k.m.shards[w.Shard], k.key)
@@ -242,10 +246,15 @@ func (k *lookup) newest(w *mvcc.Write) (ts schema.Timestamp, tombstone, ok bool,
 			return ts, tombstone, !k.none, nil
 		}
 	}
-	if err := k.open(); err != nil {
-		return 0, false, false, err
+	if k.seek == nil {
+		k.seek = mvcc.NewCachedSeeker(k.m.data.Reader(), k.view, 0)
 	}
 	ts, value, ok, err := k.seek.NewestOf(k.m.gid, w, mvcc.MaxTimestamp)
+	// Only primary keys are checked for absence, and their rows are never packed in a shard that
+	// starts at 0 (mvcc.Codec.PacksIn). That is so for all shards of regular tables.
+	if w.Check == mvcc.Absent && !w.Index && w.Shard.Start == 0 && !w.Shard.Index() {
+		k.seek.Missed()
+	}
 	return ts, len(value) == 0, ok, err
 }
 
@@ -255,13 +264,6 @@ func (k *lookup) packed(w *mvcc.Write) (bool, error) {
 		return false, nil
 	}
 	return k.seek.Packed(w)
-}
-
-func (k *lookup) open() (err error) {
-	if k.seek == nil {
-		k.seek, err = mvcc.NewSeeker(k.m.data.Reader())
-	}
-	return err
 }
 
 // close ends the lookup and joins its error with another one.

@@ -147,6 +147,7 @@ func (g *Group) install(m *pb.Message) error {
 	// Nobody knows yet what the sender has collected.
 	g.m.collector.horizon.Store(math.MaxUint64)
 	from, to := keys.GroupBounds(g.id)
+	g.h.cache.DropGroup(g.id)
 	if err := s.files.Install(context.Background(), from, to); err != nil {
 		return fmt.Errorf("install a snapshot: %w", err)
 	}

@@ -382,6 +382,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
+		if rests && quiet > 0 && sh.Changed && !t.Sliced() {
+			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
+		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
 		if has := sealed[sh.ID]; full && rests && has != nil && has.LastTS != sh.LastTS {
@@ -449,6 +452,14 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		worked, done = worked || released, done && all
 	}
 	return worked, done, nil
+}
+
+// rewritePause returns how much longer a regular table's shard must be idle if its rows have been
+// changed. Such a table, a queue for example, is likely to change again, and each segment would
+// copy all of it.
+func rewritePause(bytes int64) time.Duration {
+	const bytesPerSecond, longest = 4 << 20, 5 * time.Minute
+	return min(time.Duration(bytes/bytesPerSecond)*time.Second, longest)
 }
 
 // sealShard is a shard of a block that has rows, as of its newest commit: rests says that it has

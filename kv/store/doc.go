@@ -9,6 +9,9 @@
 //	         hard states of all
 //	         groups
 //
+// A Data store can also defer writes, so that those which are soon undone never reach Pebble
+// (deferred.go). Deferred batches count as applied in the invariants below.
+//
 // # Invariants
 //
 //   - S1: every key and bound passed to a Data store ends with one of the suffixes that package

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -29,6 +30,9 @@ func (s *Store) replace(from, to []byte, f func() error) error {
 	group := binary.BigEndian.Uint32(from)
 	if last := binary.BigEndian.Uint32(to); last != group && (last != group+1 || len(to) > 5) {
 		return errors.New("store: a replaced range must lie within one group")
+	}
+	if err := s.beforeWrite(); err != nil {
+		return err
 	}
 	s.installing.Lock()
 	defer s.installing.Unlock()
@@ -69,17 +73,34 @@ func (m Mark) Check(reads func(schema.GroupID) bool) error {
 // NewSnapshot returns the present state for reading the groups for which reads returns true. The
 // snapshot fails as Check does. reads must be safe for concurrent use.
 func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
-	m.s.installing.RLock()
-	defer m.s.installing.RUnlock()
-	return &Snapshot{m.s.db.NewSnapshot(), m, reads}
+	s := &Snapshot{mark: m, reads: reads}
+	s.take()
+	return s
 }
 
 // Snapshot is the state of a store when it was taken. It returns ErrReplaced once a group that it
 // reads has been replaced. Iterators that it has returned before are unaffected.
 type Snapshot struct {
-	snap  *pebble.Snapshot
 	mark  Mark
 	reads func(schema.GroupID) bool
+
+	taken sync.Once
+	snap  *pebble.Snapshot // nil until it is taken, and if err is set
+	err   error
+	lazy  bool
+}
+
+// take makes sure that Pebble's snapshot has been taken.
+func (s *Snapshot) take() {
+	s.taken.Do(func() {
+		store := s.mark.s
+		if s.err = store.settled(); s.err != nil {
+			return
+		}
+		store.installing.RLock()
+		defer store.installing.RUnlock()
+		s.snap = store.db.NewSnapshot()
+	})
 }
 
 var _ Reader = (*Snapshot)(nil)
@@ -90,6 +111,9 @@ func (s *Store) NewSnapshot() *Snapshot { return s.Mark().NewSnapshot(nil) }
 
 // Get is that of Store.
 func (s *Snapshot) Get(key []byte) ([]byte, io.Closer, error) {
+	if s.take(); s.err != nil {
+		return nil, nil, s.err
+	}
 	v, c, err := s.snap.Get(key)
 	if e := s.mark.Check(s.reads); e != nil {
 		if err == nil {
@@ -107,6 +131,9 @@ func (s *Snapshot) NewIter(o *IterOptions) (*Iterator, error) {
 
 // NewIterWithContext is NewIter, with a context for the reads that the iterator does.
 func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Iterator, error) {
+	if s.take(); s.err != nil {
+		return nil, s.err
+	}
 	it, err := s.snap.NewIterWithContext(ctx, o)
 	if err != nil {
 		return nil, err
@@ -118,4 +145,12 @@ func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Ite
 }
 
 // Close releases the snapshot.
-func (s *Snapshot) Close() error { return s.snap.Close() }
+func (s *Snapshot) Close() error {
+	if s.lazy {
+		s.mark.s.lazy.remove(s)
+	}
+	if s.taken.Do(func() { s.err = ErrClosed }); s.snap == nil {
+		return nil
+	}
+	return s.snap.Close()
+}

@@ -54,11 +54,14 @@ type Store struct {
 	installing sync.RWMutex
 	replaced   atomic.Pointer[replacements]
 	// failed is the first fatal error (S4).
-	failed atomic.Pointer[error]
-	closed atomic.Bool
+	failed  atomic.Pointer[error]
+	closed  atomic.Bool
+	closing chan struct{} // closed with closed
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
-	stalled atomic.Int64
-	live    live
+	stalled  atomic.Int64
+	live     live
+	deferred deferred
+	lazy     lazySnapshots
 	// beside is what Beside has opened.
 	beside     interface{ Close() }
 	besideOnce sync.Once
@@ -69,7 +72,7 @@ type Store struct {
 // Open opens or creates the store in o.Dir. It fails when another process has
 // it open, when it was written by a newer format, or when it is damaged.
 func Open(o Options) (*Store, error) {
-	s := &Store{kind: o.Kind}
+	s := &Store{kind: o.Kind, closing: make(chan struct{})}
 	s.replaced.Store(&replacements{latest: map[schema.GroupID]uint64{}})
 	if o.Cache == nil {
 		s.cache = NewCache(ownCache)
@@ -80,7 +83,7 @@ func Open(o Options) (*Store, error) {
 		s.cache.Close()
 		return nil, err
 	}
-	s.opts = o
+	s.opts, s.deferred.share.cache = o, o.Cache
 	if s.fs = o.FS; s.fs == nil {
 		s.fs = vfs.Default
 	}
@@ -121,6 +124,9 @@ func (s *Store) Apply(b *Batch, sync bool) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
+	if err := s.beforeWrite(); err != nil {
+		return err
+	}
 	o := pebble.NoSync
 	if sync {
 		o = pebble.Sync
@@ -146,10 +152,10 @@ func (s *Store) ApplyNoSyncWait(b *Batch) error {
 
 // Get returns the value of key or ErrNotFound. The value is valid until the
 // caller closes the closer, which it must.
-func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.db.Get(key) }
+func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.live.Get(key) }
 
 // NewIter returns an iterator over the present state. The caller closes it.
-func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.db.NewIter(o) }
+func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.live.NewIter(o) }
 
 // Reader returns the store as a Reader of its changing state. It must not be
 // closed.
@@ -158,6 +164,9 @@ func (s *Store) Reader() Reader { return &s.live }
 // Flush makes everything applied so far durable (in a Data store; in a RaftLog
 // store it only shortens recovery) and returns when it is.
 func (s *Store) Flush() error {
+	if err := s.settled(); err != nil {
+		return err
+	}
 	if err := s.db.Flush(); err != nil {
 		return err
 	}
@@ -165,10 +174,38 @@ func (s *Store) Flush() error {
 }
 
 // FlushAsync is Flush without the waiting: the channel closes when it is done.
-func (s *Store) FlushAsync() (<-chan struct{}, error) { return s.db.AsyncFlush() }
+func (s *Store) FlushAsync() (<-chan struct{}, error) {
+	if !s.deferred.waiting.Load() {
+		return s.db.AsyncFlush()
+	}
+	if err := s.usable(); err != nil {
+		return nil, err
+	}
+	// Writing the deferred batches can take a while, and the caller must not wait for that.
+	done := make(chan struct{})
+	s.deferred.writers.Go(func() {
+		defer close(done)
+		if s.settled() != nil {
+			return
+		}
+		flushed, err := s.db.AsyncFlush()
+		if err != nil {
+			s.fail(err)
+			return
+		}
+		select {
+		case <-flushed:
+		case <-s.closing: // a flush never ends if the disk has failed
+		}
+	})
+	return done, nil
+}
 
 // Compact compacts [from, to) to the last level.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
+	if err := s.settled(); err != nil {
+		return err
+	}
 	return s.db.Compact(ctx, from, to, false)
 }
 
@@ -219,6 +256,10 @@ func (s *Store) Close() error {
 	if s.closed.Swap(true) {
 		return nil
 	}
+	close(s.closing)
+	s.deferred.writers.Wait()
+	s.settle()
+	s.deferred.share.Hold(0)
 	var err error
 	if s.kind == Data && s.Failed() == nil {
 		// Without a write-ahead log the memtables would have to be replayed.

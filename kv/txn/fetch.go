@@ -49,7 +49,7 @@ func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	if err := t.seen(tbl.Storage(), own); err != nil {
 		return err
 	}
-	s, err := mvcc.NewScanner(t.db.opts.Data.Reader(), w.codec, t.readTS, true)
+	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), t.db.cachedShards(), w.codec, t.readTS, true)
 	if err != nil {
 		return err
 	}

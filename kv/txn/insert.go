@@ -439,7 +439,10 @@ func (w *table) committed(ctx context.Context, seek *prober, tg *target, key []b
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
-	if err == nil && !ok && single && local != nil {
+	if local != nil && mvcc.Cacheable(w.tbl) {
+		seek.seeker.Missed()
+	}
+	if err == nil && !ok && single && local != nil && !seek.seeker.Cached() {
 		local.Found(shard, w.locator, 0, nil, w.t.readTS)
 	}
 	return ok && len(value) > 0, err

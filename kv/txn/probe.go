@@ -34,6 +34,8 @@ type version struct {
 type prober struct {
 	db    *DB
 	point readPoint
+	// since is the timestamp above which the seeker must report tombstones.
+	since schema.Timestamp
 	// seeker is used on a single node, and the maps in a cluster.
 	seeker *mvcc.Seeker
 	wanted map[schema.GroupID][][]byte
@@ -45,6 +47,8 @@ func (t *Txn) newProber(storage schema.TableID, at schema.Timestamp, remote bool
 	p := prober{db: t.db}
 	if remote {
 		p = t.db.remoteProber(t.readPoint(storage))
+	} else {
+		p.since = t.readTS
 	}
 	p.point.at = at
 	return p
@@ -81,10 +85,10 @@ func (p *prober) want(group schema.GroupID, key []byte) {
 	p.wanted[group] = append(p.wanted[group], bytes.Clone(key))
 }
 
-func (p *prober) run(ctx context.Context) (err error) {
+func (p *prober) run(ctx context.Context) error {
 	if !p.remote() {
-		p.seeker, err = mvcc.NewSeeker(p.db.opts.Data.Reader())
-		return err
+		p.seeker = mvcc.NewCachedSeeker(p.db.opts.Data.Reader(), p.db.cachedShards(), p.since)
+		return nil
 	}
 	return probeAll(ctx, p.db, p.point, p.wanted, p.found)
 }
@@ -227,21 +231,25 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 			}
 		}
 		if seeker == nil {
-			if seeker, err = mvcc.NewSeeker(db.opts.Data.Reader()); err != nil {
-				return nil, err
+			// A check of uniqueness needs the tombstones above a read timestamp that is not sent.
+			since := p.at
+			if since == mvcc.MaxTimestamp {
+				since = 0
 			}
+			seeker = mvcc.NewCachedSeeker(db.opts.Data.Reader(), db.cachedShards(), since)
 			defer func() { err = errors.Join(err, seeker.Close()) }()
 		}
 		if v.ts, v.value, v.found, err = seeker.NewestAt(key, p.at); err != nil {
 			return nil, err
 		}
+		db.noteLookup(seeker, p.storage)
 		v.value = bytes.Clone(probed(list, key, v.value))
 	}
 	if err := db.verify(ctx, p, mark, g); err != nil {
 		return nil, err
 	}
 	// A single row is likely to be wanted again, if only by the commit.
-	if len(list) == 1 && seeker != nil && isRowKey(list[0]) {
+	if len(list) == 1 && seeker != nil && !seeker.Cached() && isRowKey(list[0]) {
 		if v := found[0]; !v.found || p.at != mvcc.MaxTimestamp && !mvcc.InPart(v.value) {
 			g.Found(shardOfKey(list[0]), list[0], v.ts, v.value, min(p.at, p.present))
 		}

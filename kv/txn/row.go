@@ -42,18 +42,26 @@ func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 	if r.value, ok = g.Newest(sh.ID, r.locator, t.readTS, nil); ok {
 		return nil
 	}
-	seek, err := mvcc.NewSeeker(t.db.opts.Data.Reader())
-	if err != nil {
-		return err
-	}
+	seek := mvcc.NewCachedSeeker(t.db.opts.Data.Reader(), t.db.cachedShards(), t.readTS)
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	ts, v, ok, err := seek.NewestAt(r.locator, t.readTS)
 	if err != nil {
 		return err
 	}
 	r.value = append(r.value, v...)
-	if !ok || !mvcc.InPart(v) {
+	t.db.noteLookup(seek, sh.ID.Table)
+	if !seek.Cached() && (!ok || !mvcc.InPart(v)) {
 		g.Found(sh.ID, r.locator, ts, r.value, t.readTS)
 	}
 	return nil
+}
+
+// noteLookup counts the Seeker's last lookup towards caching its shard.
+func (db *DB) noteLookup(seek *mvcc.Seeker, storage schema.TableID) {
+	if seek.Cached() {
+		return
+	}
+	if tbl := db.opts.Table(storage); tbl != nil && mvcc.Cacheable(tbl) {
+		seek.Missed()
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -83,6 +84,7 @@ type Scan struct {
 	cutting sync.Mutex   // guards units, stretches and cutNext from the first Open on
 	next    atomic.Int64 // stretch or unit not taken yet
 	snap    *store.Snapshot
+	cached  *shardcache.View // taken with snap
 	own     map[schema.GroupID]*written
 	cache   pieceCache
 	index   *indexScan  // nil without one
@@ -156,13 +158,18 @@ func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
 			return nil, err
 		}
 	}
+	var reads func(schema.GroupID) bool // nil stands for all groups
+	if sc.groups != nil {
+		reads = sc.reads
+	}
 	switch {
 	case sc.row != nil:
-	case sc.groups == nil:
-		sc.snap = mark.NewSnapshot(nil)
+	case mvcc.Cacheable(s.Table) && s.Table.History == 0:
+		sc.snap = mark.NewLazySnapshot(reads, sc.at)
 	default:
-		sc.snap = mark.NewSnapshot(sc.reads)
+		sc.snap = mark.NewSnapshot(reads)
 	}
+	sc.cached = t.db.cachedShards()
 	if t.db.shared() {
 		point := t.readPoint(s.Table.Storage())
 		if point.index = 0; indexed {
@@ -177,6 +184,8 @@ func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
 	}
 	return sc, nil
 }
+
+func (db *DB) cachedShards() *shardcache.View { return db.opts.Host.ShardCache().View() }
 
 func (s *Scan) reads(id schema.GroupID) bool {
 	return slices.ContainsFunc(s.groups, func(g *replica.Group) bool { return g.ID() == id })

@@ -36,7 +36,7 @@ func (s *Scan) Open() (*Reader, error) {
 		r.m.columns = s.spec.Columns
 		return r, nil
 	}
-	rows, err := mvcc.NewScanner(s.snap, s.codec, s.at, withKeys)
+	rows, err := mvcc.NewCachedScanner(s.snap, s.cached, s.codec, s.at, withKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func (s *Scan) Open() (*Reader, error) {
 	}
 	switch {
 	case s.index != nil:
-		entries, err := mvcc.NewScanner(s.snap, s.codec, s.at, true)
+		entries, err := mvcc.NewCachedScanner(s.snap, s.cached, s.codec, s.at, true)
 		if err != nil {
 			return nil, errors.Join(err, r.Close())
 		}

@@ -25,6 +25,10 @@ func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft
 	free := func() float64 { f, _ := n.health.disk.Load().Space(); return float64(f) }
 	gauge("fasti_disk_free_bytes", "Free bytes of the data directory's disk; 0 in memory.", nil, free)
 	gauge("fasti_troubles", "Number of warnings in /healthz: a nearly full disk, a stalled disk or a corrupt file.", nil, func() float64 { return float64(len(n.health.troubles())) })
+	gauge("fasti_shard_cache_bytes", "Memory of the shards of regular tables that are cached whole.", nil, func() float64 {
+		_, bytes := host.ShardCache().Usage()
+		return float64(bytes)
+	})
 	sum := func(f func(replica.GroupInfo) int64) func() float64 {
 		return func() float64 {
 			var total int64

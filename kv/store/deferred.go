@@ -1,0 +1,204 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/cockroachkvs"
+)
+
+// Deferred writes wait in a buffer in front of Pebble. Most versions that a queue writes are
+// garbage a moment later. If their removal arrives while they are in the buffer, Pebble sees
+// neither, and has nothing to flush or compact. The rest reaches Pebble as one sorted batch, which
+// a memtable takes several times faster than scattered keys.
+//
+// Every read and every other write empties the buffer first, so nobody can tell the difference.
+// The buffer therefore pays off only while readers are served from memory (package shardcache).
+
+const (
+	// maxDeferredRanges bounds the range deletions in the buffer, because each is compared with all keys.
+	maxDeferredRanges = 16
+	// writeBytes is the memory that a buffered write takes besides its key and value.
+	writeBytes = 48
+)
+
+// deferred is the state of a store's deferred writes.
+type deferred struct {
+	// waiting is set while some deferred write is not in Pebble.
+	waiting atomic.Bool
+	share   Share
+	writers sync.WaitGroup
+
+	mu      sync.Mutex
+	filling *writeBuffer
+	writer  bool // a goroutine has been started to write filling
+
+	// writing is held while a buffer goes to Pebble. It is taken before mu.
+	writing sync.Mutex
+	spare   *writeBuffer
+}
+
+// compareKeys is the order of a Data store.
+func compareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }
+
+// writeBuffer is a sequence of writes.
+type writeBuffer struct {
+	arena  []byte
+	points []bufferedWrite
+	ranges []bufferedWrite // the value is the end of the range
+	// newest finds the last write of a key in points, by the hash of the key.
+	newest map[uint64]int32
+}
+
+// bufferedWrite has its key at arena[key:value], and its value at arena[value:end]. Its position
+// in the arena also says which of two writes came first.
+type bufferedWrite struct {
+	key, value, end   uint32
+	delete, cancelled bool
+}
+
+func (w *writeBuffer) keyOf(x bufferedWrite) []byte   { return w.arena[x.key:x.value] }
+func (w *writeBuffer) valueOf(x bufferedWrite) []byte { return w.arena[x.value:x.end] }
+func (w *writeBuffer) size() int                      { return len(w.arena) + writeBytes*len(w.points) }
+
+func (w *writeBuffer) store(key, value []byte) bufferedWrite {
+	x := bufferedWrite{key: uint32(len(w.arena)), value: uint32(len(w.arena) + len(key))}
+	w.arena = append(append(w.arena, key...), value...)
+	x.end = uint32(len(w.arena))
+	return x
+}
+
+func (w *writeBuffer) add(b *Batch) error {
+	for r := b.Reader(); ; {
+		kind, key, value, ok, err := r.Next()
+		switch {
+		case !ok || err != nil:
+			return err
+		case kind == pebble.InternalKeyKindRangeDelete:
+			w.ranges = append(w.ranges, w.store(key, value))
+			continue
+		case kind != pebble.InternalKeyKindSet && kind != pebble.InternalKeyKindDelete && kind != pebble.InternalKeyKindSingleDelete:
+			return fmt.Errorf("cannot defer a write of kind %s", kind)
+		}
+		hash := xxhash.Sum64(key)
+		if i, ok := w.newest[hash]; ok && !w.points[i].cancelled && bytes.Equal(w.keyOf(w.points[i]), key) {
+			earlier := &w.points[i]
+			if earlier.cancelled = true; kind == pebble.InternalKeyKindSingleDelete && !earlier.delete {
+				continue
+			}
+		}
+		x := w.store(key, value)
+		x.delete = kind != pebble.InternalKeyKindSet
+		w.newest[hash] = int32(len(w.points))
+		w.points = append(w.points, x)
+	}
+}
+
+// apply writes the buffer to Pebble as one batch, and empties it.
+func (w *writeBuffer) apply(db *pebble.DB) (err error) {
+	size := 0
+	points := slices.DeleteFunc(w.points, func(x bufferedWrite) bool {
+		gone := x.cancelled || slices.ContainsFunc(w.ranges, func(r bufferedWrite) bool {
+			return r.key > x.key && compareKeys(w.keyOf(r), w.keyOf(x)) <= 0 && compareKeys(w.keyOf(x), w.valueOf(r)) < 0
+		})
+		if !gone {
+			size += int(x.end-x.key) + 8
+		}
+		return gone
+	})
+	slices.SortFunc(points, func(a, b bufferedWrite) int {
+		if c := bytes.Compare(w.keyOf(a), w.keyOf(b)); c != 0 {
+			return c
+		}
+		return cmp.Compare(a.key, b.key)
+	})
+	b := db.NewBatchWithSize(size + 1<<10)
+	// The ranges come first. The keys that they should have removed are gone already.
+	for _, r := range w.ranges {
+		err = errors.Join(err, b.DeleteRange(w.keyOf(r), w.valueOf(r), nil))
+	}
+	for i := 0; i < len(points) && err == nil; i++ {
+		if x := points[i]; x.delete {
+			err = b.Delete(w.keyOf(x), nil)
+		} else {
+			err = b.Set(w.keyOf(x), w.valueOf(x), nil)
+		}
+	}
+	if err == nil {
+		err = db.Apply(b, pebble.NoSync)
+	}
+	w.arena, w.points, w.ranges = w.arena[:0], w.points[:0], w.ranges[:0]
+	clear(w.newest)
+	return errors.Join(err, b.Close())
+}
+
+// ApplyDeferred is Apply without sync for a Data store, but may keep the batch from Pebble for a
+// while. A SingleDelete in the batch promises that its key was set only once. It then cancels a Set
+// that is still deferred, and otherwise acts as Delete.
+//
+// The batch must not change what a lazy snapshot's reader sees; see NewLazySnapshot.
+func (s *Store) ApplyDeferred(b *Batch) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	d, limit := &s.deferred, int(s.opts.MemTableSize/2)
+	d.mu.Lock()
+	if d.filling == nil {
+		d.filling = &writeBuffer{newest: map[uint64]int32{}}
+	}
+	if err := d.filling.add(b); err != nil {
+		s.fail(err) // a part of the batch is in the buffer
+	}
+	d.waiting.Store(true)
+	size := d.filling.size()
+	full := size > limit || len(d.filling.ranges) > maxDeferredRanges
+	// Only if the writer falls far behind does the caller have to wait for it.
+	behind := d.writer && size > limit+limit/2
+	if full && !d.writer {
+		d.writer = true
+		d.writers.Go(s.settle)
+	}
+	held := 2 * cap(d.filling.arena) // the spare buffer grows to the same size
+	d.mu.Unlock()
+	d.share.Hold(int64(held))
+	if behind {
+		s.settle()
+	}
+	return s.Failed()
+}
+
+// settle returns when all writes that were deferred before the call are in Pebble, or the store has failed.
+func (s *Store) settle() {
+	d := &s.deferred
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.mu.Lock()
+	w := d.filling
+	d.filling, d.writer = d.spare, false
+	d.mu.Unlock()
+	if d.spare = w; w != nil && w.size() > 0 && s.Failed() == nil {
+		if err := w.apply(s.db); err != nil {
+			s.fail(err)
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// After a failure the writes are lost, and waiting stays set so that readers learn of it.
+	d.waiting.Store(s.Failed() != nil || d.filling != nil && d.filling.size() > 0)
+}
+
+// settled is settle for a reader, who must not go on without the deferred writes.
+func (s *Store) settled() error {
+	if !s.deferred.waiting.Load() {
+		return nil
+	}
+	s.settle()
+	return s.Failed()
+}

@@ -1,0 +1,141 @@
+package txn
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// cachedTable returns a regular table with an index and n rows, whose shard is cached.
+func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
+	t.Helper()
+	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet = -1, -1 })
+	tbl := e.table(func(tbl *schema.Table) {
+		tbl.Time, tbl.Width, tbl.Origin, tbl.Key, tbl.Indexes = -1, 0, 0, []int{1}, testIndexes()[:1]
+	})
+	rows := make([]row, n)
+	for i := range rows {
+		rows[i] = row{0, int64(i), "a", int64(i)}
+	}
+	e.insert(tbl, rows...)
+	for e.cachedShards() == 0 {
+		require.Len(t, e.all(tbl), n)
+		time.Sleep(time.Millisecond)
+	}
+	return e, tbl, rows
+}
+
+func (e *env) cachedShards() int {
+	shards, _ := e.host.ShardCache().Usage()
+	return shards
+}
+
+// change commits a transaction that is given all rows of a table.
+func (e *env) change(tbl *schema.Table, f func(tx *Txn, all []found)) {
+	tx := e.begin(ReadCommitted)
+	f(tx, scan(e.t, tx, Spec{Table: tbl}))
+	e.must(tx.Commit(bg))
+}
+
+func (e *env) deleteAll(tx *Txn, tbl *schema.Table, all []found) {
+	b := batchOf(rowsOf(all))
+	e.must(tx.Delete(bg, tbl, locatorsOf(all), b.Rows(), b))
+}
+
+func (e *env) collectAll(tbl *schema.Table) {
+	e.all(tbl) // a later read moves the horizon past the last commit
+	_, err := e.db.Collect(bg)
+	e.must(err)
+}
+
+// A scan that has begun in a cached shard returns all its rows, whatever happens to the shard and
+// to the rows' versions meanwhile.
+func TestCachedScanContinuesInStore(t *testing.T) {
+	for name, desc := range map[string]bool{"forward": false, "backward": true} {
+		t.Run(name, func(t *testing.T) {
+			e, tbl, rows := cachedTable(t, 2000)
+			tx := e.begin(ReadCommitted)
+			sc, err := tx.Scan(bg, Spec{
+				Table: tbl, Columns: []int{3, 0, 2, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: KeyOrder, Desc: desc},
+			})
+			require.NoError(t, err)
+			r, err := sc.Open()
+			require.NoError(t, err)
+			var got []found
+			for first := true; ; first = false {
+				m, err := r.Next()
+				require.NoError(t, err)
+				if m == nil {
+					break
+				}
+				got, err = decodeRows(got, m, 4, false)
+				require.NoError(t, err)
+				if first {
+					require.Less(t, len(got), len(rows))
+					e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
+					// As with a cursor, the transaction's next statement releases the scan's timestamp.
+					require.NoError(t, tx.Statement(bg))
+					e.collectAll(tbl)
+					require.Zero(t, e.stored())
+				}
+			}
+			require.NoError(t, cmp.Or(r.Close(), sc.Close(), tx.Rollback(bg)))
+			if desc {
+				slices.Reverse(got)
+			}
+			require.Equal(t, rows, rowsOf(got))
+		})
+	}
+}
+
+// The collector removes the garbage of a cached shard without reading it, and nothing else. That
+// includes keys that a transaction deletes and inserts again, in one write set or in several.
+func TestCachedShardIsCollected(t *testing.T) {
+	for name, n := range map[string]int{"one write set": 50, "staged chunks": 1500} {
+		t.Run(name, func(t *testing.T) {
+			e, tbl, rows := cachedTable(t, n)
+			if n > 50 {
+				for i := range rows {
+					rows[i].host = string(slices.Repeat([]byte{'h'}, 2000))
+				}
+			}
+			for range 2 {
+				e.change(tbl, func(tx *Txn, all []found) {
+					e.deleteAll(tx, tbl, all)
+					e.must(tx.Statement(bg))
+					e.must(tx.Insert(bg, tbl, batchOf(rows)))
+				})
+			}
+			e.collectAll(tbl)
+			require.Equal(t, 1, e.cachedShards())
+			require.Equal(t, 2*n, e.stored(), "a row and an entry each")
+			e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
+			e.collectAll(tbl)
+			require.Zero(t, e.stored())
+			_, bytes := e.host.ShardCache().Usage()
+			require.Zero(t, bytes)
+		})
+	}
+}
+
+// A snapshot that is older than the cached history reads the store, and its writes still conflict
+// with a deletion whose tombstone the cache has trimmed.
+func TestOldSnapshotOfCachedShard(t *testing.T) {
+	e, tbl, rows := cachedTable(t, 50)
+	old := e.begin(RepeatableRead)
+	e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
+	for _, g := range e.host.Groups() {
+		e.host.ShardCache().TrimGroup(g.ID(), math.MaxUint64)
+	}
+	require.Empty(t, e.all(tbl))
+	seen := scan(t, old, Spec{Table: tbl})
+	require.Equal(t, rows, rowsOf(seen))
+	e.deleteAll(old, tbl, seen)
+	require.ErrorIs(t, old.Commit(bg), ErrConflict)
+}
