@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -75,4 +76,31 @@ func TestNotifications(t *testing.T) {
 	requireDisconnected(t, listeners)
 	exchangeNotifications(t, listenOn(t, second, third), second, third)
 	bystander.run("SET application_name = 'alive'")
+}
+
+// A node that dies or freezes says nothing, so the others must find out that notifications may be lost.
+func TestFaultNotifications(t *testing.T) {
+	skipUnlessStorm(t)
+	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
+	data, gateway := c.Nodes[:3], c.Nodes[3]
+
+	listeners := listenOn(t, data...)
+	exchangeNotifications(t, listeners, gateway)
+	gateway.Kill()
+	requireDisconnected(t, listeners)
+	gateway.Restart(t)
+
+	listeners = listenOn(t, data...)
+	exchangeNotifications(t, listeners, gateway)
+	require.NoError(t, gateway.Signal(syscall.SIGSTOP))
+	requireDisconnected(t, listeners)
+	gateway.Kill()
+	gateway.Restart(t)
+
+	m := c.Manager(t)
+	others := []*fastitest.ClusterNode{data[(m+1)%3], data[(m+2)%3], gateway}
+	listeners = listenOn(t, others...)
+	require.NoError(t, data[m].Signal(syscall.SIGSTOP))
+	requireDisconnected(t, listeners)
+	exchangeNotifications(t, listenOn(t, others...), others...)
 }

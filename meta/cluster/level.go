@@ -22,6 +22,8 @@ const (
 	// MaxLevel is the highest.
 	MaxLevel = 3
 
+	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
+	LevelNotifications = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
 	LevelPartialFetch = 3
 	// LevelDeadlines allows the table options due_column and ttl_column.

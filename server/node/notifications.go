@@ -31,7 +31,7 @@ func (n *Node) openNotifications() {
 		Dead: func(node schema.NodeID, epoch uint64) bool {
 			return n.registry.View().Dead(live.Coordinator{Node: node, Epoch: epoch})
 		},
-		Enabled: func() bool { return n.cluster.View().Level() >= cluster.LevelPartialFetch || n.isAlone() },
+		Enabled: func() bool { return n.cluster.View().Level() >= cluster.LevelNotifications || n.isAlone() },
 	})
 	n.onClose(func(context.Context) error { n.notifications.Close(); return nil })
 }
