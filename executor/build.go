@@ -106,7 +106,7 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 // inputs: a row of them in many rows, or rows from elsewhere.
 func repeats(n physical.Node) bool {
 	switch n.(type) {
-	case *physical.Scan, *physical.VirtualScan, *physical.Values, *physical.CTEScan, *physical.WorkTable, *physical.Project,
+	case *physical.Scan, *physical.VirtualScan, *physical.Values, *physical.CTEScan, *physical.WorkTable, *physical.Project, *physical.Fetch,
 		*physical.ProjectSet, *physical.Join, *physical.Apply, *physical.Sort, *physical.Window, *physical.GapFill, *physical.Aggregate:
 		return slices.ContainsFunc(n.Fields(), func(f physical.Field) bool { return vector.KindOf(f.Type) == vector.Bytes })
 	}
@@ -188,6 +188,12 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return ties(in, inputTypes(n), n), nil
 		}
 		return limit.New(in, n.Count, n.Offset), nil
+	case *physical.Fetch:
+		in, err := b.build(n.Input)
+		if err != nil {
+			return nil, err
+		}
+		return write.NewFetch(in, b.env.Txn, n), nil
 	case *physical.Lock:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -282,6 +288,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		w, err := write.NewUpdate(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning, joins(n.Input))
+		if err == nil {
+			w.UseStored(n.Old)
+		}
 		return b.writer(n.Table, w, err)
 	case *physical.Delete:
 		in, err := b.build(n.Input)
@@ -289,6 +298,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		w, err := write.NewDelete(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Returning, joins(n.Input))
+		if err == nil {
+			w.UseStored(n.Old)
+		}
 		return b.writer(n.Table, w, err)
 	case *physical.CreateTable:
 		return ddl.CreateTable(b.env.Catalog, n), nil

@@ -145,6 +145,11 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return d.windowCall(n, i-w)
 		}
 		return d.column(n.Input, i)
+	case *physical.Fetch:
+		if i >= len(n.Input.Fields()) {
+			return d.name(n.Alias, n.Out[i].Name)
+		}
+		return d.column(n.Input, i)
 	case *physical.ProjectSet:
 		if i < len(n.Input.Fields()) {
 			return d.column(n.Input, i)

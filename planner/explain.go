@@ -395,6 +395,8 @@ func (x *explainer) describe(n physical.Node) *block {
 		b := x.leaf("Unique", "")
 		b.add("Unique Key", "%s", x.d.list(n.Keys, n.Input))
 		return b
+	case *physical.Fetch:
+		return x.onTable("Fetch Rows", n.Table, n.Alias)
 	case *physical.Lock:
 		return x.leaf("LockRows", "")
 	case *physical.SingleRow:

@@ -65,9 +65,16 @@ func validScan(s *physical.Scan) bool {
 	}
 	return columns && keys <= len(t.Key) &&
 		allBelow(slices.Concat(s.Unread, s.Decimals, s.Runs, s.FirstOf), len(s.Out)) && allBelow(s.Implied, len(s.Filter)) &&
-		(s.Index == 0 || t.Index(s.Index) != nil) &&
+		(s.Index == 0 || t.Index(s.Index) != nil) && validEntryConds(s) &&
 		(s.Sample == nil || slices.Contains(s.Columns, physical.LocatorColumn)) &&
 		(len(s.Bounds) == 0 && len(s.Coarse) == 0 || t.Sliced())
+}
+
+func validEntryConds(s *physical.Scan) bool {
+	x := s.Table.Index(s.Index)
+	return !slices.ContainsFunc(s.EntryConds, func(c physical.KeyCond) bool {
+		return x == nil || len(c.Values) != 1 || c.Key < 0 || c.Key >= len(x.Keys)+min(1, len(s.Table.Key))
+	})
 }
 
 func validJoin(j *physical.Join) bool {

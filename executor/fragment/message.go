@@ -17,7 +17,7 @@ import (
 // Method is the name under which a site serves fragments.
 const Method = "fragment"
 
-// protocol is the version of the messages in this file.
+// protocol is the version of the messages in this file, including the plans that they carry.
 const protocol = 2
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.

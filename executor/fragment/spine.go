@@ -116,6 +116,7 @@ func (f exprMap) scan(s *physical.Scan) {
 	f.list(&s.Key, nil)
 	f.one(&s.Lead, nil)
 	s.Bounds, s.KeyBounds, s.IndexConds = editedAll(s.Bounds, bound), editedAll(s.KeyBounds, bound), editedAll(s.IndexConds, cond)
+	s.EntryConds = editedAll(s.EntryConds, cond)
 	if s.KeyIn != nil {
 		s.KeyIn = edited(s.KeyIn, cond)
 	}

@@ -332,6 +332,9 @@ func withoutConditions(s *physical.Scan, positions []int) *physical.Scan {
 	}
 	return edited(s, func(c *physical.Scan) {
 		c.Filter, c.Implied, c.Unread, c.Coarse = nil, nil, nil, nil
+		if c.KeyIn != nil { // the positions change
+			c.KeyIn = edited(c.KeyIn, func(k *physical.KeyCond) { k.Cond = -1 })
+		}
 		for i, e := range s.Filter {
 			if slices.Contains(positions, i) {
 				continue

@@ -42,7 +42,7 @@ func New(input op.Operator, store Store, n *physical.Lock) *Lock {
 
 // Open opens the input.
 func (l *Lock) Open(q *op.Context) (err error) {
-	l.q = q
+	l.q, l.b = q, nil
 	if l.left, err = limit.Wanted(q, l.node.Count, l.node.Offset); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (l *Lock) Next() (*vector.Batch, error) {
 		l.at = end
 		for i := range l.node.Rows {
 			r := &l.node.Rows[i]
-			held, err := l.store.Lock(l.q.Go, r.Table, l.b.Cols[r.Locator], vector.Rows{N: l.b.Len, Sel: rows}, replica.Strength(r.Strength), replica.Wait(r.Wait), nil)
+			held, err := l.store.Lock(l.q.Go, r.Table, l.b.Cols[r.Locator], vector.Rows{N: l.b.Len, Sel: rows}, replica.Strength(r.Strength), replica.Wait(r.Wait), make([]uint16, 0, len(rows)))
 			if err != nil {
 				return nil, l.q.Explain(err)
 			}
@@ -83,6 +83,9 @@ func (l *Lock) Next() (*vector.Batch, error) {
 	}
 	return nil, nil
 }
+
+// Reusable reports whether the input is.
+func (l *Lock) Reusable() bool { return op.CanReuse(l.input) }
 
 // Close closes the input.
 func (l *Lock) Close() error { return l.input.Close() }

@@ -35,7 +35,7 @@ func CanReuse(o Operator) bool {
 
 const (
 	// ReusedRows is how many rows, at most, a Reusable operator has had at once.
-	ReusedRows = 64
+	ReusedRows = 256
 	// ReusedBytes is how much memory it may keep for rows or expressions.
 	ReusedBytes = 16 << 10
 )

@@ -90,7 +90,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 			return s, exact, false
 		}
 		if len(ranges) > 0 {
-			s.Index, s.Ranges = n.Index, ranges
+			s.Index, s.Ranges, s.Hints = n.Index, ranges, hintsOf(q, n)
 		}
 	}
 	for _, b := range n.KeyBounds {

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -64,12 +65,28 @@ func rangesOf(q *op.Context, n *physical.Scan) (ranges []txn.IndexRange, ok bool
 	return ranges, true
 }
 
+// hintsOf evaluates what a scan can test on the entries of its index. It leaves a comparison with
+// NULL, or with a value that cannot be evaluated, to the filter.
+func hintsOf(q *op.Context, n *physical.Scan) txn.EntryHints {
+	hints := txn.EntryHints{SkipLocked: n.SkipLocked, Strength: replica.Strength(n.LockStrength)}
+	for _, c := range n.EntryConds {
+		if d, err := compute.Eval(q, c.Values[0]); err == nil && !d.Null {
+			hints.Comparisons = append(hints.Comparisons, txn.EntryComparison{
+				Key: c.Key, Value: d,
+				Below: c.Op < physical.KeyEqual, Same: c.Op != physical.KeyLess && c.Op != physical.KeyGreater, Over: c.Op > physical.KeyEqual,
+			})
+		}
+	}
+	return hints
+}
+
 // valuesOf returns the different values that a condition leaves of a key, in the order
 // of the index; known is false when it cannot be evaluated.
 func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order) (values []vector.Datum, known bool) {
 	if c.Op == physical.KeyNull {
 		return []vector.Datum{vector.NullDatum}, true
 	}
+	values = make([]vector.Datum, 0, len(c.Values))
 	for _, e := range c.Values {
 		d, err := compute.Eval(q, e)
 		if err != nil {
@@ -82,6 +99,7 @@ func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order
 			if err != nil {
 				return nil, false
 			}
+			values = slices.Grow(values, a.Len())
 			for i := range a.Len() {
 				if v := a.Datum(i); !v.Null {
 					values = append(values, v)
@@ -95,20 +113,22 @@ func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order
 		return values, true
 	}
 	type coded struct {
-		key []byte
-		d   vector.Datum
+		key      []byte
+		position int
 	}
-	all := make([]coded, len(values))
+	all, arena := make([]coded, len(values)), make([]byte, 0, 24*len(values))
 	for i, d := range values {
-		all[i] = coded{keys.AppendIndexedDatum(nil, t, order, d), d}
+		from := len(arena)
+		arena = keys.AppendIndexedDatum(arena, t, order, d)
+		all[i] = coded{arena[from:], i}
 	}
 	slices.SortFunc(all, func(a, b coded) int { return bytes.Compare(a.key, b.key) })
 	all = slices.CompactFunc(all, func(a, b coded) bool { return bytes.Equal(a.key, b.key) })
-	values = values[:0]
-	for _, c := range all {
-		values = append(values, c.d)
+	sorted := make([]vector.Datum, len(all))
+	for i, c := range all {
+		sorted[i] = values[c.position]
 	}
-	return values, true
+	return sorted, true
 }
 
 // rangeOf returns the narrowest range that conditions on one key leave, without what

@@ -106,6 +106,10 @@ type Scan struct {
 	lead         int     // how many columns firsts uses
 	firsts       *firsts // nil when all rows are wanted
 	coarse       *coarse // nil when all times are wanted as they are
+	// lookedUp is the filter without the condition of KeyIn, for a scan that has looked those keys
+	// up; nil without such a condition. unlisted is the whole filter, compiled when a scan has not.
+	// Open sets whole to one of them.
+	lookedUp, unlisted *reading
 	// keep tells which of the rows that pass the filter are wanted, by column by; nil for all.
 	keep op.Keep
 	by   int
@@ -169,7 +173,13 @@ func New(source *Source, owned bool) (*Scan, error) {
 		filter = nil
 	}
 	var err error
-	if s.whole, err = s.newReading(filter, in); err != nil {
+	if c := n.KeyIn; c != nil && c.Cond >= 0 && c.Cond < len(filter) {
+		s.lookedUp, err = s.newReading(slices.Delete(slices.Clone(filter), c.Cond, c.Cond+1), in)
+		s.whole = s.lookedUp
+	} else {
+		s.whole, err = s.newReading(filter, in)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if len(n.Implied) > 0 && len(filter) > 0 {
@@ -295,9 +305,32 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	if s.source.rows == nil {
 		return nil
 	}
+	if s.lookedUp != nil {
+		if err := s.chooseKeyFilter(); err != nil {
+			return err
+		}
+	}
 	s.known = openZones(q, s.known[:0], s.zones)
 	s.reader, err = s.source.rows.Open()
 	return q.Explain(err)
+}
+
+// chooseKeyFilter decides whether rows must be tested against the list of KeyIn. They must if the
+// store has preferred reading all rows to looking the keys up.
+func (s *Scan) chooseKeyFilter() (err error) {
+	s.whole = s.lookedUp
+	if rows, ok := s.source.rows.(interface{ LookedUp() bool }); !ok || !rows.LookedUp() {
+		if s.unlisted == nil {
+			if s.unlisted, err = s.newReading(s.source.node.Filter, s.types()); err != nil {
+				return err
+			}
+		}
+		s.whole = s.unlisted
+	}
+	if s.keep != nil {
+		s.whole.need(s.by)
+	}
+	return nil
 }
 
 // Next returns the next rows that pass the filter.

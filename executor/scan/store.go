@@ -42,6 +42,8 @@ type Spec struct {
 	Order txn.Order
 	// KeyLo and KeyHi restrict the key column behind Key.
 	KeyLo, KeyHi *txn.IndexBound
+	// Hints let a scan through Index leave rows out.
+	Hints txn.EntryHints
 }
 
 // Store is what a scan reads from: a transaction.

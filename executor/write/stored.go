@@ -12,6 +12,7 @@ import (
 // table need them.
 type stored struct {
 	columns []int // ordinals that indexes have as keys; none without indexes
+	inInput []int // as physical.Update.Old
 	rows    *vector.Builder
 	places  []uint32
 	aligned vector.Window
@@ -52,6 +53,22 @@ func (s *stored) also(t *schema.Table, columns []int) {
 	}
 	s.rows = vector.NewBuilder(kinds...)
 	s.out.Cols = make([]*vector.Vector, len(t.Columns))
+}
+
+// UseStored tells an Update or Delete where its input has stored values: see physical.Update.Old.
+func (w *writer) UseStored(positions []int) { w.old.inInput = positions }
+
+// of is read for a batch whose first column has the locators. It takes the values from the batch if
+// that has them all.
+func (s *stored) of(w *writer, b *vector.Batch) (*vector.Batch, error) {
+	if s.inInput == nil || slices.ContainsFunc(s.columns, func(c int) bool { return s.inInput[c] < 0 }) {
+		return s.read(w, b.Cols[0], b.Rows())
+	}
+	for _, c := range s.columns {
+		s.out.Cols[c] = b.Cols[s.inInput[c]]
+	}
+	s.out.Len, s.out.Sel = b.Len, b.Sel
+	return w.before.Derive(w.q, &s.out)
 }
 
 // read returns the rows that locators name, row i of it being row i of them, with the

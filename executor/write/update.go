@@ -44,7 +44,7 @@ func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 		return nil, err
 	}
 	u.rows = vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}
-	old, err := u.old.read(&u.writer, b.Cols[0], b.Rows())
+	old, err := u.old.of(&u.writer, b)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (d *Delete) delete(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil || b.Count() == 0 {
 		return b, err
 	}
-	old, err := d.old.read(&d.writer, b.Cols[0], b.Rows())
+	old, err := d.old.of(&d.writer, b)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type Store interface {
 	KeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error
 	// Fetch appends columns, by ordinals, of the rows that locators name to dst.
 	Fetch(ctx context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows vector.Rows, dst *vector.Builder) error
+	// FetchSome is Fetch of as many of the first rows as take little memory, and returns how many.
+	FetchSome(ctx context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows []uint16, dst *vector.Builder) (int, error)
 }
 
 // writer is what the three operators share: it drives the input through apply
@@ -41,6 +43,7 @@ type writer struct {
 	table     *schema.Table
 	rules     constraints
 	returning *compute.Program // nil without RETURNING
+	kinds     []vector.Kind    // of its results
 	// apply changes the rows of b, and returns those that were really changed.
 	apply func(b *vector.Batch) (*vector.Batch, error)
 	// finish stores what apply has only taken in; nil if there is never any.
@@ -79,11 +82,9 @@ func newWriter(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	if w.rules, err = newConstraints(t, checks); err != nil || len(returning) == 0 {
 		return w, err
 	}
-	kinds := make([]vector.Kind, len(returning))
-	for i, e := range returning {
-		kinds[i] = vector.KindOf(e.Type())
+	for _, e := range returning {
+		w.kinds = append(w.kinds, vector.KindOf(e.Type()))
 	}
-	w.kept = vector.NewBuilder(kinds...)
 	w.returning, err = compute.Compile(returning, in)
 	return w, err
 }
@@ -91,7 +92,10 @@ func newWriter(input op.Operator, in []types.Type, store Store, t *schema.Table,
 // Open opens the input.
 func (w *writer) Open(q *op.Context) error {
 	w.q, w.account = q, q.Memory.Child("result of RETURNING")
-	w.affected, w.done = 0, false
+	w.affected, w.done, w.given = 0, false, 0
+	if w.returning != nil {
+		w.kept = vector.NewBuilder(w.kinds...)
+	}
 	if w.keys != nil {
 		w.keys.Begin()
 	}
@@ -168,7 +172,7 @@ func (w *writer) storable(b, old *vector.Batch) (*vector.Batch, error) {
 
 // reusable is Reusable of the operators that keep no rows.
 func (w *writer) reusable() bool {
-	return w.returning == nil && w.affected <= op.ReusedRows && w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
+	return (w.returning == nil || w.returning.Text() <= op.ReusedBytes) && w.affected <= op.ReusedRows && w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
 }
 
 // RowsAffected returns the number of rows changed.
@@ -180,6 +184,7 @@ func (w *writer) Close() error {
 	if w.expired != nil {
 		w.expired.deleted = once{}
 	}
-	w.kept = nil
+	w.kept, w.window = nil, vector.Window{}
+	clear(w.old.out.Cols)
 	return w.input.Close()
 }

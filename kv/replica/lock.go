@@ -72,6 +72,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	if r.Brief {
 		o.Brief = make(chan struct{})
 	}
+	var pushed []TxnID
 	for it := mvcc.ReadWrites(r.Keys); ; {
 		if !it.Next() {
 			if err := it.Err(); err != nil {
@@ -79,7 +80,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 			}
 			break
 		}
-		ok, err := l.lockKey(ctx, o, l.locks.Hash(&it.Write), r)
+		ok, err := l.lockKey(ctx, o, l.locks.Hash(&it.Write), r, &pushed)
 		switch {
 		case errors.Is(err, errBusy):
 			return dst, l.term, &LockedError{it.Write.Shard, slices.Clone(it.Write.Key)}
@@ -94,12 +95,29 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	return dst, l.term, l.look(r, o, dst[from:])
 }
 
+// LockedByOther reports whether another transaction holds a row so that a request with SkipLocked
+// would skip it now. It takes no lock, and returns false on a replica that is not the leader.
+//
+// Unlike Lock, it does not ask whether a prepared holder has committed. The caller has passed the
+// read barrier, so such a commit is later than its snapshot, and Lock would skip the changed row too.
+func (g *Group) LockedByOther(txn TxnID, s Strength, shard schema.ShardID, rowKey []byte) bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if g.leader == nil || g.leader.locks.Held() == 0 {
+		return false
+	}
+	t := g.leader.locks
+	h := t.Hash(&mvcc.Write{Shard: shard, Kind: mvcc.Lock, Key: rowKey})
+	return t.Any(h, func(x *rowlock.Owner) bool { return x.Txn != txn && x.Brief == nil && x.Strength.Excludes(s) })
+}
+
 // errBusy is returned by lockKey for a key that it would have to wait for.
 var errBusy = errors.New("replica: locked")
 
 // lockKey takes one lock for a transaction; ok is false when it is to be skipped. o says
-// who wants it.
-func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest) (ok bool, err error) {
+// who wants it. pushed lists the prepared transactions whose outcome the request has asked for:
+// one that holds many of the keys is asked only once.
+func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest, pushed *[]TxnID) (ok bool, err error) {
 	mu := &l.g.m.mu
 	mu.Lock()
 	defer mu.Unlock()
@@ -111,7 +129,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		return false, ErrTooManyLocks
 	}
 	var w *rowlock.Waiter
-	for pushed := false; l.alive(); {
+	for l.alive() {
 		if t.Free(o, h, w) {
 			t.Keep(o, h)
 			if w != nil {
@@ -130,9 +148,9 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		}
 		// A transaction that has committed holds its locks until its groups have heard of it. Its
 		// client has the answer already, and must not find the rows locked.
-		if x := t.Find(h, func(x *rowlock.Owner) bool { return x.Prepared.Load() }); x != nil && r.Wait != WaitForLock && !pushed {
+		if x := t.Find(h, func(x *rowlock.Owner) bool { return x.Prepared.Load() }); x != nil && r.Wait != WaitForLock && !slices.Contains(*pushed, x.Txn) {
 			if p := l.g.m.preps[x.Txn]; p != nil {
-				pushed = true
+				*pushed = append(*pushed, x.Txn)
 				mu.Unlock()
 				_, err := l.push(ctx, p, mvcc.MaxTimestamp)
 				mu.Lock()

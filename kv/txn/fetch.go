@@ -10,31 +10,38 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// fetcher is the memory of Fetch.
-type fetcher struct {
-	rows mvcc.Morsel
-	cols []vector.Vector
-	out  vector.Batch
-}
-
 // Fetch appends the rows that the locators of the given rows name to dst, in that
 // order and as the statement sees them: the columns with the given ordinals, or
 // Locator. The locators are of rows that the statement sees.
 func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, rows vector.Rows, dst *vector.Builder) error {
+	_, err := t.fetch(ctx, tbl, columns, locators, rows.Selection(), dst, true)
+	return err
+}
+
+// FetchSome is Fetch of the first of the rows, which may be in any order. It stops after about
+// mvcc.MorselBytes, because rows can be wide, and returns how many it has appended: at least one.
+func (t *Txn) FetchSome(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, rows []uint16, dst *vector.Builder) (int, error) {
+	return t.fetch(ctx, tbl, columns, locators, rows, dst, false)
+}
+
+func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (count int, err error) {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	sel := rows.Selection()
 	if t.db.shared() {
-		return t.fetchRemote(ctx, tbl, columns, locators, sel, dst)
+		return t.fetchRemote(ctx, tbl, columns, locators, sel, dst, all)
+	}
+	written, err := t.written(tbl.Storage())
+	if err != nil {
+		return 0, err
 	}
 	own := &ownVersions{}
 	for i, row := range sel {
 		l := locators.Bytes(int(row))
 		g, shard, key, err := mvcc.SplitLocator(l)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if len(sel) == 1 {
 			err = t.keyBarrier(ctx, g, shard, key)
@@ -42,76 +49,75 @@ func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 			err = t.barrier(ctx, g)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
-		own.want(l, i)
+		if len(written) > 0 {
+			own.want(l, i)
+		}
 	}
-	if err := t.seen(tbl.Storage(), own); err != nil {
-		return err
+	if err := own.fill(written); err != nil {
+		return 0, err
 	}
 	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), t.db.cachedShards(), w.codec, t.readTS, true)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	err = w.fetchAll(s, own, columns, locators, sel, dst)
-	return errors.Join(err, s.Close())
+	m := t.db.morsels.Get().(*Morsel) //nolint:errcheck // the pool holds only *Morsel
+	defer func() {
+		m.rows.Reset()
+		t.db.morsels.Put(m)
+		err = errors.Join(err, s.Close())
+	}()
+	for count < len(sel) && (all || count == 0) {
+		for m.rows.Reset(); count < len(sel) && !m.rows.Full(); count++ {
+			l, before := locators.Bytes(int(sel[count])), m.rows.Rows()
+			s.SeekKey(l, own.overlay(l, count))
+			if _, err := s.Fill(&m.rows); err != nil {
+				return 0, err
+			}
+			if m.rows.Rows() != before+1 {
+				return 0, fmt.Errorf("txn: table %s has no row %x", tbl.Name, l)
+			}
+		}
+		if err := appendColumns(dst, &m.rows, columns); err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
 }
 
-func (t *Txn) fetchRemote(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder) error {
+func (t *Txn) fetchRemote(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (count int, err error) {
 	f, err := t.newRowFetcher(tbl, columns)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	list := make([][]byte, len(sel))
 	for i, row := range sel {
 		list[i] = locators.Bytes(int(row))
 	}
 	x, err := f.start(list)
-	count := 0
-	for err == nil && !x.done() {
+	for err == nil && !x.done() && (all || count == 0) {
 		var n int
 		n, err = x.next(ctx, dst)
 		count += n
 	}
-	if err == nil && count != len(list) {
-		err = fmt.Errorf("txn: table %s lacks %d of %d rows", tbl.Name, len(list)-count, len(list))
+	if err == nil && count != len(list)-len(x.pending) {
+		err = fmt.Errorf("txn: table %s lacks %d of %d rows", tbl.Name, len(list)-len(x.pending)-count, len(list))
 	}
-	return err
+	return count, err
 }
 
-func (w *table) fetchAll(s *mvcc.Scanner, own *ownVersions, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder) error {
-	if w.fetcher == nil {
-		w.fetcher = new(fetcher)
-	}
-	f := w.fetcher
-	for from := 0; from < len(sel); {
-		f.rows.Reset()
-		for ; from < len(sel) && !f.rows.Full(); from++ {
-			l := locators.Bytes(int(sel[from]))
-			before := f.rows.Rows()
-			s.SeekKey(l, own.overlay(l, from))
-			if _, err := s.Fill(&f.rows); err != nil {
-				return err
-			}
-			if f.rows.Rows() != before+1 {
-				return fmt.Errorf("txn: table %s has no row %x", w.tbl.Name, l)
-			}
-		}
-		if len(f.cols) < len(columns) {
-			f.cols = make([]vector.Vector, len(columns))
-		}
-		f.out = vector.Batch{Len: f.rows.Rows(), Cols: f.out.Cols[:0]}
-		for i, c := range columns {
-			if err := f.rows.Decode(c, 0, f.rows.Rows(), &f.cols[i]); err != nil {
-				return err
-			}
-			f.out.Cols = append(f.out.Cols, &f.cols[i])
-		}
-		if err := dst.Append(&f.out); err != nil {
+// appendColumns appends some columns of all rows of a morsel to dst.
+func appendColumns(dst *vector.Builder, m *mvcc.Morsel, columns []int) error {
+	cols := make([]vector.Vector, len(columns))
+	b := vector.Batch{Len: m.Rows(), Cols: make([]*vector.Vector, len(columns))}
+	for i, c := range columns {
+		if err := m.Decode(c, 0, b.Len, &cols[i]); err != nil {
 			return err
 		}
+		b.Cols[i] = &cols[i]
 	}
-	return nil
+	return dst.Append(&b)
 }
 
 // ownVersions looks some keys up among the transaction's own writes: want all, then

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -36,6 +37,9 @@ type indexScan struct {
 	index *index
 	own   map[schema.GroupID]*written // entries
 	cover []covered                   // by column of the scan; nil when rows are needed
+	// ctx and txn are those of the statement, for an entryFilter.
+	ctx context.Context
+	txn replica.TxnID
 }
 
 // indexShards returns the index that a scan's Spec names, the shards with its rows, and those with
@@ -91,7 +95,7 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 	tbl := sc.spec.Table
 	sp := layout.Of(tbl)
 	sc.kept = len(rows)
-	sc.index = &indexScan{index: x, cover: cover(tbl, x.Index, sc.spec.Columns)}
+	sc.index = &indexScan{index: x, cover: cover(tbl, x.Index, sc.spec.Columns), ctx: ctx, txn: t.id}
 	if err := t.readFrom(ctx, sc, rows); err != nil {
 		return false, err
 	}
@@ -209,8 +213,8 @@ func (k *indexKey) bound(prefix []byte, b *IndexBound, upper bool) []byte {
 // indexReader is the part of a Reader that reads entries.
 type indexReader struct {
 	entries *mvcc.Scanner
-	cover   []covered                        // the scan's
-	own     map[schema.GroupID]*mvcc.Overlay // rows, by written.newer
+	cover   []covered    // the scan's
+	filter  *entryFilter // nil for none
 	// Locators of the entries read last: rows are fetched in the order of their keys.
 	arena    []byte
 	locators [][]byte
@@ -229,21 +233,26 @@ func (r *Reader) fillByIndex() (more bool, err error) {
 		}
 	}
 	for ; x.next < len(x.locators) && !r.m.rows.Full(); x.next++ {
-		l := x.locators[x.next]
-		g, _, _, err := mvcc.SplitLocator(l)
-		if err != nil {
-			return false, err
-		}
-		o, err := r.ownRow(g, l)
-		if err != nil {
-			return false, err
-		}
-		r.rows.SeekKey(l, o)
-		if _, err := r.rows.Fill(&r.m.rows); err != nil {
+		if err := r.addRow(x.locators[x.next]); err != nil {
 			return false, err
 		}
 	}
 	return x.more || x.next < len(x.locators), nil
+}
+
+// addRow appends the row with a locator to the morsel, if there is such a row.
+func (r *Reader) addRow(locator []byte) error {
+	g, _, _, err := mvcc.SplitLocator(locator)
+	if err != nil {
+		return err
+	}
+	o, err := r.ownRow(g, locator)
+	if err != nil {
+		return err
+	}
+	r.rows.SeekKey(locator, o)
+	_, err = r.rows.Fill(&r.m.rows)
+	return err
 }
 
 // nextEntry returns the next entry of the unit or merge, valid until the next call.
@@ -251,7 +260,7 @@ func (r *Reader) nextEntry() (key, value []byte, ok bool, err error) {
 	if r.merge != nil {
 		return r.merge.next()
 	}
-	return r.index.entries.NextEntry()
+	return r.index.filter.next(r.index.entries.NextEntry)
 }
 
 // readEntries reads the locators of the next entries. Those of a merge keep its order,
@@ -295,16 +304,16 @@ func (r *Reader) ownRow(g schema.GroupID, locator []byte) (_ *mvcc.Overlay, err 
 	if w == nil {
 		return nil, nil
 	}
-	newer, ok := r.index.own[g]
+	newer, ok := r.own[g]
 	if !ok {
 		from, to := keys.KindBounds(g, keys.KindRow)
 		if newer, err = w.newer(&r.scan.cache, r.scan.snap, leastShard, greatestShard, from, to); err != nil {
 			return nil, err
 		}
-		if r.index.own == nil {
-			r.index.own = make(map[schema.GroupID]*mvcc.Overlay)
+		if r.own == nil {
+			r.own = make(map[schema.GroupID]*mvcc.Overlay)
 		}
-		r.index.own[g] = newer
+		r.own[g] = newer
 	}
 	value, ok := newer.Get(locator)
 	if !ok {

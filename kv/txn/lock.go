@@ -1,9 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/layout"
@@ -59,8 +61,11 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		return held, err
 	}
 	w.lockedRows = true
-	k := locker{w: w, wait: wait, strength: s, only: true}
 	sel := rows.Selection()
+	if wait == replica.SkipLocked {
+		return w.lockAvailable(ctx, locators, sel, s, held)
+	}
+	k := locker{w: w, wait: wait, strength: s, only: true}
 	var at located
 	for _, row := range sel {
 		if locators.IsNull(int(row)) {
@@ -76,17 +81,70 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	if err := k.flush(ctx); err != nil {
 		return held, err
 	}
-	i := 0
-	for _, row := range sel {
-		if !locators.IsNull(int(row)) {
-			i++
-			if wait == replica.SkipLocked && k.got[i-1] != replica.Held {
-				continue
-			}
+	return append(held, sel...), nil
+}
+
+// lockAvailable is Lock with replica.SkipLocked. It never waits for a row, so the order of the locks
+// does not matter: each group gets one request for all its rows, and remote groups are called
+// concurrently.
+func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength, held []uint16) (_ []uint16, err error) {
+	var groups []*locker
+	lockerOf := make([]*locker, len(rows)) // nil for a NULL locator
+	var at located
+	for i, row := range rows {
+		if locators.IsNull(int(row)) {
+			continue
 		}
-		held = append(held, row)
+		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+			return held, err
+		}
+		g := slices.IndexFunc(groups, func(k *locker) bool { return k.list == at.list })
+		if g < 0 {
+			g, groups = len(groups), append(groups, &locker{w: w, wait: replica.SkipLocked, strength: s, only: true})
+		}
+		lockerOf[i] = groups[g]
+		if err := groups[g].add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {
+			return held, err
+		}
+	}
+	if err := flushAll(ctx, groups); err != nil {
+		return held, err
+	}
+	for i, k := range lockerOf {
+		if k == nil || k.got[0] == replica.Held {
+			held = append(held, rows[i])
+		}
+		if k != nil {
+			k.got = k.got[1:]
+		}
 	}
 	return held, nil
+}
+
+// flushAll flushes lockers of different groups. It returns when all requests have ended, even after
+// an error, so that no request can arrive after the transaction's unlock.
+func flushAll(ctx context.Context, groups []*locker) (err error) {
+	var remote []*locker
+	for _, k := range groups {
+		if k.list.group.Local() == nil {
+			k.w.t.lockedIn(k.list.group)
+			remote = append(remote, k)
+		} else if err := k.flush(ctx); err != nil {
+			return err
+		}
+	}
+	if len(remote) == 0 {
+		return nil
+	}
+	answers := make([]lockAnswer, len(remote))
+	_ = inParallel(ctx, len(remote), func(ctx context.Context, i int) error {
+		answers[i] = remote[i].send(ctx)
+		return nil
+	})
+	for i, k := range remote {
+		err = cmp.Or(err, k.record(answers[i]))
+	}
+	return err
 }
 
 // locker locks keys of a table in the order in which it is given them, with one request
@@ -125,14 +183,32 @@ func (k *locker) flush(ctx context.Context) error {
 	if k.keys.Len() == 0 {
 		return nil
 	}
-	t, from := k.w.t, len(k.got)
+	k.w.t.lockedIn(k.list.group) // the group must be unlocked whatever becomes of the request
+	return k.record(k.send(ctx))
+}
+
+// lockAnswer is the outcome of a locker's request. Its results are those of locker.got after from.
+type lockAnswer struct {
+	from int
+	term uint64
+	err  error
+}
+
+// send requests the locks of the added keys. It changes nothing of the transaction, so several
+// lockers may send concurrently.
+func (k *locker) send(ctx context.Context) lockAnswer {
+	t, a := k.w.t, lockAnswer{from: len(k.got)}
 	r := replica.LockRequest{
 		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
+	k.got, a.term, a.err = k.list.group.Lock(ctx, &r, k.got)
+	return a
+}
+
+// record notes in the transaction what a request has locked.
+func (k *locker) record(a lockAnswer) error {
+	t, from, term, err := k.w.t, a.from, a.term, a.err
 	at := t.lockedIn(k.list.group)
-	var term uint64
-	var err error
-	k.got, term, err = k.list.group.Lock(ctx, &r, k.got)
 	if at.term == 0 {
 		at.term = term
 	}

@@ -3,10 +3,14 @@ package txn
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -14,9 +18,19 @@ import (
 // by their keys: a table with more is large.
 const countedShards = 64
 
+// shortKeyList is how many whole keys are looked up even in a small table. Reading that table would
+// cost more than its rows suggest, because each row is compared with every parameter of the list.
+const shortKeyList = 256
+
+// keysPerUnit is how many whole keys a Reader looks up at a time.
+const keysPerUnit = 1024
+
 // worthLookup reports whether looking up each of KeyIn costs less than reading all rows.
 func (t *Txn) worthLookup(sc *Scan) bool {
 	s := &sc.spec
+	if len(s.Key)+1 == len(s.Table.Key) && len(s.KeyIn) <= shortKeyList {
+		return true
+	}
 	shards := 1
 	if all := t.view.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true); len(all) <= countedShards {
 		if int64(len(s.KeyIn))*t.db.opts.lookupRows > t.rowsIn(all) {
@@ -97,6 +111,9 @@ func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err err
 // lookUp makes units of the rows that have one of KeyIn.
 func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 	sc.spec.KeyLo, sc.spec.KeyHi = nil, nil // they are of the column that KeyIn fixes
+	if len(sc.spec.Key)+1 == len(sc.spec.Table.Key) {
+		return t.lookUpWholeKeys(ctx, sc)
+	}
 	kept := make(map[schema.ShardID]struct{})
 	key := sc.spec.Key
 	for _, v := range sc.spec.KeyIn {
@@ -117,4 +134,54 @@ func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 	// Neighbours share blocks of the store.
 	slices.SortFunc(sc.units, func(a, b unit) int { return bytes.Compare(a.from, b.from) })
 	return nil
+}
+
+// lookUpWholeKeys is lookUp where KeyIn completes the primary key. Each key then has one locator,
+// and the rows of many keys share a morsel.
+func (t *Txn) lookUpWholeKeys(ctx context.Context, sc *Scan) error {
+	s := &sc.spec
+	if t.visit != nil {
+		return errors.New("txn: a lookup of whole keys cannot be divided among nodes")
+	}
+	sp := layout.Of(s.Table)
+	s.Key = append(slices.Clip(s.Key), vector.Datum{})
+	locators := make([][]byte, 0, len(s.KeyIn))
+	arena := make([]byte, 0, len(s.KeyIn)*(keys.RowOffset+24))
+	var shards []schema.Shard
+	seen := make(map[schema.ShardID]struct{})
+	for _, v := range s.KeyIn {
+		s.Key[len(s.Key)-1] = v
+		found, err := t.keepHome(ctx, sc, &sp)
+		if err != nil {
+			return err
+		}
+		for i := range found {
+			sh, from := &found[i], len(arena)
+			arena = sc.codec.AppendKeyPrefix(keys.AppendRowPrefix(arena, sh.Group, sh.ID), s.Key)
+			locators = append(locators, slices.Clip(arena[from:]))
+			if _, ok := seen[sh.ID]; !ok {
+				seen[sh.ID], shards = struct{}{}, append(shards, *sh)
+			}
+		}
+	}
+	sc.kept, sc.lookedUp = len(shards), true
+	slices.SortFunc(locators, bytes.Compare) // neighbours share blocks of the store
+	for part := range slices.Chunk(locators, keysPerUnit) {
+		sc.units = append(sc.units, unit{first: shardOfKey(part[0]), last: shardOfKey(part[len(part)-1]), count: len(part), keys: part})
+	}
+	return t.readFrom(ctx, sc, shards)
+}
+
+// LookedUp reports whether the scan returns only rows that have one of Spec.KeyIn, so that the
+// caller need not test that again.
+func (s *Scan) LookedUp() bool { return s.lookedUp }
+
+// fillByKeys appends the rows of the unit's next keys to the morsel; more is false at the unit's end.
+func (r *Reader) fillByKeys() (more bool, err error) {
+	for ; len(r.keys) > 0 && !r.m.rows.Full(); r.keys = r.keys[1:] {
+		if err := r.addRow(r.keys[0]); err != nil {
+			return false, err
+		}
+	}
+	return len(r.keys) > 0, nil
 }

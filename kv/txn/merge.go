@@ -26,6 +26,7 @@ const (
 // ever more, as long as they are asked for. It belongs to a Reader.
 type merge struct {
 	rows    *mvcc.Scanner // the Reader's
+	filter  *entryFilter  // nil for none
 	desc    bool
 	entries bool     // the keys are entries of an index; else rows, and stubs do not count
 	first   int      // keys that a stream reads at first
@@ -91,7 +92,7 @@ func (m *merge) read(s *stream) error {
 		m.rows.Seek(s.from, s.to, own)
 	}
 	for len(s.ends) < 2*s.want && len(s.arena) < streamBytes {
-		key, value, ok, err := next()
+		key, value, ok, err := m.filter.next(next)
 		if err != nil {
 			return err
 		}
@@ -246,6 +247,9 @@ func (r *Reader) openMerge(from, to int) error {
 	r.want = s.spec.Order.firstRows()
 	r.merge = newMerge(rows, s.spec.Order.Desc, to-from, r.want)
 	r.merge.entries, r.merge.group = r.index != nil, s.groupEnds()
+	if r.index != nil {
+		r.merge.filter = r.index.filter
+	}
 	for i := from; i < to; i++ {
 		u := &r.units[i]
 		s.begun.Add(int64(u.count))

@@ -58,6 +58,8 @@ type Spec struct {
 	// KeyLo and KeyHi restrict the key column behind those that Key fixes. No segments are
 	// read then.
 	KeyLo, KeyHi *IndexBound
+	// Hints let a scan through Index leave rows out. They are not sent to sites.
+	Hints EntryHints
 }
 
 // Scan is a read of a table at the statement's timestamp. Its Readers share the
@@ -94,6 +96,8 @@ type Scan struct {
 	groups []*replica.Group
 	// singleSlices keeps each stretch to one slice.
 	singleSlices bool
+	// lookedUp means that Spec.KeyIn completes the primary key, and only those rows are read.
+	lookedUp bool
 
 	closeOnce sync.Once
 }
@@ -277,6 +281,12 @@ func (s *Scan) Small(rows int64) bool {
 	narrow := s.spec.Lead != nil || len(s.spec.Key) > 0 || s.index != nil && len(s.spec.Ranges[0].Equal) > 0
 	for i := range s.units {
 		u := &s.units[i]
+		if u.keys != nil {
+			if rows -= int64(len(u.keys)) * s.db.opts.lookupRows; rows < 0 {
+				return false
+			}
+			continue
+		}
 		g := s.db.opts.Host.Group(u.group)
 		if rows -= shardRows; rows < 0 || u.count > 1 || g == nil {
 			return false

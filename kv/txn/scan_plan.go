@@ -135,7 +135,7 @@ func (t *Txn) scanKeys(ctx context.Context, sc *Scan) error {
 	}
 	wanted := [][]vector.Datum{s.Key}
 	if s.KeyIn != nil {
-		wanted = wanted[:0]
+		wanted, sc.lookedUp = wanted[:0], true
 		for _, v := range s.KeyIn {
 			wanted = append(wanted, append(slices.Clip(s.Key), v))
 		}

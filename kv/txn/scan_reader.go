@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Reader is one worker's part of a scan, and belongs to one goroutine.
@@ -19,6 +20,9 @@ type Reader struct {
 	part  uint64  // morsels read of the unit
 	more  bool    // a scanner stands in the unit, or in a source of it
 	m     *Morsel // nil after Close
+
+	keys [][]byte                         // locators of the unit that have not been looked up yet
+	own  map[schema.GroupID]*mvcc.Overlay // for lookups: the transaction's rows, by written.newer
 
 	index    *indexReader // reads entries; nil without an index
 	merge    *merge       // of a scan in the order of keys; nil before it is open
@@ -52,7 +56,7 @@ func (s *Scan) Open() (*Reader, error) {
 			return nil, errors.Join(err, r.Close())
 		}
 		entries.StepOver(s.db.opts.Host.Gaps())
-		r.index = &indexReader{entries: entries, cover: s.index.cover}
+		r.index = &indexReader{entries: entries, cover: s.index.cover, filter: newEntryFilter(s)}
 		if r.index.cover != nil {
 			r.m.entries = newEntryRows(s)
 		}
@@ -98,6 +102,8 @@ func (r *Reader) next() (*Morsel, error) {
 				r.more, err = r.fillByIndex()
 			case r.merge != nil:
 				r.more, err = r.fillMerged()
+			case len(r.keys) > 0:
+				r.more, err = r.fillByKeys()
 			default:
 				r.more, err = r.rows.Fill(&r.m.rows)
 			}
@@ -186,7 +192,7 @@ func (r *Reader) give() *Morsel {
 	}
 	r.part++
 	switch u := &r.units[r.unit]; {
-	case r.index != nil || r.merge != nil:
+	case r.index != nil || r.merge != nil || u.keys != nil:
 		r.m.table = nil
 	case r.m.window.columnar != nil && r.m.window.source.kind == fromSegment:
 		r.m.table, r.m.first, r.m.last = r.scan.spec.Table, r.m.window.first, r.m.window.last
@@ -200,6 +206,9 @@ func (r *Reader) seek(n int) (err error) {
 	u := &r.units[n]
 	r.unit, r.part, r.more, r.sources = n, 0, true, r.sources[:0]
 	r.scan.begun.Add(int64(u.count))
+	if r.keys = u.keys; r.keys != nil {
+		return nil
+	}
 	own := r.scan.own
 	if r.index != nil {
 		own = r.scan.index.own

@@ -19,6 +19,8 @@ type unit struct {
 	point       bool // there is one key only: from, without its end
 	skip        int  // of a merge: the bytes of a key that have no part in the order
 	count       int  // shards
+	// keys, if not nil, are locators to look up instead of a range. They may be of several groups.
+	keys [][]byte
 
 	block  int64            // of the first shard; only a sparse unit goes beyond it
 	sparse bool             // it has few shards in its first block, and goes on in later ones

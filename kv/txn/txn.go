@@ -413,7 +413,6 @@ type table struct {
 	unseen bool
 	// lockedRows means that the transaction has locked rows of the table that it may not write.
 	lockedRows bool
-	fetcher    *fetcher // made by the first Fetch, since a Morsel is large
 }
 
 // writes returns the state of a table that the current statement writes, locking the

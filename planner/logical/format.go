@@ -149,6 +149,8 @@ func (f *formatter) node(n Node, d int) {
 		f.line(d, "cte scan %d %s [%s]", n.ID, n.Name, f.cols(n.Out))
 	case *WorkTable:
 		f.line(d, "work table %d [%s]", n.ID, f.cols(n.Out))
+	case *Fetch:
+		f.line(d, "fetch %s %s [%s]", n.Table.Name, f.col(n.Locator.ID), f.cols(n.Out))
 	case *Lock:
 		for _, r := range n.Rows {
 			f.line(d, "lock %s %s strength=%d wait=%d", r.Table.Name, f.expr(r.Locator), r.Strength, r.Wait)

@@ -56,6 +56,10 @@ type (
 		// Groups, if not 0, says that of rows that agree in the first so many of Order
 		// only the first is wanted.
 		Groups int
+		// Target says that the statement updates or deletes rows of this scan. Assigned lists the
+		// ordinals of the columns that it gives new values.
+		Target   bool
+		Assigned []int
 	}
 	// Input stands for the rows of COPY FROM.
 	Input struct{ Out []Col }
@@ -202,7 +206,9 @@ type (
 	// Update stores new versions of the rows that Locator names; Row as in
 	// Insert. Returning may use other columns of the input too.
 	Update struct {
-		Input     Node
+		Input Node
+		// Old has, by ordinal, the id of the input column with a column's stored value, or 0.
+		Old       []int
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Locator   int
@@ -214,6 +220,7 @@ type (
 	// Delete removes the rows that Locator names.
 	Delete struct {
 		Input     Node
+		Old       []int // as in Update
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Locator   int

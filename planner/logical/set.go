@@ -106,6 +106,8 @@ func Exprs(n Node, f func(expr.Expr)) {
 		opt(n.Count)
 		opt(n.Offset)
 		all(n.Ties)
+	case *Fetch:
+		f(n.Locator.Ref())
 	case *Lock:
 		for _, r := range n.Rows {
 			f(r.Locator)

@@ -59,7 +59,10 @@ func chooseIndex(n *logical.Scan, s *physical.Scan) (part float64) {
 		conds, share := indexConds(n, x, keys)
 		if len(conds) > 0 && share < best {
 			s.Index, s.IndexConds, best = x.ID, conds, share
-			s.Key, s.KeyBounds = nil, nil
+			// The bounds of the first key column stay, for a scan that decides against the index.
+			if len(s.Key) > 0 {
+				s.Key, s.KeyBounds = nil, nil
+			}
 		}
 	}
 	if s.Index == 0 {

@@ -79,7 +79,13 @@ func lower(n logical.Node, need logical.Set) rel {
 		return lowerWindow(n, need)
 	case *logical.GapFill:
 		return lowerGapFill(n, need)
+	case *logical.Fetch:
+		need = plus(need, n.Locator.Ref())
+		return lowerFetch(gather(lower(n.Input, need), need), n)
 	case *logical.Limit:
+		if r, ok := lowerLimitedChange(n); ok {
+			return r
+		}
 		if len(n.Ties) > 0 {
 			need = plus(need)
 			for _, k := range n.Ties {
@@ -441,6 +447,9 @@ func lowerLock(n *logical.Lock, need logical.Set) rel {
 	for _, x := range n.Rows {
 		at := r.expr(x.Locator).(expr.Column).Index
 		l.Rows = append(l.Rows, physical.RowLock{Table: x.Table, Locator: at, Strength: x.Strength, Wait: x.Wait})
+		if s, _ := source(r.node, at); s != nil && s.Index != 0 && x.Wait == physical.SkipLocked {
+			s.SkipLocked, s.LockStrength = true, x.Strength
+		}
 	}
 	return rel{node: l, pos: r.pos}
 }
@@ -494,16 +503,31 @@ func lowerUpdate(n *logical.Update) physical.Node {
 	for i, id := range n.Row {
 		cols = append(cols, logical.Col{ID: id, Name: n.Table.Columns[i].Name, T: n.Table.Columns[i].Type})
 	}
+	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Update{Input: in, Table: n.Table, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
+		return &physical.Update{Input: in, Old: old, Table: n.Table, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
 	})
 }
 
 func lowerDelete(n *logical.Delete) physical.Node {
 	cols := []logical.Col{{ID: n.Locator, Name: "locator", T: types.Of(types.Tid)}}
+	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Delete{Input: in, Table: n.Table, Derived: n.Derived, Returning: returning, Out: fields(n.Out)}
+		return &physical.Delete{Input: in, Old: old, Table: n.Table, Derived: n.Derived, Returning: returning, Out: fields(n.Out)}
 	})
+}
+
+// withStored appends to cols the stored values whose ids a write's Old has, and returns their positions.
+func withStored(cols []logical.Col, t *schema.Table, ids []int) (_ []logical.Col, positions []int) {
+	for ordinal, id := range ids {
+		if id == 0 {
+			positions = append(positions, -1)
+			continue
+		}
+		positions = append(positions, len(cols))
+		cols = append(cols, logical.Col{ID: id, Name: t.Columns[ordinal].Name, T: t.Columns[ordinal].Type})
+	}
+	return cols, positions
 }
 
 // lowerChange lowers the input of an UPDATE or DELETE: cols first, then what

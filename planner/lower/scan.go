@@ -33,7 +33,7 @@ func lowerScan(n *logical.Scan) rel {
 			in = nil
 		}
 	}
-	s.KeyIn = in
+	s.KeyIn, s.EntryConds = in, entryConds(n, s)
 	s.Exact = len(s.Key) == len(n.Table.Key) && len(s.Key) == len(n.Filter) && !slices.ContainsFunc(s.Key, inexact)
 	r.chain = s.Index == 0 && s.Order.By == physical.NoOrder && (len(s.Key) == 0 || len(s.Key) < len(n.Table.Key))
 	return r

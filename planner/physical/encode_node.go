@@ -40,6 +40,7 @@ const (
 	kindCTEScan
 	kindCreateTableAs
 	kindLock
+	kindFetch
 	kindEnd
 )
 
@@ -90,6 +91,8 @@ func newNode(kind byte) Node {
 		return &SingleRow{}
 	case kindDistinctOn:
 		return &DistinctOn{}
+	case kindFetch:
+		return &Fetch{}
 	case kindLock:
 		return &Lock{}
 	case kindApply:
@@ -164,6 +167,8 @@ func kindOf(n Node) byte {
 		return kindSingleRow
 	case *DistinctOn:
 		return kindDistinctOn
+	case *Fetch:
+		return kindFetch
 	case *Lock:
 		return kindLock
 	case *Apply:
@@ -228,6 +233,9 @@ func (c *coder) node(v *Node) {
 		c.bool(&n.Exact)
 		c.tableID(&n.Index)
 		list(c, &n.IndexConds, c.keyCond)
+		list(c, &n.EntryConds, c.keyCond)
+		c.bool(&n.SkipLocked)
+		enum(c, &n.LockStrength, ForUpdate+1)
 		maybe(c, &n.KeyIn, c.keyCond)
 		enum(c, &n.Order.By, IndexOrder+1)
 		c.bool(&n.Order.Desc)
@@ -336,13 +344,22 @@ func (c *coder) node(v *Node) {
 		c.fields(&n.Out)
 	case *Update:
 		c.node(&n.Input)
+		c.ints(&n.Old)
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
 		c.checks(&n.Checks)
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
+	case *Fetch:
+		c.node(&n.Input)
+		c.table(&n.Table)
+		c.string(&n.Alias)
+		small(c, &n.Locator)
+		c.ints(&n.Columns)
+		c.fields(&n.Out)
 	case *Delete:
 		c.node(&n.Input)
+		c.ints(&n.Old)
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
 		c.exprs(&n.Returning)

@@ -210,6 +210,8 @@ func (g *gen) node(depth int) Node {
 		return &ProjectSet{Input: in(), Outer: g.bool(), Ordinality: g.bool(), Out: g.fields(), Calls: drawList(g, func() SetCall {
 			return SetCall{Func: g.id(), Args: g.exprs(1), Out: drawList(g, g.typ)}
 		})}
+	case kindFetch:
+		return &Fetch{Input: in(), Table: g.table(), Alias: g.string(), Locator: g.int(0, 9), Columns: g.ints(), Out: g.fields()}
 	case kindLock:
 		return &Lock{Input: in(), Count: g.optional(1), Offset: g.optional(1), Rows: drawList(g, func() RowLock {
 			return RowLock{g.table(), g.int(0, 9), LockStrength(g.int(0, 3)), LockWait(g.int(0, 2))}

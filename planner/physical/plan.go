@@ -79,6 +79,14 @@ type (
 		// fixed. They repeat what Filter says.
 		Index      schema.TableID
 		IndexConds []KeyCond
+		// EntryConds are comparisons of later keys of the index, in their order, which are tested on
+		// the encoded entries. The position after the last key stands for the first column of the
+		// primary key. They repeat what Filter says.
+		EntryConds []KeyCond
+		// SkipLocked lets a scan through an index leave out the rows that a Lock above it, of this
+		// LockStrength, would skip.
+		SkipLocked   bool
+		LockStrength LockStrength
 		// Order is the order in which the rows come.
 		Order ScanOrder
 		// FirstOf, positions of columns, says that in SliceOrder a row is not wanted when
@@ -266,6 +274,17 @@ type (
 		Rows          []RowLock
 		Count, Offset expr.Expr
 	}
+	// Fetch reads rows that are about to be changed, by their locators in column Locator of Input.
+	// Output: the columns of Input, then Columns, which are ordinals of Table.Columns. The rows come
+	// in any order.
+	Fetch struct {
+		Input   Node
+		Table   *schema.Table
+		Alias   string
+		Locator int
+		Columns []int
+		Out     []Field
+	}
 	// DistinctOn keeps the first row of each combination of Keys, in order of
 	// arrival. Sorted says that rows with equal keys stand together.
 	DistinctOn struct {
@@ -344,7 +363,10 @@ type (
 	// columns of the table with their new values, then what Returning needs
 	// beyond. Returning speaks of the input's columns.
 	Update struct {
-		Input     Node
+		Input Node
+		// Old has, by ordinal, the input column with a column's stored value, or -1. It may be nil.
+		// If it lacks a value that an index or a foreign key needs, the rows are read again.
+		Old       []int
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Checks    []Check
@@ -355,6 +377,7 @@ type (
 	// Returning needs.
 	Delete struct {
 		Input     Node
+		Old       []int // as in Update
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Returning []expr.Expr

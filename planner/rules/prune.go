@@ -1,6 +1,9 @@
 package rules
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -76,9 +79,11 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 		}
 		return n.With([]logical.Node{Prune(n.Input, writes(row, n.Returning))})
 	case *logical.Update:
-		return n.With([]logical.Node{Prune(n.Input, writes(append(n.Row, n.Locator), n.Returning))})
+		return n.With([]logical.Node{Prune(n.Input, writes(slices.Concat(n.Row, n.Old, []int{n.Locator}), n.Returning))})
 	case *logical.Delete:
-		return n.With([]logical.Node{Prune(n.Input, writes([]int{n.Locator}, n.Returning))})
+		return n.With([]logical.Node{Prune(n.Input, writes(append([]int{n.Locator}, n.Old...), n.Returning))})
+	case *logical.Fetch:
+		return pruneFetch(n, need)
 	}
 	in := n.Inputs()
 	if len(in) == 0 {
@@ -132,6 +137,22 @@ func pruneConflict(n *logical.Conflict, need logical.Set) logical.Node {
 		below.Add(id)
 	}
 	c.Input = Prune(n.Input, below)
+	return &c
+}
+
+func pruneFetch(n *logical.Fetch, need logical.Set) logical.Node {
+	c := *n
+	c.Ordinals, c.Out = nil, nil
+	for i, o := range n.Out {
+		if need.Has(o.ID) {
+			c.Ordinals, c.Out = append(c.Ordinals, n.Ordinals[i]), append(c.Out, o)
+		}
+	}
+	below := maps.Clone(need)
+	below.Add(n.Locator.ID)
+	if c.Input = Prune(n.Input, below); len(c.Out) == 0 {
+		return c.Input
+	}
 	return &c
 }
 

@@ -43,6 +43,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		Normalize,
 		PushDown,
 		MergeProjects,
+		ReadTargetOnce,
 		func(n logical.Node) logical.Node { return OrderJoins(n, o.Rows) },
 		func(n logical.Node) logical.Node { return Feeds(n, next) },
 		Ends,

@@ -430,3 +430,8 @@ func (m *memMorsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error 
 func (m *Mem) BuildIndex(context.Context, *schema.Table, schema.Index, txn.Derive) (schema.Timestamp, error) {
 	return 1, nil
 }
+
+// FetchSome fetches the first row.
+func (m *Mem) FetchSome(ctx context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows []uint16, dst *vector.Builder) (int, error) {
+	return 1, m.Fetch(ctx, t, columns, locators, vector.Rows{N: locators.Len, Sel: rows[:1]}, dst)
+}

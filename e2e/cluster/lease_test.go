@@ -1,0 +1,245 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+var leasesFlag = flag.Bool("leases", false, "run TestLeasesUnderKill with 500 workers, and kill every node twice")
+
+const (
+	createMessages = `CREATE TABLE messages (id text PRIMARY KEY, bucket int NOT NULL, at timestamptz NOT NULL, version int NOT NULL DEFAULT 0, body text);
+		CREATE INDEX ON messages (bucket, at)`
+	leaseMessages = `UPDATE messages SET at = now() + interval '1 second', version = version + 1
+		WHERE id IN (SELECT id FROM messages WHERE bucket = $1 AND at <= now() ORDER BY at LIMIT $2 FOR UPDATE SKIP LOCKED)
+		RETURNING id, version, now(), at, body`
+	messageBuckets = 4
+)
+
+// lease is one row of leaseMessages. From and Until are by the server's clock.
+type lease struct {
+	ID          string
+	Version     int
+	From, Until time.Time
+	Body        string
+}
+
+func takeLeases(ctx context.Context, conn *pgx.Conn, bucket, count int) ([]lease, error) {
+	rows, err := conn.Query(ctx, leaseMessages, bucket, count)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[lease])
+}
+
+// broker runs producers and consumers of a queue, and records what the cluster has acknowledged.
+type broker struct {
+	t        *testing.T
+	clients  sync.WaitGroup
+	stopping atomic.Bool
+	// quota is how many messages may be produced so far, and numbered how many have been tried.
+	quota, numbered atomic.Int64
+
+	mu       sync.Mutex // guards what follows
+	produced []string
+	leases   map[string][]lease
+	deleted  map[string]time.Time // when the first DELETE of a message returned
+}
+
+// run repeats step on a node until the broker stops, and connects again when the node was killed.
+func (b *broker) run(dsn string, step func(context.Context, *pgx.Conn) (idle bool, err error)) {
+	b.clients.Go(func() {
+		ctx := b.t.Context()
+		for ; !b.stopping.Load(); time.Sleep(200 * time.Millisecond) {
+			conn, err := pgx.Connect(ctx, dsn)
+			if err != nil {
+				continue
+			}
+			for !b.stopping.Load() && !conn.IsClosed() {
+				idle, err := step(ctx, conn)
+				if err != nil && !conn.IsClosed() && !slices.Contains([]string{"40001", "57P03", "08007"}, sqlstate(err)) {
+					b.t.Errorf("an error that no retry cures: %v", err)
+					b.stopping.Store(true)
+				}
+				if idle || err != nil {
+					time.Sleep(rand.N(400 * time.Millisecond))
+				}
+			}
+			_ = conn.Close(context.Background())
+		}
+	})
+}
+
+func (b *broker) produce(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+	if b.numbered.Load() >= b.quota.Load() {
+		return true, nil
+	}
+	ids := make([]string, 50)
+	for i := range ids {
+		ids[i] = fmt.Sprint("m", b.numbered.Add(1))
+	}
+	_, err = conn.Exec(ctx, "INSERT INTO messages (id, bucket, at, body) SELECT id, $2, now(), 'body of ' || id FROM unnest($1::text[]) id", ids, rand.N(messageBuckets))
+	if err == nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.produced = append(b.produced, ids...)
+	}
+	return false, err
+}
+
+// consume leases some messages and deletes them. It abandons one batch in five, as a consumer that
+// crashes would, so that messages are leased more than once.
+func (b *broker) consume(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+	began := time.Now()
+	leases, err := takeLeases(ctx, conn, rand.N(messageBuckets), 10)
+	if err != nil || len(leases) == 0 {
+		return true, err
+	}
+	var ids []string
+	b.mu.Lock()
+	for _, l := range leases {
+		if at, ok := b.deleted[l.ID]; ok && at.Before(began) {
+			b.t.Errorf("%s was leased after it was deleted", l.ID)
+		}
+		ids, b.leases[l.ID] = append(ids, l.ID), append(b.leases[l.ID], l)
+	}
+	b.mu.Unlock()
+	if rand.N(5) == 0 {
+		return false, nil
+	}
+	if _, err = conn.Exec(ctx, "DELETE FROM messages WHERE id = ANY($1)", ids); err != nil {
+		return false, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, id := range ids {
+		if _, ok := b.deleted[id]; !ok {
+			b.deleted[id] = time.Now()
+		}
+	}
+	return false, nil
+}
+
+// await waits until the broker's records satisfy a condition.
+func (b *broker) await(what string, done func() bool) {
+	require.Eventually(b.t, func() bool {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return done() || b.t.Failed()
+	}, 3*time.Minute, 10*time.Millisecond, what)
+}
+
+// work lets the producers add messages, and returns while the consumers are busy with them.
+func (b *broker) work(messages int) {
+	b.mu.Lock()
+	target := len(b.leases) + messages/4
+	b.mu.Unlock()
+	b.quota.Add(int64(messages))
+	b.await("leases go on", func() bool {
+		if len(b.produced) < target && b.numbered.Load() >= b.quota.Load() {
+			b.quota.Add(1) // inserts have failed
+		}
+		return len(b.leases) >= target
+	})
+}
+
+// Workers on three nodes lease messages while nodes are killed. No two leases of a message overlap,
+// and every message whose INSERT was acknowledged is delivered.
+//
+// With 500 workers: make leases
+func TestLeasesUnderKill(t *testing.T) {
+	workers, messages, kills := 24, 600, 1
+	if *leasesFlag {
+		workers, messages, kills = 500, 20000, 6
+	}
+	c := fastitest.StartCluster(t)
+	if *leasesFlag {
+		fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
+	}
+	_, err := c.Connect(t).Exec(t.Context(), createMessages)
+	require.NoError(t, err)
+
+	b := &broker{t: t, leases: map[string][]lease{}, deleted: map[string]time.Time{}}
+	stop := func() {
+		b.stopping.Store(true)
+		b.clients.Wait()
+	}
+	t.Cleanup(stop)
+	for _, n := range c.Nodes {
+		b.run(n.DSN(), b.produce)
+	}
+	for i := range workers {
+		b.run(c.Nodes[i%len(c.Nodes)].DSN(), b.consume)
+	}
+	for i := range kills {
+		victim := c.Nodes[i%len(c.Nodes)]
+		b.work(messages)
+		victim.Kill()
+		b.work(messages)
+		victim.Restart(t)
+		c.Await(t)
+	}
+	b.quota.Store(0)
+	b.await("every acknowledged message is delivered", func() bool {
+		return !slices.ContainsFunc(b.produced, func(id string) bool { return len(b.leases[id]) == 0 })
+	})
+	fastitest.AwaitValue(t, c.DSN(), "SELECT count(*)::text FROM messages", "0")
+	stop()
+
+	repeated := 0
+	for id, all := range b.leases {
+		slices.SortFunc(all, func(a, b lease) int { return cmp.Compare(a.Version, b.Version) })
+		require.Equal(t, "body of "+id, all[0].Body)
+		for i, l := range all[1:] {
+			require.Greater(t, l.Version, all[i].Version, "two workers got the same lease of %s", id)
+			require.False(t, l.From.Before(all[i].Until), "leases overlap: %v and %v", all[i], l)
+			repeated++
+		}
+	}
+	require.Positive(t, repeated, "no message was leased twice, so no overlap was possible")
+	t.Logf("%d workers, %d kills: %d messages acknowledged, %d delivered, %d repeated leases", workers, kills, len(b.produced), len(b.leases), repeated)
+}
+
+// A lease through a gateway needs a few requests for each group, however many rows it takes and
+// however many rows another transaction holds.
+func TestLeaseRequests(t *testing.T) {
+	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
+	gateway, holder := c.Nodes[2], c.Nodes[0].Connect(t)
+	_, err := holder.Exec(t.Context(), createMessages+`;
+		INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - i * interval '1 second', '' FROM generate_series(1, 3000) i`)
+	require.NoError(t, err)
+	var groups float64
+	require.NoError(t, holder.QueryRow(t.Context(), "SELECT count(DISTINCT group_id) FROM fasti.shards").Scan(&groups))
+	_, err = holder.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 2000 FOR UPDATE")
+	require.NoError(t, err)
+
+	requests := func() float64 {
+		return gateway.Metric(t, `fasti_rpc_requests_total{kind="call"}`) + gateway.Metric(t, fastitest.Streams)
+	}
+	// The gateway's background work makes requests too, so take the quietest of several leases.
+	conn, fewest := gateway.Connect(t), math.Inf(1)
+	for range 8 {
+		before := requests()
+		leases, err := takeLeases(t.Context(), conn, 0, 100)
+		require.NoError(t, err)
+		require.Len(t, leases, 100)
+		fewest = min(fewest, requests()-before)
+	}
+	t.Logf("%.0f requests for a lease of 100 rows in %.0f groups", fewest, groups)
+	// Each group is asked to scan, lock, fetch, prepare, resolve and unlock.
+	require.LessOrEqual(t, fewest, 6*groups+4)
+}

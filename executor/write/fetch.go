@@ -1,0 +1,85 @@
+package write
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
+)
+
+// Fetch adds stored columns to the rows of its input, which names them by their locators.
+type Fetch struct {
+	input op.Operator
+	store Store
+	node  *physical.Fetch
+	kinds []vector.Kind
+
+	q       *op.Context
+	account *op.Account
+	batch   *vector.Batch
+	// order has the rows of batch, and next is the first of them that has not been fetched.
+	order   []uint16
+	next    int
+	fetched *vector.Builder
+	places  []uint32
+	window  vector.Window
+	out     vector.Batch
+}
+
+// NewFetch returns a Fetch over input.
+func NewFetch(input op.Operator, store Store, n *physical.Fetch) *Fetch {
+	f := &Fetch{input: input, store: store, node: n}
+	for _, c := range n.Columns {
+		f.kinds = append(f.kinds, vector.KindOf(n.Table.Columns[c].Type))
+	}
+	return f
+}
+
+// Open opens the input.
+func (f *Fetch) Open(q *op.Context) error {
+	f.q, f.account, f.fetched = q, q.Memory.Child("fetched rows"), vector.NewBuilder(f.kinds...)
+	f.order, f.next = f.order[:0], 0
+	return f.input.Open(q)
+}
+
+// Next returns the next rows.
+func (f *Fetch) Next() (*vector.Batch, error) {
+	if err := f.q.Check(); err != nil {
+		return nil, err
+	}
+	if f.next == len(f.order) {
+		b, err := f.input.Next()
+		if b == nil || err != nil {
+			return nil, err
+		}
+		// In the order of their locators, the rows of a group share calls and blocks of the write set.
+		locators := b.Cols[f.node.Locator]
+		f.batch, f.order, f.next = b, append(f.order[:0], b.Rows().Selection()...), 0
+		slices.SortFunc(f.order, func(i, j uint16) int { return bytes.Compare(locators.Bytes(int(i)), locators.Bytes(int(j))) })
+	}
+	f.fetched.Reset()
+	rows := f.order[f.next:]
+	n, err := f.store.FetchSome(f.q.Go, f.node.Table, f.node.Columns, f.batch.Cols[f.node.Locator], rows, f.fetched)
+	if err != nil {
+		return nil, f.q.Explain(err)
+	}
+	f.next, f.places = f.next+n, f.places[:0]
+	for _, row := range rows[:n] {
+		f.places = append(f.places, uint32(row))
+	}
+	cols := append(f.out.Cols[:0], f.window.Gather(f.batch.Cols, f.places).Cols...)
+	f.out = vector.Batch{Len: n, Cols: append(cols, f.fetched.Columns()...), Seq: f.batch.Seq}
+	return &f.out, f.account.Set(f.fetched.Bytes())
+}
+
+// Reusable reports whether the input is.
+func (f *Fetch) Reusable() bool { return op.CanReuse(f.input) }
+
+// Close closes the input and releases the rows.
+func (f *Fetch) Close() error {
+	f.account.Close()
+	f.batch, f.fetched, f.window, f.out = nil, nil, vector.Window{}, vector.Batch{}
+	return f.input.Close()
+}

@@ -1,0 +1,192 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// ReadTargetOnce rewrites an UPDATE or DELETE so that it reads each row that it changes only once.
+// The scan of the target passes up the stored values from which old index entries are computed, and
+// a join of the target with rows that a subquery has locked in it becomes a Fetch of those rows.
+func ReadTargetOnce(root logical.Node) logical.Node {
+	switch n := root.(type) {
+	case *logical.Update:
+		c := *n
+		var assigned []int
+		for ordinal, id := range n.Row {
+			if s, from := sourceOf(n.Input, id); s == nil || from != ordinal {
+				assigned = append(assigned, ordinal)
+			}
+		}
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned)
+		return &c
+	case *logical.Delete:
+		c := *n
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil)
+		return &c
+	}
+	return root
+}
+
+// readOnce returns the rewritten input of a write, and the write's Old.
+func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int) (_ logical.Node, old []int) {
+	target, _ := sourceOf(input, locator)
+	if target == nil {
+		return input, nil
+	}
+	indexed := expr.Columns(derived...)
+	for _, x := range target.Table.Indexes {
+		for _, k := range x.Keys {
+			if k.Column >= 0 && x.State != schema.IndexImplied {
+				indexed = append(indexed, k.Column)
+			}
+		}
+	}
+	var stored []logical.Col
+	old = make([]int, len(target.Table.Columns))
+	for i, ordinal := range target.Ordinals {
+		if slices.Contains(indexed, ordinal) {
+			old[ordinal], stored = target.Out[i].ID, append(stored, target.Out[i])
+		}
+	}
+	if len(stored) == 0 {
+		old = nil
+	}
+	return markTarget(passUp(input, target, stored), target, assigned), old
+}
+
+// sourceOf returns the scan whose column a column of n repeats, and the column's ordinal there. It
+// returns nil for a computed column.
+func sourceOf(n logical.Node, id int) (_ *logical.Scan, ordinal int) {
+	position := func(cols []logical.Col) int {
+		return slices.IndexFunc(cols, func(c logical.Col) bool { return c.ID == id })
+	}
+	switch n := n.(type) {
+	case *logical.Scan:
+		if i := position(n.Out); i >= 0 {
+			return n, n.Ordinals[i]
+		}
+	case *logical.Project:
+		if i := position(n.Out); i >= 0 {
+			if c, ok := n.Exprs[i].(expr.Column); ok {
+				return sourceOf(n.Input, c.Index)
+			}
+		}
+	case *logical.Filter, *logical.Sort, *logical.Limit, *logical.Lock, *logical.DistinctOn, *logical.Join:
+		for _, in := range n.Inputs() {
+			if s, ordinal := sourceOf(in, id); s != nil {
+				return s, ordinal
+			}
+		}
+	}
+	return nil, 0
+}
+
+// reads reports whether a scan is below n.
+func reads(n logical.Node, s *logical.Scan) bool {
+	return n == logical.Node(s) || slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return reads(in, s) })
+}
+
+// towards returns n with f applied to the input that leads to a scan.
+func towards(n logical.Node, s *logical.Scan, f func(logical.Node) logical.Node) logical.Node {
+	inputs := slices.Clone(n.Inputs())
+	for i, in := range inputs {
+		if len(inputs) == 1 || reads(in, s) {
+			inputs[i] = f(in)
+		}
+	}
+	return n.With(inputs)
+}
+
+// passUp makes n return columns of a scan that sourceOf has found below it.
+func passUp(n logical.Node, s *logical.Scan, cols []logical.Col) logical.Node {
+	n = towards(n, s, func(in logical.Node) logical.Node { return passUp(in, s, cols) })
+	if p, ok := n.(*logical.Project); ok { // a copy
+		have := logical.Columns(p)
+		for _, c := range cols {
+			if !have.Has(c.ID) {
+				p.Exprs, p.Out = append(slices.Clip(p.Exprs), c.Ref()), append(slices.Clip(p.Out), c)
+			}
+		}
+	}
+	return n
+}
+
+// markTarget marks the scan of the target below n, or replaces it and its join by a Fetch.
+func markTarget(n logical.Node, target *logical.Scan, assigned []int) logical.Node {
+	switch n := n.(type) {
+	case *logical.Scan:
+		c := *n
+		c.Target, c.Assigned = true, assigned
+		return &c
+	case *logical.Join:
+		if n.Left == logical.Node(target) {
+			if locked := lockedPartner(n, target); locked != nil {
+				return fetchLocked(n, target, locked)
+			}
+		}
+	}
+	return towards(n, target, func(in logical.Node) logical.Node { return markTarget(in, target, assigned) })
+}
+
+// lockedPartner returns the scan on the right side of j if j only finds that scan's rows again, as
+// in WHERE id IN (SELECT id FROM t … FOR UPDATE). Otherwise it returns nil.
+//
+// Both scans read the same snapshot, in which the primary key is unique. So if j compares the whole
+// key and nothing else, each right row matches itself and no other row.
+func lockedPartner(j *logical.Join, target *logical.Scan) *logical.Scan {
+	if j.Kind != physical.Semi && j.Kind != physical.Inner || j.Lateral || j.Asof || len(target.Table.Key) == 0 {
+		return nil
+	}
+	n, locks := j.Right, false
+	for len(n.Inputs()) == 1 { // sourceOf refuses the nodes that could repeat a row
+		_, isLock := n.(*logical.Lock)
+		n, locks = n.Inputs()[0], locks || isLock
+	}
+	partner, ok := n.(*logical.Scan)
+	if !ok || !locks || partner.Table.ID != target.Table.ID || !slices.Contains(partner.Ordinals, physical.LocatorColumn) {
+		return nil
+	}
+	var compared []int
+	for _, cond := range j.On {
+		a, b, ok := equalColumns(cond)
+		if !ok {
+			return nil
+		}
+		if s, _ := sourceOf(target, a.Index); s == nil {
+			a, b = b, a
+		}
+		left, ordinal := sourceOf(target, a.Index)
+		right, other := sourceOf(j.Right, b.Index)
+		if left == nil || right == nil || ordinal != other || !slices.Contains(target.Table.Key, ordinal) {
+			return nil
+		}
+		compared = append(compared, ordinal)
+	}
+	if slices.ContainsFunc(target.Table.Key, func(ordinal int) bool { return !slices.Contains(compared, ordinal) }) {
+		return nil
+	}
+	return partner
+}
+
+// fetchLocked returns the rows of j by fetching the target's columns for the rows of its partner.
+func fetchLocked(j *logical.Join, target, partner *logical.Scan) logical.Node {
+	locator := partner.Out[slices.Index(partner.Ordinals, physical.LocatorColumn)]
+	f := &logical.Fetch{Input: passUp(j.Right, partner, []logical.Col{locator}), Table: target.Table, Alias: target.Alias, Locator: locator}
+	p := &logical.Project{Input: f, Out: j.Cols()}
+	for i, c := range p.Out { // the target's columns come first
+		switch {
+		case i >= len(target.Out):
+		case target.Ordinals[i] == physical.LocatorColumn:
+			c = locator
+		default:
+			f.Ordinals, f.Out = append(f.Ordinals, target.Ordinals[i]), append(f.Out, c)
+		}
+		p.Exprs = append(p.Exprs, c.Ref())
+	}
+	return filter(p, target.Filter)
+}
