@@ -196,7 +196,12 @@ func (w *worker) turn(groups []*Group) (err error) {
 	if w.failed {
 		return nil
 	}
-	defer func() { w.failed = err != nil }()
+	defer func() {
+		if p := recover(); p != nil {
+			err = raftFailure(p)
+		}
+		w.failed = err != nil
+	}()
 	t := turn{batch: w.h.opts.Log.NewBatch()}
 	for i, g := range groups {
 		if err := g.step(&t); err != nil {

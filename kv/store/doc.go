@@ -23,6 +23,7 @@
 //   - S4: after a failed write to the log or the manifest, or a failed background write, the store
 //     accepts no more writes. It calls OnFatal once, and every later Apply returns the error. A
 //     failed fsync is never retried. A disk operation that takes more than 30 s counts as failed.
+//     The process may go on after OnFatal; see guardedLog and Options.Park.
 //   - S5: corruption in a Data store fails only the reads that need the corrupt bytes, and Damage
 //     describes such an error. Corruption in a RaftLog store is fatal, as in S4.
 //

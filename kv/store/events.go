@@ -25,11 +25,14 @@ func (l logger) Errorf(format string, args ...any) {
 }
 
 // Fatalf is where Pebble's default would end the process: a failed commit, sync or
-// manifest. It returns when OnFatal does; Apply then finds s.failed.
+// manifest. If it returns, Apply finds s.failed.
 func (l logger) Fatalf(format string, args ...any) {
 	l.Errorf(format, args...)
-	l.s.fail(fmt.Errorf(format, args...))
+	l.s.abort(fmt.Errorf(format, args...))
 }
+
+// failedRetryPause is the time between the attempts of a flush or compaction that keeps failing.
+const failedRetryPause = 100 * time.Millisecond
 
 // listener turns the events that matter into calls. All other fields are filled
 // by Pebble with functions that do nothing.
@@ -44,6 +47,10 @@ func (s *Store) listener() *pebble.EventListener {
 			return
 		}
 		s.fail(fmt.Errorf("background: %w", err))
+		if s.opts.Park {
+			// Pebble retries at once, which would keep a core of the surviving process busy.
+			time.Sleep(failedRetryPause)
+		}
 	}
 	l.DataCorruption = func(i pebble.DataCorruptionInfo) {
 		d := damageAt(i.Path, i.Details)

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"syscall"
 	"unsafe"
 
@@ -20,8 +19,8 @@ const (
 	logBuffer = 1 << 20
 )
 
-// logFS is where a store on a disk lies. It tells the store when a file of its log cannot be
-// made, which Pebble answers with a panic that does not say so. And it writes such files as a
+// logFS is the file system of a store on a disk. It keeps errors of the write-ahead log and of
+// directories from Pebble, which would panic. And it writes the files of that log as a
 // logFile does, with zeros ahead of what is written: a sync that has neither a new length nor new blocks
 // to note writes once where others write twice, and takes three quarters of the time. Behind the last
 // record then stand zeros, or what a file held before it was used again. Pebble takes either for
@@ -33,30 +32,44 @@ type logFS struct {
 
 // Create implements FS.
 func (l logFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := l.FS.Create(name, c)
-	if err == nil {
-		f, err = ahead(f, c)
-	}
-	return f, l.check(name, err)
+	return l.open(name, c, func() (vfs.File, error) { return l.FS.Create(name, c) })
 }
 
 // ReuseForWrite implements FS.
 func (l logFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := l.FS.ReuseForWrite(from, to, c)
-	if err == nil {
-		f, err = ahead(f, c)
+	return l.open(to, c, func() (vfs.File, error) { return l.FS.ReuseForWrite(from, to, c) })
+}
+
+// OpenDir implements FS.
+func (l logFS) OpenDir(name string) (vfs.File, error) {
+	dir, err := l.FS.OpenDir(name)
+	if err != nil {
+		return nil, err
 	}
-	return f, l.check(to, err)
+	return guardedDir{dir, l.s}, nil
 }
 
 // Unwrap implements FS.
 func (l logFS) Unwrap() FS { return l.FS }
 
-func (l logFS) check(name string, err error) error {
-	if err != nil && strings.HasSuffix(name, ".log") {
+// open calls create, and wraps the file if it belongs to the write-ahead log.
+func (l logFS) open(name string, c vfs.DiskWriteCategory, create func() (vfs.File, error)) (vfs.File, error) {
+	if c != walCategory {
+		return create()
+	}
+	// A failed store starts no new log file. Recovery accepts a torn end only in the last one.
+	if l.s.Failed() == nil {
+		f, err := create()
+		if err == nil {
+			f, err = ahead(f, c)
+		}
+		if err == nil {
+			return guardedLog{f, l.s}, nil
+		}
 		l.s.fail(fmt.Errorf("create %s: %w", name, err))
 	}
-	return err
+	placeholder, err := vfs.NewMem().Create("discarded", c)
+	return guardedLog{placeholder, l.s}, err
 }
 
 // ahead returns f, if it is one of the log, as a logFile.

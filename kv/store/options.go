@@ -38,8 +38,12 @@ type Options struct {
 	// Logger receives what Pebble says. Default: nothing.
 	Logger *slog.Logger
 	// OnFatal is called once, from any goroutine, when the store can no longer
-	// keep its promises (S4). A node ends its process here. Default: panic.
+	// keep its promises (S4). Default: panic.
 	OnFatal func(error)
+	// Park is for a process that outlives the failure of a store. Pebble expects that the process
+	// ends after a failed update of its manifest, and could corrupt the store if it went on. With
+	// Park, the goroutine concerned blocks for ever when OnFatal has returned, and so may Close.
+	Park bool
 	// OnFlush is called after each flush that made data durable, from a goroutine
 	// of Pebble; it must return soon and must not call the store. Default: nothing.
 	OnFlush func()

@@ -55,6 +55,7 @@ type Store struct {
 	replaced   atomic.Pointer[replacements]
 	// failed is the first fatal error (S4).
 	failed  atomic.Pointer[error]
+	failing chan struct{} // closed when failed has been set
 	closed  atomic.Bool
 	closing chan struct{} // closed with closed
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
@@ -72,7 +73,7 @@ type Store struct {
 // Open opens or creates the store in o.Dir. It fails when another process has
 // it open, when it was written by a newer format, or when it is damaged.
 func Open(o Options) (*Store, error) {
-	s := &Store{kind: o.Kind, closing: make(chan struct{})}
+	s := &Store{kind: o.Kind, failing: make(chan struct{}), closing: make(chan struct{})}
 	s.replaced.Store(&replacements{latest: map[schema.GroupID]uint64{}})
 	if o.Cache == nil {
 		s.cache = NewCache(ownCache)
@@ -102,7 +103,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s.live = live{s.db, s}
 	s.tables, s.reading = p.MakeWriterOptions(0, s.db.TableFormat()), p.MakeReaderOptions()
-	if err := s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir)); err != nil {
+	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -138,8 +139,8 @@ func (s *Store) Apply(b *Batch, sync bool) error {
 }
 
 // ApplyNoSyncWait applies b so that readers see it, and begins to make it
-// durable. The caller must call b.SyncWait before b.Close and before it relies
-// on the batch.
+// durable. The caller must call b.SyncWait before b.Close. It may rely on the batch
+// only if Failed returns nil after that.
 func (s *Store) ApplyNoSyncWait(b *Batch) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -167,8 +168,13 @@ func (s *Store) Flush() error {
 	if err := s.settled(); err != nil {
 		return err
 	}
-	if err := s.db.Flush(); err != nil {
+	flushed, err := s.db.AsyncFlush()
+	if err != nil {
 		return err
+	}
+	select {
+	case <-flushed:
+	case <-s.failing: // Pebble retries a failed flush for ever
 	}
 	return s.Failed()
 }
@@ -287,8 +293,17 @@ func (s *Store) fail(err error) {
 	if !s.failed.CompareAndSwap(nil, &err) {
 		return
 	}
+	close(s.failing)
 	if s.opts.OnFatal == nil {
 		panic(err)
 	}
 	s.opts.OnFatal(err)
+}
+
+// abort is fail for an error after which Pebble must not go on; see Options.Park.
+func (s *Store) abort(err error) {
+	s.fail(err)
+	if s.opts.Park {
+		select {}
+	}
 }

@@ -61,6 +61,10 @@ func config(o *Options, p *Peer, members []Member) *embed.Config {
 	cfg.Metrics = "basic"
 	cfg.AuthToken = "" // no users: access is by function call
 	cfg.UnsafeNoFsync = o.NoSync
-	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(&slogCore{logger: o.Logger}))
+	logger := zap.New(&slogCore{logger: o.Logger})
+	if o.Park {
+		logger = logger.WithOptions(zap.WithFatalHook(parkHook{o.OnFatal}), zap.WithPanicHook(parkHook{o.OnFatal}))
+	}
+	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(logger)
 	return cfg
 }

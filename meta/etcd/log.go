@@ -2,6 +2,8 @@ package etcd
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -12,7 +14,7 @@ import (
 const valueMax = 512
 
 // slogCore is a zap core that hands what etcd logs at warn and above to slog.
-// Fields become attributes; zap itself exits or panics after a fatal entry.
+// Fields become attributes; zap exits or panics after a fatal entry, unless it has a parkHook.
 type slogCore struct {
 	logger *slog.Logger
 	fields []zapcore.Field // from With
@@ -63,6 +65,22 @@ func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 
 // Sync implements zapcore.Core; slog has no buffer of ours.
 func (c *slogCore) Sync() error { return nil }
+
+// parkHook replaces zap's exit or panic after a fatal entry; see Options.Park.
+type parkHook struct{ onFatal func(error) }
+
+// OnWrite implements zapcore.CheckWriteHook. It never returns, because etcd would go on as if the
+// failed operation had succeeded.
+func (h parkHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+	err := errors.New("etcd: " + entry.Message)
+	for _, f := range fields {
+		if cause, ok := f.Interface.(error); ok {
+			err = fmt.Errorf("%w: %w", err, cause)
+		}
+	}
+	go h.onFatal(err)
+	select {}
+}
 
 // expected tells what every start of a store like ours prints and what says
 // nothing: that it has no listeners and no users, and, at the very first start, that

@@ -30,6 +30,10 @@ type Options struct {
 	// has stopped by itself or a mirror has met a value it cannot read. The
 	// process cannot go on then. Default: ignored.
 	OnFatal func(error)
+	// Park is for a process that outlives the failure of the store. etcd exits or panics after some
+	// errors, such as a failed write to its log. With Park, OnFatal is called instead, and the
+	// goroutine concerned blocks for ever. Open and Close may then block too.
+	Park bool
 	// RequestTimeout bounds one request. Default 2 s.
 	RequestTimeout time.Duration
 	// RetryFor bounds all attempts of one operation together. Default 10 s.
@@ -60,6 +64,8 @@ func (o *Options) ensureDefaults() error {
 	if o.OnFatal == nil {
 		o.OnFatal = func(error) {}
 	}
+	onFatal, once := o.OnFatal, new(sync.Once)
+	o.OnFatal = func(err error) { once.Do(func() { onFatal(err) }) }
 	if o.RequestTimeout == 0 {
 		o.RequestTimeout = 2 * time.Second
 	}
@@ -103,7 +109,6 @@ type Store struct {
 	closing   context.Context
 	beginEnd  context.CancelFunc
 	closeOnce sync.Once
-	fatalOnce sync.Once
 	wg        sync.WaitGroup // of the background goroutines
 }
 
@@ -167,10 +172,8 @@ func HasStore(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
 // fatal tells the owner that the process cannot go on.
 func (s *Store) fatal(err error) {
-	s.fatalOnce.Do(func() {
-		// Not waited for by Close: the callback may well call Close.
-		go s.opts.OnFatal(err)
-	})
+	// Not waited for by Close: the callback may well call Close.
+	go s.opts.OnFatal(err)
 }
 
 // Close ends all requests, stops the store and waits for its goroutines. What

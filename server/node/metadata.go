@@ -25,7 +25,7 @@ func (n *Node) openMetadata(ctx context.Context, raft *store.Store) (err error) 
 	}
 	options := etcd.Options{
 		Dir: n.dir.Sub("etcd"), NodeName: name,
-		Logger: n.log.With(slog.String("component", "etcd")), NoSync: c.Memory, OnFatal: n.opts.OnFatal,
+		Logger: n.log.With(slog.String("component", "etcd")), NoSync: c.Memory, OnFatal: n.opts.OnFatal, Park: n.parks(),
 	}
 	if members != nil {
 		options.Peer = n.metaPeer()

@@ -1,6 +1,10 @@
 package node
 
 import (
+	"context"
+	"fmt"
+	"sync"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -8,13 +12,56 @@ import (
 	"github.com/dejaq/fasti/kv/store"
 )
 
+// withProcessMetrics adds the metrics of the process and the Go runtime to the node's own. They are
+// kept apart because a program that embeds the node has them in its registry already.
+func withProcessMetrics(own prometheus.Gatherer) prometheus.Gatherer {
+	process := prometheus.NewRegistry()
+	process.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return prometheus.Gatherers{own, process}
+}
+
+// exportMetrics registers the node's own metrics with Options.Registerer until the node closes.
+func (n *Node) exportMetrics(own prometheus.Collector) error {
+	registerer := n.opts.Registerer
+	if registerer == nil {
+		return nil
+	}
+	exported := &closableCollector{Collector: own}
+	if err := registerer.Register(exported); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
+	}
+	n.onClose(func(context.Context) error {
+		registerer.Unregister(exported)
+		exported.mu.Lock()
+		defer exported.mu.Unlock()
+		exported.closed = true
+		return nil
+	})
+	return nil
+}
+
+// closableCollector keeps a scrape that began before Unregister from reading the closed stores.
+type closableCollector struct {
+	prometheus.Collector
+	mu     sync.RWMutex
+	closed bool
+}
+
+// Collect implements prometheus.Collector.
+func (c *closableCollector) Collect(metrics chan<- prometheus.Metric) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if !c.closed {
+		c.Collector.Collect(metrics)
+	}
+}
+
 // registerMetrics registers what the node shows at /metrics.
 func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft, data *store.Store) {
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
 	}
 	registerTrafficMetrics(reg, n)
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
 	gauge("fasti_pgwire_sessions", "Open client sessions.", nil, func() float64 {
 		if c := n.coordinator.Load(); c != nil {

@@ -45,11 +45,14 @@ type Options struct {
 	// Logger gets what an operator should know. Default: nothing is logged.
 	Logger *slog.Logger
 	// OnFatal is called when the node can no longer keep its promises, after a
-	// failed fsync for instance. The process must end then. Default: panic.
+	// failed fsync for instance. It must end the process, or have another goroutine call Close.
+	// Start and Close may never return after such an error. Default: panic.
 	OnFatal func(error)
 	// OnStop is called when the node should be closed in good order and not go on: its disk
 	// is full, or it has left the cluster (ErrLeftCluster). It must not call Close itself. Default: OnFatal.
 	OnStop func(error)
+	// Registerer, unless nil, has the node's metrics from Start until Close.
+	Registerer prometheus.Registerer
 	// inspect, unless nil, is called instead of serving.
 	inspect inspector
 }
@@ -145,7 +148,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	metrics := prometheus.NewRegistry()
 	if n.http != nil {
-		a := admin.Serve(n.http, metrics, n.takesClients, n.troubles, n.isSuperuser)
+		a := admin.Serve(n.http, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser)
 		n.onClose(a.Close)
 	}
 
@@ -195,7 +198,7 @@ func (n *Node) start(ctx context.Context) error {
 	open := func(name string, kind store.Kind) (*store.Store, error) {
 		s, err := store.Open(store.Options{
 			Dir: n.storePath(dir, name), FS: fs, Kind: kind, Cache: cache,
-			Logger: n.log.With("store", name), OnFatal: n.opts.OnFatal,
+			Logger: n.log.With("store", name), OnFatal: n.opts.OnFatal, Park: n.parks(),
 		})
 		if err != nil {
 			return nil, fmt.Errorf("open %s store: %w", name, err)
@@ -262,6 +265,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	if n.port != nil && !c.Memory {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
+	}
+	if err := n.exportMetrics(metrics); err != nil {
+		return err
 	}
 	close(n.ready)
 	n.log.Info("node is up",
@@ -352,6 +358,10 @@ func (n *Node) openDirectory() (*datadir.Dir, store.FS, error) {
 	dir, err := datadir.OpenTemporary()
 	return dir, store.MemFS(), err
 }
+
+// parks reports whether the stores block a goroutine that must not go on after OnFatal. Check does
+// not want that, because its OnFatal only records a finding.
+func (n *Node) parks() bool { return n.opts.inspect == nil }
 
 // storePath is where a store lies: in the directory, or at the root of the memory
 // file system.

@@ -1,0 +1,61 @@
+package embedded
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dejaq/fasti/server/config"
+)
+
+// defaultCache is small compared with a server's, because the memory belongs to the program.
+const defaultCache = 128 << 20
+
+// Options says how a database runs. The zero value is a single node that listens on no port and
+// logs nothing.
+type Options struct {
+	// Cache is the size of the data cache in bytes, at least 8 MiB. Statements may use as much
+	// memory again. Default 128 MiB.
+	Cache int64
+	// Logger receives the messages that an operator should see.
+	Logger *slog.Logger
+	// Registerer has the fasti_* metrics while the database runs. To give several databases the
+	// same registry, label each with prometheus.WrapRegistererWith.
+	Registerer prometheus.Registerer
+
+	// RPC is the HOST:PORT to listen on for other nodes. Every node of a cluster needs it.
+	RPC string
+	// Join lists the RPC addresses of nodes whose cluster a new data directory joins, and Token is
+	// that cluster's secret; see node.Token. Later starts need neither.
+	Join  []string
+	Token string
+	// Gateway joins without the data and meta roles: the node runs the program's SQL, but other
+	// nodes store all rows and metadata.
+	Gateway bool
+
+	// Configure may change any other setting of the fasti start command, for example to listen for
+	// SQL clients. It is called once, after the fields above have been applied.
+	Configure func(*config.Config)
+}
+
+// nodeConfig returns the configuration of the node that stores its data in dir.
+func (o *Options) nodeConfig(dir string) (config.Config, error) {
+	c := config.Default()
+	c.Data, c.Memory = dir, dir == ""
+	c.SQL, c.HTTP, c.RPC = "", "", o.RPC
+	c.Cache = cmp.Or(o.Cache, defaultCache)
+	c.Join, c.Token = o.Join, o.Token
+	if o.Gateway {
+		c.Roles = []string{config.RoleGateway}
+	}
+	if o.Configure != nil {
+		o.Configure(&c)
+	}
+	// The node checks these too, but its messages name command-line flags.
+	if len(c.Join) > 0 && (c.Memory || c.RPC == "" || c.Token == "") {
+		return c, errors.New("fasti: Options.Join needs a data directory, Options.RPC and Options.Token")
+	}
+	return c, nil
+}
