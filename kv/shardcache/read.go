@@ -51,10 +51,8 @@ func (s *Shard) Get(key []byte, at, since schema.Timestamp) (v Version, ok bool)
 	if t == nil || at < s.floor {
 		return Version{}, false
 	}
-	if newest, exists := t.Get(pivot(key)); exists {
-		if x := newest.at(at); x != nil {
-			return x.Version, true
-		}
+	if x := t.get(key).at(at); x != nil {
+		return x.Version, true
 	}
 	return Version{}, since >= s.floor
 }
@@ -94,44 +92,27 @@ func (s *Shard) Read(dst []Version, r *Range, at schema.Timestamp, n int) (_ []V
 	if r.Done {
 		return dst, true
 	}
-	from, to := pivot(r.From[:len(r.From)-1]), item{}
-	bounded := bytes.HasPrefix(r.To, r.From[:keys.RowOffset]) // or else it ends with the shard
-	if bounded {
-		to = pivot(r.To[:len(r.To)-1])
+	var to []byte // nil if the range ends with the shard
+	if bytes.HasPrefix(r.To, r.From[:keys.RowOffset]) {
+		to = r.To[:len(r.To)-1]
 	}
+	var last []byte
 	steps := 0
-	r.Done = true
-	visit := func(x item) bool {
-		beyond := bounded && !less(x, to)
-		switch {
-		case r.Backward && beyond: // Descend begins with the bound itself
-			return true
-		case beyond, r.Backward && less(x, from):
-			return false
-		}
+	r.Done = t.root.walk(r.From[:len(r.From)-1], to, r.Backward, func(x *item) bool {
 		if v := x.at(at); v != nil && !v.Tombstone() {
 			dst, n = append(dst, v.Version), n-1
 		}
-		if steps++; n > 0 && steps < lockedSteps {
-			return true
-		}
-		r.stopAfter(x.data)
-		return false
-	}
-	switch {
-	case !r.Backward:
-		t.Ascend(from, visit)
-	case bounded:
-		t.Descend(to, visit)
-	default:
-		t.Reverse(visit)
+		last, steps = x.data, steps+1
+		return n > 0 && steps < lockedSteps
+	})
+	if !r.Done {
+		r.stopAfter(last)
 	}
 	return dst, true
 }
 
 // stopAfter removes a key and all that was read before it from the range.
 func (r *Range) stopAfter(key []byte) {
-	r.Done = false
 	r.edge = keys.AppendEnd(append(r.edge[:0], key...))
 	if r.Backward {
 		r.To = r.edge

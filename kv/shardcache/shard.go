@@ -3,12 +3,9 @@ package shardcache
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"sync"
 	"sync/atomic"
-
-	"github.com/tidwall/btree"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
@@ -39,35 +36,10 @@ type Shard struct {
 	untrimmed []Version
 }
 
-// tree is one kind of keys. Its hint speeds up writes, which arrive in key order.
-type tree struct {
-	*btree.BTreeG[item]
-	hint btree.PathHint
-}
-
 // item is a version in a tree, with the versions that it has superseded.
 type item struct {
-	// head is the first bytes of the key after the shard. It decides most comparisons without a
-	// visit to the key's memory.
-	head uint64
 	Version
 	older *item
-}
-
-func itemOf(v Version) item {
-	var head [8]byte
-	copy(head[:], v.data[keys.RowOffset:])
-	return item{head: binary.BigEndian.Uint64(head[:]), Version: v}
-}
-
-// pivot returns an item for searching. key is a store key without a suffix.
-func pivot(key []byte) item { return itemOf(Version{data: key}) }
-
-func less(a, b item) bool {
-	if a.head != b.head {
-		return a.head < b.head
-	}
-	return bytes.Compare(a.data[keys.RowOffset:], b.data[keys.RowOffset:]) < 0
 }
 
 // at returns the version that a read at ts sees, or nil.
@@ -79,7 +51,6 @@ func (x *item) at(ts schema.Timestamp) *item {
 }
 
 func newShard(c *Cache, id ID, floor schema.Timestamp) *Shard {
-	newTree := func() *tree { return &tree{BTreeG: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})} }
 	return &Shard{cache: c, id: id, rows: newTree(), entries: newTree(), floor: floor}
 }
 
@@ -100,7 +71,7 @@ func (s *Shard) grow(bytes int) {
 // timestamp of the version that it has superseded, or 0 if the key was absent. known is false if
 // the shard cannot tell. After a run of calls, the caller calls Trim.
 func (s *Shard) Put(key, value []byte) (superseded schema.Timestamp, known bool) {
-	x := itemOf(newVersion(key, value))
+	x := item{Version: newVersion(key, value)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.treeOf(key)
@@ -108,39 +79,36 @@ func (s *Shard) Put(key, value []byte) (superseded schema.Timestamp, known bool)
 		return 0, false
 	}
 	s.grow(x.size())
-	old, exists := t.SetHint(x, &t.hint)
-	switch {
-	case !exists:
+	switch newest := t.insert(x); {
+	case newest == nil:
 		if x.Tombstone() {
 			s.untrimmed = append(s.untrimmed, x.Version)
 		}
 		return 0, s.loaded.Load()
-	case old.ts < x.ts:
-		x.older = new(old)
-		t.SetHint(x, &t.hint)
+	case newest.ts < x.ts:
+		*newest = item{x.Version, new(*newest)}
 		s.untrimmed = append(s.untrimmed, x.Version)
-		return old.ts, s.loaded.Load()
+		return newest.older.ts, s.loaded.Load()
+	default:
+		// The version is not the newest. It comes from Load, or from a two-phase commit that was
+		// resolved late, or its transaction has written the key before.
+		s.insertOlder(newest, x.Version)
+		s.untrimmed = append(s.untrimmed, newest.Version)
+		return 0, false
 	}
-	// The version is not the newest. It comes from Load, or from a two-phase commit that was
-	// resolved late, or its transaction has written the key before.
-	t.SetHint(s.insert(x, old), &t.hint)
-	s.untrimmed = append(s.untrimmed, old.Version)
-	return 0, false
 }
 
-// insert returns the chain of versions with x at its place, instead of one with the same timestamp.
-func (s *Shard) insert(x, chain item) item {
-	first := &chain
-	link := &first
-	for *link != nil && (*link).ts > x.ts {
-		link = &(*link).older
+// insertOlder puts v into a chain of versions, in place of one with the same timestamp.
+func (s *Shard) insertOlder(chain *item, v Version) {
+	for chain.older != nil && chain.older.ts >= v.ts {
+		chain = chain.older
 	}
-	if x.older = *link; x.older != nil && x.older.ts == x.ts {
-		s.grow(-x.older.size())
-		x.older = x.older.older
+	if chain.ts == v.ts {
+		s.grow(-chain.size())
+		chain.Version = v
+	} else {
+		chain.older = &item{v, chain.older}
 	}
-	*link = &x
-	return *first
 }
 
 // Trim removes the versions that no read at or above horizon sees, and enforces the cache's limit.
@@ -170,23 +138,18 @@ func (s *Shard) trimSome(horizon schema.Timestamp) bool {
 func (s *Shard) trimKey(v Version) {
 	s.floor = max(s.floor, v.ts)
 	t := s.treeOf(v.data)
-	newest, ok := t.GetHint(pivot(v.data), &t.hint)
+	newest := t.get(v.data)
 	kept := newest.at(v.ts)
-	if !ok || kept == nil {
+	if kept == nil {
 		return
 	}
 	freed := 0
 	for x := kept.older; x != nil; x = x.older {
 		freed += x.size()
 	}
-	kept.older = nil
-	switch {
-	case kept != &newest: // it was changed in place
-	case kept.Tombstone():
+	if kept.older = nil; kept == newest && kept.Tombstone() {
 		freed += kept.size()
-		t.DeleteHint(newest, &t.hint)
-	default:
-		t.SetHint(newest, &t.hint)
+		t.remove(v.data)
 	}
 	s.grow(-freed)
 }
@@ -263,7 +226,7 @@ func (s *Shard) clear() (rowBytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	bytes := s.bytes.Load()
-	rowBytes = bytes / int64(max(s.rows.Len(), 1))
+	rowBytes = bytes / int64(max(s.rows.count, 1))
 	s.grow(-int(bytes))
 	s.rows, s.entries, s.untrimmed = nil, nil, nil
 	return rowBytes
