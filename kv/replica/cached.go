@@ -20,6 +20,11 @@ const cachedHistory = schema.Timestamp(500) << schema.LogicalBits
 // ShardCache returns the shards of this node that are kept in memory.
 func (h *Host) ShardCache() *shardcache.Cache { return h.cache }
 
+// Cached reports whether a shard is kept in memory.
+func (g *Group) Cached(id schema.ShardID) bool {
+	return g.h.cache.View().Has(shardcache.ID{Group: g.id, Shard: id})
+}
+
 // loadShard starts to cache a shard, if the cache agrees. It begins between two entries, so that
 // each write is either in the snapshot or passed to the cached shard.
 func (h *Host) loadShard(id shardcache.ID) {

@@ -382,7 +382,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
-		if rests && quiet > 0 && sh.Changed && !t.Sliced() {
+		if rests && quiet > 0 && !t.Sliced() && (sh.Changed || g.Cached(sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}
 		done = done && rests
@@ -455,8 +455,8 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 }
 
 // rewritePause returns how much longer a regular table's shard must be idle if its rows have been
-// changed. Such a table, a queue for example, is likely to change again, and each segment would
-// copy all of it.
+// changed or it is cached. Such a table, a queue for example, is likely to change again, and each
+// segment would copy all of it.
 func rewritePause(bytes int64) time.Duration {
 	const bytesPerSecond, longest = 4 << 20, 5 * time.Minute
 	return min(time.Duration(bytes/bytesPerSecond)*time.Second, longest)

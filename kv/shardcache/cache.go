@@ -86,6 +86,9 @@ type View struct {
 // View returns the shards that are cached now. It costs one atomic load.
 func (c *Cache) View() *View { return c.view.Load() }
 
+// Has reports whether a shard is cached. Unlike Shard, it does not count as a use.
+func (v *View) Has(id ID) bool { return v.shards[id] != nil }
+
 // Shard returns the cached shard of a row key or an index key, or nil.
 func (v *View) Shard(key []byte) *Shard {
 	if v == nil || len(v.shards) == 0 {
