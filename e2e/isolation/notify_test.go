@@ -125,11 +125,13 @@ func TestNotifyKeepsIdleTimeout(t *testing.T) {
 	dsn := serverWith(t, "--memory")
 	listener, sender := newSubscriber(t, dsn()), newSubscriber(t, dsn())
 	listener.exec(t, "LISTEN c; SET idle_session_timeout = '300ms'")
-	sender.exec(t, "NOTIFY c")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var err error
-	for err == nil {
+	for sent := 0; err == nil; sent++ {
+		if sent < 10 { // the first ones may arrive before the session has begun to wait
+			sender.exec(t, "NOTIFY c")
+		}
 		err = listener.conn.WaitForNotification(ctx)
 	}
 	require.ErrorContains(t, err, "57P05")
