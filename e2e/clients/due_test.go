@@ -110,6 +110,16 @@ func TestDueRows(t *testing.T) {
 		require.Len(t, third.await("0", "", "7", "8"), 4)
 	})
 
+	t.Run("queries use the due index", func(t *testing.T) {
+		w := connect(t)
+		w.do("CREATE TABLE planned (id int PRIMARY KEY, at timestamptz, body text) WITH (due_column = 'at')")
+		rows, err := w.Query(t.Context(), "EXPLAIN SELECT * FROM planned WHERE at <= now()")
+		require.NoError(t, err)
+		plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
+		require.NoError(t, err)
+		require.Contains(t, fmt.Sprint(plan), "Index Scan using planned_due_idx")
+	})
+
 	t.Run("a large commit of due rows", func(t *testing.T) {
 		w, l := connect(t), connect(t)
 		w.do("CREATE TABLE bulk (id text PRIMARY KEY, at timestamptz, bucket int) WITH (due_column = 'at', due_by = 'bucket')")

@@ -57,7 +57,9 @@ func chooseIndex(n *logical.Scan, s *physical.Scan) (part float64) {
 			continue
 		}
 		conds, share := indexConds(n, x, keys)
-		if len(conds) > 0 && share < best {
+		// Most rows of a table with a due_column wait for the future, so one bound is worth trying.
+		due := x.Purpose == schema.DueIndex && s.Index == 0 && len(s.Key) == 0 && share <= openShare
+		if len(conds) > 0 && (share < best || due) {
 			s.Index, s.IndexConds, best = x.ID, conds, share
 			// The bounds of the first key column stay, for a scan that decides against the index.
 			if len(s.Key) > 0 {
