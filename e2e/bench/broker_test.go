@@ -118,10 +118,7 @@ func measureBroker(t *testing.T, s *system, backlog int64, span time.Duration) (
 	timeline := newTimeline(q.workload, conns[:8], backlog/2)
 	rates.rangeLease = timeline.leaseDue(span)
 	if s.isFasti() {
-		if _, err := s.conn.Exec(t.Context(), "ALTER TABLE timeline SET (due_column = 'timeline', due_unit = 'ms')"); err != nil {
-			t.Logf("the lease with due_column is not measured: %v", err)
-			return rates
-		}
+		s.exec(t, "ALTER TABLE timeline SET (due_column = 'timeline', due_unit = 'ms')")
 		rates.dueLease = timeline.leaseDue(span)
 	}
 	return rates
