@@ -36,3 +36,18 @@ func TestTurnAfterFailure(t *testing.T) {
 	g.in.put(func(in *letters) { in.calls = append(in.calls, func() { t.Error("another turn") }) })
 	require.NoError(t, w.turn([]*Group{g}))
 }
+
+// A panic of the raft library fails the turn, so that a program that embeds the node survives it.
+func TestTurnReportsRaftPanic(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	g := n.g(1)
+	g.w.busy <- struct{}{}
+	defer func() { <-g.w.busy }()
+
+	// A leader claims that this replica has committed entries that its log lacks.
+	from, term, commit := g.log.Replica+1, g.term.Load()+1, uint64(1<<40)
+	heartbeat := &pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &from, To: &g.log.Replica, Term: &term, Commit: &commit}
+	g.in.put(func(in *letters) { in.msgs = append(in.msgs, heartbeat) })
+	require.ErrorContains(t, g.w.turn([]*Group{g}), "out of range")
+}

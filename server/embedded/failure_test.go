@@ -2,9 +2,9 @@ package embedded_test
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,7 +16,7 @@ import (
 	"github.com/dejaq/fasti/server/embedded"
 )
 
-// failingDirVariable tells a child process of TestFailedWrite which directory to use.
+// failingDirVariable tells a child process which directory to use.
 const failingDirVariable = "FASTI_TEST_FAILING_DIR"
 
 // acknowledgedRows are committed before the disk fails.
@@ -44,20 +44,75 @@ func TestFailedWrite(t *testing.T) {
 				db, err := embedded.Open(t.Context(), dir, embedded.Options{Cache: 8 << 20})
 				require.NoError(t, err)
 				conn := connect(t, db)
-				run(t, conn, "CREATE TABLE t (id int PRIMARY KEY, body text)")
-				run(t, conn, "INSERT INTO t SELECT i, '' FROM generate_series(1, $1::int) i", acknowledgedRows)
+				addRows(t, conn)
 				scenario(t, db, conn)
 				return
 			}
 			t.Parallel()
 			dir := t.TempDir()
-			child := exec.CommandContext(t.Context(), os.Args[0], fmt.Sprintf("-test.run=^%s$", strings.ReplaceAll(t.Name(), "/", "$/^")), "-test.timeout=3m")
-			child.Env = append(os.Environ(), failingDirVariable+"="+dir)
-			out, err := child.CombinedOutput()
-			require.NoError(t, err, "%s", out)
+			runInChild(t, dir)
 			checkRows(t, dir)
 		})
 	}
+}
+
+// TestFullDisk lets another file take the disk's last space.
+func TestFullDisk(t *testing.T) {
+	t.Parallel()
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=512m"); err != nil {
+		t.Skipf("cannot mount a small disk: %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	dir := filepath.Join(disk, "data")
+	db := open(t, dir, embedded.Options{})
+	addRows(t, connect(t, db))
+
+	var space syscall.Statfs_t
+	require.NoError(t, syscall.Statfs(disk, &space))
+	filler, err := os.Create(filepath.Join(disk, "filler"))
+	require.NoError(t, err)
+	const left = 24 << 20 // less than the node needs to go on
+	require.NoError(t, syscall.Fallocate(int(filler.Fd()), 0, 0, int64(space.Bavail)*space.Bsize-left))
+	require.NoError(t, filler.Close())
+	awaitDone(t, db)
+	require.ErrorContains(t, db.Err(), "is full")
+	require.NoError(t, db.Close())
+
+	require.NoError(t, os.Remove(filler.Name()))
+	checkRows(t, dir)
+}
+
+// TestCorruptMetadata opens a directory that makes etcd panic.
+func TestCorruptMetadata(t *testing.T) {
+	if dir := os.Getenv(failingDirVariable); dir != "" {
+		_, err := embedded.Open(t.Context(), dir, embedded.Options{})
+		require.ErrorContains(t, err, "etcd: failed to open database")
+		return
+	}
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, open(t, dir, embedded.Options{}).Close())
+	garbage := []byte(strings.Repeat("garbage", 10_000))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "etcd/member/snap/db"), garbage, 0o600))
+	runInChild(t, dir)
+}
+
+// runInChild runs the current test again in a child process, and passes it dir.
+func runInChild(t *testing.T, dir string) {
+	t.Helper()
+	pattern := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+pattern, "-test.timeout=3m", "-test.v")
+	child.Env = append(os.Environ(), failingDirVariable+"="+dir)
+	out, err := child.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "--- PASS: "+t.Name())
+}
+
+func addRows(t *testing.T, conn *pgx.Conn) {
+	t.Helper()
+	run(t, conn, "CREATE TABLE t (id int PRIMARY KEY, body text)")
+	run(t, conn, "INSERT INTO t SELECT i, '' FROM generate_series(1, $1::int) i", acknowledgedRows)
 }
 
 // breakWrites makes every write to a file fail with EFBIG, until repair is called.
