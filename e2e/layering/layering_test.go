@@ -42,7 +42,7 @@ var order = []string{
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/syscat",
 	"server/settings", "server/expiry", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
 
-	"cmd/fasti",
+	"cmd/fasti", "cmd/broker",
 
 	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/recovery", "e2e/cluster", "e2e/bench",
 }
