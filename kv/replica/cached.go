@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -84,6 +85,45 @@ func (m *machine) cacheVersion(s *shard, key, value []byte, ts schema.Timestamp,
 	k := supersededKey{by: ts, older: older, exact: known, tombstone: len(value) == 0}
 	if !listed && (!known || older != 0 || k.tombstone) {
 		m.supersede(k, key[:len(key)-keys.VersionLen])
+	}
+}
+
+// lateWrites finds the writes of a commit that arrive after a newer version of their key. Most index
+// entries are written without a lock, so an entry's deletion can be applied before the two-phase
+// commit that has created the entry is resolved. Such a write would bring the entry back in two
+// ways: the cache may have trimmed the tombstone, and the collector may remove the tombstone without
+// looking for versions below it.
+type lateWrites struct {
+	m      *machine
+	ts     schema.Timestamp // of the commit
+	seeker *mvcc.Seeker     // nil until it is needed
+}
+
+// check drops the shard from the cache, and has the collector scan it, if the write is late.
+func (l *lateWrites) check(s *shard, w *mvcc.Write) {
+	if l.ts >= s.supersededTS || s.cached == nil && l.ts >= s.cachedTS {
+		return
+	}
+	m := l.m
+	if l.seeker == nil {
+		l.seeker = mvcc.NewCachedSeeker(m.data.Reader(), m.cache.View(), l.ts)
+	}
+	lookup := *w
+	lookup.CheckTS = l.ts // the tombstones above it must be found
+	// A key that cannot be read counts as late.
+	if newest, _, _, err := l.seeker.NewestOf(m.gid, &lookup, mvcc.MaxTimestamp); err == nil && newest <= l.ts {
+		return
+	}
+	s.uncache()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.collector.miss(l.ts, s.id, s.lastTS)
+	m.collector.miss(s.lastTS, s.id, s.lastTS)
+}
+
+func (l *lateWrites) close() {
+	if l.seeker != nil {
+		_ = l.seeker.Close() // check has dealt with its errors
 	}
 }
 

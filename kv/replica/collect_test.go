@@ -52,7 +52,7 @@ func TestCollect(t *testing.T) {
 			}
 		}
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {
-			switch rapid.IntRange(0, 9).Draw(rt, "step") {
+			switch rapid.IntRange(0, 11).Draw(rt, "step") {
 			default:
 				key, value := fmt.Sprint(rapid.IntRange(0, 3).Draw(rt, "key")), fmt.Sprint(len(history))
 				switch _, live := rows[key]; {
@@ -103,6 +103,10 @@ func TestCollect(t *testing.T) {
 				}
 				m.collector.list = superseded{}
 				m.mu.Unlock()
+			case 10:
+				n.cacheShard(1)
+			case 11:
+				n.ShardCache().DropGroup(1)
 			}
 		}
 		_, err := n.g(1).Collect(context.Background(), Horizons{All: oracle.now()})

@@ -254,6 +254,7 @@ func TestCrash(t *testing.T) {
 			if round > 0 {
 				h.check(n, acked, h.counters)
 			}
+			n.cacheShard(1 + round%crashGroups) // so that some writes are deferred
 			stop := make(chan struct{})
 			var wg sync.WaitGroup
 			for range crashWriters {

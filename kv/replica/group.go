@@ -101,7 +101,7 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, vo
 	if g.m, err = newMachine(id, h.opts.Data, index, term); err != nil {
 		return nil, err
 	}
-	g.m.prepGone, g.m.gaps = g.prepGone, h.gaps
+	g.m.prepGone, g.m.gaps, g.m.cache = g.prepGone, h.gaps, h.cache
 	g.m.told = func() {
 		select {
 		case h.collectable <- struct{}{}:

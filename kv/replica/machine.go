@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -48,7 +49,8 @@ type machine struct {
 	told func()
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
-	gaps    *mvcc.Gaps // the host's; nil for none
+	gaps    *mvcc.Gaps        // the host's; nil for none
+	cache   *shardcache.Cache // the host's
 	watches indexWatches
 
 	mu sync.Mutex

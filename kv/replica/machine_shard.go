@@ -38,6 +38,8 @@ type shard struct {
 
 	// cached is the shard's copy in memory, or nil. It is the applier's.
 	cached *shardcache.Shard
+	// cachedTS is the newest commit that was applied while the shard was cached. It is the applier's.
+	cachedTS schema.Timestamp
 
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64

@@ -87,6 +87,8 @@ func (m *machine) putVersions(ws []byte, ts schema.Timestamp, whole bool) error 
 // gone vanish. whole says that the transaction has no other write set in this group.
 func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error {
 	var s *shard
+	late := lateWrites{m: m, ts: ts}
+	defer late.close()
 	it := mvcc.ReadWrites(ws)
 	for it.Next() {
 		w := &it.Write
@@ -102,11 +104,12 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error
 			}
 			continue
 		}
+		late.check(s, w)
 		// A later write set could replace a tombstone by a row with the same timestamp, so the
 		// collector must not remove that tombstone without looking at it.
 		value := versionValue{bytes: w.Value, ts: ts, listed: s.cached == nil || !whole}
 		if s.cached != nil {
-			value.cached = s
+			value.cached, s.cachedTS = s, max(s.cachedTS, ts)
 		}
 		key := m.taken.add(m.gid, w, value)
 		locator := key[:len(key)-keys.VersionLen]

@@ -295,6 +295,7 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 			return nil, err
 		}
 		if done[i] {
+			m.shards[s.id].uncache()
 			resting, newest = append(resting, s), max(newest, s.last)
 		}
 	}

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"errors"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// cacheShard loads the first shard of a group into the shard cache.
+func (n *node) cacheShard(g int) {
+	key := keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0))
+	eventually(n.t, "the shard is cached", func() bool {
+		view := n.ShardCache().View()
+		view.Missed(key, 1<<20)
+		return view.Shard(key) != nil
+	})
+}
+
+// Index entries are written without locks, so an entry's deletion can be applied before the
+// two-phase commit that has created it is resolved. The entry must stay deleted, in the cache and
+// in the store, whatever has happened to the cached tombstone meanwhile.
+func TestLateResolveInCachedShard(t *testing.T) {
+	for name, c := range map[string]struct {
+		loadFirst bool
+		meanwhile func(*node)
+	}{
+		"tombstone kept":         {true, func(*node) {}},
+		"tombstone trimmed":      {true, func(n *node) { n.ShardCache().TrimGroup(1, math.MaxUint64) }},
+		"tombstone never loaded": {false, func(n *node) { n.cacheShard(1) }},
+		"shard dropped": {true, func(n *node) {
+			n.ShardCache().DropGroup(1)
+			n.mustCommit(1, insert("other", "1")) // the applier notices the drop
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
+			defer n.close()
+			n.openShards(0, 1, 2)
+			if c.loadFirst {
+				n.cacheShard(1)
+			}
+			txn := n.ids.Next()
+			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 2, insert("row", "1")))
+			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, blind("entry", "1")))
+			o, err := n.g(2).Decide(ctx, txn, 0, true)
+			require.NoError(t, err)
+			n.mustCommit(1, write{kind: mvcc.Retract, check: mvcc.None, key: "entry"})
+			c.meanwhile(n)
+			require.NoError(t, n.g(1).Resolve(ctx, txn, o))
+
+			at := n.oracle.now()
+			seeker := mvcc.NewCachedSeeker(n.data.Reader(), n.ShardCache().View(), at)
+			_, value, _, err := seeker.NewestAt(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "entry\x00"...), at)
+			cached := string(value)
+			require.NoError(t, errors.Join(err, seeker.Close()))
+			require.Empty(t, cached, "in the cache")
+			// The first horizon lies between the two commits.
+			for _, horizon := range []schema.Timestamp{o.TS, at} {
+				_, err = n.g(1).Collect(ctx, Horizons{All: horizon})
+				require.NoError(t, err)
+				require.Empty(t, n.get(1, at, "entry"), "in the store")
+			}
+			for _, k := range n.versions(1) {
+				require.Equal(t, "other\x00", string(k.Row), "garbage is left")
+			}
+		})
+	}
+}
