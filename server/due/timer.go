@@ -242,20 +242,22 @@ func (t *timer) read(ctx context.Context, f func(*snapshot) error) error {
 			}
 			t.codec.Store(codec)
 		}
-		scanner, err := mvcc.NewScanner(t.opts.Data.Reader(), t.codec.Load(), ts, false)
-		if err != nil {
-			return err
-		}
-		// No transaction holds the horizon back for the timer. The scanner keeps what the store had
-		// when it was created, so it is enough that no version at ts had been collected by then.
+		// No transaction holds the horizon back for the timer. The store's snapshot keeps what is there
+		// now, so it is enough that no version at ts has been collected yet. It is lazy because taking
+		// it would wait for a busy queue's deferred writes.
+		stored := t.opts.Data.Mark().NewLazySnapshot(func(id schema.GroupID) bool { return id == t.group.ID() }, ts)
 		if t.group.Horizon() > ts {
-			if err := scanner.Close(); err != nil {
+			if err := stored.Close(); err != nil {
 				return err
 			}
 			continue
 		}
+		scanner, err := mvcc.NewCachedScanner(stored, t.opts.Host.ShardCache().View(), t.codec.Load(), ts, false)
+		if err != nil {
+			return errors.Join(err, stored.Close())
+		}
 		scanner.StepOver(t.opts.Host.Gaps())
 		err = f(&snapshot{index: &t.index, group: t.group.ID(), scanner: scanner})
-		return errors.Join(err, scanner.Close())
+		return errors.Join(err, scanner.Close(), stored.Close())
 	}
 }
