@@ -511,6 +511,12 @@ func (x *explainer) scan(n *physical.Scan) *block {
 	if len(n.Bounds) > 0 {
 		b.add("Time Bounds", "%s", x.bounds(n, n.Table.Time, n.Bounds))
 	}
+	if n.Lead != nil && n.Lead.Op != physical.KeyEqual && n.Index == 0 && n.KeyIn == nil {
+		b.add("Seek Cond", "%s", x.keyCond(n, n.Lead, x.d.name(n.Alias, n.Table.Columns[n.Table.OrderBy[0]].Name)))
+	}
+	if l := n.BucketLimit; l != nil {
+		b.add("Stops After", "%d values of %s", l.Count, x.d.text(l.Bucket, n))
+	}
 	if len(n.FirstOf) > 0 {
 		var keys []string
 		for _, c := range n.FirstOf {

@@ -65,6 +65,8 @@ func validScan(s *physical.Scan) bool {
 	}
 	return columns && keys <= len(t.Key) &&
 		allBelow(slices.Concat(s.Unread, s.Decimals, s.Runs, s.FirstOf), len(s.Out)) && allBelow(s.Implied, len(s.Filter)) &&
+		(s.Lead == nil || t.Searched()) && (s.BucketLimit == nil || s.BucketLimit.Count > 0) &&
+		(len(s.FirstOf) == 0 && s.BucketLimit == nil || t.Sliced() && slices.Contains(s.Columns, t.Time)) &&
 		(s.Index == 0 || t.Index(s.Index) != nil) && validEntryConds(s) &&
 		(s.Sample == nil || slices.Contains(s.Columns, physical.LocatorColumn)) &&
 		(len(s.Bounds) == 0 && len(s.Coarse) == 0 || t.Sliced())

@@ -114,7 +114,12 @@ func (f exprMap) scan(s *physical.Scan) {
 	f.list(&s.Filter, s.Out)
 	f.list(&s.Coarse, s.Out)
 	f.list(&s.Key, nil)
-	f.one(&s.Lead, nil)
+	if s.Lead != nil {
+		s.Lead = edited(s.Lead, cond)
+	}
+	if s.BucketLimit != nil {
+		s.BucketLimit = edited(s.BucketLimit, func(l *physical.BucketLimit) { f.one(&l.Bucket, s.Out) })
+	}
 	s.Bounds, s.KeyBounds, s.IndexConds = editedAll(s.Bounds, bound), editedAll(s.KeyBounds, bound), editedAll(s.IndexConds, cond)
 	s.EntryConds = editedAll(s.EntryConds, cond)
 	if s.KeyIn != nil {

@@ -127,9 +127,10 @@ func joinsRowwise(j *physical.Join) bool {
 	return j.Merge == physical.NotMerged && j.Kind != physical.Right && j.Kind != physical.Full
 }
 
-// unordered is rowwise for a plan whose rows may come in any order.
+// unordered is rowwise for a plan whose rows may come in any order. A scan with a BucketLimit is
+// ordered only so that it can stop early, which each site may do by itself.
 func (f finder) unordered(n physical.Node) *physical.Scan {
-	if s := f.rowwise(n); s != nil && s.Order.By == physical.NoOrder {
+	if s := f.rowwise(n); s != nil && (s.Order.By == physical.NoOrder || s.BucketLimit != nil) {
 		return s
 	}
 	return nil
@@ -335,6 +336,7 @@ func withoutConditions(s *physical.Scan, positions []int) *physical.Scan {
 		if c.KeyIn != nil { // the positions change
 			c.KeyIn = edited(c.KeyIn, func(k *physical.KeyCond) { k.Cond = -1 })
 		}
+		c.BucketLimit = nil // it would count the buckets of rows that are dropped later
 		for i, e := range s.Filter {
 			if slices.Contains(positions, i) {
 				continue

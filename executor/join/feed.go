@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/planner/physical"
 )
 
 // Feed returns the context in which the left side is to be opened, once: q, or if the
@@ -32,7 +31,7 @@ func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 	// Without a value it is no array, which a scan takes for not known; a join around may
 	// have left another's.
 	fed.Params[f.Param-1] = vector.Datum{}
-	if b.parts == nil && b.table.Len() <= physical.FeedMost {
+	if b.parts == nil && b.table.Len() <= f.Most() {
 		var values nested.Builder
 		col := b.table.Keys()[f.Key]
 		values.Reset(col.Kind)

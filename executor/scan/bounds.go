@@ -66,13 +66,10 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		s.Key = append(s.Key, d)
 	}
 	if n.Lead != nil {
-		d, err := compute.Eval(q, n.Lead)
-		switch {
-		case err != nil: // the filter repeats the condition
-		case d.Null:
-			return s, exact, false
-		default:
-			s.Lead = &d
+		if values, known := leadsOf(q, n); known {
+			if s.Leads = values; len(values) == 0 {
+				return s, exact, false
+			}
 		}
 	}
 	if n.KeyIn != nil && len(s.Key) == len(n.Key) {
@@ -118,6 +115,17 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 	}
 	// Equal ends at the top are the infinity alone.
 	return s, exact, s.Lo < s.Hi || s.Lo == math.MaxInt64
+}
+
+// leadsOf evaluates Lead. If known is false all rows are read, and the filter or a join above
+// applies the condition.
+func leadsOf(q *op.Context, n *physical.Scan) (values []vector.Datum, known bool) {
+	values, known = evaluate(q, n.Lead)
+	if vector.KindOf(n.Table.Columns[n.Table.OrderBy[0]].Type) == vector.Int32 { // a join's keys may be wider
+		values = slices.DeleteFunc(values, func(d vector.Datum) bool { return d.I < math.MinInt32 || d.I > math.MaxInt32 })
+	}
+	slices.SortFunc(values, txn.CompareLeads)
+	return slices.Compact(values), known
 }
 
 // infinite reports whether the value of an expression is an infinite time. A bucket that begins there ends there too, so

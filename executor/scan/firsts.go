@@ -1,6 +1,10 @@
 package scan
 
 import (
+	"math"
+	"slices"
+	"unsafe"
+
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -26,6 +30,10 @@ type firsts struct {
 	// that had others when there were so many keys.
 	spent, fresh *vector.Dictionary
 	freshAt      int
+	// leads is nil unless the only key is the first column of the table's order.
+	leads *leadTracker
+	time  int     // position of the time column
+	best  []int64 // by key: the earliest time that was given, complemented in a descending scan
 }
 
 func newFirsts(n *physical.Scan) *firsts {
@@ -98,12 +106,26 @@ func (f *firsts) ofRuns(ends []uint16, last bool) []uint16 {
 	return f.one
 }
 
-// onePerRun leaves the last row of those that follow each other with one code, or the first.
+// onePerRun leaves the last row of those that follow each other with one code or integer, or the first.
 func onePerRun(sel []uint16, key *vector.Vector, last bool) []uint16 {
-	if key.Form != vector.Dict || key.Nulls != nil || len(sel) == 0 {
-		return sel
+	switch {
+	case key.Nulls != nil || len(sel) == 0:
+	case key.Form == vector.Dict:
+		return onePerValue(sel, key.Codes, last)
+	case key.Form == vector.Flat && key.Kind == vector.Int32:
+		return onePerValue(sel, key.I32, last)
+	case key.Form == vector.Flat && key.Kind == vector.Int64:
+		return onePerValue(sel, key.I64, last)
+	case key.Form == vector.Const && last:
+		return append(sel[:0], sel[len(sel)-1])
+	case key.Form == vector.Const:
+		return sel[:1]
 	}
-	out, codes := sel[:0], key.Codes
+	return sel
+}
+
+func onePerValue[T comparable](sel []uint16, codes []T, last bool) []uint16 {
+	out := sel[:0]
 	run := sel[0] // the first row of the run, or the last one so far
 	for _, r := range sel[1:] {
 		if codes[r] != codes[run] {
@@ -121,5 +143,31 @@ func (f *firsts) give(rows vector.Rows) error {
 	if err := f.table.Map(f.ids, f.keys, rows); err != nil {
 		return err
 	}
-	return f.account.Set(f.table.Bytes())
+	bytes := f.table.Bytes() + 8*int64(cap(f.best))
+	if f.leads != nil {
+		f.leads.note(f.keys[0], f.table.Fresh())
+		bytes += int64(cap(f.leads.given)) * int64(unsafe.Sizeof(vector.Datum{}))
+	}
+	return f.account.Set(bytes)
+}
+
+// keepBest drops the rows that the last give has seen if another row of their key, in this batch or
+// an earlier one, comes before them in time. Ties stay, because further sort keys may decide them.
+func (f *firsts) keepBest(sel []uint16, times *vector.Vector, desc bool) []uint16 {
+	if times.Nulls != nil { // rows without a time have a stretch of their own
+		return sel
+	}
+	for len(f.best) < f.table.Len() {
+		f.best = append(f.best, math.MaxInt64)
+	}
+	flip := int64(0)
+	if desc {
+		flip = -1
+	}
+	for _, r := range sel {
+		f.best[f.ids[r]] = min(f.best[f.ids[r]], times.Int(int(r))^flip)
+	}
+	kept := slices.DeleteFunc(sel, func(r uint16) bool { return times.Int(int(r))^flip != f.best[f.ids[r]] })
+	f.removed += int64(len(sel) - len(kept))
+	return kept
 }

@@ -86,6 +86,31 @@ func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order
 	if c.Op == physical.KeyNull {
 		return []vector.Datum{vector.NullDatum}, true
 	}
+	if values, known = evaluate(q, c); len(values) < 2 {
+		return values, known
+	}
+	type coded struct {
+		key      []byte
+		position int
+	}
+	all, arena := make([]coded, len(values)), make([]byte, 0, 24*len(values))
+	for i, d := range values {
+		from := len(arena)
+		arena = keys.AppendIndexedDatum(arena, t, order, d)
+		all[i] = coded{arena[from:], i}
+	}
+	slices.SortFunc(all, func(a, b coded) int { return bytes.Compare(a.key, b.key) })
+	all = slices.CompactFunc(all, func(a, b coded) bool { return bytes.Equal(a.key, b.key) })
+	sorted := make([]vector.Datum, len(all))
+	for i, c := range all {
+		sorted[i] = values[c.position]
+	}
+	return sorted, true
+}
+
+// evaluate returns the values of an equality, IN or ANY that are not NULL. known is false if one
+// cannot be evaluated.
+func evaluate(q *op.Context, c *physical.KeyCond) (values []vector.Datum, known bool) {
 	values = make([]vector.Datum, 0, len(c.Values))
 	for _, e := range c.Values {
 		d, err := compute.Eval(q, e)
@@ -109,26 +134,7 @@ func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order
 			values = append(values, d)
 		}
 	}
-	if len(values) < 2 {
-		return values, true
-	}
-	type coded struct {
-		key      []byte
-		position int
-	}
-	all, arena := make([]coded, len(values)), make([]byte, 0, 24*len(values))
-	for i, d := range values {
-		from := len(arena)
-		arena = keys.AppendIndexedDatum(arena, t, order, d)
-		all[i] = coded{arena[from:], i}
-	}
-	slices.SortFunc(all, func(a, b coded) int { return bytes.Compare(a.key, b.key) })
-	all = slices.CompactFunc(all, func(a, b coded) bool { return bytes.Equal(a.key, b.key) })
-	sorted := make([]vector.Datum, len(all))
-	for i, c := range all {
-		sorted[i] = values[c.position]
-	}
-	return sorted, true
+	return values, true
 }
 
 // rangeOf returns the narrowest range that conditions on one key leave, without what

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/filter"
@@ -31,6 +32,9 @@ type Source struct {
 	err    error
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
+	leads    []vector.Datum // Spec.Leads; set by Open
+	// lastStretch is the last stretch that a physical.BucketLimit needs. Readers load it without mu.
+	lastStretch atomic.Uint64
 }
 
 // NewSource returns the scan of node from store.
@@ -50,6 +54,8 @@ func (s *Source) Open(q *op.Context) error {
 		}
 	}
 	spec, exact, ok := SpecOf(q, s.node)
+	s.leads = spec.Leads
+	s.lastStretch.Store(math.MaxUint64)
 	if s.lo, s.hi = spec.Lo, spec.Hi; !exact {
 		s.lo, s.hi = math.MaxInt64, math.MinInt64
 	}
@@ -110,6 +116,8 @@ type Scan struct {
 	// up; nil without such a condition. unlisted is the whole filter, compiled when a scan has not.
 	// Open sets whole to one of them.
 	lookedUp, unlisted *reading
+	// buckets is nil unless the scan has a physical.BucketLimit.
+	buckets *bucketCounter
 	// keep tells which of the rows that pass the filter are wanted, by column by; nil for all.
 	keep op.Keep
 	by   int
@@ -167,6 +175,10 @@ func New(source *Source, owned bool) (*Scan, error) {
 	}
 	if len(n.FirstOf) > 0 {
 		s.firsts = newFirsts(n)
+		s.firsts.time = slices.Index(n.Columns, n.Table.Time)
+		if key := n.FirstOf[0]; len(n.FirstOf) == 1 && n.Table.Searched() && n.Columns[key] == n.Table.OrderBy[0] {
+			s.firsts.leads = &leadTracker{kind: s.own[key].Kind}
+		}
 	}
 	filter := n.Filter
 	if n.ByKey() {
@@ -188,6 +200,11 @@ func New(source *Source, owned bool) (*Scan, error) {
 			if !slices.Contains(n.Implied, i) {
 				s.left = append(s.left, e)
 			}
+		}
+	}
+	if n.BucketLimit != nil {
+		if s.buckets, err = newBucketCounter(n, in); err != nil {
+			return nil, err
 		}
 	}
 	s.zones = zonesOf(filter, n.Implied)
@@ -310,6 +327,9 @@ func (s *Scan) Open(q *op.Context) (err error) {
 			return err
 		}
 	}
+	if s.firsts != nil && s.firsts.leads != nil {
+		s.firsts.leads.pending = s.source.leads
+	}
 	s.known = openZones(q, s.known[:0], s.zones)
 	s.reader, err = s.source.rows.Open()
 	return q.Explain(err)
@@ -348,6 +368,9 @@ func (s *Scan) Next() (*vector.Batch, error) {
 			if m == nil {
 				return nil, s.end()
 			}
+			if over, err := s.over(m.Seq()); over || err != nil {
+				return nil, errors.Join(s.q.Explain(err), s.end())
+			}
 			out, err := s.look()
 			if err != nil {
 				return nil, s.q.Explain(err)
@@ -365,12 +388,24 @@ func (s *Scan) Next() (*vector.Batch, error) {
 		s.read += int64(s.at - from)
 		if b != nil {
 			s.given += int64(b.Count())
+			if s.buckets != nil && err == nil {
+				err = s.buckets.count(s, b)
+			}
 		}
 		if b != nil || err != nil {
 			return b, err
 		}
 	}
 	return nil, nil
+}
+
+// over reports whether the earlier stretches have given all rows that are wanted.
+func (s *Scan) over(stretch uint64) (bool, error) {
+	if f := s.firsts; f != nil && f.leads != nil && stretch != f.seq {
+		f.begin(stretch)
+		return f.leads.narrow(f, s.reader)
+	}
+	return s.buckets != nil && stretch > s.source.lastStretch.Load(), nil
 }
 
 // look finds out what need not be read of a new morsel: nothing at all when out is true.
@@ -448,6 +483,11 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 	if err := s.choose(); err != nil || len(s.sel) == 0 {
 		return nil, err
 	}
+	if s.firsts != nil {
+		if err := s.chooseFirsts(from, to); err != nil || len(s.sel) == 0 {
+			return nil, err
+		}
+	}
 	s.out.Sel = nil
 	kept := len(s.sel)
 	switch {
@@ -523,9 +563,22 @@ func (s *Scan) choose() (err error) {
 		s.sel = append(s.sel[:0], s.keep(s.cols[s.by], vector.Rows{N: s.out.Len, Sel: s.sel}).Selection()...)
 		s.unwanted += int64(n - len(s.sel))
 	}
-	if s.firsts != nil {
-		return s.q.Explain(s.firsts.give(vector.Rows{N: s.out.Len, Sel: s.sel}))
+	return nil
+}
+
+// chooseFirsts notes the keys of the rows in sel, and drops those that cannot be the first of their
+// key. That spares decoding and sorting them where the rows are not sorted.
+func (s *Scan) chooseFirsts(from, to int) error {
+	f := s.firsts
+	if err := f.give(vector.Rows{N: s.out.Len, Sel: s.sel}); err != nil || s.source.node.OnePerRun && s.morsel.Sorted() {
+		return s.q.Explain(err)
 	}
+	if !slices.Contains(s.how.first, f.time) {
+		if err := s.decode([]int{f.time}, from, to); err != nil {
+			return err
+		}
+	}
+	s.sel = f.keepBest(s.sel, s.cols[f.time], s.source.node.Order.Desc)
 	return nil
 }
 
@@ -573,7 +626,7 @@ func (s *Scan) Figures() (f []op.Figure) {
 // Reusable reports whether the scan has read few rows and remembers none.
 func (s *Scan) Reusable() bool {
 	few := s.widest <= op.ReusedRows || 8*s.widest*len(s.own) <= op.ReusedBytes
-	return few && s.firsts == nil && s.coarse == nil && s.source.sample == nil
+	return few && s.firsts == nil && s.coarse == nil && s.buckets == nil && s.source.sample == nil
 }
 
 // Close closes the reader, and the source when it is owned.

@@ -22,7 +22,7 @@ type Spec struct {
 	Runs []int
 	// Lo and Hi restrict a sliced table to the shards that may hold times in
 	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in.
-	// The rows of those shards are not filtered.
+	// Rows of those shards with other times may be left out, but need not be.
 	Lo, Hi int64
 	// Nulls takes in the rows whose time is NULL.
 	Nulls bool
@@ -32,9 +32,9 @@ type Spec struct {
 	// KeyIn, if not nil, are the values that the key column behind those that Key fixes
 	// may have: different ones, not NULL.
 	KeyIn []vector.Datum
-	// Lead, if not nil, is a value of the first column of the table's order: rows with another
-	// one may be left out.
-	Lead *vector.Datum
+	// Leads, unless empty, are the wanted values of the first column of the table's order. Rows with
+	// other values may be left out.
+	Leads []vector.Datum
 	// Index, if not 0, is an index through which the rows in Ranges are looked for.
 	Index  schema.TableID
 	Ranges []txn.IndexRange

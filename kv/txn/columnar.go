@@ -24,7 +24,9 @@ type columnar struct {
 	cache *segment.Cache
 	first bool   // the unit is among these
 	slots []slot // by column of the scan
-	lead  int    // column by whose value rows are searched for; -1 for none
+	// seeker finds the rows of the wanted series.
+	seeker seeker
+	times  timeRange // of the wanted rows
 	// locators are asked for: then changed shards are not read from segments.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted
@@ -148,14 +150,14 @@ func newColumnar(s *Scan) (*columnar, error) {
 		return nil, err
 	}
 	c := columnars.Get().(*columnar)
-	c.scan, c.reader, c.cache, c.lead, c.locators = s, r, segment.CacheOf(s.snap), -1, slices.Contains(s.spec.Columns, Locator)
+	c.scan, c.reader, c.cache, c.locators = s, r, segment.CacheOf(s.snap), slices.Contains(s.spec.Columns, Locator)
 	c.slots = slices.Grow(c.slots, len(s.spec.Columns))[:len(s.spec.Columns)]
 	for _, o := range s.spec.Table.OrderBy {
 		c.order = append(c.order, s.spec.Table.Columns[o].ID)
 	}
-	if s.spec.Lead != nil {
-		c.lead = slices.Index(s.spec.Columns, s.spec.Table.OrderBy[0])
-	}
+	c.times = timeRangeOf(&s.spec)
+	c.seeker.column = s.spec.leadColumn()
+	c.seeker.want(leadRanges(s.spec.Leads), false)
 	for _, i := range s.spec.Decimals {
 		c.slots[i].decimals = true
 	}
@@ -457,13 +459,19 @@ func (c *columnar) next(src *source, w *window) (ok bool, err error) {
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
 			number := src.shard.number
-			if sh := &src.header.Shards[number]; c.lead >= 0 && int(sh.Rows) >= c.scan.db.opts.searchRows && sh.Sorted && c.ordered(src.header) {
-				if n, err = c.search(src, w, start, n); err != nil {
+			if c.seeker.ranges != nil && int(src.header.Shards[number].Rows) >= c.scan.db.opts.searchRows {
+				if n, err = c.seek(src, w, start, n); err != nil {
 					return false, err
 				}
 				if n == 0 {
 					continue
 				}
+			}
+			if n, err = c.seekTimes(src, w, start, n); err != nil {
+				return false, err
+			}
+			if n == 0 {
+				continue
 			}
 			n = min(n, vector.MaxRows)
 			w.last = src.shardOf(src.at + n - 1)
@@ -503,6 +511,12 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 		from, to, err := next.Within(src.from, src.to)
 		if err != nil {
 			return 0, err
+		}
+		if from, to, err = c.trimPart(next, from, to); err != nil {
+			return 0, err
+		}
+		if from == to {
+			continue
 		}
 		before := len(c.gone)
 		if c.gone, err = c.parts.Changed(c.gone, next); err != nil {
@@ -564,24 +578,6 @@ func (w *window) join(col int) (*vector.Vector, error) {
 	}
 	s.ready = true
 	return s.joined.Columns()[0], nil
-}
-
-// search moves src to the next rows of its shard, among the next n, that have the value of the
-// scan's Lead, and returns how many follow there; 0 when it has to go on behind them. start is
-// the first row of the row group.
-func (c *columnar) search(src *source, w *window, start, n int) (int, error) {
-	ch, err := w.chunk(c.lead)
-	if err != nil {
-		return 0, err
-	}
-	end := min(src.at+n, src.shard.end(src.header))
-	first, last, _ := ch.Search(src.at-start, end-start, *c.scan.spec.Lead)
-	if first == last {
-		src.at = end
-		return 0, nil
-	}
-	src.at = start + first
-	return last - first, nil
 }
 
 // ordered reports whether a segment sorts its shards as the table says.
@@ -678,7 +674,7 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 		return &s.chunk, nil
 	}
 	s.header = nil
-	if c.first {
+	if c.first || c.seeker.caches() {
 		s.shared = true
 		if err := c.cache.Chunk(c.reader, w.source.id, w.source.header, c.scan.columnID(col), w.group, &s.chunk.Chunk); err != nil {
 			return nil, err

@@ -91,7 +91,7 @@ type Options struct {
 	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
 	// Default 16: most transactions have fewer statements.
 	sortWalks int
-	// searchRows is from how many rows of a shard on those with Spec.Lead are searched for:
+	// searchRows is from how many rows of a shard on those with Spec.Leads are searched for:
 	// below, several shards are read as one. Default 1024.
 	searchRows int
 	// spanBlocks is from how many small blocks of a span on a group copies them into a span segment,

@@ -147,8 +147,12 @@
 // comparing the row keys of both (changes.go). It leaves out the replaced rows and appends the new
 // ones. The difference is cached until the shard changes again.
 //
-// If a shard was sorted as a whole, a scan with Spec.Lead searches for the rows with that value
-// instead of reading all rows. A Morsel also reports what is known about its rows without decoding
+// If a shard was sorted as a whole, a scan with Spec.Leads searches for the rows with those values
+// instead of reading all rows (seek.go). In other shards and in parts it reads the lead column first,
+// and leaves out the unwanted rows at both ends of each morsel. In a large shard that the time
+// bounds cut, a scan skips rows by the minima and maxima of the time column (seek_time.go).
+//
+// A Morsel also reports what is known about its rows without decoding
 // them (Times, Dictionary, Sorted), which lets the executor skip most work.
 //
 // # Point lookups

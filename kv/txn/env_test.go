@@ -287,14 +287,14 @@ func tryScan(tx *Txn, s Spec) (rows []found, err error) {
 	if by := s.Table.OrderBy; err != nil || len(by) == 0 || by[0] != 2 || len(rows) == 0 {
 		return rows, err
 	}
-	// With a Lead rows of other hosts may be left out.
+	// With Leads, rows of other hosts may be left out.
 	host := rows[len(rows)/2].host
-	lead := vector.StringDatum(host)
-	s.Lead = &lead
+	second := rows[len(rows)/3].host
+	s.Leads = slices.Compact([]vector.Datum{vector.StringDatum(min(host, second)), vector.StringDatum(max(host, second))})
 	some, err := readAll(tx, s, false, false)
-	others := func(f found) bool { return f.host != host }
+	others := func(f found) bool { return f.host != host && f.host != second }
 	if want, got := slices.DeleteFunc(slices.Clone(rows), others), slices.DeleteFunc(some, others); err == nil && !slices.Equal(rowsOf(want), rowsOf(got)) {
-		err = fmt.Errorf("host %s: %v, not %v", host, rowsOf(got), rowsOf(want))
+		err = fmt.Errorf("hosts %s and %s: %v, not %v", host, second, rowsOf(got), rowsOf(want))
 	}
 	return rows, err
 }

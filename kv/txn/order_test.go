@@ -230,10 +230,10 @@ func TestSmall(t *testing.T) {
 	a := vector.StringDatum("a")
 	for _, c := range []struct {
 		hi    int64
-		lead  *vector.Datum
+		lead  []vector.Datum
 		takes int64
-	}{{1, nil, 0}, {2, nil, 1600 + shardRows}, {2e6, nil, 2 * (1600 + shardRows)}, {2e6, &a, 2 * (25 + shardRows)}} {
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1}, Lo: 1, Hi: c.hi, Lead: c.lead})
+	}{{1, nil, 0}, {2, nil, 1600 + shardRows}, {2e6, nil, 2 * (1600 + shardRows)}, {2e6, []vector.Datum{a}, 2 * (25 + shardRows)}} {
+		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1}, Lo: 1, Hi: c.hi, Leads: c.lead})
 		require.NoError(t, err)
 		require.True(t, sc.Small(c.takes), "%+v", c)
 		require.False(t, c.takes > 0 && sc.Small(c.takes-1), "%+v", c)

@@ -100,7 +100,7 @@ func BenchmarkReadings(b *testing.B) {
 		}
 		lead := vector.StringDatum("host_7")
 		for _, hours := range []int{1, 12} {
-			spec := Spec{Table: tbl, Columns: []int{0, 1, 2}, Lo: 20 * 3600e6, Hi: int64(20+hours) * 3600e6, Lead: &lead}
+			spec := Spec{Table: tbl, Columns: []int{0, 1, 2}, Lo: 20 * 3600e6, Hi: int64(20+hours) * 3600e6, Leads: []vector.Datum{lead}}
 			b.Run(fmt.Sprintf("%s/one host, hours=%d", name, hours), func(b *testing.B) {
 				began := cpu(b)
 				for b.Loop() {

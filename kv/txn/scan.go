@@ -33,8 +33,8 @@ type Spec struct {
 	// Runs lists positions in Columns that may come as vector.Runs.
 	Runs []int
 	// Lo and Hi restrict a sliced table to the shards that may hold times in
-	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in. The
-	// rows of those shards are not filtered.
+	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in. Rows
+	// of those shards with other times may be left out, but need not be.
 	Lo, Hi int64
 	// Nulls takes in the rows whose time is NULL.
 	Nulls bool
@@ -44,9 +44,10 @@ type Spec struct {
 	// KeyIn, if not nil, are the values that the key column behind those that Key fixes
 	// may have: different ones, not NULL. Where it costs less all rows are read.
 	KeyIn []vector.Datum
-	// Lead, if not nil, is a value, not NULL, of the first column of Table.OrderBy, one of
-	// integers or text: rows with another one may be left out.
-	Lead *vector.Datum
+	// Leads, unless empty, are the wanted values of the first column of Table.OrderBy, which has
+	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
+	// and sorted by CompareLeads.
+	Leads []vector.Datum
 	// Index, if not 0, is an index of the table through which rows are looked for: only
 	// those in Ranges, which must not overlap, and within a shard in its order. When
 	// it cannot be used yet at the statement's timestamp, all rows are read.
@@ -278,7 +279,10 @@ func (s *Scan) Small(rows int64) bool {
 	if s.cutNext != nil {
 		return false
 	}
-	narrow := s.spec.Lead != nil || len(s.spec.Key) > 0 || s.index != nil && len(s.spec.Ranges[0].Equal) > 0
+	values := min(len(s.spec.Leads), narrowed)
+	if len(s.spec.Key) > 0 || s.index != nil && len(s.spec.Ranges[0].Equal) > 0 {
+		values = 1
+	}
 	for i := range s.units {
 		u := &s.units[i]
 		if u.keys != nil {
@@ -292,8 +296,8 @@ func (s *Scan) Small(rows int64) bool {
 			return false
 		}
 		st, _ := g.Shard(u.first)
-		if narrow {
-			st.Rows /= narrowed
+		if values > 0 {
+			st.Rows = st.Rows * int64(values) / narrowed
 		}
 		if rows -= st.Rows; rows < 0 {
 			return false

@@ -83,7 +83,10 @@ func (t *Txn) scanSites(ctx context.Context, p *scanPlan) (err error) {
 }
 
 func (t *Txn) openStreams(s *remoteScan, p *scanPlan, mode scanMode, together bool) error {
-	spec, kinds := &p.scan.spec, entryColumns()
+	spec, kinds := p.scan.spec, entryColumns()
+	if len(spec.Leads) > 1 && t.view.Level() < levelSeveralLeads {
+		spec.Leads = nil // the sites then send all rows, which the caller filters anyway
+	}
 	if mode != sendLocators {
 		kinds = kindsOf(spec.Table, spec.Columns)
 	}

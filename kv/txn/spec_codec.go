@@ -2,6 +2,7 @@ package txn
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
@@ -9,8 +10,11 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
+// levelSeveralLeads is the cluster level from which a site understands more than one of Spec.Leads.
+const levelSeveralLeads = 3
+
 // write appends a Spec for a site. Decimals, Sums and Runs are left out, because rows travel in
-// plain form.
+// plain form. The Spec must be the end of its message.
 func (s *Spec) write(w *wire.Writer) {
 	route.WriteTable(w, s.Table)
 	writeColumns(w, s.Columns)
@@ -20,8 +24,8 @@ func (s *Spec) write(w *wire.Writer) {
 	writeDatums(w, s.Key)
 	w.Bool(s.KeyIn != nil)
 	writeDatums(w, s.KeyIn)
-	if w.Bool(s.Lead != nil); s.Lead != nil {
-		writeDatum(w, *s.Lead)
+	if w.Bool(len(s.Leads) == 1); len(s.Leads) == 1 {
+		writeDatum(w, s.Leads[0])
 	}
 	writeBound(w, s.KeyLo)
 	writeBound(w, s.KeyHi)
@@ -38,6 +42,9 @@ func (s *Spec) write(w *wire.Writer) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
+	if len(s.Leads) > 1 { // only from levelSeveralLeads on
+		writeDatums(w, s.Leads)
+	}
 }
 
 // readSpec reads what Spec.write wrote, and checks what a scan would use as an index into a slice.
@@ -50,12 +57,18 @@ func readSpec(r *wire.Reader) (s Spec) {
 		s.KeyIn = append([]vector.Datum{}, values...)
 	}
 	if r.Bool() {
-		s.Lead = new(readDatum(r))
+		s.Leads = []vector.Datum{readDatum(r)}
 	}
 	s.KeyLo, s.KeyHi, s.Index = readBound(r), readBound(r), route.ReadTableID(r)
 	s.Ranges = wire.ReadList(r, func() IndexRange { return IndexRange{readDatums(r), readBound(r), readBound(r), r.Bool()} })
 	count := func() int { return int(r.UintMax(math.MaxInt32)) }
 	s.Order = Order{OrderBy(r.UintMax(uint64(IndexOrder))), r.Bool(), r.Bool(), count(), count(), count()}
+	if rest := r.Rest(); len(rest) > 0 {
+		tail := wire.NewReader(rest)
+		if s.Leads = readDatums(tail); tail.Done() != nil || !slices.IsSortedFunc(s.Leads, CompareLeads) {
+			r.Fail("invalid lead values")
+		}
+	}
 
 	used, ordered := len(s.Key), len(s.Table.Key)
 	if s.KeyIn != nil || s.KeyLo != nil || s.KeyHi != nil {

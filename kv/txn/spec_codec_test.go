@@ -15,7 +15,7 @@ func encodedSpec(t testing.TB) []byte {
 	e := newEnv(t, nil)
 	lead := vector.StringDatum("host")
 	var w wire.Writer
-	(&Spec{Table: e.table(nil), Columns: []int{3, 0, Locator}, Lo: -5, Hi: 9, Nulls: true, Lead: &lead}).write(&w)
+	(&Spec{Table: e.table(nil), Columns: []int{3, 0, Locator}, Lo: -5, Hi: 9, Nulls: true, Leads: []vector.Datum{lead}}).write(&w)
 	return w.B
 }
 
@@ -47,6 +47,20 @@ func TestSpecCodec(t *testing.T) {
 		damaged := slices.Clone(b)
 		damaged[rng.IntN(len(b))] = byte(rng.Uint32())
 		reencodeSpec(t, damaged)
+	}
+}
+
+// Several lead values follow the fields that a node of the previous level knows.
+func TestSpecCodecLeads(t *testing.T) {
+	s := Spec{Table: newEnv(t, nil).table(nil)}
+	var plain, w wire.Writer
+	s.write(&plain)
+	s.Leads = []vector.Datum{vector.StringDatum("a"), vector.StringDatum("b")}
+	s.write(&w)
+	require.Equal(t, plain.B, w.B[:len(plain.B)])
+	require.Equal(t, s.Leads, readSpec(wire.NewReader(w.B)).Leads)
+	for n := len(plain.B) + 1; n < len(w.B); n++ {
+		require.Nil(t, reencodeSpec(t, w.B[:n]), "cut to %d bytes", n)
 	}
 }
 

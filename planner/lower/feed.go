@@ -1,6 +1,8 @@
 package lower
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
@@ -8,12 +10,19 @@ import (
 )
 
 // feed lets j tell a scan below its left side the keys of the right side, when the scan
-// can look them up: in the primary key or an index whose first column they are. param
+// can look them up: in the table's order, the primary key or an index whose first column they are. param
 // is the number of the parameter that carries them, 0 when rows of the left side without
 // a partner matter.
 func feed(j *physical.Join, param int) {
 	if param == 0 || j.Asof != physical.NotAsof {
 		return
+	}
+	for i, k := range j.LeftKeys {
+		if s := seekingScan(j.Left, k); s != nil {
+			s.Lead = &physical.KeyCond{Op: physical.KeyAny, Values: []expr.Expr{expr.Param{N: param, T: k.Type().Array()}}, Cond: -1}
+			j.Feed = &physical.Feed{Key: i, Param: param, FirstRows: len(s.FirstOf) == 1}
+			return
+		}
 	}
 	for i, k := range j.LeftKeys {
 		c, ok := k.(expr.Column)
@@ -34,6 +43,55 @@ func feed(j *physical.Join, param int) {
 		if lookUp(s, s.Columns[place], cond) {
 			j.Feed = &physical.Feed{Key: i, Param: param}
 			return
+		}
+	}
+}
+
+// seekingScan returns the scan below n that can seek the values of a join key, or nil. The key must be
+// the first column of the table's order. Groups of that column may lie in between: if the scan leaves
+// out some rows of an unwanted value, the join drops whatever is made of its other rows.
+func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
+	if cast, ok := key.(expr.Call); ok && len(cast.Args) == 1 && isInt(cast.T.ID) && isInt(cast.Args[0].Type().ID) {
+		if widened, ok := castTo(cast.Args[0], cast.T.ID); ok && expr.Equal(widened, key) {
+			key = cast.Args[0]
+		}
+	}
+	for ; ; n = n.Inputs()[0] {
+		c, ok := key.(expr.Column)
+		if !ok {
+			return nil
+		}
+		switch x := n.(type) {
+		case *physical.Scan:
+			t := x.Table
+			byKey := len(t.Key) > 0 && t.Key[0] == x.Columns[c.Index] && (!t.Sliced() || len(t.Key) == 1)
+			if !t.Searched() || t.OrderBy[0] != x.Columns[c.Index] || byKey || x.Lead != nil || x.BucketLimit != nil ||
+				x.Index != 0 || x.KeyIn != nil || len(x.Key) > 0 || x.Order.By == physical.KeyOrder {
+				return nil
+			}
+			return x
+		case *physical.Filter, *physical.Gather:
+		case *physical.Project:
+			key = x.Exprs[c.Index]
+		case *physical.Sort:
+			if x.Limit >= 0 || x.Count != nil {
+				return nil
+			}
+		case *physical.DistinctOn:
+			if !slices.ContainsFunc(x.Keys, func(k expr.Expr) bool { return expr.Equal(k, key) }) {
+				return nil
+			}
+		case *physical.Aggregate:
+			if c.Index >= len(x.Keys) {
+				return nil
+			}
+			key = x.Keys[c.Index]
+		case *physical.Join:
+			if x.Kind == physical.Right || x.Kind == physical.Full || c.Index >= len(x.Left.Fields()) {
+				return nil
+			}
+		default:
+			return nil
 		}
 	}
 }

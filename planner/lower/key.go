@@ -11,14 +11,26 @@ import (
 // that of the stored key.
 func keyPrefix(n *logical.Scan) []expr.Expr { return fixed(n, n.Table.Key) }
 
-// lead finds a constant for the first column of the table's order.
-func lead(n *logical.Scan) expr.Expr {
-	if t := n.Table; t.Searched() {
-		if values := fixed(n, t.OrderBy[:1]); len(values) > 0 {
-			return values[0]
-		}
+// lead finds a condition that leaves some values of the first column of the table's order.
+func lead(n *logical.Scan) *physical.KeyCond {
+	t := n.Table
+	if !t.Searched() {
+		return nil
 	}
-	return nil
+	if values := fixed(n, t.OrderBy[:1]); len(values) > 0 {
+		return &physical.KeyCond{Op: physical.KeyEqual, Values: values, Cond: -1}
+	}
+	column := keyColumn(n, t.OrderBy[0])
+	if column.Index == 0 {
+		return nil
+	}
+	k := indexKey{column, column.T}
+	conds, _ := k.conds(cheapFirst(n.Filter))
+	if len(conds) == 0 || conds[0].Op != physical.KeyIn && conds[0].Op != physical.KeyAny {
+		return nil
+	}
+	conds[0].Cond = -1 // the filter still decides
+	return &conds[0]
 }
 
 // keyIn finds a condition that leaves some values of the column of the primary key

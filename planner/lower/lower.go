@@ -428,6 +428,7 @@ func lowerSort(n *logical.Sort, need logical.Set) rel {
 	if sortedBy(physical.Ordering(r.node), s.Keys) {
 		return r // a window's sort did it
 	}
+	limitBuckets(s)
 	return rel{node: s, pos: r.pos}
 }
 

@@ -229,7 +229,11 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.Implied)
 		c.exprs(&n.Coarse)
 		c.exprs(&n.Key)
-		c.optional(&n.Lead)
+		maybe(c, &n.Lead, c.keyCond)
+		maybe(c, &n.BucketLimit, func(l *BucketLimit) {
+			c.expr(&l.Bucket)
+			small(c, &l.Count)
+		})
 		c.bool(&n.Exact)
 		c.tableID(&n.Index)
 		list(c, &n.IndexConds, c.keyCond)
@@ -290,6 +294,7 @@ func (c *coder) node(v *Node) {
 		maybe(c, &n.Feed, func(f *Feed) {
 			small(c, &f.Key)
 			small(c, &f.Param)
+			c.bool(&f.FirstRows)
 		})
 		enum(c, &n.Merge, MergeDescending+1)
 		enum(c, &n.Asof, After+1)

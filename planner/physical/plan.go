@@ -64,9 +64,12 @@ type (
 		// columns, of the columns' types: a point lookup when it is whole. It
 		// repeats what Filter says.
 		Key []expr.Expr
-		// Lead, if not nil, is what Filter says the first column of the table's order must be
-		// equal to: a value of integers or text.
-		Lead expr.Expr
+		// Lead, if not nil, restricts the first column of the table's order to some integers or
+		// texts, which the scan seeks. It repeats what Filter or a Join above says, and the scan
+		// may give other rows too.
+		Lead *KeyCond
+		// BucketLimit, if not nil, ends a scan in SliceOrder early.
+		BucketLimit *BucketLimit
 		// Exact: unless an index has taken its place, Key is whole and says all that
 		// Filter does.
 		Exact bool
@@ -103,6 +106,12 @@ type (
 		// the time column: used in KeyOrder, and where rows are to be changed.
 		KeyBounds []Bound
 		Out       []Field
+	}
+	// BucketLimit says that no further stretch is needed once the rows that a scan has given have
+	// Count distinct values of Bucket, which is a function of the time column.
+	BucketLimit struct {
+		Bucket expr.Expr
+		Count  int
 	}
 	// Bound is time Op Value; Value has the time column's type.
 	Bound struct {
@@ -191,9 +200,13 @@ type (
 		Out                 []Field
 	}
 	// Feed gives the different values of RightKeys[Key] as parameter Param, an array, to
-	// Left when it is opened, after Right was read; if there are more than FeedMost, the
-	// parameter is missing and evaluating it fails.
-	Feed struct{ Key, Param int }
+	// Left when it is opened, after Right was read; if there are more than Most, the
+	// parameter is missing and evaluating it fails. FirstRows says that the scan wants one row of
+	// each value, and ends when it has them all.
+	Feed struct {
+		Key, Param int
+		FirstRows  bool
+	}
 	// Apply evaluates Right for each row of Left, whose columns Params[i] it sees as
 	// parameter First+i, and combines the two on Residual. It is Inner, Left, Semi
 	// or Anti; the latter give left columns only. Memo says that equal parameters
@@ -464,6 +477,17 @@ type (
 
 // FeedMost bounds the values of a Feed.
 const FeedMost = 1000
+
+// firstRowsFeedMost is higher, because without the values the scan has to visit every slice.
+const firstRowsFeedMost = 1 << 17
+
+// Most returns how many values the Feed can carry.
+func (f *Feed) Most() int {
+	if f.FirstRows {
+		return firstRowsFeedMost
+	}
+	return FeedMost
+}
 
 // BoundOp is the comparison of a Bound.
 type BoundOp uint8

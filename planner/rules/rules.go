@@ -45,6 +45,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		MergeProjects,
 		ReadTargetOnce,
 		func(n logical.Node) logical.Node { return OrderJoins(n, o.Rows) },
+		LastRows,
 		func(n logical.Node) logical.Node { return Feeds(n, next) },
 		Ends,
 		TopN,

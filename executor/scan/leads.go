@@ -1,0 +1,82 @@
+package scan
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/executor/hash"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+// leadSeeker is a Reader that can seek by the first column of the table's order; see txn.Reader.
+type leadSeeker interface {
+	KeepLeads(values []vector.Datum)
+	SkipLeads(values []vector.Datum)
+}
+
+// maxSkippedLeads bounds leadTracker.given.
+const maxSkippedLeads = 1 << 17
+
+// leadTracker serves a scan for the first row of each series, where the series is the first column
+// of the table's order. After each stretch it tells the reader which series are still of interest.
+type leadTracker struct {
+	kind vector.Kind
+	// pending has the series that the scan was asked for and has not given yet. It is nil if all
+	// series are wanted. given then has those that need no more rows, if they are integers.
+	pending, given []vector.Datum
+	keys           int // how many keys the scan had given when the reader was last told
+}
+
+// note records the rows of a batch that had new series.
+func (t *leadTracker) note(key *vector.Vector, fresh []uint32) {
+	if t.pending != nil || t.kind == vector.Bytes {
+		return
+	}
+	for _, r := range fresh {
+		if !key.IsNull(int(r)) && len(t.given) < maxSkippedLeads {
+			t.given = append(t.given, vector.IntDatum(key.Int(int(r))))
+		}
+	}
+}
+
+// narrow is called before the rows of a new stretch are read. It reports whether every series that
+// was asked for has its row, so that the scan can end.
+func (t *leadTracker) narrow(f *firsts, reader Reader) (complete bool, err error) {
+	if t.keys == f.table.Len() {
+		return false, nil
+	}
+	t.keys = f.table.Len()
+	seeker, seeks := reader.(leadSeeker)
+	if t.pending == nil {
+		if seeks {
+			slices.SortFunc(t.given, txn.CompareLeads)
+			seeker.SkipLeads(t.given)
+		}
+		return false, nil
+	}
+	var left []vector.Datum
+	keys := vector.NewBuilder(t.kind)
+	for some := range slices.Chunk(t.pending, len(f.ids)) {
+		keys.Reset()
+		for i := range some {
+			if err := keys.AppendDatums(some[i : i+1]); err != nil {
+				return false, err
+			}
+		}
+		if err := f.table.Find(f.ids, keys.Columns(), vector.Rows{N: len(some)}); err != nil {
+			return false, err
+		}
+		for i, d := range some {
+			if f.ids[i] == hash.None {
+				left = append(left, d)
+			}
+		}
+	}
+	if len(left) == 0 {
+		return true, nil
+	}
+	if t.pending = left; seeks {
+		seeker.KeepLeads(left)
+	}
+	return false, nil
+}

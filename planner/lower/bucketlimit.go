@@ -1,0 +1,63 @@
+package lower
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// maxBucketLimit is the largest LIMIT for which a scan counts buckets, which computes them twice.
+const maxBucketLimit = 2000
+
+// limitBuckets lets the scan of `GROUP BY bucket … ORDER BY bucket LIMIT n` stop early. Each bucket
+// makes at least one group, so the first n rows of the sort come from the first n buckets. Nothing
+// between the scan and the sort may drop rows, which rules out HAVING and joins.
+func limitBuckets(sort *physical.Sort) {
+	if sort.Limit <= 0 || sort.Limit > maxBucketLimit {
+		return
+	}
+	key, grouped := sort.Keys[0].Expr, false
+	for n := sort.Input; ; n = n.Inputs()[0] {
+		column, isColumn := key.(expr.Column)
+		switch n := n.(type) {
+		case *physical.Gather:
+		case *physical.Project:
+			if !isColumn {
+				return
+			}
+			key = n.Exprs[column.Index]
+		case *physical.Aggregate:
+			if !isColumn || column.Index >= len(n.Keys) {
+				return
+			}
+			key, grouped = n.Keys[column.Index], true
+		case *physical.Scan:
+			if grouped {
+				stopAfterBuckets(n, key, sort)
+			}
+			return
+		default:
+			return
+		}
+	}
+}
+
+func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
+	if !s.Table.Sliced() || s.Index != 0 || len(s.Key) > 0 || s.KeyIn != nil || s.Order.By != physical.NoOrder {
+		return
+	}
+	if !buckets(bucket, slices.Index(s.Columns, s.Table.Time)) || !instants(s.Table.Columns[s.Table.Time].Type.ID) ||
+		expr.VolatilityOf(bucket) == function.Volatile {
+		return
+	}
+	// A bucket is complete once a later one has begun. Where a time zone sets its clocks back, two
+	// neighbouring buckets can alternate, so a function that depends on the zone needs one more.
+	count := int(sort.Limit) + 1
+	if expr.VolatilityOf(bucket) != function.Immutable {
+		count++
+	}
+	s.Order = physical.ScanOrder{By: physical.SliceOrder, Desc: sort.Keys[0].Desc, NullsFirst: sort.Keys[0].NullsFirst}
+	s.BucketLimit = &physical.BucketLimit{Bucket: bucket, Count: count}
+}
