@@ -73,3 +73,38 @@ func TestLateResolveInCachedShard(t *testing.T) {
 		})
 	}
 }
+
+// A read of the past may begin below the horizon while a collection runs. If Forgot still allows
+// that read, its lazy snapshot must keep the versions that the collection then removes.
+func TestLazySnapshotDuringCollection(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	n.cacheShard(1)
+	g, key := n.g(1), append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
+	past := n.mustCommit(1, insert("a", "old"))
+	n.mustCommit(1, update("a", "new"))
+
+	g.m.collector.forms.Lock() // stops the collection before its first step
+	collected := make(chan error, 1)
+	go func() {
+		_, err := g.Collect(ctx, Horizons{All: n.oracle.now()})
+		collected <- err
+	}()
+	eventually(t, "the collection has trimmed the cache", func() bool {
+		_, ok := n.ShardCache().View().Shard(key).Get(key, past, past)
+		return !ok
+	})
+	snapshot := n.data.Mark().NewLazySnapshot(nil, past)
+	forgot := g.Forgot(1)
+	g.m.collector.forms.Unlock()
+	require.NoError(t, <-collected)
+
+	seeker, err := mvcc.NewSeeker(snapshot)
+	require.NoError(t, err)
+	_, value, _, err := seeker.NewestAt(key, past)
+	got := string(value)
+	require.NoError(t, errors.Join(err, seeker.Close(), snapshot.Close()))
+	require.LessOrEqual(t, forgot, past)
+	require.Equal(t, "old", got)
+}

@@ -276,7 +276,6 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 		return 0, err
 	}
 	c.raise(h.All)
-	g.m.data.KeepSnapshots(h.All)
 	g.h.cache.TrimGroup(g.id, h.All)
 	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
 	defer func() { err = errors.Join(err, r.batch.Close()) }()
@@ -323,6 +322,8 @@ type collection struct {
 // apply applies the batch. Exact removals must be deferred, where they cancel the writes of their versions.
 func (r *collection) apply() error {
 	if r.exact {
+		// This must follow forget, because a read of the past may begin below the horizon until then.
+		r.m.data.KeepSnapshots(r.All)
 		return r.m.data.ApplyDeferred(r.batch)
 	}
 	return r.m.data.Apply(r.batch, false)
