@@ -40,17 +40,24 @@ func TestCrash(t *testing.T) {
 	const each = 100 // of a node: its disk grows with them
 	for n := 0; n < *crashes; n += each {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			crash(t, rand.New(rand.NewPCG(uint64(*crashes), uint64(n))), min(each, *crashes-n))
+			crash(t, rand.New(rand.NewPCG(uint64(*crashes), uint64(n))), min(each, *crashes-n), false)
 		})
 	}
+	t.Run("cached", func(t *testing.T) {
+		crash(t, rand.New(rand.NewPCG(uint64(*crashes), 1)), min(each, (*crashes+1)/2), true)
+	})
 }
 
-func crash(t *testing.T, rng *rand.Rand, crashes int) {
+// crash is one node of TestCrash. With cached, the second table is a regular one, whose shards are cached.
+func crash(t *testing.T, rng *rand.Rand, crashes int, cached bool) {
 	e := newEnv(t, nil)
 	shapes := []func(*schema.Table){
 		func(t *schema.Table) { t.Partitions, t.OrderBy = 2, []int{2, 0} },
 		func(t *schema.Table) {
 			t.Key, t.MaxRows = []int{1}, 30
+			if cached {
+				t.Time, t.Width, t.Origin, t.Partitions = -1, 0, 0, 2
+			}
 			t.Indexes = []schema.Index{{ID: 7, Name: "v", Keys: []schema.IndexKey{{Column: 3}}, State: schema.IndexReady}}
 		},
 		func(t *schema.Table) { t.Key, t.Retention = []int{0, 1}, 5*t.Width },
@@ -64,6 +71,9 @@ func crash(t *testing.T, rng *rand.Rand, crashes int) {
 		lanes[i] = &lane{states: [][]row{nil}}
 	}
 	for crash := range crashes {
+		for cached && e.cachedShards() == 0 && len(e.all(e.catalog.Table(ids[1]))) > 0 {
+			time.Sleep(time.Millisecond)
+		}
 		var all sync.WaitGroup
 		stop := make(chan struct{})
 		e.off = stop
