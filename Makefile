@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims storm cluster-storm soak slt slt-record bench bench-queue bench-cycle bench-slices scale sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -100,6 +100,9 @@ histories: ## HISTORIES fresh random histories of tables against a model, some o
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v
+
+leases: ## 500 workers on three nodes lease messages under kill -9: no two hold one message, none is lost
+	$(GO) test ./e2e/cluster -run TestLeasesUnderKill -leases -count 1 -v -timeout 1h
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)

@@ -8,12 +8,15 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -217,29 +220,54 @@ func TestLeasesUnderKill(t *testing.T) {
 // A lease through a gateway needs a few requests for each group, however many rows it takes and
 // however many rows another transaction holds.
 func TestLeaseRequests(t *testing.T) {
-	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
-	gateway, holder := c.Nodes[2], c.Nodes[0].Connect(t)
-	_, err := holder.Exec(t.Context(), createMessages+`;
-		INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - i * interval '1 second', '' FROM generate_series(1, 3000) i`)
-	require.NoError(t, err)
-	var groups float64
-	require.NoError(t, holder.QueryRow(t.Context(), "SELECT count(DISTINCT group_id) FROM fasti.shards").Scan(&groups))
-	_, err = holder.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 2000 FOR UPDATE")
-	require.NoError(t, err)
-
+	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
+	gateway := c.Nodes[1]
 	requests := func() float64 {
 		return gateway.Metric(t, `fasti_rpc_requests_total{kind="call"}`) + gateway.Metric(t, fastitest.Streams)
 	}
-	// The gateway's background work makes requests too, so take the quietest of several leases.
-	conn, fewest := gateway.Connect(t), math.Inf(1)
-	for range 8 {
-		before := requests()
-		leases, err := takeLeases(t.Context(), conn, 0, 100)
+	for _, table := range []struct {
+		name, create string
+		limit        float64
+	}{
+		{"one group", createMessages, 10},
+		// Each group is asked to lock, fetch, prepare, resolve and unlock.
+		{"four groups", strings.Replace(createMessages, ");", ") WITH (partitions = 4);", 1), 4*5 + 10},
+		// The scan cannot see the locks then, so the leader has to pass over the held rows.
+		{"no index", createMessages + "; DROP INDEX messages_bucket_at_idx", 14},
+	} {
+		holder, conn := c.Nodes[0].Connect(t), gateway.Connect(t)
+		_, err := holder.Exec(t.Context(), table.create+`;
+			INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - i * interval '1 second', '' FROM generate_series(1, 3000) i`)
 		require.NoError(t, err)
-		require.Len(t, leases, 100)
-		fewest = min(fewest, requests()-before)
+		_, err = holder.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 2000 FOR UPDATE")
+		require.NoError(t, err)
+
+		// The gateway's background work makes requests too, so take the quietest of several leases.
+		fewest := math.Inf(1)
+		for round := range 8 {
+			before := requests()
+			leases, err := takeLeases(t.Context(), conn, 0, 100)
+			require.NoError(t, err)
+			fewest = min(fewest, requests()-before)
+			require.Len(t, leases, 100)
+			for _, l := range leases {
+				id, err := strconv.Atoi(l.ID)
+				require.NoError(t, err)
+				require.Equal(t, 9-round, (id-1)/100, "%s: the earliest rows that nobody holds are leased, not %d", table.name, id)
+			}
+		}
+		t.Logf("%s: %.0f requests for a lease of 100 rows", table.name, fewest)
+		assert.LessOrEqual(t, fewest, table.limit, table.name)
+
+		// A transaction locks no more rows than it returns: of the 1,000 free rows, 200 remain.
+		_, err = conn.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 800 FOR UPDATE SKIP LOCKED")
+		require.NoError(t, err)
+		var free int
+		require.NoError(t, gateway.Connect(t).QueryRow(t.Context(), "SELECT count(*) FROM (SELECT id FROM messages FOR UPDATE SKIP LOCKED) m").Scan(&free))
+		require.Equal(t, 200, free, table.name)
+		_, err = conn.Exec(t.Context(), "ROLLBACK")
+		require.NoError(t, err)
+		_, err = holder.Exec(t.Context(), "ROLLBACK; DROP TABLE messages")
+		require.NoError(t, err)
 	}
-	t.Logf("%.0f requests for a lease of 100 rows in %.0f groups", fewest, groups)
-	// Each group is asked to scan, lock, fetch, prepare, resolve and unlock.
-	require.LessOrEqual(t, fewest, 6*groups+4)
 }

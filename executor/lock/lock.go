@@ -19,6 +19,11 @@ type Store interface {
 	Lock(ctx context.Context, t *schema.Table, locators *vector.Vector, rows vector.Rows, s replica.Strength, wait replica.Wait, held []uint16) ([]uint16, error)
 }
 
+// chooser is a Store that can choose which rows to lock under SKIP LOCKED; see txn.Txn.LockFirst.
+type chooser interface {
+	LockFirst(ctx context.Context, t *schema.Table, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error)
+}
+
 // Lock gives the rows of its input that it could lock. It locks no more rows than the
 // LIMIT above asks for, and reads no more of its input.
 type Lock struct {
@@ -32,7 +37,9 @@ type Lock struct {
 	at   int
 	all  []uint16 // the rows of b
 	held []uint16
-	out  vector.Batch
+	// spare is how many candidates more than it wants the next request offers. It grows when rows are lost to others.
+	spare int
+	out   vector.Batch
 }
 
 // New returns a Lock over input.
@@ -42,7 +49,7 @@ func New(input op.Operator, store Store, n *physical.Lock) *Lock {
 
 // Open opens the input.
 func (l *Lock) Open(q *op.Context) (err error) {
-	l.q, l.b = q, nil
+	l.q, l.b, l.spare = q, nil, 0
 	if l.left, err = limit.Wanted(q, l.node.Count, l.node.Offset); err != nil {
 		return err
 	}
@@ -62,16 +69,9 @@ func (l *Lock) Next() (*vector.Batch, error) {
 			}
 			l.b, l.at, l.all = b, 0, b.Rows().Selection()
 		}
-		end := int(min(int64(len(l.all)), int64(l.at)+l.left))
-		rows := l.all[l.at:end]
-		l.at = end
-		for i := range l.node.Rows {
-			r := &l.node.Rows[i]
-			held, err := l.store.Lock(l.q.Go, r.Table, l.b.Cols[r.Locator], vector.Rows{N: l.b.Len, Sel: rows}, replica.Strength(r.Strength), replica.Wait(r.Wait), make([]uint16, 0, len(rows)))
-			if err != nil {
-				return nil, l.q.Explain(err)
-			}
-			rows = held
+		rows, err := l.lockNext()
+		if err != nil {
+			return nil, l.q.Explain(err)
 		}
 		if len(rows) == 0 {
 			continue
@@ -82,6 +82,26 @@ func (l *Lock) Next() (*vector.Batch, error) {
 		return &l.out, nil
 	}
 	return nil, nil
+}
+
+// lockNext tries the next rows of the batch, and returns those that it has locked.
+func (l *Lock) lockNext() (rows []uint16, err error) {
+	rows = l.all[l.at:]
+	wanted := int(min(int64(len(rows)), l.left))
+	if c, ok := l.store.(chooser); ok && len(l.node.Rows) == 1 && l.node.Rows[0].Wait == physical.SkipLocked {
+		r, offered := &l.node.Rows[0], rows[:min(wanted+l.spare, len(rows))]
+		held, tried, err := c.LockFirst(l.q.Go, r.Table, l.b.Cols[r.Locator], offered, replica.Strength(r.Strength), wanted, make([]uint16, 0, wanted))
+		if l.at += tried; len(held) < wanted {
+			l.spare = min(8*(l.spare+wanted), vector.MaxRows)
+		}
+		return held, err
+	}
+	rows, l.at = rows[:wanted], l.at+wanted
+	for i := 0; i < len(l.node.Rows) && err == nil; i++ {
+		r := &l.node.Rows[i]
+		rows, err = l.store.Lock(l.q.Go, r.Table, l.b.Cols[r.Locator], vector.Rows{N: l.b.Len, Sel: rows}, replica.Strength(r.Strength), replica.Wait(r.Wait), make([]uint16, 0, len(rows)))
+	}
+	return rows, err
 }
 
 // Reusable reports whether the input is.

@@ -39,7 +39,7 @@ func NewFetch(input op.Operator, store Store, n *physical.Fetch) *Fetch {
 
 // Open opens the input.
 func (f *Fetch) Open(q *op.Context) error {
-	f.q, f.account, f.fetched = q, q.Memory.Child("fetched rows"), vector.NewBuilder(f.kinds...)
+	f.q, f.account, f.fetched = q, q.Memory.Child("fetched rows"), vector.RecycledBuilder(f.kinds...)
 	f.order, f.next = f.order[:0], 0
 	return f.input.Open(q)
 }
@@ -71,7 +71,7 @@ func (f *Fetch) Next() (*vector.Batch, error) {
 	}
 	cols := append(f.out.Cols[:0], f.window.Gather(f.batch.Cols, f.places).Cols...)
 	f.out = vector.Batch{Len: n, Cols: append(cols, f.fetched.Columns()...), Seq: f.batch.Seq}
-	return &f.out, f.account.Set(f.fetched.Bytes())
+	return &f.out, f.account.Set(f.fetched.Used())
 }
 
 // Reusable reports whether the input is.
@@ -80,6 +80,9 @@ func (f *Fetch) Reusable() bool { return op.CanReuse(f.input) }
 // Close closes the input and releases the rows.
 func (f *Fetch) Close() error {
 	f.account.Close()
+	if f.fetched != nil {
+		f.fetched.Recycle()
+	}
 	f.batch, f.fetched, f.window, f.out = nil, nil, vector.Window{}, vector.Batch{}
 	return f.input.Close()
 }

@@ -28,6 +28,9 @@ type LockRequest struct {
 	Session  SessionID
 	Strength Strength
 	Wait     Wait
+	// Limit, if not 0, ends a request with SkipLocked when it has locked so many keys. The answer
+	// then leaves the remaining keys out.
+	Limit int
 	// Timeout bounds the wait for each key; 0 is for ever.
 	Timeout time.Duration
 	// Level is what Unlock refers to. It never falls but by Unlock.
@@ -73,7 +76,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 		o.Brief = make(chan struct{})
 	}
 	var pushed []TxnID
-	for it := mvcc.ReadWrites(r.Keys); ; {
+	for it, held := mvcc.ReadWrites(r.Keys), 0; r.Limit == 0 || held < r.Limit; {
 		if !it.Next() {
 			if err := it.Err(); err != nil {
 				return dst, l.term, err
@@ -87,7 +90,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 		case err != nil:
 			return dst, l.term, err
 		case ok:
-			dst = append(dst, Held)
+			dst, held = append(dst, Held), held+1
 		default:
 			dst = append(dst, Skipped)
 		}
@@ -189,7 +192,7 @@ func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error
 	var shard schema.ShardID
 	newest, first := schema.Timestamp(0), true
 	it := mvcc.ReadWrites(r.Keys)
-	for i := 0; it.Next(); i++ {
+	for i := 0; i < len(got) && it.Next(); i++ {
 		w := &it.Write
 		if got[i] != Held || w.Kind != mvcc.Lock {
 			continue

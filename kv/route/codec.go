@@ -151,11 +151,20 @@ func readWrite(r *wire.Reader) replica.Write {
 	}
 }
 
+// skipLockedWithLimit stands for replica.SkipLocked in a request whose Limit follows. Other requests
+// keep the encoding that nodes below cluster.LevelLockLimit know.
+const skipLockedWithLimit = replica.NoWait + 1
+
 func writeLock(w *wire.Writer, x *replica.LockRequest) {
 	w.Raw(x.Txn[:])
 	w.Uint(uint64(x.Session))
 	w.Uint(uint64(x.Strength))
-	w.Uint(uint64(x.Wait))
+	if x.Limit > 0 {
+		w.Uint(uint64(skipLockedWithLimit))
+		w.Len(x.Limit)
+	} else {
+		w.Uint(uint64(x.Wait))
+	}
 	w.Int(int64(x.Timeout))
 	w.Uint(uint64(x.Level))
 	w.Bool(x.Apart)
@@ -164,11 +173,15 @@ func writeLock(w *wire.Writer, x *replica.LockRequest) {
 }
 
 func readLock(r *wire.Reader) *replica.LockRequest {
-	return &replica.LockRequest{
+	x := &replica.LockRequest{
 		Txn: ReadTxnID(r), Session: replica.SessionID(r.Uint()),
-		Strength: replica.Strength(r.UintMax(uint64(replica.Update))), Wait: replica.Wait(r.UintMax(uint64(replica.NoWait))),
-		Timeout: time.Duration(r.Int()), Level: readUint32(r), Apart: r.Bool(), Brief: r.Bool(), Keys: r.Bytes(),
+		Strength: replica.Strength(r.UintMax(uint64(replica.Update))), Wait: replica.Wait(r.UintMax(uint64(skipLockedWithLimit))),
 	}
+	if x.Wait == skipLockedWithLimit {
+		x.Wait, x.Limit = replica.SkipLocked, int(r.UintMax(replica.MaxInline))
+	}
+	x.Timeout, x.Level, x.Apart, x.Brief, x.Keys = time.Duration(r.Int()), readUint32(r), r.Bool(), r.Bool(), r.Bytes()
+	return x
 }
 
 func writeDecide(w *wire.Writer, x *replica.DecideRequest) {

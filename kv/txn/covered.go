@@ -50,6 +50,7 @@ type entryRows struct {
 	row   []vector.Datum
 	keys  []vector.Datum // of the index, as far as they are needed
 	find  bool           // the locator is needed
+	keyed bool           // columns of the primary key are needed
 	at    []byte
 }
 
@@ -65,7 +66,7 @@ func newEntryRows(s *Scan) *entryRows {
 		if c.in == inIndex {
 			e.keys = slices.Grow(e.keys, c.place+1)[:max(len(e.keys), c.place+1)]
 		}
-		e.find = e.find || c.in != inIndex
+		e.find, e.keyed = e.find || c.in != inIndex, e.keyed || c.in == inKey
 	}
 	e.rows = vector.NewBuilder(kinds...)
 	return e
@@ -103,7 +104,7 @@ func (e *entryRows) add(s *Scan, key, value []byte) (err error) {
 		if e.at, err = appendLocator(e.at[:0], key, value); err != nil {
 			return err
 		}
-		if len(s.spec.Table.Key) > 0 {
+		if e.keyed {
 			_, _, b, err := mvcc.SplitLocator(e.at)
 			if err != nil {
 				return err

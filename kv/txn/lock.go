@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -82,6 +83,52 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		return held, err
 	}
 	return append(held, sel...), nil
+}
+
+// LockFirst is Lock with replica.SkipLocked of the first rows that are available, at most limit. It
+// may stop earlier, and returns how many rows it has tried.
+//
+// If the rows are in one group, its leader chooses among them. Otherwise workers that have read the
+// same candidates would all ask for the same first rows, and all but one would have to ask again.
+func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
+	w, err := t.writes(ctx, tbl)
+	if err != nil {
+		return held, 0, err
+	}
+	w.lockedRows = true
+	k := locker{w: w, wait: replica.SkipLocked, strength: s, only: true, limit: limit}
+	if len(rows) > limit && (!t.db.shared() || t.db.opts.Cluster.View().Level() >= cluster.LevelLockLimit) {
+		var at located
+		for _, row := range rows {
+			if locators.IsNull(int(row)) {
+				break
+			}
+			if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+				return held, 0, err
+			}
+			if tried > 0 && !k.fits(at.list, at.rowKey) {
+				break
+			}
+			if err := k.add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {
+				return held, 0, err
+			}
+			tried++
+		}
+	}
+	if tried <= limit {
+		rows = rows[:min(limit, len(rows))]
+		held, err = w.lockAvailable(ctx, locators, rows, s, held)
+		return held, len(rows), err
+	}
+	if err := k.flush(ctx); err != nil {
+		return held, 0, err
+	}
+	for i, got := range k.got {
+		if got == replica.Held {
+			held = append(held, rows[i])
+		}
+	}
+	return held, len(k.got), nil
 }
 
 // lockAvailable is Lock with replica.SkipLocked. It never waits for a row, so the order of the locks
@@ -155,15 +202,21 @@ type locker struct {
 	wait     replica.Wait
 	only     bool // nothing is changed: then a row that is gone is told as a changed one
 	brief    bool // as replica.LockRequest has it
+	limit    int  // as replica.LockRequest has it
 	list     *list
 	keys     mvcc.WriteSet
 	got      []replica.Locked
 }
 
+// fits reports whether a key can join the request that is being collected.
+func (k *locker) fits(l *list, key []byte) bool {
+	return k.list == l && k.keys.Len()+blockRoom+len(key) <= replica.MaxInline
+}
+
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
 func (k *locker) add(ctx context.Context, l *list, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
-	if k.list != l || k.keys.Len()+blockRoom+len(key) > replica.MaxInline {
+	if !k.fits(l, key) {
 		if err := k.flush(ctx); err != nil {
 			return err
 		}
@@ -199,7 +252,7 @@ type lockAnswer struct {
 func (k *locker) send(ctx context.Context) lockAnswer {
 	t, a := k.w.t, lockAnswer{from: len(k.got)}
 	r := replica.LockRequest{
-		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
+		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
 	k.got, a.term, a.err = k.list.group.Lock(ctx, &r, k.got)
 	return a

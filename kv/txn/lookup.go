@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -90,22 +91,43 @@ func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err err
 		}
 	}
 	for i := int64(0); i < samples && worth && err == nil; i++ {
-		u := &sc.units[(2*i+1)*units/(2*samples)]
-		var it *store.Iterator
-		if it, err = t.db.opts.Data.NewIter(&store.IterOptions{LowerBound: u.from, UpperBound: u.to}); err != nil {
-			break
-		}
-		for ok := it.First(); ok && worth; ok = it.Next() {
+		err = t.countEntries(sc, &sc.units[(2*i+1)*units/(2*samples)], func() bool {
 			if entries++; entries%sampledEntries == 0 {
 				look()
 			}
-		}
-		err = it.Close()
+			return worth
+		})
 	}
 	if worth && samples > 0 {
 		look()
 	}
 	return worth, err
+}
+
+// countEntries calls count for each entry of a unit, until it returns false. It reads a table that
+// may be cached through the shard cache, because a read of the store would force deferred writes out.
+func (t *Txn) countEntries(sc *Scan, u *unit, count func() bool) error {
+	if !mvcc.Cacheable(sc.spec.Table) {
+		it, err := t.db.opts.Data.NewIter(&store.IterOptions{LowerBound: u.from, UpperBound: u.to})
+		if err != nil {
+			return err
+		}
+		for ok := it.First(); ok && count(); {
+			ok = it.Next()
+		}
+		return it.Close()
+	}
+	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), t.db.cachedShards(), sc.codec, sc.at, true)
+	if err != nil {
+		return err
+	}
+	s.Seek(u.from, u.to, nil)
+	for {
+		// An error only ends the count. The scan meets it again, and can say what is damaged.
+		if _, _, ok, err := s.NextEntry(); err != nil || !ok || !count() {
+			return s.Close()
+		}
+	}
 }
 
 // lookUp makes units of the rows that have one of KeyIn.

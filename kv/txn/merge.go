@@ -56,7 +56,11 @@ type stream struct {
 // probably.
 func newMerge(rows *mvcc.Scanner, desc bool, n, wanted int) *merge {
 	n = max(n, 1)
-	return &merge{rows: rows, desc: desc, first: (wanted + n - 1) / n, most: max(mergeKeys/n, streamKeys), streams: make([]stream, 0, n)}
+	first := (wanted + n - 1) / n
+	if n > 1 {
+		first += first / 2 // the keys are spread unevenly, and a second read takes four times as many
+	}
+	return &merge{rows: rows, desc: desc, first: first, most: max(mergeKeys/n, streamKeys), streams: make([]stream, 0, n)}
 }
 
 // add adds a range of store keys, unless it is empty. Keys are compared without their
@@ -102,6 +106,9 @@ func (m *merge) read(s *stream) error {
 		}
 		if !m.entries && mvcc.IsStub(value) {
 			continue
+		}
+		if s.ends == nil { // the other keys probably have a similar length
+			s.arena, s.ends = make([]byte, 0, min(s.want*(len(key)+len(value)), streamBytes)), make([]int, 0, 2*s.want)
 		}
 		s.arena = append(s.arena, key...)
 		s.ends = append(s.ends, len(s.arena))

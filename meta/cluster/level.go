@@ -24,6 +24,8 @@ const (
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
+	// LevelLockLimit lets a request for row locks name more rows than it wants.
+	LevelLockLimit = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
 	LevelPartialFetch = 3
 	// LevelDeadlines allows the table options due_column and ttl_column.
