@@ -534,13 +534,15 @@ func (x *explainer) scan(n *physical.Scan) *block {
 	return b
 }
 
+// boundOps holds the operator of each physical.BoundOp.
+var boundOps = [...]string{"<", "<=", "=", ">=", ">"}
+
 // bounds prints bounds of column ord of a scan's table.
 func (x *explainer) bounds(n *physical.Scan, ord int, bounds []physical.Bound) string {
 	var conds []string
 	col := x.d.name(n.Alias, n.Table.Columns[ord].Name)
 	for _, bd := range bounds {
-		op := [...]string{"<", "<=", "=", ">=", ">"}[bd.Op]
-		conds = append(conds, "("+col+" "+op+" "+x.d.text(bd.Value)+")")
+		conds = append(conds, "("+col+" "+boundOps[bd.Op]+" "+x.d.text(bd.Value)+")")
 	}
 	return all(conds)
 }
@@ -609,6 +611,13 @@ func (x *explainer) join(n *physical.Join) *block {
 	}
 	if n.Asof != physical.NotAsof {
 		b.add("ASOF Cond", "(%s %s %s)", x.d.text(n.LeftTime, n.Left), n.Asof, x.d.text(n.RightTime, n.Right))
+	}
+	if len(n.Inequalities) > 0 {
+		var conds []string
+		for _, c := range n.Inequalities {
+			conds = append(conds, "("+x.d.text(c.Right, n.Right)+" "+boundOps[c.Op]+" "+x.d.text(c.Left, n.Left)+")")
+		}
+		b.add("Range Cond", "%s", all(conds))
 	}
 	if len(n.Residual) > 0 {
 		b.add("Join Filter", "%s", x.d.conjunction(n.Residual, n.Left, n.Right))

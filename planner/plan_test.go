@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/rules"
@@ -75,7 +76,7 @@ func runPlan(t *testing.T, cmd, sql string, o Options) string {
 		return tree(func(n logical.Node, _ logical.Set) logical.Node { return rules.PushDown(rules.Normalize(n)) })
 	case "joins":
 		return tree(func(n logical.Node, _ logical.Set) logical.Node {
-			return rules.OrderJoins(rules.PushDown(rules.Normalize(n)), o.Rows)
+			return rules.OrderJoins(rules.PushDown(rules.Normalize(n)), estimate.Source{Rows: o.Rows})
 		})
 	case "prune":
 		return tree(rules.Prune)

@@ -29,7 +29,7 @@ var order = []string{
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
 
 	"planner/privilege", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
-	"planner/ddl", "planner/rules", "planner/lower", "planner",
+	"planner/ddl", "planner/estimate", "planner/rules", "planner/lower", "planner",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",

@@ -84,6 +84,12 @@ func validJoin(j *physical.Join) bool {
 	if !ok || !validFields(right.Out) || !joinsRowwise(j) || j.Feed != nil {
 		return false
 	}
+	mismatched := func(x physical.Inequality) bool {
+		return x.Left == nil || x.Right == nil || !sameKind(x.Left.Type(), x.Right.Type())
+	}
+	if len(j.Inequalities) > physical.MaxInequalities || slices.ContainsFunc(j.Inequalities, mismatched) {
+		return false
+	}
 	out := j.Left.Fields()
 	if j.Kind < physical.Semi {
 		out = slices.Concat(out, right.Out)

@@ -137,6 +137,10 @@ func (f exprMap) join(j *physical.Join) {
 	left, right := j.Left.Fields(), j.Right.Fields()
 	f.list(&j.LeftKeys, left)
 	f.list(&j.RightKeys, right)
+	j.Inequalities = editedAll(j.Inequalities, func(x *physical.Inequality) {
+		f.one(&x.Left, left)
+		f.one(&x.Right, right)
+	})
 	f.one(&j.LeftTime, left)
 	f.one(&j.RightTime, right)
 	f.list(&j.Residual, slices.Concat(left, right))

@@ -43,6 +43,7 @@ type Build struct {
 	count   int  // rows of the input
 	null    bool // some row has a NULL key
 	wild    *wild
+	ranges  *rangeIndex      // nil if all rows of a key are candidates
 	parts   *hash.Partitions // the rows, when they do not fit in memory
 }
 
@@ -182,10 +183,17 @@ func (b *Build) read(q *op.Context) error {
 		if err := b.indexTimes(q); err != nil {
 			return err
 		}
-	case b.keys == nil || !b.keep || b.wild != nil:
+	case b.wild != nil:
+		if err := b.wild.sort(q); err != nil {
+			return err
+		}
+	case !b.keep:
 		return nil
 	default:
 		if err := b.index(q); err != nil {
+			return err
+		}
+		if err := b.indexRanges(q); err != nil {
 			return err
 		}
 	}
@@ -339,7 +347,7 @@ func (b *Build) endKeys() {
 func (b *Build) unique() bool { return b.keys != nil && b.starts == nil }
 
 func (b *Build) bytes() int64 {
-	n := b.rows.Bytes() + int64(cap(b.numbers)+cap(b.starts)+cap(b.list))*4
+	n := b.rows.Bytes() + int64(cap(b.numbers)+cap(b.starts)+cap(b.list))*4 + b.ranges.bytes()
 	if b.table != nil {
 		n += b.table.Bytes()
 	}
@@ -373,6 +381,7 @@ func (b *Build) Close() error {
 		b.fed.Close()
 		b.fed = nil
 	}
+	b.ranges = nil
 	b.table, b.rows, b.numbers, b.starts, b.list, b.wild, b.times = nil, nil, nil, nil, nil, nil, nil
 	return errors.Join(b.parts.Close(), b.input.Close())
 }

@@ -21,6 +21,9 @@
 // An ASOF join sorts the right rows of each key by time and searches them for each left row's time.
 // A left row has at most one match.
 //
+// A join with inequalities between its sides, such as a time range, sorts the right rows of each key
+// too. It pairs a left row only with the right rows that satisfy them (rangeIndex).
+//
 // A NULL key matches nothing. NOT IN (AntiNull) is stricter: a left row passes only if it is
 // certain to differ from every right row.
 //

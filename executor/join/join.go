@@ -29,6 +29,7 @@ type Join struct {
 	table  *hash.Table // the Build's, to look up in
 	wild   *wild
 	finder *sort.Finder // of the Build's times; nil without asof
+	search *rangeSearch // nil unless the Build has a rangeIndex
 
 	// Of the left batch in work.
 	some  []uint16         // buffer of rows without NULL keys
@@ -157,6 +158,12 @@ func (j *Join) start() error {
 	if b.wild != nil {
 		j.wild = b.wild.fork()
 	}
+	if b.ranges != nil {
+		var err error
+		if j.search, err = newRangeSearch(b.ranges, b.node); err != nil {
+			return err
+		}
+	}
 	if j.kind == physical.Right || j.kind == physical.Full {
 		j.seenRight = make([]uint64, (b.rows.Len()+63)/64)
 	}
@@ -184,6 +191,9 @@ func (j *Join) take(b *vector.Batch) error {
 	}
 	if j.finder != nil {
 		return j.nearest(b)
+	}
+	if j.search != nil {
+		j.search.begin(j.q, b, j.ids)
 	}
 	return nil
 }
@@ -318,24 +328,36 @@ func (j *Join) partnered(rights []uint32) []uint16 {
 func (j *Join) pair() (int, error) {
 	j.lefts, j.rights = j.lefts[:0], j.rights[:0]
 	room, looked := j.q.BatchRows, 0
+	if j.search != nil && j.search.active {
+		j.search.pair(&j.matches, room)
+		return len(j.lefts), nil
+	}
 	for ; j.row < len(j.sel) && room > 0; j.row, j.match = j.row+1, 0 {
 		r := j.sel[j.row]
 		if j.kind >= physical.Semi && j.seen[r>>6]>>(r&63)&1 != 0 {
 			continue
 		}
-		if j.table == nil || j.wild != nil {
+		if looked >= op.CheckRows {
+			looked = 0
+			if err := j.q.Check(); err != nil {
+				return 0, err
+			}
+		}
+		if j.table == nil {
 			if j.every(r, &room) {
 				break
 			}
-			if looked += j.build.rows.Len(); looked >= op.CheckRows {
-				looked = 0
-				if err := j.q.Check(); err != nil {
-					return 0, err
-				}
-			}
 			continue
 		}
-		all := j.partners(j.ids[r])
+		var all []uint32
+		if j.wild == nil {
+			all = j.partners(j.ids[r])
+		} else {
+			if j.match == 0 {
+				looked += j.wild.search(r, j.residual == nil)
+			}
+			all = j.wild.found
+		}
 		n := min(len(all)-j.match, room)
 		for _, m := range all[j.match : j.match+n] {
 			j.lefts = append(j.lefts, uint32(r))
@@ -362,16 +384,13 @@ func (j *Join) partners(key uint32) []uint32 {
 	}
 }
 
-// every pairs a left row with every right row, or every one that wild lets
-// through; it returns true when the room is used up before the end.
+// every pairs a left row with every right row. It returns true when the room is used up before
+// the end.
 func (j *Join) every(r uint16, room *int) (more bool) {
 	n := j.build.rows.Len()
 	for ; j.match < n; j.match++ {
 		if *room == 0 {
 			return true
-		}
-		if j.wild != nil && !j.wild.maybe(r, uint32(j.match)) {
-			continue
 		}
 		j.lefts = append(j.lefts, uint32(r))
 		j.rights = append(j.rights, uint32(j.match))

@@ -33,7 +33,19 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	j := &physical.Join{Kind: n.Kind, Left: left.node, Right: right.node}
 	lcols, rcols := logical.Columns(n.Left), logical.Columns(n.Right)
 	both := beside(left, right)
-	for _, c := range cheapFirst(n.On) {
+	conds := cheapFirst(n.On)
+	if n.Kind == physical.Anti {
+		var l, r []expr.Expr
+		if l, r, conds = nullAwareKeys(conds, lcols, rcols); l != nil {
+			j.Kind, j.LeftKeys, j.RightKeys = physical.AntiNull, left.exprs(l), right.exprs(r)
+		}
+	}
+	if !n.Asof && j.Kind != physical.AntiNull && !isOneRow(n.Right) {
+		for _, x := range inequalities(conds, lcols, rcols) {
+			j.Inequalities = append(j.Inequalities, physical.Inequality{Right: right.expr(x.Right), Op: x.Op, Left: left.expr(x.Left)})
+		}
+	}
+	for _, c := range conds {
 		if l, r, ok := hashKeys(c, lcols, rcols, n.Kind == physical.AntiNull); ok {
 			j.LeftKeys = append(j.LeftKeys, left.expr(l))
 			j.RightKeys = append(j.RightKeys, right.expr(r))

@@ -291,6 +291,11 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.LeftKeys)
 		c.exprs(&n.RightKeys)
 		c.exprs(&n.Residual)
+		list(c, &n.Inequalities, func(x *Inequality) {
+			c.expr(&x.Right)
+			enum(c, &x.Op, Greater+1)
+			c.expr(&x.Left)
+		})
 		maybe(c, &n.Feed, func(f *Feed) {
 			small(c, &f.Key)
 			small(c, &f.Param)

@@ -192,12 +192,22 @@ type (
 		Left, Right         Node
 		LeftKeys, RightKeys []expr.Expr // pairwise of equal types
 		Residual            []expr.Expr
+		// Inequalities repeats up to MaxInequalities conditions of Residual. The join may sort the
+		// right rows by them and search, instead of trying all rows that have a left row's key.
+		Inequalities []Inequality
 		// Feed, if not nil, tells scans below Left which of their rows can find a partner.
 		Feed                *Feed
 		Merge               Merge
 		Asof                Asof
 		LeftTime, RightTime expr.Expr // of equal types; nil without Asof
 		Out                 []Field
+	}
+	// Inequality is the condition Right Op Left, over the two sides of a join. Both expressions have
+	// the same type, and Op is not Equal.
+	Inequality struct {
+		Right expr.Expr
+		Op    BoundOp
+		Left  expr.Expr
 	}
 	// Feed gives the different values of RightKeys[Key] as parameter Param, an array, to
 	// Left when it is opened, after Right was read; if there are more than Most, the
@@ -488,6 +498,12 @@ func (f *Feed) Most() int {
 	}
 	return FeedMost
 }
+
+// MaxInequalities is the number of inequalities by which a join can search.
+const MaxInequalities = 2
+
+// IsLowerBound reports whether the left value bounds the right one from below.
+func (x Inequality) IsLowerBound() bool { return x.Op > Equal }
 
 // BoundOp is the comparison of a Bound.
 type BoundOp uint8

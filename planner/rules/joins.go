@@ -1,21 +1,24 @@
 package rules
 
 import (
+	"cmp"
+	"maps"
+	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
-// OrderJoins chooses the order of inner joins and which side of a join is built:
-// the largest input streams, the others are joined to it one after the other,
-// those that an equality connects before those that none does, small ones
-// first. Without row counts the order written decides between equals.
-func OrderJoins(n logical.Node, rows func(*schema.Table) (int64, bool)) logical.Node {
-	o := &joinOrder{est: estimator{rows}}
+// OrderJoins chooses the order of inner joins, and which side of a join is built.
+//
+// It is greedy: of the pairs of inputs that an equality connects, it joins the one with the fewest
+// estimated rows, and the result takes their place. A cross product comes only when no condition
+// connects any two inputs. The order in the statement decides between equal estimates.
+func OrderJoins(n logical.Node, tables estimate.Source) logical.Node {
+	o := &joinOrder{est: newEstimator(tables)}
 	return o.visit(n)
 }
 
@@ -80,77 +83,129 @@ func collect(n logical.Node, leaves *[]logical.Node, conds *[]expr.Expr) {
 	*conds = append(*conds, j.On...)
 }
 
+// joinInput is a leaf, or the join of several leaves.
+type joinInput struct {
+	node    logical.Node
+	columns logical.Set
+	// streamed is the estimated size of the leaf whose rows stream through node.
+	streamed float64
+}
+
+// joinStep is a candidate for the next join. It names two inputs by position, a < b.
+type joinStep struct {
+	a, b int
+	tie  tie
+	rows float64
+}
+
+// tie says how two inputs are connected. Lower values are joined first.
+type tie uint8
+
+const (
+	byKey       tie = iota // an equality, or any condition if one input is a single row
+	byCondition            // any other condition
+	unconnected
+)
+
 func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node {
-	size := make([]float64, len(leaves))
-	first := 0
-	for i, l := range leaves {
-		if size[i] = o.est.of(l); size[i] > size[first] {
-			first = i
-		}
+	inputs := make([]joinInput, len(leaves))
+	for i, leaf := range leaves {
+		inputs[i] = joinInput{leaf, logical.Columns(leaf), o.est.of(leaf)}
 	}
-	if readsCatalogOnly(leaves...) {
-		first = 0
-	}
-	done := make([]bool, len(leaves))
-	done[first] = true
-	tree := leaves[first]
-	have := logical.Columns(tree)
-	ties := tiesOf(leaves, conds)
-	for range len(leaves) - 1 {
-		best := -1
-		bestConnected := false
-		for i := range leaves {
-			if done[i] {
-				continue
-			}
-			// One row costs nothing and may bring a condition with it.
-			connected := size[i] <= 1 || slices.ContainsFunc(ties[i], have.Covers)
-			if best < 0 || connected && !bestConnected || connected == bestConnected && size[i] < size[best] {
-				best, bestConnected = i, connected
-			}
+	keepFirst := readsCatalogOnly(leaves...)
+	for len(inputs) > 1 {
+		step := o.nextStep(inputs, conds, keepFirst)
+		left, right := inputs[step.a], inputs[step.b]
+		if !keepFirst && o.shouldStream(right, left) {
+			left, right = right, left
 		}
-		done[best] = true
-		for id := range logical.Columns(leaves[best]) {
-			have.Add(id)
-		}
+		maps.Copy(left.columns, right.columns)
 		var on, rest []expr.Expr
 		for _, c := range conds {
-			if have.Covers(c) {
+			if left.columns.Covers(c) {
 				on = append(on, c)
 			} else {
 				rest = append(rest, c)
 			}
 		}
-		conds = rest
-		tree = &logical.Join{Kind: physical.Inner, Left: tree, Right: leaves[best], On: on}
+		left.node = &logical.Join{Kind: physical.Inner, Left: left.node, Right: right.node, On: on}
+		inputs[step.a], conds = left, rest
+		inputs = slices.Delete(inputs, step.b, step.b+1)
 	}
-	return filter(tree, conds)
+	return filter(inputs[0].node, conds)
 }
 
-// tiesOf lists for each leaf the other sides of the equalities of which it has one.
-func tiesOf(leaves []logical.Node, conds []expr.Expr) [][]expr.Expr {
-	var equal [][2]expr.Expr
-	for _, c := range conds {
-		call, ok := c.(expr.Call)
-		if !ok || len(call.Args) != 2 {
+// streamBias is how many times smaller than the other side a join's result must be before it is built.
+const streamBias = 4
+
+// shouldStream reports whether a should be the streaming side of its join with b. The input with the
+// largest leaf is preferred, because the estimate of a join is less certain than that of a leaf, and
+// building a large input by mistake is expensive.
+func (o *joinOrder) shouldStream(a, b joinInput) bool {
+	if a.streamed > b.streamed {
+		return o.est.of(a.node)*streamBias >= o.est.of(b.node)
+	}
+	return o.est.of(a.node) > o.est.of(b.node)*streamBias
+}
+
+// nextStep chooses the two inputs to join next. With keepFirst, one of them is the first input.
+func (o *joinOrder) nextStep(inputs []joinInput, conds []expr.Expr, keepFirst bool) joinStep {
+	best := joinStep{a: 0, b: 1, tie: unconnected}
+	if len(inputs) == 2 {
+		return best
+	}
+	// The cheapest cross product is that of the two smallest inputs.
+	bySize := make([]int, len(inputs))
+	for i := range bySize {
+		bySize[i] = i
+	}
+	sortable := bySize
+	if keepFirst {
+		sortable = bySize[1:]
+	}
+	slices.SortStableFunc(sortable, func(a, b int) int { return cmp.Compare(o.est.of(inputs[a].node), o.est.of(inputs[b].node)) })
+	best.a, best.b = min(bySize[0], bySize[1]), max(bySize[0], bySize[1])
+
+	for pair, between := range conditionsByPair(inputs, conds) {
+		if keepFirst && pair[0] != 0 {
 			continue
 		}
-		if sig := function.ByID(call.Func); sig == nil || sig.Name != "=" {
-			continue
+		a, b := inputs[pair[0]], inputs[pair[1]]
+		left, right := o.est.Of(a.node), o.est.Of(b.node)
+		on := estimate.SplitCondition(between, a.columns, b.columns)
+		step := joinStep{pair[0], pair[1], byCondition, left.Rows * right.Rows * estimate.PairShare(left, right, on)}
+		if len(on.LeftKeys) > 0 || min(left.Rows, right.Rows) <= 1 {
+			step.tie = byKey
 		}
-		l, r := call.Args[0], call.Args[1]
-		if !logical.Constant(l) && !logical.Constant(r) {
-			equal = append(equal, [2]expr.Expr{l, r}, [2]expr.Expr{r, l})
+		// Rounding errors must not decide between steps that are equal on paper.
+		step.rows = float64(float32(min(step.rows, math.MaxFloat32)))
+		if cmp.Or(cmp.Compare(step.tie, best.tie), cmp.Compare(step.rows, best.rows), step.a-best.a, step.b-best.b) < 0 {
+			best = step
 		}
 	}
-	ties := make([][]expr.Expr, len(leaves))
-	for i, leaf := range leaves {
-		columns := logical.Columns(leaf)
-		for _, e := range equal {
-			if columns.Covers(e[0]) {
-				ties[i] = append(ties[i], e[1])
+	return best
+}
+
+// conditionsByPair groups the conditions that read exactly two inputs by the positions of these.
+func conditionsByPair(inputs []joinInput, conds []expr.Expr) map[[2]int][]expr.Expr {
+	owner := map[int]int{}
+	for i, in := range inputs {
+		for id := range in.columns {
+			owner[id] = i
+		}
+	}
+	pairs := map[[2]int][]expr.Expr{}
+	for _, c := range conds {
+		var read []int
+		for _, id := range expr.Columns(c) {
+			if i, ok := owner[id]; ok && !slices.Contains(read, i) {
+				read = append(read, i)
 			}
 		}
+		if len(read) == 2 {
+			pair := [2]int{min(read[0], read[1]), max(read[0], read[1])}
+			pairs[pair] = append(pairs[pair], c)
+		}
 	}
-	return ties
+	return pairs
 }

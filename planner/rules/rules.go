@@ -2,6 +2,7 @@ package rules
 
 import (
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 )
 
@@ -9,6 +10,8 @@ import (
 type Options struct {
 	// Rows estimates the rows of a table; nil: unknown.
 	Rows func(*schema.Table) (rows int64, ok bool)
+	// Statistics returns what a sample has shown about a table; nil: nothing.
+	Statistics func(*schema.Table) *estimate.Statistics
 	// NextID is the first column id that is free.
 	NextID int
 	// Params is the number of the statement's parameters.
@@ -36,6 +39,8 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		return w.With([]logical.Node{query, input}), nil
 	}
 	next := o.Params + 1
+	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics}
+	est := newEstimator(tables)
 	for _, rule := range []func(logical.Node) logical.Node{
 		HideExpired,
 		Decorrelate,
@@ -44,12 +49,14 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		PushDown,
 		MergeProjects,
 		ReadTargetOnce,
-		func(n logical.Node) logical.Node { return OrderJoins(n, o.Rows) },
+		LimitEarly,
+		func(n logical.Node) logical.Node { return est.LookUpGroups(n, &next) },
+		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
 		func(n logical.Node) logical.Node { return Feeds(n, next) },
 		Ends,
 		TopN,
-		estimator{o.Rows}.Orders,
+		est.Orders,
 		func(n logical.Node) logical.Node { return Prune(n, need) },
 	} {
 		if root = rule(root); o.Check == nil {

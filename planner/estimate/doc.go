@@ -1,0 +1,11 @@
+// Package estimate predicts how many rows each part of a plan returns.
+//
+// It does no I/O. The caller supplies the row counts of tables and, where a table has been sampled,
+// its Statistics. Without statistics, keys and unique indexes still give distinct counts, and the
+// remaining conditions get fixed selectivities. Conditions are assumed to be independent, and values
+// to be evenly distributed.
+//
+// The rewrite rules estimate logical trees, and EXPLAIN estimates the physical plan. Both use the
+// formulas of Relation. A plan therefore carries no estimates, and a query with one table computes
+// none.
+package estimate

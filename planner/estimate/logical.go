@@ -1,0 +1,126 @@
+package estimate
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// Estimator estimates the nodes of one statement's logical tree, and remembers the results.
+type Estimator struct {
+	Source
+	known map[logical.Node]Relation
+}
+
+// Of returns the estimated output of n.
+func (e *Estimator) Of(n logical.Node) Relation {
+	r, ok := e.known[n]
+	if !ok {
+		r = e.compute(n)
+		if e.known == nil {
+			e.known = map[logical.Node]Relation{}
+		}
+		e.known[n] = r
+	}
+	return r
+}
+
+func (e *Estimator) compute(n logical.Node) Relation {
+	switch n := n.(type) {
+	case *logical.Scan:
+		if n.Virtual {
+			return Relation{Rows: UnknownRows}.filter(n.Filter)
+		}
+		return e.table(n.Table, func(id int) int {
+			if i := position(n.Out, id); i >= 0 {
+				return n.Ordinals[i]
+			}
+			return -1
+		}).filter(n.Filter)
+	case *logical.Values:
+		return Relation{}.withRows(float64(len(n.Rows)))
+	case *logical.Recursive:
+		return Relation{}.withRows(recursions * e.Of(n.Seed).Rows)
+	case *logical.WorkTable:
+		return Relation{Rows: recursions}
+	case *logical.CTEScan:
+		return Relation{Rows: cteRows}
+	case *logical.ProjectSet:
+		in, rows := e.Of(n.Input), 1.0
+		for _, c := range n.Calls {
+			rows = max(rows, callRows(c.Func, c.Args))
+		}
+		return in.withRows(in.Rows * rows)
+	case *logical.Filter:
+		return e.Of(n.Input).filter(n.Conds)
+	case *logical.Project:
+		return e.Of(n.Input).project(definitions(n.Out, n.Exprs))
+	case *logical.Aggregate:
+		return e.Of(n.Input).aggregate(n.Keys, definitions(n.KeyCols, n.Keys))
+	case *logical.DistinctOn:
+		in := e.Of(n.Input)
+		return in.withRows(in.groups(n.Keys))
+	case *logical.SingleRow:
+		return e.Of(n.Input).withRows(1)
+	case *logical.Limit:
+		return e.Of(n.Input).limit(n.Count)
+	case *logical.Append:
+		rows := 0.0
+		for _, in := range n.All {
+			rows += e.Of(in).Rows
+		}
+		return Relation{}.withRows(rows)
+	case *logical.Join:
+		return e.join(n)
+	}
+	if in := n.Inputs(); len(in) == 1 {
+		return e.Of(in[0])
+	}
+	return Relation{Rows: UnknownRows}
+}
+
+func (e *Estimator) join(n *logical.Join) Relation {
+	left, right := e.Of(n.Left), e.Of(n.Right)
+	both := Relation{column: func(id int) column {
+		if c := left.describe(expr.Column{Index: id}); c != (column{}) || n.Filters() {
+			return c
+		}
+		return right.describe(expr.Column{Index: id})
+	}}
+	if n.Asof {
+		return both.withRows(left.Rows)
+	}
+	return both.withRows(joinRows(n.Kind, left, right, SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))))
+}
+
+// SplitCondition finds the equalities between two sides, given by their columns, among conds.
+func SplitCondition(conds []expr.Expr, left, right logical.Set) Condition {
+	var on Condition
+	for _, c := range conds {
+		if logical.Between(c, left, right) != "=" {
+			on.Others++
+			continue
+		}
+		_, l, r := comparison(c)
+		if !left.Covers(l) {
+			l, r = r, l
+		}
+		on.LeftKeys, on.RightKeys = append(on.LeftKeys, l), append(on.RightKeys, r)
+	}
+	return on
+}
+
+func position(cols []logical.Col, id int) int {
+	return slices.IndexFunc(cols, func(c logical.Col) bool { return c.ID == id })
+}
+
+// definitions returns a function that finds the expression for a column ID.
+func definitions(cols []logical.Col, exprs []expr.Expr) func(int) expr.Expr {
+	return func(id int) expr.Expr {
+		if i := position(cols, id); i >= 0 {
+			return exprs[i]
+		}
+		return nil
+	}
+}

@@ -1,0 +1,270 @@
+package estimate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// These guesses apply where statistics say nothing. They are round numbers, not measurements.
+const (
+	// EqualShare is the fraction of rows that an equality keeps.
+	EqualShare = 0.05
+	// OtherShare is the fraction of rows that any other condition keeps.
+	OtherShare = 0.3
+	// LimitRows is the value of a LIMIT that is not a constant.
+	LimitRows = 100
+
+	groupShare    = 0.1   // groups per row
+	minRangeShare = 0.001 // rows may have arrived beyond the sampled range
+	cteRows       = 1000  // of a WITH query that is computed once
+	setRows       = 1000  // of one call of a set-returning function, as in PostgreSQL
+	recursions    = 10    // as in PostgreSQL
+	maxRows       = 1e100 // keeps the product of many tables finite
+)
+
+// Relation is the estimated output of a plan node.
+type Relation struct {
+	Rows float64
+	// column describes the column that expr.Column.Index names. It is nil if nothing is known.
+	column func(index int) column
+}
+
+// column describes a column as it is in the table that it comes from, before any filter. The zero
+// value stands for a column of unknown origin.
+type column struct {
+	Values
+	sourceRows float64
+}
+
+// describe returns what is known about the values of e. A cast is assumed to keep them distinct.
+func (r Relation) describe(e expr.Expr) column {
+	switch e := e.(type) {
+	case expr.Column:
+		if r.column != nil {
+			return r.column(e.Index)
+		}
+	case expr.Call:
+		if sig := function.ByID(e.Func); sig != nil && sig.Kind == function.Cast {
+			return r.describe(e.Args[0])
+		}
+	}
+	return column{}
+}
+
+func (r Relation) withRows(rows float64) Relation {
+	r.Rows = min(max(1, rows), maxRows)
+	return r
+}
+
+// project returns r with other columns. definition returns the expression for one, or nil.
+func (r Relation) project(definition func(index int) expr.Expr) Relation {
+	return Relation{Rows: r.Rows, column: func(i int) column { return r.describe(definition(i)) }}
+}
+
+// comparison splits a call with two operands, and moves a constant operand to the right.
+func comparison(e expr.Expr) (op string, left, right expr.Expr) {
+	call, _ := e.(expr.Call)
+	sig := function.ByID(call.Func)
+	if sig == nil || len(call.Args) != 2 {
+		return "", nil, nil
+	}
+	if !hasColumns(call.Args[0]) {
+		return cmp.Or(mirrored[sig.Name], sig.Name), call.Args[1], call.Args[0]
+	}
+	return sig.Name, call.Args[0], call.Args[1]
+}
+
+var mirrored = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}
+
+func hasColumns(e expr.Expr) bool {
+	return expr.Any(e, func(x expr.Expr) bool { _, is := x.(expr.Column); return is })
+}
+
+func (r Relation) filter(conds []expr.Expr) Relation { return r.withRows(r.Rows * r.share(conds)) }
+
+// share returns the fraction of the rows on which all conditions hold.
+func (r Relation) share(conds []expr.Expr) float64 {
+	// The bounds of one column are not independent: together they leave one interval.
+	type interval struct {
+		of        expr.Expr
+		values    Values
+		low, high float64
+	}
+	var intervals []interval
+	share := 1.0
+	for _, c := range conds {
+		op, x, y := comparison(c)
+		bound, isConst := y.(expr.Const)
+		at, ok := Position(bound.T.ID, bound.Value)
+		if mirrored[op] == "" || !isConst || !ok {
+			share *= r.shareOf(c)
+			continue
+		}
+		v := r.describe(x).Values
+		if v.Min >= v.Max {
+			share *= OtherShare
+			continue
+		}
+		i := slices.IndexFunc(intervals, func(in interval) bool { return expr.Equal(in.of, x) })
+		if i < 0 {
+			i, intervals = len(intervals), append(intervals, interval{x, v, v.Min, v.Max})
+		}
+		if op[0] == '<' {
+			intervals[i].high = min(intervals[i].high, at)
+		} else {
+			intervals[i].low = max(intervals[i].low, at)
+		}
+	}
+	for _, in := range intervals {
+		v := in.values
+		share *= (1 - v.NullShare) * max((in.high-in.low)/(v.Max-v.Min), minRangeShare, 1/max(1, v.Distinct))
+	}
+	return share
+}
+
+// shareOf returns the fraction of the rows on which one condition holds.
+func (r Relation) shareOf(cond expr.Expr) float64 {
+	switch c := cond.(type) {
+	case expr.Call:
+		if c.Func == function.Unexpired {
+			return 1 // expired rows are soon removed, so nearly all rows pass
+		}
+	case expr.And:
+		return r.share(c.Args)
+	case expr.Or:
+		rejected := 1.0
+		for _, arg := range c.Args {
+			rejected *= 1 - r.share([]expr.Expr{arg})
+		}
+		return 1 - rejected
+	case expr.Not:
+		return negateIf(true, r.shareOf(c.X))
+	case expr.In:
+		return negateIf(c.Not, min(1, float64(len(c.List))*r.equalShare(c.X)))
+	case expr.IsNull:
+		if v := r.describe(c.X); v.Distinct > 0 || v.NullShare > 0 {
+			return negateIf(c.Not, v.NullShare)
+		}
+		return negateIf(c.Not, EqualShare)
+	}
+	if op, x, y := comparison(cond); op == "=" || op == "<>" {
+		if hasColumns(y) {
+			return negateIf(op == "<>", EqualShare)
+		}
+		return negateIf(op == "<>", r.equalShare(x))
+	}
+	return OtherShare
+}
+
+func negateIf(not bool, share float64) float64 {
+	if not {
+		return max(1-share, minRangeShare)
+	}
+	return share
+}
+
+// equalShare returns the fraction of the rows in which e has one given value.
+func (r Relation) equalShare(e expr.Expr) float64 {
+	if v := r.describe(e); v.Distinct > 0 {
+		return (1 - v.NullShare) / v.Distinct
+	}
+	return EqualShare
+}
+
+// groups returns the number of different combinations of the keys.
+func (r Relation) groups(keys []expr.Expr) float64 {
+	groups := 1.0
+	for _, k := range keys {
+		distinct := r.describe(k).Distinct
+		if distinct == 0 {
+			distinct = max(1, r.Rows*groupShare/groups)
+		}
+		groups = min(groups*distinct, r.Rows)
+	}
+	return max(1, groups)
+}
+
+// aggregate returns one row for each group. key returns the key that a result column holds, or nil.
+func (r Relation) aggregate(keys []expr.Expr, key func(index int) expr.Expr) Relation {
+	return r.project(key).withRows(r.groups(keys))
+}
+
+func (r Relation) limit(count expr.Expr) Relation {
+	switch c, isConst := count.(expr.Const); {
+	case count == nil, isConst && c.Value.Null:
+		return r
+	case isConst:
+		return r.withRows(min(r.Rows, float64(c.Value.I)))
+	}
+	return r.withRows(min(r.Rows, LimitRows))
+}
+
+// Condition is the condition of a join.
+type Condition struct {
+	// LeftKeys and RightKeys are expressions over the two sides that are equal in pairs.
+	LeftKeys, RightKeys []expr.Expr
+	// Others is the number of further conditions.
+	Others int
+}
+
+// PairShare returns the fraction of all pairs of rows that satisfy a join condition.
+func PairShare(left, right Relation, on Condition) float64 {
+	combinations, largest, parentRows := 1.0, 1.0, 1.0
+	for i := range on.LeftKeys {
+		l, r := left.describe(on.LeftKeys[i]), right.describe(on.RightKeys[i])
+		// Most joins follow a foreign key to the smaller table, which has each key once.
+		parent := min(cmp.Or(l.sourceRows, left.Rows), cmp.Or(r.sourceRows, right.Rows))
+		distinct := max(cmp.Or(l.Distinct, parent), cmp.Or(r.Distinct, parent), 1)
+		combinations, largest, parentRows = combinations*distinct, max(largest, distinct), max(parentRows, parent)
+	}
+	// The columns of a composite key depend on each other, so their product would be far too large.
+	share := 1 / max(largest, min(combinations, parentRows))
+	for range on.Others {
+		share *= OtherShare
+	}
+	return share
+}
+
+// joinRows returns the number of rows of a join.
+func joinRows(kind physical.JoinKind, left, right Relation, on Condition) float64 {
+	pairs := left.Rows * right.Rows * PairShare(left, right, on)
+	switch kind {
+	case physical.Inner:
+		return pairs
+	case physical.Left:
+		return max(pairs, left.Rows)
+	case physical.Right:
+		return max(pairs, right.Rows)
+	case physical.Full:
+		return max(pairs, left.Rows, right.Rows)
+	case physical.Semi:
+		return min(pairs, left.Rows)
+	}
+	// Even if every row is likely to have a match, the query expects some that have none.
+	return max(left.Rows-pairs, left.Rows/2)
+}
+
+// callRows returns the number of rows of one call of a set-returning function.
+func callRows(f function.ID, args []expr.Expr) float64 {
+	sig := function.ByID(f)
+	if sig == nil { // a plain value
+		return 1
+	}
+	if sig.Name != "generate_series" {
+		return setRows
+	}
+	series := [3]float64{2: 1} // start, stop and step
+	for i, arg := range args {
+		c, _ := arg.(expr.Const)
+		at, ok := Position(c.T.ID, c.Value)
+		if !ok || i >= len(series) || i == 2 && at == 0 {
+			return setRows
+		}
+		series[i] = at
+	}
+	return max(1, (series[1]-series[0])/series[2]+1)
+}

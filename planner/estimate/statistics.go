@@ -1,0 +1,114 @@
+package estimate
+
+import (
+	"math"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// Statistics describes the rows of a table at the time when it was sampled. It is immutable.
+type Statistics struct {
+	Rows    float64
+	Columns map[schema.ColumnID]Values
+}
+
+// Values describes the values of one column.
+type Values struct {
+	// Distinct is the number of different values other than NULL, or 0 if that is unknown.
+	Distinct float64
+	// NullShare is the fraction of the rows that are NULL.
+	NullShare float64
+	// Min and Max are the Positions of the extreme values. The range is unknown unless Min < Max.
+	Min, Max float64
+}
+
+// Position maps a number or a time to a number line, so that ranges can be compared by length. It
+// returns false for NULL, for infinite values and for other types.
+func Position(t types.ID, d vector.Datum) (float64, bool) {
+	const day = 24 * 60 * 60 * 1e6 // timestamps count microseconds
+	if d.Null {
+		return 0, false
+	}
+	switch t {
+	case types.Int2, types.Int4, types.Int8:
+		return float64(d.I), true
+	case types.Timestamp, types.Timestamptz:
+		return float64(d.I), d.I != math.MinInt64 && d.I != math.MaxInt64
+	case types.Date:
+		return float64(d.I) * day, d.I > math.MinInt32 && d.I < math.MaxInt32
+	case types.Float4, types.Float8:
+		return d.F, math.Abs(d.F) < math.MaxFloat64/2 // the length of a range must be finite too
+	}
+	return 0, false
+}
+
+// Source is what the planner knows about the contents of tables. Either function may be nil.
+type Source struct {
+	// Rows returns the approximate number of rows that a table has now.
+	Rows func(*schema.Table) (rows int64, ok bool)
+	// Statistics returns nil for a table that has not been sampled.
+	Statistics func(*schema.Table) *Statistics
+}
+
+// UnknownRows is the assumed size of a table without a row count.
+const UnknownRows = 100000
+
+// TableRows returns the number of rows of t.
+func (s Source) TableRows(t *schema.Table) float64 {
+	rows, known := int64(0), false
+	if s.Rows != nil {
+		rows, known = s.Rows(t)
+	}
+	// The sample may be newer than the count, or include a transaction's own rows. Taking a table
+	// for too large is the cheaper mistake.
+	if stats := s.statistics(t); stats != nil {
+		return max(float64(rows), stats.Rows)
+	}
+	if !known {
+		return UnknownRows
+	}
+	return float64(rows)
+}
+
+func (s Source) statistics(t *schema.Table) *Statistics {
+	if s.Statistics == nil {
+		return nil
+	}
+	return s.Statistics(t)
+}
+
+// table returns all rows of t. ordinal maps a column of the result to its ordinal in t, or to a
+// negative number.
+func (s Source) table(t *schema.Table, ordinal func(int) int) Relation {
+	rows, stats := max(1, s.TableRows(t)), s.statistics(t)
+	return Relation{Rows: rows, column: func(i int) column {
+		o := ordinal(i)
+		if o < 0 {
+			return column{}
+		}
+		c := column{sourceRows: rows}
+		if stats != nil {
+			c.Values = stats.Columns[t.Columns[o].ID]
+			// A column with few repeated values gains new ones as the table grows.
+			if c.Distinct > stats.Rows/10 {
+				c.Distinct *= rows / max(1, stats.Rows)
+			}
+		}
+		if isUnique(t, o) {
+			c.Distinct = max(1, rows*(1-c.NullShare))
+		}
+		return c
+	}}
+}
+
+// isUnique reports whether the column alone is the primary key or the key of a unique index.
+func isUnique(t *schema.Table, ordinal int) bool {
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Unique && x.Predicate == "" && len(x.Keys) == 1 && x.Keys[0].Column == ordinal {
+			return true
+		}
+	}
+	return len(t.Key) == 1 && t.Key[0] == ordinal
+}
