@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -26,6 +27,8 @@ type ExplainOptions struct {
 	// Actual tells what was done for a node, nil when nothing was: EXPLAIN ANALYZE.
 	// It is nil for a plan that was not run.
 	Actual func(physical.Node) *Actual
+	// Estimates holds the costs and rows of the nodes; nil for COSTS OFF.
+	Estimates map[physical.Node]estimate.Node
 	// NoTiming leaves the times of nodes out.
 	NoTiming bool
 	// Summary stands below the plan: "Planning Time" and the like.
@@ -134,6 +137,8 @@ type block struct {
 
 	cte string // the WITH query that the node computes; "" for none
 
+	estimate *estimate.Node // nil for COSTS OFF
+
 	ran    bool // the plan was run; actual is nil when the node was not
 	timing bool
 	actual *Actual
@@ -172,7 +177,7 @@ func (b *block) lines(dst []string, indent string, root bool) []string {
 	if !root {
 		arrow = "->  "
 	}
-	dst = append(dst, indent+arrow+b.label+b.measured())
+	dst = append(dst, indent+arrow+b.label+b.estimated()+b.measured())
 	below := indent + "  "
 	if !root {
 		below = indent + "      "
@@ -196,6 +201,24 @@ func (b *block) lines(dst []string, indent string, root bool) []string {
 		dst = in.lines(dst, below, false)
 	}
 	return dst
+}
+
+// estimated returns the estimates that follow the label of a node.
+func (b *block) estimated() string {
+	e := b.estimate
+	if e == nil {
+		return ""
+	}
+	return fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%d)", e.Startup, e.Total, e.Rows, e.Width)
+}
+
+// withEstimate shows the estimate of n in b, which is the block of n or, if n is not printed, of the
+// node below it.
+func (x *explainer) withEstimate(b *block, n physical.Node) *block {
+	if e, ok := x.o.Estimates[n]; ok {
+		b.estimate = &e
+	}
+	return b
 }
 
 // measured returns what stands behind the label of a node in a plan that was run.
@@ -229,16 +252,16 @@ func (x *explainer) node(n physical.Node) *block {
 		if v, ok := p.Input.(*physical.Values); !ok || len(v.Out) > 0 {
 			return x.withSites(x.node(p.Input), p)
 		}
-		return x.leaf("Result", "")
+		return x.withEstimate(x.leaf("Result", ""), p)
 	}
 	if f, ok := n.(*physical.Filter); ok && x.o.Actual == nil {
 		// As in PostgreSQL, the filter is a line of the node below.
 		if b := x.node(f.Input); !b.has("Filter") && b.kind != "Project" {
 			b.add("Filter", "%s", x.d.conjunction(f.Conds, f.Input))
-			return b
+			return x.withEstimate(b, f)
 		}
 	}
-	b := x.describe(n)
+	b := x.withEstimate(x.describe(n), n)
 	if x.o.Verbose && len(n.Fields()) > 0 {
 		var cols []string
 		for i := range n.Fields() {

@@ -26,7 +26,12 @@ func (b *block) entries(parent string) []entry {
 	if b.cte != "" {
 		all = append(all, entry{"Subplan Name", "CTE " + b.cte})
 	}
-	for _, list := range [][]prop{b.about, b.props} {
+	for i, list := range [][]prop{b.about, b.props} {
+		if e := b.estimate; i == 1 && e != nil {
+			all = append(all,
+				entry{"Startup Cost", figure(fmt.Sprintf("%.2f", e.Startup))}, entry{"Total Cost", figure(fmt.Sprintf("%.2f", e.Total))},
+				entry{"Plan Rows", figure(fmt.Sprintf("%.0f", e.Rows))}, entry{"Plan Width", figure(fmt.Sprint(e.Width))})
+		}
 		for _, p := range list {
 			if p.list != nil {
 				all = append(all, entry{p.name, p.list})

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/lower"
 	"github.com/dejaq/fasti/planner/physical"
@@ -49,6 +50,9 @@ type Options struct {
 	Values *value.Settings
 	// Rows estimates how many rows a table has; nil or ok false: unknown.
 	Rows func(*schema.Table) (rows int64, ok bool)
+	// Statistics returns what a sample has shown about a table. It must do no I/O. Both the
+	// function and its result may be nil.
+	Statistics func(*schema.Table) *estimate.Statistics
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
 	Check func() error
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
@@ -177,7 +181,7 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	for _, c := range st.Out {
 		need.Add(c.ID)
 	}
-	return rules.Apply(st.Root, need, rules.Options{Rows: o.Rows, NextID: st.NextID, Params: len(st.Params), Check: o.Check})
+	return rules.Apply(st.Root, need, rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check})
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

@@ -31,7 +31,7 @@ func TestExplainAnalyze(t *testing.T) {
 	exec(`CREATE TABLE t (ts timestamptz NOT NULL, host text, v int)`)
 	exec(`INSERT INTO t SELECT '2026-01-01'::timestamptz + i * interval '10 seconds', 'h' || i % 10, i FROM generate_series(1, 20000) i`)
 
-	text := plan(`EXPLAIN (ANALYZE, TIMING off, SUMMARY off) SELECT host, count(*) FROM t WHERE v <= 100 GROUP BY host ORDER BY host`)
+	text := plan(`EXPLAIN (ANALYZE, COSTS off, TIMING off, SUMMARY off) SELECT host, count(*) FROM t WHERE v <= 100 GROUP BY host ORDER BY host`)
 	for _, want := range []string{
 		`Sort \(actual rows=10 loops=1\)`, `HashAggregate \(actual rows=10 loops=1\)`, `Scan on t \(actual rows=\d+ loops=\d\)`,
 		`Rows Removed by Filter: 19900`, `Memory Usage: [1-9]\d*kB`, `Shards: \d+ of \d+`,
@@ -49,7 +49,7 @@ func TestExplainAnalyze(t *testing.T) {
 
 	exec(`SET work_mem = '64kB'`)
 	text = plan(`EXPLAIN ANALYZE SELECT * FROM t ORDER BY host, v`)
-	require.Regexp(t, `Sort \(actual time=[\d.]+\.\.[\d.]+ rows=20000 loops=1\)`, text)
+	require.Regexp(t, `Sort  \(cost=[\d.]+ rows=\d+ width=44\) \(actual time=[\d.]+\.\.[\d.]+ rows=20000 loops=1\)`, text)
 	require.Regexp(t, `Disk Usage: [1-9]\d*kB`, text)
 	require.Regexp(t, regexp.MustCompile(`Planning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms\nPeak Memory: \d+kB\nTemporary Files: \d+kB`), strings.ReplaceAll(text, "\n ", "\n"))
 

@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/skel"
 )
@@ -219,9 +220,10 @@ func (n *Node) openEngine(c *coordinator) {
 		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
+	samples := statistics.New(c.db, c.catalog, n.cluster, n.log.With(slog.String("component", "statistics")))
 	c.engine = &session.Engine{
-		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, n.began),
-		Activity: activity, Monitor: watcher, Sequences: n.routing.sequences,
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.began),
+		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
@@ -234,6 +236,7 @@ func (n *Node) openSessions(c *coordinator) {
 	stopFragments := n.serveFragments(c.engine)
 	c.onClose(func(context.Context) error { stopFragments(); return nil })
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
+	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
@@ -104,12 +105,13 @@ func (s *Session) planExplained(ctx context.Context, st *statement, run bool, o 
 type explaining struct {
 	format                   string
 	verbose, timing, summary bool
+	costs                    bool
 	planning, execution      time.Duration
 	memory, files            int64 // bytes
 }
 
 func explainOptions(st *ast.Explain) (o explaining, err error) {
-	o = explaining{format: st.Format, verbose: st.Verbose, timing: st.Analyze, summary: st.Analyze}
+	o = explaining{format: st.Format, verbose: st.Verbose, costs: st.Costs, timing: st.Analyze, summary: st.Analyze}
 	if o.format == "" {
 		o.format = "TEXT"
 	}
@@ -181,6 +183,9 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	defer q.Close()
 	shards := s.shards(q, t)
 	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count}
+	if o.costs {
+		options.Estimates = estimate.Plan(root, s.engine.estimates())
+	}
 	if o.summary {
 		options.Summary = append(options.Summary, inMilliseconds("Planning Time", o.planning))
 	}

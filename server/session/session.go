@@ -28,6 +28,7 @@ import (
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/parse"
@@ -57,6 +58,8 @@ type Engine struct {
 	Monitor   *monitor.Monitor
 	Sequences *sequence.Service
 	Settings  *settings.Registry
+	// Statistics holds the samples of tables that the planner uses.
+	Statistics *statistics.Store
 	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
 	Notifications *notify.Hub
 	Epoch         uint64

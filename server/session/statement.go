@@ -119,7 +119,7 @@ func (st *statement) reading(now *value.Settings) *value.Settings {
 func (s *Session) planOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
 	return planner.Options{
 		Catalog: tables{s.engine, view, s.snapshot()}, SearchPath: s.path(), Database: s.database,
-		Params: given, Values: values, Rows: s.engine.rows, View: view,
+		Params: given, Values: values, Rows: s.engine.rows, Statistics: s.engine.Statistics.Of, View: view,
 		User: s.userName(), SessionUser: s.vars.Values().SessionUser, Accounts: accounts{s},
 		Temporary: s.temporaryOptions(),
 		Check:     s.check,

@@ -20,7 +20,7 @@ import (
 // vacuum runs VACUUM, which does now what else the background does: it drops what is older
 // than a table's retention, removes versions of rows that nobody can read and copies what has
 // changed into segments. With FULL the store gives back the room of what is gone, too. ANALYZE, alone or
-// as an option, brings the planner's counts of rows up to date, those of all tables.
+// as an option, renews the planner's statistics.
 func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err error) {
 	tag = "VACUUM"
 	if st.AnalyzeOnly {
@@ -47,7 +47,7 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		tables = append(tables, t)
 	}
 	if st.AnalyzeOnly {
-		return tag, s.renewCounts(ctx)
+		return tag, s.analyzeTables(ctx, tables, len(st.Tables) == 0)
 	}
 	expire := tables
 	if len(st.Tables) == 0 {
@@ -96,7 +96,7 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		}
 	}
 	if slices.Contains(st.Options, "analyze") {
-		return tag, s.renewCounts(ctx)
+		return tag, s.analyzeTables(ctx, tables, len(st.Tables) == 0)
 	}
 	return tag, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/sql/format"
 )
 
@@ -116,6 +117,7 @@ type classRow struct {
 	indexed, rules, triggers           bool
 	acl                                []schema.Grant
 	options                            []string
+	stats                              *estimate.Statistics // nil unless it is a table that has been sampled
 }
 
 // persistence is relpersistence of a relation in a namespace.
@@ -127,10 +129,13 @@ func persistence(namespace string) string {
 }
 
 func (r *Reader) addClass(e *emitter, c classRow) {
-	file, tuples, identity, multixact := any(cmp.Or(c.file, c.oid)), -1, "n", "0"
+	file, tuples, identity, multixact := any(cmp.Or(c.file, c.oid)), int64(-1), "n", "0"
 	switch c.kind {
 	case "r":
 		identity, multixact = "d", "1"
+		if c.stats != nil {
+			tuples = int64(c.stats.Rows)
+		}
 	case "v":
 		file = 0
 	case "i":
@@ -160,7 +165,7 @@ func (r *Reader) classRows(e *emitter) error {
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  ddl.TableOptions(t),
+			options:  ddl.TableOptions(t), stats: r.samples.Of(t),
 		}
 		r.addClass(e, c)
 		index := classRow{namespace: c.namespace, owner: c.owner, am: oidBtree, kind: "i", persistence: c.persistence}

@@ -25,6 +25,8 @@ type Reader struct {
 // when they are first asked for.
 type snapshot struct {
 	view *catalog.View
+	// sampled is the version of the statistics, which pg_class shows.
+	sampled uint64
 
 	mu   sync.Mutex
 	rows map[*relation]*rowset
@@ -33,8 +35,8 @@ type snapshot struct {
 // Reader returns a reader over a catalog view.
 func (t *Tables) Reader(view *catalog.View, session Session) *Reader {
 	s := t.last.Load()
-	if s == nil || s.view != view {
-		s = &snapshot{view: view, rows: map[*relation]*rowset{}}
+	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled {
+		s = &snapshot{view: view, sampled: sampled, rows: map[*relation]*rowset{}}
 		t.last.Store(s)
 	}
 	return &Reader{Tables: t, snapshot: s, session: session}

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/monitor"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -26,6 +27,7 @@ type Tables struct {
 	oracle  replica.Oracle
 	zones   *value.Zones
 	monitor *monitor.Monitor
+	samples *statistics.Store
 	started time.Time
 
 	relations map[name]*relation          // immutable
@@ -57,8 +59,8 @@ type source struct {
 
 // New returns the system tables over the given sources; started is when the node
 // began to serve.
-func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.Monitor, started time.Time) *Tables {
-	t := &Tables{catalog: c, cluster: cl, oracle: o, zones: value.NewZones(), monitor: m, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
+func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.Monitor, samples *statistics.Store, started time.Time) *Tables {
+	t := &Tables{catalog: c, cluster: cl, oracle: o, zones: value.NewZones(), monitor: m, samples: samples, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
 	for _, d := range slices.Concat(fastiTables(), timescaleViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}

@@ -1,0 +1,112 @@
+package statistics
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/estimate"
+)
+
+const (
+	// maxVisitedRows bounds the rows that one sample visits. A row of a segment counts less, because
+	// it is cheaper to read.
+	maxVisitedRows  = 1 << 20
+	segmentDiscount = 8
+	// maxWindows is the number of time ranges over which the visits to a large table are spread.
+	maxWindows = 16
+)
+
+// window is the time range [lo, hi) of a scan.
+type window struct{ lo, hi int64 }
+
+var allTimes = window{math.MinInt64, math.MaxInt64}
+
+// collect samples t in the current statement of x. reported is its approximate row count.
+func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, reported int64) (*estimate.Statistics, error) {
+	windows := []window{allTimes}
+	var starts []int64
+	if t.Sliced() && reported > maxVisitedRows {
+		for _, shard := range db.Slices(t, math.MinInt64, math.MaxInt64) {
+			if shard.Start != math.MinInt64 && shard.Start != math.MaxInt64 { // the slices of ±infinity
+				starts = append(starts, shard.Start)
+			}
+		}
+		slices.Sort(starts)
+		starts = slices.Compact(starts)
+		windows = spreadWindows(starts)
+	}
+	s, budget, complete := newSample(t), maxVisitedRows, true
+	for i, w := range windows {
+		used, ended, err := visit(ctx, x, s, w, budget/(len(windows)-i))
+		if err != nil {
+			return nil, err
+		}
+		budget, complete = budget-used, complete && ended
+	}
+	if complete {
+		return s.summarize(float64(s.offered)), nil
+	}
+	stats := s.summarize(float64(max(s.offered, reported)))
+	for i, c := range t.Columns {
+		v := stats.Columns[c.ID]
+		switch {
+		case len(starts) == 0:
+			// Only the first rows were visited, which says little about columns that grow with the key.
+			v.Min, v.Max = 0, 0
+		case i == t.Time && (c.Type.ID == types.Timestamp || c.Type.ID == types.Timestamptz):
+			v.Max = float64(t.SliceEnd(starts[len(starts)-1])) // the newest rows may not have been visited
+		}
+		stats.Columns[c.ID] = v
+	}
+	return stats, nil
+}
+
+// spreadWindows divides all time into ranges with equally many of the slices that begin at starts.
+// The last slice has a range of its own, so that recent values are always seen.
+func spreadWindows(starts []int64) []window {
+	windows := []window{allTimes}
+	n := min(len(starts), maxWindows)
+	for i := 1; i < n; i++ {
+		start := starts[i*(len(starts)-1)/(n-1)]
+		windows[i-1].hi = start
+		windows = append(windows, window{start, math.MaxInt64})
+	}
+	return windows
+}
+
+// visit offers s the rows of a window until it has used the budget. ended reports that it saw all.
+func visit(ctx context.Context, x *txn.Txn, s *sample, w window, budget int) (used int, ended bool, err error) {
+	scan, err := x.Scan(ctx, txn.Spec{Table: s.table, Columns: s.ordinals, Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo})
+	if err != nil {
+		return 0, false, err
+	}
+	defer func() { err = errors.Join(err, scan.Close()) }()
+	reader, err := scan.Open()
+	if err != nil {
+		return 0, false, err
+	}
+	defer func() { err = errors.Join(err, reader.Close()) }()
+	for used < budget {
+		if ctx.Err() != nil {
+			return used, false, context.Cause(ctx)
+		}
+		m, err := reader.Next()
+		if m == nil || err != nil {
+			return used, true, err
+		}
+		if err := s.offer(m); err != nil {
+			return used, false, err
+		}
+		if _, sealed := m.Segment(); sealed {
+			used += 1 + m.Rows()/segmentDiscount
+		} else {
+			used += m.Rows()
+		}
+	}
+	return used, false, nil
+}

@@ -1,0 +1,142 @@
+package statistics
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
+)
+
+const (
+	// RefreshEvery is how often the owner of a Store should call Refresh.
+	RefreshEvery = 10 * time.Second
+	// refreshBudget is the time after which one Refresh starts no further sample.
+	refreshBudget = 200 * time.Millisecond
+	// sampleTimeout ends a background sample, which keeps old row versions from being removed.
+	sampleTimeout = 30 * time.Second
+
+	// A table is sampled again when its row count has changed by changedRows and a tenth, the defaults
+	// of PostgreSQL's autovacuum. After any smaller change, it is sampled when its statistics reach maxAge.
+	changedRows = 50
+	maxAge      = 10 * time.Minute
+)
+
+// Store holds the statistics of one coordinator. It is safe for concurrent use.
+type Store struct {
+	db      *txn.DB
+	catalog *catalog.Catalog
+	cluster *cluster.Cluster
+	log     *slog.Logger
+
+	entries sync.Map // *entry by storage ID, so that TRUNCATE and a rewrite discard the statistics
+	version atomic.Uint64
+}
+
+// entry is the immutable result of the last attempt to sample a table.
+type entry struct {
+	stats  *estimate.Statistics // nil if no attempt has succeeded
+	size   size                 // as reported at that time
+	at     time.Time
+	failed bool
+}
+
+// size is what the leaders report about a table.
+type size struct{ rows, bytes int64 }
+
+// New returns an empty Store.
+func New(db *txn.DB, tables *catalog.Catalog, cl *cluster.Cluster, log *slog.Logger) *Store {
+	return &Store{db: db, catalog: tables, cluster: cl, log: log}
+}
+
+// Of returns the statistics of t, or nil if it has not been sampled. It does no I/O.
+func (s *Store) Of(t *schema.Table) *estimate.Statistics { return s.entry(t).stats }
+
+// Version returns a number that changes whenever the statistics of a table do.
+func (s *Store) Version() uint64 { return s.version.Load() }
+
+var neverSampled entry
+
+func (s *Store) entry(t *schema.Table) *entry {
+	if e, ok := s.entries.Load(t.Storage()); ok {
+		return e.(*entry)
+	}
+	return &neverSampled
+}
+
+func (s *Store) reportedSize(t *schema.Table) size {
+	rows, bytes, _ := s.cluster.View().TableRows(t.Storage())
+	return size{rows, bytes}
+}
+
+// Analyze samples the rows of t that the current statement of x sees.
+func (s *Store) Analyze(ctx context.Context, x *txn.Txn, t *schema.Table) error {
+	now := s.reportedSize(t)
+	stats, err := collect(ctx, s.db, x, t, now.rows)
+	if err == nil {
+		s.entries.Store(t.Storage(), &entry{stats: stats, size: now, at: time.Now()})
+		s.version.Add(1)
+	}
+	return err
+}
+
+// isStale reports whether a table that has the given size now should be sampled again.
+func (e *entry) isStale(now size, at time.Time) bool {
+	old := at.Sub(e.at) > maxAge
+	if e.failed {
+		return old
+	}
+	change := max(now.rows-e.size.rows, e.size.rows-now.rows)
+	return change > changedRows+e.size.rows/10 || e.stats != nil && now != e.size && old
+}
+
+// Refresh samples the tables whose statistics are stale, the longest waiting first, for a limited
+// time. It also forgets the tables that no longer exist.
+func (s *Store) Refresh(ctx context.Context) {
+	began := time.Now()
+	exists := map[schema.TableID]bool{}
+	var stale []*schema.Table
+	for _, t := range s.catalog.View().Tables() {
+		exists[t.Storage()] = true
+		if !schema.TemporaryNamespace(t.Namespace) && s.entry(t).isStale(s.reportedSize(t), began) {
+			stale = append(stale, t)
+		}
+	}
+	s.entries.Range(func(id, e any) bool {
+		// A recent entry may belong to a table whose transaction has not committed yet.
+		if !exists[id.(schema.TableID)] && began.Sub(e.(*entry).at) > maxAge {
+			s.entries.Delete(id)
+		}
+		return true
+	})
+	slices.SortStableFunc(stale, func(a, b *schema.Table) int { return s.entry(a).at.Compare(s.entry(b).at) })
+	for _, t := range stale {
+		if ctx.Err() != nil || time.Since(began) > refreshBudget {
+			return
+		}
+		if err := s.analyzeCommitted(ctx, t); err != nil {
+			// The table may just have been dropped. Other causes also fail the queries that read it.
+			s.log.Debug("failed to sample a table", slog.String("table", t.Name), slog.Any("error", err))
+			s.entries.Store(t.Storage(), &entry{stats: s.Of(t), at: time.Now(), failed: true})
+		}
+	}
+}
+
+func (s *Store) analyzeCommitted(ctx context.Context, t *schema.Table) error {
+	timed, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	x := s.db.Begin(txn.ReadCommitted)
+	err := x.Statement(timed)
+	if err == nil {
+		err = s.Analyze(timed, x, t)
+	}
+	return errors.Join(err, x.Rollback(ctx))
+}
