@@ -334,6 +334,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = []KeyCond{{1, KeyIn, []expr.Expr{one}, 2}}
 			case *[]Fill:
 				*x = []Fill{{true, one, one, nil, nil, nil, true, types.Of(types.Int8)}}
+			case *[]Inequality:
+				*x = []Inequality{{one, Greater, one}}
 			case *[]SortKey:
 				*x = []SortKey{{one, true, true}}
 			case *types.Type:
