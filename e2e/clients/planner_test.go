@@ -56,10 +56,11 @@ func TestStatistics(t *testing.T) {
 	require.InDelta(t, 20000, reltuples("cpu"), 0)
 
 	for from, want := range map[string]float64{
-		`cpu`:                         20000,
-		`cpu WHERE host = 7`:          200,
-		`cpu WHERE host IN (1, 2, 3)`: 600,
-		`cpu WHERE v IS NULL`:         4000,
+		`cpu`:                              20000,
+		`cpu WHERE host = 7`:               200,
+		`cpu WHERE host IN (1, 2, 3)`:      600,
+		`cpu WHERE host = 7 GROUP BY host`: 1,
+		`cpu WHERE v IS NULL`:              4000,
 		`cpu WHERE ts >= '2024-01-02Z' AND ts < '2024-01-02 01:00Z'`: 360,
 		`cpu GROUP BY host`:                             100,
 		`cpu JOIN hosts ON id = host WHERE site = 's1'`: 5000,

@@ -103,7 +103,12 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 	case *physical.Apply:
 		rows := joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{Others: len(n.Residual)})
 		return beside(n.Left, in[0].Relation, in[1].Relation).withRows(rows)
-	case *physical.Sort, *physical.Gather, *physical.Lock:
+	case *physical.Sort:
+		if n.Limit >= 0 {
+			return in[0].withRows(min(in[0].Rows, float64(n.Limit)))
+		}
+		return in[0].Relation
+	case *physical.Gather, *physical.Lock:
 		return in[0].Relation
 	case *physical.Window:
 		return beside(n.Input, in[0].Relation, Relation{}).withRows(in[0].Rows)
@@ -133,7 +138,7 @@ func (p *planEstimator) cost(n physical.Node, in []Node, rows float64) (startup,
 		startup = in[0].Total + in[0].Rows*rowCost
 		total = startup + rows*rowCost
 	case *physical.Sort:
-		total += rows * math.Log2(max(1, rows)) * rowCost / 2
+		total += in[0].Rows * math.Log2(max(1, rows)) * rowCost / 2
 		if n.Presorted == 0 && !n.Slices {
 			startup = total - rows*rowCost
 		}

@@ -38,6 +38,7 @@ type Relation struct {
 type column struct {
 	Values
 	sourceRows float64
+	fixed      bool // a filter has left only one of the values
 }
 
 // describe returns what is known about the values of e. A cast is assumed to keep them distinct.
@@ -84,7 +85,19 @@ func hasColumns(e expr.Expr) bool {
 	return expr.Any(e, func(x expr.Expr) bool { _, is := x.(expr.Column); return is })
 }
 
-func (r Relation) filter(conds []expr.Expr) Relation { return r.withRows(r.Rows * r.share(conds)) }
+// filter returns the rows of r on which all conditions hold.
+func (r Relation) filter(conds []expr.Expr) Relation {
+	kept := Relation{column: func(i int) column {
+		c := r.describe(expr.Column{Index: i})
+		c.fixed = c.fixed || slices.ContainsFunc(conds, func(cond expr.Expr) bool {
+			op, x, y := comparison(cond)
+			col, ok := x.(expr.Column)
+			return op == "=" && ok && col.Index == i && !hasColumns(y)
+		})
+		return c
+	}}
+	return kept.withRows(r.Rows * r.share(conds))
+}
 
 // share returns the fraction of the rows on which all conditions hold.
 func (r Relation) share(conds []expr.Expr) float64 {
@@ -179,7 +192,11 @@ func (r Relation) equalShare(e expr.Expr) float64 {
 func (r Relation) groups(keys []expr.Expr) float64 {
 	groups := 1.0
 	for _, k := range keys {
-		distinct := r.describe(k).Distinct
+		c := r.describe(k)
+		if c.fixed {
+			continue
+		}
+		distinct := c.Distinct
 		if distinct == 0 {
 			distinct = max(1, r.Rows*groupShare/groups)
 		}
