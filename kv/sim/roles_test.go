@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
@@ -291,10 +292,28 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	if r.w.packs {
 		o.SealQuiet = 20 * time.Millisecond
 	}
+	if r.w.caches() && self.Node%2 == 1 {
+		o.StageBytes = 0 // the default, because staged commits are never deferred
+	}
 	if !r.w.collects {
 		o.CollectInterval = -1
 	}
 	return o
+}
+
+// caches reports whether the nodes keep the table in the shard cache, however little it is read.
+func (w *world) caches() bool { return w.collects && !w.packs }
+
+// cacheShards asks for the shards that a node leads to be loaded into its shard cache.
+func (b *boot) cacheShards(tbl *schema.Table) {
+	for _, g := range b.host.Groups() {
+		if g.Serving() == 0 {
+			continue
+		}
+		for _, s := range g.Shards(tbl.Storage()) {
+			b.host.ShardCache().View().Missed(keys.AppendRowPrefix(nil, g.ID(), s.ID), 1<<20)
+		}
+	}
 }
 
 func (r *roles) setCoordinator(c *coordinator) {

@@ -55,6 +55,9 @@ func (w *world) transactAt(n *node, isolation txn.Isolation, early bool, run fun
 		return refused
 	}
 	defer c.users.Done()
+	if w.caches() {
+		b.cacheShards(w.meta.table)
+	}
 	t := w.begin()
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
