@@ -94,6 +94,12 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		if n.Order.By != physical.KeyOrder && !slices.Contains(n.Columns, physical.LocatorColumn) || len(s.Key) < len(n.Key) {
 			break
 		}
+		if s.KeyIn != nil {
+			// The list is sorted. Evaluating the least and the greatest of a hundred parameters
+			// would cost more than looking the keys up.
+			s.KeyLo, s.KeyHi = &txn.IndexBound{Value: s.KeyIn[0]}, &txn.IndexBound{Value: s.KeyIn[len(s.KeyIn)-1]}
+			break
+		}
 		d, err := compute.Eval(q, b.Value)
 		if err != nil {
 			continue
