@@ -82,6 +82,31 @@ func TestNotify(t *testing.T) {
 	})
 }
 
+// A statement first makes open cursors read their rows. Its restart must keep their notifications,
+// because the cursors do not run again.
+func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
+	dsn := serverWith(t, "--memory")
+	a, other := newSubscriber(t, dsn()), newExpiryClient(t, dsn)
+	a.exec(t, "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN c")
+	other.expect("BEGIN; UPDATE counter SET n = 1", "UPDATE 1")
+	// A recursive query may scan again at any time, so it has to finish before the next statement.
+	a.exec(t, `BEGIN; DECLARE unread CURSOR FOR WITH RECURSIVE r(i) AS (SELECT 0 UNION ALL SELECT id FROM r, counter WHERE id = i + 1)
+		SELECT pg_notify('c', 'cursor') FROM r`)
+	done := make(chan error, 1)
+	go func() {
+		done <- a.conn.Exec(t.Context(), "UPDATE counter SET n = n + 1 RETURNING pg_notify('c', n::text); COMMIT").Close()
+	}()
+	other.await(fmt.Sprintf("SELECT cardinality(pg_blocking_pids(%d)) > 0", a.conn.PID()), "t")
+	other.expect("COMMIT", "COMMIT")
+	require.NoError(t, <-done)
+
+	var got []string
+	for _, n := range a.await(t, 1) {
+		got = append(got, n.Payload)
+	}
+	require.Equal(t, []string{"cursor", "2"}, got)
+}
+
 // Writers of one row conflict, so their statements are rerun. Only the run that commits may notify.
 // The listener sends statements of its own meanwhile, which race with its wake-ups.
 func TestNotifyUnderContention(t *testing.T) {

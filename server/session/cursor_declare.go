@@ -367,10 +367,15 @@ func (s *Session) keepHeld(ctx context.Context) error {
 func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 	for _, p := range s.portals {
 		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
+			before := s.notifications.Mark()
 			if err := c.keepAll(ctx); err != nil {
 				p.close()
 				p.done = true // the statement may be run again and succeed; the portal must not
 				return err
+			}
+			// A restart of the statement does not run the cursor again, so its calls of pg_notify stay.
+			if s.tx.notified == before {
+				s.tx.notified = s.notifications.Mark()
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -54,8 +53,6 @@ type retryLoop struct {
 	// mark is the position in the replies at which the current attempt began.
 	mark                int64
 	transactionRestarts int
-	// notifications is where the transaction's notifications stood at that time.
-	notifications notify.Mark
 }
 
 // retry calls run, which executes the statement of a portal, and calls it again after a conflict
@@ -68,7 +65,7 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 	for state := beginAttempt; ; {
 		switch state {
 		case beginAttempt:
-			loop.mark, loop.notifications = w.Mark(), s.notifications.Mark()
+			loop.mark, s.tx.notified = w.Mark(), s.notifications.Mark()
 			s.tx.ran++
 			state = runStatement
 		case runStatement:
@@ -115,7 +112,7 @@ func (l *retryLoop) next(err error) retryState {
 func (l *retryLoop) undoStatement(ctx context.Context) error {
 	s := l.s
 	l.discardResult()
-	s.notifications.RollbackTo(l.notifications)
+	s.notifications.RollbackTo(s.tx.notified)
 	if before := s.tx.unconfigured; before != nil {
 		s.restore(*before) // the statement has called set_config
 	}

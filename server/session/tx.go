@@ -42,6 +42,8 @@ type transaction struct {
 	asOf time.Time
 	// expiry is when the current snapshot was taken; see expiryTime.
 	expiry time.Time
+	// notified marks the notifications that a restart of the current statement keeps.
+	notified notify.Mark
 	// statements counts what was executed in it, ran what read or wrote data.
 	statements, ran int
 	// wrote: one of them changed rows.
