@@ -213,6 +213,12 @@ func testExpiryForeignKeys(t *testing.T, dsn func() string) {
 	c.expect("CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree, at timestamptz) WITH (ttl_column = 'at')", "0A000")
 	c.expect("INSERT INTO post VALUES (1, 1, PAST), (2, 2, FUTURE); DELETE FROM topic WHERE id = 1", "DELETE 1")
 	c.expect("DELETE FROM topic WHERE id = 2", "23503")
+
+	// The action would give the expired row the key of the live one.
+	c.expect(`INSERT INTO topic VALUES (0), (3);
+		CREATE TABLE pin (topic int DEFAULT 0 UNIQUE REFERENCES topic ON DELETE SET DEFAULT, at timestamptz) WITH (ttl_column = 'at')`, "CREATE TABLE")
+	c.expect("INSERT INTO pin VALUES (0, FUTURE), (3, PAST); DELETE FROM topic WHERE id = 3", "DELETE 1")
+	c.expect("SELECT topic FROM pin", "0")
 }
 
 // soon is when a row expires that a test still needs for a moment. On a slow machine the moment may

@@ -180,6 +180,12 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 		return err
 	}
 	err := f.eachChunk(set, from, func(keys []int) error {
+		// An update of an expired row could violate a constraint, although nobody sees that row.
+		if set.side != deleted || set.gone != schema.Cascade {
+			if err := f.deleteExpired(ctx, set, keys, from); err != nil {
+				return err
+			}
+		}
 		err := f.inner(ctx, set, keys, set.action, func(*vector.Batch) {})
 		if err != nil || f.session.Txn().Snapshot() == 0 {
 			return err
