@@ -21,6 +21,9 @@
 // dies in between, the broker disconnects all listeners. This also makes it safe to publish again
 // over a new link after an unknown outcome: no listener that got the first copy is left.
 //
+// A new broker knows only the declarations of the hubs that have attached to it. It therefore does
+// not notice a coordinator that dies with a commit in flight before its hub has attached.
+//
 // # Concurrency
 //
 // A Hub is safe for concurrent use. A Session belongs to its connection. The broker's lock is taken
