@@ -15,19 +15,38 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-const readings = `(ts timestamp NOT NULL, host text NOT NULL, m0 float8, m1 float8, m2 float8, m3 float8, m4 float8, m5 float8, m6 float8, m7 float8, m8 float8, m9 float8)`
+// The schema is the one that users of TimescaleDB have: a table of hosts, readings that refer to it,
+// and two indexes. It sets no table options, so Fasti has to choose the sort order itself.
+const (
+	readings       = `(ts timestamp, host int, m0 float8, m1 float8, m2 float8, m3 float8, m4 float8, m5 float8, m6 float8, m7 float8, m8 float8, m9 float8)`
+	readingIndexes = `; CREATE INDEX ON readings (host, ts DESC); CREATE INDEX ON readings (ts DESC)`
+	readingHosts   = `CREATE TABLE hosts (id int PRIMARY KEY, name text, rack int); CREATE INDEX ON hosts (name);
+		INSERT INTO hosts SELECT i, 'host_' || i, i %% 4 FROM generate_series(0, %d - 1) i`
+)
 
-// readingIndexes follow CREATE TABLE. Where the table has an order they cost Fasti nothing.
-const readingIndexes = `; CREATE INDEX ON readings (ts DESC); CREATE INDEX ON readings (host, ts DESC)`
+// Parts of readingQueries.
+const (
+	oneHost     = `host IN (SELECT id FROM hosts WHERE name = 'host_7')`
+	eightHosts  = `host IN (SELECT id FROM hosts WHERE name IN ('host_1', 'host_4', 'host_7', 'host_11', 'host_16', 'host_20', 'host_23', 'host_28'))`
+	anHour      = `ts >= '2026-01-01 01:10' AND ts < '2026-01-01 02:10'`
+	twelveHours = `ts >= '2026-01-01 01:00' AND ts < '2026-01-01 13:00'`
+	lastReading = `LATERAL (SELECT * FROM readings r WHERE r.host = h.id ORDER BY ts DESC LIMIT 1) r`
+)
 
 // readingQueries are what dashboards ask.
 var readingQueries = []struct{ name, sql string }{
 	{"sum of a column", `SELECT sum(m1) FROM readings`},
 	{"averages of a column by hour and host", `SELECT date_trunc('hour', ts), host, avg(m1) FROM readings GROUP BY 1, 2 ORDER BY 1, 2`},
 	{"averages of ten columns by hour and host", `SELECT date_trunc('hour', ts), host, avg(m0), avg(m1), avg(m2), avg(m3), avg(m4), avg(m5), avg(m6), avg(m7), avg(m8), avg(m9) FROM readings GROUP BY 1, 2 ORDER BY 1, 2`},
-	{"a host by minute, 12 hours", `SELECT date_trunc('minute', ts), max(m1), count(*) FROM readings WHERE host = 'host_7' AND ts >= '2026-01-01 01:00' AND ts < '2026-01-01 13:00' GROUP BY 1 ORDER BY 1`},
-	{"a host by minute, an hour", `SELECT date_trunc('minute', ts), max(m1), count(*) FROM readings WHERE host = 'host_7' AND ts >= '2026-01-01 01:10' AND ts < '2026-01-01 02:10' GROUP BY 1 ORDER BY 1`},
+	{"averages by hour and host name, 12 hours", `SELECT hour, name, mean FROM (SELECT date_trunc('hour', ts) AS hour, host, avg(m1) AS mean FROM readings WHERE ` + twelveHours + ` GROUP BY 1, 2) a JOIN hosts ON id = host ORDER BY hour, id`},
+	{"a host by minute, 12 hours", `SELECT date_trunc('minute', ts), max(m1), count(*) FROM readings WHERE ` + oneHost + ` AND ` + twelveHours + ` GROUP BY 1 ORDER BY 1`},
+	{"a host by minute, an hour", `SELECT date_trunc('minute', ts), max(m1), count(*) FROM readings WHERE ` + oneHost + ` AND ` + anHour + ` GROUP BY 1 ORDER BY 1`},
+	{"five columns of eight hosts by minute, an hour", `SELECT date_trunc('minute', ts), max(m0), max(m1), max(m2), max(m3), max(m4) FROM readings WHERE ` + eightHosts + ` AND ` + anHour + ` GROUP BY 1 ORDER BY 1`},
+	{"high readings of a host, 12 hours", `SELECT * FROM readings WHERE m0 > 55 AND ` + oneHost + ` AND ` + twelveHours + ` ORDER BY ts`},
 	{"last reading of each host", `SELECT DISTINCT ON (host) * FROM readings ORDER BY host, ts DESC`},
+	{"last reading of each host, lateral", `SELECT * FROM hosts h, ` + lastReading + ` ORDER BY id`},
+	{"last readings of a rack, lateral", `SELECT name, m1 FROM hosts h, ` + lastReading + ` WHERE rack = 3 ORDER BY id`},
+	{"last five minutes before a time", `SELECT date_trunc('minute', ts), max(m1) FROM readings WHERE ts < '2026-01-01 02:40' GROUP BY 1 ORDER BY 1 DESC LIMIT 5`},
 	{"hours of high load", `SELECT date_trunc('hour', ts), count(*), sum(m2) FROM readings WHERE m3 > 90 AND ts >= '2026-01-01 00:20' GROUP BY 1 ORDER BY 1`},
 }
 
@@ -48,7 +67,7 @@ func writeReadings(t *testing.T, hosts int, span time.Duration) string {
 	for at := time.Duration(0); at < span; at += 10 * time.Second {
 		ts := start.Add(at).Format(time.DateTime)
 		for host := range hosts {
-			_, _ = fmt.Fprintf(w, "%s,host_%d", ts, host)
+			_, _ = fmt.Fprintf(w, "%s,%d", ts, host)
 			for i := range 10 {
 				v := &now[10*host+i]
 				*v = min(max(*v+2*r.Float64()-1, 0), 100)
@@ -62,7 +81,7 @@ func writeReadings(t *testing.T, hosts int, span time.Duration) string {
 	return name
 }
 
-// TestReadings: the answers of dashboards over readings that are sorted by host and time equal
+// TestReadings: the answers of dashboards over the readings of many hosts equal
 // PostgreSQL's: from segments, with changes over them, and from new segments. With -bench-report
 // it measures three days of 100 hosts, and loading them.
 func TestReadings(t *testing.T) {
@@ -73,7 +92,7 @@ func TestReadings(t *testing.T) {
 	file := writeReadings(t, hosts, span)
 	server, _, systems := start(t)
 	loads := []time.Duration{
-		systems[0].load(t, "readings", readings+` WITH (order_by = 'host, ts')`+readingIndexes, file),
+		systems[0].load(t, "readings", readings+readingIndexes, file),
 		systems[1].load(t, "readings", readings+readingIndexes, file),
 	}
 	same := func() {
@@ -86,15 +105,16 @@ func TestReadings(t *testing.T) {
 			s.exec(t, sql)
 		}
 	}
+	all(fmt.Sprintf(readingHosts, hosts))
 	all(`VACUUM (ANALYZE)`)
 	same()
 	if *reportFlag {
 		reportReadings(t, server, systems, loads)
 		return
 	}
-	all(`UPDATE readings SET m1 = m1 + 7 WHERE ts = '2026-01-01 01:30:10' OR host = 'host_7' AND ts > '2026-01-01 02:30'`)
-	all(`DELETE FROM readings WHERE ts > '2026-01-01 02:59:30' AND host < 'host_2'`)
-	all(`INSERT INTO readings VALUES ('2026-01-01 02:00:05', 'another', 1, 2, 3, 99.25, 5, 6, 7, 8, 9, 10)`)
+	all(`UPDATE readings SET m1 = m1 + 7 WHERE ts = '2026-01-01 01:30:10' OR host = 7 AND ts > '2026-01-01 02:30'`)
+	all(`DELETE FROM readings WHERE ts > '2026-01-01 02:59:30' AND host < 12`)
+	all(`INSERT INTO readings VALUES ('2026-01-01 02:00:05', 1000, 1, 2, 3, 99.25, 5, 6, 7, 8, 9, 10)`)
 	same()
 	all(`VACUUM`)
 	same()
