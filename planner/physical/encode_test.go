@@ -318,6 +318,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]WindowCall:
 				f := Frame{GroupsFrame, FrameBound{Following, one}, FrameBound{CurrentRow, one}, ExcludeTies}
 				*x = []WindowCall{{"sum(int4)", []expr.Expr{one}, one, f, types.Of(types.Int8)}}
+			case **BucketLimit:
+				*x = &BucketLimit{one, 2}
 			case **Sample:
 				*x = &Sample{true, one, one}
 			case **KeyCond:
