@@ -30,7 +30,7 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	if x.ID, err = c.NewIndexID(q.Go); err != nil {
 		return err
 	}
-	if nt.Implies(x) {
+	if nt.AdoptOrder(x); nt.Implies(x) {
 		x.State = schema.IndexImplied
 	}
 	if x.State != schema.IndexReady {

@@ -91,6 +91,7 @@ func (r *rewriter) rewrite(w *physical.Rewrite, t *schema.Table) (err error) {
 		return duplicate(err, q)
 	}
 	t.StorageID, t.Since, t.Indexes = draft.ID, 0, draft.Indexes
+	t.OrderBy, t.OrderSource = draft.OrderBy, draft.OrderSource // the indexes may have chosen it
 	return nil
 }
 

@@ -83,6 +83,9 @@
 //	                all ones if the rows are scattered and must be found by their IDs
 //	25      2       the last column that the rows have, u16 LE; later ones were added since
 //
+// If the rows at that position have other IDs, the segment has been sorted again, and the rows
+// count as scattered.
+//
 // With a primary key, the segment is sorted by that key, and the sealed part is:
 //
 //	offset  bytes   field

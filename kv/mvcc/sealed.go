@@ -188,11 +188,10 @@ func (p *Part) loadSealed(s *segments, b []byte) error {
 	if err := s.decode(&p.sealed, 0, vector.Int64, p.sealed.first, p.sealed.first+p.rows, &p.ids); err != nil {
 		return err
 	}
-	if err := p.checkIDs(); err != nil {
-		return err
-	}
-	if uint64(p.ids.I64[0]) != p.firstID() || uint64(p.ids.I64[p.rows-1]) != ref.Last {
-		return &CorruptError{0, "sealed part of other rows"}
+	if p.checkIDs() != nil || uint64(p.ids.I64[0]) != p.firstID() || uint64(p.ids.I64[p.rows-1]) != ref.Last {
+		// The segment was sorted again after the part was written, because the table's order changed.
+		// gather finds the rows by their IDs, and reports corruption if they are missing.
+		return p.gather(s, ref.Last)
 	}
 	return nil
 }

@@ -20,6 +20,10 @@
 // are added to the existing segment. When much of a segment has been changed or dropped, the sealer
 // copies the changed shards again and keeps the others.
 //
+// A table can get a new order while it has rows, for example from an index. The sealer then sorts
+// each of its segments again (sort.go), one at a time. A segment's header records its order, so
+// scans are correct while segments of both orders exist.
+//
 // A slice group with few rows gets no segment. If a table has many such slice groups, the sealer
 // copies them into one span segment (segment.Span). Their shards are never released.
 //

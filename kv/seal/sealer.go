@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -30,9 +31,6 @@ const (
 	// maxSpanShards limits a span segment's header, which lists every shard, to a few megabytes. A span
 	// of a table without partitions has fewer shards than this.
 	maxSpanShards = 128 << 10
-	// sortedRows and sortedBytes bound the rows of a shard that are sorted at a time, and so does a share of the cache.
-	sortedRows  = 128 << 10
-	sortedBytes = 64 << 20
 )
 
 // Sealer packs idle shards and writes their segments. In the background it works at most half of the
@@ -51,7 +49,9 @@ type Sealer struct {
 	// finished holds the state in which a block needed no more work. While that is unchanged,
 	// background passes skip the block, so that writes to one slice do not cost a look at all others.
 	finished map[segment.ID]blockState
-	storages map[schema.TableID]bool // that have blocks in headers, failed or finished
+	// storages are those that have blocks in headers, failed or finished. Each has the version of its
+	// table's descriptor that noticeTableChanges saw last.
+	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[schema.ShardID]schema.Timestamp
 	freed            map[schema.TableID]freedRows
@@ -92,7 +92,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
 	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
-	s.storages = map[schema.TableID]bool{}
+	s.storages = map[schema.TableID]uint32{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(ctx, o.Quiet) })
 	}
@@ -113,6 +113,9 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 		if due {
 			last = time.Now()
 		}
+		if due {
+			s.noticeTableChanges()
+		}
 		for _, g := range s.node.LedGroups() {
 			found, err := s.Follow(ctx, g, quiet)
 			if found && err == nil {
@@ -131,6 +134,19 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 				s.opts.Logger.Warn("failed to compact sealed rows",
 					slog.Uint64("storage", uint64(id)), slog.Any("error", err))
 			}
+		}
+	}
+}
+
+// noticeTableChanges makes the next passes look at all groups if a sorted table's descriptor has
+// changed. A new order gives the sealer work although nothing was written.
+func (s *Sealer) noticeTableChanges() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, version := range s.storages {
+		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
+			s.storages[id] = t.Version
+			clear(s.settled)
 		}
 	}
 }
@@ -176,7 +192,9 @@ func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration
 		storage := shards[0].ID.Table
 		n := leading(shards, func(id schema.ShardID) bool { return id.Table == storage })
 		if t := s.node.Table(storage); t != nil {
-			s.storages[storage] = true
+			if _, known := s.storages[storage]; !known {
+				s.storages[storage] = t.Version
+			}
 			p.table(ctx, t, shards[:n])
 		} else {
 			p.settled = false
@@ -292,13 +310,17 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 // forgetDropped forgets the blocks of storages that were dropped. It looks only when there is one.
 func (s *Sealer) forgetDropped() {
 	before := len(s.storages)
-	maps.DeleteFunc(s.storages, func(id schema.TableID, _ bool) bool { return s.node.Dropped(id) })
+	maps.DeleteFunc(s.storages, func(id schema.TableID, _ uint32) bool { return s.node.Dropped(id) })
 	if len(s.storages) == before {
 		return
 	}
-	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return !s.storages[id.Table] })
-	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return !s.storages[id.Table] })
-	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return !s.storages[id.Table] })
+	forgotten := func(id segment.ID) bool {
+		_, known := s.storages[id.Table]
+		return !known
+	}
+	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return forgotten(id) })
+	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return forgotten(id) })
+	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return forgotten(id) })
 }
 
 // renew forgets what is known of an earlier term of a group: a snapshot may have brought other segments.
@@ -430,9 +452,10 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows
-	if changed > 0 && (span || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows) {
+	grown := changed > 0 && (span || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
+	if reorder := s.needsReorder(c, h); grown || reorder {
 		if packs && whole {
-			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 || err != nil {
+			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 && !reorder || err != nil {
 				return err != nil, false, err
 			}
 		}
@@ -460,6 +483,16 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 func rewritePause(bytes int64) time.Duration {
 	const bytesPerSecond, longest = 4 << 20, 5 * time.Minute
 	return min(time.Duration(bytes/bytesPerSecond)*time.Second, longest)
+}
+
+// needsReorder reports whether a segment was written before its table got its present order.
+func (s *Sealer) needsReorder(c *mvcc.Codec, h *segment.Header) bool {
+	t := c.Table()
+	if h == nil || len(t.OrderBy) == 0 || !c.RowID() || !c.Packs() || !slices.Contains(h.Columns, segment.RowIDs) {
+		return false
+	}
+	same := slices.EqualFunc(t.OrderBy, h.Order, func(o int, id schema.ColumnID) bool { return t.Columns[o].ID == id })
+	return !same && s.node.View().Level() >= cluster.LevelReorder
 }
 
 // sealShard is a shard of a block that has rows, as of its newest commit: rests says that it has

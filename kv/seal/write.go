@@ -6,11 +6,9 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -64,10 +62,10 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	}
 	out.cols = make([]vector.Vector, len(out.columns))
 	if len(tbl.OrderBy) > 0 && p.codec.Packs() {
-		out.sorts(tbl, s.opts.Data)
-		defer out.release()
+		out.sorter = newShardSorter(w, tbl, s.opts.Data)
+		defer out.sorter.close()
 	}
-	old := kept{w: w}
+	old, reorder := kept{w: w}, s.needsReorder(p.codec, w.Old())
 	for i, sh := range shards {
 		has := old.find(sh)
 		renew := all[i].rests && (whole || has == nil) && before[i] == after[i] && after[i] != 0 && after[i] <= p.read.Timestamp
@@ -78,8 +76,19 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 			}
 			renew = !only // nobody else has these rows
 		}
-		switch {
-		case has != nil && (!renew || has.LastTS == after[i]):
+		switch keep := has != nil && (!renew || has.LastTS == after[i]); {
+		case keep && reorder:
+			// The segment may be the only copy of these rows, so they are read from it. The shard's
+			// sealed parts stay valid, because they can find their rows by ID.
+			moved := *has
+			_, moved.Sorted, err = out.write(ctx, func(visit func(*vector.Batch) error) error {
+				return w.ReadOld(old.row, old.row+int(has.Rows), visit)
+			})
+			if err != nil {
+				return nil, err
+			}
+			w.Shard(moved)
+		case keep:
 			if err := old.keep(); err != nil {
 				return nil, err
 			}
@@ -88,12 +97,12 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 			if err := old.copy(); err != nil {
 				return nil, err
 			}
-			n, err := out.shard(ctx, p.rows, g.ID(), sh)
+			n, sorted, err := out.shard(ctx, p.rows, g.ID(), sh)
 			if err != nil {
 				return nil, err
 			}
 			if n > 0 {
-				w.Shard(segment.Shard{ID: sh, LastTS: after[i], Rows: n, Sorted: out.sortedAll})
+				w.Shard(segment.Shard{ID: sh, LastTS: after[i], Rows: n, Sorted: sorted})
 			}
 		}
 	}
@@ -167,92 +176,53 @@ type sealBuffer struct {
 	columns []int // that the segment has
 	cols    []vector.Vector
 	batch   vector.Batch
-
-	// Of a table whose rows are sorted here, and not by their keys: rows that wait for others of
-	// their shard.
-	rows   *vector.Builder // nil for other tables
-	order  []int           // columns
-	share  *store.Share    // has rows
-	most   int64           // bytes of their values
-	sorter layout.Sorter
-	sorted []uint32
-	// sortedAll says that the last shard is sorted as a whole: by its keys, or at once.
-	sortedAll bool
-	flushes   int // of the shard
+	sorter  *shardSorter // nil unless the table has an order that is not that of its keys
 }
 
-// sorts makes b sort the rows of a table.
-func (b *sealBuffer) sorts(t *schema.Table, data *store.Store) {
-	share, most := data.Share()
-	b.share, b.most, b.order = share, min(most, sortedBytes), t.OrderBy
-	var kinds []vector.Kind
-	for i := range t.Columns {
-		kinds = append(kinds, vector.KindOf(t.Columns[i].Type))
-	}
-	b.rows = vector.RecycledBuilder(append(kinds, vector.Int64)...)
-}
-
-// release ends what sorts began.
-func (b *sealBuffer) release() {
-	b.rows.Recycle()
-	b.share.Hold(0)
-}
-
-// append takes the rows of batch.
-func (b *sealBuffer) append() error {
-	if b.rows == nil {
-		return b.w.Append(&b.batch)
-	}
-	err := b.rows.Append(&b.batch)
-	b.share.Hold(b.rows.Bytes())
-	if err == nil && (b.rows.Len() >= sortedRows || b.rows.Used() >= b.most) {
-		err = b.flush()
-	}
-	return err
-}
-
-// flush writes the rows that wait.
-func (b *sealBuffer) flush() error {
-	if b.rows == nil || b.rows.Len() == 0 {
-		return nil
-	}
-	b.sorted = b.sorted[:0]
-	for i := range b.rows.Len() {
-		b.sorted = append(b.sorted, uint32(i))
-	}
-	cols := b.rows.Columns()
-	layout.SortRows(&b.sorter, cols, b.order, b.sorted)
-	for rows := range slices.Chunk(b.sorted, vector.MaxRows) {
-		if err := b.w.AppendRows(cols, rows); err != nil {
-			return err
-		}
-	}
-	b.rows.Reset()
-	b.flushes++
-	b.sortedAll = b.flushes == 1
-	return nil
-}
-
-// shard copies the rows of a shard and returns their number.
-func (b *sealBuffer) shard(ctx context.Context, rows *mvcc.Scanner, g schema.GroupID, id schema.ShardID) (n uint32, err error) {
+// shard copies the rows of a shard. It returns their number, and whether they are sorted as a whole.
+func (b *sealBuffer) shard(ctx context.Context, rows *mvcc.Scanner, g schema.GroupID, id schema.ShardID) (n uint32, sorted bool, err error) {
 	from, to := keys.ShardBounds(g, id)
-	b.flushes, b.sortedAll = 0, b.parts == nil || !b.codec.RowID()
+	packed := false
 	if b.parts != nil {
-		if alone, err := b.parts.Alone(from, to); err != nil || alone {
-			if err == nil {
-				n, err = b.packed(ctx, from, to)
-			}
-			return n, errors.Join(err, b.flush())
+		if packed, err = b.parts.Alone(from, to); err != nil {
+			return 0, false, err
 		}
 	}
+	return b.write(ctx, func(visit func(*vector.Batch) error) error {
+		if packed {
+			return b.readParts(from, to, visit)
+		}
+		return b.readRows(rows, from, to, visit)
+	})
+}
+
+// write copies the rows of a source, with the results of shard.
+func (b *sealBuffer) write(ctx context.Context, read rowSource) (n uint32, sorted bool, err error) {
+	counted := func(visit func(*vector.Batch) error) error {
+		n = 0 // the sorter's last pass reads all rows
+		return read(func(batch *vector.Batch) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			n += uint32(batch.Len)
+			return visit(batch)
+		})
+	}
+	if b.sorter != nil {
+		sorted, err = b.sorter.write(counted)
+	} else {
+		sorted, err = b.parts == nil || !b.codec.RowID(), counted(b.w.Append)
+	}
+	return n, sorted, err
+}
+
+// readRows passes the rows in a range of row keys to visit.
+func (b *sealBuffer) readRows(rows *mvcc.Scanner, from, to []byte, visit func(*vector.Batch) error) (err error) {
 	rows.Seek(from, to, nil)
 	for more := true; more; {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
 		b.morsel.Reset()
 		if more, err = rows.Fill(&b.morsel); err != nil {
-			return 0, err
+			return err
 		}
 		k := b.morsel.Rows()
 		if k == 0 {
@@ -261,36 +231,34 @@ func (b *sealBuffer) shard(ctx context.Context, rows *mvcc.Scanner, g schema.Gro
 		b.batch = vector.Batch{Len: k, Cols: b.batch.Cols[:0]}
 		for i, o := range b.columns {
 			if err := b.morsel.Decode(o, 0, k, &b.cols[i]); err != nil {
-				return 0, err
+				return err
 			}
 			b.batch.Cols = append(b.batch.Cols, &b.cols[i])
 		}
-		if err := b.append(); err != nil {
-			return 0, err
+		if err := visit(&b.batch); err != nil {
+			return err
 		}
-		n += uint32(k)
 	}
-	return n, b.flush()
+	return nil
 }
 
-// packed is shard for rows that all lie in parts.
-func (b *sealBuffer) packed(ctx context.Context, from, to []byte) (n uint32, err error) {
+// readParts is readRows for rows that are all stored in parts.
+func (b *sealBuffer) readParts(from, to []byte, visit func(*vector.Batch) error) error {
 	b.parts.Seek(from, to)
 	for {
 		p, err := b.parts.Next(false)
 		if p == nil || err != nil {
-			return n, errors.Join(err, ctx.Err())
+			return err
 		}
 		b.batch = vector.Batch{Len: p.Rows(), Cols: b.batch.Cols[:0]}
 		for i, o := range b.columns {
 			if err := p.DecodeDecimals(b.codec, o, 0, p.Rows(), &b.cols[i]); err != nil {
-				return 0, err
+				return err
 			}
 			b.batch.Cols = append(b.batch.Cols, &b.cols[i])
 		}
-		if err := b.append(); err != nil {
-			return 0, err
+		if err := visit(&b.batch); err != nil {
+			return err
 		}
-		n += uint32(p.Rows())
 	}
 }

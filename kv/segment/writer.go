@@ -158,6 +158,20 @@ func (w *Writer) Copy(from, to int) error {
 			from = end
 			continue
 		}
+		end = min(end, to)
+		if err := w.ReadOld(from, end, w.Append); err != nil {
+			return err
+		}
+		from = end
+	}
+	return nil
+}
+
+// ReadOld passes rows [from, to) of Old to visit, with the columns of the new segment. Columns that
+// Old does not have are NULL. A batch is valid until visit returns.
+func (w *Writer) ReadOld(from, to int, visit func(*vector.Batch) error) error {
+	for from < to {
+		g, first := w.old.Group(from)
 		if w.read != g {
 			if w.chunks == nil {
 				w.chunks, w.parts = make([]Chunk, len(w.old.Columns)), make([]vector.Vector, len(w.old.Columns))
@@ -170,7 +184,7 @@ func (w *Writer) Copy(from, to int) error {
 			}
 			w.read = g
 		}
-		end = min(end, to, from+vector.MaxRows)
+		end := min(first+int(w.old.Groups[g].Rows), to, from+vector.MaxRows)
 		b := vector.Batch{Len: end - from}
 		for i := range w.chunks {
 			w.chunks[i].DecodeDecimals(from-first, end-first, &w.parts[i])
@@ -182,7 +196,7 @@ func (w *Writer) Copy(from, to int) error {
 				b.Cols = append(b.Cols, &w.parts[at])
 			}
 		}
-		if err := w.Append(&b); err != nil {
+		if err := visit(&b); err != nil {
 			return err
 		}
 		from = end

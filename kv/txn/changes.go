@@ -371,7 +371,9 @@ func (f *changeFinder) shard(sh *segment.Shard, row int) error {
 	from, to := keys.ShardBounds(f.id.Group, sh.ID)
 	f.rows.Seek(from, to, nil)
 	first, end := row, row+int(sh.Rows)
-	sorted := len(f.scan.codec.Table().OrderBy) > 0 && f.scan.codec.Packs()
+	// The table's order may have changed since the statement was planned, or since the segment was written.
+	codec := f.scan.codec
+	sorted := codec.Packs() && (len(codec.Table().OrderBy) > 0 || codec.RowID() && len(f.old.header.Order) > 0)
 	if sorted {
 		if err := f.sort(first, end); err != nil {
 			return err

@@ -30,6 +30,8 @@ const (
 	LevelPartialFetch = 3
 	// LevelDeadlines allows the table options due_column and ttl_column.
 	LevelDeadlines = 3
+	// LevelReorder lets the sealer sort a segment again, which moves the rows that sealed parts point to.
+	LevelReorder = 3
 
 	firstRollingLevel = 2
 )

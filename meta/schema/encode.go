@@ -52,6 +52,7 @@ const (
 	// The first release stored an unknown unit as microseconds. So microseconds count as named
 	// only with this field.
 	tableMicrosNamed = 56 // varint, 1
+	tableOrderSource = 60 // varint
 
 	columnID      = 1 // varint
 	columnName    = 2 // string
@@ -130,6 +131,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 			b = appendMessage(b, tableForeignKey, appendForeignKey(nil, &t.ForeignKeys[i]))
 		}
 		b = appendOrdinals(b, tableReferrers, t.Referrers)
+		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
 	})
 }
@@ -216,6 +218,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setOrdinals(&t.OrderBy, f)
 		case tableSortBy:
 			return setOrdinals(&t.OrderBy, f)
+		case tableOrderSource:
+			return setUint(&t.OrderSource, f)
 		case tableReplicas:
 			return setOrdinal(&t.Replicas, f)
 		case tableRetention:

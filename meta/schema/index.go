@@ -116,8 +116,10 @@ func (t *Table) Searched() bool {
 	return false
 }
 
-// SettleIndexes gives the indexes of a table without rows their states.
+// SettleIndexes gives a table without rows the order that its indexes suggest, and gives the indexes
+// their states.
 func (t *Table) SettleIndexes() {
+	t.chooseOrder()
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if x.State = IndexReady; t.Implies(x) {

@@ -139,6 +139,7 @@ type Table struct {
 	// key too.
 	OrderBy     []int
 	OrderedKeys bool
+	OrderSource OrderSource
 	Replicas    int
 	// Retention in µs, 0 for ever.
 	Retention int64

@@ -375,7 +375,7 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 		}
 		return b.layOut(b.altered, func() {
 			t.Key, t.KeyName = keyed.Key, keyed.KeyName
-			t.OrderBy, t.OrderedKeys = nil, false // its order is that of the key
+			t.OrderBy, t.OrderSource, t.OrderedKeys = nil, schema.OrderFromOption, false // its order is that of the key
 			for _, i := range t.Key {
 				t.Columns[i].NotNull = true
 				b.altered.noNulls(i)

@@ -79,6 +79,10 @@ func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
 	}
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(gone, x.Name) })
 	decides := func(list []int) bool { return slices.Contains(list, i) }
+	if decides(t.OrderBy) && !t.HasExplicitOrder() {
+		// The rewrite chooses an order from the remaining indexes, and fills those that it does not serve.
+		t.OrderBy, t.OrderSource, b.altered.anew = nil, schema.OrderFromOption, true
+	}
 	if t.Time != i && !decides(t.Key) && !decides(t.PartitionBy) && !decides(t.OrderBy) {
 		t.DropColumn(i)
 		return nil

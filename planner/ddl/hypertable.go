@@ -128,7 +128,7 @@ func (b *binder) hypertable(f *tableCall) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "time_column_name cannot be NULL").At(f.Pos)
 	}
 	c := *t.Clone()
-	c.Partitions, c.PartitionBy, c.OrderBy = 0, nil, nil
+	c.Partitions, c.PartitionBy, c.OrderedKeys = 0, nil, false
 	if i := c.Column(*o.timeColumn); i < 0 {
 		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" does not exist", *o.timeColumn)
 	} else if id := c.Columns[i].Type.ID; id >= types.Int2 && id <= types.Int8 && o.timeUnit == "" {
@@ -141,6 +141,7 @@ func (b *binder) hypertable(f *tableCall) (*bound.Statement, error) {
 	if err := checkRetentionUnit(&c); err != nil {
 		return nil, err
 	}
+	c.OrderBy, c.OrderSource = slices.Clone(t.OrderBy), t.OrderSource
 	c.SettleIndexes()
 	plan.Old, plan.Table = t, &c
 	if o.migrate {

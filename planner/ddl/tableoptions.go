@@ -61,7 +61,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	var o options
 	hypertable, timescale := false, false
 	seen := map[string]bool{}
-	var deadlines []ast.Option
+	var deadlines, compression []ast.Option
 	for _, w := range list {
 		name := strings.TrimPrefix(w.Name, "timescaledb.")
 		if name == w.Name {
@@ -78,6 +78,10 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		}
 		if isDeadlineOption(w.Name) {
 			deadlines = append(deadlines, w)
+			continue
+		}
+		if compressionOption(w.Name) != "" {
+			compression = append(compression, w)
 			continue
 		}
 		if name == "oids" {
@@ -116,6 +120,9 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		return sqlerr.New(sqlerr.InvalidParameterValue, "timescaledb options require tsdb.hypertable")
 	}
 	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	if _, err := setCompression(st, t, compression, false); err != nil {
 		return err
 	}
 	if t.RetentionSuspended() { // a dump of such a table must restore
@@ -243,8 +250,7 @@ func (o *options) timescale(name string, v *option, w ast.Option) error {
 		return o.set("time_column", v)
 	case "chunk_interval":
 		return o.set("slice", v)
-	case "associated_schema", "associated_table_prefix", "segmentby", "orderby", "enable_columnstore", "columnstore",
-		"compress", "compress_segmentby", "compress_orderby", "create_default_indexes", "sparse_index", "index":
+	case "associated_schema", "associated_table_prefix", "create_default_indexes", "sparse_index", "index":
 		return sqlerr.NotSupported("option %s", w.Name).At(w.Pos)
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name).
@@ -319,7 +325,7 @@ func laidOutPlainly(t *schema.Table) bool {
 // those of t: none for a table that was made without.
 func TableOptions(t *schema.Table) []string {
 	var list []string
-	if !laidOutPlainly(t) || len(t.OrderBy) > 0 {
+	if !laidOutPlainly(t) || orderIsOption(t) {
 		list = layoutOptions(t)
 	}
 	if t.Retention > 0 {
@@ -360,10 +366,16 @@ func layoutOptions(t *schema.Table) []string {
 	if len(t.PartitionBy) > 0 {
 		add("partition_by", names(t.PartitionBy))
 	}
-	if len(t.OrderBy) > 0 {
+	if orderIsOption(t) {
 		add("order_by", names(t.OrderBy))
 	}
 	return list
+}
+
+// orderIsOption reports whether t's order is listed among its options. An order that comes from an
+// index is not, because a dump restores the index.
+func orderIsOption(t *schema.Table) bool {
+	return len(t.OrderBy) > 0 && t.OrderSource != schema.OrderFromIndex
 }
 
 func intervalText(µs int64) string {
@@ -374,7 +386,7 @@ func intervalText(µs int64) string {
 func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option, reset bool) error {
 	t := r.table
 	was := t.Clone()
-	var layout, deadlines, others []ast.Option
+	var layout, deadlines, compression, others []ast.Option
 	for _, w := range list {
 		if tunesHeap(w.Name) {
 			st.Notice("storage parameter \"%s\" has no effect", w.Name)
@@ -382,6 +394,10 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 		}
 		if isDeadlineOption(w.Name) {
 			deadlines = append(deadlines, w)
+			continue
+		}
+		if compressionOption(w.Name) != "" {
+			compression = append(compression, w)
 			continue
 		}
 		switch w.Name {
@@ -404,6 +420,11 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			return err
 		}
 	}
+	rewrite, err := setCompression(st, t, compression, reset)
+	if err != nil {
+		return err
+	}
+	r.anew = r.anew || rewrite
 	if t.Retention != 0 && was.UnitUnknown && t.TimeUnit != was.TimeUnit {
 		// The stored retention may be a count of the column's units or a real interval.
 		return sqlerr.New(sqlerr.InvalidParameterValue, "the retention of \"%s\" was set while its time unit was unknown", t.Name).
@@ -471,6 +492,10 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 	t.MaxRows = 0
 	if err := b.applyOptions(t, &o); err != nil {
 		return err
+	}
+	orderGiven := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "order_by" })
+	if !orderGiven || len(t.OrderBy) == 0 && !orderIsOption(was) {
+		t.OrderBy, t.OrderSource = was.OrderBy, was.OrderSource
 	}
 	r.anew = r.anew || !t.SameLayout(was) || t.MaxRows != was.MaxRows || !slices.Equal(t.OrderBy, was.OrderBy)
 	return nil
@@ -670,6 +695,7 @@ func partitioning(t *schema.Table, o *options) error {
 	if len(o.orderBy) > 0 && len(t.Key) > 0 {
 		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")
 	}
+	t.OrderSource = schema.OrderFromOption
 	if t.OrderBy, err = cols("order_by", o.orderBy); err != nil {
 		return err
 	}

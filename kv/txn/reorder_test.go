@@ -1,0 +1,89 @@
+package txn
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// sortedRows returns how many rows of a table are read in morsels that say they are sorted.
+func (e *env) sortedRows(tbl *schema.Table) (n int) {
+	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) {
+		if m.Sorted() {
+			n += m.Rows()
+		}
+	})
+	return n
+}
+
+// A table that gets an order after its rows were sealed is sorted in the background, without a
+// write. Sealed parts and older descriptors still find the rows that have moved.
+func TestReorderSealedRows(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = time.Millisecond })
+	unsorted := e.table(nil)
+	var rows []row
+	for i := range int64(3000) {
+		rows = append(rows, row{i, i, string(rune('a' + i%7)), i})
+	}
+	e.insert(unsorted, rows...)
+	require.NoError(t, e.db.Seal(bg, unsorted.ID))
+
+	sorted := unsorted.Clone()
+	sorted.OrderBy = []int{2, 0}
+	require.NoError(t, e.update(sorted))
+	sorted = e.catalog.View().TableByID(sorted.ID)
+	require.Eventually(t, func() bool { return e.sortedRows(sorted) == len(rows) }, time.Minute, 5*time.Millisecond)
+	require.Equal(t, rows, e.all(sorted))
+
+	// A late row makes scans compare the segment with the shard's sealed parts and versions.
+	rows = append(rows, row{3000, 3000, "c", 3000})
+	e.insert(sorted, rows[3000])
+	require.Equal(t, rows, e.all(unsorted))
+	require.Equal(t, rows, e.all(sorted))
+	require.NoError(t, e.db.Seal(bg, sorted.ID))
+	require.Equal(t, rows, e.all(sorted))
+	require.Empty(t, e.check(sorted))
+}
+
+// A shard that is several times larger than the sealer's memory is still sorted as a whole, even
+// if the rows that come first in the order are much wider than those that were written first.
+func TestSortInSeveralPasses(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	e.stop()
+	e.cache = store.NewCache(8 << 20)
+	defer e.cache.Close()
+	e.start()
+	tbl := e.table(func(s *schema.Table) { s.OrderBy = []int{1, 0} })
+	var rows []row
+	for i := range int64(12_000) {
+		r := row{i, 7 + i%7, strings.Repeat("x", 300), i}
+		if i >= 8000 {
+			r.id, r.host = i%7, strings.Repeat("y", 1000)
+		}
+		rows = append(rows, r)
+	}
+	for some := range slices.Chunk(rows, 500) {
+		e.insert(tbl, some...)
+	}
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+
+	var got, want []int64
+	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, out []vector.Vector) {
+		require.True(t, m.Sorted())
+		got = append(got, out[0].I64[:m.Rows()]...)
+	})
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.id, b.id) })
+	for _, r := range rows {
+		want = append(want, r.v)
+	}
+	require.Equal(t, want, got)
+}

@@ -1,0 +1,68 @@
+package schema
+
+import "slices"
+
+// OrderSource says where a table's OrderBy comes from.
+type OrderSource uint8
+
+// The option order_by takes precedence over TimescaleDB's segmentby, and both over an index.
+const (
+	OrderFromOption OrderSource = iota
+	OrderFromSegmentBy
+	OrderFromIndex
+)
+
+// HasExplicitOrder reports whether the table's order was set with the option order_by.
+func (t *Table) HasExplicitOrder() bool {
+	return len(t.OrderBy) > 0 && t.OrderSource == OrderFromOption
+}
+
+// AdoptOrder sorts t like the index x if x is on (series, time) and t has no better reason for its
+// order. The order can change while the table has rows, because each segment records its own.
+func (t *Table) AdoptOrder(x *Index) {
+	if !t.suggestsOrder(x) {
+		return
+	}
+	// An order outlives the index that it came from, until another index asks for a new one.
+	if len(t.OrderBy) == 0 || t.OrderSource == OrderFromIndex && !t.IndexesNeedOrder(x.Columns()) {
+		t.OrderBy, t.OrderSource, t.OrderedKeys = x.Columns(), OrderFromIndex, false
+	}
+}
+
+// IndexesNeedOrder reports whether an index that has no entries would no longer be served if the
+// table were sorted by other instead of OrderBy.
+func (t *Table) IndexesNeedOrder(other []int) bool {
+	reordered := *t
+	reordered.OrderBy = other
+	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.State == IndexImplied && !reordered.Implies(&x) })
+}
+
+// suggestsOrder reports whether x has series columns followed by the time column, and would need no
+// entries if the table were sorted like it.
+func (t *Table) suggestsOrder(x *Index) bool {
+	cols := x.Columns()
+	if len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
+		return false
+	}
+	if distinct := slices.Compact(slices.Sorted(slices.Values(cols))); len(distinct) < len(cols) {
+		return false
+	}
+	sorted := *t
+	sorted.OrderBy = cols
+	return sorted.Implies(x)
+}
+
+// chooseOrder derives the order of a table without rows from its first index that suggests one. It
+// keeps an order that was asked for, and one that an index still suggests.
+func (t *Table) chooseOrder() {
+	if len(t.OrderBy) > 0 && t.OrderSource != OrderFromIndex {
+		return
+	}
+	old := t.OrderBy
+	t.OrderBy, t.OrderSource = nil, OrderFromOption
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; t.suggestsOrder(x) && (t.OrderBy == nil || slices.Equal(x.Columns(), old)) {
+			t.OrderBy, t.OrderSource, t.OrderedKeys = x.Columns(), OrderFromIndex, false
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// compressionOption returns "compress", "segmentby" or "orderby" for any spelling of that option of
+// TimescaleDB, and "" for all other options.
+func compressionOption(written string) string {
+	namespace, name, _ := strings.Cut(written, ".")
+	if namespace != "timescaledb" && namespace != "tsdb" {
+		return ""
+	}
+	switch name {
+	case "compress", "columnstore", "enable_columnstore":
+		return "compress"
+	case "segmentby", "compress_segmentby", "orderby", "compress_orderby":
+		return strings.TrimPrefix(name, "compress_")
+	}
+	return ""
+}
+
+// setCompression applies TimescaleDB's compression options to t. Fasti always compresses, so they
+// only choose the sort order: the segmentby columns, then the time column. rewrite is true if an
+// index that the old order served needs entries now.
+func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, reset bool) (rewrite bool, err error) {
+	if len(list) > 0 && !t.Sliced() {
+		return false, sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", list[0].Name).At(list[0].Pos)
+	}
+	for _, w := range list {
+		v, err := optionValue(w)
+		if err != nil {
+			return false, err
+		}
+		name := compressionOption(w.Name)
+		if name == "compress" {
+			if _, err := v.boolean(w.Name); err != nil {
+				return false, err
+			}
+			continue
+		}
+		var cols []int
+		if !reset {
+			if cols, err = compressionColumns(t, w, v); err != nil {
+				return false, err
+			}
+		}
+		cols = slices.DeleteFunc(cols, func(o int) bool { return o == t.Time })
+		switch {
+		case name == "orderby":
+			if len(cols) > 0 {
+				st.Notice("storage parameter \"%s\" has no effect: the rows of a series are sorted by time", w.Name)
+			}
+		case len(cols) == 0:
+			if t.OrderSource == schema.OrderFromSegmentBy { // the order stays until an index suggests another
+				t.OrderSource = schema.OrderFromIndex
+			}
+		case len(t.Key) > 0:
+			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by the primary key", w.Name)
+		case t.HasExplicitOrder():
+			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by order_by", w.Name)
+		default:
+			cols = append(cols, t.Time)
+			rewrite = rewrite || t.IndexesNeedOrder(cols)
+			t.OrderBy, t.OrderSource, t.OrderedKeys = cols, schema.OrderFromSegmentBy, false
+		}
+	}
+	return rewrite, nil
+}
+
+// compressionColumns returns the ordinals of the columns that segmentby or orderby lists.
+func compressionColumns(t *schema.Table, w ast.Option, v *option) ([]int, error) {
+	if v == nil {
+		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", w.Name)
+	}
+	var cols []int
+	for item := range strings.SplitSeq(v.text, ",") {
+		if compressionOption(w.Name) == "orderby" {
+			item = withoutDirection(item)
+		}
+		name := resolve.Identifier(item)
+		if name == "" {
+			continue
+		}
+		o := t.Column(name)
+		switch {
+		case o < 0:
+			return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in %s does not exist", name, w.Name).At(v.pos)
+		case slices.Contains(cols, o):
+			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" appears twice in %s", name, w.Name).At(v.pos)
+		}
+		cols = append(cols, o)
+	}
+	return cols, nil
+}
+
+// withoutDirection removes ASC, DESC and NULLS FIRST or LAST from the end of a sort key.
+func withoutDirection(key string) string {
+	for _, word := range []string{" first", " last", " nulls", " asc", " desc"} {
+		key = strings.TrimSpace(key)
+		if n := len(key) - len(word); n > 0 && strings.EqualFold(key[n:], word) {
+			key = key[:n]
+		}
+	}
+	return key
+}
