@@ -76,8 +76,7 @@ var (
 // TestSeeks compares the queries that seek in a table sorted by series and time with PostgreSQL, over
 // fresh, sealed, changed and uncommitted rows. It also checks that they read few of the sealed rows.
 func TestSeeks(t *testing.T) {
-	suite := fastitest.StartSuite(t, "--memory")
-	ours, theirs := connect(t, suite.DSN()), connect(t, fastitest.StartPostgres(t))
+	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	for _, c := range []struct{ kind, wide, host string }{
 		{"int", "int8", "(%s)"},
 		{"text", "varchar", "('h' || lpad((%s)::text, 2, '0'))"},
@@ -120,7 +119,7 @@ func TestSeeks(t *testing.T) {
 			both(`VACUUM`)
 			compare("sealed")
 			for _, q := range seekQueries {
-				if q.maxRows > 0 && suite.Nodes() == 0 { // each site of a cluster reads up to its own first rows
+				if q.maxRows > 0 && fastitest.SuiteNodes() == 0 { // each site of a cluster reads up to its own first rows
 					plan := exec(ours, `EXPLAIN ANALYZE `+q.sql)
 					read, text := rowsRead(t, plan)
 					assert.LessOrEqual(t, read, q.maxRows, "%s\n%s", q.sql, text)
