@@ -69,6 +69,10 @@ const (
 	// shard again. With 16 in place of Pebble's 4 a quarter is written; scans take as long, and to find
 	// one row takes up to 3 µs more.
 	l0Compact = 16
+	// Pebble compacts a file early if denseShare of its blocks are full of deletions, for example
+	// with denseDeletions each. Its defaults are meant for blocks of 4 KiB. With them, every flush
+	// of a queue would cause the whole table to be rewritten.
+	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.5
 	// l0StopWrites is far above what compactions let grow; a load is slowed by
 	// memTables instead.
 	l0StopWrites = 1000
@@ -114,6 +118,10 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	case Data:
 		p.DisableWAL = true
 		p.L0CompactionThreshold = l0Compact
+		// The level below L0 can take one compaction of L0 without passing it on at once.
+		p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, memTableMost))
+		p.Experimental.NumDeletionsThreshold = denseDeletions
+		p.Experimental.TombstoneDenseCompactionThreshold = denseShare
 		p.Comparer = &cockroachkvs.Comparer
 		p.KeySchema = cockroachkvs.KeySchema.Name
 		p.KeySchemas = sstable.MakeKeySchemas(&cockroachkvs.KeySchema)
