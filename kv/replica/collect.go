@@ -425,14 +425,16 @@ func (r *collection) listed() error {
 		}
 	}
 	mu.Unlock()
-	// In order, so that neighbours find their blocks in the cache. The commits of a key are in order
-	// too, so that no tombstone is removed before the versions that it hides.
-	slices.SortFunc(due, func(a, b supersededKey) int {
-		if c := bytes.Compare(all.key(a), all.key(b)); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.by, b.by)
-	})
+	// Seeks go in key order, so that neighbours find their blocks in the cache. Either way the
+	// commits of a key are in order, so that no tombstone is removed before the versions that it hides.
+	if slices.ContainsFunc(due, func(k supersededKey) bool { return !k.exact }) {
+		slices.SortFunc(due, func(a, b supersededKey) int {
+			if c := bytes.Compare(all.key(a), all.key(b)); c != 0 {
+				return c
+			}
+			return cmp.Compare(a.by, b.by)
+		})
+	}
 	for len(due) > 0 {
 		at, n := r.Of(shardOf(all.key(due[0])).Table), 1
 		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {

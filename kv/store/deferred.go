@@ -53,8 +53,8 @@ type writeBuffer struct {
 	arena  []byte
 	points []bufferedWrite
 	ranges []bufferedWrite // the value is the end of the range
-	// newest finds the last write of a key in points, by the hash of the key.
-	newest map[uint64]int32
+	// sets finds the Set of a key in points that is not cancelled, by the hash of the key.
+	sets map[uint64]int32
 }
 
 // bufferedWrite has its key at arena[key:value], and its value at arena[value:end]. Its position
@@ -88,15 +88,17 @@ func (w *writeBuffer) add(b *Batch) error {
 			return fmt.Errorf("cannot defer a write of kind %s", kind)
 		}
 		hash := xxhash.Sum64(key)
-		if i, ok := w.newest[hash]; ok && !w.points[i].cancelled && bytes.Equal(w.keyOf(w.points[i]), key) {
-			earlier := &w.points[i]
-			if earlier.cancelled = true; kind == pebble.InternalKeyKindSingleDelete && !earlier.delete {
+		if i, ok := w.sets[hash]; ok && bytes.Equal(w.keyOf(w.points[i]), key) {
+			w.points[i].cancelled = true
+			delete(w.sets, hash) // which also keeps the map small enough for the processor's cache
+			if kind == pebble.InternalKeyKindSingleDelete {
 				continue
 			}
 		}
 		x := w.store(key, value)
-		x.delete = kind != pebble.InternalKeyKindSet
-		w.newest[hash] = int32(len(w.points))
+		if x.delete = kind != pebble.InternalKeyKindSet; !x.delete {
+			w.sets[hash] = int32(len(w.points))
+		}
 		w.points = append(w.points, x)
 	}
 }
@@ -135,7 +137,7 @@ func (w *writeBuffer) apply(db *pebble.DB) (err error) {
 		err = db.Apply(b, pebble.NoSync)
 	}
 	w.arena, w.points, w.ranges = w.arena[:0], w.points[:0], w.ranges[:0]
-	clear(w.newest)
+	clear(w.sets)
 	return errors.Join(err, b.Close())
 }
 
@@ -151,7 +153,7 @@ func (s *Store) ApplyDeferred(b *Batch) error {
 	d, limit := &s.deferred, int(s.opts.MemTableSize/2)
 	d.mu.Lock()
 	if d.filling == nil {
-		d.filling = &writeBuffer{newest: map[uint64]int32{}}
+		d.filling = &writeBuffer{sets: map[uint64]int32{}}
 	}
 	if err := d.filling.add(b); err != nil {
 		s.fail(err) // a part of the batch is in the buffer
