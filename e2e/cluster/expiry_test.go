@@ -21,10 +21,15 @@ func TestExpiry(t *testing.T) {
 	const stored = "SELECT rows FROM fasti.tables WHERE table_name = 'seen'"
 
 	// The remover cannot take uncommitted rows, so the other nodes have to filter them out.
-	clients[0].run("BEGIN; "+insertExpired+"; INSERT INTO seen VALUES (0, 0, NULL)", 1, 200)
-	require.Contains(t, clients[0].run("EXPLAIN ANALYZE SELECT count(*) FROM seen"), "Node ")
-	require.Equal(t, "1", clients[0].run("SELECT count(*) FROM seen"))
-	clients[0].run("COMMIT")
+	// One node leads the table and sends no fragment, so two nodes try.
+	plans := ""
+	for i, end := range []string{"ROLLBACK", "COMMIT"} {
+		clients[i].run("BEGIN; "+insertExpired+"; INSERT INTO seen VALUES (0, 0, NULL)", 1, 200)
+		plans += clients[i].run("EXPLAIN ANALYZE SELECT count(*) FROM seen")
+		require.Equal(t, "1", clients[i].run("SELECT count(*) FROM seen"))
+		clients[i].run(end)
+	}
+	require.Contains(t, plans, "Node ")
 
 	won, errs := make([]string, len(clients)), make([]error, len(clients))
 	var wg sync.WaitGroup
