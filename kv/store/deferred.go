@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,7 +27,7 @@ const (
 	// maxDeferredRanges bounds the range deletions in the buffer, because each is compared with all keys.
 	maxDeferredRanges = 16
 	// writeBytes is the memory that a buffered write takes besides its key and value.
-	writeBytes = 48
+	writeBytes = 64
 )
 
 // deferred is the state of a store's deferred writes.
@@ -53,6 +54,7 @@ type writeBuffer struct {
 	arena  []byte
 	points []bufferedWrite
 	ranges []bufferedWrite // the value is the end of the range
+	order  []sortKey       // the memory of sorted
 	// sets finds the Set of a key in points that is not cancelled, by the hash of the key.
 	sets map[uint64]int32
 }
@@ -103,31 +105,67 @@ func (w *writeBuffer) add(b *Batch) error {
 	}
 }
 
+// sortKey stands for a write while the buffer is sorted. Reading the keys for each comparison would
+// take several times as long, because they are scattered over the arena.
+type sortKey struct {
+	// The key has the prefix with this number, followed by the bytes in head.
+	prefix, point uint32
+	head          [3]uint64
+}
+
+// sortPrefix is the length of the group, kind and shard with which a row's key begins.
+const sortPrefix = 21
+
+// sorted returns the writes that remain, and their size. They are in key order within each prefix,
+// which is enough to make the memtable's inserts fast. The writes of one key keep their order.
+func (w *writeBuffer) sorted() (order []sortKey, size int) {
+	prefixes, order := map[string]uint32{}, w.order[:0]
+	for i, x := range w.points {
+		key := w.keyOf(x)
+		if x.cancelled || slices.ContainsFunc(w.ranges, func(r bufferedWrite) bool {
+			return r.key > x.key && compareKeys(w.keyOf(r), key) <= 0 && compareKeys(key, w.valueOf(r)) < 0
+		}) {
+			continue
+		}
+		size += int(x.end-x.key) + 8
+		k, n := sortKey{point: uint32(i)}, min(len(key), sortPrefix)
+		var known bool
+		if k.prefix, known = prefixes[string(key[:n])]; !known {
+			k.prefix = uint32(len(prefixes))
+			prefixes[string(key[:n])] = k.prefix
+		}
+		var head [8 * len(k.head)]byte
+		copy(head[:], key[n:])
+		for j := range k.head {
+			k.head[j] = binary.BigEndian.Uint64(head[8*j:])
+		}
+		order = append(order, k)
+	}
+	slices.SortFunc(order, func(a, b sortKey) int {
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
+		}
+		for j := range a.head {
+			if a.head[j] != b.head[j] {
+				return cmp.Compare(a.head[j], b.head[j])
+			}
+		}
+		return cmp.Or(bytes.Compare(w.keyOf(w.points[a.point]), w.keyOf(w.points[b.point])), cmp.Compare(a.point, b.point))
+	})
+	w.order = order
+	return order, size
+}
+
 // apply writes the buffer to Pebble as one batch, and empties it.
 func (w *writeBuffer) apply(db *pebble.DB) (err error) {
-	size := 0
-	points := slices.DeleteFunc(w.points, func(x bufferedWrite) bool {
-		gone := x.cancelled || slices.ContainsFunc(w.ranges, func(r bufferedWrite) bool {
-			return r.key > x.key && compareKeys(w.keyOf(r), w.keyOf(x)) <= 0 && compareKeys(w.keyOf(x), w.valueOf(r)) < 0
-		})
-		if !gone {
-			size += int(x.end-x.key) + 8
-		}
-		return gone
-	})
-	slices.SortFunc(points, func(a, b bufferedWrite) int {
-		if c := bytes.Compare(w.keyOf(a), w.keyOf(b)); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.key, b.key)
-	})
+	order, size := w.sorted()
 	b := db.NewBatchWithSize(size + 1<<10)
 	// The ranges come first. The keys that they should have removed are gone already.
 	for _, r := range w.ranges {
 		err = errors.Join(err, b.DeleteRange(w.keyOf(r), w.valueOf(r), nil))
 	}
-	for i := 0; i < len(points) && err == nil; i++ {
-		if x := points[i]; x.delete {
+	for i := 0; i < len(order) && err == nil; i++ {
+		if x := w.points[order[i].point]; x.delete {
 			err = b.Delete(w.keyOf(x), nil)
 		} else {
 			err = b.Set(w.keyOf(x), w.valueOf(x), nil)
