@@ -50,9 +50,9 @@ func TestBroker(t *testing.T) {
 	if !*reportFlag {
 		return
 	}
-	fmt.Printf("\n%d standing messages\n\n| | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
+	printf(t, "\n%d standing messages\n\n| | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
 	line := func(name string, fasti, postgres float64) {
-		fmt.Printf("| %s | %.0f | %.0f | %.2f |\n", name, fasti, postgres, fasti/postgres)
+		printf(t, "| %s | %.0f | %.0f | %.2f |\n", name, fasti, postgres, fasti/postgres)
 	}
 	line("Cycle: COPY 100, lease 100, delete 100; messages/s", fasti.cycle, postgres.cycle)
 	line("Lease 100 by SKIP LOCKED, 8 connections; messages/s", fasti.lease, postgres.lease)
@@ -61,7 +61,7 @@ func TestBroker(t *testing.T) {
 	line("The cycle while a REPEATABLE READ snapshot is open; messages/s", fasti.snapshot, postgres.snapshot)
 	line(fmt.Sprintf("DejaQ's lease by key range, %d messages waiting; messages/s", backlog/2), fasti.rangeLease, postgres.rangeLease)
 	line("The same with `due_column` in Fasti; messages/s", fasti.dueLease, postgres.rangeLease)
-	fmt.Println()
+	printf(t, "\n")
 }
 
 // TestLongCycle runs only the cycle on Fasti, to show whether its rate, memory and disk stay level.
@@ -71,7 +71,7 @@ func TestLongCycle(t *testing.T) {
 	}
 	server, data, systems := start(t)
 	q := newQueue(t, systems[0], *backlogFlag)
-	fmt.Print("\n| Until | Messages/s | Share of the first rate | Resident memory | Data directory |\n| --- | ---: | ---: | ---: | ---: |\n")
+	printf(t, "\n| Until | Messages/s | Share of the first rate | Resident memory | Data directory |\n| --- | ---: | ---: | ---: | ---: |\n")
 	conns := q.connect(cycleWorkers)
 	var first float64
 	for elapsed := time.Duration(0); elapsed < *cycleFlag; {
@@ -81,10 +81,16 @@ func TestLongCycle(t *testing.T) {
 			first = rate
 		}
 		elapsed += span
-		fmt.Printf("| %v | %.0f | %.0f %% | %.0f MiB | %.0f MiB |\n",
+		printf(t, "| %v | %.0f | %.0f %% | %.0f MiB | %.0f MiB |\n",
 			elapsed, rate, 100*rate/first, mib(residentBytes(t, server.PID())), mib(diskBytes(t, data)))
 	}
 	q.checkCount()
+}
+
+// printf prints a part of a report at once, without the indentation of the test's log.
+func printf(t *testing.T, format string, args ...any) {
+	_, err := fmt.Fprintf(os.Stdout, format, args...)
+	require.NoError(t, err)
 }
 
 func residentBytes(t *testing.T, pid int) int64 {

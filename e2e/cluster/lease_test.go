@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -163,7 +162,7 @@ func (b *broker) work(messages int) {
 // Workers on three nodes lease messages while nodes are killed. No two leases of a message overlap,
 // and every message whose INSERT was acknowledged is delivered.
 //
-// With 500 workers: make leases
+// The target "make leases" runs it with 500 workers.
 func TestLeasesUnderKill(t *testing.T) {
 	workers, messages, kills := 24, 600, 1
 	if *leasesFlag {
@@ -257,7 +256,7 @@ func TestLeaseRequests(t *testing.T) {
 			}
 		}
 		t.Logf("%s: %.0f requests for a lease of 100 rows", table.name, fewest)
-		assert.LessOrEqual(t, fewest, table.limit, table.name)
+		require.LessOrEqual(t, fewest, table.limit, table.name)
 
 		// A transaction locks no more rows than it returns: of the 1,000 free rows, 200 remain.
 		_, err = conn.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 800 FOR UPDATE SKIP LOCKED")

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -102,7 +101,7 @@ func TestSeeks(t *testing.T) {
 					if oracle == "" {
 						oracle = q.sql
 					}
-					assert.Equal(t, exec(theirs, oracle), exec(ours, q.sql), "%s rows: %s", state, q.sql)
+					require.Equal(t, exec(theirs, oracle), exec(ours, q.sql), "%s rows: %s", state, q.sql)
 				}
 			}
 			table := `CREATE TABLE m (ts timestamp NOT NULL, host ` + c.kind + `, v int)`
@@ -122,7 +121,7 @@ func TestSeeks(t *testing.T) {
 				if q.maxRows > 0 && fastitest.SuiteNodes() == 0 { // each site of a cluster reads up to its own first rows
 					plan := exec(ours, `EXPLAIN ANALYZE `+q.sql)
 					read, text := rowsRead(t, plan)
-					assert.LessOrEqual(t, read, q.maxRows, "%s\n%s", q.sql, text)
+					require.LessOrEqual(t, read, q.maxRows, "%s\n%s", q.sql, text)
 				}
 			}
 

@@ -52,7 +52,9 @@ func (s *subscriber) exec(t *testing.T, sql string) {
 // step waits for N notifications and shows all that the connection has read. A script shows that a
 // notification was not sent by waiting for a later one.
 //
-// To record: go test ./e2e/isolation -run 'TestNotify$' -postgres -rewrite
+// To record the answers:
+//
+//	go test ./e2e/isolation -run 'TestNotify$' -postgres -rewrite
 func TestNotify(t *testing.T) {
 	dsn := serverWith(t, "--memory")
 	datadriven.RunTest(t, "notify.txt", func(t *testing.T, d *datadriven.TestData) string {

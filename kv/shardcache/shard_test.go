@@ -144,7 +144,8 @@ func TestShardAgainstHistory(t *testing.T) {
 				var r Range
 				var got []Version
 				require.True(rt, r.Reset(from, to, backward))
-				for ok := true; !r.Done; {
+				for !r.Done {
+					var ok bool
 					if got, ok = s.Read(got, &r, at, 2); !ok {
 						require.Less(rt, at, horizon)
 						return

@@ -32,11 +32,15 @@ type Reader struct {
 	source   batchSource  // that it has taken of a remote scan, or nil
 }
 
+func (db *DB) newMorsel() *Morsel {
+	return db.morsels.Get().(*Morsel) //nolint:errcheck // the pool holds only *Morsel
+}
+
 // Open returns a Reader; the caller closes it. Several goroutines may call it.
 func (s *Scan) Open() (*Reader, error) {
 	withKeys := slices.ContainsFunc(s.spec.Columns, func(o int) bool { return o == Locator || s.codec.NeedsKey(o) })
 	if s.row != nil || s.remote != nil {
-		r := &Reader{scan: s, m: s.db.morsels.Get().(*Morsel)}
+		r := &Reader{scan: s, m: s.db.newMorsel()}
 		r.m.columns = s.spec.Columns
 		return r, nil
 	}
@@ -44,7 +48,7 @@ func (s *Scan) Open() (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{scan: s, rows: rows, m: s.db.morsels.Get().(*Morsel)}
+	r := &Reader{scan: s, rows: rows, m: s.db.newMorsel()}
 	r.m.columns = s.spec.Columns
 	if s.spec.Order.merges() { // else it costs more than it spares
 		rows.StepOver(s.db.opts.Host.Gaps())

@@ -125,5 +125,5 @@ func (s *Scan) restrict(prefix, from, to []byte) ([]byte, []byte) {
 // joins reports whether all rows between two shards of one group belong together:
 // only the rows without a time may lie between, unasked for or asked for apart.
 func (s *Scan) joins(a, b, null schema.ShardID) bool {
-	return s.spec.Nulls && s.spec.Order.By != SliceOrder || !(a.Compare(null) < 0 && null.Compare(b) < 0)
+	return s.spec.Nulls && s.spec.Order.By != SliceOrder || a.Compare(null) >= 0 || null.Compare(b) >= 0
 }

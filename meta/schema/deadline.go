@@ -106,6 +106,7 @@ func (t *Table) validPurpose(x *Index) bool {
 		return d.Unit == 0
 	case types.Int4, types.Int8:
 		return d.UnitName() != ""
+	default:
+		return false
 	}
-	return false
 }

@@ -190,6 +190,7 @@ func width(k vector.Kind) int {
 		return 8
 	case vector.Word128:
 		return 16
+	default:
+		return 32
 	}
-	return 32
 }

@@ -260,9 +260,10 @@ func joinRows(kind physical.JoinKind, left, right Relation, on Condition) float6
 		return max(pairs, left.Rows, right.Rows)
 	case physical.Semi:
 		return min(pairs, left.Rows)
+	default:
+		// Even if every row is likely to have a match, the query expects some that have none.
+		return max(left.Rows-pairs, left.Rows/2)
 	}
-	// Even if every row is likely to have a match, the query expects some that have none.
-	return max(left.Rows-pairs, left.Rows/2)
 }
 
 // callRows returns the number of rows of one call of a set-returning function.

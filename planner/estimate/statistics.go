@@ -40,8 +40,9 @@ func Position(t types.ID, d vector.Datum) (float64, bool) {
 		return float64(d.I) * day, d.I > math.MinInt32 && d.I < math.MaxInt32
 	case types.Float4, types.Float8:
 		return d.F, math.Abs(d.F) < math.MaxFloat64/2 // the length of a range must be finite too
+	default:
+		return 0, false
 	}
-	return 0, false
 }
 
 // Source is what the planner knows about the contents of tables. Either function may be nil.

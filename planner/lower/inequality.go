@@ -26,7 +26,7 @@ func inequalities(conds []expr.Expr, left, right logical.Set) []physical.Inequal
 		if op < 0 || physical.BoundOp(op) == physical.Equal || expr.VolatilityOf(c) == function.Volatile {
 			continue
 		}
-		args := c.(expr.Call).Args
+		args := c.(expr.Call).Args //nolint:errcheck // only a call has a comparison operator
 		x := physical.Inequality{Right: args[0], Op: physical.BoundOp(op), Left: args[1]}
 		if left.Covers(x.Right) {
 			x = physical.Inequality{Right: args[1], Op: physical.Greater - x.Op, Left: args[0]}

@@ -20,7 +20,6 @@ func (n *CTEScan) Fields() []Field          { return n.Out }
 func (n *Sort) Fields() []Field             { return n.Input.Fields() }
 func (n *Limit) Fields() []Field            { return n.Input.Fields() }
 func (n *Append) Fields() []Field           { return n.Out }
-func (n *Fetch) Fields() []Field            { return n.Out }
 func (n *Lock) Fields() []Field             { return n.Input.Fields() }
 func (n *DistinctOn) Fields() []Field       { return n.Input.Fields() }
 func (n *SingleRow) Fields() []Field        { return n.Input.Fields() }
@@ -54,7 +53,6 @@ func (n *CTEScan) Inputs() []Node          { return nil }
 func (n *Sort) Inputs() []Node             { return []Node{n.Input} }
 func (n *Limit) Inputs() []Node            { return []Node{n.Input} }
 func (n *Append) Inputs() []Node           { return n.All }
-func (n *Fetch) Inputs() []Node            { return []Node{n.Input} }
 func (n *Lock) Inputs() []Node             { return []Node{n.Input} }
 func (n *DistinctOn) Inputs() []Node       { return []Node{n.Input} }
 func (n *SingleRow) Inputs() []Node        { return []Node{n.Input} }
@@ -74,3 +72,9 @@ func (n *CreateHypertable) Inputs() []Node { return n.Migrate }
 
 // Index returns the index that n makes.
 func (n *CreateIndex) Index() *schema.Index { return &n.Table.Indexes[len(n.Table.Indexes)-1] }
+
+// Fields implements Node.
+func (n *Fetch) Fields() []Field { return n.Out }
+
+// Inputs implements Node.
+func (n *Fetch) Inputs() []Node { return []Node{n.Input} }

@@ -121,13 +121,13 @@ func keepsFirstNumber(cond expr.Expr) (column int, ok bool) {
 	if !simpleComparison(cond) {
 		return 0, false
 	}
-	call := cond.(expr.Call)
+	call := cond.(expr.Call) //nolint:errcheck // simpleComparison has checked it
 	bound, ok := call.Args[1].(expr.Const)
 	if !ok || bound.Value.Null || !isInteger(bound.T) {
 		return 0, false
 	}
 	op := function.ByID(call.Func).Name
-	return call.Args[0].(expr.Column).Index, bound.Value.I == 1 && (op == "=" || op == "<=") || bound.Value.I == 2 && op == "<"
+	return call.Args[0].(expr.Column).Index, bound.Value.I == 1 && (op == "=" || op == "<=") || bound.Value.I == 2 && op == "<" //nolint:errcheck // simpleComparison has checked it
 }
 
 func isInteger(t types.Type) bool {
@@ -230,7 +230,7 @@ func (u *unbinder) scan(n *logical.Scan) logical.Node {
 	c.Filter = nil
 	for _, cond := range n.Filter {
 		if call, ok := cond.(expr.Call); ok && u.on == nil && simpleComparison(cond) && function.ByID(call.Func).Name == "=" &&
-			call.Args[0].(expr.Column).Index == series.ID && u.isParam(call.Args[1]) {
+			call.Args[0].(expr.Column).Index == series.ID && u.isParam(call.Args[1]) { //nolint:errcheck // simpleComparison has checked it
 			call.Args = []expr.Expr{call.Args[0], u.bind.Col.Ref()}
 			u.series, u.on = series, call
 			continue

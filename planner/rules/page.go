@@ -188,7 +188,7 @@ func (s estimator) LookUpGroups(root logical.Node, next *int) logical.Node {
 		}
 		unused := *next
 		lateral := &logical.Join{Kind: physical.Left, Lateral: true, Left: j.Left, Right: filter(j.Right, j.On)}
-		lateral = Parametrize(lateral, &unused).(*logical.Join)
+		lateral = Parametrize(lateral, &unused).(*logical.Join) //nolint:errcheck // it keeps the kind of the node
 		lateral.Right = PushDown(Normalize(lateral.Right))
 
 		scan := groupedScan(lateral.Right)

@@ -214,8 +214,8 @@ func findPatterns(v reflect.Value, found map[string]string) {
 	case kind == reflect.Struct && v.Type().String() == "http.pattern":
 		found[v.FieldByName("str").String()] = v.FieldByName("loc").String()
 	case kind == reflect.Struct && strings.HasPrefix(v.Type().String(), "http."):
-		for i := range v.NumField() {
-			findPatterns(v.Field(i), found)
+		for _, field := range v.Fields() {
+			findPatterns(field, found)
 		}
 	}
 }

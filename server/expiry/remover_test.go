@@ -42,7 +42,8 @@ func TestBatchReadsIndex(t *testing.T) {
 		for len(n.Inputs()) > 0 {
 			n = n.Inputs()[0]
 		}
-		scan := n.(*physical.Scan)
+		scan, ok := n.(*physical.Scan)
+		require.True(t, ok)
 		require.EqualValues(t, 2, scan.Index, sql)
 		require.NotEmpty(t, scan.IndexConds, sql)
 		require.Equal(t, physical.IndexOrder, scan.Order.By, sql)

@@ -61,7 +61,7 @@ func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
 		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.ClientTLS(), Address: n.addressOf,
 		NodeOf:     func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
-		DialDirect: n.port.DialDirect, Logger: n.log.With("component", "rpc"),
+		DialDirect: n.port.DialDirect, Logger: n.log.With(slog.String("component", "rpc")),
 	})
 	n.onClose(func(context.Context) error { return n.peers.Close() })
 }

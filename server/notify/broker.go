@@ -166,6 +166,7 @@ func (b *broker) execute(ctx context.Context, q request) (position uint64, err e
 		b.unlisten(l, q.channels)
 	case kindReset:
 		b.broadcast(message{kind: kindReset})
+	case kindDeclare: // it only sets the epoch
 	}
 	return l.position, nil
 }

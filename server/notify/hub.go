@@ -180,5 +180,6 @@ func (h *Hub) apply(m message) {
 		}
 	case kindReset:
 		h.disconnectAll("A transaction may have committed without sending its notifications.")
+	case kindDeclare: // only nodes send it
 	}
 }

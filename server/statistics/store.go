@@ -67,7 +67,7 @@ var neverSampled entry
 
 func (s *Store) entry(t *schema.Table) *entry {
 	if e, ok := s.entries.Load(t.Storage()); ok {
-		return e.(*entry)
+		return e.(*entry) //nolint:errcheck // the map holds only *entry
 	}
 	return &neverSampled
 }
@@ -112,7 +112,7 @@ func (s *Store) Refresh(ctx context.Context) {
 	}
 	s.entries.Range(func(id, e any) bool {
 		// A recent entry may belong to a table whose transaction has not committed yet.
-		if !exists[id.(schema.TableID)] && began.Sub(e.(*entry).at) > maxAge {
+		if !exists[id.(schema.TableID)] && began.Sub(e.(*entry).at) > maxAge { //nolint:errcheck // the map holds only these types
 			s.entries.Delete(id)
 		}
 		return true
