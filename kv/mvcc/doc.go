@@ -43,9 +43,9 @@
 // # Parts
 //
 // A part stores many rows of one shard by column, under one key. In a table without a primary key,
-// a part holds the rows of one Insert or of an idle shard. In a time-partitioned table with a
-// primary key it holds the rows of an idle shard, provided that each row's encoded key can be
-// rebuilt from its primary key columns (Codec.Packs).
+// a part holds the rows of one Insert, or rows that package seal has packed. In a time-partitioned
+// table with a primary key it holds the rows of an idle shard, provided that each row's encoded key
+// can be rebuilt from its primary key columns (Codec.Packs).
 //
 // A part counts as one version of each of its rows. A row that is updated or deleted later gets a
 // separate version, which always overrides the part, whatever their timestamps. A tombstone must

@@ -40,12 +40,16 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
 	if err == nil {
+		err = l.passFence(ctx, w.shards)
+	}
+	if err == nil {
 		err = l.room(a, &w)
 	}
 	if err != nil {
 		l.giveBack(a)
 		return nil, err
 	}
+	l.writing[r.Txn] = w.shards
 	return a, nil
 }
 
@@ -150,6 +154,7 @@ func (l *leader) room(a *admission, w *writes) error {
 		if s == nil {
 			return fmt.Errorf("%w: %v", ErrShardNotOpen, id)
 		}
+		s.rowWrites += u.ids.writes
 		if s.maxRows == 0 {
 			continue
 		}

@@ -28,13 +28,16 @@ const (
 	cmdPiece       command = 12 // of a rewrite
 	cmdRewrite     command = 13 // gives rows another form
 	cmdDropIndex   command = 14
+	// cmdFencedRewrite is a cmdRewrite of a range that the leader has kept writers out of (Fence).
+	cmdFencedRewrite command = 15
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdDropIndex {
+	if c >= cmdCommit && c <= cmdFencedRewrite {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
+			"fenced rewrite",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

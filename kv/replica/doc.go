@@ -84,6 +84,8 @@
 //	                 count of parts, row key and part of each (lengths before them); then a batch of the
 //	                 data store in Pebble's form
 //	14 drop index    table and index uvarint
+//	15 fenced rewrite  as 13, but the joined pieces begin with the revision that opened the shard, u64,
+//	                 and the parts' commit timestamp replaces the newest commit (from cluster level 3)
 //
 // # Recovery
 //
@@ -119,6 +121,11 @@
 // A rewrite names the newest commit of each shard that it rewrites. If a newer commit has been
 // applied in the meantime, every replica skips the rewrite. Only one rewrite entry is in flight at
 // a time, so that commits do not queue behind many of them.
+//
+// A shard that is being written never meets that condition. Its older rows are rewritten behind a
+// Fence instead: the leader proposes the entry only if no transaction has written the range since
+// before it read the rows, and holds back writers of the range until the entry is applied. By I4 the
+// entry takes no effect in another term, where the fence no longer exists.
 //
 // A group with a single replica writes the same data directly, bypassing the log, and may lose the
 // rewrite in a crash. It flushes before it adds a replica, and the new replica starts from a

@@ -39,6 +39,11 @@ type leader struct {
 	changed  chan struct{}
 	// prepared holds the locks of the PREPs (I8, I12).
 	prepared map[TxnID]*rowlock.Owner
+	// writing holds the shards of the transactions whose writes are admitted but not yet applied or
+	// dropped. That includes all prepared transactions.
+	writing map[TxnID][]shardUse
+	// fence guards the rows that are being repacked; nil if there are none.
+	fence *Fence
 	// reserved holds what shards with a cap have promised to transactions: not by ids, which come back.
 	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
@@ -80,6 +85,7 @@ func (g *Group) elected(term uint64) {
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{}, changed: make(chan struct{}),
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
+		writing: map[TxnID][]shardUse{},
 	}
 	g.leaderTerm = term
 	g.m.mu.Lock()
@@ -139,7 +145,7 @@ func (l *leader) recover() error {
 		o.Prepared.Store(true)
 		l.g.m.mu.Lock()
 		l.locks.Adopt(o)
-		l.prepared[txn] = o
+		l.prepared[txn], l.writing[txn] = o, w.shards
 		for _, u := range w.shards {
 			if s := l.g.m.shards[u.id]; s != nil && s.maxRows > 0 {
 				l.promise(txn, s, u.inserts)
@@ -228,6 +234,9 @@ func (l *leader) enter(ctx context.Context, txn TxnID) (leave func(), err error)
 			mu.Unlock()
 			return func() { // with mu held
 				delete(l.active, txn)
+				if l.prepared[txn] == nil {
+					delete(l.writing, txn)
+				}
 				close(ch)
 			}, nil
 		}
@@ -272,6 +281,7 @@ func (g *Group) prepGone(txn TxnID) {
 	}
 	if o := l.prepared[txn]; o != nil {
 		delete(l.prepared, txn)
+		delete(l.writing, txn)
 		l.locks.Release(o)
 	}
 	l.unreserve(txn)
@@ -290,6 +300,7 @@ type shardUse struct {
 	id      schema.ShardID
 	inserts int64
 	blind   bool // it writes keys there that need not be locked
+	ids     idSpan
 	// Of the shard when it was validated: its newest commit, and the greatest row key, if that is known.
 	lastTS schema.Timestamp
 	top    []byte
@@ -310,6 +321,7 @@ func (w *writes) add(l *leader, ws []byte) error {
 			u = &w.shards[len(w.shards)-1]
 		}
 		u.inserts += max(0, it.Write.Delta())
+		u.ids.add(&it.Write)
 		if it.Write.Check == mvcc.None && it.Write.Kind != mvcc.Lock {
 			u.blind = true
 		} else {
@@ -334,6 +346,7 @@ func (w *writes) sum() {
 	for _, u := range w.shards[1:] {
 		if last := &out[len(out)-1]; last.id == u.id {
 			last.inserts += u.inserts
+			last.ids.merge(u.ids)
 			last.blind = last.blind || u.blind
 		} else {
 			out = append(out, u)

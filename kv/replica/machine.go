@@ -306,7 +306,7 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
 		m.deferrable = cmd == cmdCommit || cmd == cmdDropRecords || cmd == cmdBound || cmd == cmdCollect
-		if cmd == cmdRewrite {
+		if cmd == cmdRewrite || cmd == cmdFencedRewrite {
 			m.collector.forms.Lock()
 			defer m.collector.forms.Unlock()
 		}
@@ -349,8 +349,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.collectable(body)
 	case cmdPiece:
 		return nil, m.piece(body)
-	case cmdRewrite:
-		return nil, m.rewrite(body, res)
+	case cmdRewrite, cmdFencedRewrite:
+		return nil, m.rewrite(body, cmd == cmdFencedRewrite, res)
 	case cmdDropIndex:
 		return nil, m.dropIndex(body)
 	}

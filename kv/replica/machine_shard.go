@@ -35,6 +35,8 @@ type shard struct {
 
 	// reserved is what transactions may still insert: the leader's, under mu.
 	reserved int64
+	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
+	rowWrites int64
 
 	// cached is the shard's copy in memory, or nil. It is the applier's.
 	cached *shardcache.Shard

@@ -73,6 +73,10 @@ func (l Local) Exchange(ctx context.Context, shards []Exchange) error {
 type rewrite struct {
 	shards []reshaped // of one table
 	batch  []byte     // of the data store, as its Repr has it
+	// fenced says that newer commits do not matter, because a Fence has kept them out of the range.
+	// The shard must then still be the one that was opened at openRev.
+	fenced  bool
+	openRev int64
 }
 
 // reshaped are rows of a shard in another form, as Local.Repack has them; without from all of it.
@@ -152,7 +156,11 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 			return err
 		}
 	}
-	body := w.append(nil)
+	cmd, body := cmdRewrite, []byte(nil)
+	if w.fenced {
+		cmd, body = cmdFencedRewrite, appendUint64s(nil, uint64(w.openRev))
+	}
+	body = w.append(body)
 	pieces := uint32(0)
 	for ; len(body) > MaxInline; pieces++ {
 		_, err := l.submit(context.Background(), cmdPiece, 4+MaxInline, func(b []byte) []byte {
@@ -163,7 +171,7 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 		}
 		body = body[MaxInline:]
 	}
-	res, err := l.submit(context.Background(), cmdRewrite, 4+len(body), func(b []byte) []byte {
+	res, err := l.submit(context.Background(), cmd, 4+len(body), func(b []byte) []byte {
 		return append(binary.LittleEndian.AppendUint32(b, pieces), body...)
 	})
 	if err != nil {
@@ -247,8 +255,8 @@ func (m *machine) dropPieces() error {
 	return m.batch.DeleteRange(from, to, nil)
 }
 
-// rewrite applies a cmdRewrite: body is how many pieces came before, and the last one.
-func (m *machine) rewrite(body []byte, res *result) error {
+// rewrite applies a cmdRewrite or cmdFencedRewrite: body is how many pieces came before, and the last one.
+func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 	r := reader{b: body}
 	pieces := r.uint32()
 	if pieces > 0 {
@@ -265,10 +273,15 @@ func (m *machine) rewrite(body []byte, res *result) error {
 			return err
 		}
 	}
+	openRev := int64(0)
+	if fenced {
+		openRev = int64(r.uint64())
+	}
 	w, err := decodeRewrite(r.b)
 	if err = errors.Join(r.err, err); err != nil {
 		return err
 	}
+	w.fenced, w.openRev = fenced, openRev
 	res.reshaped, err = m.reshape(m.batch, &w)
 	return err
 }
@@ -291,7 +304,10 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 	done = make([]bool, len(w.shards))
 	for i := range w.shards {
 		s := &w.shards[i]
-		if done[i], err = m.rests(s.id, s.last); err != nil {
+		if w.fenced {
+			now := m.shards[s.id]
+			done[i] = now != nil && now.openRev == w.openRev && s.last != 0 && s.last <= now.lastTS
+		} else if done[i], err = m.rests(s.id, s.last); err != nil {
 			return nil, err
 		}
 		if done[i] {

@@ -9,6 +9,11 @@
 // until no transaction reads below the shard's newest commit. It does not wait for the shard to
 // become idle if a load of rows with a primary key has moved on to the next slice (follow.go).
 //
+// In a sorted table without a primary key, the sealer also packs the older rows of a shard that is
+// still being written (hot.go). It takes the row IDs after the last packed part, up to the first row
+// that has a commit above the horizon. A replica.Fence ensures that no write to these rows is lost.
+// The parts keep the order of the row IDs, so they are clustered by arrival, not sorted by series.
+//
 // Rows with a primary key are packed only in time-partitioned tables, because the rows of other
 // tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)
 // are not repacked once the first such entry has arrived.

@@ -3,6 +3,7 @@ package seal
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -18,12 +19,15 @@ const FollowInterval = 50 * time.Millisecond
 // Follow packs the shards that a load has filled with versions and moved past, without waiting until
 // they have been unchanged for quiet. Versions that are deleted while still in memory are never flushed
 // or compacted, which saves a third of their cost. found reports whether there were such shards.
+//
+// It also packs the older rows of the shards that are still being written (hot.go).
 func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Duration) (found bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.renew(g); g.Serving() == 0 {
 		return false, nil
 	}
+	var hotErr error
 	for shards := g.Written(ago(quiet)); len(shards) > 0 && err == nil; {
 		n := 1
 		for n < len(shards) && shards[n].ID.Table == shards[0].ID.Table {
@@ -33,9 +37,10 @@ func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Durati
 			found = true
 			_, _, err = s.pack(ctx, g, passed)
 		}
+		hotErr = errors.Join(hotErr, s.packHot(ctx, g, shards[:n]))
 		shards = shards[n:]
 	}
-	return found, err
+	return found, errors.Join(err, hotErr)
 }
 
 // passed returns those of the shards of a table, which are in order, that have got many rows and nothing

@@ -219,16 +219,29 @@ func (p *packer) shards(ctx context.Context, all []replica.Exchange) (err error)
 
 // pack returns what is to take the place of a small shard. A larger one it packs at once, range by range, and sets
 // x.Done when it has all of them.
-func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchange, error) {
+func (p *packer) pack(ctx context.Context, x *replica.Exchange) (small *replica.Exchange, err error) {
 	if p.node.CheckDiskSpace(p.group.ID()) != nil { // a segment would go on having the rows
 		if sealed, err := mvcc.HasSealed(p.snap, p.group.ID(), x.ID); sealed || err != nil {
 			return nil, err
 		}
 	}
 	from, end := keys.ShardBounds(p.group.ID(), x.ID)
+	x.Done, err = p.packRange(from, end, func(from, to []byte, parts []replica.Repacked, whole bool) (bool, error) {
+		if whole {
+			small = &replica.Exchange{ID: x.ID, Last: x.Last, In: parts}
+			return false, nil
+		}
+		return p.local.Repack(ctx, x.ID, x.Last, from, to, parts)
+	})
+	return small, err
+}
+
+// packRange encodes the rows in the half-open key range [from, end) as parts. It passes them to
+// replace about PackBytes at a time, with the range that they stand for; whole says that this is
+// the only call. It reports whether all rows were replaced.
+func (p *packer) packRange(from, end []byte, replace func(from, to []byte, parts []replica.Repacked, whole bool) (bool, error)) (done bool, err error) {
 	p.rows.Seek(from, end, nil)
 	var parts []replica.Repacked
-	var err error
 	size := 0
 	for more, whole := true, true; more; {
 		p.m.Reset()
@@ -238,7 +251,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchan
 			more, err = p.rows.FillPart(p.m)
 		}
 		if err != nil || p.rows.Stubs() {
-			return nil, err
+			return false, err
 		}
 		n := p.m.Rows()
 		for i := 0; i < n; {
@@ -249,27 +262,23 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (*replica.Exchan
 			}
 			part, err := p.part(from, i, count)
 			if err != nil {
-				return nil, err
+				return false, err
 			}
 			parts, size = append(parts, part), size+len(part.Part)
 		}
 		if more && (n == 0 || size < PackBytes || p.rows.InPart()) {
 			continue
 		}
-		if whole && !more {
-			return &replica.Exchange{ID: x.ID, Last: x.Last, In: parts}, nil
-		}
 		to := end
 		if more {
 			to = keys.AppendAfter(nil, p.m.LocatorOf(n-1))
 		}
-		if ok, err := p.local.Repack(ctx, x.ID, x.Last, from, to, parts); !ok || err != nil {
-			return nil, err
+		if ok, err := replace(from, to, parts, whole && !more); !ok || err != nil {
+			return false, err
 		}
 		from, parts, size, whole = to, nil, 0, false
 	}
-	x.Done = true
-	return nil, nil
+	return true, nil
 }
 
 // part encodes rows [from, to) of the morsel, whose values have so many columns.

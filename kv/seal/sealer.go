@@ -55,6 +55,7 @@ type Sealer struct {
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[schema.ShardID]schema.Timestamp
 	freed            map[schema.TableID]freedRows
+	hot              map[schema.ShardID]hotShard
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
@@ -92,7 +93,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
 	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
-	s.storages = map[schema.TableID]uint32{}
+	s.storages, s.hot = map[schema.TableID]uint32{}, map[schema.ShardID]hotShard{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(ctx, o.Quiet) })
 	}
@@ -330,6 +331,7 @@ func (s *Sealer) renew(g *replica.Group) {
 		clear(s.headers)
 		clear(s.finished)
 		clear(s.packed)
+		clear(s.hot)
 		clear(s.released)
 	}
 }

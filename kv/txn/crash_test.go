@@ -50,7 +50,7 @@ func TestCrash(t *testing.T) {
 
 // crash is one node of TestCrash. With cached, the second table is a regular one, whose shards are cached.
 func crash(t *testing.T, rng *rand.Rand, crashes int, cached bool) {
-	e := newEnv(t, nil)
+	e := newEnv(t, func(o *Options) { o.hotWrites = 1 })
 	shapes := []func(*schema.Table){
 		func(t *schema.Table) { t.Partitions, t.OrderBy = 2, []int{2, 0} },
 		func(t *schema.Table) {
@@ -108,6 +108,10 @@ func crash(t *testing.T, rng *rand.Rand, crashes int, cached bool) {
 		run(func(r *rand.Rand) error {
 			time.Sleep(time.Duration(r.IntN(20)) * time.Millisecond)
 			return e.nextOfIndex(ids[1], schema.Index{ID: schema.TableID(1000 + r.Uint32N(1<<30)), Name: "beside", Unique: r.IntN(2) == 0, Keys: []schema.IndexKey{{Column: 1}}})
+		})
+		run(func(r *rand.Rand) error {
+			time.Sleep(time.Duration(r.IntN(2000)) * time.Microsecond)
+			return e.packHot()
 		})
 		run(func(r *rand.Rand) error { // else all would come from the log, and nothing of what is written beside it
 			time.Sleep(time.Duration(r.IntN(50)) * time.Millisecond)

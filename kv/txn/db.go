@@ -88,6 +88,8 @@ type Options struct {
 	// to make and apply such a part costs about as much as their versions, and it is smaller
 	// (BenchmarkLoad); scans read it as fast from about 64 rows on. Below 0 there are no parts.
 	packRows int
+	// hotWrites is seal.Options.HotWrites. Default 2048.
+	hotWrites int
 	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
 	// Default 16: most transactions have fewer statements.
 	sortWalks int
@@ -141,6 +143,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.packRows == 0 {
 		o.packRows = 16
+	}
+	if o.hotWrites == 0 {
+		o.hotWrites = 2048
 	}
 	if o.groupRows == 0 {
 		o.groupRows = segment.GroupRows

@@ -191,7 +191,7 @@ var configurations = []struct {
 	tune func(*Options)
 }{
 	{"writes in memory", func(*Options) {}},
-	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows = 1, 2 }},
+	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows, o.hotWrites = 1, 2, 1 }},
 	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
 	{"span segments", func(o *Options) { o.SealRows, o.spanBlocks = 8, 1 }},
 	{"versions alone", func(o *Options) { o.SealQuiet, o.packRows, o.SealRows = -1, -1, math.MaxInt64 }},
@@ -550,6 +550,9 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			x = rapid.SampledFrom(open).Draw(t, "transaction")
 		}
 		statement(x)
+		if e.db.opts.hotWrites == 1 {
+			require.NoError(t, e.packHot())
+		}
 		if rapid.IntRange(0, 3).Draw(t, "collect") == 0 {
 			_, err := e.db.Collect(bg)
 			require.NoError(t, err)

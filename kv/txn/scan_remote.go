@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -84,7 +85,7 @@ func (t *Txn) scanSites(ctx context.Context, p *scanPlan) (err error) {
 
 func (t *Txn) openStreams(s *remoteScan, p *scanPlan, mode scanMode, together bool) error {
 	spec, kinds := p.scan.spec, entryColumns()
-	if len(spec.Leads) > 1 && t.view.Level() < levelSeveralLeads {
+	if len(spec.Leads) > 1 && t.view.Level() < cluster.LevelSeveralLeads {
 		spec.Leads = nil // the sites then send all rows, which the caller filters anyway
 	}
 	if mode != sendLocators {

@@ -10,9 +10,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// levelSeveralLeads is the cluster level from which a site understands more than one of Spec.Leads.
-const levelSeveralLeads = 3
-
 // write appends a Spec for a site. Decimals, Sums and Runs are left out, because rows travel in
 // plain form. The Spec must be the end of its message.
 func (s *Spec) write(w *wire.Writer) {
@@ -42,7 +39,7 @@ func (s *Spec) write(w *wire.Writer) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	if len(s.Leads) > 1 { // only from levelSeveralLeads on
+	if len(s.Leads) > 1 { // only from cluster.LevelSeveralLeads on
 		writeDatums(w, s.Leads)
 	}
 }

@@ -32,6 +32,10 @@ const (
 	LevelDeadlines = 3
 	// LevelReorder lets the sealer sort a segment again, which moves the rows that sealed parts point to.
 	LevelReorder = 3
+	// LevelSeveralLeads lets a scan on another node ask for more than one series.
+	LevelSeveralLeads = 3
+	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.
+	LevelFencedRewrite = 3
 
 	firstRollingLevel = 2
 )
