@@ -18,8 +18,13 @@ import (
 // This file packs the older rows of shards that are still being written. A sorted table has no index
 // entries for its series, so a query would otherwise step through every version of such a shard.
 
-// denseRows is the mean number of rows per version or part from which a range is not worth packing.
-const denseRows = 128
+const (
+	// denseRows is the mean number of rows per version or part from which a range is not worth packing.
+	denseRows = 128
+	// flushKeys is how many versions and parts are replaced before the store is flushed. Scans step
+	// through deleted keys one by one while these share a memtable with their range deletion.
+	flushKeys = 32 << 10
+)
 
 // hotShard is how far a shard that is being written has been packed. It is only a hint.
 type hotShard struct {
@@ -100,13 +105,21 @@ func (s *Sealer) packHotShard(ctx context.Context, g *replica.Group, t *schema.T
 	// has removed from the snapshot. Every replica must refuse reads from before either.
 	stat, _ := g.Shard(id)
 	asOf := min(stat.LastTS, max(p.horizon, g.Forgot(id.Table)))
-	return p.packRange(fence.Bound(r.from), fence.Bound(r.to), func(from, to []byte, parts []replica.Repacked, _ bool) (bool, error) {
+	done, err = p.packRange(fence.Bound(r.from), fence.Bound(r.to), func(from, to []byte, parts []replica.Repacked, _ bool) (bool, error) {
 		ok, err := fence.Repack(ctx, asOf, from, to, parts)
 		if ok && len(parts) > 0 {
 			*anchor = binary.BigEndian.Uint64(parts[len(parts)-1].RowKey)
 		}
 		return ok, err
 	})
+	if !done {
+		return false, err
+	}
+	if s.unflushed += stored; s.unflushed >= flushKeys {
+		s.unflushed = 0
+		_, err = s.opts.Data.FlushAsync()
+	}
+	return true, err
 }
 
 // hotRange narrows a fence to the row IDs [from, to) that can be packed. The range begins at the start

@@ -56,6 +56,7 @@ type Sealer struct {
 	packed, released map[schema.ShardID]schema.Timestamp
 	freed            map[schema.TableID]freedRows
 	hot              map[schema.ShardID]hotShard
+	unflushed        int // keys that packHotShard has replaced since it last flushed the store
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
