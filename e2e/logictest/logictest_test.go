@@ -48,6 +48,9 @@ func TestFiles(t *testing.T) {
 	for _, file := range files(t) {
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
 		for configuration, parameters := range configurations {
+			if testing.Short() && configuration != "default" {
+				continue // they would triple the time of make test-short
+			}
 			t.Run(name+"/"+configuration, func(t *testing.T) { total += runFile(t, shared, file, parameters) })
 		}
 	}
