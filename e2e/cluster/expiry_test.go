@@ -27,7 +27,7 @@ func TestExpiry(t *testing.T) {
 		clients[i].run("BEGIN; "+insertExpired+"; INSERT INTO seen VALUES (0, 0, NULL)", 1, 200)
 		plans += clients[i].run("EXPLAIN ANALYZE SELECT count(*) FROM seen")
 		require.Equal(t, "1", clients[i].run("SELECT count(*) FROM seen"))
-		clients[i].run(end)
+		clients[i].run("%s", end)
 	}
 	require.Contains(t, plans, "Node ")
 
