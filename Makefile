@@ -49,7 +49,7 @@ PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 E2E = $(addprefix %/e2e/,bench cluster differential isolation layering logictest manual recovery)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
-SLOW = ^TestCancelWithin|^TestModel$$
+SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
 
 # The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
 test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15 and Python drivers when missing
@@ -58,7 +58,7 @@ test: deps test-binary ## every test, with the race detector; installs psql, Pos
 
 test-race: test-binary
 	@set -- $(filter-out $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
-	$(GOTEST_RACE) ./kv/txn -run '^TestModel$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+	$(GOTEST_RACE) ./kv/txn -run '^TestModel(OfHotShards)?$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 test-e2e: test-binary
 	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -p 2 "$$@"

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -123,9 +122,11 @@ func TestHotShardUnderWrites(t *testing.T) {
 	var stop atomic.Bool
 	var background, writers sync.WaitGroup
 	background.Go(func() {
-		for !stop.Load() && assert.NoError(t, e.packHot()) {
-			_, err := e.db.Collect(bg)
-			assert.NoError(t, err)
+		for !stop.Load() && !t.Failed() {
+			packErr := e.packHot()
+			if _, err := e.db.Collect(bg); err != nil || packErr != nil {
+				t.Error(errors.Join(packErr, err))
+			}
 			time.Sleep(50 * time.Microsecond)
 		}
 	})
@@ -135,8 +136,9 @@ func TestHotShardUnderWrites(t *testing.T) {
 			var want []row
 			for step := int64(0); step < 200 && !t.Failed(); step++ {
 				var err error
-				want, err = changeNewest(e, tbl, id, step, want, rng)
-				assert.NoError(t, err, "writer %d, step %d", id, step)
+				if want, err = changeNewest(e, tbl, id, step, want, rng); err != nil {
+					t.Errorf("writer %d, step %d: %v", id, step, err)
+				}
 			}
 		})
 	}
