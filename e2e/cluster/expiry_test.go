@@ -22,14 +22,14 @@ func TestExpiry(t *testing.T) {
 
 	// The remover cannot take uncommitted rows, so the other nodes have to filter them out.
 	// One node leads the table and sends no fragment, so two nodes try.
-	plans := ""
+	var plans strings.Builder
 	for i, end := range []string{"ROLLBACK", "COMMIT"} {
 		clients[i].run("BEGIN; "+insertExpired+"; INSERT INTO seen VALUES (0, 0, NULL)", 1, 200)
-		plans += clients[i].run("EXPLAIN ANALYZE SELECT count(*) FROM seen")
+		plans.WriteString(clients[i].run("EXPLAIN ANALYZE SELECT count(*) FROM seen"))
 		require.Equal(t, "1", clients[i].run("SELECT count(*) FROM seen"))
 		clients[i].run("%s", end)
 	}
-	require.Contains(t, plans, "Node ")
+	require.Contains(t, plans.String(), "Node ")
 
 	won, errs := make([]string, len(clients)), make([]error, len(clients))
 	var wg sync.WaitGroup
