@@ -317,7 +317,7 @@ func (l *Log) Truncate(b *store.Batch, index uint64) error {
 	return nil
 }
 
-// Reset begins the log anew behind a snapshot that the data store holds.
+// Reset empties the log, so that it continues after a snapshot that the data store holds.
 func (l *Log) Reset(b *store.Batch, s *pb.SnapshotMetadata) error {
 	index, term := s.GetIndex(), s.GetTerm()
 	if err := b.DeleteRange(appendEntryKey(nil, l.gid, 0), appendEntryKey(nil, l.gid, math.MaxUint64), nil); err != nil {

@@ -158,7 +158,8 @@ func (t *Table) Free(o *Owner, h uint64, w *Waiter) bool {
 	if t.Any(h, func(x *Owner) bool { return !o.passes(x) && x.Strength.Excludes(o.Strength) }) {
 		return false
 	}
-	// Who holds the key and wants more of it would wait in line for who waits for it.
+	// An owner that upgrades its lock skips the queue. Otherwise it would wait behind transactions
+	// that are waiting for it.
 	return t.Any(h, o.passes) || t.turn(o, h, w)
 }
 

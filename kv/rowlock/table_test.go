@@ -54,7 +54,8 @@ func TestLockTable(t *testing.T) {
 	require.Empty(t, lt.queues)
 }
 
-// Who gives back most of all locks leaves others theirs, also those that they share, and wakes who can go on.
+// An owner that releases most of the table's locks leaves the locks of others intact, including
+// shared ones, and wakes the waiters that can proceed.
 func TestReleaseMany(t *testing.T) {
 	lt := NewTable()
 	early, late, large := &Owner{Hashes: []uint64{1}}, &Owner{Hashes: []uint64{2, 1 << 40}}, &Owner{}

@@ -21,8 +21,8 @@ import (
 const (
 	// sealInterval is how often the sealer looks for shards that have come to rest.
 	sealInterval = time.Second
-	// sealGrowth is the part, as a divisor, of a block's rows that must have changed
-	// before all that has changed in its segment is written anew.
+	// The changed shards of a segment are rewritten once they hold 1/sealGrowth of the slice
+	// group's rows.
 	sealGrowth = 4
 	// FirstRetry is how long the sealer skips a slice group that it has failed to seal. Each further
 	// failure doubles the delay, up to maxRetry.

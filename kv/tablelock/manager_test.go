@@ -42,8 +42,8 @@ func TestTableLockTurn(t *testing.T) {
 	require.Empty(t, l.m)
 }
 
-// Who writes a table may go on to have it alone. Of two that do so at once, and of three
-// that wait in a circle, one gives up, and then the others go on.
+// A writer may upgrade to an exclusive table lock. If two upgrade at once, or three wait in a
+// cycle, one of them fails and the others proceed.
 func TestTableLockDeadlock(t *testing.T) {
 	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
 	a, b, c := &Holder{Session: 1}, &Holder{Session: 2}, &Holder{Session: 3}
