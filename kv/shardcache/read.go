@@ -2,7 +2,7 @@ package shardcache
 
 import (
 	"bytes"
-	"encoding/binary"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
@@ -10,16 +10,9 @@ import (
 
 // Version is one version of a row or an index entry. The zero value stands for none.
 type Version struct {
-	// data is the store key without its suffix. The suffix and the value follow within its capacity,
-	// so that a version is one object for Go's garbage collector.
+	// data is the store key without its suffix. The suffix and the value follow within its capacity.
 	data []byte
 	ts   schema.Timestamp
-}
-
-func newVersion(key, value []byte) Version {
-	n := len(key) - keys.VersionLen
-	data := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
-	return Version{data[:n], schema.Timestamp(binary.BigEndian.Uint64(key[n+1:]))}
 }
 
 // TS returns the commit timestamp, or 0 for no version.
@@ -37,8 +30,6 @@ func (v Version) Value() []byte { return v.data[len(v.data)+keys.VersionLen : ca
 // Tombstone reports whether the version deletes its key.
 func (v Version) Tombstone() bool { return cap(v.data) == len(v.data)+keys.VersionLen }
 
-func (v Version) size() int { return itemBytes + cap(v.data) }
-
 // Get returns the newest version of a key at or below at. The key is a store key without a suffix.
 // ok is false if only the store can answer.
 //
@@ -51,10 +42,26 @@ func (s *Shard) Get(key []byte, at, since schema.Timestamp) (v Version, ok bool)
 	if t == nil || at < s.floor {
 		return Version{}, false
 	}
-	if x := t.get(key).at(at); x != nil {
-		return x.Version, true
+	if x := t.get(key); x != nil {
+		v = s.visible(*x, at)
 	}
-	return Version{}, since >= s.floor
+	return v, v.ts != 0 || since >= s.floor
+}
+
+// Prefetch makes calls of Get or Put for some keys faster, if they follow soon. In a large shard a
+// lookup mostly waits for memory, and here the waits for several keys overlap. The keys are all row
+// keys or all index keys, without a suffix.
+func (s *Shard) Prefetch(wanted [][]byte) {
+	if len(wanted) < 2 {
+		return
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if t := s.treeOf(wanted[0]); t != nil {
+		for some := range slices.Chunk(wanted, fetchAhead) {
+			t.fetchAll(some)
+		}
+	}
 }
 
 // Range is the part of a scan that has not been read: the half-open range [From, To) of store keys,
@@ -96,17 +103,17 @@ func (s *Shard) Read(dst []Version, r *Range, at schema.Timestamp, n int) (_ []V
 	if bytes.HasPrefix(r.To, r.From[:keys.RowOffset]) {
 		to = r.To[:len(r.To)-1]
 	}
-	var last []byte
+	var last ref
 	steps := 0
-	r.Done = t.root.walk(r.From[:len(r.From)-1], to, r.Backward, func(x *item) bool {
-		if v := x.at(at); v != nil && !v.Tombstone() {
-			dst, n = append(dst, v.Version), n-1
+	r.Done = t.walk(t.root, r.From[:len(r.From)-1], to, r.Backward, func(x ref) bool {
+		if v := s.visible(x, at); v.ts != 0 && !v.Tombstone() {
+			dst, n = append(dst, v), n-1
 		}
-		last, steps = x.data, steps+1
+		last, steps = x, steps+1
 		return n > 0 && steps < lockedSteps
 	})
 	if !r.Done {
-		r.stopAfter(last)
+		r.stopAfter(s.arena.record(last).key())
 	}
 	return dst, true
 }

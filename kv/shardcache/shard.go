@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,9 +15,11 @@ import (
 
 const (
 	// itemBytes is the memory of a version besides its key and value, in half-full tree nodes.
-	itemBytes = 112
+	itemBytes = headerBytes + 2*nodeBytes/fanout
 	// lockedSteps bounds the keys that are visited while the shard is locked once.
 	lockedSteps = 1024
+	// trimSteps is the same for trimming, which keeps readers out.
+	trimSteps = 256
 )
 
 // Shard is the cached copy of one shard.
@@ -29,29 +32,34 @@ type Shard struct {
 	bytes      atomic.Int64
 
 	mu sync.RWMutex
-	// rows and entries have the newest version of each key. Both are nil once the shard is dropped.
+	// rows and entries have the newest version of each key. They and arena are nil once the shard is dropped.
 	rows, entries *tree
+	arena         *arena
 	floor         schema.Timestamp
-	// untrimmed lists the versions that have superseded another or are tombstones, oldest first.
-	untrimmed []Version
+	// untrimmed lists the versions that have superseded another or are tombstones, oldest first. They are pinned.
+	untrimmed []untrimmed
 }
 
-// item is a version in a tree, with the versions that it has superseded.
-type item struct {
-	Version
-	older *item
+type untrimmed struct {
+	ref ref
+	ts  schema.Timestamp
 }
 
-// at returns the version that a read at ts sees, or nil.
-func (x *item) at(ts schema.Timestamp) *item {
-	for x != nil && x.ts > ts {
-		x = x.older
+// visible returns the version that a read at ts sees, among a record and those that it has superseded.
+func (s *Shard) visible(x ref, ts schema.Timestamp) (v Version) {
+	for x != 0 {
+		r := s.arena.record(x)
+		if r.ts() <= ts {
+			return r.version()
+		}
+		x = r.older()
 	}
-	return x
+	return Version{}
 }
 
 func newShard(c *Cache, id ID, floor schema.Timestamp) *Shard {
-	return &Shard{cache: c, id: id, rows: newTree(), entries: newTree(), floor: floor}
+	a := newArena()
+	return &Shard{cache: c, id: id, rows: newTree(a), entries: newTree(a), arena: a, floor: floor}
 }
 
 // treeOf returns the tree for a key, or nil if the shard has been dropped. mu is held.
@@ -62,59 +70,84 @@ func (s *Shard) treeOf(key []byte) *tree {
 	return s.rows
 }
 
-func (s *Shard) grow(bytes int) {
-	s.bytes.Add(int64(bytes))
-	s.cache.bytes.Add(int64(bytes))
+// account publishes the shard's size. mu is held.
+func (s *Shard) account() {
+	var bytes int64
+	if s.arena != nil {
+		bytes = int64(s.arena.bytes + nodeBytes*(s.rows.leaves+s.entries.leaves))
+	}
+	if old := s.bytes.Load(); old != bytes {
+		s.bytes.Store(bytes)
+		s.cache.bytes.Add(bytes - old)
+	}
 }
 
 // Put adds a version. key is its store key, and an empty value is a tombstone. Put returns the
 // timestamp of the version that it has superseded, or 0 if the key was absent. known is false if
 // the shard cannot tell. After a run of calls, the caller calls Trim.
-func (s *Shard) Put(key, value []byte) (superseded schema.Timestamp, known bool) {
-	x := item{Version: newVersion(key, value)}
+func (s *Shard) Put(key, value []byte) (older schema.Timestamp, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	t := s.treeOf(key)
+	t, a, ts := s.treeOf(key), s.arena, timestampOf(key)
 	if t == nil {
 		return 0, false
 	}
-	s.grow(x.size())
-	switch newest := t.insert(x); {
-	case newest == nil:
-		if x.Tombstone() {
-			s.untrimmed = append(s.untrimmed, x.Version)
+	defer s.account()
+	top := t.insert(key[:len(key)-keys.VersionLen], func() ref {
+		if len(value) > 0 {
+			return a.add(firstVersions, key, value, 0)
 		}
+		x := a.add(laterVersions, key, nil, 0)
+		s.trimLater(x)
+		return x
+	})
+	if top == nil {
 		return 0, s.loaded.Load()
-	case newest.ts < x.ts:
-		*newest = item{x.Version, new(*newest)}
-		s.untrimmed = append(s.untrimmed, x.Version)
-		return newest.older.ts, s.loaded.Load()
-	default:
-		// The version is not the newest. It comes from Load, or from a two-phase commit that was
-		// resolved late, or its transaction has written the key before.
-		s.insertOlder(newest, x.Version)
-		s.untrimmed = append(s.untrimmed, newest.Version)
-		return 0, false
 	}
+	if old := a.record(*top); old.ts() < ts {
+		old.setState(superseded)
+		*top = a.add(laterVersions, key, value, *top)
+		s.trimLater(*top)
+		return old.ts(), s.loaded.Load()
+	}
+	// The version is not the newest. It comes from Load, or from a two-phase commit that was
+	// resolved late, or its transaction has written the key before.
+	s.insertOlder(top, key, value)
+	s.trimLater(*top)
+	return 0, false
 }
 
-// insertOlder puts v into a chain of versions, in place of one with the same timestamp.
-func (s *Shard) insertOlder(chain *item, v Version) {
-	for chain.older != nil && chain.older.ts >= v.ts {
-		chain = chain.older
+func (s *Shard) trimLater(x ref) {
+	s.arena.pin(x)
+	s.untrimmed = append(s.untrimmed, untrimmed{x, s.arena.record(x).ts()})
+}
+
+// insertOlder puts a version into the chain that begins at top, in place of one with the same timestamp.
+func (s *Shard) insertOlder(top *ref, key, value []byte) {
+	a, ts := s.arena, timestampOf(key)
+	var newer record
+	next := *top
+	for next != 0 && a.record(next).ts() > ts {
+		newer = a.record(next)
+		next = newer.older()
 	}
-	if chain.ts == v.ts {
-		s.grow(-chain.size())
-		chain.Version = v
-	} else {
-		chain.older = &item{v, chain.older}
+	if replaced := next; replaced != 0 && a.record(replaced).ts() == ts {
+		next = a.record(replaced).older()
+		a.free(replaced)
 	}
+	x := a.add(laterVersions, key, value, next)
+	if newer == nil {
+		*top = x
+		return
+	}
+	a.record(x).setState(superseded)
+	newer.setOlder(x)
 }
 
 // Trim removes the versions that no read at or above horizon sees, and enforces the cache's limit.
 func (s *Shard) Trim(horizon schema.Timestamp) {
 	// While the shard is being loaded, a tombstone may hide a version that has not arrived yet.
-	for s.loaded.Load() && s.trimSome(horizon) {
+	for s.loaded.Load() && (s.trimSome(horizon) || s.compactSome()) {
 	}
 	s.cache.settle(s)
 }
@@ -123,35 +156,67 @@ func (s *Shard) Trim(horizon schema.Timestamp) {
 func (s *Shard) trimSome(horizon schema.Timestamp) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for range lockedSteps {
-		if len(s.untrimmed) == 0 || s.untrimmed[0].ts > horizon {
-			return false
-		}
-		v := s.untrimmed[0]
-		s.untrimmed[0], s.untrimmed = Version{}, s.untrimmed[1:]
-		s.trimKey(v)
+	n := 0
+	for n < min(len(s.untrimmed), trimSteps) && s.untrimmed[n].ts <= horizon {
+		n++
 	}
-	return true
+	for due := range slices.Chunk(s.untrimmed[:n], fetchAhead) {
+		s.fetchUntrimmed(due)
+		for _, u := range due {
+			s.floor = max(s.floor, u.ts)
+			s.trimBelow(u.ref)
+			s.arena.unpin(u.ref)
+		}
+	}
+	s.untrimmed = s.untrimmed[n:]
+	s.account()
+	return n == trimSteps
 }
 
-// trimKey removes the versions that v has superseded, and v too if it is the newest and a tombstone.
-func (s *Shard) trimKey(v Version) {
-	s.floor = max(s.floor, v.ts)
-	t := s.treeOf(v.data)
-	newest := t.get(v.data)
-	kept := newest.at(v.ts)
-	if kept == nil {
+// fetchUntrimmed brings what trimBelow will need into the processor's cache.
+func (s *Shard) fetchUntrimmed(due []untrimmed) {
+	var buffer [fetchAhead][]byte
+	deleted := buffer[:0]
+	for _, u := range due {
+		if r := s.arena.record(u.ref); r.valueLen() == 0 && s.treeOf(r.key()) == s.rows {
+			deleted = append(deleted, r.key())
+		}
+	}
+	s.rows.fetchAll(deleted)
+}
+
+// trimBelow removes the versions that a record has superseded, and the record too if it is the
+// newest and a tombstone.
+func (s *Shard) trimBelow(x ref) {
+	a := s.arena
+	r := a.record(x)
+	if r.state() == dead {
 		return
 	}
-	freed := 0
-	for x := kept.older; x != nil; x = x.older {
-		freed += x.size()
+	for older := r.older(); older != 0; {
+		next := a.record(older).older()
+		a.free(older)
+		older = next
 	}
-	if kept.older = nil; kept == newest && kept.Tombstone() {
-		freed += kept.size()
-		t.remove(v.data)
+	if r.setOlder(0); r.state() == newest && r.valueLen() == 0 {
+		s.treeOf(r.key()).remove(r.key())
+		a.free(x)
 	}
-	s.grow(-freed)
+}
+
+// compactSome empties a chunk that holds few live records, and reports whether there was one.
+func (s *Shard) compactSome() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.arena == nil {
+		return false
+	}
+	id := s.arena.sparseChunk()
+	if id != 0 {
+		s.arena.evacuate(id, func(key []byte, to ref) { *s.treeOf(key).get(key) = to })
+		s.account()
+	}
+	return id != 0
 }
 
 // Load fills a shard that Begin has returned from the snapshot taken then, and offers it to
@@ -225,9 +290,8 @@ func (s *Shard) Dropped() bool {
 func (s *Shard) clear() (rowBytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	bytes := s.bytes.Load()
-	rowBytes = bytes / int64(max(s.rows.count, 1))
-	s.grow(-int(bytes))
-	s.rows, s.entries, s.untrimmed = nil, nil, nil
+	rowBytes = s.bytes.Load() / int64(max(s.rows.count, 1))
+	s.rows, s.entries, s.arena, s.untrimmed = nil, nil, nil, nil
+	s.account()
 	return rowBytes
 }

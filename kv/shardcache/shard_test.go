@@ -171,10 +171,10 @@ func TestShardAgainstHistory(t *testing.T) {
 		want := 0
 		for key := range all {
 			if _, value := all.at(key, now); value != "" {
-				want += itemBytes + len(rowKey(id, key)) + keys.VersionLen + len(value)
+				want += headerBytes + len(rowKey(id, key)) + keys.VersionLen + len(value)
 			}
 		}
-		require.EqualValues(rt, want, s.bytes.Load())
+		require.Equal(rt, want, s.arena.live)
 	})
 }
 
@@ -219,4 +219,36 @@ func TestLimit(t *testing.T) {
 		f.Sweep()
 	}
 	require.True(t, busy.Dropped())
+}
+
+// When scattered rows are deleted, the others are moved together. Values that readers hold stay as they are.
+func TestCompaction(t *testing.T) {
+	const rows = 5000
+	f := newFixture(t)
+	s := f.load(t, tableID(1))
+	key := func(i int) []byte { return rowKey(s.id, fmt.Sprint(i)) }
+	value := func(i int) []byte { return fmt.Appendf(nil, "%0100d", i) }
+	for i := range rows {
+		s.Put(keys.AppendVersion(key(i), 1), value(i))
+	}
+	held, _ := s.Get(key(1), 1, 1)
+	full := s.bytes.Load()
+	for i := range rows {
+		if i%10 != 0 {
+			s.Put(keys.AppendVersion(key(i), 2), nil)
+		}
+	}
+	s.Put(keys.AppendVersion(key(0), 3), []byte("newer"))
+	s.Trim(2)
+	require.Less(t, s.bytes.Load(), full/4)
+	for i := range rows {
+		v, ok := s.Get(key(i), 2, 2)
+		require.True(t, ok)
+		if i%10 == 0 {
+			require.Equal(t, value(i), v.Value())
+		} else {
+			require.Zero(t, v.TS())
+		}
+	}
+	require.Equal(t, value(1), held.Value())
 }

@@ -16,28 +16,49 @@ const (
 	fanout = 64
 	// maxPrefix bounds the bytes that a node skips because all its keys share them.
 	maxPrefix = 40
+	// nodeBytes is the memory of a leaf. Inner nodes are too few to count.
+	nodeBytes = 1152
+	// fetchAhead is about how many loads from memory a processor can wait for at once.
+	fetchAhead = 16
+	// wordsPerLine is the size of a processor's cache line in heads.
+	wordsPerLine = 8
 )
 
 // tree is a B+tree of the keys of one kind in one shard, so they agree up to keys.RowOffset. Keys
-// have no suffix. A pointer to an item is valid until the next insert or remove.
+// have no suffix. It maps each to a record of an arena, which also holds the key.
 type tree struct {
-	root  *node
-	count int
+	arena         *arena
+	root          *node
+	count, leaves int
+	height        int // 0 if the root is a leaf
 }
 
-// node is a leaf, or an inner node whose item i has a key that is at or below all keys of child i,
-// and above all keys of child i-1.
 type node struct {
+	// branches is nil in a leaf. As the only pointer it comes first, so the garbage collector reads no further.
+	branches *branches
 	count    int
-	children *[fanout]*node // nil in a leaf
 	// All keys have prefix[:skip] after keys.RowOffset, and heads has the eight bytes that follow.
 	skip   int
 	prefix [maxPrefix]byte
 	heads  [fanout]uint64
-	items  [fanout]item
+	refs   [fanout]ref // of a leaf
 }
 
-func newTree() *tree { return &tree{root: new(node)} }
+// branches are the children of an inner node. Key i is at or below all keys of child i, and above
+// all keys of child i-1. The keys are copies, so that they keep no record alive.
+type branches struct {
+	keys     [fanout][]byte
+	children [fanout]*node
+}
+
+func newTree(a *arena) *tree { return &tree{arena: a, root: new(node), leaves: 1} }
+
+func (t *tree) key(n *node, i int) []byte {
+	if n.branches != nil {
+		return n.branches.keys[i]
+	}
+	return t.arena.record(n.refs[i]).key()
+}
 
 func (n *node) head(key []byte) uint64 {
 	rest := key[keys.RowOffset+n.skip:]
@@ -55,29 +76,36 @@ func (n *node) comparePrefix(key []byte) int {
 	return bytes.Compare(rest[:min(len(rest), n.skip)], n.prefix[:n.skip])
 }
 
-// search returns the position of the first item at or above a key, and whether that has the key.
-func (n *node) search(key []byte) (i int, found bool) {
-	switch c := n.comparePrefix(key); {
-	case c < 0:
-		return 0, false
-	case c > 0:
-		return n.count, false
-	}
-	// A linear search lets the processor fetch all heads at once.
-	head, heads := n.head(key), n.heads[:n.count]
+// firstHead returns the position of the first head that is at least the given one. A linear search
+// lets the processor fetch all heads at once.
+func (n *node) firstHead(head uint64) (i int) {
+	heads := n.heads[:n.count]
 	for i+8 < len(heads) && heads[i+7] < head {
 		i += 8
 	}
 	for i < len(heads) && heads[i] < head {
 		i++
 	}
+	return i
+}
+
+// search returns the position of the first key of a node at or above a key, and whether it is equal.
+func (t *tree) search(n *node, key []byte) (i int, found bool) {
+	switch c := n.comparePrefix(key); {
+	case c < 0:
+		return 0, false
+	case c > 0:
+		return n.count, false
+	}
+	head, heads := n.head(key), n.heads[:n.count]
+	i = n.firstHead(head)
 	end := i
 	for end < len(heads) && heads[end] == head {
 		end++
 	}
 	for from := keys.RowOffset + n.skip; i < end; {
 		middle := (i + end) / 2
-		switch c := bytes.Compare(n.items[middle].data[from:], key[from:]); {
+		switch c := bytes.Compare(t.key(n, middle)[from:], key[from:]); {
 		case c == 0:
 			return middle, true
 		case c < 0:
@@ -90,8 +118,8 @@ func (n *node) search(key []byte) (i int, found bool) {
 }
 
 // route returns the child that has the key if any does, or -1 if the key is below all of them.
-func (n *node) route(key []byte) int {
-	i, found := n.search(key)
+func (t *tree) route(n *node, key []byte) int {
+	i, found := t.search(n, key)
 	if !found {
 		i--
 	}
@@ -99,167 +127,233 @@ func (n *node) route(key []byte) int {
 }
 
 // renewHeads sets the prefix to what the first and the last key share.
-func (n *node) renewHeads() {
-	first, last := n.items[0].data[keys.RowOffset:], n.items[n.count-1].data[keys.RowOffset:]
+func (t *tree) renewHeads(n *node) {
+	first, last := t.key(n, 0)[keys.RowOffset:], t.key(n, n.count-1)[keys.RowOffset:]
 	n.skip = 0
 	for n.skip < min(len(first), len(last), maxPrefix) && first[n.skip] == last[n.skip] {
 		n.skip++
 	}
 	copy(n.prefix[:], first[:n.skip])
+	t.fetch(n, 0, n.count)
 	for i := range n.count {
-		n.heads[i] = n.head(n.items[i].data)
+		n.heads[i] = n.head(t.key(n, i))
 	}
 }
 
-func (n *node) insertAt(i int, x item, child *node) {
-	copy(n.items[i+1:], n.items[i:n.count])
-	copy(n.heads[i+1:], n.heads[i:n.count])
-	if n.children != nil {
-		copy(n.children[i+1:], n.children[i:n.count])
-		n.children[i] = child
+// fetch brings records of a leaf into the processor's cache. In a loop this short the processor waits
+// for all of them at once. The result only keeps the compiler from dropping the loads.
+//
+//go:noinline
+func (t *tree) fetch(n *node, from, to int) (sum byte) {
+	if n.branches == nil {
+		for _, x := range n.refs[from:to] {
+			r := t.arena.record(x)
+			sum += r[keyLenAt] + r[min(headerBytes+keys.RowOffset+maxPrefix, len(r)-1)]
+		}
 	}
+	return sum
+}
+
+// tied reports whether some heads are equal, so that a longer prefix might make searches faster.
+func (n *node) tied() bool {
+	for i := 1; i < n.count; i++ {
+		if n.heads[i-1] == n.heads[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// copyKeys copies count keys, with their heads and what they refer to. Both ranges may overlap.
+func copyKeys(dst *node, to int, src *node, from, count int) {
+	copy(dst.heads[to:], src.heads[from:from+count])
+	if src.branches == nil {
+		copy(dst.refs[to:], src.refs[from:from+count])
+		return
+	}
+	copy(dst.branches.keys[to:], src.branches.keys[from:from+count])
+	copy(dst.branches.children[to:], src.branches.children[from:from+count])
+}
+
+func (n *node) truncate(count int) {
+	if n.branches != nil {
+		clear(n.branches.keys[count:n.count])
+		clear(n.branches.children[count:n.count])
+	}
+	n.count = count
+}
+
+// openAt makes room for a key. The caller stores it and calls setHead.
+func (n *node) openAt(i int) {
+	copyKeys(n, i+1, n, i, n.count-i)
 	n.count++
-	n.setAt(i, x)
-}
-
-func (n *node) setAt(i int, x item) {
-	if n.items[i] = x; n.comparePrefix(x.data) == 0 {
-		n.heads[i] = n.head(x.data)
-	} else {
-		n.renewHeads()
-	}
 }
 
 func (n *node) removeAt(i int) {
-	copy(n.items[i:], n.items[i+1:n.count])
-	copy(n.heads[i:], n.heads[i+1:n.count])
-	n.count--
-	n.items[n.count] = item{}
-	if n.children != nil {
-		copy(n.children[i:], n.children[i+1:])
-		n.children[n.count] = nil
+	copyKeys(n, i, n, i+1, n.count-i-1)
+	n.truncate(n.count - 1)
+}
+
+func (t *tree) setHead(n *node, i int, key []byte) {
+	if n.comparePrefix(key) == 0 {
+		n.heads[i] = n.head(key)
+	} else {
+		t.renewHeads(n)
 	}
 }
 
-// takeFrom moves the items of another node, from a position on, to the end of n.
-func (n *node) takeFrom(other *node, from int) {
-	copy(n.items[n.count:], other.items[from:other.count])
-	clear(other.items[from:])
-	if n.children != nil {
-		copy(n.children[n.count:], other.children[from:other.count])
-		clear(other.children[from:])
-	}
-	n.count, other.count = n.count+other.count-from, from
-	if n.count > 0 {
-		n.renewHeads()
-	}
+func (t *tree) setBranch(n *node, i int, key []byte, child *node) {
+	n.branches.keys[i], n.branches.children[i] = bytes.Clone(key), child
+	t.setHead(n, i, key)
 }
-
-// separator returns an item for an inner node. It copies the key, so that it keeps no value alive.
-func separator(key []byte) item { return item{Version: Version{data: bytes.Clone(key)}} }
 
 // split divides child i, which is full.
-func (n *node) split(i int) {
-	left, right := n.children[i], new(node)
-	if left.children != nil {
-		right.children = new([fanout]*node)
+func (t *tree) split(n *node, i int) {
+	left := n.branches.children[i]
+	right := &node{count: fanout / 2, skip: left.skip, prefix: left.prefix}
+	if left.branches != nil {
+		right.branches = new(branches)
+	} else {
+		t.leaves++
 	}
-	right.takeFrom(left, fanout/2)
-	left.renewHeads()
-	n.insertAt(i+1, separator(right.items[0].data), right)
+	copyKeys(right, 0, left, fanout/2, fanout/2)
+	left.truncate(fanout / 2)
+	for _, half := range []*node{left, right} {
+		if half.tied() {
+			t.renewHeads(half)
+		}
+	}
+	n.openAt(i + 1)
+	t.setBranch(n, i+1, t.key(right, 0), right)
 }
 
-// get returns the item of a key, or nil.
-func (t *tree) get(key []byte) *item {
-	n := t.root
-	for n.children != nil {
-		n = n.children[max(n.route(key), 0)]
+// merge moves the keys of child i+1 to child i.
+func (t *tree) merge(n *node, i int) {
+	left, right := n.branches.children[i], n.branches.children[i+1]
+	copyKeys(left, left.count, right, 0, right.count)
+	left.count += right.count
+	if !bytes.Equal(left.prefix[:left.skip], right.prefix[:right.skip]) {
+		t.renewHeads(left)
 	}
-	if i, found := n.search(key); found {
-		return &n.items[i]
+	t.removeChild(n, i+1)
+}
+
+func (t *tree) removeChild(n *node, i int) {
+	if n.branches.children[i].branches == nil {
+		t.leaves--
+	}
+	n.removeAt(i)
+}
+
+// leaf returns the leaf that has the key if any does.
+func (t *tree) leaf(key []byte) *node {
+	n := t.root
+	for range t.height { // which avoids reading the leaf itself
+		n = n.branches.children[max(t.route(n, key), 0)]
+	}
+	return n
+}
+
+// get returns the place of a key's ref, or nil. It is valid until the next insert or remove.
+func (t *tree) get(key []byte) *ref {
+	n := t.leaf(key)
+	if i, found := t.search(n, key); found {
+		return &n.refs[i]
 	}
 	return nil
 }
 
-// insert adds an item and returns nil. If the tree has its key already, it returns that item instead.
-func (t *tree) insert(x item) *item {
+// insert adds a key with the record that create returns, and returns nil. If the tree has the key
+// already, insert does the same as get.
+func (t *tree) insert(key []byte, create func() ref) *ref {
 	if old := t.root; old.count == fanout {
-		t.root = &node{children: new([fanout]*node)}
-		t.root.insertAt(0, separator(old.items[0].data), old)
+		t.root = &node{branches: new(branches), count: 1}
+		t.height++
+		t.setBranch(t.root, 0, t.key(old, 0), old)
 	}
 	n := t.root
-	for n.children != nil {
-		i := n.route(x.data)
+	for n.branches != nil {
+		i := t.route(n, key)
 		if i < 0 {
 			i = 0
-			n.setAt(0, separator(x.data))
+			t.setBranch(n, 0, key, n.branches.children[0])
 		}
 		// Splitting on the way down leaves room in each parent for the next split.
-		if n.children[i].count == fanout {
-			n.split(i)
-			i = n.route(x.data)
+		if n.branches.children[i].count == fanout {
+			t.split(n, i)
+			i = t.route(n, key)
 		}
-		n = n.children[i]
+		n = n.branches.children[i]
 	}
-	i, found := n.search(x.data)
+	i, found := t.search(n, key)
 	if found {
-		return &n.items[i]
+		return &n.refs[i]
 	}
-	n.insertAt(i, x, nil)
+	n.openAt(i)
+	n.refs[i] = create()
+	t.setHead(n, i, key)
 	t.count++
 	return nil
 }
 
-// remove removes a key that the tree has.
+// remove removes a key that the tree has. Its record must still be in the arena.
 func (t *tree) remove(key []byte) {
-	t.root.remove(key)
+	t.removeBelow(t.root, key)
 	t.count--
-	for t.root.children != nil && t.root.count == 1 {
-		t.root = t.root.children[0]
+	for t.root.branches != nil && t.root.count == 1 {
+		t.root = t.root.branches.children[0]
+		t.height--
 	}
 }
 
-func (n *node) remove(key []byte) {
-	i := n.route(key)
-	if n.children == nil {
+func (t *tree) removeBelow(n *node, key []byte) {
+	i := t.route(n, key)
+	if n.branches == nil {
 		n.removeAt(i)
 		return
 	}
-	child := n.children[i]
-	child.remove(key)
-	fits := func(j int) bool { return j >= 0 && j < n.count && child.count+n.children[j].count <= fanout*3/4 }
+	children := n.branches.children[:n.count]
+	child := children[i]
+	t.removeBelow(child, key)
+	fits := func(j int) bool { return j >= 0 && j < n.count && child.count+children[j].count <= fanout*3/4 }
 	switch {
 	case child.count == 0:
-		n.removeAt(i)
+		t.removeChild(n, i)
 	case child.count >= fanout/4:
 	case fits(i - 1):
-		n.children[i-1].takeFrom(child, 0)
-		n.removeAt(i)
+		t.merge(n, i-1)
 	case fits(i + 1):
-		child.takeFrom(n.children[i+1], 0)
-		n.removeAt(i + 1)
+		t.merge(n, i)
 	}
 }
 
-// walk calls visit with the items in [from, to), until it returns false. A nil bound is open.
-func (n *node) walk(from, to []byte, backward bool, visit func(*item) bool) bool {
+// walk calls visit with the records of the keys in [from, to) below a node, until it returns false.
+// A nil bound is open.
+func (t *tree) walk(n *node, from, to []byte, backward bool, visit func(ref) bool) bool {
 	first, end := 0, n.count
 	switch {
-	case from != nil && n.children != nil:
-		first = max(n.route(from), 0)
+	case from != nil && n.branches != nil:
+		first = max(t.route(n, from), 0)
 	case from != nil:
-		first, _ = n.search(from)
+		first, _ = t.search(n, from)
 	}
 	if to != nil {
-		end, _ = n.search(to)
+		end, _ = t.search(n, to)
 	}
 	for step := range end - first {
 		i := first + step
 		if backward {
 			i = end - 1 - step
 		}
-		if n.children == nil {
-			if !visit(&n.items[i]) {
+		if n.branches == nil {
+			switch {
+			case step%fetchAhead != 0:
+			case backward:
+				t.fetch(n, max(i+1-fetchAhead, first), i+1)
+			default:
+				t.fetch(n, i, min(i+fetchAhead, end))
+			}
+			if !visit(n.refs[i]) {
 				return false
 			}
 			continue
@@ -272,9 +366,47 @@ func (n *node) walk(from, to []byte, backward bool, visit func(*item) bool) bool
 		if i == end-1 {
 			upper = to
 		}
-		if !n.children[i].walk(lower, upper, backward, visit) {
+		if !t.walk(n.branches.children[i], lower, upper, backward, visit) {
 			return false
 		}
 	}
 	return true
+}
+
+// fetchAll brings the leaves and records of some keys into the processor's cache. Each stage runs
+// for all keys before the next begins, so that their waits for memory overlap.
+//
+//go:noinline
+func (t *tree) fetchAll(wanted [][]byte) (sum uint64) {
+	var leaves [fetchAhead]*node
+	var refs [fetchAhead]ref
+	for i, key := range wanted {
+		leaves[i] = t.leaf(key)
+	}
+	for _, n := range leaves[:len(wanted)] {
+		sum += uint64(n.count)
+		for i := 0; i < fanout; i += wordsPerLine {
+			sum += n.heads[i]
+		}
+	}
+	for i, key := range wanted {
+		n := leaves[i]
+		if n.count == 0 || n.comparePrefix(key) != 0 {
+			continue
+		}
+		head := n.head(key)
+		at := n.firstHead(head)
+		if at < n.count && n.heads[at] == head {
+			refs[i] = n.refs[at]
+		} else {
+			sum += uint64(n.refs[min(at, fanout-1)])
+		}
+	}
+	for _, x := range refs[:len(wanted)] {
+		if x != 0 {
+			r := t.arena.record(x)
+			sum += uint64(r[keyLenAt]) + uint64(r[min(8*wordsPerLine, len(r)-1)])
+		}
+	}
+	return sum
 }

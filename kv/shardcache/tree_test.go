@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/keys"
 )
 
 // The tree agrees with a map while it grows to three levels and shrinks to nothing, for keys in
@@ -22,7 +24,7 @@ func TestTree(t *testing.T) {
 		"with zeroes": func(i int) string { return fmt.Sprint(i/5) + "\x00\x00\x00\x00"[:i%5] },
 	} {
 		t.Run(name, func(t *testing.T) {
-			random, tr, want := rand.New(rand.NewPCG(1, 2)), newTree(), map[string]bool{}
+			random, tr, want := rand.New(rand.NewPCG(1, 2)), newTree(newArena()), map[string]bool{}
 			key := func(i int) []byte { return rowKey(tableID(1), keyOf(i)) }
 			check := func() {
 				require.Equal(t, len(want), tr.count)
@@ -34,8 +36,8 @@ func TestTree(t *testing.T) {
 					return k < string(from) || to != nil && k >= string(to)
 				})
 				var got []string
-				tr.root.walk(from, to, backward, func(x *item) bool {
-					got = append(got, string(x.data))
+				tr.walk(tr.root, from, to, backward, func(x ref) bool {
+					got = append(got, string(tr.arena.record(x).key()))
 					return true
 				})
 				if backward {
@@ -45,9 +47,12 @@ func TestTree(t *testing.T) {
 			}
 			set := func(i int, present bool) {
 				k := key(i)
+				tr.fetchAll([][]byte{k})
 				require.Equal(t, want[string(k)], tr.get(k) != nil)
 				if present {
-					require.Equal(t, want[string(k)], tr.insert(separator(k)) != nil)
+					require.Equal(t, want[string(k)], tr.insert(k, func() ref {
+						return tr.arena.add(firstVersions, keys.AppendVersion(slices.Clone(k), 1), nil, 0)
+					}) != nil)
 					want[string(k)] = true
 				} else if want[string(k)] {
 					tr.remove(k)
@@ -60,7 +65,7 @@ func TestTree(t *testing.T) {
 			for i := range size {
 				set(i, true)
 			}
-			require.NotNil(t, tr.root.children[0].children, "the tree has three levels")
+			require.Equal(t, 2, tr.height, "the tree has three levels")
 			for i := range size { // as in a queue, with some rows coming back
 				set(i, false)
 				set(random.IntN(size), random.IntN(3) == 0)
@@ -69,7 +74,8 @@ func TestTree(t *testing.T) {
 				set(i, false)
 			}
 			check()
-			require.Nil(t, tr.root.children)
+			require.Nil(t, tr.root.branches)
+			require.Equal(t, []int{0, 1}, []int{tr.height, tr.leaves})
 		})
 	}
 }

@@ -1,0 +1,197 @@
+package shardcache
+
+import (
+	"encoding/binary"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Versions are stored as records in large chunks of bytes, and are named by numbers instead of
+// pointers. With an object for each version, Go's garbage collector would spend more time on a
+// large queue than the SQL layer does.
+//
+// The space of a dead record is never written again, because readers keep keys and values without a
+// lock. A chunk is released when its last record dies, and Go frees it when the last reader is done.
+
+const (
+	// A new chunk has about 1/chunksPerArena of the arena's size, within these bounds.
+	minChunk, maxChunk, chunksPerArena = 1 << 10, 128 << 10, 32
+	// A record that would fill more than 1/ownChunkShare of a chunk gets a chunk of its own.
+	ownChunkShare = 8
+)
+
+// ref names a record by its chunk, in the high half, and its offset. The zero ref stands for none.
+type ref uint64
+
+// record is a header, a store key and a value.
+type record []byte
+
+// The fields of a record's header.
+const (
+	olderAt, keyLenAt, valueLenAt, stateAt = 0, 8, 12, 16
+	headerBytes                            = 17
+)
+
+// state is the stage that a record has reached.
+type state byte
+
+const (
+	newest     state = iota // a tree refers to it
+	superseded              // a newer record refers to it
+	dead
+)
+
+func (r record) older() ref       { return ref(binary.LittleEndian.Uint64(r[olderAt:])) }
+func (r record) setOlder(x ref)   { binary.LittleEndian.PutUint64(r[olderAt:], uint64(x)) }
+func (r record) keyLen() int      { return int(binary.LittleEndian.Uint32(r[keyLenAt:])) }
+func (r record) valueLen() int    { return int(binary.LittleEndian.Uint32(r[valueLenAt:])) }
+func (r record) size() int        { return headerBytes + r.keyLen() + r.valueLen() }
+func (r record) state() state     { return state(r[stateAt]) }
+func (r record) setState(s state) { r[stateAt] = byte(s) }
+
+// key returns the store key without its suffix.
+func (r record) key() []byte { return r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen] }
+
+func (r record) ts() schema.Timestamp { return timestampOf(r[headerBytes : headerBytes+r.keyLen()]) }
+
+func (r record) version() Version {
+	return Version{r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen : r.size()], r.ts()}
+}
+
+func timestampOf(storeKey []byte) schema.Timestamp {
+	return schema.Timestamp(binary.BigEndian.Uint64(storeKey[len(storeKey)-keys.VersionLen+1:]))
+}
+
+// stream says which records share a chunk. Records that die at about the same time should, so that
+// their chunk is released without any copying. In a queue, a new row waits for its turn, while its
+// leased version and its tombstone are gone in a moment.
+type stream int
+
+const (
+	firstVersions stream = iota
+	laterVersions
+	streams
+)
+
+type chunk struct {
+	data []byte
+	live int32 // the bytes of records that are not dead
+	// pins keep the chunk although its records are dead. A stream that writes to it has one.
+	pins int32
+	// evacuated says that only superseded records are left, which will die soon.
+	evacuated bool
+}
+
+// arena holds the records of one shard.
+type arena struct {
+	chunks []chunk  // chunk 0 is never used
+	unused []uint32 // positions in chunks
+	open   [streams]uint32
+	// bytes is the capacity of all chunks, and live the part of it in records that are not dead.
+	bytes, live int
+}
+
+func newArena() *arena { return &arena{chunks: make([]chunk, 1)} }
+
+// record returns the bytes that begin with a record.
+func (a *arena) record(x ref) record { return a.chunks[x>>32].data[uint32(x):] }
+
+// add stores a version in the state newest.
+func (a *arena) add(to stream, key, value []byte, older ref) ref {
+	size := headerBytes + len(key) + len(value)
+	id := a.open[to]
+	if data := a.chunks[id].data; size > cap(data)-len(data) {
+		id = a.chunkFor(to, size)
+	}
+	c := &a.chunks[id]
+	x := ref(id)<<32 | ref(len(c.data))
+	c.data = binary.LittleEndian.AppendUint64(c.data, uint64(older))
+	c.data = binary.LittleEndian.AppendUint32(c.data, uint32(len(key)))
+	c.data = binary.LittleEndian.AppendUint32(c.data, uint32(len(value)))
+	c.data = append(append(append(c.data, byte(newest)), key...), value...)
+	c.live += int32(size)
+	a.live += size
+	return x
+}
+
+// chunkFor returns a new chunk with room for a record.
+func (a *arena) chunkFor(to stream, size int) uint32 {
+	capacity := min(max(a.bytes/chunksPerArena, minChunk), maxChunk)
+	if size > capacity/ownChunkShare {
+		return a.newChunk(size)
+	}
+	if full := a.open[to]; full != 0 {
+		a.unpin(ref(full) << 32)
+	}
+	a.open[to] = a.newChunk(capacity)
+	a.pin(ref(a.open[to]) << 32)
+	return a.open[to]
+}
+
+func (a *arena) newChunk(capacity int) (id uint32) {
+	if n := len(a.unused); n > 0 {
+		id, a.unused = a.unused[n-1], a.unused[:n-1]
+	} else {
+		id, a.chunks = uint32(len(a.chunks)), append(a.chunks, chunk{})
+	}
+	a.chunks[id] = chunk{data: make([]byte, 0, capacity)}
+	a.bytes += capacity
+	return id
+}
+
+// pin keeps a ref valid until unpin, even if its record dies.
+func (a *arena) pin(x ref) { a.chunks[x>>32].pins++ }
+
+func (a *arena) unpin(x ref) {
+	a.chunks[x>>32].pins--
+	a.releaseIfEmpty(uint32(x >> 32))
+}
+
+// free marks a record as dead.
+func (a *arena) free(x ref) {
+	r := a.record(x)
+	r.setState(dead)
+	a.chunks[x>>32].live -= int32(r.size())
+	a.live -= r.size()
+	a.releaseIfEmpty(uint32(x >> 32))
+}
+
+func (a *arena) releaseIfEmpty(id uint32) {
+	if c := &a.chunks[id]; c.live == 0 && c.pins == 0 {
+		a.bytes -= cap(c.data)
+		*c = chunk{}
+		a.unused = append(a.unused, id)
+	}
+}
+
+// sparseChunk returns the chunk that is most worth emptying, or 0. There is none until a third of
+// the arena is wasted, so that each byte that is copied frees at least half a byte.
+func (a *arena) sparseChunk() (id uint32) {
+	if a.bytes-a.live <= a.live/2 {
+		return 0
+	}
+	least := 2.0 / 3
+	for i := range a.chunks {
+		if c := &a.chunks[i]; c.live > 0 && c.pins == 0 && !c.evacuated {
+			if share := float64(c.live) / float64(cap(c.data)); share < least {
+				id, least = uint32(i), share
+			}
+		}
+	}
+	return id
+}
+
+// evacuate copies the newest records of a chunk elsewhere, and tells moved where they are now.
+func (a *arena) evacuate(id uint32, moved func(key []byte, to ref)) {
+	a.chunks[id].evacuated = true
+	for data, offset := a.chunks[id].data, 0; offset < len(data); {
+		r := record(data[offset:])
+		if r.state() == newest {
+			v := r.version()
+			moved(r.key(), a.add(firstVersions, v.Key(), v.Value(), r.older()))
+			a.free(ref(id)<<32 | ref(offset))
+		}
+		offset += r.size()
+	}
+}
