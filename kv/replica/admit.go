@@ -16,8 +16,6 @@ type admission struct {
 	// extra is what the request had to reserve beyond what Reserve gave it.
 	extra []*shard
 	rows  []int64
-	// shards are those that the request writes.
-	shards []shardUse
 }
 
 // admit locks the keys of a request, validates them under the locks and makes sure
@@ -32,7 +30,7 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 		return nil, err
 	}
 	w.sum()
-	a := &admission{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}, shards: w.shards}
+	a := &admission{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
 	if err := l.lock(ctx, a.o, r); err != nil {
 		return nil, err
 	}
@@ -41,6 +39,9 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 	defer l.g.m.mu.Unlock()
 	if err == nil {
 		err = l.passFence(ctx, w.shards)
+	}
+	if err == nil { // after passFence, because the Repack that it waits for raises the horizon
+		err = l.refuseLateParts(w.shards)
 	}
 	if err == nil {
 		err = l.room(a, &w)

@@ -59,7 +59,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		g.leave(leave)
 		return 0, l.refuse(ctx, err)
 	}
-	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o, shards: a.shards}, leave: leave, done: make(chan commitResult, 1)}
+	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
 	if !l.alive() {
 		leave()

@@ -127,6 +127,9 @@
 // before it read the rows, and holds back writers of the range until the entry is applied. By I4 the
 // entry takes no effect in another term, where the fence no longer exists.
 //
+// A rewrite raises the horizon above the IDs of the rows that it packs. The leader refuses a part with
+// lower row IDs, so a request that arrives after its coordinator has given up cannot overlap them.
+//
 // A group with a single replica writes the same data directly, bypassing the log, and may lose the
 // rewrite in a crash. It flushes before it adds a replica, and the new replica starts from a
 // snapshot.

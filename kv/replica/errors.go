@@ -55,6 +55,7 @@ var (
 	ErrTooLarge = errors.New("replica: write set too large for one entry")
 	// ErrTooOld is returned for a read below the horizon: versions that it would have
 	// to see may be gone.
+	// It is also returned for a part whose row IDs are below the horizon.
 	ErrTooOld = errors.New("replica: timestamp too old")
 	// ErrNoQuorum is returned by Change when too few of the new voters are alive.
 	ErrNoQuorum = errors.New("replica: a majority of the new voters is not reachable")

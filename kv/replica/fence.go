@@ -124,10 +124,26 @@ func (l *leader) passFence(ctx context.Context, shards []shardUse) error {
 	return nil
 }
 
+// refuseLateParts returns ErrTooOld if a part could overlap rows that were packed (M4 of package mvcc);
+// mu is held. Packed rows have IDs below the horizon, because row IDs are timestamps. An open
+// transaction holds the horizon below the IDs that it takes, so this refuses only a request whose
+// coordinator has given up on it or was declared dead.
+func (l *leader) refuseLateParts(shards []shardUse) error {
+	packed := max(l.g.m.collector.horizon.Load(), uint64(l.repacked))
+	for i := range shards {
+		if id := shards[i].ids.firstPart; id != 0 && id < packed {
+			return ErrTooOld
+		}
+	}
+	return nil
+}
+
 // idSpan bounds the row IDs that some writes touch, including both ends.
 type idSpan struct {
 	first, last uint64
 	writes      int64
+	// firstPart is the lowest row ID in the parts among the writes; 0 if there are none.
+	firstPart uint64
 }
 
 // add includes a write if its key can be a row ID.
@@ -138,7 +154,7 @@ func (s *idSpan) add(w *mvcc.Write) {
 	id := binary.BigEndian.Uint64(w.Key)
 	one := idSpan{first: id, last: id, writes: 1}
 	if w.Kind == mvcc.Pack {
-		one.last = math.MaxUint64 // the key is only that of the part's first row
+		one.firstPart, one.last = id, math.MaxUint64 // the key is only that of the part's first row
 	}
 	s.merge(one)
 }
@@ -148,7 +164,10 @@ func (s *idSpan) merge(o idSpan) {
 	case s.writes == 0:
 		*s = o
 	case o.writes > 0:
-		*s = idSpan{first: min(s.first, o.first), last: max(s.last, o.last), writes: s.writes + o.writes}
+		s.first, s.last, s.writes = min(s.first, o.first), max(s.last, o.last), s.writes+o.writes
+		if s.firstPart == 0 || o.firstPart != 0 && o.firstPart < s.firstPart {
+			s.firstPart = o.firstPart
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -97,4 +98,75 @@ func TestFenceRace(t *testing.T) {
 		f.Lift()
 	}
 	require.Len(t, n.versions(1), 201)
+}
+
+// partWrite returns a transaction that inserts a part, whose first row has an ID, into the default shard.
+func (n *node) partWrite(id schema.Timestamp) Write {
+	var ws mvcc.WriteSet
+	p := part(uint64(id))
+	ws.Begin(sh(1, 0), id-1)
+	ws.Add(mvcc.Pack, mvcc.None, p.RowKey, p.Part)
+	return Write{Txn: n.ids.Next(), ReadTS: id - 1, WriteSet: ws.Bytes()}
+}
+
+// A coordinator that has given up on a commit no longer holds the horizon back, but its request may
+// still arrive. Its part must not land among rows that were packed meanwhile, also at the next leader.
+func TestLatePartIsRefused(t *testing.T) {
+	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
+	n.tick = 50 * time.Millisecond // nobody else leads when this process has to wait for its turn
+	for id := uint64(1); id <= 3; id++ {
+		n.start(t, store.MemFS(), oracle, id, 1, 2, 3)
+		defer n.stop(id)
+	}
+	first, l := n.leader(t)
+	l.openShards(0, 1)
+	commit := func(w Write) error {
+		_, err := l.g(1).Commit(ctx, CommitRequest{w})
+		return err
+	}
+	before, late, after := oracle.now(), l.partWrite(oracle.now()), oracle.now()
+	require.NoError(t, commit(l.partWrite(before)))
+	asOf, err := l.g(1).Commit(ctx, CommitRequest{l.partWrite(after)})
+	require.NoError(t, err)
+	live := l.partWrite(oracle.now())
+
+	f := l.g(1).Local().Fence(sh(1, 0), 0, uint64(asOf))
+	ok, err := f.Repack(ctx, asOf, f.Bound(f.From), f.Bound(f.To), []Repacked{part(uint64(before))})
+	f.Lift()
+	require.NoError(t, err)
+	require.True(t, ok)
+	require.ErrorIs(t, commit(late), ErrTooOld)
+
+	require.NoError(t, l.g(1).Transfer(ctx, first%3+1))
+	_, l = n.leader(t)
+	require.ErrorIs(t, commit(late), ErrTooOld)
+	require.ErrorIs(t, l.g(1).Prepare(ctx, PrepareRequest{Write: late, Anchor: 1, Participants: []schema.GroupID{1}}), ErrTooOld)
+	require.NoError(t, commit(live))
+	n.equal(t)
+}
+
+// The same holds while the rewrite of an idle shard is on its way: either the part is refused, or
+// the rewrite is skipped.
+func TestLatePartRacesWithRepack(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	late := n.partWrite(n.oracle.now())
+	last := n.mustCommit(1, blind(rowID(1), "1"))
+	local := n.g(1).Local()
+
+	leave, err := local.enter(ctx, late.Txn)
+	require.NoError(t, err)
+	_, err = local.admit(ctx, &late)
+	require.NoError(t, err)
+	ok, err := local.Repack(ctx, sh(1, 0), last, nil, nil, []Repacked{part(1 << 8)})
+	require.NoError(t, err)
+	require.False(t, ok)
+	n.g(1).leave(leave)
+
+	var pending rewrite
+	pending.add(local, reshaped{id: sh(1, 0), last: last})
+	require.Len(t, pending.shards, 1)
+	_, err = n.g(1).Commit(ctx, CommitRequest{late})
+	require.ErrorIs(t, err, ErrTooOld)
 }

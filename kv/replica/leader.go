@@ -44,6 +44,8 @@ type leader struct {
 	writing map[TxnID][]shardUse
 	// fence guards the rows that are being repacked; nil if there are none.
 	fence *Fence
+	// repacked is the horizon that the rewrites of idle shards will have set once they are applied.
+	repacked schema.Timestamp
 	// reserved holds what shards with a cap have promised to transactions: not by ids, which come back.
 	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
@@ -62,10 +64,9 @@ type leader struct {
 // deciding is one transaction between the moment it becomes visible here and the
 // moment its commit is applied or given up. ts is 0 until the oracle has answered.
 type deciding struct {
-	txn    TxnID
-	ts     schema.Timestamp
-	locks  *rowlock.Owner // nil if they are not known
-	shards []shardUse     // of a commit of one phase
+	txn   TxnID
+	ts    schema.Timestamp
+	locks *rowlock.Owner // nil if they are not known
 }
 
 // proposal is an entry on its way through the log.

@@ -88,24 +88,21 @@ type reshaped struct {
 	done     *bool // set when it is done; no part of the encoding
 }
 
-// add adds rows unless a commit that writes their shard is on its way. One that begins later has a newer
-// timestamp than the shard, and newer rows.
+// add adds rows unless a write to their shard is admitted but not yet applied. A part that is admitted
+// later has higher row IDs than these rows (refuseLateParts).
 func (w *rewrite) add(l Local, s reshaped) {
-	if l.leader != nil && !l.decides(s.id) {
-		w.shards = append(w.shards, s)
+	if l.leader == nil {
+		return
 	}
-}
-
-// decides reports whether a commit that writes a shard is on its way.
-func (l *leader) decides(id schema.ShardID) bool {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	for d := range l.deciding {
-		if slices.ContainsFunc(d.shards, func(u shardUse) bool { return u.id == id }) {
-			return true
+	for _, shards := range l.writing {
+		if slices.ContainsFunc(shards, func(u shardUse) bool { return u.id == s.id }) {
+			return
 		}
 	}
-	return false
+	l.repacked = max(l.repacked, s.last)
+	w.shards = append(w.shards, s)
 }
 
 func (w *rewrite) append(dst []byte) []byte {

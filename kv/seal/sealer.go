@@ -49,6 +49,10 @@ type Sealer struct {
 	// finished holds the state in which a block needed no more work. While that is unchanged,
 	// background passes skip the block, so that writes to one slice do not cost a look at all others.
 	finished map[segment.ID]blockState
+	// reordered holds the segments that were sorted again. A shard that is still unsorted then is too
+	// wide for the sorter's memory, and must not make the sealer rewrite its segment for ever.
+	reordered map[segment.ID]bool
+	level     uint32 // of the cluster, as noticeTableChanges saw it last
 	// storages are those that have blocks in headers, failed or finished. Each has the version of its
 	// table's descriptor that noticeTableChanges saw last.
 	storages map[schema.TableID]uint32
@@ -95,6 +99,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
 	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[schema.ShardID]hotShard{}
+	s.reordered = map[segment.ID]bool{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(ctx, o.Quiet) })
 	}
@@ -140,11 +145,16 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 	}
 }
 
-// noticeTableChanges makes the next passes look at all groups if a sorted table's descriptor has
-// changed. A new order gives the sealer work although nothing was written.
+// noticeTableChanges makes the next passes look at all groups if a sorted table's descriptor or
+// the cluster's level has changed. Either can give the sealer work although nothing was written.
 func (s *Sealer) noticeTableChanges() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if level := s.node.View().Level(); level != s.level {
+		s.level = level
+		clear(s.settled)
+		clear(s.finished)
+	}
 	for id, version := range s.storages {
 		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
 			s.storages[id] = t.Version
@@ -321,6 +331,7 @@ func (s *Sealer) forgetDropped() {
 		return !known
 	}
 	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return forgotten(id) })
+	maps.DeleteFunc(s.reordered, func(id segment.ID, _ bool) bool { return forgotten(id) })
 	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return forgotten(id) })
 	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return forgotten(id) })
 }
@@ -456,7 +467,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows
 	grown := changed > 0 && (span || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
-	if reorder := s.needsReorder(c, h); grown || reorder {
+	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {
 			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 && !reorder || err != nil {
 				return err != nil, false, err
@@ -466,6 +477,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			return true, false, err
 		}
 		s.headers[id], worked = h, true
+		if reorder {
+			s.reordered[id] = true
+		}
 	}
 	if packs && h != nil && len(rest) > 0 {
 		released, all, err := s.release(ctx, g, id, h, rest)
@@ -488,13 +502,19 @@ func rewritePause(bytes int64) time.Duration {
 	return min(time.Duration(bytes/bytesPerSecond)*time.Second, longest)
 }
 
-// needsReorder reports whether a segment was written before its table got its present order.
-func (s *Sealer) needsReorder(c *mvcc.Codec, h *segment.Header) bool {
+// needsReorder reports whether a segment was written before its table got its present order, or has
+// a shard that was left unsorted. Below cluster.LevelReorder, a segment that grows takes the new
+// order although its old shards cannot be sorted again.
+func (s *Sealer) needsReorder(c *mvcc.Codec, id segment.ID, h *segment.Header) bool {
 	t := c.Table()
 	if h == nil || len(t.OrderBy) == 0 || !c.RowID() || !c.Packs() || !slices.Contains(h.Columns, segment.RowIDs) {
 		return false
 	}
 	same := slices.EqualFunc(t.OrderBy, h.Order, func(o int, id schema.ColumnID) bool { return t.Columns[o].ID == id })
+	if same && !s.reordered[id] {
+		most := maxRankedRows(s.opts.Data)
+		same = !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { return !sh.Sorted && sh.Rows > 0 && int64(sh.Rows) <= most })
+	}
 	return !same && s.node.View().Level() >= cluster.LevelReorder
 }
 

@@ -56,6 +56,13 @@ func newShardSorter(w *segment.Writer, t *schema.Table, data *store.Store) *shar
 	}
 }
 
+// maxRankedRows returns about how many rows a shard can have and still be sorted as a whole.
+func maxRankedRows(data *store.Store) int64 {
+	const orderBytes = 16 // a series and a time
+	_, most := data.Share()
+	return min(most, sortedBytes) / (rankBytes + orderBytes)
+}
+
 func (s *shardSorter) close() {
 	s.rows.Recycle()
 	s.share.Hold(0)

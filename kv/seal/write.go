@@ -65,7 +65,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		out.sorter = newShardSorter(w, tbl, s.opts.Data)
 		defer out.sorter.close()
 	}
-	old, reorder := kept{w: w}, s.needsReorder(p.codec, w.Old())
+	old, reorder := kept{w: w}, s.needsReorder(p.codec, id, w.Old())
 	for i, sh := range shards {
 		has := old.find(sh)
 		renew := all[i].rests && (whole || has == nil) && before[i] == after[i] && after[i] != 0 && after[i] <= p.read.Timestamp

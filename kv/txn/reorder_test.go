@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -86,4 +88,44 @@ func TestSortInSeveralPasses(t *testing.T) {
 		want = append(want, r.v)
 	}
 	require.Equal(t, want, got)
+}
+
+// Below cluster.LevelReorder a growing segment takes the table's new order, and its old shards stay
+// unsorted. The sealer sorts them later.
+func TestReorderShardsLeftUnsorted(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.table(func(s *schema.Table) { s.OrderBy = []int{2, 0} })
+	var rows []row
+	for i := range int64(3000) {
+		rows = append(rows, row{i, i, string(rune('a' + i%7)), i})
+	}
+	e.insert(tbl, rows...)
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+
+	ids := map[segment.ID]bool{}
+	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) {
+		id, ok := m.Segment()
+		require.True(t, ok)
+		ids[id] = true
+	})
+	for id := range ids {
+		w, err := segment.NewWriter(e.db.opts.Data, e.db.opts.Host.Group(id.Group).Local().Apply, id, tbl)
+		require.NoError(t, err)
+		count := 0
+		for _, sh := range w.Old().Shards {
+			sh.Sorted, count = false, count+int(sh.Rows)
+			w.OldShard(sh)
+		}
+		require.NoError(t, w.Copy(0, count))
+		_, err = w.Finish()
+		require.NoError(t, errors.Join(err, w.Close()))
+	}
+	require.Zero(t, e.sortedRows(tbl))
+
+	e.db.sealer.Close()
+	e.db.startSealer() // the old one has cached the headers
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.Equal(t, len(rows), e.sortedRows(tbl))
+	require.ElementsMatch(t, rows, e.all(tbl))
+	require.Empty(t, e.check(tbl))
 }
