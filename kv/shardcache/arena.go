@@ -129,6 +129,15 @@ func (a *arena) chunkFor(to stream, size int) uint32 {
 	return a.open[to]
 }
 
+// closeStreams gives up the chunks that are being filled.
+func (a *arena) closeStreams() {
+	for i, id := range a.open {
+		if a.open[i] = 0; id != 0 {
+			a.unpin(ref(id) << 32)
+		}
+	}
+}
+
 func (a *arena) newChunk(capacity int) (id uint32) {
 	if n := len(a.unused); n > 0 {
 		id, a.unused = a.unused[n-1], a.unused[:n-1]

@@ -74,7 +74,7 @@ func (s *Shard) treeOf(key []byte) *tree {
 func (s *Shard) account() {
 	var bytes int64
 	if s.arena != nil {
-		bytes = int64(s.arena.bytes + nodeBytes*(s.rows.leaves+s.entries.leaves))
+		bytes = int64(s.arena.bytes + nodeBytes*(s.rows.leaves+s.entries.leaves-2)) // the roots always exist
 	}
 	if old := s.bytes.Load(); old != bytes {
 		s.bytes.Store(bytes)
@@ -168,7 +168,9 @@ func (s *Shard) trimSome(horizon schema.Timestamp) bool {
 			s.arena.unpin(u.ref)
 		}
 	}
-	s.untrimmed = s.untrimmed[n:]
+	if s.untrimmed = s.untrimmed[n:]; n > 0 && s.arena.live == 0 {
+		s.arena.closeStreams() // an empty queue takes no memory
+	}
 	s.account()
 	return n == trimSteps
 }
