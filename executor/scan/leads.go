@@ -6,12 +6,34 @@ import (
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // leadSeeker is a Reader that can seek by the first column of the table's order; see txn.Reader.
 type leadSeeker interface {
 	KeepLeads(values []vector.Datum)
 	SkipLeads(values []vector.Datum)
+}
+
+// endSeeker is a Reader that can go straight to the first or last row of each series; see txn.Reader.
+type endSeeker interface{ KeepEnds(last bool) }
+
+// wantsEnds reports whether the open scan needs only the first row of each series within its time
+// bounds, in the direction of the scan. That requires a filter which either keeps all of a series'
+// rows within the bounds or none of them.
+func (s *Scan) wantsEnds() bool {
+	n := s.source.node
+	if !n.OnePerRun || n.Sample != nil || s.source.lo > s.source.hi { // some bound is not exact
+		return false
+	}
+	for i, cond := range n.Filter {
+		bySeries := slices.Equal(expr.Columns(cond), n.FirstOf) && expr.VolatilityOf(cond) != function.Volatile
+		if !bySeries && !slices.Contains(n.Implied, i) {
+			return false
+		}
+	}
+	return true
 }
 
 // maxSkippedLeads bounds leadTracker.given.

@@ -85,8 +85,10 @@ func (s *Source) Shards() (kept, known int) {
 	return s.rows.Shards()
 }
 
-// Small is Rows.Small of the open scan.
-func (s *Source) Small(rows int64) bool { return s.rows == nil || s.rows.Small(rows) }
+// Small reports whether the open scan is not worth dividing among workers; see Rows.Small.
+func (s *Source) Small(rows int64) bool {
+	return s.rows == nil || s.node.BucketLimit != nil && withinSlice(s.node) || s.rows.Small(rows)
+}
 
 // Close ends the scan; its readers are closed.
 func (s *Source) Close() error {
@@ -332,6 +334,9 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	}
 	s.known = openZones(q, s.known[:0], s.zones)
 	s.reader, err = s.source.rows.Open()
+	if seeker, ok := s.reader.(endSeeker); ok && err == nil && s.wantsEnds() {
+		seeker.KeepEnds(s.source.node.Order.Desc)
+	}
 	return q.Explain(err)
 }
 
@@ -570,8 +575,13 @@ func (s *Scan) choose() (err error) {
 // key. That spares decoding and sorting them where the rows are not sorted.
 func (s *Scan) chooseFirsts(from, to int) error {
 	f := s.firsts
-	if err := f.give(vector.Rows{N: s.out.Len, Sel: s.sel}); err != nil || s.source.node.OnePerRun && s.morsel.Sorted() {
+	if err := f.give(vector.Rows{N: s.out.Len, Sel: s.sel}); err != nil {
 		return s.q.Explain(err)
+	}
+	// One row of each run is left of sorted rows. Another shard may have had a better one, but that is
+	// not worth decoding the times of long runs.
+	if s.source.node.OnePerRun && s.morsel.Sorted() && 2*len(s.sel) < to-from {
+		return nil
 	}
 	if !slices.Contains(s.how.first, f.time) {
 		if err := s.decode([]int{f.time}, from, to); err != nil {

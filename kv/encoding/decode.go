@@ -439,6 +439,11 @@ func (c *Chunk) decodeRaw(from, n int, out *vector.Vector) {
 func (c *Chunk) decodeNulls(from, n int, out *vector.Vector) {
 	c.words = grown(c.words, (n+63)/64)
 	copyBits(c.words, c.nulls, from, n)
+	c.applyNulls(out)
+}
+
+// applyNulls is decodeNulls once words has the null bits of out.
+func (c *Chunk) applyNulls(out *vector.Vector) {
 	some := uint64(0)
 	for _, w := range c.words {
 		some |= w
@@ -447,7 +452,7 @@ func (c *Chunk) decodeNulls(from, n int, out *vector.Vector) {
 		return
 	}
 	out.Nulls = c.words
-	for i := range n {
+	for i := range out.Len {
 		if !out.IsNull(i) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 	"sort"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -28,12 +29,7 @@ func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int, ok bool) {
 	case ramp:
 		s.rise = c.step
 	case dict:
-		values := c.dict.Values
-		code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= d.S })
-		s.least, s.step, d.I = 0, 2, int64(2*code) // or between two codes
-		if code == values.Len || string(values.Bytes(code)) != d.S {
-			d.I--
-		}
+		s.least, s.step, d.I = 0, 2, textKey(c.dict.Values, d.S)
 	default:
 		return from, to, false
 	}
@@ -47,6 +43,87 @@ func (c *Chunk) Search(from, to int, d vector.Datum) (first, end int, ok bool) {
 		return first, to, true
 	}
 	return first, s.lower(first+2, to, d.I+1), true
+}
+
+// Searcher searches ranges of rows whose values do not decrease. It represents each value by an integer
+// key that compares like the value. It is valid as long as its Chunk.
+type Searcher struct {
+	ints searched // packed is nil if all values are equal
+	dict *vector.Dictionary
+}
+
+// Searcher returns a Searcher for rows [from, to) of a chunk of integers or dictionary-encoded text. ok
+// is false for other chunks, and if one of those rows is NULL.
+func (c *Chunk) Searcher(from, to int) (s Searcher, ok bool) {
+	s.ints = searched{&c.ints, c.least, c.step, 0}
+	switch c.encoding {
+	case constant:
+		s.ints.packed = nil
+	case integers:
+	case ramp:
+		s.ints.rise = c.step
+	case dict:
+		s.ints.least, s.ints.step, s.dict = 0, 2, c.dict
+	default:
+		return s, false
+	}
+	if c.nulls == nil {
+		return s, true
+	}
+	c.words = grown(c.words, (to-from+63)/64)
+	copyBits(c.words, c.nulls, from, to-from)
+	return s, !slices.ContainsFunc(c.words, func(w uint64) bool { return w != 0 })
+}
+
+// Key returns the key of a value. Text in the dictionary has twice its code as its key, so that other
+// text gets the odd number between its neighbours.
+func (s *Searcher) Key(d vector.Datum) int64 {
+	if s.dict == nil {
+		return d.I
+	}
+	return textKey(s.dict.Values, d.S)
+}
+
+func textKey(values *vector.Vector, text string) int64 {
+	code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= text })
+	if code == values.Len || string(values.Bytes(code)) != text {
+		return int64(2*code - 1)
+	}
+	return int64(2 * code)
+}
+
+// At returns the key of a row.
+func (s *Searcher) At(row int) int64 {
+	if s.ints.packed == nil {
+		return s.ints.least
+	}
+	return s.ints.at(row)
+}
+
+// AtLeast returns the first of rows [from, to) whose key is at least key, or to. It reads only two
+// rows if guess, which may be any number, is the result.
+func (s *Searcher) AtLeast(from, to int, key int64, guess int) int {
+	switch guess = min(max(guess, from), to); {
+	case guess < to && s.At(guess) < key:
+		if from = guess + 1; s.At(to-1) < key {
+			return to
+		}
+	case guess > from && s.At(guess-1) >= key:
+		if to = guess - 1; s.At(from) >= key {
+			return from
+		}
+	default:
+		return guess
+	}
+	return s.ints.lower(from, to, key) // the values differ, so they are packed
+}
+
+// Above is AtLeast for the first row whose key is greater than key.
+func (s *Searcher) Above(from, to int, key int64, guess int) int {
+	if key == math.MaxInt64 {
+		return to
+	}
+	return s.AtLeast(from, to, key+1, guess)
 }
 
 // searched are the integers least + step · packed + rise · row.

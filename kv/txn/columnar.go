@@ -27,6 +27,7 @@ type columnar struct {
 	// seeker finds the rows of the wanted series.
 	seeker seeker
 	times  timeRange // of the wanted rows
+	runs   runSeeker
 	// locators are asked for: then changed shards are not read from segments.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted
@@ -151,7 +152,9 @@ func newColumnar(s *Scan) (*columnar, error) {
 	}
 	c := columnars.Get().(*columnar)
 	c.scan, c.reader, c.cache, c.locators = s, r, segment.CacheOf(s.snap), slices.Contains(s.spec.Columns, Locator)
-	c.slots = slices.Grow(c.slots, len(s.spec.Columns))[:len(s.spec.Columns)]
+	c.runs.column = s.spec.runColumn()
+	slots := max(len(s.spec.Columns), c.runs.column+1)
+	c.slots = slices.Grow(c.slots, slots)[:slots]
 	for _, o := range s.spec.Table.OrderBy {
 		c.order = append(c.order, s.spec.Table.Columns[o].ID)
 	}
@@ -185,7 +188,9 @@ func (c *columnar) close() error {
 	if c.parts != nil {
 		err = errors.Join(err, c.parts.Close())
 	}
+	runs := runSeeker{spans: c.runs.spans, rows: c.runs.rows}
 	*c = columnar{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
+	c.runs = runs
 	columnars.Put(c)
 	return err
 }
@@ -438,6 +443,7 @@ type window struct {
 	from     int
 	rows     int
 	hidden   []uint16 // rows of the row group
+	picked   []uint16 // if not nil, the window has only these rows of the row group
 
 	first, last schema.ShardID // of a segment's rows
 	sorted      bool           // they are, and lie in one shard
@@ -458,6 +464,16 @@ func (c *columnar) next(src *source, w *window) (ok bool, err error) {
 			group, start := c.groups.Group(src.header, src.at)
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
+			sought, err := c.skipGroups(src, w, n)
+			if !sought && err == nil {
+				sought, err = c.seekRuns(src, w, n)
+			}
+			if err != nil {
+				return false, err
+			}
+			if sought {
+				continue
+			}
 			number := src.shard.number
 			if c.seeker.ranges != nil && int(src.header.Shards[number].Rows) >= c.scan.db.opts.searchRows {
 				if n, err = c.seek(src, w, start, n); err != nil {
@@ -546,6 +562,9 @@ func (w *window) dictionary(col int) (*vector.Dictionary, error) {
 }
 
 func (s *Scan) columnID(col int) schema.ColumnID {
+	if t := s.spec.Table; col == len(s.spec.Columns) { // see runSeeker.column
+		return t.Columns[t.OrderBy[0]].ID
+	}
 	if s.spec.Columns[col] == Locator {
 		return segment.RowIDs.ID
 	}
@@ -582,7 +601,7 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 		return &s.chunk, nil
 	}
 	s.header = nil
-	if c.first || c.seeker.caches() {
+	if c.first || c.caches() {
 		s.shared = true
 		if err := c.cache.Chunk(c.reader, w.source.id, w.source.header, c.scan.columnID(col), w.group, &s.chunk.Chunk); err != nil {
 			return nil, err
@@ -619,6 +638,9 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		s, added := w.lend(col, out)
 		*out = *s.picked.Copy(added, w.from+from, w.from+to)
 		return nil
+	}
+	if w.picked != nil {
+		return w.gather(col, w.picked[from:to], out)
 	}
 	ch, err := w.chunk(col)
 	if err != nil {
@@ -674,6 +696,13 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 		s, added := w.lend(col, out)
 		*out = *s.picked.GatherAll(added, c.rows)
 		return nil
+	}
+	if w.picked != nil {
+		c.near = c.near[:0]
+		for _, r := range rows {
+			c.near = append(c.near, w.picked[r])
+		}
+		return w.gather(col, c.near, out)
 	}
 	ch, err := w.chunk(col)
 	if err != nil {

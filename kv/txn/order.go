@@ -110,7 +110,13 @@ func (s *Scan) cutSlices(shards []schema.Shard, desc, nullsFirst bool, cut func(
 				to += sliceTo(shards[to:])
 			}
 		}
+		before := len(s.units)
 		s.addStretch(func() { cut(shards[from:to]) })
+		if desc {
+			// A full shard usually has earlier times than the one that follows it. A reader that sees the
+			// latest rows first can skip more of the others.
+			slices.Reverse(s.units[before:])
+		}
 		if want = min(2*want, most); desc {
 			shards = shards[:from]
 		} else {

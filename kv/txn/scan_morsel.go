@@ -79,7 +79,11 @@ func (m *Morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 	if err != nil {
 		return lo, hi, false, m.damaged(err)
 	}
-	lo, hi, ok = ch.Bounds(w.from, w.from+w.rows+len(w.hidden))
+	to := w.from + w.rows + len(w.hidden)
+	if w.picked != nil {
+		to = int(w.picked[w.rows-1]) + 1
+	}
+	lo, hi, ok = ch.Bounds(w.from, to)
 	return lo, hi, ok, nil
 }
 

@@ -21,6 +21,9 @@ const (
 	gapRows = 64
 	// maxSkipRanges bounds the ranges that SkipLeads searches for in each shard.
 	maxSkipRanges = 64
+	// skippedGroups is how many row groups must be left for each wanted range, so that a binary search
+	// opens fewer chunks than reading them in order.
+	skippedGroups = 4
 	// seekChunks is how many chunks a Reader that seeks takes through the cache. It reads so few rows
 	// of each that opening the chunk would otherwise dominate.
 	seekChunks = 2048
@@ -99,10 +102,7 @@ func (s *Spec) leadColumn() int {
 // the row group.
 func (c *columnar) seek(src *source, w *window, start, n int) (int, error) {
 	s, shardEnd := &c.seeker, src.shard.end(src.header)
-	if s.header != src.header || s.shard != src.shard.number {
-		s.header, s.shard, s.next = src.header, src.shard.number, 0
-	}
-	if s.next == len(s.ranges) {
+	if s.enter(src) {
 		src.at = shardEnd
 		return 0, nil
 	}
@@ -120,6 +120,44 @@ func (c *columnar) seek(src *source, w *window, start, n int) (int, error) {
 	}
 	src.at = start + first
 	return end - first, nil
+}
+
+// skipGroups moves src past the row groups of its shard that precede the next wanted value, and reports
+// whether there were any. It finds them by binary search, which opens few of their chunks. n is the
+// number of rows that src has left in the row group of w.
+func (c *columnar) skipGroups(src *source, w *window, n int) (bool, error) {
+	s, h := &c.seeker, src.header
+	end := min(src.end, src.shard.end(h))
+	if s.ranges == nil || s.nulls || !h.Shards[src.shard.number].Sorted || !c.ordered(h) || s.enter(src) ||
+		(end-src.at)/int(h.Groups[w.group].Rows) < skippedGroups*(len(s.ranges)-s.next) {
+		return false, nil
+	}
+	// The first probe is the current row group, because that often has more wanted rows.
+	before, probe := src.at, *w
+	for row := src.at + n - 1; src.at < end; row = (src.at + end) / 2 {
+		probe.group, probe.start = c.groups.Group(h, row)
+		groupEnd := min(end, probe.start+int(h.Groups[probe.group].Rows))
+		last := groupEnd - 1 - probe.start
+		leads, ok, err := probe.searcher(s.column, last, last+1)
+		if err != nil {
+			return false, err
+		}
+		if ok && leads.At(last) < leads.Key(s.ranges[s.next].lo) {
+			src.at = groupEnd
+		} else {
+			end = probe.start
+		}
+	}
+	return src.at > before, nil
+}
+
+// enter notes the shard of src that is about to be searched. It reports whether no wanted value can
+// occur in the rest of that shard.
+func (s *seeker) enter(src *source) (exhausted bool) {
+	if s.header != src.header || s.shard != src.shard.number {
+		s.header, s.shard, s.next = src.header, src.shard.number, 0
+	}
+	return s.ranges != nil && s.next == len(s.ranges)
 }
 
 // search returns the next wanted rows among the sorted rows [from, to) of a chunk. If there are none,
@@ -234,10 +272,10 @@ func (s *seeker) overlaps(lo, hi int64) bool {
 }
 
 // caches reports whether the next chunk is to be taken through the cache.
-func (s *seeker) caches() bool {
-	if s.ranges == nil || s.chunks == seekChunks {
+func (c *columnar) caches() bool {
+	if c.seeker.chunks == seekChunks || !c.seeksFew() {
 		return false
 	}
-	s.chunks++
+	c.seeker.chunks++
 	return true
 }

@@ -50,8 +50,7 @@ func (r *Reader) KeepTimes(lo, hi int64) {
 // seekTimes is seek for the wanted times.
 func (c *columnar) seekTimes(src *source, w *window, start, n int) (int, error) {
 	r, sh := &c.times, &src.header.Shards[src.shard.number]
-	if r.column < 0 || sh.Rows < timeSeekRows || sh.ID.Partition == schema.NullPartition ||
-		r.lo <= sh.ID.Start && c.scan.spec.Table.SliceEnd(sh.ID.Start)-1 <= r.hi {
+	if sh.Rows < timeSeekRows || sh.ID.Partition == schema.NullPartition || !r.cuts(c.scan.spec.Table, sh.ID) {
 		return n, nil
 	}
 	ch, err := w.chunk(r.column)

@@ -181,7 +181,8 @@ type unbinder struct {
 }
 
 // rewrite returns n without the parameter and with the series as a further column. It returns nil
-// unless n is LIMIT 1 over a sort by time over a scan of one series, with projections in between.
+// unless n is LIMIT 1 over a sort by time over a scan of one series, with projections in between
+// and filters above.
 func (u *unbinder) rewrite(n logical.Node) logical.Node {
 	if scan, ok := n.(*logical.Scan); ok {
 		return u.scan(scan)
@@ -202,6 +203,13 @@ func (u *unbinder) rewrite(n logical.Node) logical.Node {
 			c.Exprs, c.Out = append(slices.Clip(c.Exprs), u.series.Ref()), append(slices.Clip(c.Out), u.series)
 		}
 		return &c
+	case *logical.Filter: // a condition of the outer query on the row that was found
+		if u.limited {
+			return nil
+		}
+		if in := u.rewrite(x.Input); in != nil {
+			return x.With([]logical.Node{in})
+		}
 	case *logical.Limit:
 		if rows, ok := wanted(x); !ok || rows != 1 || x.Offset != nil || len(x.Ties) > 0 || u.limited {
 			return nil
