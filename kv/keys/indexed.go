@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -87,4 +88,37 @@ func DecodeIndexed(src []byte, t types.Type, o Order) (d vector.Datum, rest []by
 		return d, nil, err
 	}
 	return d, src[len(src)-len(rest):], nil
+}
+
+// Skipper steps over the encoded values of one key of an index. It looks at the type only once, which
+// matters to scans that test millions of entries.
+type Skipper struct {
+	typ   types.Type
+	order Order
+	width int  // as Width returns it
+	text  bool // values are encoded by AppendBytes, in ascending order
+}
+
+// NewSkipper returns a Skipper for values that AppendIndexed has encoded with this type and order.
+func NewSkipper(t types.Type, o Order) Skipper {
+	width := Width(t)
+	return Skipper{typ: t, order: o, width: width, text: width == 0 && !o.Desc && t.ID != types.Numeric && !IsNested(t)}
+}
+
+// Len returns the length of the value at the start of src, or -1 if there is no valid value.
+func (s *Skipper) Len(src []byte) int {
+	if len(src) > s.width && src[0] == markValue {
+		if s.width > 0 {
+			return 1 + s.width
+		}
+		// The first escape byte ends the text, unless the text contains a zero byte.
+		if n := bytes.IndexByte(src, escape); s.text && n > 0 && n+1 < len(src) && src[n+1] == escapedEnd {
+			return n + 2
+		}
+	}
+	_, rest, err := DecodeIndexed(src, s.typ, s.order)
+	if err != nil {
+		return -1
+	}
+	return len(src) - len(rest)
 }

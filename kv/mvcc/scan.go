@@ -261,6 +261,14 @@ func (s *Scanner) fillMerged(m *Morsel) (more bool, err error) {
 // keys.KindIndex: its store key without the version and its value, both valid until
 // the next call. ok is false at the end.
 func (s *Scanner) NextEntry() (key, value []byte, ok bool, err error) {
+	// A cached shard has only the deciding versions, and they need no copy because they never change.
+	for s.onlyCached() {
+		v := s.cached.batch[s.cached.next]
+		if s.valid = s.cached.Next(); !v.Tombstone() {
+			key = v.Key()
+			return key[:len(key)-keys.VersionLen], v.Value(), true, nil
+		}
+	}
 	for {
 		stored, err := s.nextRow()
 		if err != nil {

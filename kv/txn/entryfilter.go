@@ -3,6 +3,7 @@ package txn
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -30,15 +31,19 @@ type EntryComparison struct {
 	Below, Same, Over bool
 }
 
-// entriesPerCheck is how many entries a filter tests between two checks for cancellation.
-const entriesPerCheck = 1 << 14
+// A filter passes over unwanted entries in strides, which double in length while it finds nothing.
+// After each stride it checks for cancellation, and considers a seek. The first two strides
+// together cost about as much as a seek.
+const firstStride, longestStride = 8, 1 << 12
 
 // entryFilter applies EntryHints to encoded entries, without decoding them. It belongs to a Reader.
 type entryFilter struct {
 	scan        *Scan
 	comparisons []encodedComparison
-	tested      int
+	skippers    []keys.Skipper // by key of the index
 	locator     []byte
+	// prefix is the start of the entry that ended the last stride, up to the value that failed.
+	prefix []byte
 }
 
 type encodedComparison struct {
@@ -54,6 +59,11 @@ func newEntryFilter(s *Scan) *entryFilter {
 		return nil
 	}
 	f := &entryFilter{scan: s}
+	if n := len(hints.Comparisons); n > 0 {
+		for _, k := range x.keys[:hints.Comparisons[n-1].Key] {
+			f.skippers = append(f.skippers, keys.NewSkipper(k.typ, k.order))
+		}
+	}
 	for _, c := range hints.Comparisons {
 		e := encodedComparison{key: c.Key, wanted: [3]bool{c.Below, c.Same, c.Over}}
 		if c.Key == len(x.keys) {
@@ -70,35 +80,89 @@ func newEntryFilter(s *Scan) *entryFilter {
 }
 
 // next returns the next entry of a scanner that passes the filter. A nil filter passes all.
-func (f *entryFilter) next(read func() (key, value []byte, ok bool, err error)) (key, value []byte, ok bool, err error) {
-	for {
-		if key, value, ok, err = read(); !ok || err != nil || f == nil {
+func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, ok bool, err error) {
+	for stride, left := firstStride, firstStride; ; {
+		if backward {
+			key, value, ok, err = s.PrevEntry()
+		} else {
+			key, value, ok, err = s.NextEntry()
+		}
+		if !ok || err != nil || f == nil {
 			return key, value, ok, err
 		}
-		if ok, err = f.passes(key, value); ok || err != nil {
-			return key, value, err == nil, err
+		failed, at := f.compare(key)
+		if failed == nil {
+			if ok, err = f.available(key, value); ok || err != nil {
+				return key, value, err == nil, err
+			}
+		}
+		if left--; left == 0 {
+			if ctx := f.scan.index.ctx; ctx.Err() != nil {
+				return nil, nil, false, context.Cause(ctx)
+			}
+			if stride = min(2*stride, longestStride); failed != nil && !backward && f.seekPast(s, key, failed, at) {
+				stride = firstStride
+			}
+			left = stride
+		}
+		if failed != nil && !backward {
+			left -= s.SkipEntries(left-1, f.rejects)
 		}
 	}
 }
 
-func (f *entryFilter) passes(key, value []byte) (ok bool, err error) {
-	x := f.scan.index
-	if f.tested++; f.tested%entriesPerCheck == 0 && x.ctx.Err() != nil {
-		return false, context.Cause(x.ctx)
-	}
-	rest, at := key[keys.RowOffset+4:], 0 // after the index ID
-	for i := range f.comparisons {
+// compare returns the first comparison that an entry fails, and the offset in the key of the value
+// that was compared. A malformed entry fails none, and so is reported by whoever decodes it.
+func (f *entryFilter) compare(key []byte) (failed *encodedComparison, at int) {
+	at = keys.RowOffset + 4 // after the index ID
+	for i, k := 0, 0; i < len(f.comparisons); i++ {
 		c := &f.comparisons[i]
-		for ; at < c.key; at++ {
-			if rest, err = x.index.keys[at].skip(rest); err != nil {
-				return false, err
+		for ; k < c.key; k++ {
+			n := f.skippers[k].Len(key[at:])
+			if n < 0 {
+				return nil, 0
 			}
+			at += n
 		}
-		// No encoded value is a prefix of another, so the bytes that follow the value do not matter.
-		if !c.wanted[bytes.Compare(rest[:min(len(rest), len(c.value))], c.value)+1] {
-			return false, nil
+		if !c.wanted[c.order(key[at:])+1] {
+			return c, at
 		}
 	}
+	return nil, 0
+}
+
+// order compares the encoded value at the start of rest with the comparison's value. No encoded value
+// is a prefix of another, so the bytes that follow the value do not matter.
+func (c *encodedComparison) order(rest []byte) int {
+	return bytes.Compare(rest[:min(len(rest), len(c.value))], c.value)
+}
+
+func (f *entryFilter) rejects(key []byte) bool {
+	failed, _ := f.compare(key)
+	return failed != nil
+}
+
+// seekPast implements a skip scan. Entries that agree in their leading keys are sorted by the next
+// key, so those that fail a comparison on it are neighbours. If two strides have ended among the same
+// leading keys, there are probably many more, and seekPast moves the scanner past the failing ones.
+func (f *entryFilter) seekPast(s *mvcc.Scanner, key []byte, failed *encodedComparison, at int) bool {
+	if !bytes.Equal(f.prefix, key[:at]) {
+		f.prefix = append(f.prefix[:0], key[:at]...)
+		return false
+	}
+	switch order := failed.order(key[at:]); {
+	case order < 0:
+		s.SkipTo(keys.AppendEnd(slices.Concat(f.prefix, failed.value)))
+	case order == 0 && failed.wanted[2]:
+		s.SkipTo(keys.AppendAfter(nil, slices.Concat(f.prefix, failed.value)))
+	default:
+		s.SkipTo(keys.AppendAfter(nil, f.prefix))
+	}
+	return true
+}
+
+// available reports false if the scan leaves out locked rows, and an entry's row is locked.
+func (f *entryFilter) available(key, value []byte) (ok bool, err error) {
 	hints := &f.scan.spec.Hints
 	if !hints.SkipLocked {
 		return true, nil
@@ -111,14 +175,5 @@ func (f *entryFilter) passes(key, value []byte) (ok bool, err error) {
 		return false, err
 	}
 	g := f.scan.db.opts.Host.Group(id)
-	return g == nil || !g.LockedByOther(x.txn, hints.Strength, shard, rowKey), nil
-}
-
-// skip returns what follows the key's value at the start of src.
-func (k *indexKey) skip(src []byte) (rest []byte, err error) {
-	if k.order == (keys.Order{}) {
-		return keys.Skip(src, k.typ, true)
-	}
-	_, rest, err = keys.DecodeIndexed(src, k.typ, k.order)
-	return rest, err
+	return g == nil || !g.LockedByOther(f.scan.index.txn, hints.Strength, shard, rowKey), nil
 }

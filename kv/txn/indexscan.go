@@ -260,7 +260,7 @@ func (r *Reader) nextEntry() (key, value []byte, ok bool, err error) {
 	if r.merge != nil {
 		return r.merge.next()
 	}
-	return r.index.filter.next(r.index.entries.NextEntry)
+	return r.index.filter.next(r.index.entries, false)
 }
 
 // readEntries reads the locators of the next entries. Those of a merge keep its order,

@@ -88,15 +88,13 @@ func (m *merge) read(s *stream) error {
 	if s.from == nil || bytes.Compare(s.from, s.to) >= 0 {
 		return nil
 	}
-	next := m.rows.NextEntry
 	if own := s.own.Within(s.from, s.to); m.desc {
 		m.rows.SeekLast(s.from, s.to, own)
-		next = m.rows.PrevEntry
 	} else {
 		m.rows.Seek(s.from, s.to, own)
 	}
 	for len(s.ends) < 2*s.want && len(s.arena) < streamBytes {
-		key, value, ok, err := m.filter.next(next)
+		key, value, ok, err := m.filter.next(m.rows, m.desc)
 		if err != nil {
 			return err
 		}
