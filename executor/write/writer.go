@@ -94,7 +94,7 @@ func (w *writer) Open(q *op.Context) error {
 	w.q, w.account = q, q.Memory.Child("result of RETURNING")
 	w.affected, w.done, w.given = 0, false, 0
 	if w.returning != nil {
-		w.kept = vector.NewBuilder(w.kinds...)
+		w.kept = vector.RecycledBuilder(w.kinds...)
 	}
 	if w.keys != nil {
 		w.keys.Begin()
@@ -147,15 +147,18 @@ func (w *writer) run() error {
 		if err != nil {
 			return err
 		}
-		used := w.kept.Bytes()
+		used := w.keptBytes()
 		if err := w.kept.Append(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}); err != nil {
 			return err
 		}
-		if err := w.account.Set(w.account.Used() + w.kept.Bytes() - used); err != nil {
+		if err := w.account.Set(w.account.Used() + w.keptBytes() - used); err != nil {
 			return err
 		}
 	}
 }
+
+// keptBytes returns the memory of the results, without the surplus of a recycled Builder.
+func (w *writer) keptBytes() int64 { return min(w.kept.Bytes(), 2*w.kept.Used()) }
 
 // storable returns rows that are about to be stored as the Store takes them, and takes their keys
 // from expired rows. For an update, old has the rows that b replaces.
@@ -183,6 +186,9 @@ func (w *writer) Close() error {
 	w.account.Close()
 	if w.expired != nil {
 		w.expired.deleted = once{}
+	}
+	if w.kept != nil {
+		w.kept.Recycle()
 	}
 	w.kept, w.window = nil, vector.Window{}
 	clear(w.old.out.Cols)

@@ -47,13 +47,21 @@ func NewBuilder(kinds ...Kind) *Builder {
 	return b
 }
 
-// recycled are Builders that nobody needs any more.
-var recycled sync.Pool
+// recycled are Builders that nobody needs any more. A hash of their kinds spreads them over the pools,
+// so that the operators of one statement rarely discard each other's Builders.
+var recycled [61]sync.Pool
+
+// nextPool extends that hash by one more column.
+func nextPool(pool int, k Kind) int { return (7*pool + int(k) + 1) % len(recycled) }
 
 // RecycledBuilder is NewBuilder, with the memory of one of these kinds that was recycled if there is any: it is
 // for megabytes, which take longer to get from the system than to fill.
 func RecycledBuilder(kinds ...Kind) *Builder {
-	b, ok := recycled.Get().(*Builder)
+	pool := 0
+	for _, k := range kinds {
+		pool = nextPool(pool, k)
+	}
+	b, ok := recycled[pool].Get().(*Builder)
 	if ok && slices.EqualFunc(b.cols, kinds, func(v *Vector, k Kind) bool { return v.Kind == k }) {
 		return b
 	}
@@ -65,9 +73,14 @@ const recycledMost = 8 << 20
 
 // Recycle ends the use of b, and of all that it has returned.
 func (b *Builder) Recycle() {
-	if b.Reset(); b.Bytes() <= recycledMost {
-		recycled.Put(b)
+	if b.Reset(); b.Bytes() > recycledMost {
+		return
 	}
+	pool := 0
+	for _, v := range b.cols {
+		pool = nextPool(pool, v.Kind)
+	}
+	recycled[pool].Put(b)
 }
 
 // Append copies the rows of src that count. It honours Sel and flattens Const.

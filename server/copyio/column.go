@@ -3,6 +3,7 @@ package copyio
 import (
 	"encoding/binary"
 	"math"
+	"sync"
 	"unsafe"
 
 	"github.com/dejaq/fasti/kv/decimal"
@@ -41,6 +42,9 @@ type column struct {
 	forceNull        bool
 }
 
+// spareSlots has the slots of released columns, by kind. Allocating them would dominate a small COPY.
+var spareSlots [vector.Bytes + 1]sync.Pool
+
 func newColumn(c Column, s *value.Settings) *column {
 	col := &column{name: c.Name, typ: c.Type, settings: s, maxLen: -1}
 	if n, ok := c.Type.MaxLen(); ok {
@@ -57,8 +61,12 @@ func newColumn(c Column, s *value.Settings) *column {
 		col.timestamps.Reset(s.Zone)
 		col.rounds = c.Type.Mod >= 0 && c.Type.Mod < 6
 	}
-	v := &col.v
-	switch v.Kind = vector.KindOf(c.Type); v.Kind {
+	v, kind := &col.v, vector.KindOf(c.Type)
+	if spare, ok := spareSlots[kind].Get().(*vector.Vector); ok {
+		*v = *spare
+		return col
+	}
+	switch v.Kind = kind; v.Kind {
 	case vector.Bool:
 		v.Bits = make([]uint64, vector.MaxRows/64)
 	case vector.Int32:
@@ -73,6 +81,15 @@ func newColumn(c Column, s *value.Settings) *column {
 		v.Spans = make([]vector.Span, vector.MaxRows)
 	}
 	return col
+}
+
+// release passes the column's slots on to a later COPY.
+func (c *column) release() {
+	spare := c.v
+	if c.v, c.out = (vector.Vector{}), (vector.Vector{}); cap(spare.Arena) > chunk {
+		spare.Arena = nil
+	}
+	spareSlots[spare.Kind].Put(&spare)
 }
 
 // begin starts a batch.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/kv/invariants"
@@ -89,6 +90,9 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 		next: next, options: o, table: table, null: []byte(o.Null), step: chunk, longest: maxLine,
 		bad: -1, quoteAt: -1, slashAt: -1, returnAt: -1,
 	}
+	if spare, ok := spareBuffers.Get().(*[]byte); ok {
+		r.buf = *spare
+	}
 	for _, c := range [...]byte{'\r', '\n', '\\'} {
 		r.special[c] = true
 	}
@@ -116,6 +120,21 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 		}
 	}
 	return r, nil
+}
+
+// spareBuffers has the read buffers of closed Readers, of at most a chunk each.
+var spareBuffers sync.Pool
+
+// Close lets later Readers use this one's memory. It ends the use of the Reader and of its last
+// batch. Calling it is optional.
+func (r *Reader) Close() {
+	for _, c := range r.columns {
+		c.release()
+	}
+	if spare := r.buf[:0]; cap(spare) <= chunk {
+		spareBuffers.Put(&spare)
+	}
+	r.columns, r.buf = nil, nil
 }
 
 func notReferenced(option, name string) error {

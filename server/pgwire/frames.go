@@ -36,6 +36,8 @@ type frames struct {
 	r          io.Reader
 	buf        []byte
 	start, end int // unread bytes are buf[start:end]
+	// small is the connection's own buffer while buf is a borrowed one.
+	small []byte
 	// data counts the bytes of a CopyData body not yet taken by copyData.
 	data int
 }
@@ -111,7 +113,7 @@ func (f *frames) copyData() ([]byte, error) {
 	}
 	if f.start == f.end {
 		if cap(f.buf) < bufferCopy {
-			f.buf = make([]byte, bufferCopy)
+			f.small, f.buf = f.buf, borrowBuffer()
 		}
 		f.start, f.end = 0, 0
 		n, err := f.r.Read(f.buf)
@@ -199,7 +201,11 @@ func (f *frames) discard(n int) error {
 // shrink gives back a buffer of more than keep bytes once nothing unread is in it.
 func (f *frames) shrink(keep int) {
 	if f.start == f.end && cap(f.buf) > keep {
-		f.buf, f.start, f.end = nil, 0, 0
+		returnBuffer(f.buf)
+		if cap(f.small) > bufferIdle {
+			f.small = nil
+		}
+		f.buf, f.small, f.start, f.end = f.small, nil, 0, 0
 	}
 }
 

@@ -18,6 +18,8 @@ const flushAt = 64 << 10
 type out struct {
 	w   io.Writer
 	buf []byte
+	// small is the connection's own buffer while buf is a borrowed one.
+	small []byte
 	// written counts the bytes that have left the buffer.
 	written int64
 	err     error // of a write; everything after it is dropped
@@ -43,6 +45,14 @@ func (o *out) message(m pgproto3.BackendMessage) {
 // raw appends bytes that are whole messages.
 func (o *out) raw(b []byte) { o.buf = append(o.buf, b...) }
 
+// expect prepares for about n more bytes. If an idle connection could not keep the grown buffer, it
+// switches to a borrowed one.
+func (o *out) expect(n int) {
+	if cap(o.buf) <= bufferIdle && len(o.buf)+n > max(cap(o.buf), bufferIdle/2) {
+		o.small, o.buf = o.buf[:0], append(borrowBuffer()[:0], o.buf...)
+	}
+}
+
 // spill writes the buffer when it is large.
 func (o *out) spill() error {
 	if len(o.buf) < flushAt {
@@ -65,7 +75,8 @@ func (o *out) flush() error {
 // shrink gives back an empty buffer of more than keep bytes.
 func (o *out) shrink(keep int) {
 	if len(o.buf) == 0 && cap(o.buf) > keep {
-		o.buf = nil
+		returnBuffer(o.buf)
+		o.buf, o.small = o.small, nil
 	}
 }
 

@@ -74,6 +74,7 @@ func (w *Writer) Batch(enc RowEncoder, b *vector.Batch, from, to int) error {
 		width := (len(o.buf) - size) / n
 		slab = min(slabMax, 2*slab, 1+flushAt/(width+1))
 		from += n
+		o.expect(width * (to - from))
 		if err := o.spill(); err != nil {
 			return err
 		}
@@ -83,6 +84,7 @@ func (w *Writer) Batch(enc RowEncoder, b *vector.Batch, from, to int) error {
 
 // Row sends one row that AppendRows has made.
 func (w *Writer) Row(message []byte) error {
+	w.c.out.expect(len(message))
 	w.c.out.raw(message)
 	return w.c.out.spill()
 }

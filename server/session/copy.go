@@ -108,6 +108,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, optio
 	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), values); err != nil {
 		return 0, 0, err
 	}
+	defer source.reader.Close()
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
 		if rows += n; err == nil && source.more {

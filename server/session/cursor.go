@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
@@ -42,7 +43,22 @@ type cursor struct {
 // taken all rows.
 type held struct {
 	rows   []byte // DataRow messages
+	sent   int    // bytes of rows
 	memory *op.Account
+}
+
+// spareResults are results that have been sent, with the memory of their rows.
+var spareResults = sync.Pool{New: func() any { return new(held) }}
+
+// maxSpareResult is the most memory that a spare result keeps.
+const maxSpareResult = 128 << 10
+
+// recycle ends the use of a result whose cursor is closed.
+func (h *held) recycle() {
+	if cap(h.rows) <= maxSpareResult {
+		*h = held{rows: h.rows[:0]}
+		spareResults.Put(h)
+	}
 }
 
 // open starts a plan, which ends with ctx.
@@ -190,8 +206,8 @@ func (c *cursor) next() (err error) {
 // hold runs the plan to its end and keeps its rows.
 func (c *cursor) hold(ctx context.Context) error {
 	defer c.link(ctx)()
-	h := &held{memory: c.q.Memory.Child("result")}
-	c.held = h
+	h := spareResults.Get().(*held) //nolint:errcheck // the pool holds only *held
+	h.memory, c.held = c.q.Memory.Child("result"), h
 	for {
 		n, err := c.advance(-1)
 		if n == 0 || err != nil {
@@ -201,7 +217,7 @@ func (c *cursor) hold(ctx context.Context) error {
 			return err
 		}
 		c.at += n
-		if err := h.memory.Set(int64(cap(h.rows))); err != nil {
+		if err := h.memory.Set(int64(min(cap(h.rows), len(h.rows)+len(h.rows)/4))); err != nil {
 			return err
 		}
 	}
@@ -210,14 +226,14 @@ func (c *cursor) hold(ctx context.Context) error {
 // send is fetch over held rows.
 func (h *held) send(w *pgwire.Writer, limit int64) (rows int64, more bool, err error) {
 	for rows != limit {
-		if len(h.rows) == 0 {
+		if h.sent == len(h.rows) {
 			return rows, false, nil
 		}
-		size := 1 + binary.BigEndian.Uint32(h.rows[1:])
-		if err := w.Row(h.rows[:size]); err != nil {
+		size := 1 + int(binary.BigEndian.Uint32(h.rows[h.sent+1:]))
+		if err := w.Row(h.rows[h.sent:][:size]); err != nil {
 			return rows, false, err
 		}
-		h.rows = h.rows[size:]
+		h.sent += size
 		rows++
 	}
 	return rows, true, nil

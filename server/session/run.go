@@ -263,6 +263,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	}
 	if err == nil && late != nil {
 		rows, _, err = late.send(w, -1)
+		late.recycle()
 	}
 	if err != nil {
 		return err
