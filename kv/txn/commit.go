@@ -224,6 +224,9 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 			})
 		} else if err == nil { // which has released the locks there
 			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.group && l.term != 0 })
+			if !t.db.shared() { // otherwise a copy of the request may still be on its way
+				p.list.recycle()
+			}
 		}
 	}
 	if errors.Is(err, ErrUnknown) {

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -68,7 +69,7 @@ func newEntryRows(s *Scan) *entryRows {
 		}
 		e.find, e.keyed = e.find || c.in != inIndex, e.keyed || c.in == inKey
 	}
-	e.rows = vector.NewBuilder(kinds...)
+	e.rows = vector.RecycledBuilder(kinds...)
 	return e
 }
 
@@ -121,7 +122,7 @@ func (e *entryRows) add(s *Scan, key, value []byte) (err error) {
 		case inKey:
 			e.row[i] = rowKey[c.place]
 		case inLocator:
-			e.row[i] = vector.StringDatum(string(e.at))
+			e.row[i] = vector.StringDatum(unsafe.String(unsafe.SliceData(e.at), len(e.at))) // AppendDatums copies it
 		}
 	}
 	return e.rows.AppendDatums(e.row)

@@ -204,13 +204,14 @@ type DB struct {
 	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
-	sorted   atomic.Int64 // bytes of the sortedWrites of all transactions
-	pieces   atomic.Int64 // bytes of the pieceCaches of all scans
-	morsels  sync.Pool    // of *Morsel, with the memory they have grown to
-	resolver resolver
-	states   stateKeeper
-	sealer   *seal.Sealer
-	changes  *changeCache
+	sorted      atomic.Int64 // bytes of the sortedWrites of all transactions
+	pieces      atomic.Int64 // bytes of the pieceCaches of all scans
+	sparePieces sync.Pool    // of *piece; see Txn.newPiece
+	morsels     sync.Pool    // of *Morsel, with the memory they have grown to
+	resolver    resolver
+	states      stateKeeper
+	sealer      *seal.Sealer
+	changes     *changeCache
 
 	readers   readers
 	collector collector

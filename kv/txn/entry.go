@@ -214,6 +214,7 @@ func (w *table) loadEntries(cols []*vector.Vector, n int, rows []uint16) {
 	for i := range w.entries.list {
 		x, e := &w.entries.list[i], &w.entries.state[i]
 		e.reset(n)
+		e.buf = slices.Grow(e.buf, len(rows)*(4+9*len(x.keys))) // exact for keys of eight bytes
 		starts := slices.Grow(w.entries.starts[i][:0], n)[:n]
 		for _, r := range rows {
 			if !x.holds(cols, int(r)) {
@@ -461,6 +462,7 @@ func (w *table) dropEntry(ctx context.Context, own *keySet, x *index, r *located
 		}
 	} else {
 		key = append(key, r.rowKey...)
+		w.entries.key = key // keeps the memory for the next row
 	}
 	check := mvcc.None                                                   // the row has one
 	if judged && x.State == schema.IndexReady && x.Since <= w.t.readTS { // else the entry may be newer than its row

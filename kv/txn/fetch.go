@@ -58,7 +58,8 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	if err := own.fill(written); err != nil {
 		return 0, err
 	}
-	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), t.db.cachedShards(), w.codec, t.readTS, true)
+	view := t.db.cachedShards()
+	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), view, w.codec, t.readTS, true)
 	if err != nil {
 		return 0, err
 	}
@@ -70,6 +71,14 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	}()
 	for count < len(sel) && (all || count == 0) {
 		for m.rows.Reset(); count < len(sel) && !m.rows.Full(); count++ {
+			if count%prefetchRows == 0 && len(sel) > 1 {
+				var ahead [prefetchRows][]byte
+				n := min(prefetchRows, len(sel)-count)
+				for i := range n {
+					ahead[i] = locators.Bytes(int(sel[count+i]))
+				}
+				prefetch(view, ahead[:n])
+			}
 			l, before := locators.Bytes(int(sel[count])), m.rows.Rows()
 			s.SeekKey(l, own.overlay(l, count))
 			if _, err := s.Fill(&m.rows); err != nil {

@@ -395,6 +395,9 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u
 	}
 	own.reserve(len(u.rows))
 	for i, row := range u.rows {
+		if i%prefetchRows == 0 && !empty && !seek.remote() && w.route.KeyCheck == layout.InRowPlace {
+			w.prefetchKeys(tg.home.group.ID(), tg.first(), u.rows[i:min(i+prefetchRows, len(u.rows))])
+		}
 		key := w.enc.Key(int(row))
 		c := mvcc.Absent
 		switch own.set(key, true) {

@@ -148,6 +148,10 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 		g := slices.IndexFunc(groups, func(k *locker) bool { return k.list == at.list })
 		if g < 0 {
 			g, groups = len(groups), append(groups, &locker{w: w, wait: replica.SkipLocked, strength: s, only: true})
+			if g == 0 { // usually the only one; each key may need a block of its own
+				groups[0].keys.Grow(min(len(rows)*(blockRoom+len(at.rowKey)), replica.MaxInline))
+				groups[0].got = make([]replica.Locked, 0, len(rows))
+			}
 		}
 		lockerOf[i] = groups[g]
 		if err := groups[g].add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -171,16 +172,23 @@ func (t *Txn) lookUpWholeKeys(ctx context.Context, sc *Scan) error {
 	arena := make([]byte, 0, len(s.KeyIn)*(keys.RowOffset+24))
 	var shards []schema.Shard
 	seen := make(map[schema.ShardID]struct{})
+	homes := keyHomes{layout: &sp, view: t.view}
 	for _, v := range s.KeyIn {
 		s.Key[len(s.Key)-1] = v
-		found, err := t.keepHome(ctx, sc, &sp)
-		if err != nil {
-			return err
+		found, known := homes.only(s.Key)
+		if found == nil {
+			var err error
+			if found, err = t.keepHome(ctx, sc, &sp); err != nil {
+				return err
+			}
 		}
 		for i := range found {
 			sh, from := &found[i], len(arena)
 			arena = sc.codec.AppendKeyPrefix(keys.AppendRowPrefix(arena, sh.Group, sh.ID), s.Key)
 			locators = append(locators, slices.Clip(arena[from:]))
+			if known {
+				continue
+			}
 			if _, ok := seen[sh.ID]; !ok {
 				seen[sh.ID], shards = struct{}{}, append(shards, *sh)
 			}
@@ -194,13 +202,51 @@ func (t *Txn) lookUpWholeKeys(ctx context.Context, sc *Scan) error {
 	return t.readFrom(ctx, sc, shards)
 }
 
+// keyHomes finds the shards of many whole keys of a regular table, and remembers the shard of each partition.
+type keyHomes struct {
+	layout *layout.Layout
+	view   *cluster.View
+	shards [][]schema.Shard // by partition
+	hashed []byte
+}
+
+// only returns the one shard that can have the row of a key, and whether it has returned that shard
+// before. It returns nil if the key has to be looked up to tell.
+func (h *keyHomes) only(key []vector.Datum) (shard []schema.Shard, known bool) {
+	tbl := h.layout.Table
+	if tbl.Sliced() || h.layout.KeyCheck != layout.InRowPlace {
+		return nil, false
+	}
+	partition := uint16(0)
+	if tbl.Partitions > 1 {
+		h.hashed = h.hashed[:0]
+		for _, o := range h.layout.Hashed {
+			h.hashed = keys.AppendNullable(h.hashed, tbl.Columns[o].Type, key[slices.Index(tbl.Key, o)])
+		}
+		partition = h.layout.PartitionOf(h.hashed)
+	}
+	if h.shards == nil {
+		h.shards = make([][]schema.Shard, max(tbl.Partitions, 1))
+	}
+	if shard = h.shards[partition]; shard != nil {
+		return shard, true
+	}
+	if all := h.view.Slice(tbl.Storage(), 0, partition); len(all) == 1 && all[0].State.Live() {
+		h.shards[partition] = all
+	}
+	return h.shards[partition], false
+}
+
 // LookedUp reports whether the scan returns only rows that have one of Spec.KeyIn, so that the
 // caller need not test that again.
 func (s *Scan) LookedUp() bool { return s.lookedUp }
 
 // fillByKeys appends the rows of the unit's next keys to the morsel; more is false at the unit's end.
 func (r *Reader) fillByKeys() (more bool, err error) {
-	for ; len(r.keys) > 0 && !r.m.rows.Full(); r.keys = r.keys[1:] {
+	for i := 0; len(r.keys) > 0 && !r.m.rows.Full(); i, r.keys = i+1, r.keys[1:] {
+		if i%prefetchRows == 0 {
+			prefetch(r.scan.cached, r.keys[:min(prefetchRows, len(r.keys))])
+		}
 		if err := r.addRow(r.keys[0]); err != nil {
 			return false, err
 		}

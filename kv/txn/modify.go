@@ -71,6 +71,9 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err != nil {
 		return err
 	}
+	if own != nil {
+		own.reserve(len(rows.Selection()))
+	}
 	var at located
 	for _, row := range rows.Selection() {
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
@@ -194,6 +197,9 @@ func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []ui
 
 // moves reports whether a loaded row belongs elsewhere than the stored one that it replaces, or under another key.
 func (w *table) moves(row int, at *located) bool {
+	if !w.tbl.Sliced() && w.route.KeyCheck == layout.InRowPlace { // the key alone decides the place
+		return !w.sameKey(row, at.rowKey)
+	}
 	to := w.route.placeOf(w.enc.Columns(), row, layout.Place{}, 0)
 	if len(w.route.Hashed) == 0 && to.Partition == w.route.any && at.shard.Partition < schema.IndexPartition {
 		to.Partition = at.shard.Partition // any partition will do

@@ -87,13 +87,39 @@ func (l *list) room(need int) (*piece, error) {
 	if len(l.pieces) == maxPieces {
 		return nil, &TooLargeError{Limit: l.txn.db.opts.MaxTxnBytes}
 	}
-	p := &piece{}
+	p := l.txn.newPiece()
 	if filled { // more is likely to follow what filled a piece
 		p.ws.Grow(replica.MaxInline)
 	}
 	l.pieces = append(l.pieces, p)
 	l.open = true
 	return p, nil
+}
+
+// maxRecycledPiece is the largest write set whose memory is recycled.
+const maxRecycledPiece = 128 << 10
+
+// newPiece returns an empty piece. Only a transaction of a single statement gets recycled memory,
+// because others may stay open for long and write little.
+func (t *Txn) newPiece() *piece {
+	if !t.Early {
+		if p, ok := t.db.sparePieces.Get().(*piece); ok {
+			return p
+		}
+	}
+	return &piece{}
+}
+
+// recycle passes the memory of a list that has been committed on this node to a later transaction.
+// It does nothing if a statement has seen the writes, because its scans may still be open.
+func (l *list) recycle() {
+	if len(l.pieces) != 1 || l.high > 0 || l.seen != (position{}) || l.pieces[0].size > maxRecycledPiece {
+		return
+	}
+	p := l.pieces[0]
+	p.ws.Reset()
+	*p, l.pieces = piece{ws: p.ws}, nil
+	l.txn.db.sparePieces.Put(p)
 }
 
 // blockRoom is more than the head of a set and of a block take.

@@ -242,6 +242,9 @@ func (r *Reader) Close() error {
 	}
 	r.m.columns, r.m.batch, r.m.slots = nil, nil, nil
 	r.m.rows.Reset()
+	if r.m.entries != nil {
+		r.m.entries.rows.Recycle()
+	}
 	r.m.window, r.m.entries, r.m.table, r.m.reader = window{}, nil, nil, nil
 	r.scan.db.morsels.Put(r.m)
 	r.m = nil
