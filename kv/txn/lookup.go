@@ -88,7 +88,8 @@ func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err err
 			if rows < 0 {
 				rows = t.rowsIn(shards)
 			}
-			worth = all*cost <= rows
+			// A search in the sorted rows finds so many rows of a series faster than their entries do.
+			worth = all*cost <= rows && (len(sc.spec.Leads) == 0 || !sc.spec.Table.RepeatsOrder(x.Index))
 		}
 	}
 	for i := int64(0); i < samples && worth && err == nil; i++ {

@@ -24,7 +24,10 @@ func (t *Table) AdoptOrder(x *Index) {
 		return
 	}
 	// An order outlives the index that it came from, until another index asks for a new one.
-	if len(t.OrderBy) == 0 || t.OrderSource == OrderFromIndex && !t.IndexesNeedOrder(x.Columns()) {
+	// A unique index does not replace the order of another index, because its first column may be an
+	// ID instead of a series: TimescaleDB makes users add the time column to every unique index.
+	taken := t.IndexesNeedOrder(x.Columns()) || x.Unique && slices.ContainsFunc(t.Indexes, func(o Index) bool { return t.RepeatsOrder(&o) })
+	if len(t.OrderBy) == 0 || t.OrderSource == OrderFromIndex && !taken {
 		t.OrderBy, t.OrderSource, t.OrderedKeys = x.Columns(), OrderFromIndex, false
 	}
 }
@@ -37,8 +40,14 @@ func (t *Table) IndexesNeedOrder(other []int) bool {
 	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.State == IndexImplied && !reordered.Implies(&x) })
 }
 
-// suggestsOrder reports whether x has series columns followed by the time column, and would need no
-// entries if the table were sorted like it.
+// RepeatsOrder reports whether x has the columns by which t is sorted and searched. Such an index
+// stores entries only if it is unique, and ranges of rows are read faster without them.
+func (t *Table) RepeatsOrder(x *Index) bool {
+	return slices.EqualFunc(x.Keys, t.OrderBy, func(k IndexKey, o int) bool { return k.Column == o }) && t.suggestsOrder(x)
+}
+
+// suggestsOrder reports whether x has series columns followed by the time column, and a table that
+// is sorted like it could find its rows without the entries of x.
 func (t *Table) suggestsOrder(x *Index) bool {
 	cols := x.Columns()
 	if len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
@@ -47,22 +56,28 @@ func (t *Table) suggestsOrder(x *Index) bool {
 	if distinct := slices.Compact(slices.Sorted(slices.Values(cols))); len(distinct) < len(cols) {
 		return false
 	}
-	sorted := *t
-	sorted.OrderBy = cols
-	return sorted.Implies(x)
+	sorted, plain := *t, *x
+	sorted.OrderBy, plain.Unique = cols, false
+	return sorted.Implies(&plain)
 }
 
 // chooseOrder derives the order of a table without rows from its first index that suggests one. It
-// keeps an order that was asked for, and one that an index still suggests.
+// keeps an order that was asked for, and one that an index still suggests. Unique indexes come last,
+// for the reason that AdoptOrder gives.
 func (t *Table) chooseOrder() {
 	if len(t.OrderBy) > 0 && t.OrderSource != OrderFromIndex {
 		return
 	}
 	old := t.OrderBy
 	t.OrderBy, t.OrderSource = nil, OrderFromOption
-	for i := range t.Indexes {
-		if x := &t.Indexes[i]; t.suggestsOrder(x) && (t.OrderBy == nil || slices.Equal(x.Columns(), old)) {
-			t.OrderBy, t.OrderSource, t.OrderedKeys = x.Columns(), OrderFromIndex, false
+	for _, unique := range [...]bool{false, true} {
+		for i := range t.Indexes {
+			if x := &t.Indexes[i]; x.Unique == unique && t.suggestsOrder(x) && (t.OrderBy == nil || slices.Equal(x.Columns(), old)) {
+				t.OrderBy, t.OrderSource, t.OrderedKeys = x.Columns(), OrderFromIndex, false
+			}
+		}
+		if t.OrderBy != nil {
+			return
 		}
 	}
 }

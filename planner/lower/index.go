@@ -57,6 +57,9 @@ func chooseIndex(n *logical.Scan, s *physical.Scan) (part float64) {
 			continue
 		}
 		conds, share := indexConds(n, x, keys)
+		if n.Table.RepeatsOrder(x) && !findsSingleRows(n, x, conds) {
+			continue
+		}
 		// Most rows of a table with a due_column wait for the future, so one bound is worth trying.
 		due := x.Purpose == schema.DueIndex && s.Index == 0 && len(s.Key) == 0 && share <= openShare
 		if len(conds) > 0 && (share < best || due) {
@@ -71,6 +74,17 @@ func chooseIndex(n *logical.Scan, s *physical.Scan) (part float64) {
 		return 1
 	}
 	return best
+}
+
+// findsSingleRows reports whether a unique index that repeats the table's order is worth trying. A
+// time range or an order asks for the rows of a series, which the table stores together. Other
+// conditions may name a few rows by an ID; if they name many, the scan reads the sorted rows.
+func findsSingleRows(n *logical.Scan, x *schema.Index, conds []physical.KeyCond) bool {
+	time := slices.IndexFunc(conds, func(c physical.KeyCond) bool { return c.Key == len(x.Keys)-1 })
+	if time >= 0 {
+		return conds[time].Op.Fixes()
+	}
+	return len(n.Order) == 0
 }
 
 // indexConds derives from a scan's conditions, which are those of s.Filter with ids,

@@ -63,7 +63,7 @@ func access(n *logical.Scan, s *physical.Scan) given {
 		}
 	}
 	for i := range n.Table.Indexes {
-		if x := &n.Table.Indexes[i]; x.State == schema.IndexReady {
+		if x := &n.Table.Indexes[i]; x.State == schema.IndexReady && (s.Index == x.ID || !n.Table.RepeatsOrder(x)) {
 			if p, ok := orderBy(n, s, x); ok && p.cost <= cost {
 				s.Index, s.IndexConds, s.Key, s.KeyBounds = x.ID, p.conds, nil, nil
 				s.Order, g, cost = p.order, given{keys: p.keys}, p.cost
