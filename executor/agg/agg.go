@@ -645,11 +645,11 @@ type arguments struct {
 
 type argument struct {
 	src     *vector.Vector
-	flat    *vector.Vector // nil when not asked for
-	ints    *vector.Vector // numerics in Form Scaled; nil when they have none, or not asked for
-	asked   bool           // for ints
-	scratch [2]vector.Scratch
-	some    []uint16 // rows without NULL; valid when counted
+	flat    *vector.Vector     // nil when not asked for
+	ints    *vector.Vector     // numerics in Form Scaled; nil when they have none, or not asked for
+	asked   bool               // for ints
+	scratch [2]*vector.Scratch // for flat and ints; nil until a vector must be converted
+	some    []uint16           // rows without NULL; valid when counted
 	counted bool
 }
 
@@ -660,17 +660,27 @@ func (e *argument) form(rows vector.Rows, scaled bool) *vector.Vector {
 	}
 	if scaled && !e.asked && e.src.Kind == vector.Bytes {
 		e.asked = true
-		if e.ints = e.scratch[1].Scale(e.src, rows); e.ints != nil && e.ints.Form != vector.Scaled {
+		if e.ints = e.memory(1).Scale(e.src, rows); e.ints != nil && e.ints.Form != vector.Scaled {
 			e.ints = nil
 		}
 	}
 	if scaled && e.ints != nil {
 		return e.ints
 	}
+	if e.src.Form == vector.Flat {
+		return e.src
+	}
 	if e.flat == nil {
-		e.flat = e.scratch[0].Flatten(e.src, rows)
+		e.flat = e.memory(0).Flatten(e.src, rows)
 	}
 	return e.flat
+}
+
+func (e *argument) memory(i int) *vector.Scratch {
+	if e.scratch[i] == nil {
+		e.scratch[i] = new(vector.Scratch)
+	}
+	return e.scratch[i]
 }
 
 func (a *arguments) reset() { a.used = 0 }

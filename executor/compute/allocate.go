@@ -26,16 +26,21 @@ func (c *compiler) finish() (*Program, error) {
 		p.consts = append(p.consts, v.reg)
 	}
 	p.steps = make([]step, len(c.steps))
+	total := 0
+	for _, st := range c.steps {
+		total += len(st.args)
+	}
+	args, argv := make([]int, total), make([]*vector.Vector, total) // shared out among the steps
 	for i, st := range c.steps {
 		if err := c.tick(); err != nil {
 			return nil, err
 		}
 		s := st.step
-		s.args = make([]int, len(st.args))
+		n := len(st.args)
+		s.args, s.argv, args, argv = args[:n:n], argv[:n:n], args[n:], argv[n:]
 		for k, a := range st.args {
 			s.args[k] = a.reg
 		}
-		s.argv = make([]*vector.Vector, len(st.args))
 		if st.out != nil {
 			s.out = st.out.reg
 		}

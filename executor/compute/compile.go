@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/dejaq/fasti/executor/builtin"
 	"github.com/dejaq/fasti/executor/kernel"
@@ -179,7 +180,7 @@ type compiler struct {
 	root    *scope
 	steps   []*cstep
 	sets    int
-	cols    []*val
+	cols    []*val // by input column; nil until an expression reads it
 	consts  []*val
 	outs    []*val
 	regs    int  // columns and constants
@@ -195,13 +196,7 @@ type compiler struct {
 }
 
 func newCompiler(in []types.Type) *compiler {
-	c := &compiler{in: in, root: &scope{known: map[string]any{}}, sets: 1, cols: make([]*val, len(in)), regs: len(in)}
-	cols := make([]val, len(in))
-	for i, t := range in {
-		cols[i] = val{typ: t, kind: vector.KindOf(t), reg: i, fixed: true}
-		c.cols[i] = &cols[i]
-	}
-	return c
+	return &compiler{in: in, root: &scope{known: map[string]any{}}, sets: 1, cols: make([]*val, len(in)), regs: len(in)}
 }
 
 // tick counts a node, and asks now and then whether to go on.
@@ -243,9 +238,13 @@ func (c *compiler) id(v *val) int {
 	return v.id
 }
 
+// keyBytes is the size up to which a key is put together on the stack.
+const keyBytes = 96
+
 // key names an operation over values; equal keys in one scope are one value.
 func (c *compiler) key(name string, t types.Type, args ...*val) string {
-	b := c.appendType(append([]byte(name), 0), t)
+	var buf [keyBytes]byte
+	b := c.appendType(append(append(buf[:0], name...), 0), t)
 	for _, a := range args {
 		b = binary.AppendUvarint(b, uint64(c.id(a)))
 	}
@@ -272,7 +271,8 @@ func (c *compiler) appendType(b []byte, t types.Type) []byte {
 
 // constant returns the value of a constant.
 func (c *compiler) constant(d vector.Datum, t types.Type) *val {
-	b := c.appendType([]byte("const\x00"), t.Plain())
+	var buf [keyBytes]byte
+	b := c.appendType(append(buf[:0], "const\x00"...), t.Plain())
 	b = binary.BigEndian.AppendUint64(b, uint64(d.I))
 	b = binary.BigEndian.AppendUint64(b, math.Float64bits(d.F))
 	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, d.W[0]), d.W[1])
@@ -301,11 +301,15 @@ func (c *compiler) compile(e expr.Expr, s *scope) (*val, error) {
 		if e.Index < 0 || e.Index >= len(c.cols) {
 			return nil, sqlerr.New(sqlerr.InternalError, "column %d of %d", e.Index, len(c.cols))
 		}
+		if c.cols[e.Index] == nil {
+			t := c.in[e.Index]
+			c.cols[e.Index] = &val{typ: t, kind: vector.KindOf(t), reg: e.Index, fixed: true}
+		}
 		return c.cols[e.Index], nil
 	case expr.Const:
 		return c.constant(e.Value, e.T), nil
 	case expr.Param:
-		key := c.key(fmt.Sprint("param", e.N), e.T)
+		key := c.key("param"+strconv.Itoa(e.N), e.T)
 		if v, ok := c.root.known[key].(*val); ok {
 			return v, nil
 		}

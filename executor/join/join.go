@@ -76,9 +76,10 @@ func New(left op.Operator, build *Build, owned bool, n *physical.Join) (*Join, e
 }
 
 func fieldTypes(n physical.Node) []types.Type {
-	var ts []types.Type
-	for _, f := range n.Fields() {
-		ts = append(ts, f.Type)
+	fields := n.Fields()
+	ts := make([]types.Type, len(fields))
+	for i, f := range fields {
+		ts[i] = f.Type
 	}
 	return ts
 }
@@ -144,16 +145,11 @@ func (j *Join) start() error {
 	if b.parts != nil {
 		return j.q.Explain(j.divide())
 	}
-	j.lefts = j.q.Pool.Get(j.q.BatchRows)[:0]
-	j.rights = j.q.Pool.Get(vector.MaxRows)[:0]
 	if b.table != nil {
 		j.table = b.table.Finder()
 	}
 	if b.times != nil {
 		j.finder = b.times.values.Finder()
-	}
-	if j.table != nil || j.finder != nil {
-		j.ids = j.q.Pool.Get(vector.MaxRows)
 	}
 	if b.wild != nil {
 		j.wild = b.wild.fork()
@@ -181,6 +177,13 @@ func (j *Join) start() error {
 func (j *Join) take(b *vector.Batch) error {
 	j.begin(b)
 	j.row, j.match = 0, 0
+	if (j.table != nil || j.finder != nil) && len(j.ids) < b.Len {
+		// The buffers follow the batches, because a short query would spend more time on clearing
+		// those for full batches than on its rows.
+		j.q.Pool.Put(j.ids)
+		j.ids = j.q.Pool.Get(b.Len)
+		j.ids = j.ids[:cap(j.ids)]
+	}
 	if b.Sel != nil && j.ids != nil {
 		clear(j.ids[:b.Len]) // rows that do not count may be paired with any row
 	}
@@ -433,10 +436,8 @@ func (j *Join) Figures() []op.Figure {
 // Close closes the left side, and the Build when it is owned.
 func (j *Join) Close() error {
 	if j.ready {
-		j.q.Pool.Put(j.lefts)
-		j.q.Pool.Put(j.rights)
 		j.q.Pool.Put(j.ids)
-		j.lefts, j.rights, j.ids, j.ready = nil, nil, nil, false
+		j.ids, j.ready = nil, false
 	}
 	err := errors.Join(j.parted.close(), j.left.Close())
 	if j.owned {

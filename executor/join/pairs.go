@@ -13,19 +13,40 @@ import (
 type pairWindow struct {
 	left  int   // columns
 	twins []int // per right column the key that it is, -1 for none
-	nulls []vector.Vector
-	parts []vector.Scratch
+	kinds []vector.Kind
+	// nulls and parts are made for a column when it first needs them. Many joins need neither.
+	nulls []*vector.Vector
+	parts []*vector.Scratch
 	cols  []*vector.Vector
 	batch vector.Batch
 }
 
 func newPairWindow(left, right []types.Type) pairWindow {
 	n := len(left) + len(right)
-	w := pairWindow{left: len(left), nulls: make([]vector.Vector, n), parts: make([]vector.Scratch, n), cols: make([]*vector.Vector, n)}
-	for i, t := range append(append([]types.Type(nil), left...), right...) {
-		w.nulls[i] = *vector.ConstOf(vector.KindOf(t), vector.NullDatum, 0)
+	w := pairWindow{left: len(left), kinds: make([]vector.Kind, 0, n), nulls: make([]*vector.Vector, n), parts: make([]*vector.Scratch, n), cols: make([]*vector.Vector, n)}
+	for _, side := range [...][]types.Type{left, right} {
+		for _, t := range side {
+			w.kinds = append(w.kinds, vector.KindOf(t))
+		}
 	}
 	return w
+}
+
+// part returns the memory in which the rows of column i are gathered.
+func (w *pairWindow) part(i int) *vector.Scratch {
+	if w.parts[i] == nil {
+		w.parts[i] = new(vector.Scratch)
+	}
+	return w.parts[i]
+}
+
+// setNull makes column i NULL in n rows.
+func (w *pairWindow) setNull(i, n int) {
+	if w.nulls[i] == nil {
+		w.nulls[i] = vector.ConstOf(w.kinds[i], vector.NullDatum, 0)
+	}
+	w.nulls[i].Len = n
+	w.cols[i] = w.nulls[i]
 }
 
 func (w *pairWindow) done(n int) *vector.Batch {
@@ -36,10 +57,10 @@ func (w *pairWindow) done(n int) *vector.Batch {
 // gather returns pairs of rows; NoRow on the right is NULL.
 func (w *pairWindow) gather(left []*vector.Vector, l []uint32, right []*vector.Vector, r []uint32) *vector.Batch {
 	for i, v := range left {
-		w.cols[i] = w.parts[i].Gather(v, l)
+		w.cols[i] = w.part(i).Gather(v, l)
 	}
 	for i, v := range right {
-		w.cols[w.left+i] = w.parts[w.left+i].Gather(v, r)
+		w.cols[w.left+i] = w.part(w.left+i).Gather(v, r)
 	}
 	return w.done(len(l))
 }
@@ -50,14 +71,13 @@ func (w *pairWindow) gather(left []*vector.Vector, l []uint32, right []*vector.V
 func (w *pairWindow) beside(left, right []*vector.Vector, r []uint32, equal []*vector.Vector, all bool) *vector.Batch {
 	copy(w.cols, left)
 	for i, v := range right {
-		part := &w.parts[w.left+i]
 		switch {
 		case all && w.twins[i] >= 0:
 			w.cols[w.left+i] = equal[w.twins[i]]
 		case all:
-			w.cols[w.left+i] = part.GatherAll(v, r)
+			w.cols[w.left+i] = w.part(w.left+i).GatherAll(v, r)
 		default:
-			w.cols[w.left+i] = part.Gather(v, r)
+			w.cols[w.left+i] = w.part(w.left+i).Gather(v, r)
 		}
 	}
 	return w.done(len(r))
@@ -87,8 +107,7 @@ func exact(t types.Type) bool {
 func (w *pairWindow) leftOnly(b *vector.Batch) *vector.Batch {
 	copy(w.cols, b.Cols)
 	for i := w.left; i < len(w.cols); i++ {
-		w.nulls[i].Len = b.Len
-		w.cols[i] = &w.nulls[i]
+		w.setNull(i, b.Len)
 	}
 	out := w.done(b.Len)
 	out.Sel = b.Sel
@@ -98,11 +117,10 @@ func (w *pairWindow) leftOnly(b *vector.Batch) *vector.Batch {
 // rightOnly returns right rows with NULLs for the left columns.
 func (w *pairWindow) rightOnly(right []*vector.Vector, r []uint32) *vector.Batch {
 	for i := range w.left {
-		w.nulls[i].Len = len(r)
-		w.cols[i] = &w.nulls[i]
+		w.setNull(i, len(r))
 	}
 	for i, v := range right {
-		w.cols[w.left+i] = w.parts[w.left+i].Gather(v, r)
+		w.cols[w.left+i] = w.part(w.left+i).Gather(v, r)
 	}
 	return w.done(len(r))
 }

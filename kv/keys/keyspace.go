@@ -117,7 +117,9 @@ func Chunk(g schema.GroupID, txn [TxnLen]byte, chunk uint32) []byte {
 
 // Bounds returns the half-open range of all keys that begin with the prefix.
 func Bounds(prefix []byte) (from, to []byte) {
-	return AppendEnd(append([]byte(nil), prefix...)), AppendAfter(nil, prefix)
+	n := len(prefix) + 1
+	both := make([]byte, 2*n)
+	return AppendEnd(append(both[:0:n], prefix...)), AppendAfter(both[n:n], prefix)
 }
 
 // GroupBounds returns the half-open range of a group.

@@ -172,11 +172,15 @@ func (x *index) cut(sc *Scan, r *IndexRange, homes []schema.Shard, sp *layout.La
 	}
 	whole := len(r.Equal) == len(x.keys)
 	partition := x.place(sp, layout.Place{}, prefix).Partition
+	if !whole || x.homing != entryIndex {
+		sc.units = slices.Grow(sc.units, len(homes))
+	}
+	at := make([]byte, 0, keys.RowOffset+len(prefix))
 	for _, s := range homes {
 		if whole && x.homing == entryIndex && s.ID.Partition != partition {
 			continue
 		}
-		at := append(keys.AppendIndexPrefix(nil, s.Group, s.ID), prefix...)
+		at = append(keys.AppendIndexPrefix(at[:0], s.Group, s.ID), prefix...)
 		u := unit{group: s.Group, first: s.ID, last: s.ID, count: 1, skip: skip}
 		u.from, u.to = keys.Bounds(at)
 		if !whole && (r.Lo != nil || r.Hi != nil || r.NotNull) {
