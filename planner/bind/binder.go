@@ -1,6 +1,9 @@
 package bind
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -35,9 +38,8 @@ type Binder struct {
 	ctes []*sharedCTE
 	// around is the data-modifying statement in WITH being bound.
 	around *cteScope
-	// tables are the base tables of the statement by the id of each of their
-	// columns.
-	origin map[int]origin
+	// origins has the scans of the statement's base tables, in the order of their column IDs.
+	origins []scanColumns
 	// sources holds the column IDs that stand for columns of views or of written rows.
 	sources map[int]bound.Source
 	// defaults are the column defaults bound so far.
@@ -69,7 +71,7 @@ type Binder struct {
 
 // New returns a Binder for one statement.
 func New(o resolve.Options) *Binder {
-	b := &Binder{Resolver: resolve.New(o), nextID: 1, origin: map[int]origin{}}
+	b := &Binder{Resolver: resolve.New(o), nextID: 1}
 	for _, t := range o.Params {
 		if t.ID == types.Invalid {
 			t = types.Of(types.Invalid)
@@ -88,6 +90,23 @@ type defaultKey struct {
 type origin struct {
 	scan    *logical.Scan
 	ordinal int
+}
+
+// scanColumns says that the column with ID first+i is column ordinals[i] of a scan's table.
+type scanColumns struct {
+	scan     *logical.Scan
+	first    int
+	ordinals []int
+}
+
+// originOf returns the table column that a column ID stands for, if a scan has created the ID.
+func (b *Binder) originOf(id int) (origin, bool) {
+	i, _ := slices.BinarySearchFunc(b.origins, id+1, func(s scanColumns, id int) int { return cmp.Compare(s.first+len(s.ordinals), id) })
+	if i == len(b.origins) || id < b.origins[i].first {
+		return origin{}, false
+	}
+	s := b.origins[i]
+	return origin{s.scan, s.ordinals[id-s.first]}, true
 }
 
 // Finish completes a statement that was bound with b: it places the WITH queries, checks that each
@@ -205,9 +224,10 @@ func clean(e expr.Expr, level int) expr.Expr {
 		if !ok {
 			return nil, false
 		}
-		if id, _, l := untag(c.Index); l >= level {
+		if id, _, l := untag(c.Index); l >= level && id != c.Index {
 			c.Index = id
+			return c, true
 		}
-		return c, true
+		return x, true
 	})
 }

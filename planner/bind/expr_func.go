@@ -2,8 +2,8 @@ package bind
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -459,7 +459,11 @@ func (b *Binder) aggregateOrder(sig *function.Signature, e *ast.FuncCall, args [
 // aggKey returns what two calls with one result have in common; stable is false for a call
 // that has no other result like it.
 func aggKey(a logical.Agg) (key string, stable bool) {
-	k := fmt.Appendf(nil, "%s %t %t %d %d %d ", a.Func, a.Distinct, a.Filter != nil, len(a.Args), len(a.Order), len(a.Direct))
+	k := append(make([]byte, 0, 64), a.Func...)
+	k = strconv.AppendBool(strconv.AppendBool(k, a.Distinct), a.Filter != nil)
+	for _, n := range [...]int{len(a.Args), len(a.Order), len(a.Direct)} {
+		k = append(strconv.AppendInt(k, int64(n), 10), ' ')
+	}
 	stable = true
 	add := func(x expr.Expr) {
 		k, stable = expr.AppendKey(k, x), stable && expr.VolatilityOf(x) != function.Volatile
@@ -468,7 +472,7 @@ func aggKey(a logical.Agg) (key string, stable bool) {
 		add(x)
 	}
 	for _, o := range a.Order {
-		k = fmt.Appendf(k, "%t %t ", o.Desc, o.NullsFirst)
+		k = strconv.AppendBool(strconv.AppendBool(k, o.Desc), o.NullsFirst)
 		add(o.Expr)
 	}
 	for _, x := range a.Direct {

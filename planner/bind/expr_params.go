@@ -82,7 +82,7 @@ func (b *Binder) checkParams(root logical.Node) error {
 			walk(in)
 		}
 	}
-	if root != nil {
+	if root != nil && len(b.params) > 0 {
 		walk(root)
 	}
 	if err != nil {

@@ -45,7 +45,7 @@ func (t *sourceTracer) trace(id int) bound.Source {
 		if source, ok := t.binder.sources[id]; ok {
 			return source
 		}
-		if o, ok := t.binder.origin[id]; ok {
+		if o, ok := t.binder.originOf(id); ok {
 			return tableSource(o.scan.Table, o.ordinal)
 		}
 	}

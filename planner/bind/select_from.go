@@ -79,7 +79,8 @@ func (it *item) rename(a ast.TableAlias, what string, pos int) error {
 
 // scan makes the node that reads all of t's columns; locator says that the locator comes first.
 func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool) *logical.Scan {
-	s := &logical.Scan{Table: t, Virtual: virtual, Alias: alias}
+	n := len(t.Columns) + 1 // with ctid or tableoid
+	s := &logical.Scan{Table: t, Virtual: virtual, Alias: alias, Ordinals: make([]int, 0, n), Out: make([]logical.Col, 0, n)}
 	if locator {
 		s.Ordinals = append(s.Ordinals, physical.LocatorColumn)
 		s.Out = append(s.Out, b.col("ctid", types.Of(types.Tid)))
@@ -94,9 +95,7 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 		s.Ordinals = append(s.Ordinals, physical.LocatorColumn)
 		s.Out = append(s.Out, b.col("ctid", types.Of(types.Tid)))
 	}
-	for i, c := range s.Out {
-		b.origin[c.ID] = origin{s, s.Ordinals[i]}
-	}
+	b.origins = append(b.origins, scanColumns{s, b.nextID - len(s.Out), s.Ordinals})
 	if len(t.Derived()) > 0 {
 		// An index whose text means nothing any more serves no query.
 		if derived, err := b.derivedOf(t, itemOf(s)); err == nil {
@@ -113,6 +112,7 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 // itemOf returns the item of a scan.
 func itemOf(s *logical.Scan) *item {
 	it := &item{name: s.Table.Name, namespace: s.Table.Namespace, relSeen: true, colsSeen: true, stored: true}
+	it.cols = make([]itemCol, 0, len(s.Table.Columns))
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {
 		case physical.LocatorColumn:

@@ -197,7 +197,7 @@ func (g *groupCheck) outer(e expr.Expr) (expr.Expr, error) {
 // depends reports whether column id is a function of the grouping columns
 // because they hold the primary key of its table; it becomes a key then.
 func (g *groupCheck) depends(id int, t types.Type) bool {
-	o, ok := g.b.origin[id]
+	o, ok := g.b.originOf(id)
 	// A subquery's columns have the ids of its table's, whose key counts there only.
 	here := slices.ContainsFunc(g.sc.entries, func(it *item) bool {
 		return it.stored && it.find(id) != nil
@@ -209,7 +209,7 @@ func (g *groupCheck) depends(id int, t types.Type) bool {
 		has := false
 		for _, key := range g.keys {
 			if c, ok := key.e.(expr.Column); ok {
-				ko, ok := g.b.origin[c.Index]
+				ko, ok := g.b.originOf(c.Index)
 				has = has || ok && ko.scan == o.scan && ko.ordinal == k
 			}
 		}

@@ -7,6 +7,48 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
+// MapInputs returns n over the results of f for its inputs, left first. If f returns every input
+// unchanged, the result is n itself, so a rule that does not apply to a plan allocates nothing.
+func MapInputs(n Node, f func(Node) Node) Node {
+	var changed []Node
+	var buf [2]Node
+	inputs := inputsIn(&buf, n)
+	for i, in := range inputs {
+		if out := f(in); out != in {
+			if changed == nil {
+				changed = slices.Clone(inputs)
+			}
+			changed[i] = out
+		}
+	}
+	if changed == nil {
+		return n
+	}
+	return n.With(changed)
+}
+
+// inputsIn is n.Inputs, but uses buf for the commonest nodes instead of allocating a slice.
+func inputsIn(buf *[2]Node, n Node) []Node {
+	switch n := n.(type) {
+	case *Project:
+		buf[0] = n.Input
+	case *Filter:
+		buf[0] = n.Input
+	case *Aggregate:
+		buf[0] = n.Input
+	case *Sort:
+		buf[0] = n.Input
+	case *Limit:
+		buf[0] = n.Input
+	case *Join:
+		buf[0], buf[1] = n.Left, n.Right
+		return buf[:]
+	default:
+		return n.Inputs()
+	}
+	return buf[:1]
+}
+
 // MapExprs returns the tree of n with f applied to every expression in it. The
 // first error of f ends it and is returned.
 func MapExprs(n Node, f func(expr.Expr) (expr.Expr, error)) (Node, error) {

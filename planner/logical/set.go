@@ -140,8 +140,21 @@ func Volatile(n Node) bool {
 // those of the enclosing query when n is a correlated subquery, those of what
 // stands before it when it is lateral.
 func Free(n Node) Set {
-	in := n.Inputs()
+	var buf [2]Node
+	in := inputsIn(&buf, n)
 	free := Set{}
+	Exprs(n, free.AddExpr)
+	if len(free) > 0 {
+		sources := in
+		if len(in) == 0 {
+			sources = []Node{n} // a scan filters its own columns
+		}
+		for _, c := range sources {
+			for _, col := range c.Cols() {
+				delete(free, col.ID)
+			}
+		}
+	}
 	var left Set
 	if j, ok := n.(*Join); ok && j.Lateral {
 		left = Columns(j.Left)
@@ -151,25 +164,6 @@ func Free(n Node) Set {
 			if i == 0 || !left.Has(id) {
 				free.Add(id)
 			}
-		}
-	}
-	used := Set{}
-	Exprs(n, used.AddExpr)
-	if len(used) == 0 {
-		return free
-	}
-	if len(in) == 0 {
-		in = []Node{n} // a scan filters its own columns
-	}
-	have := Set{}
-	for _, c := range in {
-		for _, col := range c.Cols() {
-			have.Add(col.ID)
-		}
-	}
-	for id := range used {
-		if !have.Has(id) {
-			free.Add(id)
 		}
 	}
 	return free

@@ -11,14 +11,7 @@ import (
 // without FROM computed there, and conditions with left columns become conditions
 // of the join.
 func Decorrelate(n logical.Node) logical.Node {
-	in := n.Inputs()
-	if len(in) > 0 {
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = Decorrelate(c)
-		}
-		n = n.With(out)
-	}
+	n = logical.MapInputs(n, Decorrelate)
 	if j, ok := n.(*logical.Join); ok && j.Lateral {
 		return decorrelate(j)
 	}
@@ -135,13 +128,5 @@ func Parametrize(n logical.Node, next *int) logical.Node {
 		c.Right, _ = logical.MapExprs(j.Right, func(e expr.Expr) (expr.Expr, error) { return logical.Substitute(e, params), nil })
 		n = &c
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = Parametrize(c, next)
-	}
-	return n.With(out)
+	return logical.MapInputs(n, func(in logical.Node) logical.Node { return Parametrize(in, next) })
 }

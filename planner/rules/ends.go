@@ -29,15 +29,7 @@ func Ends(n logical.Node) logical.Node {
 	case *logical.DistinctOn:
 		n = firstRows(x)
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = Ends(c)
-	}
-	return n.With(out)
+	return logical.MapInputs(n, Ends)
 }
 
 func extremes(n *logical.Aggregate) logical.Node {

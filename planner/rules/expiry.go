@@ -13,34 +13,17 @@ import (
 // HideExpired filters out the expired rows above every scan of a table that has a ttl_column. It
 // must be the first rule: a scan still has all its columns then, and no later rule can take a
 // shortcut that is valid only for an unfiltered table.
-func HideExpired(root logical.Node) logical.Node {
-	root, _ = hideExpired(root)
-	return root
-}
-
-// hideExpired copies only the nodes above a filter that it adds, so that other plans cost nothing.
-func hideExpired(n logical.Node) (_ logical.Node, changed bool) {
-	if s, ok := n.(*logical.Scan); ok {
-		ttl, ok := s.Table.TTL()
-		if !ok {
-			return n, false
-		}
-		column := s.Out[slices.Index(s.Ordinals, ttl.Column)].Ref()
-		unit := expr.Const{Value: vector.IntDatum(ttl.Unit), T: types.Of(types.Int8)}
-		unexpired := expr.Call{Func: function.Unexpired, Args: []expr.Expr{column, unit}, T: expr.Bool}
-		return &logical.Filter{Input: s, Conds: []expr.Expr{unexpired}}, true
+func HideExpired(n logical.Node) logical.Node {
+	s, ok := n.(*logical.Scan)
+	if !ok {
+		return logical.MapInputs(n, HideExpired)
 	}
-	inputs := n.Inputs()
-	for i, in := range inputs {
-		if filtered, ok := hideExpired(in); ok {
-			if !changed {
-				inputs, changed = slices.Clone(inputs), true
-			}
-			inputs[i] = filtered
-		}
+	ttl, ok := s.Table.TTL()
+	if !ok {
+		return n
 	}
-	if changed {
-		n = n.With(inputs)
-	}
-	return n, changed
+	column := s.Out[slices.Index(s.Ordinals, ttl.Column)].Ref()
+	unit := expr.Const{Value: vector.IntDatum(ttl.Unit), T: types.Of(types.Int8)}
+	unexpired := expr.Call{Func: function.Unexpired, Args: []expr.Expr{column, unit}, T: expr.Bool}
+	return &logical.Filter{Input: s, Conds: []expr.Expr{unexpired}}
 }

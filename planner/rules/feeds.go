@@ -17,21 +17,10 @@ func Feeds(n logical.Node, next int) logical.Node {
 		next++
 		return &c
 	}
-	var walk func(n logical.Node) logical.Node
-	walk = func(n logical.Node) logical.Node {
-		in := n.Inputs()
-		if len(in) == 0 {
-			return n
-		}
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = walk(c)
-		}
-		n = n.With(out)
+	return rewriteUp(n, func(n logical.Node) logical.Node {
 		if j, ok := n.(*logical.Join); ok {
 			return number(j)
 		}
 		return n
-	}
-	return walk(n)
+	})
 }

@@ -34,15 +34,7 @@ func (o *joinOrder) visit(n logical.Node) logical.Node {
 		}
 		return o.order(leaves, conds)
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = o.visit(c)
-	}
-	n = n.With(out)
+	n = logical.MapInputs(n, o.visit)
 	// A left join whose right side is much larger builds the left one instead.
 	if j, ok := n.(*logical.Join); ok && j.Kind == physical.Left && !j.Lateral && !j.Asof && o.est.of(j.Right) > 2*o.est.of(j.Left) && !readsCatalogOnly(j) {
 		return &logical.Join{Kind: physical.Right, Left: j.Right, Right: j.Left, On: j.On}

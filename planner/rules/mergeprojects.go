@@ -9,14 +9,7 @@ import (
 // MergeProjects makes one of two projections that follow each other, when that
 // evaluates nothing twice.
 func MergeProjects(n logical.Node) logical.Node {
-	in := n.Inputs()
-	if len(in) > 0 {
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = MergeProjects(c)
-		}
-		n = n.With(out)
-	}
+	n = logical.MapInputs(n, MergeProjects)
 	outer, ok := n.(*logical.Project)
 	if !ok {
 		return n

@@ -14,14 +14,7 @@ import (
 // look for: NOT stands on leaves only, ANDs are lists of conjuncts, each once,
 // TRUE is left out. What all arms of an OR demand stands beside it. A column stands left of a constant in a comparison.
 func Normalize(n logical.Node) logical.Node {
-	in := n.Inputs()
-	if len(in) > 0 {
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = Normalize(c)
-		}
-		n = n.With(out)
-	}
+	n = logical.MapInputs(n, Normalize)
 	switch n := n.(type) {
 	case *logical.Scan:
 		if len(n.Derived) > 0 {
@@ -56,7 +49,27 @@ func normalizeAll(conds []expr.Expr) []expr.Expr {
 // conditions at every join rely on it, because the list would otherwise double each time.
 type condList struct {
 	conds []expr.Expr
-	keys  map[string]bool // of conds; nil until there is a second one to compare
+	keys  map[string]bool // of conds; nil while there are at most fewConds
+}
+
+// fewConds is the number of conditions up to which comparing each pair costs less than a map.
+const fewConds = 6
+
+// repeats reports whether the list has c already. If not, the caller must append c.
+func (l *condList) repeats(c expr.Expr) bool {
+	if len(l.conds) <= fewConds {
+		return slices.ContainsFunc(l.conds, func(have expr.Expr) bool { return expr.Equal(have, c) })
+	}
+	if l.keys == nil {
+		l.keys = map[string]bool{}
+		for _, have := range l.conds {
+			l.keys[expr.Key(have)] = true
+		}
+	}
+	key := expr.Key(c)
+	known := l.keys[key]
+	l.keys[key] = true
+	return known
 }
 
 func (l *condList) add(conds ...expr.Expr) {
@@ -64,15 +77,8 @@ func (l *condList) add(conds ...expr.Expr) {
 		if isTrue(c) {
 			continue
 		}
-		if len(l.conds) > 0 && expr.VolatilityOf(c) != function.Volatile {
-			if l.keys == nil {
-				l.keys = map[string]bool{expr.Key(l.conds[0]): true}
-			}
-			key := expr.Key(c)
-			if l.keys[key] {
-				continue
-			}
-			l.keys[key] = true
+		if len(l.conds) > 0 && expr.VolatilityOf(c) != function.Volatile && l.repeats(c) {
+			continue
 		}
 		l.conds = append(l.conds, c)
 	}

@@ -50,15 +50,7 @@ func (s estimator) Orders(n logical.Node) logical.Node {
 			}
 		}
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = s.Orders(c)
-	}
-	return n.With(out)
+	return logical.MapInputs(n, s.Orders)
 }
 
 // groups returns how many leading keys of the sort are those of n, 0 when they are not.

@@ -14,20 +14,7 @@ import (
 
 // rewriteUp applies f to every node of a tree, inputs first. It copies only what changes.
 func rewriteUp(n logical.Node, f func(logical.Node) logical.Node) logical.Node {
-	var changed []logical.Node
-	inputs := n.Inputs()
-	for i, in := range inputs {
-		if out := rewriteUp(in, f); out != in {
-			if changed == nil {
-				changed = slices.Clone(inputs)
-			}
-			changed[i] = out
-		}
-	}
-	if changed != nil {
-		n = n.With(changed)
-	}
-	return f(n)
+	return f(logical.MapInputs(n, func(in logical.Node) logical.Node { return rewriteUp(in, f) }))
 }
 
 // LimitEarly moves a LIMIT below the joins that add the value of a subquery to each row, so that

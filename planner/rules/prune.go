@@ -85,20 +85,12 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 	case *logical.Fetch:
 		return pruneFetch(n, need)
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
 	below := logical.Set{}
 	for id := range need {
 		below.Add(id)
 	}
 	logical.Exprs(n, below.AddExpr)
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = Prune(c, below)
-	}
-	return n.With(out)
+	return logical.MapInputs(n, func(in logical.Node) logical.Node { return Prune(in, below) })
 }
 
 // passes reports whether a projection gives what it gets.

@@ -58,14 +58,7 @@ func push(n logical.Node, conds []expr.Expr) logical.Node {
 		c.Input = push(n.Input, below)
 		return filter(&c, above)
 	}
-	in := n.Inputs()
-	if len(in) > 0 {
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = push(c, nil)
-		}
-		n = n.With(out)
-	}
+	n = logical.MapInputs(n, PushDown)
 	return filter(n, conds)
 }
 

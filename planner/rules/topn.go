@@ -21,15 +21,7 @@ func TopN(n logical.Node) logical.Node {
 			n = &c
 		}
 	}
-	in := n.Inputs()
-	if len(in) == 0 {
-		return n
-	}
-	out := make([]logical.Node, len(in))
-	for i, c := range in {
-		out[i] = TopN(c)
-	}
-	return n.With(out)
+	return logical.MapInputs(n, TopN)
 }
 
 // wanted returns offset + count when both are constants.

@@ -27,10 +27,13 @@ const (
 	keyExtreme
 )
 
+// keyBytes is enough for the key of a comparison with a constant, so that its buffer need not grow.
+const keyBytes = 128
+
 // Key returns bytes that two expressions share exactly when they are the same
 // tree, positions aside: the same value wherever both are evaluated, unless a
 // function in them is volatile. Keys are for maps in memory, not for storage.
-func Key(e Expr) string { return string(AppendKey(nil, e)) }
+func Key(e Expr) string { return string(AppendKey(make([]byte, 0, keyBytes), e)) }
 
 // Equal reports whether a and b are the same tree, positions aside.
 func Equal(a, b Expr) bool {
@@ -42,8 +45,13 @@ func Equal(a, b Expr) bool {
 	case Param:
 		b, ok := b.(Param)
 		return ok && a == b
+	case Call:
+		b, ok := b.(Call)
+		if !ok || a.Func != b.Func {
+			return false
+		}
 	}
-	return string(AppendKey(nil, a)) == string(AppendKey(nil, b))
+	return string(AppendKey(make([]byte, 0, keyBytes), a)) == string(AppendKey(make([]byte, 0, keyBytes), b))
 }
 
 // AppendKey appends Key(e) to dst.

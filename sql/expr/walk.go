@@ -92,14 +92,18 @@ func Walk(e Expr, visit func(Expr) bool) {
 	if !visit(e) {
 		return
 	}
-	if in, ok := e.(In); ok { // Children would copy its list
-		Walk(in.X, visit)
-		for _, c := range in.List {
-			Walk(c, visit)
-		}
-		return
+	var operands []Expr
+	switch x := e.(type) {
+	case Column, Const, Param:
+	case In: // Children would copy its list
+		Walk(x.X, visit)
+		operands = x.List
+	case IsNull:
+		Walk(x.X, visit)
+	default:
+		operands = Children(e)
 	}
-	for _, c := range Children(e) {
+	for _, c := range operands {
 		Walk(c, visit)
 	}
 }

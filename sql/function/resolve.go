@@ -255,16 +255,16 @@ func (t *table) operator(name string, in []types.Type) (*Signature, error) {
 	if len(fits) > 1 {
 		fits = choose(in, fits)
 	}
+	if len(fits) == 1 {
+		return fits[0].sig, nil
+	}
 	text := in[len(in)-1].String()
 	if len(in) == 2 {
 		text = in[0].String() + " " + name + " " + text
 	} else {
 		text = name + " " + text
 	}
-	switch {
-	case len(fits) == 1:
-		return fits[0].sig, nil
-	case len(fits) > 1:
+	if len(fits) > 1 {
 		return nil, notUnique("operator", text)
 	}
 	err := sqlerr.New(sqlerr.UndefinedFunction, "operator does not exist: %s", text)
@@ -321,7 +321,13 @@ func callText(name string, in []types.Type, names []string) string {
 
 // candidates returns those of the signatures of a name that take n arguments.
 func candidates(named []*Signature, n int) []candidate {
-	var all []candidate
+	count := 0
+	for _, s := range named {
+		if s.takes(n) {
+			count++
+		}
+	}
+	all := make([]candidate, 0, count)
 	for _, s := range named {
 		if !s.takes(n) {
 			continue
