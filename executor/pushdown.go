@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 
 	"github.com/dejaq/fasti/executor/exchange"
 	"github.com/dejaq/fasti/executor/fragment"
@@ -149,14 +148,23 @@ func (p *pushdown) Open(q *op.Context) error {
 func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err error) {
 	s, c := p.split, b.env.Pushdown
 	// A join that tells the scan which keys to look up decides which shards are read.
-	if i := slices.IndexFunc(s.Joins, func(j *physical.Join) bool { return j.Feed != nil }); i >= 0 {
-		if complete, err := p.readSide(q, b, s.Joins[i]); !complete || err != nil {
-			return s.Joins[i], err
+	var fed []*op.Context
+	defer func() {
+		for _, q := range fed {
+			q.Close()
 		}
-		if q, err = feed(q, s.Joins[i], b.placed.sides[s.Joins[i]]); err != nil {
+	}()
+	for _, j := range s.Joins {
+		if j.Feed == nil {
+			continue
+		}
+		if complete, err := p.readSide(q, b, j); !complete || err != nil {
+			return j, err
+		}
+		if q, err = feed(q, j, b.placed.sides[j]); err != nil {
 			return nil, err
 		}
-		defer q.Close()
+		fed = append(fed, q)
 	}
 	spec, _, some := scan.SpecOf(q, s.Scan)
 	if !some {

@@ -23,6 +23,7 @@ type seekQuery struct {
 
 const (
 	lastOfEach = `SELECT DISTINCT ON (host) host, ts, v FROM m ORDER BY host, ts DESC`
+	lastByName = `SELECT DISTINCT ON (name) name, ts, v FROM m JOIN hosts ON id = host ORDER BY name, ts DESC`
 	lateral    = `LATERAL (SELECT ts, v FROM m WHERE m.host = h.id ORDER BY ts DESC LIMIT 1) l`
 	// byMinute has the groups of a dashboard's panel. It is followed by conditions.
 	byMinute = `SELECT date_bin('1 minute', ts, '2026-01-01') AS minute, max(v), count(*) FROM m WHERE `
@@ -43,6 +44,17 @@ var seekQueries = []seekQuery{
 	{sql: `SELECT name, n FROM (SELECT host, count(*) AS n FROM m GROUP BY 1) g JOIN hosts ON id = host WHERE name = 'n5'`},
 	{sql: `SELECT count(*), sum(v) FROM m WHERE ts >= @(0 00:10) AND ts <= @(0 00:11)`, maxRows: 1000},
 
+	{sql: `SELECT count(*), sum(v) FROM m WHERE host = ANY (ARRAY(SELECT id FROM hosts WHERE name IN ('n3', 'null')))`, maxRows: 2500},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE host = ANY (ARRAY(SELECT id FROM hosts WHERE name = 'none'))`, maxRows: 1},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE host <> ALL (ARRAY(SELECT id FROM hosts WHERE name = 'n3'))`},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE ts > (SELECT max(ts) FROM m x) - interval '1 hour'`, maxRows: 100},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE (SELECT min(ts) FROM m x) >= ts`, maxRows: 100},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE ts = (SELECT max(ts) FROM m x WHERE v = 5)`, maxRows: 15000},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE ts < (SELECT max(ts) FROM m x WHERE v < 0)`, maxRows: 1},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE ts > (SELECT timestamp '2000-01-01' FROM hosts WHERE name = 'n1')`},
+	{sql: `SELECT count(*), sum(v) FROM m WHERE ts >= (SELECT min(ts) + interval '2 days' FROM m x) AND ts < (SELECT max(ts) FROM m y)
+		AND host IN (SELECT id FROM hosts WHERE name = 'n7')`, maxRows: 1300},
+
 	{sql: `SELECT name, l.* FROM hosts h, ` + lateral + ` ORDER BY 1`},
 	{sql: `SELECT name, l.* FROM hosts h, ` + lateral + ` WHERE name IN ('n2', 'n9') ORDER BY 1`, maxRows: 20},
 	{sql: `SELECT name, l.* FROM hosts h, ` + lateral + ` WHERE l.v < 50 ORDER BY 1`, maxRows: 200},
@@ -59,6 +71,15 @@ var seekQueries = []seekQuery{
 	{sql: `SELECT DISTINCT ON (host) host, ts, v FROM m WHERE v < 3 ORDER BY host, ts`},
 	{sql: `SELECT host, max(ts), last(v, ts) FROM m GROUP BY host ORDER BY host`, oracle: lastOfEach, maxRows: 200},
 	{sql: `SELECT host, min(ts), first(v, ts) FROM m GROUP BY host ORDER BY host`, oracle: strings.TrimSuffix(lastOfEach, " DESC")},
+	{sql: lastByName, maxRows: 40000},
+	{sql: `SELECT name, max(ts), last(v, ts) FROM m JOIN hosts ON id = host GROUP BY name ORDER BY name`, oracle: lastByName, maxRows: 40000},
+	{sql: `SELECT DISTINCT ON (host) host, ts, v FROM m WHERE host IN (SELECT id FROM hosts WHERE name < 'n2') ORDER BY host, ts DESC`, maxRows: 40000},
+	{sql: `SELECT DISTINCT ON (name) name, ts, v FROM hosts LEFT JOIN m ON id = host AND v < 50 ORDER BY name, ts DESC`},
+	{sql: `SELECT length(name), min(ts) FROM m FULL JOIN hosts ON id = host GROUP BY 1 ORDER BY 1`},
+	// In these, a row other than the last of its host can be the last of a group.
+	{sql: `SELECT name, max(ts) FROM m JOIN hosts ON id = host AND v < length(name) GROUP BY 1 ORDER BY 1`},
+	{sql: `SELECT name, max(ts) FROM hosts LEFT JOIN m ON id = host WHERE coalesce(v, 0) < 9 GROUP BY 1 ORDER BY 1`},
+	{sql: `SELECT DISTINCT ON (name, v % 2) name, ts, v FROM m JOIN hosts ON id = host ORDER BY name, v % 2, ts DESC`},
 	{sql: `SELECT last(v, ts) FROM m WHERE host = {2}`, oracle: `SELECT v FROM m WHERE host = {2} ORDER BY ts DESC LIMIT 1`, maxRows: 1300},
 	{sql: `SELECT host, ts, v FROM (SELECT *, row_number() OVER (PARTITION BY host ORDER BY ts DESC) AS n FROM m) r WHERE n = 1 ORDER BY host`, maxRows: 200},
 	{sql: `SELECT host, ts, v FROM (SELECT *, row_number() OVER (PARTITION BY host ORDER BY ts DESC) AS n FROM m) r WHERE n <= 2 ORDER BY host, ts`},
@@ -82,9 +103,9 @@ var (
 // fresh, sealed, changed and uncommitted rows. It also checks that they read few of the sealed rows.
 func TestSeeks(t *testing.T) {
 	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
-	for _, c := range []struct{ kind, wide, host string }{
-		{"int", "int8", "(%s)"},
-		{"text", "varchar", "('h' || lpad((%s)::text, 2, '0'))"},
+	for _, c := range []struct{ kind, wide, host, options, index string }{
+		{"int", "int8", "(%s)", ", order_by = 'host, ts'", ""},
+		{"text", "varchar", "('h' || lpad((%s)::text, 2, '0'))", "", "; CREATE UNIQUE INDEX ON m (host, ts DESC)"},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
 			host := func(e string) string { return fmt.Sprintf(c.host, e) }
@@ -111,7 +132,7 @@ func TestSeeks(t *testing.T) {
 				}
 			}
 			table := `CREATE TABLE m (ts timestamp NOT NULL, host ` + c.kind + `, v int)`
-			exec(ours, table+` WITH (time_column = 'ts', order_by = 'host, ts', slice = '1 day')`)
+			exec(ours, table+` WITH (time_column = 'ts', slice = '1 day'`+c.options+`)`+c.index)
 			exec(theirs, table+`; CREATE INDEX ON m (host, ts)`)
 			both(`CREATE TABLE hosts (id ` + c.kind + `, wide ` + c.wide + `, name text)`)
 			both(`INSERT INTO hosts SELECT ` + host("i") + `, ` + host("i") + `, 'n' || i FROM generate_series(1, 30) i`)
@@ -154,7 +175,7 @@ func rowsRead(t *testing.T, plan [][]string) (rows int, text string) {
 	for _, line := range plan {
 		text += line[0] + "\n"
 	}
-	require.NotContains(t, text, "Nested Loop", "the table is scanned once for each host")
+	require.NotRegexp(t, `Scan[^\n]* on m [^\n]*loops=\d\d`, text, "the table is scanned once for each host")
 	scan := scanOfM.FindStringSubmatch(text)
 	require.NotNil(t, scan, text)
 	for _, count := range append(droppedRows.FindAllStringSubmatch(scan[2], -1), scan) {

@@ -63,10 +63,7 @@ func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
 		}
 		switch x := n.(type) {
 		case *physical.Scan:
-			t := x.Table
-			byKey := len(t.Key) > 0 && t.Key[0] == x.Columns[c.Index] && (!t.Sliced() || len(t.Key) == 1)
-			if !t.Searched() || t.OrderBy[0] != x.Columns[c.Index] || byKey || x.Lead != nil || x.BucketLimit != nil ||
-				x.Index != 0 || x.KeyIn != nil || len(x.Key) > 0 || x.Order.By == physical.KeyOrder {
+			if !canSeek(x, x.Columns[c.Index]) {
 				return nil
 			}
 			return x
@@ -94,6 +91,14 @@ func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
 			return nil
 		}
 	}
+}
+
+// canSeek reports whether s can be given values to seek in the column with that ordinal.
+func canSeek(s *physical.Scan, ordinal int) bool {
+	t := s.Table
+	byKey := len(t.Key) > 0 && t.Key[0] == ordinal && (!t.Sliced() || len(t.Key) == 1)
+	return t.Searched() && t.OrderBy[0] == ordinal && !byKey && s.Lead == nil && s.BucketLimit == nil &&
+		s.Index == 0 && s.KeyIn == nil && len(s.Key) == 0 && s.Order.By != physical.KeyOrder
 }
 
 // lookUp makes s look up the values of a column that cond leaves, if it can.

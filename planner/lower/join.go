@@ -62,6 +62,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	// Every "=" of the function table is over one type or one family of widest.
 	invariants.Check(n.Kind != physical.AntiNull || len(j.LeftKeys) == 1, "NOT IN over %v has no key", n.On)
 	feed(j, n.Param)
+	feedValue(j, n, left, right)
 	j.Out = append(j.Out, left.node.Fields()...)
 	if n.Filters() {
 		return rel{node: j, pos: left.pos, chain: left.chain}

@@ -300,6 +300,9 @@ func (c *coder) node(v *Node) {
 			small(c, &f.Key)
 			small(c, &f.Param)
 			c.bool(&f.FirstRows)
+			if f.Key == NoKey { // no node sends a Feed, so earlier releases never see this
+				c.expr(&f.Value)
+			}
 		})
 		enum(c, &n.Merge, MergeDescending+1)
 		enum(c, &n.Asof, After+1)

@@ -213,9 +213,13 @@ type (
 	// Left when it is opened, after Right was read; if there are more than Most, the
 	// parameter is missing and evaluating it fails. FirstRows says that the scan wants one row of
 	// each value, and ends when it has them all.
+	//
+	// If Key is NoKey, Right has a single row and the parameter is Value for that row. It is the zero
+	// Datum if Value fails or the row is not in memory.
 	Feed struct {
 		Key, Param int
 		FirstRows  bool
+		Value      expr.Expr
 	}
 	// Apply evaluates Right for each row of Left, whose columns Params[i] it sees as
 	// parameter First+i, and combines the two on Residual. It is Inner, Left, Semi
@@ -563,3 +567,6 @@ const (
 
 // String returns the operator between left and right time.
 func (a Asof) String() string { return [...]string{"", ">=", ">", "<=", "<"}[a] }
+
+// NoKey is the Key of a Feed that gives a Value.
+const NoKey = -1

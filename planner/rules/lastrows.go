@@ -19,13 +19,7 @@ import (
 //	SELECT host, last(v, ts), max(ts) FROM t GROUP BY host
 //	… row_number() OVER (PARTITION BY host ORDER BY ts DESC) … WHERE row_number = 1
 func LastRows(n logical.Node) logical.Node {
-	if in := n.Inputs(); len(in) > 0 {
-		out := make([]logical.Node, len(in))
-		for i, c := range in {
-			out[i] = LastRows(c)
-		}
-		n = n.With(out)
-	}
+	n = logical.MapInputs(n, LastRows)
 	switch x := n.(type) {
 	case *logical.Join:
 		return lateralLastRows(x)
@@ -85,21 +79,9 @@ func leadColumn(n *logical.Scan) (logical.Col, bool) {
 
 // aggregateLastRows gives an aggregation only the rows that its calls would choose.
 func aggregateLastRows(n *logical.Aggregate) logical.Node {
-	if len(n.Keys) > 1 || len(n.Aggs) == 0 {
+	order, values, ok := chosenOrder(n)
+	if !ok || len(n.Keys) > 1 {
 		return n
-	}
-	var order physical.SortKey // with NULLs last, because the calls ignore rows without a time
-	values := false
-	for i, a := range n.Aggs {
-		sig := function.ByID(a.Func)
-		if sig == nil || a.Filter != nil || len(a.Order) > 0 || !slices.Contains([]string{"first", "last", "min", "max"}, sig.Name) {
-			return n
-		}
-		key := physical.SortKey{Expr: a.Args[len(a.Args)-1], Desc: sig.Name == "last" || sig.Name == "max"}
-		if i > 0 && (key.Desc != order.Desc || !expr.Equal(key.Expr, order.Expr)) {
-			return n
-		}
-		order, values = key, values || len(a.Args) == 2
 	}
 	keys := []physical.SortKey{order}
 	if len(n.Keys) == 1 {

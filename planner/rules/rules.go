@@ -53,6 +53,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		func(n logical.Node) logical.Node { return est.LookUpGroups(n, &next) },
 		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
+		LastRowsOfJoins,
 		func(n logical.Node) logical.Node { return Feeds(n, next) },
 		Ends,
 		TopN,
