@@ -51,12 +51,44 @@ func compareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }
 
 // writeBuffer is a sequence of writes.
 type writeBuffer struct {
-	arena  []byte
-	points []bufferedWrite
-	ranges []bufferedWrite // the value is the end of the range
-	order  []sortKey       // the memory of sorted
-	// sets finds the Set of a key in points that is not cancelled, by the hash of the key.
-	sets map[uint64]int32
+	arena   []byte
+	points  []bufferedWrite
+	ranges  []bufferedWrite // the value is the end of the range
+	order   []sortKey       // the memory of sorted
+	sets    recentSets
+	hashes  []uint64 // the memory of hashKeys
+	fetched uint32   // keeps the compiler from dropping the reads of hashKeys
+}
+
+// recentSets finds the Set of a key in a buffer by the key's hash. A newer Set may take its slot,
+// and then it is not cancelled but deleted. In return a lookup reads one line of a small table.
+type recentSets [1 << 15]setBucket
+
+// setBucket has the newest Set first.
+type setBucket [4]struct {
+	check uint32 // more bits of the hash
+	point int32  // the position in points plus one, or 0
+}
+
+func (r *recentSets) bucket(hash uint64) *setBucket { return &r[hash%uint64(len(r))] }
+
+// take removes the slot of a hash, and returns its position in points or -1.
+func (r *recentSets) take(hash uint64) int {
+	b := r.bucket(hash)
+	for i, slot := range b {
+		if slot.check == uint32(hash>>32) && slot.point != 0 {
+			copy(b[i:], b[i+1:])
+			b[len(b)-1].point = 0
+			return int(slot.point) - 1
+		}
+	}
+	return -1
+}
+
+func (r *recentSets) put(hash uint64, point int) {
+	b := r.bucket(hash)
+	copy(b[1:], b[:])
+	b[0].check, b[0].point = uint32(hash>>32), int32(point)+1
 }
 
 // bufferedWrite has its key at arena[key:value], and its value at arena[value:end]. Its position
@@ -72,13 +104,36 @@ func (w *writeBuffer) size() int                      { return len(w.arena) + wr
 
 func (w *writeBuffer) store(key, value []byte) bufferedWrite {
 	x := bufferedWrite{key: uint32(len(w.arena)), value: uint32(len(w.arena) + len(key))}
+	if size := len(key) + len(value); size > cap(w.arena)-len(w.arena) {
+		w.arena = slices.Grow(w.arena, max(size, len(w.arena))) // append would copy it five times as often
+	}
 	w.arena = append(append(w.arena, key...), value...)
 	x.end = uint32(len(w.arena))
 	return x
 }
 
-func (w *writeBuffer) add(b *Batch) error {
+// hashKeys returns the hash of each key in a batch. It also reads their buckets, in a loop that is
+// short enough for the processor to wait for many of them at once.
+func (w *writeBuffer) hashKeys(b *Batch) []uint64 {
+	w.hashes = w.hashes[:0]
 	for r := b.Reader(); ; {
+		_, key, _, ok, err := r.Next()
+		if !ok || err != nil {
+			break // add reports it
+		}
+		w.hashes = append(w.hashes, xxhash.Sum64(key))
+	}
+	var sum uint32
+	for _, hash := range w.hashes {
+		sum += w.sets.bucket(hash)[0].check
+	}
+	w.fetched = sum
+	return w.hashes
+}
+
+func (w *writeBuffer) add(b *Batch) error {
+	hashes := w.hashKeys(b)
+	for r, n := b.Reader(), 0; ; n++ {
 		kind, key, value, ok, err := r.Next()
 		switch {
 		case !ok || err != nil:
@@ -89,17 +144,16 @@ func (w *writeBuffer) add(b *Batch) error {
 		case kind != pebble.InternalKeyKindSet && kind != pebble.InternalKeyKindDelete && kind != pebble.InternalKeyKindSingleDelete:
 			return fmt.Errorf("cannot defer a write of kind %s", kind)
 		}
-		hash := xxhash.Sum64(key)
-		if i, ok := w.sets[hash]; ok && bytes.Equal(w.keyOf(w.points[i]), key) {
+		hash := hashes[n]
+		if i := w.sets.take(hash); i >= 0 && bytes.Equal(w.keyOf(w.points[i]), key) {
 			w.points[i].cancelled = true
-			delete(w.sets, hash) // which also keeps the map small enough for the processor's cache
 			if kind == pebble.InternalKeyKindSingleDelete {
 				continue
 			}
 		}
 		x := w.store(key, value)
 		if x.delete = kind != pebble.InternalKeyKindSet; !x.delete {
-			w.sets[hash] = int32(len(w.points))
+			w.sets.put(hash, len(w.points))
 		}
 		w.points = append(w.points, x)
 	}
@@ -174,9 +228,20 @@ func (w *writeBuffer) apply(db *pebble.DB) (err error) {
 	if err == nil {
 		err = db.Apply(b, pebble.NoSync)
 	}
+	w.forgetSets()
 	w.arena, w.points, w.ranges = w.arena[:0], w.points[:0], w.ranges[:0]
-	clear(w.sets)
 	return errors.Join(err, b.Close())
+}
+
+// forgetSets empties sets. Frequent readers keep the buffer short, and should not pay for the whole table.
+func (w *writeBuffer) forgetSets() {
+	if len(w.points) > len(w.sets)/32 {
+		clear(w.sets[:])
+		return
+	}
+	for _, x := range w.points {
+		w.sets.take(xxhash.Sum64(w.keyOf(x)))
+	}
 }
 
 // ApplyDeferred is Apply without sync for a Data store, but may keep the batch from Pebble for a
@@ -191,7 +256,7 @@ func (s *Store) ApplyDeferred(b *Batch) error {
 	d, limit := &s.deferred, int(s.opts.MemTableSize/2)
 	d.mu.Lock()
 	if d.filling == nil {
-		d.filling = &writeBuffer{sets: map[uint64]int32{}}
+		d.filling = new(writeBuffer)
 	}
 	if err := d.filling.add(b); err != nil {
 		s.fail(err) // a part of the batch is in the buffer

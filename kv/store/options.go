@@ -71,8 +71,9 @@ const (
 	l0Compact = 16
 	// Pebble compacts a file early if denseShare of its blocks are full of deletions, for example
 	// with denseDeletions each. Its defaults are meant for blocks of 4 KiB. With them, every flush
-	// of a queue would cause the whole table to be rewritten.
-	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.5
+	// of a queue would cause the whole table to be rewritten. In a busy queue's index, half of what
+	// is flushed are deletions, so the share must be well above that.
+	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.9
 	// l0StopWrites is far above what compactions let grow; a load is slowed by
 	// memTables instead.
 	l0StopWrites = 1000
