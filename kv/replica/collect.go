@@ -402,8 +402,9 @@ func (r *collection) listed() error {
 	c, mu := &r.m.collector, &r.m.mu
 	mu.Lock()
 	all := c.list
-	c.list = superseded{}
-	var due []supersededKey
+	// The next list will be about as long, and growing it step by step would copy it several times.
+	c.list = superseded{items: make([]supersededKey, 0, len(all.items)), keys: make([]byte, 0, len(all.keys))}
+	due := make([]supersededKey, 0, len(all.items))
 	for _, i := range all.items {
 		id := shardOf(all.key(i))
 		switch at := r.Of(id.Table); {

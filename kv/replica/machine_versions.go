@@ -70,6 +70,24 @@ func (v *versions) sort() {
 	})
 }
 
+// prefetch prepares a cached shard for the next versions of one kind, from a position in order on.
+// It returns the position behind them.
+func (v *versions) prefetch(from int) (end int) {
+	var buffer [32][]byte
+	first, wanted := v.order[from], buffer[:0]
+	for _, x := range v.order[from:min(from+len(buffer), len(v.order))] {
+		key := v.keys[x.from : x.to-keys.VersionLen]
+		if !bytes.HasPrefix(key, v.keys[first.from:first.from+keys.RowOffset]) {
+			break
+		}
+		wanted = append(wanted, key)
+	}
+	if cached := v.values[first.value].cached.cached; cached != nil {
+		cached.Prefetch(wanted)
+	}
+	return from + len(wanted)
+}
+
 func (v *versions) reset() {
 	clear(v.values)
 	v.keys, v.values, v.order = v.keys[:0], v.values[:0], v.order[:0]
@@ -158,10 +176,13 @@ func (m *machine) putTaken() error {
 	v := &m.taken
 	defer v.reset()
 	v.sort()
-	anyCached := false
+	anyCached, prefetched := false, 0
 	for i, x := range v.order {
 		key, value := v.keys[x.from:x.to], &v.values[x.value]
 		if value.cached != nil {
+			if i >= prefetched {
+				prefetched = v.prefetch(i)
+			}
 			if i+1 < len(v.order) && bytes.Equal(key, v.keys[v.order[i+1].from:v.order[i+1].to]) {
 				continue // the transaction has written the key again
 			}

@@ -55,6 +55,9 @@ func (r record) key() []byte { return r[headerBytes : headerBytes+r.keyLen()-key
 
 func (r record) ts() schema.Timestamp { return timestampOf(r[headerBytes : headerBytes+r.keyLen()]) }
 
+// fetch reads from the two cache lines that have the header and a typical key.
+func (r record) fetch() byte { return r[olderAt] + r[min(64, len(r)-1)] }
+
 func (r record) version() Version {
 	return Version{r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen : r.size()], r.ts()}
 }

@@ -175,16 +175,27 @@ func (s *Shard) trimSome(horizon schema.Timestamp) bool {
 	return n == trimSteps
 }
 
-// fetchUntrimmed brings what trimBelow will need into the processor's cache.
-func (s *Shard) fetchUntrimmed(due []untrimmed) {
+// fetchUntrimmed brings what trimBelow will need into the processor's cache; see tree.fetch.
+//
+//go:noinline
+func (s *Shard) fetchUntrimmed(due []untrimmed) (sum byte) {
 	var buffer [fetchAhead][]byte
 	deleted := buffer[:0]
+	for _, u := range due {
+		sum += s.arena.record(u.ref).fetch()
+	}
+	for _, u := range due {
+		if r := s.arena.record(u.ref); r.state() != dead && r.older() != 0 {
+			sum += s.arena.record(r.older()).fetch()
+		}
+	}
 	for _, u := range due {
 		if r := s.arena.record(u.ref); r.valueLen() == 0 && s.treeOf(r.key()) == s.rows {
 			deleted = append(deleted, r.key())
 		}
 	}
 	s.rows.fetchAll(deleted)
+	return sum
 }
 
 // trimBelow removes the versions that a record has superseded, and the record too if it is the

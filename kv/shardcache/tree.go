@@ -3,6 +3,7 @@ package shardcache
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/dejaq/fasti/kv/keys"
 )
@@ -20,8 +21,6 @@ const (
 	nodeBytes = 1152
 	// fetchAhead is about how many loads from memory a processor can wait for at once.
 	fetchAhead = 16
-	// wordsPerLine is the size of a processor's cache line in heads.
-	wordsPerLine = 8
 )
 
 // tree is a B+tree of the keys of one kind in one shard, so they agree up to keys.RowOffset. Keys
@@ -147,8 +146,7 @@ func (t *tree) renewHeads(n *node) {
 func (t *tree) fetch(n *node, from, to int) (sum byte) {
 	if n.branches == nil {
 		for _, x := range n.refs[from:to] {
-			r := t.arena.record(x)
-			sum += r[keyLenAt] + r[min(headerBytes+keys.RowOffset+maxPrefix, len(r)-1)]
+			sum += t.arena.record(x).fetch()
 		}
 	}
 	return sum
@@ -207,17 +205,34 @@ func (t *tree) setBranch(n *node, i int, key []byte, child *node) {
 	t.setHead(n, i, key)
 }
 
+// splitPoint returns how many keys of a full node stay in it. Tied heads mean that the node has
+// groups of similar keys, such as the end of one queue and the start of the next. If it is split
+// between two groups, each half gets a long prefix, and its heads tell its keys apart again.
+func (n *node) splitPoint() int {
+	best, shared := fanout/2, 64
+	if !n.tied() {
+		return best
+	}
+	for i := fanout / 8; i <= fanout-fanout/8; i++ {
+		if same := bits.LeadingZeros64(n.heads[i-1] ^ n.heads[i]); same < shared {
+			best, shared = i, same
+		}
+	}
+	return best
+}
+
 // split divides child i, which is full.
 func (t *tree) split(n *node, i int) {
 	left := n.branches.children[i]
-	right := &node{count: fanout / 2, skip: left.skip, prefix: left.prefix}
+	kept := left.splitPoint()
+	right := &node{count: fanout - kept, skip: left.skip, prefix: left.prefix}
 	if left.branches != nil {
 		right.branches = new(branches)
 	} else {
 		t.leaves++
 	}
-	copyKeys(right, 0, left, fanout/2, fanout/2)
-	left.truncate(fanout / 2)
+	copyKeys(right, 0, left, kept, right.count)
+	left.truncate(kept)
 	for _, half := range []*node{left, right} {
 		if half.tied() {
 			t.renewHeads(half)
@@ -248,7 +263,7 @@ func (t *tree) removeChild(n *node, i int) {
 // leaf returns the leaf that has the key if any does.
 func (t *tree) leaf(key []byte) *node {
 	n := t.root
-	for range t.height { // which avoids reading the leaf itself
+	for range t.height {
 		n = n.branches.children[max(t.route(n, key), 0)]
 	}
 	return n
@@ -320,10 +335,10 @@ func (t *tree) removeBelow(n *node, key []byte) {
 	case child.count == 0:
 		t.removeChild(n, i)
 	case child.count >= fanout/4:
+	case fits(i + 1): // first, because what precedes the start of a queue is another queue
+		t.merge(n, i)
 	case fits(i - 1):
 		t.merge(n, i-1)
-	case fits(i + 1):
-		t.merge(n, i)
 	}
 }
 
@@ -373,39 +388,43 @@ func (t *tree) walk(n *node, from, to []byte, backward bool, visit func(ref) boo
 	return true
 }
 
-// fetchAll brings the leaves and records of some keys into the processor's cache. Each stage runs
-// for all keys before the next begins, so that their waits for memory overlap.
+// fetchAll brings the nodes and records of at most fetchAhead keys into the processor's cache. Each
+// step runs for all keys before the next begins, so that their waits for memory overlap.
 //
 //go:noinline
 func (t *tree) fetchAll(wanted [][]byte) (sum uint64) {
-	var leaves [fetchAhead]*node
+	var nodeBuffer [fetchAhead]*node
+	var positions [fetchAhead]int
+	nodes := nodeBuffer[:len(wanted)]
+	for i := range nodes {
+		nodes[i] = t.root
+	}
+	for range t.height {
+		for i, n := range nodes {
+			positions[i] = max(t.route(n, wanted[i]), 0)
+		}
+		for i, n := range nodes {
+			nodes[i] = n.branches.children[positions[i]]
+		}
+		for _, n := range nodes {
+			sum += uint64(n.count) + n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[32] + n.heads[40]
+		}
+	}
+	for i, n := range nodes {
+		positions[i] = 0
+		if n.comparePrefix(wanted[i]) == 0 {
+			positions[i] = min(n.firstHead(n.head(wanted[i])), max(n.count-1, 0))
+		}
+	}
 	var refs [fetchAhead]ref
-	for i, key := range wanted {
-		leaves[i] = t.leaf(key)
-	}
-	for _, n := range leaves[:len(wanted)] {
-		sum += uint64(n.count)
-		for i := 0; i < fanout; i += wordsPerLine {
-			sum += n.heads[i]
-		}
-	}
-	for i, key := range wanted {
-		n := leaves[i]
-		if n.count == 0 || n.comparePrefix(key) != 0 {
-			continue
-		}
-		head := n.head(key)
-		at := n.firstHead(head)
-		if at < n.count && n.heads[at] == head {
-			refs[i] = n.refs[at]
-		} else {
-			sum += uint64(n.refs[min(at, fanout-1)])
+	for i, n := range nodes {
+		if n.count > 0 {
+			refs[i] = n.refs[positions[i]]
 		}
 	}
 	for _, x := range refs[:len(wanted)] {
 		if x != 0 {
-			r := t.arena.record(x)
-			sum += uint64(r[keyLenAt]) + uint64(r[min(8*wordsPerLine, len(r)-1)])
+			sum += uint64(t.arena.record(x).fetch())
 		}
 	}
 	return sum
