@@ -123,12 +123,24 @@ func TestSeeks(t *testing.T) {
 			}
 			both := func(sql string) { exec(ours, sql); exec(theirs, sql) }
 			compare := func(state string) {
-				for _, q := range seekQueries {
+				for i, q := range seekQueries {
 					oracle := q.oracle
 					if oracle == "" {
 						oracle = q.sql
 					}
-					require.Equal(t, exec(theirs, oracle), exec(ours, q.sql), "%s rows: %s", state, q.sql)
+					want := exec(theirs, oracle)
+					require.Equal(t, want, exec(ours, q.sql), "%s rows: %s", state, q.sql)
+					if !strings.Contains(q.sql, "LATERAL") && !strings.Contains(q.sql, "DISTINCT ON") {
+						continue
+					}
+					// From its third run on, a prepared statement uses the operators of the run before.
+					name := fmt.Sprint(c.kind, i)
+					if state == "fresh" {
+						exec(ours, `PREPARE `+name+` AS `+q.sql)
+					}
+					for range 3 {
+						require.Equal(t, want, exec(ours, `EXECUTE `+name), "%s rows, prepared: %s", state, q.sql)
+					}
 				}
 			}
 			table := `CREATE TABLE m (ts timestamp NOT NULL, host ` + c.kind + `, v int)`

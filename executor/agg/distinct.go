@@ -40,13 +40,14 @@ func NewDistinctOn(input op.Operator, in []types.Type, keys []expr.Expr, sorted 
 	if err != nil {
 		return nil, err
 	}
-	return &DistinctOn{input: input, ts: ts, sorted: sorted, keys: p, table: hash.New(ts)}, nil
+	return &DistinctOn{input: input, ts: ts, sorted: sorted, keys: p}, nil
 }
 
 // Open opens the input.
 func (d *DistinctOn) Open(q *op.Context) error {
 	d.q, d.account = q, q.Memory.Child("DISTINCT ON")
-	d.ids = q.Pool.Get(vector.MaxRows)
+	d.table = hash.New(d.ts)
+	d.keys.Feed(nil) // what a LIMIT has left of the last run
 	d.table.Watch(q.Check)
 	return d.input.Open(q)
 }
@@ -67,6 +68,11 @@ func (d *DistinctOn) Next() (*vector.Batch, error) {
 			}
 			d.keys.Feed(b)
 			continue
+		}
+		if len(d.ids) < b.Len {
+			d.q.Pool.Put(d.ids)
+			d.ids = d.q.Pool.Get(b.Len)
+			d.ids = d.ids[:cap(d.ids)]
 		}
 		if err := d.table.Map(d.ids, keys, b.Rows()); err != nil {
 			return nil, d.q.Explain(err)
@@ -95,6 +101,9 @@ func (d *DistinctOn) Next() (*vector.Batch, error) {
 		return &d.out, nil
 	}
 }
+
+// Reusable reports whether the input is reusable and the keys keep little text.
+func (d *DistinctOn) Reusable() bool { return d.keys.Text() <= op.ReusedBytes && op.CanReuse(d.input) }
 
 // Close closes the input and forgets the keys.
 func (d *DistinctOn) Close() error {

@@ -43,7 +43,7 @@ func New(input op.Operator, in []types.Type, conds []expr.Expr) (*Filter, error)
 
 // Open opens the input.
 func (f *Filter) Open(q *op.Context) error {
-	f.q = q
+	f.q, f.removed = q, 0
 	return f.input.Open(q)
 }
 
@@ -88,5 +88,11 @@ func Narrow(b *vector.Batch, sel []uint16, narrow *vector.Batch, dense *vector.W
 	return narrow
 }
 
+// Reusable reports whether the input is reusable and the condition keeps little text.
+func (f *Filter) Reusable() bool { return f.cond.Text() <= op.ReusedBytes && op.CanReuse(f.input) }
+
 // Close closes the input.
-func (f *Filter) Close() error { return f.input.Close() }
+func (f *Filter) Close() error {
+	f.dense = vector.Window{} // it refers to the text of the input
+	return f.input.Close()
+}

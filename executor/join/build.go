@@ -33,6 +33,8 @@ type Build struct {
 	told    bool // figures
 	err     error
 	account *op.Account
+	// reusable means that Close has prepared the Build for another run.
+	reusable bool
 
 	// What follows is constant once done.
 	table   *hash.Table
@@ -93,6 +95,9 @@ func (b *Build) newTable() *hash.Table {
 func (b *Build) Open(q *op.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.reusable {
+		b.reusable, b.opened, b.done, b.told, b.null, b.count = false, false, false, false, false, 0
+	}
 	if b.opened {
 		return b.err
 	}
@@ -380,6 +385,9 @@ func (b *Build) Close() error {
 	if b.fed != nil {
 		b.fed.Close()
 		b.fed = nil
+	}
+	if b.rewind() {
+		return b.input.Close()
 	}
 	b.ranges = nil
 	b.table, b.rows, b.numbers, b.starts, b.list, b.wild, b.times = nil, nil, nil, nil, nil, nil, nil

@@ -440,6 +440,7 @@ func (j *Join) Close() error {
 		j.ids, j.ready = nil, false
 	}
 	err := errors.Join(j.parted.close(), j.left.Close())
+	j.rewind()
 	if j.owned {
 		err = errors.Join(err, j.build.Close())
 	}

@@ -38,6 +38,9 @@ const (
 	ReusedRows = 256
 	// ReusedBytes is how much memory it may keep for rows or expressions.
 	ReusedBytes = 16 << 10
+	// ReusedRowBytes is how much memory a sort or a join may keep for the rows that it collects, and a
+	// scan for the columns that it filters by.
+	ReusedRowBytes = 48 << 10
 )
 
 // Lazy is implemented by operators that read the columns of a batch one after the other. Choose, before

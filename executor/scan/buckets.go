@@ -13,7 +13,10 @@ import (
 )
 
 // timeSeeker is a Reader that can skip rows by their time; see txn.Reader.
-type timeSeeker interface{ KeepTimes(lo, hi int64) }
+type timeSeeker interface {
+	KeepTimes(lo, hi int64)
+	StopAfterStretch()
+}
 
 // Counting computes each bucket twice, and the first series usually shows the earliest buckets of the
 // stretch. So after refinedBatches batches without an earlier bucket, only one batch in sampledBatches
@@ -83,6 +86,7 @@ func (c *bucketCounter) count(s *Scan, b *vector.Batch) error {
 	s.source.endAfter(b.Seq)
 	last := c.first[c.enough-1].time
 	if seeker, ok := s.reader.(timeSeeker); ok {
+		seeker.StopAfterStretch()
 		if c.flip == 0 {
 			seeker.KeepTimes(math.MinInt64, last)
 		} else {

@@ -17,6 +17,7 @@ import (
 // than their codes.
 type firsts struct {
 	columns []int // positions of the keys
+	types   []types.Type
 	keys    []*vector.Vector
 	table   *hash.Table
 	account *op.Account
@@ -38,12 +39,25 @@ type firsts struct {
 
 func newFirsts(n *physical.Scan) *firsts {
 	f := &firsts{columns: n.FirstOf, keys: make([]*vector.Vector, len(n.FirstOf)), ids: make([]uint32, vector.MaxRows)}
-	ts := make([]types.Type, len(n.FirstOf))
-	for i, c := range n.FirstOf {
-		ts[i] = n.Out[c].Type
+	for _, c := range n.FirstOf {
+		f.types = append(f.types, n.Out[c].Type)
 	}
-	f.table = hash.NewNumbers(ts)
 	return f
+}
+
+// open begins a run of the scan, in which no key has been given yet.
+func (f *firsts) open(q *op.Context) {
+	f.table, f.account = hash.NewNumbers(f.types), q.Memory.Child("First Rows")
+	f.seq, f.known, f.removed = 0, 0, 0
+}
+
+// close releases the memory that depends on the number of keys.
+func (f *firsts) close() {
+	f.account.Close()
+	f.table, f.best, f.spent, f.fresh = nil, nil, nil, nil
+	if f.leads != nil {
+		*f.leads = leadTracker{kind: f.leads.kind}
+	}
 }
 
 // done reports whether all values of a dictionary were given before stretch seq: then no row

@@ -20,7 +20,7 @@ func TestFirsts(t *testing.T) {
 	for range 50 {
 		q := op.NewContext(t.Context(), op.Options{})
 		f := newFirsts(&physical.Scan{FirstOf: []int{0}, Out: []physical.Field{{Type: types.Of(types.Text)}}})
-		f.account = q.Memory.Child("test")
+		f.open(q)
 		var dicts []*vector.Dictionary
 		for i := range 4 {
 			b := vector.NewBuilder(vector.Bytes)

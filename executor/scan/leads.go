@@ -14,6 +14,7 @@ import (
 type leadSeeker interface {
 	KeepLeads(values []vector.Datum)
 	SkipLeads(values []vector.Datum)
+	StopAfterStretch()
 }
 
 // endSeeker is a Reader that can go straight to the first or last row of each series; see txn.Reader.
@@ -35,6 +36,9 @@ func (s *Scan) wantsEnds() bool {
 	}
 	return true
 }
+
+// maxCheckedLeads is the most pending series for which stopIfComplete looks them up after a batch.
+const maxCheckedLeads = 256
 
 // maxSkippedLeads bounds leadTracker.given.
 const maxSkippedLeads = 1 << 17
@@ -76,29 +80,48 @@ func (t *leadTracker) narrow(f *firsts, reader Reader) (complete bool, err error
 		}
 		return false, nil
 	}
-	var left []vector.Datum
-	keys := vector.NewBuilder(t.kind)
-	for some := range slices.Chunk(t.pending, len(f.ids)) {
-		keys.Reset()
-		for i := range some {
-			if err := keys.AppendDatums(some[i : i+1]); err != nil {
-				return false, err
-			}
-		}
-		if err := f.table.Find(f.ids, keys.Columns(), vector.Rows{N: len(some)}); err != nil {
-			return false, err
-		}
-		for i, d := range some {
-			if f.ids[i] == hash.None {
-				left = append(left, d)
-			}
-		}
-	}
-	if len(left) == 0 {
-		return true, nil
+	left, err := t.missing(f)
+	if err != nil || len(left) == 0 {
+		return err == nil, err
 	}
 	if t.pending = left; seeks {
 		seeker.KeepLeads(left)
 	}
 	return false, nil
+}
+
+// stopIfComplete spares the reader the start of another stretch if every series that was asked for
+// has its row. That start is a large part of a query for a few series. t may be nil.
+func (t *leadTracker) stopIfComplete(f *firsts, reader Reader) error {
+	if t == nil || t.pending == nil || len(t.pending) > maxCheckedLeads || f.table.Len()-t.keys < len(t.pending) || len(f.table.Fresh()) == 0 {
+		return nil
+	}
+	left, err := t.missing(f)
+	if seeker, ok := reader.(leadSeeker); ok && err == nil && len(left) == 0 {
+		seeker.StopAfterStretch()
+	}
+	return err
+}
+
+// missing returns the pending series that have no row yet.
+func (t *leadTracker) missing(f *firsts) (left []vector.Datum, err error) {
+	ids := make([]uint32, min(len(t.pending), vector.MaxRows))
+	keys := vector.NewBuilder(t.kind)
+	for some := range slices.Chunk(t.pending, len(ids)) {
+		keys.Reset()
+		for i := range some {
+			if err := keys.AppendDatums(some[i : i+1]); err != nil {
+				return nil, err
+			}
+		}
+		if err := f.table.Find(ids, keys.Columns(), vector.Rows{N: len(some)}); err != nil {
+			return nil, err
+		}
+		for i, d := range some {
+			if ids[i] == hash.None {
+				left = append(left, d)
+			}
+		}
+	}
+	return left, nil
 }

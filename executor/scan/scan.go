@@ -146,7 +146,8 @@ type Scan struct {
 
 	read, given int64 // rows
 	unwanted    int64 // rows that pass the filter
-	widest      int   // rows of the largest batch since New
+	widest      int   // rows of the largest batch since New, before the filter
+	widestGiven int   // the same after the filter
 	segments    segmentCounts
 }
 
@@ -316,7 +317,7 @@ func (s *Scan) Open(q *op.Context) (err error) {
 		s.source.Renew()
 	}
 	if s.firsts != nil {
-		s.firsts.account = q.Memory.Child("First Rows")
+		s.firsts.open(q)
 	}
 	if err := s.source.Open(q); err != nil {
 		return err
@@ -393,6 +394,7 @@ func (s *Scan) Next() (*vector.Batch, error) {
 		s.read += int64(s.at - from)
 		if b != nil {
 			s.given += int64(b.Count())
+			s.widestGiven = max(s.widestGiven, b.Len)
 			if s.buckets != nil && err == nil {
 				err = s.buckets.count(s, b)
 			}
@@ -578,6 +580,9 @@ func (s *Scan) chooseFirsts(from, to int) error {
 	if err := f.give(vector.Rows{N: s.out.Len, Sel: s.sel}); err != nil {
 		return s.q.Explain(err)
 	}
+	if err := f.leads.stopIfComplete(f, s.reader); err != nil {
+		return s.q.Explain(err)
+	}
 	// One row of each run is left of sorted rows. Another shard may have had a better one, but that is
 	// not worth decoding the times of long runs.
 	if s.source.node.OnePerRun && s.morsel.Sorted() && 2*len(s.sel) < to-from {
@@ -635,15 +640,17 @@ func (s *Scan) Figures() (f []op.Figure) {
 
 // Reusable reports whether the scan has read few rows and remembers none.
 func (s *Scan) Reusable() bool {
-	few := s.widest <= op.ReusedRows || 8*s.widest*len(s.own) <= op.ReusedBytes
-	return few && s.firsts == nil && s.coarse == nil && s.buckets == nil && s.source.sample == nil
+	few := s.widestGiven <= op.ReusedRows || 8*s.widestGiven*len(s.own) <= op.ReusedBytes
+	// Only the filter's columns are decoded for the rows that do not pass.
+	few = few && (s.widest == s.widestGiven || 8*s.widest*len(s.whole.first) <= op.ReusedRowBytes)
+	return few && s.coarse == nil && s.buckets == nil && s.source.sample == nil
 }
 
 // Close closes the reader, and the source when it is owned.
 func (s *Scan) Close() error {
 	var err error
 	if s.firsts != nil {
-		s.firsts.account.Close()
+		s.firsts.close()
 	}
 	if s.reader != nil {
 		err = s.reader.Close()

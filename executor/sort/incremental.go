@@ -53,7 +53,13 @@ func (s *Incremental) best(v *vector.Vector, rows vector.Rows) vector.Rows {
 }
 
 // Open opens the input.
-func (s *Incremental) Open(q *op.Context) error { return s.sort.Open(q) }
+func (s *Incremental) Open(q *op.Context) error {
+	s.given = 0
+	return s.sort.Open(q)
+}
+
+// Reusable reports whether the input is reusable and all pieces have had few rows.
+func (s *Incremental) Reusable() bool { return s.sort.Reusable() }
 
 // Next returns the next rows in order.
 func (s *Incremental) Next() (*vector.Batch, error) {
@@ -88,12 +94,7 @@ func (s *Incremental) Close() error { return s.sort.Close() }
 
 // again makes s ready for another piece of its input.
 func (s *Sort) again() error {
-	s.rows.Reset()
-	for _, e := range s.extra {
-		e.Reset()
-	}
-	s.top.some, s.top.exact = false, false
-	s.built, s.order, s.given = false, s.order[:0], 0
+	s.resetRows()
 	err := s.runs.file.Close()
 	s.runs, s.merge, s.merged = runs{}, nil, 0
 	return errors.Join(err, s.account.Set(s.bytes(0)))
@@ -122,9 +123,12 @@ type pieces struct {
 
 // Open opens the input.
 func (p *pieces) Open(q *op.Context) error {
-	p.q = q
+	p.q, p.next, p.ended, p.begun, p.cut, p.seq = q, nil, false, false, false, 0
 	return p.input.Open(q)
 }
+
+// Reusable reports whether the input is reusable, if pieces are cut by Seq. Keys may hold long text.
+func (p *pieces) Reusable() bool { return len(p.keys) == 0 && op.CanReuse(p.input) }
 
 // Next returns the next rows of the piece, nil at its end.
 func (p *pieces) Next() (*vector.Batch, error) {

@@ -24,6 +24,9 @@ type Sort struct {
 	limit  int64            // rows that will be asked for; -1: all
 	count  expr.Expr        // with offset they give the limit at Open, unless nil
 	offset expr.Expr
+	// planned is the limit before Open. reusable means that Close has prepared another run.
+	planned  int64
+	reusable bool
 
 	q       *op.Context
 	account *op.Account
@@ -59,7 +62,7 @@ func (s *Sort) choose(keep op.Keep) {
 
 func newSort(input op.Operator, in []types.Type, n *physical.Sort) (*Sort, error) {
 	keys := n.Keys
-	s := &Sort{input: input, width: len(in), limit: n.Limit, count: n.Count, offset: n.Offset}
+	s := &Sort{input: input, width: len(in), limit: n.Limit, planned: n.Limit, count: n.Count, offset: n.Offset}
 	kinds := make([]vector.Kind, len(in))
 	for i, t := range in {
 		kinds[i] = vector.KindOf(t)
@@ -84,7 +87,8 @@ func newSort(input op.Operator, in []types.Type, n *physical.Sort) (*Sort, error
 
 // Open opens the input.
 func (s *Sort) Open(q *op.Context) error {
-	s.q, s.account = q, q.Memory.Child("sort")
+	s.q, s.account, s.limit = q, q.Memory.Child("sort"), s.planned
+	s.exprs.Feed(nil)
 	for i := range s.keys {
 		s.keys[i].watch(q)
 	}
@@ -274,6 +278,16 @@ func (s *Sort) cut() error {
 	return s.account.Set(s.bytes(s.rows.Len()))
 }
 
+// resetRows forgets the rows and the threshold, and keeps their memory.
+func (s *Sort) resetRows() {
+	s.rows.Reset()
+	for _, e := range s.extra {
+		e.Reset()
+	}
+	s.top.some, s.top.exact = false, false
+	s.built, s.order, s.given = false, s.order[:0], 0
+}
+
 // Figures returns the memory and the disk that the rows took.
 func (s *Sort) Figures() []op.Figure {
 	disk := int64(0)
@@ -283,9 +297,18 @@ func (s *Sort) Figures() []op.Figure {
 	return op.MemoryFigures(s.account, disk)
 }
 
+// Reusable reports whether the input is reusable and the last run has sorted few rows.
+func (s *Sort) Reusable() bool { return s.reusable && op.CanReuse(s.input) }
+
 // Close closes the input and forgets the rows.
 func (s *Sort) Close() error {
 	s.account.Close()
-	s.rows, s.extra, s.order, s.sorter, s.merge = nil, nil, nil, sorter{}, nil
+	s.reusable = s.rows != nil && s.runs.file == nil && s.bytes(0) <= op.ReusedRowBytes && s.exprs.Text() <= op.ReusedBytes
+	if s.reusable {
+		s.resetRows()
+	} else {
+		s.rows, s.extra = nil, nil
+	}
+	s.order, s.sorter, s.merge = nil, sorter{}, nil
 	return errors.Join(s.runs.file.Close(), s.input.Close())
 }

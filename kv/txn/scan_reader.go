@@ -30,7 +30,11 @@ type Reader struct {
 	columnar *columnar    // nil when the scan may not read segments
 	sources  []source     // of the unit, that are left
 	source   batchSource  // that it has taken of a remote scan, or nil
+	stopping bool         // the stretch that was taken last is the last to read
 }
+
+// StopAfterStretch allows the Reader to end after the current stretch of a scan in SliceOrder.
+func (r *Reader) StopAfterStretch() { r.stopping = true }
 
 func (db *DB) newMorsel() *Morsel {
 	return db.morsels.Get().(*Morsel) //nolint:errcheck // the pool holds only *Morsel
@@ -120,6 +124,9 @@ func (r *Reader) next() (*Morsel, error) {
 		case len(r.sources) == 0:
 			n := r.unit + 1
 			if n >= r.end {
+				if r.stopping {
+					return nil, nil
+				}
 				r.take = int(r.scan.next.Add(1)) - 1
 				if r.units, n, r.end = r.scan.taken(r.take); n == r.end {
 					r.scan.next.Store(int64(r.take)) // no overflow by idle readers

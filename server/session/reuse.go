@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// idleMost bounds the operators that a session keeps, some kilobytes a statement.
+	// idleMost bounds the operators that a session keeps, each within the limits of op.Reusable.
 	idleMost = 32
 	// idleText is how many bytes of text their expressions and the parameters may have had.
 	idleText = 64 << 10

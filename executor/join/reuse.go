@@ -1,0 +1,38 @@
+package join
+
+import (
+	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+// This file lets a prepared statement run a small hash join again without building its operators anew.
+
+// Reusable reports whether both sides are reusable and the last run has left little memory.
+func (j *Join) Reusable() bool {
+	return j.owned && j.build.reusable && cap(j.lefts) <= 2*op.ReusedRows && keepsLittleText(j.keys) && keepsLittleText(j.residual) &&
+		op.CanReuse(j.left) && op.CanReuse(j.build.input)
+}
+
+func keepsLittleText(p *compute.Program) bool { return p == nil || p.Text() <= op.ReusedBytes }
+
+// rewind forgets the last run. It also drops the references to the text of the inputs.
+func (j *Join) rewind() {
+	j.table, j.batch, j.sel, j.equal, j.seenRight = nil, nil, nil, nil, nil
+	j.ended, j.tail = false, 0
+	j.dense, j.narrow = vector.Window{}, vector.Batch{}
+	clear(j.pairs.parts)
+	clear(j.pairs.cols)
+}
+
+// rewind prepares the Build to be opened again, if it is a plain hash table of few rows. It reports
+// whether it is.
+func (b *Build) rewind() bool {
+	b.reusable = b.table != nil && b.err == nil && b.parts == nil && b.times == nil && b.wild == nil && b.ranges == nil &&
+		b.rows.Len() <= op.ReusedRows && b.rows.Bytes() <= op.ReusedRowBytes && keepsLittleText(b.keys)
+	if b.reusable {
+		b.rows.Reset()
+		b.table, b.numbers, b.starts, b.list = b.newTable(), nil, nil, nil
+	}
+	return b.reusable
+}
