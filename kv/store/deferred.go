@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -170,8 +171,8 @@ type sortKey struct {
 // sortPrefix is the length of the group, kind and shard with which a row's key begins.
 const sortPrefix = 21
 
-// sorted returns the writes that remain, and their size. They are in key order within each prefix,
-// which is enough to make the memtable's inserts fast. The writes of one key keep their order.
+// sorted returns the writes that remain in key order, and their size. The writes of one key keep
+// their order. Pebble sorts a large batch again, which is quick only if no key is out of place.
 func (w *writeBuffer) sorted() (order []sortKey, size int) {
 	prefixes, order := map[string]uint32{}, w.order[:0]
 	for i, x := range w.points {
@@ -182,6 +183,7 @@ func (w *writeBuffer) sorted() (order []sortKey, size int) {
 			continue
 		}
 		size += int(x.end-x.key) + 8
+		key = key[:cockroachkvs.Split(key)] // the versions of a key are not in the order of their bytes
 		k, n := sortKey{point: uint32(i)}, min(len(key), sortPrefix)
 		var known bool
 		if k.prefix, known = prefixes[string(key[:n])]; !known {
@@ -195,6 +197,13 @@ func (w *writeBuffer) sorted() (order []sortKey, size int) {
 		}
 		order = append(order, k)
 	}
+	ranks := make([]uint32, len(prefixes))
+	for rank, prefix := range slices.Sorted(maps.Keys(prefixes)) {
+		ranks[prefixes[prefix]] = uint32(rank)
+	}
+	for i := range order {
+		order[i].prefix = ranks[order[i].prefix]
+	}
 	slices.SortFunc(order, func(a, b sortKey) int {
 		if a.prefix != b.prefix {
 			return cmp.Compare(a.prefix, b.prefix)
@@ -204,7 +213,7 @@ func (w *writeBuffer) sorted() (order []sortKey, size int) {
 				return cmp.Compare(a.head[j], b.head[j])
 			}
 		}
-		return cmp.Or(bytes.Compare(w.keyOf(w.points[a.point]), w.keyOf(w.points[b.point])), cmp.Compare(a.point, b.point))
+		return cmp.Or(compareKeys(w.keyOf(w.points[a.point]), w.keyOf(w.points[b.point])), cmp.Compare(a.point, b.point))
 	})
 	w.order = order
 	return order, size
