@@ -29,7 +29,7 @@ const (
 	// queryPause makes the queries arrive at arbitrary moments of the load, as those of a dashboard do.
 	queryPause = 5 * time.Millisecond
 	// sealPause is long enough for the sealer to finish after a load.
-	sealPause = 15 * time.Second
+	sealPause = 10 * time.Second
 )
 
 // freshLoad is a way to write the readings of all hosts for a number of time steps.

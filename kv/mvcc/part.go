@@ -105,7 +105,7 @@ type Part struct {
 	TS schema.Timestamp
 
 	rows   int
-	buf    []byte // with Padding behind it
+	buf    []byte // with Padding behind it, except in a Preview
 	own    []byte // memory for buf
 	cols   []partChunk
 	n      int           // columns in cols
@@ -120,6 +120,7 @@ type partChunk struct {
 	from, to int
 	open     bool
 	chunk    *encoding.Chunk // nil until one is read: many small parts are scanned at once
+	padded   []byte          // a copy of the chunk if no padding follows it, at the end of a Preview
 }
 
 // Load makes p the part that b encodes, which it copies.
@@ -144,6 +145,25 @@ func (p *Part) view(b []byte) error {
 		b = b[:len(b)-encoding.Padding]
 	}
 	p.buf = b[:len(b)+encoding.Padding]
+	if err := p.listColumns(b, at); err != nil {
+		return err
+	}
+	if len(p.keyed.Columns) > 0 {
+		return nil
+	}
+	ids, err := p.column(0)
+	if err != nil {
+		return err
+	}
+	if ids == nil {
+		return &CorruptError{partHeader, "part without row ids"}
+	}
+	ids.Decode(0, p.rows, &p.ids)
+	return p.checkIDs()
+}
+
+// listColumns finds the columns of the encoded part b, the first of which begins at an offset.
+func (p *Part) listColumns(b []byte, at int) error {
 	for at < len(b) {
 		if len(b)-at < partColumn {
 			return &CorruptError{at, "short column of a part"}
@@ -160,18 +180,7 @@ func (p *Part) view(b []byte) error {
 		p.n++
 		at += size
 	}
-	if len(p.keyed.Columns) > 0 {
-		return nil
-	}
-	ids, err := p.column(0)
-	if err != nil {
-		return err
-	}
-	if ids == nil {
-		return &CorruptError{partHeader, "part without row ids"}
-	}
-	ids.Decode(0, p.rows, &p.ids)
-	return p.checkIDs()
+	return nil
 }
 
 func (p *Part) checkIDs() error {
@@ -215,7 +224,12 @@ func (p *Part) column(id schema.ColumnID) (*encoding.Chunk, error) {
 			if c.chunk == nil {
 				c.chunk = new(encoding.Chunk)
 			}
-			if err := c.chunk.Open(p.buf[c.from:c.to+encoding.Padding], false); err != nil || c.chunk.Rows() != p.rows {
+			b := p.buf[c.from:min(c.to+encoding.Padding, len(p.buf))]
+			if missing := c.to + encoding.Padding - len(p.buf); missing > 0 {
+				c.padded = append(append(c.padded[:0], b...), make([]byte, missing)...)
+				b = c.padded
+			}
+			if err := c.chunk.Open(b, false); err != nil || c.chunk.Rows() != p.rows {
 				return nil, errors.Join(&CorruptError{c.from, "damaged column of a part"}, err)
 			}
 			c.open = true

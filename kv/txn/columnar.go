@@ -50,9 +50,10 @@ type columnar struct {
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
 	// that did not fit.
-	parts *mvcc.Parts // nil for other tables
-	packs []pack
-	ahead bool
+	parts  *mvcc.Parts // nil for other tables
+	packs  []pack
+	ahead  bool
+	picker *partPicker // nil until it is used
 	// gone are the rows of packs that have versions: those of packs[i] end at goneEnd[i].
 	gone    []uint16
 	goneEnd []int
@@ -187,6 +188,9 @@ func (c *columnar) close() error {
 	}
 	if c.parts != nil {
 		err = errors.Join(err, c.parts.Close())
+		if c.picker != nil {
+			pickers.Put(c.picker)
+		}
 	}
 	runs := runSeeker{spans: c.runs.spans, rows: c.runs.rows}
 	*c = columnar{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}

@@ -18,6 +18,11 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 	}
 	c.packs, c.gone, c.goneEnd = c.packs[:0], c.gone[:0], c.goneEnd[:0]
 	for weight := 0; ; c.ahead = false {
+		if rows == 0 && !c.ahead && c.narrowed() {
+			if picked, err := c.pickParts(); picked > 0 || err != nil {
+				return picked, err
+			}
+		}
 		next, err := c.parts.Next(c.ahead)
 		if next == nil || err != nil {
 			c.ahead = false
@@ -65,6 +70,9 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 		p.from, p.to = from, to
 		c.goneEnd = append(c.goneEnd, len(c.gone))
 		rows, weight = rows+left, weight+p.Weight()
+		if c.narrowed() && (p.Rows() >= vector.MaxRows/pickShare || len(c.gone) > 0) && !p.Sealed() {
+			return rows, nil // the next parts may be skipped or picked from, which saves more than a morsel costs
+		}
 	}
 }
 
@@ -75,14 +83,7 @@ func (w *window) join(col int) (*vector.Vector, error) {
 	if s.ready {
 		return s.joined.Columns()[0], nil
 	}
-	if s.joined == nil {
-		kind := vector.Bytes
-		if o := c.scan.spec.Columns[col]; o != Locator {
-			kind = vector.KindOf(c.scan.spec.Table.Columns[o].Type)
-		}
-		s.joined = vector.NewBuilder(kind)
-	}
-	s.joined.Reset()
+	c.resetJoined(col)
 	gone := 0
 	for i := range c.packs {
 		p := &c.packs[i]
@@ -97,4 +98,17 @@ func (w *window) join(col int) (*vector.Vector, error) {
 	}
 	s.ready = true
 	return s.joined.Columns()[0], nil
+}
+
+// resetJoined empties the builder in which the rows of several parts are joined for a column.
+func (c *columnar) resetJoined(col int) {
+	s := &c.slots[col]
+	if s.joined == nil {
+		kind := vector.Bytes
+		if o := c.scan.spec.Columns[col]; o != Locator {
+			kind = vector.KindOf(c.scan.spec.Table.Columns[o].Type)
+		}
+		s.joined = vector.NewBuilder(kind)
+	}
+	s.joined.Reset()
 }

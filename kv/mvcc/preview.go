@@ -1,0 +1,94 @@
+package mvcc
+
+import (
+	"encoding/binary"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Preview is a part that is read in place, in the store's memory. A scan uses it to skip the part, or
+// to copy a few rows out of it. That avoids the copy of the part and the decoding of its row IDs,
+// which cost far more than those rows.
+type Preview struct {
+	part Part
+	last vector.Vector // the last row ID
+	end  []byte
+}
+
+// Preview shows the part that Next would return, in v, which is valid until p moves. The range must
+// consist of whole shards. ok is false at the end, and for parts that are sealed or have a primary key.
+func (p *Parts) Preview(v *Preview) (ok bool, err error) {
+	for ; p.valid && p.after == nil; p.valid = p.it.Next() {
+		b, err := p.it.ValueAndErr()
+		if err != nil || len(b) <= partValueLen || b[partValueLen] != partFormat {
+			return false, err
+		}
+		if schema.Timestamp(binary.LittleEndian.Uint64(b)) > p.at {
+			continue
+		}
+		key, part := p.it.Key(), &v.part
+		part.Locator = append(part.Locator[:0], key[:len(key)-1]...)
+		part.Locator[kindOffset] = byte(keys.KindRow)
+		part.buf, part.n = b[partValueLen:], 0
+		if part.rows = partRows(part.buf); part.rows == 0 {
+			return false, &CorruptError{0, "no part"}
+		}
+		return true, part.listColumns(part.buf, partHeader)
+	}
+	return false, nil
+}
+
+// Skip moves past the part that Preview has shown.
+func (p *Parts) Skip() { p.valid = p.it.Next() }
+
+// Unchanged reports whether no row of a previewed part has a version, which would override the row.
+func (p *Parts) Unchanged(v *Preview) (bool, error) {
+	part := &v.part
+	ids, err := part.column(0)
+	if err != nil {
+		return false, err
+	}
+	if ids == nil || ids.Kind() != vector.Int64 {
+		return false, &CorruptError{partHeader, "part without row ids"}
+	}
+	ids.Decode(part.rows-1, part.rows, &v.last)
+	p.key = binary.BigEndian.AppendUint64(append(p.key[:0], part.Locator[:keys.RowOffset]...), uint64(v.last.I64[0]))
+	v.end = keys.AppendAfter(v.end[:0], p.key)
+	p.key = keys.AppendEnd(append(p.key[:0], part.Locator...))
+	return p.Alone(p.key, v.end)
+}
+
+// Rows returns the number of rows, 1 … PartRows.
+func (v *Preview) Rows() int { return v.part.rows }
+
+// Shard returns the shard that has the part.
+func (v *Preview) Shard() schema.ShardID {
+	return keys.Shard(v.part.Locator[keys.RowOffset-keys.ShardLen:])
+}
+
+// Bounds returns limits, both inclusive, of an integer column's values in rows [from, to). They say
+// nothing about NULLs. ok is false if the column's encoding has no bounds.
+func (v *Preview) Bounds(id schema.ColumnID, from, to int) (lo, hi int64, ok bool, err error) {
+	chunk, err := v.part.column(id)
+	if chunk == nil || chunk.Kind() != vector.Int32 && chunk.Kind() != vector.Int64 {
+		return 0, 0, false, err
+	}
+	least, most, ok := chunk.Bounds(from, to)
+	return least.I, most.I, ok, nil
+}
+
+// Decode is Part.Decode for a column of the table; it does not take pseudo-columns.
+func (v *Preview) Decode(c *Codec, ordinal, from, to int, out *vector.Vector) error {
+	return v.part.Decode(c, ordinal, from, to, out)
+}
+
+// DecodeRows decodes single rows, which ascend. ok is false if Decode of their whole range is cheaper.
+func (v *Preview) DecodeRows(c *Codec, ordinal int, rows []uint16, out *vector.Vector) (ok bool, err error) {
+	chunk, err := v.part.column(c.table.Columns[ordinal].ID)
+	if chunk == nil || chunk.Kind() != c.cols[ordinal].kind { // Decode handles both
+		return false, err
+	}
+	return chunk.DecodeRows(0, rows, out), nil
+}
