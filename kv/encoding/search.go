@@ -184,10 +184,10 @@ func (c *Chunk) Bounds(from, to int) (lo, hi vector.Datum, ok bool) {
 			if top < base || c.ints.widths[b] > 62 {
 				return lo, hi, false
 			}
+			if c.encoding == ramp {
+				base, top = base+uint64(max(from, b*blockLen)), top+uint64(min(to, (b+1)*blockLen)-1)
+			}
 			low, high = min(low, base), max(high, top)
-		}
-		if c.encoding == ramp {
-			low, high = low+uint64(from), high+uint64(to-1)
 		}
 		var fits bool
 		if most, fits = c.value(high); !fits {

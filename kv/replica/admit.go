@@ -155,7 +155,7 @@ func (l *leader) room(a *admission, w *writes) error {
 		if s == nil {
 			return fmt.Errorf("%w: %v", ErrShardNotOpen, id)
 		}
-		s.rowWrites += u.ids.writes
+		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue
 		}

@@ -66,7 +66,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	}
 	var wait []*deciding
 	for d := range l.deciding {
-		if matters(d.locks) {
+		if !d.queued && matters(d.locks) {
 			wait = append(wait, d)
 		}
 	}

@@ -78,10 +78,7 @@ type collector struct {
 }
 
 // raise makes the horizon at least at.
-func (c *collector) raise(at schema.Timestamp) {
-	for old := c.horizon.Load(); old < uint64(at) && !c.horizon.CompareAndSwap(old, uint64(at)); old = c.horizon.Load() {
-	}
-}
+func (c *collector) raise(at schema.Timestamp) { raise(&c.horizon, at) }
 
 // missed is a shard to scan.
 type missed struct {

@@ -59,7 +59,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		g.leave(leave)
 		return 0, l.refuse(ctx, err)
 	}
-	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o}, leave: leave, done: make(chan commitResult, 1)}
+	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
 	if !l.alive() {
 		leave()
@@ -186,6 +186,9 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 		}
 	}
 	batch = append([]*commitRequest(nil), g.commits[:n]...)
+	for _, c := range batch {
+		c.d.queued = false
+	}
 	rest := copy(g.commits, g.commits[n:])
 	clear(g.commits[rest:])
 	g.commits = g.commits[:rest]
@@ -218,6 +221,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 	}
 	l.notify()
 	g.m.mu.Unlock()
+	raise(&g.h.commits.stamped, first+schema.Timestamp(len(batch)-1))
 	batch = l.checkGuard(ctx, rev, batch)
 	if len(batch) == 0 {
 		return false

@@ -140,8 +140,8 @@ func (l *leader) refuseLateParts(shards []shardUse) error {
 
 // idSpan bounds the row IDs that some writes touch, including both ends.
 type idSpan struct {
-	first, last uint64
-	writes      int64
+	first, last   uint64
+	writes, parts int64 // parts are among the writes
 	// firstPart is the lowest row ID in the parts among the writes; 0 if there are none.
 	firstPart uint64
 }
@@ -154,7 +154,7 @@ func (s *idSpan) add(w *mvcc.Write) {
 	id := binary.BigEndian.Uint64(w.Key)
 	one := idSpan{first: id, last: id, writes: 1}
 	if w.Kind == mvcc.Pack {
-		one.firstPart, one.last = id, math.MaxUint64 // the key is only that of the part's first row
+		one.parts, one.firstPart, one.last = 1, id, math.MaxUint64 // the key is only that of the part's first row
 	}
 	s.merge(one)
 }
@@ -165,14 +165,19 @@ func (s *idSpan) merge(o idSpan) {
 		*s = o
 	case o.writes > 0:
 		s.first, s.last, s.writes = min(s.first, o.first), max(s.last, o.last), s.writes+o.writes
+		s.parts += o.parts
 		if s.firstPart == 0 || o.firstPart != 0 && o.firstPart < s.firstPart {
 			s.firstPart = o.firstPart
 		}
 	}
 }
 
+// PartWrites is how many versions a scan reads in the time that it takes to open a part.
+const PartWrites = 16
+
 // RowWrites returns a counter of the versions and parts that this replica, as the leader, has
-// admitted for a shard whose table has no primary key. It is not stored.
+// admitted for a shard whose table has no primary key. A part counts PartWrites times. The counter
+// is not stored.
 func (g *Group) RowWrites(id schema.ShardID) int64 {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()

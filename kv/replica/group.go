@@ -102,6 +102,7 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, vo
 		return nil, err
 	}
 	g.m.prepGone, g.m.gaps, g.m.cache = g.prepGone, h.gaps, h.cache
+	g.m.clock = &h.commits
 	g.m.told = func() {
 		select {
 		case h.collectable <- struct{}{}:

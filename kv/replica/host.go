@@ -170,6 +170,7 @@ type Host struct {
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.
 	proposals atomic.Uint64
+	commits   commitClock
 	gaps      *mvcc.Gaps
 	cache     *shardcache.Cache
 	oracle    atomic.Pointer[Oracle]

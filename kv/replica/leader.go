@@ -67,6 +67,8 @@ type deciding struct {
 	txn   TxnID
 	ts    schema.Timestamp
 	locks *rowlock.Owner // nil if they are not known
+	// queued means that nobody has asked the oracle yet, so ts will be above every present reader's.
+	queued bool
 }
 
 // proposal is an entry on its way through the log.

@@ -51,6 +51,7 @@ type machine struct {
 	closing atomic.Bool
 	gaps    *mvcc.Gaps        // the host's; nil for none
 	cache   *shardcache.Cache // the host's
+	clock   *commitClock      // the host's
 	watches indexWatches
 
 	mu sync.Mutex
@@ -139,7 +140,7 @@ func (c *chunkSet) complete(n uint32) bool {
 // newMachine loads the state of a group from the data store; index and term are those of
 // the empty state that it begins with.
 func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
-	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, ends: newEnds(), replicated: replicated{
+	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(), replicated: replicated{
 		applied: index, appliedTerm: term,
 		shards: map[schema.ShardID]*shard{}, preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},

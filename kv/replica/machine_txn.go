@@ -36,6 +36,7 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 			continue
 		}
 		res.commits[i].ts = c.ts
+		raise(&m.clock.visible, c.ts)
 		var err error
 		if c.staged == 0 {
 			err = m.takeVersions(c.ws, c.ts, true)

@@ -168,6 +168,7 @@ func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideReque
 	if err != nil {
 		return err
 	}
+	raise(&l.g.h.commits.visible, ts)
 	l.g.m.mu.Lock()
 	d.ts = ts
 	l.notify()

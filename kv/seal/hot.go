@@ -20,7 +20,7 @@ import (
 
 const (
 	// denseRows is the mean number of rows per version or part from which a range is not worth packing.
-	denseRows = 128
+	denseRows = 512
 	// flushKeys is how many versions and parts are replaced before the store is flushed. Scans step
 	// through deleted keys one by one while these share a memtable with their range deletion.
 	flushKeys = 32 << 10
@@ -94,7 +94,7 @@ func (s *Sealer) packHotShard(ctx context.Context, g *replica.Group, t *schema.T
 		rows += part.rows
 	}
 	switch {
-	case stored < max(1, s.opts.HotWrites/2):
+	case r.versions+len(r.parts)*replica.PartWrites < max(1, s.opts.HotWrites/2):
 		return false, nil
 	case rows >= stored*denseRows:
 		*anchor = r.parts[len(r.parts)-1].first

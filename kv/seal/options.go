@@ -63,8 +63,8 @@ type Options struct {
 	Quiet time.Duration
 	// PackRows is the fewest rows of a shard that are packed into parts. Below 1, none are.
 	PackRows int
-	// HotWrites is how many versions and parts a shard of a sorted table receives before its older
-	// rows are packed although it is not idle.
+	// HotWrites is how many versions a shard of a sorted table receives before its older rows are
+	// packed although it is not idle. A part counts as replica.PartWrites versions.
 	HotWrites int
 	// SegmentRows is the fewest rows of a slice group that get a segment.
 	SegmentRows int64

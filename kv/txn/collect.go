@@ -21,8 +21,12 @@ type readers struct {
 	// open are the transactions that hold a timestamp, Txn.hold.
 	open map[*Txn]struct{}
 	// newest is the highest timestamp at which anything has been read: all that comes
-	// reads above it.
+	// reads above it, except QueryStatements.
 	newest schema.Timestamp
+	// released is the highest horizon so far. A QueryStatement may read below newest, but not below
+	// released, nor below floor, which was taken after the catalog had these definitions.
+	released, floor schema.Timestamp
+	definitions     int64
 }
 
 // enter holds for t what it may read from now on. A transaction that has written keeps
@@ -87,6 +91,7 @@ func (r *readers) horizon() schema.Timestamp {
 	for t := range r.open {
 		at = min(at, t.hold)
 	}
+	r.released = max(r.released, at)
 	return at
 }
 

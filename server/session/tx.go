@@ -185,7 +185,13 @@ func (s *Session) data(ctx context.Context) (*txn.Txn, error) {
 // without it.
 func (s *Session) take(ctx context.Context, p *plan) (bool, error) {
 	t, err := s.transaction()
-	if err == nil {
+	switch {
+	case err != nil:
+	case s.tx.alone && !p.Writes && p.Locks == "" && p.AsOf == nil && t.ReadTS() == 0:
+		// No cursor reads in a transaction that has had no statement, so nextStatement has nothing to do.
+		err = t.QueryStatement(ctx, p.definitions)
+		s.advanceExpiry()
+	default:
 		err = s.nextStatement(ctx, t)
 	}
 	view := s.engine.Catalog.View()

@@ -1,0 +1,43 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// QueryStatement is Statement for a statement that neither writes nor locks rows. definitions is the
+// catalog revision of the definitions that it was planned with.
+//
+// A new timestamp lies above the commits that are waiting for the disk, so a reader at that timestamp
+// has to wait for them too. During a load that is most of the time. On a single node the statement
+// reads just below those commits instead. It still sees every commit that any client knows of.
+func (t *Txn) QueryStatement(ctx context.Context, definitions int64) error {
+	first := t.readTS == 0
+	if err := t.Statement(ctx); err != nil {
+		return err
+	}
+	// In a cluster, other nodes acknowledge commits that this one does not hear of.
+	if !first || t.isolation != ReadCommitted || t.db.shared() {
+		return nil
+	}
+	if visible, pending := t.db.opts.Host.Visible(); pending {
+		t.readTS = t.db.readers.lower(t, visible, definitions)
+		t.present = t.readTS
+	}
+	return nil
+}
+
+// lower moves what t holds back to a timestamp, as far as is safe, and returns where it ends up.
+func (r *readers) lower(t *Txn, to schema.Timestamp, definitions int64) schema.Timestamp {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// Tables and indexes are usable from timestamps that are not those of commits. So the first query
+	// after a change of the catalog keeps its new timestamp, and later ones do not go below it. This
+	// also covers the commits from before the node started.
+	if r.floor == 0 || definitions != r.definitions {
+		r.floor, r.definitions = max(r.floor, t.hold), definitions
+	}
+	t.hold = min(t.hold, max(to, r.floor, r.released))
+	return t.hold
+}
