@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-queue bench-cycle bench-slices scale sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -136,6 +136,9 @@ bench-queue: deps ## the part of bench that runs a broker's statements on BACKLO
 
 bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
 	$(GO) test ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH) -v -count 1 -timeout 24h
+
+bench-fresh: deps ## the part of bench that times a one-host query during a load and on the idle server
+	$(GO) test ./e2e/bench -run TestFreshRows -bench-report -v -count 1 -timeout 10m
 
 bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
 	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m

@@ -1,7 +1,9 @@
 package mvcc
 
 import (
+	"bytes"
 	"encoding/binary"
+	"math"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
@@ -41,23 +43,54 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 }
 
 // Skip moves past the part that Preview has shown.
-func (p *Parts) Skip() { p.valid = p.it.Next() }
+func (p *Parts) Skip(v *Preview) {
+	// The store steps through deleted keys one by one until it is flushed. A part that the sealer has
+	// made of many small ones is followed by their keys, so it is left with a seek. Such a part has
+	// gaps between its row IDs, whereas the consecutive IDs of an insert take almost no space.
+	const seekRows, rowsPerByte = 512, 4
+	if part := &v.part; part.rows >= seekRows && part.n > 0 && (part.cols[0].to-part.cols[0].from)*rowsPerByte > part.rows {
+		if v.findEnd() == nil { // else a reader of the rows reports the corruption
+			v.end[kindOffset] = byte(keys.KindPart)
+			p.valid = p.it.SeekGE(v.end)
+			return
+		}
+	}
+	p.valid = p.it.Next()
+}
 
 // Unchanged reports whether no row of a previewed part has a version, which would override the row.
 func (p *Parts) Unchanged(v *Preview) (bool, error) {
+	if err := v.findEnd(); err != nil {
+		return false, err
+	}
+	p.key = keys.AppendEnd(append(p.key[:0], v.part.Locator...))
+	return p.Alone(p.key, v.end)
+}
+
+// findEnd sets end to the bound of row keys after the part's last row.
+func (v *Preview) findEnd() error {
 	part := &v.part
 	ids, err := part.column(0)
 	if err != nil {
-		return false, err
+		return err
 	}
-	if ids == nil || ids.Kind() != vector.Int64 {
-		return false, &CorruptError{partHeader, "part without row ids"}
+	if ids == nil || ids.Kind() != vector.Int64 || len(part.Locator) != keys.RowOffset+RowIDLen {
+		return &CorruptError{partHeader, "part without row ids"}
 	}
 	ids.Decode(part.rows-1, part.rows, &v.last)
-	p.key = binary.BigEndian.AppendUint64(append(p.key[:0], part.Locator[:keys.RowOffset]...), uint64(v.last.I64[0]))
-	v.end = keys.AppendAfter(v.end[:0], p.key)
-	p.key = keys.AppendEnd(append(p.key[:0], part.Locator...))
-	return p.Alone(p.key, v.end)
+	last := uint64(v.last.I64[0])
+	if last < part.firstID() || last > math.MaxInt64 {
+		return &CorruptError{partHeader, "row ids out of order"}
+	}
+	v.end = keys.AppendEnd(binary.BigEndian.AppendUint64(append(v.end[:0], part.Locator[:keys.RowOffset]...), last+1))
+	return nil
+}
+
+// FirstVersion returns the bound of row keys at which the versions begin, after Alone has found some.
+// A scan that starts there does not step through the deleted versions before it again.
+func (p *Parts) FirstVersion() []byte {
+	key := p.versions.Key()
+	return keys.AppendEnd(bytes.Clone(key[:max(0, len(key)-keys.VersionLen)]))
 }
 
 // Rows returns the number of rows, 1 … PartRows.

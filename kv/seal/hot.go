@@ -23,7 +23,7 @@ const (
 	denseRows = 512
 	// flushKeys is how many versions and parts are replaced before the store is flushed. Scans step
 	// through deleted keys one by one while these share a memtable with their range deletion.
-	flushKeys = 32 << 10
+	flushKeys = 8 << 10
 )
 
 // hotShard is how far a shard that is being written has been packed. It is only a hint.

@@ -216,8 +216,8 @@ func (c *columnar) sources(u *unit, dst []source) ([]source, error) {
 			continue
 		}
 		var alone bool
-		if alone, err = c.parts.Alone(dst[i].from, dst[i].to); !alone {
-			dst = append(dst, source{from: dst[i].from, to: dst[i].to})
+		if alone, err = c.parts.Alone(dst[i].from, dst[i].to); !alone && err == nil {
+			dst = append(dst, source{from: c.parts.FirstVersion(), to: dst[i].to})
 		}
 	}
 	return dst, err

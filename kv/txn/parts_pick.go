@@ -48,7 +48,7 @@ func (c *columnar) pickParts() (rows int, err error) {
 	}
 	k := c.picker
 	k.setFilter(c.seeker.ranges)
-	for bytes := int64(0); bytes < mvcc.MorselBytes; c.parts.Skip() {
+	for bytes := int64(0); bytes < mvcc.MorselBytes; c.parts.Skip(&k.part) {
 		if ok, err := c.parts.Preview(&k.part); !ok || err != nil {
 			return rows, err
 		}
