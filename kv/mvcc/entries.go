@@ -1,6 +1,9 @@
 package mvcc
 
-import "github.com/dejaq/fasti/kv/keys"
+import (
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/shardcache"
+)
 
 // This file has the shortcuts for scans that read many index entries and want few of them.
 
@@ -25,6 +28,10 @@ func (s *Scanner) SkipEntries(limit int, reject func(key []byte) bool) (skipped 
 	}
 	return skipped
 }
+
+// FilterTails lets all later ranges leave out the index entries that a filter excludes. They may also
+// return them.
+func (s *Scanner) FilterTails(f *shardcache.TailFilter) { s.cached.rest.Filter = f }
 
 // SkipTo continues the range that Seek has begun at a later bound. The Scanner keeps from.
 func (s *Scanner) SkipTo(from []byte) { s.seek(from, s.to, s.overlay.Within(from, s.to)) }

@@ -14,6 +14,8 @@
 // trimmed. It answers reads at or above the floor, including the answer that a key does not exist.
 // Older reads use the store. So an old snapshot costs no memory here, and does not slow other readers.
 //
+// For scans that filter index entries by their last value, leaves also keep those values (tails.go).
+//
 // Shards whose rows may be stored in parts (package mvcc) are never cached.
 //
 // # Which shards are cached

@@ -70,6 +70,8 @@ type Range struct {
 	From, To []byte
 	// Backward reads from To towards From.
 	Backward bool
+	// Filter, if not nil, may leave entries out. Reset keeps it.
+	Filter *TailFilter
 	// Done is set when the range is exhausted.
 	Done bool
 
@@ -102,6 +104,9 @@ func (s *Shard) Read(dst []Version, r *Range, at schema.Timestamp, n int) (_ []V
 	var to []byte // nil if the range ends with the shard
 	if bytes.HasPrefix(r.To, r.From[:keys.RowOffset]) {
 		to = r.To[:len(r.To)-1]
+	}
+	if r.Filter != nil && !r.Backward && t == s.entries {
+		return s.readByTails(dst, t, r, to, at, n), true
 	}
 	var last ref
 	steps := 0

@@ -75,6 +75,9 @@ func (s *Shard) account() {
 	var bytes int64
 	if s.arena != nil {
 		bytes = int64(s.arena.bytes + nodeBytes*(s.rows.leaves+s.entries.leaves-2)) // the roots always exist
+		if s.entries.hasTails.Load() {
+			bytes += int64(tailsBytes * (s.entries.leaves - 1))
+		}
 	}
 	if old := s.bytes.Load(); old != bytes {
 		s.bytes.Store(bytes)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/keys"
 )
@@ -30,11 +31,14 @@ type tree struct {
 	root          *node
 	count, leaves int
 	height        int // 0 if the root is a leaf
+	// hasTails says that leaves may have tails, whose memory counts from then on.
+	hasTails atomic.Bool
 }
 
 type node struct {
-	// branches is nil in a leaf. As the only pointer it comes first, so the garbage collector reads no further.
+	// branches is nil in a leaf. The pointers come first, so the garbage collector reads no further.
 	branches *branches
+	tails    atomic.Pointer[tails] // nil until a read with a TailFilter visits the leaf
 	count    int
 	// All keys have prefix[:skip] after keys.RowOffset, and heads has the eight bytes that follow.
 	skip   int
@@ -167,6 +171,7 @@ func copyKeys(dst *node, to int, src *node, from, count int) {
 	copy(dst.heads[to:], src.heads[from:from+count])
 	if src.branches == nil {
 		copy(dst.refs[to:], src.refs[from:from+count])
+		copyTails(dst, to, src, from, count)
 		return
 	}
 	copy(dst.branches.keys[to:], src.branches.keys[from:from+count])
@@ -184,6 +189,7 @@ func (n *node) truncate(count int) {
 // openAt makes room for a key. The caller stores it and calls setHead.
 func (n *node) openAt(i int) {
 	copyKeys(n, i+1, n, i, n.count-i)
+	n.forgetTail(i)
 	n.count++
 }
 

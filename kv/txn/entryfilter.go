@@ -3,11 +3,14 @@ package txn
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/vector"
 )
 
@@ -77,6 +80,45 @@ func newEntryFilter(s *Scan) *entryFilter {
 		f.comparisons = append(f.comparisons, e)
 	}
 	return f
+}
+
+// tailFilter returns the comparisons on the index's last key in the form that cached shards test
+// fastest. It returns nil if there are none, or if the key's values are not eight bytes long.
+func (f *entryFilter) tailFilter() (tails *shardcache.TailFilter) {
+	if f == nil {
+		return nil
+	}
+	all := f.scan.index.index.keys
+	for _, c := range f.comparisons {
+		if c.key != len(all)-1 || keys.Width(all[c.key].typ) != 8 {
+			continue
+		}
+		if tails == nil {
+			tails = &shardcache.TailFilter{Hi: math.MaxUint64, TailOf: entryTail}
+		}
+		value := binary.BigEndian.Uint64(c.value[1:]) // after the byte that says "not NULL"
+		if !c.wanted[0] {
+			tails.Lo = max(tails.Lo, value)
+		}
+		if !c.wanted[2] {
+			tails.Hi = min(tails.Hi, value)
+		}
+	}
+	return tails
+}
+
+// entryTail returns the last eight bytes of an entry's indexed values, or 0 if the entry does not say
+// where they end. If the last value is NULL the result is arbitrary, which is harmless because NULL
+// satisfies no comparison.
+func entryTail(key, value []byte) uint64 {
+	if len(value) < 2 || value[0] != entryHere {
+		return 0
+	}
+	rowKey, size := binary.Uvarint(value[1:])
+	if size <= 0 || rowKey > uint64(len(key)-keys.RowOffset) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(key[len(key)-int(rowKey)-8:])
 }
 
 // next returns the next entry of a scanner that passes the filter. A nil filter passes all.

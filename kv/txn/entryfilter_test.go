@@ -38,7 +38,7 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	})
 	random := rand.New(rand.NewPCG(1, 2))
 	hosts := []string{"", "a", "a\x00", "a\x00b", "b"}
-	rows := make([]row, 1500)
+	rows := make([]row, 4000)
 	for i := range rows {
 		rows[i] = row{0, int64(i), hosts[random.IntN(len(hosts))], random.Int64N(6)}
 		if i%10 == 0 {
@@ -53,7 +53,7 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	tx := e.begin(ReadCommitted)
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()
 	check := func(rows []row) {
-		for range 40 {
+		for range 20 {
 			var hints EntryHints
 			want := slices.Clone(rows)
 			for _, key := range [][]int{{1}, {1, 1}, {2}, {1, 2}}[random.IntN(4)] {
@@ -75,8 +75,19 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	}
 	check(rows[:1400])
 
-	e.deleteAll(tx, tbl, slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.id >= 100 }))
-	e.must(tx.Insert(bg, tbl, batchOf(rows[1400:])))
+	// Cached leaves remember values of the scans above. Now they are split, thinned out and merged.
+	e.insert(tbl, rows[1500:]...)
 	e.must(tx.Statement(bg))
-	check(rows[100:])
+	check(slices.Concat(rows[:1400], rows[1500:]))
+	e.change(tbl, func(tx *Txn, all []found) {
+		e.deleteAll(tx, tbl, slices.DeleteFunc(all, func(f found) bool { return f.id < 700 }))
+	})
+	e.must(tx.Statement(bg))
+	e.collectAll(tbl)
+	check(rows[:700])
+
+	e.deleteAll(tx, tbl, slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.id >= 100 }))
+	e.must(tx.Insert(bg, tbl, batchOf(rows[1400:1500])))
+	e.must(tx.Statement(bg))
+	check(slices.Concat(rows[100:700], rows[1400:1500]))
 }

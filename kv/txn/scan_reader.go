@@ -65,6 +65,7 @@ func (s *Scan) Open() (*Reader, error) {
 		}
 		entries.StepOver(s.db.opts.Host.Gaps())
 		r.index = &indexReader{entries: entries, cover: s.index.cover, filter: newEntryFilter(s)}
+		entries.FilterTails(r.index.filter.tailFilter())
 		if r.index.cover != nil {
 			r.m.entries = newEntryRows(s)
 		}
