@@ -44,3 +44,28 @@ func TestCopyWaits(t *testing.T) {
 		require.Equal(t, 3, n)
 	}
 }
+
+// A session keeps the plan of its last COPY, but each COPY obeys the definitions and settings of its own time.
+func TestRepeatedCopy(t *testing.T) {
+	c, err := pgx.Connect(t.Context(), server(t)())
+	require.NoError(t, err)
+	defer func() { _ = c.Close(context.Background()) }()
+	for _, step := range []struct{ before, table, want string }{
+		{"CREATE TABLE again (id int, n int DEFAULT 1)", "again", "1"},
+		{"", "again", "1,1"},
+		{"ALTER TABLE again ALTER n SET DEFAULT 2", "again", "1,1,2"},
+		{"BEGIN; ALTER TABLE again ALTER n SET DEFAULT 3", "again", "1,1,2,3"},
+		{"ROLLBACK", "again", "1,1,2,2"},
+		{"CREATE SCHEMA elsewhere; CREATE TABLE elsewhere.again (id int, n int DEFAULT 4)", "public.again", "1,1,2,2,2"},
+		{"SET search_path = elsewhere", "elsewhere.again", "4"},
+		{"CREATE TEMPORARY TABLE again (id int, n int DEFAULT 5)", "pg_temp.again", "5"},
+	} {
+		_, err := c.Exec(t.Context(), step.before)
+		require.NoError(t, err)
+		_, err = c.PgConn().CopyFrom(t.Context(), strings.NewReader("7\n"), "COPY again (id) FROM STDIN")
+		require.NoError(t, err, step.before)
+		var got string
+		require.NoError(t, c.QueryRow(t.Context(), "SELECT string_agg(n::text, ',' ORDER BY n) FROM "+step.table).Scan(&got))
+		require.Equal(t, step.want, got, step.before)
+	}
+}

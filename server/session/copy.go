@@ -18,6 +18,23 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
+// maxKeptCopy is the longest text of a COPY whose plan a session keeps.
+const maxKeptCopy = 4 << 10
+
+// simpleStatement returns the statement for a part of a query string. Drivers never prepare a COPY,
+// but a producer sends the same one for each batch, so the session keeps the last one with its plan.
+// The plan is renewed like that of a prepared statement.
+func (s *Session) simpleStatement(text string, tree ast.Stmt) *statement {
+	// A condition may have literals such as 'now', which must be read again each time.
+	if c, ok := tree.(*ast.Copy); !ok || !c.From || c.Where != nil || s.several || len(text) > maxKeptCopy {
+		return &statement{text: text, ast: tree}
+	}
+	if s.lastCopy == nil || s.lastCopy.text != text {
+		s.lastCopy = &statement{text: text, ast: tree}
+	}
+	return s.lastCopy
+}
+
 // copy runs COPY FROM STDIN and COPY TO STDOUT.
 func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, w *pgwire.Writer) (err error) {
 	switch {

@@ -35,7 +35,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		if err != nil {
 			return s.fail(err, text)
 		}
-		p := &portal{statement: &statement{text: text, ast: next.AST}}
+		p := &portal{statement: s.simpleStatement(text, next.AST)}
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
 			return s.fail(err, text)

@@ -115,6 +115,7 @@ type Session struct {
 	statements    map[string]*statement // "" is the unnamed one
 	portals       map[string]*portal
 	resting       map[*planner.Prepared]operators // closed, to be opened again
+	lastCopy      *statement                      // see simpleStatement; nil for none
 	backend       *monitor.Backend                // what others see of this session
 	server        netip.AddrPort                  // where the client has come to, zero for a Unix socket
 	sequences     *sequence.Session
