@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/shardcache"
@@ -34,7 +35,7 @@ func (w *table) prefetchKeys(group schema.GroupID, shard schema.ShardID, rows []
 		return
 	}
 	var locators [prefetchRows][]byte
-	w.locator = w.locator[:0]
+	w.locator = slices.Grow(w.locator[:0], len(rows)*(keys.RowOffset+len(w.enc.Key(int(rows[0])))))
 	for i, row := range rows {
 		from := len(w.locator)
 		w.locator = append(keys.AppendRowPrefix(w.locator, group, shard), w.enc.Key(int(row))...)

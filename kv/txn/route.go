@@ -74,6 +74,9 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 		u.to.runs, u.to.rows = 0, 0
 	}
 	r.runs = r.runs[:0]
+	if len(r.Hashed) > 0 { // nearly every row begins a run
+		r.runs = slices.Grow(r.runs, len(rows))
+	}
 	var tg *target
 	from := 0
 	at, end := layout.Place{}, int64(math.MinInt64) // rows in [at.start, end) are of tg's slice
