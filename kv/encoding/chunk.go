@@ -41,6 +41,7 @@ const (
 	dict
 	scaled
 	ramp
+	repeat
 )
 
 // dictMax bounds the values of a dictionary; above, or when values hardly repeat,

@@ -23,6 +23,8 @@ type Chunk struct {
 	ints     packed // integers, decimals, lengths or codes
 	// exceptions are the floats among decimals that are none.
 	exceptions exceptions
+	// expanded is the size of the packed copy that payload refers to, for the repeat encoding.
+	expanded int
 
 	arena []byte
 	ends  []uint32           // of text: where each value ends in arena
@@ -40,7 +42,7 @@ type Chunk struct {
 // while c is used. verify recomputes the checksum. It returns ErrCorrupt for bytes
 // that Append did not write.
 func (c *Chunk) Open(b []byte, verify bool) error {
-	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] != 1 && b[2] != 2 {
+	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] < 1 || b[2] > repeatVersion {
 		return ErrCorrupt
 	}
 	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}
@@ -91,7 +93,7 @@ func (c *Chunk) Spare() Chunk { return Chunk{temp: c.temp, sums: sums{totals: c.
 
 // Memory returns how many bytes a chunk takes beside those that it was opened on, about.
 func (c *Chunk) Memory() int {
-	n := 4 * (cap(c.ends) + cap(c.starts))
+	n := 4*(cap(c.ends)+cap(c.starts)) + c.expanded
 	if c.dict != nil {
 		n += int(c.dict.Values.Memory()) + len(c.dictBytes)
 	}
@@ -110,6 +112,8 @@ func (c *Chunk) open() (ok bool) {
 		c.ints, size, ok = openPacked(c.payload, c.rows, c.starts)
 		c.starts = c.ints.starts
 		return ok && c.integer() && size == n
+	case repeat:
+		return c.openRepeats()
 	case decimal:
 		c.ints, size, ok = openPacked(c.payload, c.rows, c.starts)
 		c.starts = c.ints.starts

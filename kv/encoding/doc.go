@@ -8,7 +8,7 @@
 //
 //	offset  bytes  field
 //	0       2      magic "TC"
-//	2       1      version: 1, or 2 if there are exceptions
+//	2       1      version: 1; 2 if there are exceptions; 3 for the repeat encoding
 //	3       1      vector.Kind
 //	4       1      encoding, see below
 //	5       1      flags: bit 0 is set if there are NULLs
@@ -38,6 +38,7 @@
 //	                            codes as packed integers
 //	7 scaled    Bytes           packed integers: numerics whose common scale is the exponent
 //	8 ramp      Int32, Int64    packed integers, each minus its row number
+//	9 repeat    Int64           literals and matches, see below; no NULLs
 //
 // Packed integers use frame-of-reference encoding in blocks of 64 values. Each block has its own
 // base and bit width, and the last block is padded with its own values. For nb blocks:
@@ -52,7 +53,13 @@
 // At most a sixteenth of the rows may be exceptions. The packed slot of a NULL or an exception
 // repeats the previous value, so that it does not widen its block.
 //
-// There is no run-length or delta encoding, because those cannot be decoded from an arbitrary row.
+// The repeat encoding is only used for row IDs (Encoder.AppendIDs), and Open expands it to packed
+// integers. Its payload alternates between a literal and a match until there are enough rows. A literal
+// is one value, as a varint of its difference from the value before it, or from 0. A match is a length
+// as a uvarint and, unless that is 0, a distance as a uvarint and an addend as a varint. Each of the
+// next length values is the value distance rows before it plus the addend.
+//
+// Other columns have no run-length or delta encoding, because those cannot be decoded from an arbitrary row.
 // Instead, a run of equal values becomes blocks of width zero, and so do evenly rising values in
 // the ramp encoding. Strings are left to the block compression of the store.
 //

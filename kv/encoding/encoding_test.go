@@ -343,6 +343,7 @@ func FuzzOpen(f *testing.F) {
 		v, _ := column(r, shape, 70, 5)
 		f.Add(Append(nil, v))
 	}
+	f.Add(new(Encoder).AppendIDs(nil, sortedIDs(r, 20, 10, 0)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var c Chunk
 		if c.Open(b, false) != nil {

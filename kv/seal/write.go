@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -42,6 +43,8 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
 	w.GroupRows = s.opts.GroupRows
+	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
+	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
 	defer func() {
 		if err != nil && len(g.Shards(id.Table)) == 0 { // what came behind the end of the table
 			err = errors.Join(err, segment.Delete(s.opts.Data, p.local.Apply, id))

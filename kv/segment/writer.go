@@ -29,6 +29,8 @@ var ErrTooLarge = errors.New("segment: too many rows")
 type Writer struct {
 	// GroupRows, 2 at least, may be changed before the first rows come.
 	GroupRows int
+	// CompactIDs allows encoding.Encoder.AppendIDs for RowIDs, which earlier releases cannot read.
+	CompactIDs bool
 
 	store  *store.Store
 	apply  Apply
@@ -271,7 +273,11 @@ func (w *Writer) flush(n int) error {
 				return err
 			}
 		}
-		w.chunk = w.encoder.Append(w.chunk[:0], v)
+		if w.CompactIDs && w.header.Columns[i] == RowIDs {
+			w.chunk = w.encoder.AppendIDs(w.chunk[:0], v)
+		} else {
+			w.chunk = w.encoder.Append(w.chunk[:0], v)
+		}
 		w.key = w.id.appendChunk(w.key[:0], group, w.header.Columns[i].ID)
 		if err := batch.Set(w.key, w.chunk, nil); err != nil {
 			return err

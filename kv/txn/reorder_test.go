@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -127,5 +128,38 @@ func TestReorderShardsLeftUnsorted(t *testing.T) {
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	require.Equal(t, len(rows), e.sortedRows(tbl))
 	require.ElementsMatch(t, rows, e.all(tbl))
+	require.Empty(t, e.check(tbl))
+}
+
+// Sorting by series scatters the row IDs. They still take little space, and sealed parts find their
+// rows by them.
+func TestSortedRowIDsAreCompact(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.table(func(s *schema.Table) { s.OrderBy = []int{2, 0} })
+	var rows []row
+	for i := range int64(4000) {
+		rows = append(rows, row{i, i, seriesName(int(i % 200)), i})
+	}
+	for some := range slices.Chunk(rows, 200) {
+		e.insert(tbl, some...)
+	}
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+
+	var id segment.ID
+	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) { id, _ = m.Segment() })
+	data := e.db.opts.Data.Reader()
+	h, err := segment.Find(data, id)
+	require.NoError(t, err)
+	require.Len(t, h.Groups, 1)
+	chunk, closer, err := data.Get(keys.AppendColumn(nil, id.Group, id.Table, id.Block, h.Groups[0].Generation, segment.RowIDs.ID, h.Groups[0].Number))
+	require.NoError(t, err)
+	size := len(chunk)
+	require.NoError(t, closer.Close())
+	require.Less(t, size, len(rows)/4)
+
+	// After a late row, scans compare the row IDs in the segment with those of the shard.
+	rows = append(rows, row{4000, 4000, seriesName(7), 4000})
+	e.insert(tbl, rows[4000])
+	require.Equal(t, rows, e.all(tbl))
 	require.Empty(t, e.check(tbl))
 }

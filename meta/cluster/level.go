@@ -36,6 +36,8 @@ const (
 	LevelSeveralLeads = 3
 	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.
 	LevelFencedRewrite = 3
+	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
+	LevelCompactRowIDs = 4
 
 	firstRollingLevel = 2
 )
