@@ -535,7 +535,7 @@ func (x *explainer) scan(n *physical.Scan) *block {
 		b.add("Time Bounds", "%s", x.bounds(n, n.Table.Time, n.Bounds))
 	}
 	if n.Lead != nil && n.Lead.Op != physical.KeyEqual && n.Index == 0 && n.KeyIn == nil {
-		b.add("Seek Cond", "%s", x.keyCond(n, n.Lead, x.d.name(n.Alias, n.Table.Columns[n.Table.OrderBy[0]].Name)))
+		b.add("Seek Cond", "%s", x.keyCond(n, n.Lead, x.d.name(n.Alias, n.Table.Columns[n.Table.SortedBy()[0]].Name)))
 	}
 	if l := n.BucketLimit; l != nil {
 		b.add("Stops After", "%d values of %s", l.Count, x.d.text(l.Bucket, n))

@@ -105,6 +105,7 @@ func TestSeeks(t *testing.T) {
 	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	for _, c := range []struct{ kind, wide, host, options, index string }{
 		{"int", "int8", "(%s)", ", order_by = 'host, ts'", ""},
+		{"int2", "int8", "(%s)", "", "; ALTER TABLE m ADD PRIMARY KEY (host, ts)"},
 		{"text", "varchar", "('h' || lpad((%s)::text, 2, '0'))", "", "; CREATE UNIQUE INDEX ON m (host, ts DESC)"},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
@@ -122,6 +123,10 @@ func TestSeeks(t *testing.T) {
 				return r.rows
 			}
 			both := func(sql string) { exec(ours, sql); exec(theirs, sql) }
+			noHost := "NULL"
+			if strings.Contains(c.index, "PRIMARY KEY") {
+				noHost = "{99}"
+			}
 			compare := func(state string) {
 				for i, q := range seekQueries {
 					oracle := q.oracle
@@ -151,7 +156,7 @@ func TestSeeks(t *testing.T) {
 			both(`INSERT INTO hosts VALUES (NULL, NULL, 'null'), ({9}, {9}, 'twin')`)
 			both(`INSERT INTO m SELECT @(0 00:00) + i / 28800 * interval '1 day' + i / 24 % 1200 * interval '3 s', ` + host("i % 24 + 1") + `, i * 7 % 101
 				FROM generate_series(0, 24 * 2400 + 4) i`)
-			both(`INSERT INTO m VALUES (@(0 00:00:01), {26}, 1), (@(-1 day), NULL, 2), (@(-1 day), {27}, 3)`)
+			both(`INSERT INTO m VALUES (@(0 00:00:01), {26}, 1), (@(-1 day), ` + noHost + `, 2), (@(-1 day), {27}, 3)`)
 			compare("fresh")
 
 			both(`VACUUM`)
@@ -166,7 +171,7 @@ func TestSeeks(t *testing.T) {
 
 			both(`DELETE FROM m WHERE host = {2} AND ts > @(0 00:50) OR host = {13} AND v < 50`)
 			both(`UPDATE m SET host = {7}, ts = ts + interval '1 s' WHERE host = {8} AND v = 5`)
-			both(`INSERT INTO m VALUES (@(1 00:59:59), {20}, 99), (@(0 00:10:01), {30}, 98), (@(0 00:20:01), NULL, 4)`)
+			both(`INSERT INTO m VALUES (@(1 00:59:59), {20}, 99), (@(0 00:10:01), {30}, 98), (@(0 00:20:01), ` + noHost + `, 4)`)
 			compare("changed")
 
 			both(`BEGIN`)

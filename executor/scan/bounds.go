@@ -127,7 +127,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 // applies the condition.
 func leadsOf(q *op.Context, n *physical.Scan) (values []vector.Datum, known bool) {
 	values, known = evaluate(q, n.Lead)
-	if vector.KindOf(n.Table.Columns[n.Table.OrderBy[0]].Type) == vector.Int32 { // a join's keys may be wider
+	if vector.KindOf(n.Table.Columns[n.Table.SortedBy()[0]].Type) == vector.Int32 { // a join's keys may be wider
 		values = slices.DeleteFunc(values, func(d vector.Datum) bool { return d.I < math.MinInt32 || d.I > math.MaxInt32 })
 	}
 	slices.SortFunc(values, txn.CompareLeads)

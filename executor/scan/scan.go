@@ -179,7 +179,7 @@ func New(source *Source, owned bool) (*Scan, error) {
 	if len(n.FirstOf) > 0 {
 		s.firsts = newFirsts(n)
 		s.firsts.time = slices.Index(n.Columns, n.Table.Time)
-		if key := n.FirstOf[0]; len(n.FirstOf) == 1 && n.Table.Searched() && n.Columns[key] == n.Table.OrderBy[0] {
+		if key := n.FirstOf[0]; len(n.FirstOf) == 1 && n.Table.Searched() && n.Columns[key] == n.Table.SortedBy()[0] {
 			s.firsts.leads = &leadTracker{kind: s.own[key].Kind}
 		}
 	}

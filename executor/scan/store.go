@@ -86,7 +86,7 @@ type Morsel interface {
 	Bounds(col int) (lo, hi vector.Datum, ok bool, err error)
 	// Segment returns the segment that has the rows; ok is false if they lie elsewhere.
 	Segment() (id segment.ID, ok bool)
-	// Sorted reports whether the rows are of one shard and come sorted by the table's OrderBy.
+	// Sorted reports whether the rows are of one shard and come sorted by the table's SortedBy.
 	Sorted() bool
 	// Dictionary returns one that has the values of column col in all rows; nil when that is
 	// not known without reading them, or some are NULL.

@@ -156,7 +156,7 @@ func newColumnar(s *Scan) (*columnar, error) {
 	c.runs.column = s.spec.runColumn()
 	slots := max(len(s.spec.Columns), c.runs.column+1)
 	c.slots = slices.Grow(c.slots, slots)[:slots]
-	for _, o := range s.spec.Table.OrderBy {
+	for _, o := range s.spec.Table.SortedBy() {
 		c.order = append(c.order, s.spec.Table.Columns[o].ID)
 	}
 	c.times = timeRangeOf(&s.spec)
@@ -567,7 +567,7 @@ func (w *window) dictionary(col int) (*vector.Dictionary, error) {
 
 func (s *Scan) columnID(col int) schema.ColumnID {
 	if t := s.spec.Table; col == len(s.spec.Columns) { // see runSeeker.column
-		return t.Columns[t.OrderBy[0]].ID
+		return t.Columns[t.SortedBy()[0]].ID
 	}
 	if s.spec.Columns[col] == Locator {
 		return segment.RowIDs.ID

@@ -44,7 +44,7 @@ type Spec struct {
 	// KeyIn, if not nil, are the values that the key column behind those that Key fixes
 	// may have: different ones, not NULL. Where it costs less all rows are read.
 	KeyIn []vector.Datum
-	// Leads, unless empty, are the wanted values of the first column of Table.OrderBy, which has
+	// Leads, unless empty, are the wanted values of the first column of Table.SortedBy, which has
 	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
 	// and sorted by CompareLeads.
 	Leads []vector.Datum

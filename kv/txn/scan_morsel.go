@@ -60,7 +60,7 @@ func (m *Morsel) Times() (lo, hi int64, ok bool) {
 	return lo, hi, lo != math.MinInt64 && hi != math.MaxInt64 && (last.Compare(m.first) < 0 || m.last.Compare(null) < 0)
 }
 
-// Sorted reports whether the rows are of one shard and come sorted by Table.OrderBy.
+// Sorted reports whether the rows are of one shard and come sorted by Table.SortedBy.
 func (m *Morsel) Sorted() bool { return m.window.columnar != nil && m.window.sorted }
 
 // Segment returns the segment that has the rows; ok is false if they lie elsewhere.

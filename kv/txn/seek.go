@@ -12,7 +12,7 @@ import (
 )
 
 // This file finds the rows that have certain values in the lead column, which is the first column
-// of Table.OrderBy. It may keep other rows too, so the caller of a scan still applies its conditions.
+// of Table.SortedBy. It may keep other rows too, so the caller of a scan still applies its conditions.
 
 const (
 	// seekRows is about how many rows can be read in the time of one binary search.
@@ -94,7 +94,7 @@ func (s *Spec) leadColumn() int {
 	if !s.Table.Searched() {
 		return -1
 	}
-	return slices.Index(s.Columns, s.Table.OrderBy[0])
+	return slices.Index(s.Columns, s.Table.SortedBy()[0])
 }
 
 // seek moves src to the next wanted rows of its shard among the next n, and returns how many rows to

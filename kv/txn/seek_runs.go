@@ -59,7 +59,7 @@ type rowSpan struct{ from, to int }
 // runColumn returns runSeeker.column.
 func (s *Spec) runColumn() int {
 	t := s.Table
-	if !t.Sliced() || !t.Searched() || len(t.OrderBy) < 2 || t.OrderBy[1] != t.Time || slices.Contains(s.Columns, Locator) {
+	if !t.Sliced() || !t.Searched() || len(t.SortedBy()) < 2 || t.SortedBy()[1] != t.Time || slices.Contains(s.Columns, Locator) {
 		return -1
 	}
 	if i := s.leadColumn(); i >= 0 {
@@ -70,7 +70,7 @@ func (s *Spec) runColumn() int {
 
 // KeepEnds allows the Reader to leave out a row if it returns another row of the same series that
 // is within the bounds of Spec and is not later. If last is set, that row is not earlier instead.
-// A series is the rows with one value in the first column of Table.OrderBy.
+// A series is the rows with one value in the first column of Table.SortedBy.
 func (r *Reader) KeepEnds(last bool) {
 	c := r.columnar
 	if c == nil || c.times.column < 0 && c.times.bounded() {

@@ -104,12 +104,13 @@ func (t *Table) Implies(x *Index) bool {
 	return slices.Equal(cols, []int{t.Time}) || t.Searched() && len(cols) <= len(t.OrderBy) && slices.Equal(cols, t.OrderBy[:len(cols)])
 }
 
-// Searched reports whether rows with a value in the first column of OrderBy are searched for.
+// Searched reports whether rows with a value in the first column of SortedBy are searched for.
 func (t *Table) Searched() bool {
-	if len(t.OrderBy) == 0 {
+	by := t.SortedBy()
+	if len(by) == 0 {
 		return false
 	}
-	switch t.Columns[t.OrderBy[0]].Type.ID {
+	switch t.Columns[by[0]].Type.ID {
 	case types.Int2, types.Int4, types.Int8, types.Timestamp, types.Timestamptz, types.Date, types.Text, types.Varchar:
 		return true
 	}

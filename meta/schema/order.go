@@ -12,6 +12,15 @@ const (
 	OrderFromIndex
 )
 
+// SortedBy returns the columns by which a scan may search the sealed rows of a shard: a primary key on
+// (series, time), or else OrderBy.
+func (t *Table) SortedBy() []int {
+	if n := len(t.Key); n > 1 && t.Sliced() && t.Key[n-1] == t.Time {
+		return t.Key
+	}
+	return t.OrderBy
+}
+
 // HasExplicitOrder reports whether the table's order was set with the option order_by.
 func (t *Table) HasExplicitOrder() bool {
 	return len(t.OrderBy) > 0 && t.OrderSource == OrderFromOption

@@ -97,7 +97,7 @@ func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
 func canSeek(s *physical.Scan, ordinal int) bool {
 	t := s.Table
 	byKey := len(t.Key) > 0 && t.Key[0] == ordinal && (!t.Sliced() || len(t.Key) == 1)
-	return t.Searched() && t.OrderBy[0] == ordinal && !byKey && s.Lead == nil && s.BucketLimit == nil &&
+	return t.Searched() && t.SortedBy()[0] == ordinal && !byKey && s.Lead == nil && s.BucketLimit == nil &&
 		s.Index == 0 && s.KeyIn == nil && len(s.Key) == 0 && s.Order.By != physical.KeyOrder
 }
 

@@ -17,10 +17,10 @@ func lead(n *logical.Scan) *physical.KeyCond {
 	if !t.Searched() {
 		return nil
 	}
-	if values := fixed(n, t.OrderBy[:1]); len(values) > 0 {
+	if values := fixed(n, t.SortedBy()[:1]); len(values) > 0 {
 		return &physical.KeyCond{Op: physical.KeyEqual, Values: values, Cond: -1}
 	}
-	column := keyColumn(n, t.OrderBy[0])
+	column := keyColumn(n, t.SortedBy()[0])
 	if column.Index == 0 {
 		return nil
 	}

@@ -29,7 +29,7 @@ func loosen(a *physical.Aggregate) {
 	for _, k := range a.Keys {
 		if buckets(k, time) {
 			coarse = append(coarse, k)
-		} else if c, ok := k.(expr.Column); ok && c.Index != time && len(s.Table.OrderBy) > 0 && s.Columns[c.Index] == s.Table.OrderBy[0] {
+		} else if c, ok := k.(expr.Column); ok && c.Index != time && len(s.Table.SortedBy()) > 0 && s.Columns[c.Index] == s.Table.SortedBy()[0] {
 			lead = c.Index
 		} else {
 			others = append(others, k)

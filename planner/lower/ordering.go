@@ -176,7 +176,7 @@ func firstOf(d *physical.DistinctOn) {
 			columns = slices.Compact(columns)
 			if !slices.ContainsFunc(columns, func(c int) bool { return n.Columns[c] == n.Table.Time }) {
 				n.FirstOf = columns
-				by := n.Table.OrderBy
+				by := n.Table.SortedBy()
 				n.OnePerRun = len(columns) == 1 && len(sort.Keys) == 1 && len(by) > 1 && by[0] == n.Columns[columns[0]] && by[1] == n.Table.Time
 			}
 		}

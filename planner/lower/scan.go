@@ -24,7 +24,9 @@ func lowerScan(n *logical.Scan) rel {
 	r := newRel(s, n.Out)
 	s.Filter = r.exprs(conds)
 	s.Bounds, s.Implied = bounds(n), implied(n, conds)
-	s.Key, s.Lead = keyPrefix(n), lead(n)
+	if s.Key = keyPrefix(n); len(s.Key) == 0 || len(n.Table.Key) == 0 { // a primary key finds its prefix itself
+		s.Lead = lead(n)
+	}
 	s.KeyBounds = keyBounds(n, len(s.Key))
 	in := keyIn(n, len(s.Key))
 	if whole := len(s.Key)+1 == len(n.Table.Key); in == nil || !whole {

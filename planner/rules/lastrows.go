@@ -69,8 +69,8 @@ func seeksSeries(n logical.Node, series, time expr.Expr) bool {
 
 // leadColumn returns the first column of the table's order, if a scan can seek series by it.
 func leadColumn(n *logical.Scan) (logical.Col, bool) {
-	if t := n.Table; t.Searched() && t.OrderBy[0] != t.Time {
-		if i := slices.Index(n.Ordinals, t.OrderBy[0]); i >= 0 {
+	if t := n.Table; t.Searched() && t.SortedBy()[0] != t.Time {
+		if i := slices.Index(n.Ordinals, t.SortedBy()[0]); i >= 0 {
 			return n.Out[i], true
 		}
 	}
