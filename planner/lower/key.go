@@ -1,6 +1,7 @@
 package lower
 
 import (
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -24,13 +25,21 @@ func lead(n *logical.Scan) *physical.KeyCond {
 	if column.Index == 0 {
 		return nil
 	}
-	k := indexKey{column, column.T}
-	conds, _ := k.conds(cheapFirst(n.Filter))
-	if len(conds) == 0 || conds[0].Op != physical.KeyIn && conds[0].Op != physical.KeyAny {
-		return nil
+	// The binder widens a smallint column to compare it with a list of integers.
+	keys := []expr.Expr{column}
+	if column.T.ID == types.Int2 {
+		if widened, ok := castTo(column, types.Int4); ok {
+			keys = append(keys, widened)
+		}
 	}
-	conds[0].Cond = -1 // the filter still decides
-	return &conds[0]
+	for _, e := range keys {
+		k := indexKey{e, e.Type()}
+		if conds, _ := k.conds(cheapFirst(n.Filter)); len(conds) > 0 && conds[0].Op.Fixes() && conds[0].Op != physical.KeyNull {
+			conds[0].Cond = -1 // the filter still decides
+			return &conds[0]
+		}
+	}
+	return nil
 }
 
 // keyIn finds a condition that leaves some values of the column of the primary key

@@ -24,7 +24,7 @@ func lowerScan(n *logical.Scan) rel {
 	r := newRel(s, n.Out)
 	s.Filter = r.exprs(conds)
 	s.Bounds, s.Implied = bounds(n), implied(n, conds)
-	if s.Key = keyPrefix(n); len(s.Key) == 0 || len(n.Table.Key) == 0 { // a primary key finds its prefix itself
+	if s.Key = keyPrefix(n); len(s.Key) < 2 { // a longer prefix of the primary key is more selective
 		s.Lead = lead(n)
 	}
 	s.KeyBounds = keyBounds(n, len(s.Key))
