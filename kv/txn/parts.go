@@ -71,6 +71,7 @@ func (c *columnar) takeParts(src *source) (rows int, err error) {
 		c.goneEnd = append(c.goneEnd, len(c.gone))
 		rows, weight = rows+left, weight+p.Weight()
 		if c.narrowed() && (p.Rows() >= vector.MaxRows/pickShare || len(c.gone) > 0) && !p.Sealed() {
+			c.ahead = false  // otherwise the next call would take this part again
 			return rows, nil // the next parts may be skipped or picked from, which saves more than a morsel costs
 		}
 	}
