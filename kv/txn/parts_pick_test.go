@@ -90,3 +90,24 @@ func TestPickSeriesFromParts(t *testing.T) {
 		})
 	}
 }
+
+// A part that does not fit into one morsel and then ends the next one is returned only once.
+func TestLargePartAfterSmallOne(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
+	total := 0
+	for _, n := range []int{500, 4000, 500, 4000} {
+		var rows []row
+		for range n {
+			rows = append(rows, row{int64(total), 1, "h", 0})
+			total++
+		}
+		e.insert(tbl, rows...)
+	}
+	read := 0
+	e.scan(Spec{Table: tbl, Columns: []int{0}, Lo: 0, Hi: int64(total)}, func(m *Morsel, _ []vector.Vector) {
+		read += m.Rows()
+		require.LessOrEqual(t, read, total)
+	})
+	require.Equal(t, total, read)
+}
