@@ -67,7 +67,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 	}
 	if n.Lead != nil {
 		if values, known := leadsOf(q, n); known {
-			if s.Leads = values; len(values) == 0 {
+			if s.Leads, s.Series = values, n.Series; len(values) == 0 {
 				return s, exact, false
 			}
 		}

@@ -453,7 +453,7 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 		return &s.out, s.decode(r.rest, from, to)
 	}
 	if s.firsts != nil {
-		if s.lead == 1 && s.firsts.table.Len() > 0 {
+		if s.lead == 1 && s.own[r.first[0]].Kind == vector.Bytes && s.firsts.table.Len() > 0 {
 			if d, err := s.morsel.Dictionary(r.first[0]); err != nil || s.firsts.done(d, s.out.Seq) {
 				s.firsts.removed += int64(n)
 				return nil, s.q.Explain(err)

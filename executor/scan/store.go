@@ -35,6 +35,8 @@ type Spec struct {
 	// Leads, unless empty, are the wanted values of the first column of the table's order. Rows with
 	// other values may be left out.
 	Leads []vector.Datum
+	// Series estimates how many values that column has, or is 0. It is not sent to sites.
+	Series int
 	// Index, if not 0, is an index through which the rows in Ranges are looked for.
 	Index  schema.TableID
 	Ranges []txn.IndexRange

@@ -48,6 +48,8 @@ type Spec struct {
 	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
 	// and sorted by CompareLeads.
 	Leads []vector.Datum
+	// Series estimates how many values that column has, or is 0. It is not sent to sites.
+	Series int
 	// Index, if not 0, is an index of the table through which rows are looked for: only
 	// those in Ranges, which must not overlap, and within a shard in its order. When
 	// it cannot be used yet at the statement's timestamp, all rows are read.
@@ -279,7 +281,11 @@ func (s *Scan) Small(rows int64) bool {
 	if s.cutNext != nil {
 		return false
 	}
-	values := min(len(s.spec.Leads), narrowed)
+	if len(s.units) == 1 && s.units[0].count > 1 && !s.spec.Table.Sliced() {
+		return true // a second reader would find no work
+	}
+	series := max(s.spec.Series, narrowed)
+	values := min(len(s.spec.Leads), series)
 	if len(s.spec.Key) > 0 || s.index != nil && len(s.spec.Ranges[0].Equal) > 0 {
 		values = 1
 	}
@@ -297,7 +303,7 @@ func (s *Scan) Small(rows int64) bool {
 		}
 		st, _ := g.Shard(u.first)
 		if values > 0 {
-			st.Rows = st.Rows * int64(values) / narrowed
+			st.Rows = st.Rows * int64(values) / int64(series)
 		}
 		if rows -= st.Rows; rows < 0 {
 			return false

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -33,9 +34,29 @@ func (s *Scan) cut(shards []schema.Shard, most int) {
 		s.addUnits(shards, 1, 1) // the range is one of each shard
 		return
 	}
+	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
+		s.addUnits(shards, most, most) // a unit for each partition would cost more than its rows
+		return
+	}
 	// Small enough that all workers find work until the end, large enough that
 	// seeking does not show.
 	s.addUnits(shards, max(1, min(most, len(shards)/64)), max(1, min(sparseUnitShards, len(shards)/16)))
+}
+
+// fitsMorsel reports whether the shards together have no more rows than one morsel.
+func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
+	rows := int64(0)
+	for i := range shards {
+		g := s.db.opts.Host.Group(shards[i].Group)
+		if g == nil {
+			return false
+		}
+		st, _ := g.Shard(shards[i].ID)
+		if rows += st.Rows; rows > vector.MaxRows {
+			return false
+		}
+	}
+	return true
 }
 
 const (

@@ -45,7 +45,12 @@ type seeker struct {
 }
 
 // CompareLeads orders the values of Spec.Leads.
-func CompareLeads(a, b vector.Datum) int { return cmp.Or(cmp.Compare(a.I, b.I), cmp.Compare(a.S, b.S)) }
+func CompareLeads(a, b vector.Datum) int {
+	if a.I != b.I {
+		return cmp.Compare(a.I, b.I)
+	}
+	return cmp.Compare(a.S, b.S)
+}
 
 // leadRanges merges consecutive integers, so that a dense set of IDs costs only two searches.
 func leadRanges(values []vector.Datum) (ranges []leadRange) {

@@ -73,6 +73,19 @@ func (s Source) TableRows(t *schema.Table) float64 {
 	return float64(rows)
 }
 
+// Series returns the number of distinct values in the first column of a table's order, or 0 if the
+// table has no order or no statistics.
+func (s Source) Series(t *schema.Table) int {
+	if len(t.OrderBy) == 0 {
+		return 0
+	}
+	stats := s.statistics(t)
+	if stats == nil {
+		return 0
+	}
+	return int(min(stats.Columns[t.Columns[t.OrderBy[0]].ID].Distinct, math.MaxInt32))
+}
+
 func (s Source) statistics(t *schema.Table) *Statistics {
 	if s.Statistics == nil {
 		return nil

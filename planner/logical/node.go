@@ -49,6 +49,8 @@ type (
 		Sample *physical.Sample
 		// Rows is a guess how many rows the table has.
 		Rows float64
+		// Series is as in physical.Scan.
+		Series int
 		// Order is the order in which what is above wants the rows, by expressions over
 		// ids of Out, and Wanted a guess how many of them, +Inf for all.
 		Order  []physical.SortKey

@@ -20,7 +20,7 @@ func lowerScan(n *logical.Scan) rel {
 		}
 		return r
 	}
-	s := &physical.Scan{Table: n.Table, Alias: n.Alias, Columns: n.Ordinals, Out: fields(n.Out), Sample: n.Sample}
+	s := &physical.Scan{Table: n.Table, Alias: n.Alias, Columns: n.Ordinals, Out: fields(n.Out), Sample: n.Sample, Series: n.Series}
 	r := newRel(s, n.Out)
 	s.Filter = r.exprs(conds)
 	s.Bounds, s.Implied = bounds(n), implied(n, conds)

@@ -230,6 +230,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Coarse)
 		c.exprs(&n.Key)
 		maybe(c, &n.Lead, c.keyCond)
+		small(c, &n.Series)
 		maybe(c, &n.BucketLimit, func(l *BucketLimit) {
 			c.expr(&l.Bucket)
 			small(c, &l.Count)

@@ -139,7 +139,7 @@ func (g *gen) node(depth int) Node {
 	switch rapid.SampledFrom(kinds).Draw(g.t, "kind") {
 	case kindScan:
 		return &Scan{
-			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: g.ints(), OnePerRun: g.bool(), Unread: g.ints(), Decimals: g.ints(), Runs: g.ints(), Filter: g.exprs(2), Implied: g.ints(), Coarse: g.exprs(1), Lead: &KeyCond{Op: KeyIn, Values: g.exprs(1)}, BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Key: g.exprs(1), Index: g.tableID(), IndexConds: g.keyConds(), Out: g.fields(),
+			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: g.ints(), OnePerRun: g.bool(), Series: g.int(0, 9), Unread: g.ints(), Decimals: g.ints(), Runs: g.ints(), Filter: g.exprs(2), Implied: g.ints(), Coarse: g.exprs(1), Lead: &KeyCond{Op: KeyIn, Values: g.exprs(1)}, BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Key: g.exprs(1), Index: g.tableID(), IndexConds: g.keyConds(), Out: g.fields(),
 			Bounds: drawList(g, func() Bound { return Bound{BoundOp(g.int(0, 4)), g.expr(1)} }),
 		}
 	case kindVirtualScan:

@@ -68,6 +68,9 @@ type (
 		// texts, which the scan seeks. It repeats what Filter or a Join above says, and the scan
 		// may give other rows too.
 		Lead *KeyCond
+		// Series estimates the number of distinct values in the first column of the table's order, or
+		// is 0. It says what share of the rows a value of Lead has.
+		Series int
 		// BucketLimit, if not nil, ends a scan in SliceOrder early.
 		BucketLimit *BucketLimit
 		// Exact: unless an index has taken its place, Key is whole and says all that

@@ -17,7 +17,9 @@ func (s estimator) Orders(n logical.Node) logical.Node {
 	switch x := n.(type) {
 	case *logical.Scan:
 		c := *x
-		c.Rows = max(s.table(x), unknownRows)
+		if c.Rows = max(s.table(x), unknownRows); !x.Virtual {
+			c.Series = s.Series(x.Table)
+		}
 		return &c
 	case *logical.Sort:
 		rows := math.Inf(1)
