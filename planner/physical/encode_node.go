@@ -301,7 +301,7 @@ func (c *coder) node(v *Node) {
 			small(c, &f.Key)
 			small(c, &f.Param)
 			c.bool(&f.FirstRows)
-			if f.Key == NoKey { // no node sends a Feed, so earlier releases never see this
+			if f.Key == NoKey {
 				c.expr(&f.Value)
 			}
 		})
