@@ -143,6 +143,9 @@ func (f exprMap) join(j *physical.Join) {
 	})
 	f.one(&j.LeftTime, left)
 	f.one(&j.RightTime, right)
+	if j.Feed != nil {
+		j.Feed = edited(j.Feed, func(feed *physical.Feed) { f.one(&feed.Value, right) })
+	}
 	f.list(&j.Residual, slices.Concat(left, right))
 }
 

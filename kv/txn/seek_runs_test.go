@@ -85,11 +85,12 @@ func wantedRows(rows []row, s Spec, ids []int, end runEnd) []row {
 // returns few other rows.
 func TestSeekRuns(t *testing.T) {
 	for _, c := range []struct{ lead, series, maxRun, groupRows int }{
-		{1, 60, 200, 500},  // several runs in a row group
-		{2, 60, 200, 500},  // the same with text
-		{1, 4, 3000, 200},  // several row groups in a run
-		{2, 9, 4000, 9000}, // more wanted rows than a morsel holds
-		{1, 900, 6, 1000},  // runs that are too short to search
+		{1, 60, 200, 500},    // several runs in a row group
+		{2, 60, 200, 500},    // the same with text
+		{1, 4, 3000, 200},    // several row groups in a run
+		{2, 9, 4000, 9000},   // more wanted rows than a morsel holds
+		{1, 12, 2000, 30000}, // several runs in a row group that each get a morsel
+		{1, 900, 6, 1000},    // runs that are too short to search
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(c.series)))
