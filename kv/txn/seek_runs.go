@@ -120,11 +120,16 @@ func (c *columnar) seekRuns(src *source, w *window, n int) (ok bool, err error) 
 		}
 		times = &s
 	}
+	firstRange := c.seeker.next
 	next, short := c.findSpans(&leads, times, from, to)
 	if short {
 		r.short.header, r.short.number = src.header, number
 	}
-	src.at = w.start + r.fill(w, next)
+	resume := r.fill(w, next)
+	if resume < next { // the spans that are left will be searched again, so their series are still wanted
+		c.seeker.next = firstRange
+	}
+	src.at = w.start + resume
 	w.last, w.sorted, w.hidden = w.first, true, nil
 	return true, nil
 }

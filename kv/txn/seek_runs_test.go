@@ -135,3 +135,35 @@ func TestSeekRuns(t *testing.T) {
 		})
 	}
 }
+
+// One search finds the runs of several series. If each gets a morsel of its own, the later series
+// must still count as wanted when their turn comes.
+func TestSeekRunsOfDistantSeries(t *testing.T) {
+	const series, runRows = 10, 1000
+	e := newEnv(t, func(o *Options) { o.groupRows = series * runRows })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy = []int{1, 0} })
+	var rows []row
+	for id := range int64(series) {
+		for ts := range int64(runRows) {
+			rows = append(rows, row{ts: ts, id: id, host: "a", v: int64(len(rows))})
+		}
+	}
+	for some := range slices.Chunk(rows, vector.MaxRows) {
+		e.insert(tbl, some...)
+	}
+	e.read(tbl, nil, func(*Morsel) {}) // waits until all groups have the commits
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+
+	ids := []int{0, 4, 8}
+	s := Spec{Table: tbl, Columns: []int{3, 0, 1}, Lo: 100, Hi: 100 + ownMorselRows}
+	for _, id := range ids {
+		s.Leads = append(s.Leads, vector.IntDatum(int64(id)))
+	}
+	var want []int64
+	for _, r := range wantedRows(rows, s, ids, wholeRuns) {
+		want = append(want, r.v)
+	}
+	got := e.readNumbers(s, wholeRuns)
+	require.Equal(t, len(want), len(got))
+	require.Equal(t, want, got)
+}
