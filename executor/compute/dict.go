@@ -39,11 +39,14 @@ func (p *Program) callDict(s *step, out *register, rows vector.Rows) bool {
 		v.Nulls = out.own.Nulls
 	}
 	codes := a.Codes[:n]
-	if rows.Sel != nil {
+	switch {
+	case rows.Sel != nil:
 		for _, i := range rows.Sel {
 			mapCode(v, src, int(i), codes[i])
 		}
-	} else {
+	case v.Kind == vector.Bool:
+		mapBools(v.Bits, src.Bits, codes)
+	default:
 		for i, c := range codes {
 			mapCode(v, src, i, c)
 		}
@@ -56,6 +59,17 @@ func (p *Program) callDict(s *step, out *register, rows vector.Rows) bool {
 		zeroNulls(v)
 	}
 	return true
+}
+
+// mapBools is mapCode for all rows of a condition. It collects each word of bits in a register.
+func mapBools(dst, src []uint64, codes []uint32) {
+	for n := 0; 64*n < len(codes); n++ {
+		var word uint64
+		for i, c := range codes[64*n : min(64*n+64, len(codes))] {
+			word |= src[c>>6] >> (c & 63) & 1 << (uint(i) & 63)
+		}
+		dst[n] = word
+	}
 }
 
 // mapCode sets row i to value c of src.

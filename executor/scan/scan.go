@@ -661,7 +661,7 @@ func (s *Scan) Close() error {
 	}
 	for i := range s.own {
 		if s.own[i].Kind == vector.Bytes { // its text is the reader's
-			s.own[i] = vector.Vector{Kind: vector.Bytes}
+			s.own[i] = vector.Vector{Kind: vector.Bytes, Codes: s.own[i].Codes[:0]}
 			if s.dense != nil {
 				s.dense[i] = vector.Scratch{}
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"math/bits"
 
 	numeric "github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/kv/vector"
@@ -456,28 +457,33 @@ func (c *Chunk) applyNulls(out *vector.Vector) {
 		return
 	}
 	out.Nulls = c.words
-	for i := range out.Len {
-		if !out.IsNull(i) {
-			continue
+	for n, w := range c.words {
+		for ; w != 0; w &= w - 1 {
+			if i := 64*n + bits.TrailingZeros64(w); i < out.Len {
+				zeroValue(out, i)
+			}
 		}
-		switch {
-		case out.Form == vector.Dict:
-			out.Codes[i] = 0
-		case out.Form == vector.Scaled:
-			out.I64[i] = 0
-		case out.Kind == vector.Bool:
-			out.Bits[i>>6] &^= 1 << (uint(i) & 63)
-		case out.Kind == vector.Int32:
-			out.I32[i] = 0
-		case out.Kind == vector.Int64:
-			out.I64[i] = 0
-		case out.Kind == vector.Float64:
-			out.F64[i] = 0
-		case out.Kind == vector.Word128:
-			out.W128[i] = [2]uint64{}
-		default:
-			out.Spans[i] = vector.Span{}
-		}
+	}
+}
+
+func zeroValue(out *vector.Vector, i int) {
+	switch {
+	case out.Form == vector.Dict:
+		out.Codes[i] = 0
+	case out.Form == vector.Scaled:
+		out.I64[i] = 0
+	case out.Kind == vector.Bool:
+		out.Bits[i>>6] &^= 1 << (uint(i) & 63)
+	case out.Kind == vector.Int32:
+		out.I32[i] = 0
+	case out.Kind == vector.Int64:
+		out.I64[i] = 0
+	case out.Kind == vector.Float64:
+		out.F64[i] = 0
+	case out.Kind == vector.Word128:
+		out.W128[i] = [2]uint64{}
+	default:
+		out.Spans[i] = vector.Span{}
 	}
 }
 

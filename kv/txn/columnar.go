@@ -192,9 +192,9 @@ func (c *columnar) close() error {
 			pickers.Put(c.picker)
 		}
 	}
-	runs := runSeeker{spans: c.runs.spans, rows: c.runs.rows}
+	runs, codes := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0]
 	*c = columnar{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
-	c.runs = runs
+	c.runs, c.all.Codes = runs, codes
 	columnars.Put(c)
 	return err
 }

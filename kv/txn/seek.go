@@ -52,8 +52,12 @@ func CompareLeads(a, b vector.Datum) int {
 	return cmp.Compare(a.S, b.S)
 }
 
+// usualRanges is for how many ranges leadRanges makes room at once.
+const usualRanges = 64
+
 // leadRanges merges consecutive integers, so that a dense set of IDs costs only two searches.
 func leadRanges(values []vector.Datum) (ranges []leadRange) {
+	ranges = slices.Grow(ranges, min(len(values), usualRanges))
 	for _, d := range values {
 		if last := len(ranges) - 1; last >= 0 && d.I != math.MinInt64 && d.I-1 == ranges[last].hi.I {
 			ranges[last].hi = d
