@@ -188,6 +188,8 @@ type DB struct {
 	claims claims
 	ids    *replica.TxnIDs
 	closed atomic.Bool
+	// beforeDrop is the function that OnDrop has set, or nil.
+	beforeDrop atomic.Pointer[DropHook]
 	// halted ends by Halt.
 	halted context.Context
 	halt   context.CancelFunc

@@ -38,6 +38,21 @@ func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(sc
 	return db.remove(ctx, id, current, func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) })
 }
 
+// DropHook is told which shards of t Expire or DropSlices is about to remove, and can still read
+// them. It is called twice: first while the table can be written, so that slow work holds nobody up,
+// and then with locked set, while writers wait. If it fails, the shards stay.
+type DropHook func(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error
+
+// OnDrop sets the DB's DropHook.
+func (db *DB) OnDrop(hook DropHook) { db.beforeDrop.Store(&hook) }
+
+func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
+	if hook := db.beforeDrop.Load(); hook != nil {
+		return (*hook)(ctx, t, shards, locked)
+	}
+	return nil
+}
+
 // remove removes the shards of a table that which says.
 func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, which func(*schema.Table) []schema.ShardID) (ids []schema.ShardID, err error) {
 	if db.closed.Load() {
@@ -49,6 +64,9 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	}
 	if slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
 		return nil, ErrBusy // to wait would only hold writers up
+	}
+	if err := db.callDropHook(ctx, t, which(t), false); err != nil {
+		return nil, err
 	}
 	locks, storage := db.newHolder(), t.Storage()
 	if err := db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy}); err != nil {
@@ -86,6 +104,9 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 	if err := db.settle(ctx, db.groupsOf(id)); err != nil {
 		return nil, err
 	}
+	if err := db.callDropHook(ctx, t, ids, true); err != nil {
+		return nil, err
+	}
 	return ids, db.removeShards(ctx, id, ids)
 }
 
@@ -112,7 +133,7 @@ func (db *DB) expired(t *schema.Table, now time.Time) []schema.ShardID {
 	if t == nil || t.Retention == 0 || t.RetentionSuspended() {
 		return nil
 	}
-	before := now.UnixMicro() - t.Retention
+	before := t.RetainedFrom(now)
 	if t.TimeUnit == 0 {
 		before -= vector.EpochUnixMicro
 	}

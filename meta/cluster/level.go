@@ -34,6 +34,8 @@ const (
 	LevelReorder = 3
 	// LevelSeveralLeads lets a scan on another node ask for more than one series.
 	LevelSeveralLeads = 3
+	// LevelPolicies allows a table to store the settings of its jobs, and a retention in months.
+	LevelPolicies = 4
 	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.
 	LevelFencedRewrite = 3
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.

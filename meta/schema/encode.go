@@ -54,6 +54,9 @@ const (
 	tableMicrosNamed = 56 // varint, 1
 	tableOrderSource = 60 // varint
 
+	tableRetentionMonths = 80 // zigzag
+	tablePolicy          = 81 // message, repeated; job.go says of what
+
 	columnID      = 1 // varint
 	columnName    = 2 // string
 	columnType    = 3 // varint: types.ID
@@ -131,6 +134,10 @@ func AppendTable(dst []byte, t *Table) []byte {
 			b = appendMessage(b, tableForeignKey, appendForeignKey(nil, &t.ForeignKeys[i]))
 		}
 		b = appendOrdinals(b, tableReferrers, t.Referrers)
+		b = appendInt(b, tableRetentionMonths, int64(t.RetentionMonths))
+		for i := range t.Policies {
+			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
+		}
 		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
 	})
@@ -224,6 +231,12 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setOrdinal(&t.Replicas, f)
 		case tableRetention:
 			return setInt(&t.Retention, f)
+		case tableRetentionMonths:
+			return setInt(&t.RetentionMonths, f)
+		case tablePolicy:
+			p, err := decodePolicy(f)
+			t.Policies = append(t.Policies, p)
+			return err
 		case tableIndex:
 			x, err := decodeIndex(f)
 			t.Indexes = append(t.Indexes, x)
@@ -497,6 +510,7 @@ func (t *Table) Clone() *Table {
 		c.ForeignKeys[i] = t.ForeignKeys[i].clone()
 	}
 	c.Key = slices.Clone(t.Key)
+	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)
 	c.OrderBy = slices.Clone(t.OrderBy)
 	c.Indexes = slices.Clone(t.Indexes)

@@ -143,6 +143,11 @@ type Table struct {
 	Replicas    int
 	// Retention in µs, 0 for ever.
 	Retention int64
+	// RetentionMonths says how many calendar months the retention was given with. Retention includes
+	// a NominalMonth for each; see RetainedFrom.
+	RetentionMonths int32
+	// Policies are the stored settings of the table's background jobs, ordered by kind.
+	Policies []Policy
 	// Indexes are the secondary indexes in the order of their creation, those of
 	// UNIQUE constraints among them.
 	Indexes []Index

@@ -66,6 +66,9 @@ func (t *Table) Validate() error {
 	case t.Sliced() && (t.Origin == math.MinInt64 || t.Origin == math.MaxInt64):
 		return bad("origin %d is infinite", t.Origin)
 	}
+	if t.RetentionMonths < 0 || int64(t.RetentionMonths) > t.Retention/NominalMonth {
+		return bad("retention of %d µs with %d months", t.Retention, t.RetentionMonths)
+	}
 	if err := t.validateIndexes(); err != nil {
 		return bad("%v", err)
 	}

@@ -1,0 +1,211 @@
+package schema
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// JobKind says what a background job does with its table. A table has at most one job of each kind.
+type JobKind uint8
+
+// The numbers are stored, and are the last decimal digit of a job's ID.
+const (
+	// JobRetention drops the slices that are older than Table.Retention.
+	JobRetention JobKind = iota + 1
+	// JobCompression packs the table's rows. add_compression_policy creates it.
+	JobCompression
+	// JobReorder sorts and packs the table's rows. add_reorder_policy creates it.
+	JobReorder
+	// JobRefreshPolicy refreshes a continuous aggregate. add_continuous_aggregate_policy creates it.
+	JobRefreshPolicy
+	// JobRefresh is the job that every continuous aggregate has without a policy.
+	JobRefresh
+)
+
+// JobID identifies a job: ten times its table's ID, plus its kind.
+type JobID int64
+
+// MaxJobID is the highest ID that fits the integer by which SQL refers to a job.
+const MaxJobID = math.MaxInt32
+
+// JobID returns the ID of the table's job of that kind.
+func (t *Table) JobID(kind JobKind) JobID { return JobID(t.ID)*10 + JobID(kind) }
+
+// Table returns the ID of the job's table, or 0 if no job can have this ID.
+func (id JobID) Table() TableID {
+	if id < 0 || id/10 > math.MaxUint32 {
+		return 0
+	}
+	return TableID(id / 10)
+}
+
+// Kind returns the job's kind.
+func (id JobID) Kind() JobKind { return JobKind(id % 10) }
+
+// Interval is an SQL interval. Months and days have no fixed length.
+type Interval struct {
+	Months, Days int32
+	Micros       int64
+}
+
+// Policy holds the settings of a job. Instants are µs since the Unix epoch, and 0 means none.
+type Policy struct {
+	Kind JobKind
+	// Name replaces the job's default name.
+	Name string
+	// Every is the time between two runs.
+	Every Interval
+	// Fixed runs the job at InitialStart + k·Every in Timezone. Otherwise Every counts from the end
+	// of the last run.
+	Fixed        bool
+	InitialStart int64
+	Timezone     string
+	// NextStart overrides the schedule until a run has started after NextStartSet, when it was set.
+	NextStart, NextStartSet int64
+	Paused                  bool
+	// MaxRuntime limits a run, unless it is zero.
+	MaxRuntime Interval
+	// RetryPeriod is the pause after a failed run. After MaxRetries failed retries in a row the job
+	// waits for its regular schedule; -1 means no limit.
+	RetryPeriod Interval
+	MaxRetries  int32
+	// Config is a JSON object with the policy's arguments, under TimescaleDB's names.
+	Config string
+}
+
+// Policy returns the stored settings of the table's job of that kind, or nil.
+func (t *Table) Policy(kind JobKind) *Policy {
+	if i := slices.IndexFunc(t.Policies, func(p Policy) bool { return p.Kind == kind }); i >= 0 {
+		return &t.Policies[i]
+	}
+	return nil
+}
+
+// SetPolicy adds p to the table, or replaces the policy of the same kind.
+func (t *Table) SetPolicy(p Policy) {
+	t.RemovePolicy(p.Kind)
+	t.Policies = append(t.Policies, p)
+	slices.SortFunc(t.Policies, func(a, b Policy) int { return cmp.Compare(a.Kind, b.Kind) })
+}
+
+// RemovePolicy removes the table's policy of that kind, if it has one.
+func (t *Table) RemovePolicy(kind JobKind) {
+	t.Policies = slices.DeleteFunc(t.Policies, func(p Policy) bool { return p.Kind == kind })
+	if len(t.Policies) == 0 {
+		t.Policies = nil
+	}
+}
+
+// NominalMonth is the length in µs with which a month counts in Table.Retention.
+const NominalMonth = 30 * 24 * 3600 * 1_000_000
+
+// RetainedFrom returns the instant, in µs since the Unix epoch, before which the table's rows have
+// expired. Months are subtracted on the UTC calendar as PostgreSQL does it: one month before
+// March 31 is the last day of February.
+func (t *Table) RetainedFrom(now time.Time) int64 {
+	now = now.UTC()
+	month := time.Date(now.Year(), now.Month()-time.Month(t.RetentionMonths), 1, now.Hour(), now.Minute(), now.Second(), now.Nanosecond(), time.UTC)
+	day := min(now.Day(), month.AddDate(0, 1, -1).Day())
+	return month.AddDate(0, 0, day-1).UnixMicro() - (t.Retention - int64(t.RetentionMonths)*NominalMonth)
+}
+
+// The fields of a policy's message, and of an interval's.
+const (
+	policyKind         = 1  // varint
+	policyName         = 2  // string
+	policyEvery        = 3  // message: an interval
+	policyFixed        = 4  // varint, 1
+	policyInitialStart = 5  // zigzag
+	policyTimezone     = 6  // string
+	policyNextStart    = 7  // zigzag
+	policyNextStartSet = 8  // zigzag
+	policyPaused       = 9  // varint, 1
+	policyMaxRuntime   = 10 // message: an interval
+	policyRetryPeriod  = 11 // message: an interval
+	policyMaxRetries   = 12 // zigzag
+	policyConfig       = 13 // string
+
+	intervalMonths = 1 // zigzag
+	intervalDays   = 2 // zigzag
+	intervalMicros = 3 // zigzag
+)
+
+func appendPolicy(b []byte, p *Policy) []byte {
+	b = appendUint(b, policyKind, uint64(p.Kind))
+	b = appendString(b, policyName, p.Name)
+	b = appendInterval(b, policyEvery, p.Every)
+	b = appendBool(b, policyFixed, p.Fixed)
+	b = appendInt(b, policyInitialStart, p.InitialStart)
+	b = appendString(b, policyTimezone, p.Timezone)
+	b = appendInt(b, policyNextStart, p.NextStart)
+	b = appendInt(b, policyNextStartSet, p.NextStartSet)
+	b = appendBool(b, policyPaused, p.Paused)
+	b = appendInterval(b, policyMaxRuntime, p.MaxRuntime)
+	b = appendInterval(b, policyRetryPeriod, p.RetryPeriod)
+	b = appendInt(b, policyMaxRetries, int64(p.MaxRetries))
+	return appendString(b, policyConfig, p.Config)
+}
+
+func appendInterval(b []byte, num protowire.Number, iv Interval) []byte {
+	m := appendInt(nil, intervalMonths, int64(iv.Months))
+	m = appendInt(m, intervalDays, int64(iv.Days))
+	return appendMessage(b, num, appendInt(m, intervalMicros, iv.Micros))
+}
+
+func decodePolicy(f field) (Policy, error) {
+	p := Policy{}
+	err := f.message(func(num protowire.Number, f field) error {
+		switch num {
+		case policyKind:
+			return setUint(&p.Kind, f)
+		case policyName:
+			return setString(&p.Name, f)
+		case policyEvery:
+			return setInterval(&p.Every, f)
+		case policyFixed:
+			p.Fixed = f.num != 0
+		case policyInitialStart:
+			return setInt(&p.InitialStart, f)
+		case policyTimezone:
+			return setString(&p.Timezone, f)
+		case policyNextStart:
+			return setInt(&p.NextStart, f)
+		case policyNextStartSet:
+			return setInt(&p.NextStartSet, f)
+		case policyPaused:
+			p.Paused = f.num != 0
+		case policyMaxRuntime:
+			return setInterval(&p.MaxRuntime, f)
+		case policyRetryPeriod:
+			return setInterval(&p.RetryPeriod, f)
+		case policyMaxRetries:
+			return setInt(&p.MaxRetries, f)
+		case policyConfig:
+			return setString(&p.Config, f)
+		}
+		return nil
+	})
+	if err == nil && (p.Kind == 0 || p.Kind > 9) {
+		err = fmt.Errorf("%w: policy of kind %d", ErrCorrupt, p.Kind)
+	}
+	return p, err
+}
+
+func setInterval(iv *Interval, f field) error {
+	return f.message(func(num protowire.Number, f field) error {
+		switch num {
+		case intervalMonths:
+			return setInt(&iv.Months, f)
+		case intervalDays:
+			return setInt(&iv.Days, f)
+		case intervalMicros:
+			return setInt(&iv.Micros, f)
+		}
+		return nil
+	})
+}
