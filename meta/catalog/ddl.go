@@ -137,7 +137,7 @@ func (c *Catalog) fill(t *schema.Table) {
 	if t.Namespace == "" {
 		t.Namespace = Public
 	}
-	if t.Origin == 0 {
+	if t.Origin == 0 && !t.FixedOrigin {
 		t.Origin = c.now().UnixMicro() - postgresEpochUs
 	}
 	if t.Width == 0 {

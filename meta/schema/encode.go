@@ -53,6 +53,7 @@ const (
 	// only with this field.
 	tableMicrosNamed = 56 // varint, 1
 	tableOrderSource = 60 // varint
+	tableFixedOrigin = 75 // varint, 1
 
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
@@ -98,6 +99,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendInt(b, tableTimeUnit, t.TimeUnit)
 		b = appendInt(b, tableOrigin, t.Origin)
 		b = appendInt(b, tableWidth, t.Width)
+		b = appendBool(b, tableFixedOrigin, t.FixedOrigin)
 		b = appendInt(b, tableMaxRows, t.MaxRows)
 		b = appendUint(b, tablePartitions, uint64(t.Partitions))
 		b = appendOrdinals(b, tablePartitionBy, t.PartitionBy)
@@ -212,6 +214,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setInt(&t.TimeUnit, f)
 		case tableOrigin:
 			return setInt(&t.Origin, f)
+		case tableFixedOrigin:
+			t.FixedOrigin = f.num != 0
 		case tableWidth:
 			return setInt(&t.Width, f)
 		case tableMaxRows:

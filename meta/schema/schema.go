@@ -125,9 +125,12 @@ type Table struct {
 	// UnitUnknown says that nobody has named the unit of an integer time column. TimeUnit is 1
 	// then, which is good for slicing but says nothing about the age of a row.
 	UnitUnknown bool
-	// Origin is the instant of creation, and Width the length of a slice, both
+	// Origin is the start of one slice, and Width the length of a slice, both
 	// in µs (Origin since 2000-01-01 UTC).
 	Origin, Width int64
+	// FixedOrigin says that Origin was chosen, by the option origin or by making the table a
+	// hypertable. Otherwise it is the instant of the table's creation.
+	FixedOrigin bool
 	// MaxRows is the row cap of a shard; 0 means none.
 	MaxRows int64
 	// Partitions ≥ 1; PartitionBy lists the ordinals that are hashed. Without any, a keyed
