@@ -49,7 +49,8 @@ func LookupKind(id types.ID) (_ Kind, ok bool) {
 	case types.UUID, types.Interval, types.Timetz:
 		return Word128, true
 	case types.Text, types.Varchar, types.Name, types.Unknown, types.Bytea, types.Numeric, types.Void, types.Record,
-		types.JSON, types.JSONB, types.JSONPath, types.Bpchar, types.Char, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Tid:
+		types.JSON, types.JSONB, types.JSONPath, types.Bpchar, types.Char, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Tid,
+		types.CounterSummary, types.GaugeSummary, types.TimeWeightSummary, types.StatsSummary1D, types.StatsSummary2D:
 		return Bytes, true
 	}
 	if id.IsOID() || id == types.Xid {

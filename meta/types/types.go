@@ -71,6 +71,12 @@ const (
 	Regcollation
 	Xid // what system columns of transactions have
 	Tid // the place of a row
+	// The results of the TimescaleDB toolkit's aggregates; sql/summary defines their values.
+	CounterSummary
+	GaugeSummary
+	TimeWeightSummary
+	StatsSummary1D
+	StatsSummary2D
 	idEnd
 )
 
@@ -245,6 +251,13 @@ var infos = [idEnd]info{
 	Regcollation:  {4191, 4192, 4, "regcollation", "regcollation"},
 	Xid:           {28, 1011, 4, "xid", "xid"},
 	Tid:           {27, 1010, 6, "tid", "tid"}, // as PostgreSQL says; ours are longer
+
+	// PostgreSQL 15 leaves these OIDs unused, and users' objects start at 16384.
+	CounterSummary:    {16300, 16301, -1, "countersummary", "countersummary"},
+	GaugeSummary:      {16302, 16303, -1, "gaugesummary", "gaugesummary"},
+	TimeWeightSummary: {16304, 16305, -1, "timeweightsummary", "timeweightsummary"},
+	StatsSummary1D:    {16306, 16307, -1, "statssummary1d", "statssummary1d"},
+	StatsSummary2D:    {16308, 16309, -1, "statssummary2d", "statssummary2d"},
 }
 
 // vectors are the OIDs and names of int2vector and oidvector.
@@ -379,12 +392,20 @@ func ByOID(oid uint32) (Type, bool) {
 	return Type{}, false
 }
 
-// All returns every built-in type that pg_type has a row for: the base types in
+// Summaries returns the types of the toolkit's summaries. They are built in, but not PostgreSQL's.
+func Summaries() []Type {
+	return []Type{Of(CounterSummary), Of(GaugeSummary), Of(TimeWeightSummary), Of(StatsSummary1D), Of(StatsSummary2D)}
+}
+
+// IsSummary reports whether id is one of Summaries.
+func (id ID) IsSummary() bool { return id >= CounterSummary && id <= StatsSummary2D }
+
+// All returns every built-in type that PostgreSQL's pg_type has a row for: the base types in
 // the order of their numbers, pseudo-types among them, then their arrays.
 func All() []Type {
 	var all, arrays []Type
 	for id := Bool; id < idEnd; id++ {
-		if id == Enum {
+		if id == Enum || id.IsSummary() {
 			continue
 		}
 		all = append(all, Of(id))
