@@ -126,7 +126,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 			}
 			txn.If = append(txn.If, etcd.Cond{Key: shards, Prefix: true})
 		}
-		if !v.HoldsTables(t.Namespace) && !namespaces[t.Namespace] {
+		if !v.HoldsTables(t.Namespace) && !namespaces[t.Namespace] && t.RollupID() == 0 {
 			return txn, fmt.Errorf("namespace %q: %w", t.Namespace, ErrNoNamespace)
 		}
 		name := nameKey(t.Namespace, t.Name)

@@ -24,6 +24,8 @@ const (
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
+	// LevelRollups allows continuous aggregates. An earlier release would read one as a plain view.
+	LevelRollups = 4
 	// LevelLockLimit lets a request for row locks name more rows than it wants.
 	LevelLockLimit = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.

@@ -117,10 +117,15 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 			depends(t.Columns[i].Depends)
 		}
 		depends(t.Depends)
+		t.nameRollupTable()
 	}
 	for _, o := range c.Objects {
 		set(&o.ID)
 		depends(o.Depends)
+		if r := o.Rollup(); r != nil {
+			table(&r.Rows)
+			table(&r.State)
+		}
 		if o.Sequence != nil {
 			set(&o.Sequence.OwnerTable)
 		}

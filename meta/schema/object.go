@@ -149,6 +149,8 @@ type View struct {
 	// GroupedKeys lists the tables whose primary key the query relies on, because it groups by
 	// the key and selects other columns of the table. Views of format 1 do not have it.
 	GroupedKeys []TableID
+	// Rollup is set if the view is a continuous aggregate.
+	Rollup *Rollup
 }
 
 // ViewRef says what a table reference in the text of a view stands for.
@@ -215,6 +217,9 @@ func (o *Object) Clone() *Object {
 		v := *o.View
 		v.Columns, v.Options, v.Refs = slices.Clone(v.Columns), slices.Clone(v.Options), slices.Clone(v.Refs)
 		v.GroupedKeys = slices.Clone(v.GroupedKeys)
+		if v.Rollup != nil {
+			v.Rollup = new(*v.Rollup)
+		}
 		c.View = &v
 	}
 	if o.Sequence != nil {
@@ -284,12 +289,13 @@ const (
 	grantPrivileges = 3 // varint
 	grantOption     = 4 // varint
 
-	viewText   = 1 // string
-	viewColumn = 2 // message, repeated: a column of a table
-	viewOption = 3 // string, repeated
-	viewCheck  = 4 // string
-	viewRef    = 5 // message, repeated
-	viewKeys   = 6 // packed varints: View.GroupedKeys
+	viewText   = 1  // string
+	viewColumn = 2  // message, repeated: a column of a table
+	viewOption = 3  // string, repeated
+	viewCheck  = 4  // string
+	viewRef    = 5  // message, repeated
+	viewKeys   = 6  // packed varints: View.GroupedKeys
+	viewRollup = 10 // message; rollup.go says of what
 
 	refPos     = 1 // varint
 	refID      = 2 // varint
@@ -386,6 +392,9 @@ func appendView(b []byte, v *View) []byte {
 			m = appendMessage(m, refColumn, appendString(appendUint(nil, dependsColumn, uint64(c.ID)), columnsRef, c.Name))
 		}
 		b = appendMessage(b, viewRef, m)
+	}
+	if v.Rollup != nil {
+		b = appendMessage(b, viewRollup, appendRollup(nil, v.Rollup))
 	}
 	return appendOrdinals(b, viewKeys, v.GroupedKeys)
 }
@@ -548,6 +557,9 @@ func (v *View) field(num protowire.Number, f field) error {
 		return setString(&v.Check, f)
 	case viewKeys:
 		return setIDs(&v.GroupedKeys, f)
+	case viewRollup:
+		v.Rollup = &Rollup{}
+		return f.message(v.Rollup.field)
 	case viewRef:
 		var r ViewRef
 		err := f.message(r.field)
