@@ -58,6 +58,8 @@ type Options struct {
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
 	// table options. nil: none does.
 	Upgrading func() bool
+	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
+	Level uint32
 }
 
 // Prepared is a planned statement. It is immutable and may be executed many
@@ -168,8 +170,8 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Upgrading: o.Upgrading,
-		Catalog:   o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
+		Upgrading: o.Upgrading, Level: o.Level,
+		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check,
 	}

@@ -40,6 +40,8 @@ const (
 	LevelPolicies = 4
 	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.
 	LevelFencedRewrite = 3
+	// LevelMaterializedViews allows materialized views, which earlier releases would take for tables.
+	LevelMaterializedViews = 4
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
 	LevelCompactRowIDs = 4
 

@@ -57,6 +57,7 @@ const (
 
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
+	tableMaterialized    = 65 // message; materialized.go says of what
 
 	columnID      = 1 // varint
 	columnName    = 2 // string
@@ -123,6 +124,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 			b = appendMessage(b, tableDropped, appendColumn(nil, &t.Dropped[i]))
 		}
 		b = appendDepends(b, tableDepends, t.Depends)
+		b = appendMaterialized(b, tableMaterialized, t.Materialized)
 		b = appendUint(b, tableTemporary, t.Temporary)
 		b = appendUint(b, tableLastColumn, uint64(t.LastColumn))
 		b = appendUint(b, tableStorage, uint64(t.StorageID))
@@ -263,6 +265,9 @@ func DecodeTable(src []byte) (*Table, error) {
 			return err
 		case tableDepends:
 			return addDependency(&t.Depends, f)
+		case tableMaterialized:
+			t.Materialized = &Materialized{}
+			return f.message(t.Materialized.field)
 		case tableTemporary:
 			t.Temporary = f.num
 		case tableLastColumn:
@@ -508,7 +513,7 @@ func (t *Table) Clone() *Table {
 		col.Depends, col.ACL = slices.Clone(col.Depends), slices.Clone(col.ACL)
 	}
 	c.ACL, c.Checks, c.Dropped = slices.Clone(t.ACL), slices.Clone(t.Checks), slices.Clone(t.Dropped)
-	c.Depends = slices.Clone(t.Depends)
+	c.Depends, c.Materialized = slices.Clone(t.Depends), t.Materialized.clone()
 	c.Referrers, c.ForeignKeys = slices.Clone(t.Referrers), slices.Clone(t.ForeignKeys)
 	for i := range c.ForeignKeys {
 		c.ForeignKeys[i] = t.ForeignKeys[i].clone()

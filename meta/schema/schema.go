@@ -170,6 +170,8 @@ type Table struct {
 	LastColumn ColumnID
 	// Depends lists what the table needs beyond what its columns name.
 	Depends []Dependency
+	// Materialized is set if the table holds the rows of a materialized view.
+	Materialized *Materialized
 	// Temporary is the session that a temporary table belongs to, 0 for none.
 	Temporary uint64
 	// StorageID is what Storage returns since the rows have been written anew; 0: ID.

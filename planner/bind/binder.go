@@ -142,6 +142,8 @@ func (b *Binder) Statement(stmt ast.Stmt) (*bound.Statement, error) {
 		return b.merge(stmt)
 	case *ast.Copy:
 		return b.copy(stmt)
+	case *ast.Call:
+		return nil, sqlerr.NotSupported("CALL")
 	case *ast.Unsupported:
 		return nil, sqlerr.NotSupported("%s", stmt.What)
 	}

@@ -32,6 +32,10 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		st, err = b.createSequence(s)
 	case *ast.CreateView:
 		st, err = b.createView(s)
+	case *ast.CreateMaterializedView:
+		st, err = b.createMaterializedView(s)
+	case *ast.Refresh:
+		st, err = b.refresh(s)
 	case *ast.CreateType:
 		st, err = b.createType(s)
 	case *ast.CreateSchema:

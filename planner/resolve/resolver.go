@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -45,6 +46,8 @@ type Options struct {
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
 	// table options. nil: none does.
 	Upgrading func() bool
+	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
+	Level uint32
 }
 
 // Resolver looks up the names of one statement and checks the current role's privileges.
@@ -83,4 +86,12 @@ type Accounts interface {
 	// Setting checks the setting of ALTER ROLE … SET and returns the parameter's name and
 	// value, of a RESET the name.
 	Setting(s *ast.SetVar) (name, value string, err error)
+}
+
+// RequireLevel refuses a feature until every node of the cluster runs a release that knows it.
+func (r *Resolver) RequireLevel(level uint32, feature string) error {
+	if have := r.Options.Level; have == 0 || have >= level {
+		return nil
+	}
+	return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until every node of the cluster has been upgraded", feature)
 }

@@ -124,6 +124,7 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 		Temporary: s.temporaryOptions(),
 		Check:     s.check,
 		Upgrading: s.engine.upgrading,
+		Level:     s.engine.Cluster.View().Level(),
 	}
 }
 
@@ -177,6 +178,7 @@ func planned(stmt ast.Stmt) bool {
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
 		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned,
+		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:
 		return true
 	}

@@ -116,6 +116,12 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.CreateView:
 		return append(dst, s.Source...)
+	case *ast.CreateMaterializedView:
+		return append(dst, s.Source...)
+	case *ast.Refresh:
+		return append(dst, s.Source...)
+	case *ast.Call:
+		return printer{}.appendExpr(append(dst, "CALL "...), s.Func)
 	case *ast.CreateSequence:
 		return append(dst, s.Source...)
 	case *ast.CreateType:

@@ -53,6 +53,8 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	case s.Replace || s.Recursive:
 	case !s.Temp && !unlogged && p.AcceptWord(lex.KwType):
 		return p.createType(pos)
+	case !s.Temp && p.AcceptWord(lex.KwMaterialized, lex.KwView):
+		return p.createMaterializedView(pos, unlogged)
 	case p.AcceptWord(lex.KwSequence):
 		return p.createSequence(&ast.CreateSequence{Pos: pos, Temp: s.Temp, Unlogged: unlogged})
 	}
@@ -145,7 +147,7 @@ func (p *parser) roleName() string {
 }
 
 // droppable are the objects that DROP takes here.
-var droppable = [...]string{"schema", "view", "sequence", "type"}
+var droppable = [...]string{"schema", "view", "materialized view", "sequence", "type"}
 
 func (p *parser) dropObject(pos int) ast.Stmt {
 	p.Next()
@@ -183,7 +185,7 @@ func (p *parser) dropBehavior() bool {
 
 // commentable are the objects that COMMENT ON takes here.
 var commentable = [...]string{
-	"column", "constraint", "database", "index", "role", "schema", "sequence", "table", "type", "view",
+	"column", "constraint", "database", "index", "materialized view", "role", "schema", "sequence", "table", "type", "view",
 }
 
 func (p *parser) comment(pos int) ast.Stmt {
@@ -232,6 +234,11 @@ func (p *parser) alterObject(pos int) ast.Stmt {
 		return p.alterRelation(pos, "TABLE")
 	case p.AcceptWord(lex.KwView):
 		return p.alterRelation(pos, "VIEW")
+	case p.AcceptWord(lex.KwMaterialized, lex.KwView):
+		if p.IsWord(lex.KwAll) { // ALL IN TABLESPACE
+			return nil
+		}
+		return p.alterRelation(pos, "MATERIALIZED VIEW")
 	case p.AcceptWord(lex.KwSequence):
 		return p.alterRelation(pos, "SEQUENCE")
 	case p.AcceptWord(lex.KwType):

@@ -50,6 +50,10 @@ func (p *parser) statement() ast.Stmt {
 		return p.explain()
 	case lex.KwCopy:
 		return p.copy()
+	case lex.KwRefresh:
+		return p.refresh()
+	case lex.KwCall:
+		return p.call()
 	case lex.KwTruncate:
 		return p.truncate()
 	case lex.KwCreate:

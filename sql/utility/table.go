@@ -109,16 +109,12 @@ func (p *parser) columnNamesOnly() bool {
 
 // tableQuery reads the query behind AS and WITH [NO] DATA.
 func (p *parser) tableQuery(t *table) {
-	t.WithData = true
 	if p.IsWord(lex.KwExecute) {
 		t.Execute = p.execute()
 	} else {
 		t.As = p.query()
 	}
-	if p.AcceptWord(lex.KwWith) {
-		t.WithData = !p.AcceptWord(lex.KwNo)
-		p.ExpectWord(lex.KwData)
-	}
+	t.WithData = p.withData()
 }
 
 // tableOptions reads what stands behind the columns.

@@ -28,7 +28,7 @@ var adjectives = [...]lex.Word{
 // commands are the other statements, by their first words; the tag is given where
 // it is not the same.
 var commands = [...]string{
-	"alter", "call", "checkpoint", "cluster", "comment", "create",
+	"alter", "checkpoint", "cluster", "comment", "create",
 	"do", "drop", "grant", "import foreign schema", "load",
 	"reassign owned", "refresh materialized view", "reindex", "revoke", "security label",
 }
@@ -55,8 +55,6 @@ func (p *parser) unsupported() ast.Stmt {
 		return &ast.NoOp{Pos: pos, Tag: command} // every commit is durable already
 	case "CLUSTER":
 		p.skip()
-	case "CALL":
-		p.expr()
 	case "DO":
 		p.do()
 	default:
