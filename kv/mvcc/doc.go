@@ -114,6 +114,10 @@
 //	                length; uvarint value length (absent for tombstones and locks); the row key
 //	                or index entry; the value. For a part, the key is that of its first row.
 //
+// From cluster level 4, one of a block's writes may be a time hint (WriteSet.HintTimes): the byte
+// 0x0f, the number of row writes after it that it covers, u32 LE, and their first and last time,
+// i64 LE each. Iterators skip the hint and report it through Writes.Times.
+//
 // # Invariants
 //
 //   - M1: the result of a scan at R depends only on the versions at or below R. A Collector removes

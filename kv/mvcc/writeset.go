@@ -19,6 +19,7 @@ type WriteSet struct {
 	buf   []byte
 	block int // offset of the open block's header, 0 for none
 	count int // writes in all blocks
+	hint  int // offset of the last time hint, 0 for none
 }
 
 // Len returns the bytes of the encoded set, 0 when it has no writes.
@@ -33,7 +34,7 @@ func (w *WriteSet) Count() int { return w.count }
 func (w *WriteSet) Bytes() []byte { return w.buf }
 
 // Reset empties the set and keeps its memory, which nobody else may use any more.
-func (w *WriteSet) Reset() { w.buf, w.block, w.count = w.buf[:0], 0, 0 }
+func (w *WriteSet) Reset() { *w = WriteSet{buf: w.buf[:0]} }
 
 // Load makes the set a copy of an encoded one, to be continued.
 func (w *WriteSet) Load(ws []byte) error {
@@ -181,6 +182,11 @@ type Writes struct {
 	base  int // offset of block in ws
 	err   error
 
+	// times is the block's time hint. It covers hinted more writes, and the current one if timed.
+	times  TimeSpan
+	hinted uint32
+	timed  bool
+
 	rows  *Codec  // unpacks parts; nil to give them as they are
 	inner *Writes // the rows of the part in Write
 }
@@ -239,6 +245,10 @@ func (it *Writes) Next() bool {
 		}
 		it.block, it.pos, it.left, it.base = b.Writes, 0, b.Count, b.Offset
 		it.Write.Shard, it.Write.CheckTS = b.Shard, b.CheckTS
+		it.hinted = 0
+	}
+	if it.pos < len(it.block) && it.block[it.pos] == timeHintOp && !it.skipTimeHint() {
+		return false
 	}
 	n, err := decodeWrite(it.block[it.pos:], &it.Write)
 	if err != "" {
@@ -246,6 +256,9 @@ func (it *Writes) Next() bool {
 	}
 	it.pos += n
 	it.left--
+	if it.timed = it.hinted > 0; it.timed && it.Write.ChangesRow() {
+		it.hinted--
+	}
 	if it.Write.Kind == Pack && it.rows != nil && it.rows.table.Storage() == it.Write.Shard.Table {
 		return it.unpack()
 	}

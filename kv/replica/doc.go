@@ -154,6 +154,14 @@
 // a deferred batch (store.ApplyDeferred). The cache knows which version each write supersedes, so
 // the collector removes that version without a seek, often before it has reached Pebble.
 //
+// # Change logs
+//
+// Group.Changes tells which times of a table may have changed since a timestamp. Each shard's newest
+// commit timestamp is stored, and it bounds the answer to whole shards. To be more precise, every
+// replica logs the time hints of the write sets that it applies (changelog.go). A log has at most 32
+// entries, and older commits share an entry. Logs exist only in memory, so after a restart or a
+// snapshot all earlier commits count for their whole shard. So does a write without a hint.
+//
 // # Garbage collection
 //
 // The applier lists the keys that each entry overwrites. Collect takes a horizon, a timestamp that

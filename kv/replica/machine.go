@@ -67,8 +67,9 @@ type machine struct {
 	// deferrable says that the entry being applied removes nothing that a scan could need.
 	deferrable bool
 
-	rows newestRows
-	ends ends
+	rows   newestRows
+	ends   ends
+	logged loggedShards
 }
 
 // replicated is what the entries have made: the same in all replicas.

@@ -42,6 +42,8 @@ type shard struct {
 	cached *shardcache.Shard
 	// cachedTS is the newest commit that was applied while the shard was cached. It is the applier's.
 	cachedTS schema.Timestamp
+	// changes says which times recent commits have affected, or is nil. It is not replicated.
+	changes *changeLog
 
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64
@@ -51,6 +53,8 @@ type shard struct {
 	addInside         bool // a key is not behind top
 	addUnnoted        bool // there are keys that machine.ends was not told of
 	addUntold         schema.Timestamp
+	addChange         loggedChange
+	addUnknownTS      schema.Timestamp // for changeLog.unknownTS
 	touched           bool
 }
 
@@ -308,6 +312,7 @@ func (m *machine) publishShards() {
 	at := -1
 	for _, s := range m.touched {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
+		m.logged.publish(s)
 		n := s.after()
 		s.follow(m.ends.epoch)
 		if s.topped = s.topped || s.lastTS == 0; s.topped && bytes.Compare(s.addTop, s.top) > 0 {

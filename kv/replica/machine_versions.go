@@ -116,6 +116,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error
 		if s == nil || w.Kind == mvcc.Lock {
 			continue
 		}
+		s.noteTimes(it, ts)
 		if w.Kind == mvcc.Pack {
 			if err := m.putPart(s, w, ts); err != nil {
 				return err

@@ -190,6 +190,14 @@
 // whichever shards, groups and segments hold them. Rows whose time is NULL form their own window at
 // the start or the end.
 //
+// # Changes since a timestamp
+//
+// ChangedSince returns the time ranges in which a table may differ from an earlier snapshot, without
+// reading rows. It passes the read barrier of each group and asks the leader (replica.Group.Changes).
+// The leaders know the times from hints, which every write adds to its write set (since_write.go). An
+// update or a delete needs the row's old time for that. If neither the primary key nor the caller
+// supplies it, the whole slice counts as changed.
+//
 // # Invariants
 //
 //   - X1: a shard is created in meta/cluster, then announced to the timestamp oracle, then opened

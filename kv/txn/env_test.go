@@ -377,7 +377,12 @@ func tellsTruth(m *Morsel) error {
 			return fmt.Errorf("time %d outside [%d, %d)", r.ts, lo, hi)
 		}
 		if i > 0 && m.Sorted() {
-			if before := rows[i-1]; before.host > r.host || before.host == r.host && before.ts > r.ts {
+			before := rows[i-1]
+			series := strings.Compare(before.host, r.host)
+			if m.table.SortedBy()[0] == 1 { // the primary key (id, ts)
+				series = cmp.Compare(before.id, r.id)
+			}
+			if cmp.Or(series, cmp.Compare(before.ts, r.ts)) > 0 {
 				return fmt.Errorf("%v before %v", before, r)
 			}
 		}

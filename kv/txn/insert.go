@@ -188,6 +188,7 @@ func (w *table) pack(l *list, shard schema.ShardID, rows []uint16, ids []uint64)
 		}
 		before := p.ws.Len()
 		p.ws.Begin(shard, w.t.readTS)
+		w.announce(&p.ws, shard, 1, w.loadedTimes(mvcc.Pack, rows[:n]))
 		p.ws.Add(mvcc.Pack, mvcc.None, binary.BigEndian.AppendUint64(nil, ids[rows[0]]), w.part)
 		if err := l.wrote(p, before); err != nil {
 			return err
@@ -222,6 +223,7 @@ func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mv
 		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-blockRoom-p.ws.Len()))
 		before := p.ws.Len()
 		p.ws.Begin(shard, w.seenAt())
+		w.announce(&p.ws, shard, n, w.loadedTimes(kind, rows[:n]))
 		w.enc.AppendWrites(&p.ws, kind, check, rows[:n], size, ids)
 		if err := l.wrote(p, before); err != nil {
 			return err
@@ -231,7 +233,7 @@ func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mv
 	return nil
 }
 
-// putKey appends a single write that is not a row: a tombstone, a stub or a lock.
+// putKey appends a single write that changes no row: a stub, its tombstone or a lock.
 func (w *table) putKey(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
 	p, err := l.room(len(key) + len(value))
 	if err != nil {

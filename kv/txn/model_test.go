@@ -49,6 +49,8 @@ type model struct {
 	rows map[string]row
 	// changed is the commit that last touched a row.
 	changed map[string]int
+	// snapshots are what earlier statements have seen committed.
+	snapshots []modelSnapshot
 }
 
 // id names a row for ever: by its key, or by v, which no test changes.
@@ -376,6 +378,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		require.NoError(t, x.tx.Statement(bg))
 		if x.iso == ReadCommitted || x.base == nil {
 			x.base, x.at = m.rows, m.now
+			m.snapshots = append(m.snapshots, modelSnapshot{x.tx.ReadTS(), m.rows})
 		}
 		x.seen = len(x.log)
 	}
@@ -408,6 +411,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		want := slices.SortedFunc(maps.Values(view), compareRows)
 		require.Equal(t, fmt.Sprint(want), fmt.Sprint(rowsOf(rows)))
 		checkIndexes(t, x.tx, tbl, want)
+		m.checkChanges(t, x.tx, view)
 		if len(tbl.Key) > 0 {
 			n := rapid.IntRange(1, len(tbl.Key)).Draw(t, "key columns")
 			r := drawRow()

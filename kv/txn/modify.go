@@ -52,7 +52,7 @@ func (r *located) place() layout.Place {
 // Delete removes the rows that the locators of the given rows name: each once, and
 // each as a scan of this statement gave it. old has the same rows with all columns of
 // the table and what schema.Table.Derived lists; it may be nil when the table has no
-// indexes.
+// indexes. If it has the time column, ChangedSince reports the row's time and not its whole slice.
 func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows vector.Rows, old *vector.Batch) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -74,6 +74,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if own != nil {
 		own.reserve(len(rows.Selection()))
 	}
+	w.useOld(old)
 	var at located
 	for _, row := range rows.Selection() {
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
@@ -84,16 +85,24 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 				return t.fail(err)
 			}
 		}
-		if err := w.delete(ctx, own, &at); err != nil {
+		if err := w.delete(ctx, own, &at, row); err != nil {
 			return t.fail(err)
 		}
 	}
 	return nil
 }
 
-// delete removes a row, and its stub if it does not lie at home.
-func (w *table) delete(ctx context.Context, own *keySet, r *located) error {
-	if err := w.putKey(r.list, r.shard, mvcc.Delete, mvcc.Unchanged, r.rowKey, nil); err != nil {
+// delete removes a row, and its stub if it does not lie at home. row is its position in the old rows.
+func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16) error {
+	p, err := r.list.room(len(r.rowKey))
+	if err != nil {
+		return err
+	}
+	before := p.ws.Len()
+	p.ws.Begin(r.shard, w.seenAt())
+	w.announce(&p.ws, r.shard, 1, w.deletedTime(r.rowKey, row))
+	p.ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)
+	if err := r.list.wrote(p, before); err != nil {
 		return err
 	}
 	if w.route.KeyCheck == layout.NoKey {
@@ -152,6 +161,7 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return nil
 	}
 	w.load(b, rows)
+	w.useOld(old)
 	strength, err := w.strengthOf(locators, old, rows)
 	if err != nil {
 		return t.fail(err)
@@ -304,7 +314,7 @@ func (w *table) move(ctx context.Context, own *keySet, locators *vector.Vector, 
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
 			return err
 		}
-		if err := w.delete(ctx, own, &at); err != nil {
+		if err := w.delete(ctx, own, &at, row); err != nil {
 			return err
 		}
 	}

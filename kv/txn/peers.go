@@ -90,6 +90,7 @@ func (db *DB) startPeers() {
 	p.remove = append(p.remove,
 		db.router.Handle(siteRead(methodProbe), db.serveProbe),
 		db.router.Handle(siteRead(methodFetch), db.serveFetch),
+		db.router.Handle(siteRead(methodChanges), db.serveChanges),
 		mux.HandleStream(methodScan, db.serveScan),
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
 		manager.ServeWaits(mux, db.waitEdges),

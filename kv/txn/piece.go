@@ -122,7 +122,7 @@ func (l *list) recycle() {
 	l.txn.db.sparePieces.Put(p)
 }
 
-// blockRoom is more than the head of a set and of a block take.
+// blockRoom is more than the heads of a set, a block and a write take, with a time hint.
 const blockRoom = 64
 
 // wrote accounts for writes that were appended to the open piece, of which it had

@@ -119,14 +119,17 @@ func (t *Txn) Scan(ctx context.Context, s Spec) (sc *Scan, err error) {
 	return sc, nil
 }
 
-func (t *Txn) newScan(ctx context.Context, s Spec) (*Scan, error) {
-	if err := t.usable(); err != nil {
-		return nil, err
+// beginRead makes sure that the transaction is usable and has a read timestamp.
+func (t *Txn) beginRead(ctx context.Context) error {
+	if err := t.usable(); err != nil || t.readTS != 0 {
+		return err
 	}
-	if t.readTS == 0 {
-		if err := t.Statement(ctx); err != nil {
-			return nil, err
-		}
+	return t.Statement(ctx)
+}
+
+func (t *Txn) newScan(ctx context.Context, s Spec) (*Scan, error) {
+	if err := t.beginRead(ctx); err != nil {
+		return nil, err
 	}
 	codec, err := t.db.codec(s.Table)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -413,6 +414,10 @@ type table struct {
 	unseen bool
 	// lockedRows means that the transaction has locked rows of the table that it may not write.
 	lockedRows bool
+	// times covers the rows that the transaction has written.
+	times ownTimes
+	// oldTime is the time column of the rows that are being updated or deleted, nil if it is unknown.
+	oldTime *vector.Vector
 }
 
 // writes returns the state of a table that the current statement writes, locking the
@@ -457,7 +462,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	}
 	n := t.table(tbl, codec)
 	if w != nil { // the transaction has changed the table itself, or undone that
-		n.version, n.everArbiter, n.lockedRows = w.version, w.everArbiter, w.lockedRows
+		n.version, n.everArbiter, n.lockedRows, n.times = w.version, w.everArbiter, w.lockedRows, w.times
 		n.stale, n.entries.stale = n.keys != nil, true
 	}
 	t.keepTable(n)

@@ -44,6 +44,8 @@ const (
 	LevelMaterializedViews = 4
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
 	LevelCompactRowIDs = 4
+	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
+	LevelTimeHints = 4
 
 	firstRollingLevel = 2
 )

@@ -1,0 +1,279 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Uncommitted stands for the commit timestamp of a transaction's own writes.
+const Uncommitted schema.Timestamp = math.MaxUint64
+
+// TimeRange is the times in [Lo, Hi), counted like Spec.Lo and Spec.Hi. math.MaxInt64 as Hi includes
+// +infinity.
+type TimeRange struct{ Lo, Hi int64 }
+
+// ChangedRange is a range of times, as in TimeRange, whose rows may have changed. No commit above
+// Newest has changed them.
+type ChangedRange struct {
+	Lo, Hi int64
+	Newest schema.Timestamp
+}
+
+// ChangeSet says where the rows of a table may have changed.
+type ChangeSet struct {
+	// Ranges are sorted and do not overlap.
+	Ranges []ChangedRange
+	// Nulls is the newest change of the rows whose time is NULL, or 0 if they have not changed.
+	Nulls schema.Timestamp
+}
+
+// Newest returns the timestamp of the newest change, or 0 if nothing has changed.
+func (c ChangeSet) Newest() schema.Timestamp {
+	newest := c.Nulls
+	for _, r := range c.Ranges {
+		newest = max(newest, r.Newest)
+	}
+	return newest
+}
+
+// ChangedSince returns the times in [lo, hi) at which the statement's view of a table may differ
+// from a snapshot at since. The result also serves any later snapshot up to ReadTS: that snapshot
+// may differ only in the ranges whose Newest is above its timestamp. For a regular table, lo and hi
+// are ignored, and the result is one range of all times or none.
+//
+// The result may include unchanged times and commits that the statement does not see. It leaves out
+// two kinds of change, which the caller must detect by other means:
+//
+//   - TRUNCATE and rewrites give the table a new storage ID. Only DB.Truncate, which serves
+//     temporary tables, keeps the ID.
+//   - Expire and DropSlices remove whole slices; see StoredRanges. If a later write creates such a
+//     slice again, that write is reported like any other.
+func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64, since schema.Timestamp) (ChangeSet, error) {
+	if err := t.beginRead(ctx); err != nil {
+		return ChangeSet{}, err
+	}
+	if t.visit != nil {
+		return ChangeSet{}, errors.New("txn: only the coordinator can ask for changes")
+	}
+	q := changeQuery{t.readPoint(tbl.Storage()), boundsOf(tbl, lo, hi), min(since, t.readTS)}
+	set, err := t.committedChanges(ctx, &q)
+	if err := cmp.Or(t.checkTable(tbl), err); err != nil {
+		return ChangeSet{}, t.scanError(tbl, err)
+	}
+	if w := t.tables[tbl.Storage()]; w != nil {
+		for _, own := range w.times.spans {
+			set.add(q.bounds, own.times, Uncommitted)
+		}
+		if w.times.nulls {
+			set.Nulls = Uncommitted
+		}
+	}
+	set.Ranges = flatten(set.Ranges)
+	return set, nil
+}
+
+// StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has shards. The
+// statement finds no rows at other times.
+func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []TimeRange, err error) {
+	if err := t.beginRead(ctx); err != nil {
+		return nil, err
+	}
+	if err := t.checkTable(tbl); err != nil {
+		return nil, t.scanError(tbl, err)
+	}
+	bounds := boundsOf(tbl, lo, hi)
+	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
+		r, last := bounds.clip(timesOf(&s)), len(ranges)-1
+		switch {
+		case r.Lo >= r.Hi:
+		case last >= 0 && r.Lo <= ranges[last].Hi:
+			ranges[last].Hi = max(ranges[last].Hi, r.Hi)
+		default:
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges, nil
+}
+
+// boundsOf returns the range that a caller asks about. A range of +infinity alone begins one
+// microsecond earlier, because it would look empty otherwise.
+func boundsOf(tbl *schema.Table, lo, hi int64) TimeRange {
+	if !tbl.Sliced() {
+		return TimeRange{math.MinInt64, math.MaxInt64}
+	}
+	return TimeRange{min(lo, math.MaxInt64-1), hi}
+}
+
+// clip returns the part of r that is in s. The result is empty if Lo >= Hi.
+func (r TimeRange) clip(s mvcc.TimeSpan) TimeRange {
+	return TimeRange{max(r.Lo, min(s.First, math.MaxInt64-1)), min(r.Hi, min(s.Last, math.MaxInt64-1)+1)}
+}
+
+// timesOf returns the times of a shard's slice, or all times for a shard of a regular table.
+func timesOf(s *schema.Shard) mvcc.TimeSpan {
+	if s.ID.Start == 0 && s.End == 0 {
+		return replica.AllTimes
+	}
+	return mvcc.TimeSpan{First: s.ID.Start, Last: s.End - 1}
+}
+
+// add adds a change as far as it is within bounds. The ranges need flatten afterwards.
+func (c *ChangeSet) add(bounds TimeRange, times mvcc.TimeSpan, newest schema.Timestamp) {
+	if r := bounds.clip(times); r.Lo < r.Hi {
+		c.Ranges = append(c.Ranges, ChangedRange{r.Lo, r.Hi, newest})
+	}
+}
+
+// flatten turns ranges that may overlap into sorted, disjoint ones. Each time gets the greatest
+// Newest of the ranges that contain it.
+func flatten(ranges []ChangedRange) (flat []ChangedRange) {
+	if len(ranges) < 2 {
+		return ranges
+	}
+	slices.SortFunc(ranges, func(a, b ChangedRange) int { return cmp.Compare(a.Lo, b.Lo) })
+	var open []ChangedRange // the ranges that contain at
+	for at := int64(0); len(ranges)+len(open) > 0; {
+		if len(open) == 0 {
+			at = ranges[0].Lo
+		}
+		for ; len(ranges) > 0 && ranges[0].Lo == at; ranges = ranges[1:] {
+			open = append(open, ranges[0])
+		}
+		// The newest range decides until it ends or another range begins.
+		top := slices.MaxFunc(open, func(a, b ChangedRange) int { return cmp.Compare(a.Newest, b.Newest) })
+		end := top.Hi
+		if len(ranges) > 0 {
+			end = min(end, ranges[0].Lo)
+		}
+		if last := len(flat) - 1; last >= 0 && flat[last].Hi == at && flat[last].Newest == top.Newest {
+			flat[last].Hi = end
+		} else {
+			flat = append(flat, ChangedRange{at, end, top.Newest})
+		}
+		at = end
+		open = slices.DeleteFunc(open, func(r ChangedRange) bool { return r.Hi <= top.Hi && r.Newest < top.Newest || r.Hi <= at })
+	}
+	return flat
+}
+
+// changeQuery is the question that ChangedSince asks the leader of each group.
+type changeQuery struct {
+	point  readPoint
+	bounds TimeRange
+	since  schema.Timestamp
+}
+
+// committedChanges collects the changes of all groups that have shards within the query's bounds.
+func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeSet, err error) {
+	if t.view.Level() < cluster.LevelTimeHints {
+		return ChangeSet{[]ChangedRange{{q.bounds.Lo, q.bounds.Hi, Uncommitted}}, Uncommitted}, nil
+	}
+	groups, _ := t.view.ShardGroups(q.point.storage, q.bounds.Lo, q.bounds.Hi, true)
+	if !t.db.shared() {
+		for _, id := range groups {
+			g, err := t.db.group(id)
+			if err == nil {
+				err = t.barrier(ctx, id)
+			}
+			if err != nil {
+				return set, err
+			}
+			set.addGroup(g, t.view, q)
+		}
+		return set, t.remembered(q.point.storage)
+	}
+	sets := make([]ChangeSet, len(groups))
+	err = inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		return t.db.atLeader(ctx, groups[i], methodChanges, func(g *replica.Group) (err error) {
+			sets[i], err = t.db.changesHere(ctx, g, q)
+			return err
+		}, q.write, func(r *wire.Reader) { sets[i] = readChangeSet(r) })
+	})
+	for _, s := range sets {
+		set.Ranges, set.Nulls = append(set.Ranges, s.Ranges...), max(set.Nulls, s.Nulls)
+	}
+	return set, err
+}
+
+// addGroup adds the changes of a group whose read barrier the caller has passed.
+func (c *ChangeSet) addGroup(g *replica.Group, view *cluster.View, q *changeQuery) {
+	for _, change := range g.Changes(nil, q.point.storage, q.since) {
+		// The view has every shard with commits that the statement sees (X1).
+		switch s, ok := view.Shard(change.Shard); {
+		case !ok || !s.State.Live():
+		case s.ID.Partition == schema.NullPartition:
+			c.Nulls = max(c.Nulls, change.Newest)
+		case !s.ID.Index():
+			c.add(q.bounds.clip(timesOf(&s)), change.Times, change.Newest)
+		}
+	}
+}
+
+// changesHere answers a query at the leader of a group, in a cluster.
+func (db *DB) changesHere(ctx context.Context, g *replica.Group, q *changeQuery) (set ChangeSet, err error) {
+	mark := db.opts.Data.Mark()
+	view, err := db.awaitViews(ctx, q.point.rev)
+	if err == nil {
+		err = g.ReadBarrier(ctx, q.point.present)
+	}
+	if err != nil {
+		return set, err
+	}
+	set.addGroup(g, view, q)
+	set.Ranges = flatten(set.Ranges)
+	return set, db.verify(ctx, &q.point, mark, g)
+}
+
+const methodChanges = "site.changes"
+
+func (db *DB) serveChanges(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
+	defer db.survivePanic(&err)
+	q := readChangeQuery(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	set, err := db.changesHere(ctx, g, &q)
+	set.write(out)
+	return err
+}
+
+func (q *changeQuery) write(w *wire.Writer) {
+	q.point.write(w)
+	w.Int(q.bounds.Lo)
+	w.Int(q.bounds.Hi)
+	w.Uint(uint64(q.since))
+}
+
+func readChangeQuery(r *wire.Reader) changeQuery {
+	return changeQuery{readReadPoint(r), TimeRange{r.Int(), r.Int()}, route.ReadTimestamp(r)}
+}
+
+func (c *ChangeSet) write(w *wire.Writer) {
+	wire.WriteList(w, c.Ranges, func(r ChangedRange) {
+		w.Int(r.Lo)
+		w.Int(r.Hi)
+		w.Uint(uint64(r.Newest))
+	})
+	w.Uint(uint64(c.Nulls))
+}
+
+func readChangeSet(r *wire.Reader) ChangeSet {
+	ranges := wire.ReadList(r, func() ChangedRange {
+		c := ChangedRange{r.Int(), r.Int(), route.ReadTimestamp(r)}
+		if c.Lo >= c.Hi {
+			r.Fail("empty range")
+		}
+		return c
+	})
+	return ChangeSet{ranges, route.ReadTimestamp(r)}
+}
