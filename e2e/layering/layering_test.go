@@ -28,7 +28,7 @@ var order = []string{
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/format", "sql/value", "sql/tochar", "sql/function", "sql/expr",
 
-	"planner/privilege", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
+	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
 	"planner/ddl", "planner/estimate", "planner/rules", "planner/lower", "planner",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
@@ -39,7 +39,7 @@ var order = []string{
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/write", "executor/ddl",
 	"executor/exchange", "executor/fragment", "executor",
 
-	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/statistics", "server/syscat",
+	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
 	"server/settings", "server/expiry", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
 
 	"cmd/fasti", "cmd/broker",

@@ -33,6 +33,9 @@ const (
 	maxSpanShards = 128 << 10
 )
 
+// Everything is the quiet time with which Pass also writes segments of slice groups with few rows.
+const Everything time.Duration = -2
+
 // Sealer packs idle shards and writes their segments. In the background it works at most half of the
 // time. It is safe for concurrent use.
 type Sealer struct {
@@ -466,7 +469,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows
-	grown := changed > 0 && (span || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
+	grown := changed > 0 && (span || quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
 	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {
 			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 && !reorder || err != nil {

@@ -10,7 +10,9 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -34,6 +36,7 @@ const (
 	taskClearSegments
 	taskSeal
 	taskCollect
+	taskPack
 )
 
 // task is an order to the leader of a group.
@@ -54,7 +57,7 @@ func (t *task) write(w *wire.Writer) {
 }
 
 func readTask(r *wire.Reader) task {
-	return task{taskKind(r.UintMax(uint64(taskCollect))), r.Int(), route.ReadTableID(r), route.ReadTableID(r), route.ReadShardIDs(r)}
+	return task{taskKind(r.UintMax(uint64(taskPack))), r.Int(), route.ReadTableID(r), route.ReadTableID(r), route.ReadShardIDs(r)}
 }
 
 func maintenance() route.Method {
@@ -146,7 +149,9 @@ func (db *DB) runTask(ctx context.Context, g *replica.Group, t *task) (count int
 	case taskClearSegments:
 		return 0, db.sealer.RemoveOrphans(ctx, g, t.storage)
 	case taskSeal:
-		return 0, db.sealNow(ctx, g, t.storage)
+		return 0, db.sealNow(ctx, g, t.storage, -1)
+	case taskPack:
+		return 0, db.sealNow(ctx, g, t.storage, seal.Everything)
 	default: // taskCollect
 		return g.Collect(ctx, db.horizons())
 	}
@@ -195,6 +200,18 @@ func (db *DB) advanceSafepoint(ctx context.Context) (err error) {
 // Seal writes segments of everything in a table that has changed, without waiting for it to become
 // idle. Shards that are being written stay as they are. 0 stands for every table.
 func (db *DB) Seal(ctx context.Context, storage schema.TableID) error {
+	return db.orderSeal(ctx, taskSeal, storage)
+}
+
+// Pack is Seal that also writes segments of slice groups with few rows.
+func (db *DB) Pack(ctx context.Context, storage schema.TableID) error {
+	if db.opts.Cluster.View().Level() < cluster.LevelPolicies {
+		return db.Seal(ctx, storage)
+	}
+	return db.orderSeal(ctx, taskPack, storage)
+}
+
+func (db *DB) orderSeal(ctx context.Context, kind taskKind, storage schema.TableID) error {
 	if db.closed.Load() {
 		return ErrClosed
 	}
@@ -204,7 +221,7 @@ func (db *DB) Seal(ctx context.Context, storage schema.TableID) error {
 	if err := db.advanceSafepoint(ctx); err != nil {
 		return err
 	}
-	_, err := db.maintain(ctx, db.allGroups(), task{kind: taskSeal, storage: storage})
+	_, err := db.maintain(ctx, db.allGroups(), task{kind: kind, storage: storage})
 	return err
 }
 

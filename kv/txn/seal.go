@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -23,9 +24,10 @@ func (db *DB) startSealer() {
 	})
 }
 
-// sealNow seals all that has changed in a table of a group; 0 stands for every table.
-func (db *DB) sealNow(ctx context.Context, g *replica.Group, storage schema.TableID) error {
-	err := db.sealer.Pass(ctx, g, -1, storage)
+// sealNow seals all that has changed in a table of a group; 0 stands for every table. quiet is
+// negative; see seal.Sealer.Pass.
+func (db *DB) sealNow(ctx context.Context, g *replica.Group, storage schema.TableID, quiet time.Duration) error {
+	err := db.sealer.Pass(ctx, g, quiet, storage)
 	if errors.Is(err, seal.ErrTableGone) {
 		return fmt.Errorf("%w: %w", ErrTableGone, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -28,6 +29,7 @@ type Options struct {
 	Router   *route.Router
 	Cluster  *cluster.Cluster
 	DB       *txn.DB
+	Data     *store.Store
 	Activity *Activity
 	// Coordinators returns the living coordinators.
 	Coordinators func() []live.Coordinator
@@ -63,6 +65,7 @@ func New(o Options) *Monitor {
 	m.report = serve(m, "monitor.report", m.localReport)
 	m.remove = append(m.remove,
 		o.Router.Handle(route.Reading(methodUsage), serveUsage),
+		o.Router.Handle(route.Reading(methodSlices), m.serveSlices),
 		o.Router.Handle(route.Reading(methodInfo), serveInfo))
 	return m
 }

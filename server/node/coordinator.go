@@ -121,7 +121,8 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
-	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).run))
+	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).dropUnwrittenShards))
+	n.startJobs(c)
 	remover := &expiry.Remover{Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: c.engine.Clock, Log: n.log, InCharge: n.expires}
 	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
@@ -215,14 +216,14 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 func (n *Node) openEngine(c *coordinator) {
 	activity := monitor.NewActivity()
 	watcher := monitor.New(monitor.Options{
-		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
+		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
 		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
 		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
 	samples := statistics.New(c.db, c.catalog, n.cluster, n.log.With(slog.String("component", "statistics")))
 	c.engine = &session.Engine{
-		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.began),
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),

@@ -5,7 +5,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// ownExtension is the one that pg_extension has.
+// ownExtension is the extension that stands for Fasti's own functions and views.
 const ownExtension = "fasti"
 
 // builtIn are extensions of PostgreSQL with which schema files begin, and what Fasti has of
@@ -13,7 +13,7 @@ const ownExtension = "fasti"
 var builtIn = map[string]string{
 	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
 	"plpgsql":     "Fasti does not support user-defined functions.",
-	"timescaledb": "Hypertables, time_bucket() and some of its other functions are built into Fasti.",
+	"timescaledb": "Hypertables, time_bucket() and most of its other functions are built into Fasti.",
 	"uuid-ossp":   "Its function uuid_generate_v4() is built into Fasti.",
 }
 
@@ -46,7 +46,10 @@ func (s *Session) extension(st *ast.Extension) (tag string, err error) {
 	}
 	for _, name := range st.Names {
 		switch {
-		case name == ownExtension:
+		case name == "timescaledb" && st.Lenient: // scripts that start afresh begin with this
+			note(sqlerr.SuccessfulCompletion, "extension \"timescaledb\" is built in, skipping", "")
+			continue
+		case name == ownExtension || name == "timescaledb":
 			return "", sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop extension %s because it is required by the database system", name)
 		case !st.Lenient:
 			return "", sqlerr.New(sqlerr.UndefinedObject, "extension \"%s\" does not exist", name)

@@ -23,6 +23,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -60,6 +61,8 @@ type Engine struct {
 	Settings  *settings.Registry
 	// Statistics holds the samples of tables that the planner uses.
 	Statistics *statistics.Store
+	// Jobs runs the background jobs of tables.
+	Jobs *jobs.Scheduler
 	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
 	Notifications *notify.Hub
 	Epoch         uint64

@@ -9,7 +9,7 @@
 //	fasti.jobs     progress of the nodes that are drained or decommissioned
 //	fasti.queries  statements that run, with their duration and memory
 //	pg_catalog, information_schema  every relation of PostgreSQL 15
-//	timescaledb_information         TimescaleDB's views of hypertables, chunks and dimensions
+//	timescaledb_information         TimescaleDB's views of hypertables, chunks, compression and jobs
 //
 // # Relations
 //

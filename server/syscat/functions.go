@@ -143,7 +143,11 @@ func functionNamed(name string) code {
 		return (*call).databaseSize
 	case "pg_relation_size", "pg_table_size", "pg_total_relation_size", "pg_indexes_size":
 		return (*call).relationSize
-	case "hypertable_size":
+	case "approximate_row_count":
+		return (*call).approximateRowCount
+	case "hypertable_index_size":
+		return (*call).hypertableIndexSize
+	case "hypertable_size", "hypertable_approximate_size":
 		return func(c *call) (vector.Datum, error) { return c.hypertableSize(c.oid(0)) }
 	case "pg_tablespace_size":
 		return (*call).tablespaceSize

@@ -15,6 +15,7 @@ const (
 	oidByDefault     = 100  // pg_collation
 	oidDefaultParser = 3722 // pg_ts_parser
 	oidExtension     = 9002 // pg_extension, our own
+	oidTimescale     = 9003 // pg_extension
 )
 
 // part says which of the things that belong to a table, or to a type, a derived

@@ -65,13 +65,6 @@ func (r *Reader) namespaceRows(e *emitter) error {
 	return nil
 }
 
-// extensionRows names Fasti as an extension, so that its own namespaces and views do not pass for
-// the user's: pg_dump leaves them out.
-func (r *Reader) extensionRows(e *emitter) error {
-	e.add(oidExtension, "fasti", uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0")
-	return nil
-}
-
 // ownACL is that of the views of the extension: everybody reads them.
 func ownACL() []schema.Grant {
 	return []schema.Grant{{Grantor: schema.BootstrapRole, Privileges: schema.Select}}
@@ -145,7 +138,9 @@ func (r *Reader) catalogOID(table string) uint32 {
 
 func (r *Reader) descriptionRows(e *emitter) error {
 	relations, constraints := r.catalogOID("pg_class"), r.catalogOID("pg_constraint")
-	e.add(oidExtension, r.catalogOID("pg_extension"), 0, "functions over time, and the tables of the cluster")
+	for _, x := range extensions() {
+		e.add(x.oid, r.catalogOID("pg_extension"), 0, x.comment)
+	}
 	add := func(oid, class uint32, column int, text string) {
 		if text != "" {
 			e.add(oid, class, column, text)

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/monitor"
 )
 
@@ -58,11 +59,8 @@ func withoutCounts(rows func(*Reader) [][]vector.Datum) rowsFunc {
 // source reads the rows after every commit that was acknowledged earlier, like any read.
 func (f fastiTable) source() source {
 	return source{live: true, rows: func(r *Reader, e *emitter) error {
-		ts, rev, err := r.oracle.Now(r.q.Go, 1)
+		ts, err := r.catchUp()
 		if err != nil {
-			return err
-		}
-		if _, err := r.cluster.WaitRev(r.q.Go, rev); err != nil {
 			return err
 		}
 		rows, err := f.rows(r, ts)
@@ -95,6 +93,14 @@ func orNull(none bool, d vector.Datum) vector.Datum {
 }
 
 func micros(us int64) vector.Datum { return vector.WordDatum(vector.Interval{Micros: us}.Word()) }
+
+// retentionOf returns a table's retention as an interval, or NULL.
+func retentionOf(t *schema.Table) vector.Datum {
+	if t.RetentionMonths != 0 {
+		return policy.IntervalDatum(policy.Retention(t))
+	}
+	return orNull(t.Retention == 0, micros(t.Retention))
+}
 
 func columnNames(t *schema.Table, ordinals []int) vector.Datum {
 	names := make([]string, len(ordinals))
@@ -134,7 +140,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 			orNull(!d.Sliced(), number(d.Origin)), orNull(!d.Sliced(), micros(d.Width)),
 			orNull(d.MaxRows == 0, number(d.MaxRows)), number(d.Partitions),
 			columnNames(d, d.PartitionBy), columnNames(d, d.OrderBy), columnNames(d, d.Key),
-			number(d.Replicas), orNull(d.Retention == 0, micros(d.Retention)), orNull(d.History == 0, micros(d.History)),
+			number(d.Replicas), retentionOf(d), orNull(d.History == 0, micros(d.History)),
 			number(len(shards)), number(totals.Rows), number(totals.Size()),
 			dueColumn, dueBy, dueUnit, ttlColumn, ttlUnit,
 		})

@@ -46,14 +46,19 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 				w.value("seqstart"), w.value("seqmin"), w.value("seqmax"), w.value("seqincrement"), w.value("seqcycle"), w.value("seqcache"), w.value("seqtypid"),
 			})
 		}
-	case "hypertable_detailed_size":
+	case "chunks_detailed_size", "chunk_compression_stats", "chunk_columnstore_stats", "hypertable_compression_stats", "hypertable_columnstore_stats":
+		return r.chunkFigures(sig.Name)
+	case "hypertable_detailed_size", "hypertable_approximate_detailed_size":
 		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 			size, err := r.with(q).hypertableSize(uint32(args[0].I))
 			if err != nil || size.Null {
 				return err
 			}
-			none := vector.IntDatum(0) // the figure has no parts
-			return add([]vector.Datum{size, none, none, size, vector.NullDatum})
+			row := appendSizes(nil, size.I, true)
+			if sig.Name == "hypertable_detailed_size" {
+				row = append(row, vector.NullDatum) // node_name
+			}
+			return add(row)
 		}
 	case "_pg_expandarray":
 		array := types.Of(sig.Args[0])
@@ -64,8 +69,10 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 			return add(r.with(q).identify(uint32(args[0].I), uint32(args[1].I), int(args[2].I)))
 		}
-	case "pg_available_extensions", "pg_available_extension_versions", "pg_partition_ancestors", "pg_partition_tree":
-		// Fasti has no extensions and no partitioned tables.
+	case "pg_available_extensions", "pg_available_extension_versions":
+		return availableExtensions(sig.Name == "pg_available_extension_versions")
+	case "pg_partition_ancestors", "pg_partition_tree":
+		// Fasti has no partitioned tables.
 		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return nil }
 	}
 	return nil

@@ -138,8 +138,8 @@ func (c *call) relationSize() (vector.Datum, error) {
 
 // hypertableSize is TimescaleDB's hypertable_size: NULL for what has no time column.
 func (r *Reader) hypertableSize(oid uint32) (vector.Datum, error) {
-	t := r.view.TableByID(schema.TableID(oid))
-	if t == nil || !t.Sliced() {
+	t := r.slicedTable(oid)
+	if t == nil {
 		return vector.NullDatum, nil
 	}
 	return r.bytes(t.Storage())

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/value"
@@ -29,6 +30,8 @@ type Tables struct {
 	monitor *monitor.Monitor
 	samples *statistics.Store
 	started time.Time
+	// statuses has the statuses of the background jobs.
+	statuses jobs.Store
 
 	relations map[name]*relation          // immutable
 	own       []*schema.Table             // those of them that PostgreSQL does not have
@@ -59,15 +62,19 @@ type source struct {
 
 // New returns the system tables over the given sources; started is when the node
 // began to serve.
-func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.Monitor, samples *statistics.Store, started time.Time) *Tables {
-	t := &Tables{catalog: c, cluster: cl, oracle: o, zones: value.NewZones(), monitor: m, samples: samples, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
+func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.Monitor, samples *statistics.Store, statuses jobs.Store, started time.Time) *Tables {
+	t := &Tables{catalog: c, cluster: cl, oracle: o, zones: value.NewZones(), monitor: m, samples: samples, statuses: statuses, started: started, relations: relations(), settings: sync.OnceValue(knownSettings)}
 	for _, d := range slices.Concat(fastiTables(), timescaleViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
 	t.addOwn(define(catalog.Fasti, "queries", "pid int4, user_name name, application_name text, query text, "+
 		"started timestamptz, duration interval, memory int8, memory_peak int8"), source{rows: (*Reader).queryRows, live: true})
+	for _, d := range slices.Concat(jobViews(), compressionViews()) {
+		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
+	}
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
+	t.register(pgCatalog, extensionSources())
 	t.register(pgCatalog, sessionSources())
 	t.register(pgCatalog, statisticSources())
 	t.register(informationSchema, informationSources())

@@ -117,6 +117,9 @@ pg_table_size(regclass) int8 v
 pg_total_relation_size(regclass) int8 v
 pg_indexes_size(regclass) int8 v
 hypertable_size(regclass) int8 v
+hypertable_approximate_size(regclass) int8 v
+hypertable_index_size(regclass) int8 v
+approximate_row_count(regclass) int8 v
 compact(regclass) void v
 drain_node(int4) void v
 undrain_node(int4) void v
@@ -284,6 +287,12 @@ pg_partition_ancestors(oid) oid v
 pg_partition_tree(regclass) relid:regclass,parentrelid:regclass,isleaf:bool,level:int4 v
 pg_available_extension_versions() name:name,version:text,superuser:bool,trusted:bool,relocatable:bool,schema:name,requires:_name,comment:text s
 pg_identify_object(oid,oid,int4) type:text,schema:text,name:text,identity:text s
+hypertable_approximate_detailed_size(regclass) table_bytes:int8,index_bytes:int8,toast_bytes:int8,total_bytes:int8 v
+chunks_detailed_size(regclass) chunk_schema:name,chunk_name:text,table_bytes:int8,index_bytes:int8,toast_bytes:int8,total_bytes:int8,node_name:name v
+chunk_compression_stats(regclass) chunk_schema:name,chunk_name:text,compression_status:text,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
+hypertable_compression_stats(regclass) total_chunks:int8,number_compressed_chunks:int8,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
+chunk_columnstore_stats(regclass) chunk_schema:name,chunk_name:text,compression_status:text,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
+hypertable_columnstore_stats(regclass) total_chunks:int8,number_compressed_chunks:int8,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
 hypertable_detailed_size(regclass) table_bytes:int8,index_bytes:int8,toast_bytes:int8,total_bytes:int8,node_name:name v
 show_chunks(regclass) text v
 show_chunks(regclass,interval,interval) text v n

@@ -112,6 +112,17 @@ show_chunks(regclass,int8,int8) relation older_than=NULL newer_than=NULL
 drop_chunks(regclass,interval,interval) relation older_than=NULL newer_than=NULL
 drop_chunks(regclass,timestamptz,timestamptz) relation older_than=NULL newer_than=NULL
 drop_chunks(regclass,int8,int8) relation older_than=NULL newer_than=NULL
+approximate_row_count(regclass) relation
+hypertable_approximate_detailed_size(regclass) relation
+hypertable_index_size(regclass) index_name
+hypertable_size(regclass) hypertable
+hypertable_approximate_size(regclass) hypertable
+hypertable_detailed_size(regclass) hypertable
+chunks_detailed_size(regclass) hypertable
+chunk_compression_stats(regclass) hypertable
+chunk_columnstore_stats(regclass) hypertable
+hypertable_compression_stats(regclass) hypertable
+hypertable_columnstore_stats(regclass) hypertable
 make_date(int4,int4,int4) year month day
 make_timestamp(int4,int4,int4,int4,int4,float8) year month mday hour min sec
 make_timestamptz(int4,int4,int4,int4,int4,float8) year month mday hour min sec

@@ -1,0 +1,323 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+const (
+	// TickEvery is how often Tick should be called. No job runs more often.
+	TickEvery = time.Second
+	// maxFirstDelay bounds how long a new job waits for its first run. The wait gives the user time
+	// to take back a mistaken retention.
+	maxFirstDelay = time.Minute
+	// refreshSaveEvery is how often the successes of schema.JobRefresh are stored. That job runs
+	// every few seconds, and each write to the metadata store is synced on several nodes.
+	refreshSaveEvery = 30 * time.Second
+	// maxSaveOps bounds the statuses in one transaction. A status has less than 20 KiB.
+	maxSaveOps = 32
+)
+
+// Func does one run of a job for its table.
+type Func func(ctx context.Context, t *schema.Table) error
+
+// Options connect a Scheduler to its node.
+type Options struct {
+	Store Store
+	// Tables returns the newest descriptors of all tables, and Table that of one, or nil.
+	Tables func() []*schema.Table
+	Table  func(schema.TableID) *schema.Table
+	// InCharge reports whether this node runs the jobs of a table.
+	InCharge func(*schema.Table) bool
+	// Term is not 0 while this node is the manager, and differs each time that it becomes so.
+	Term   func() uint64
+	Clock  func() time.Time
+	Logger *slog.Logger
+}
+
+// Scheduler runs the jobs that are due. It is safe for concurrent use after the calls of Register.
+type Scheduler struct {
+	opts    Options
+	zones   *value.Zones
+	funcs   map[schema.JobKind]Func
+	workers sync.WaitGroup
+	// old has the jobs that existed before the Scheduler. Their first run is not delayed.
+	old map[schema.JobID]bool
+
+	mu sync.Mutex
+	// term is the one in which entries was loaded. runs ends with it.
+	term    uint64
+	runs    context.Context
+	endRuns context.CancelFunc
+	entries map[schema.JobID]*entry // one for each job that this node is in charge of
+	busy    map[schema.JobKind]bool // a worker is running the jobs of this kind
+}
+
+// entry is the state of one job.
+type entry struct {
+	Status
+	// stored says that the status belongs in the store. gone says that it must be deleted there.
+	stored, gone bool
+	// changes counts the changes of the entry, and saved is its value at savedAt.
+	changes, saved uint64
+	savedAt        time.Time
+	// logged is the last error message in the log.
+	logged string
+}
+
+// New returns a Scheduler that does nothing until Tick is called. The caller closes it.
+func New(o Options) *Scheduler {
+	old := map[schema.JobID]bool{}
+	for _, t := range o.Tables() {
+		for _, j := range policy.Of(t) {
+			old[j.ID] = true
+		}
+	}
+	return &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}, busy: map[schema.JobKind]bool{}}
+}
+
+// Register sets the function that runs the jobs of a kind.
+func (s *Scheduler) Register(kind schema.JobKind, f Func) { s.funcs[kind] = f }
+
+// Close cancels the running jobs and waits for them. No Tick may be running or follow.
+func (s *Scheduler) Close() {
+	if s.endRuns != nil {
+		s.endRuns()
+	}
+	s.workers.Wait()
+}
+
+// RunNow runs a job on this node, whatever its schedule says. The run does not count in its Status.
+func (s *Scheduler) RunNow(ctx context.Context, j *policy.Job) error {
+	f := s.funcs[j.Kind]
+	if f == nil {
+		return sqlerr.NotSupported("running job %d", j.ID)
+	}
+	return f(ctx, j.Table)
+}
+
+// Tick stores the statuses that have changed, and starts the jobs that are due. It does not wait for
+// them. Only one goroutine at a time may call it.
+func (s *Scheduler) Tick(ctx context.Context) {
+	err := s.followTerm(ctx)
+	if err == nil {
+		due := s.findDue()
+		err = s.save(ctx) // Jobs also run if this fails: retention may be what frees a full disk.
+		s.start(due)
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, etcd.ErrNotManager) {
+		s.opts.Logger.Warn("failed to read or store the statuses of jobs", slog.Any("error", err))
+	}
+}
+
+// followTerm starts afresh from the store when this node has become the manager or ceased to be it.
+func (s *Scheduler) followTerm(ctx context.Context) error {
+	term := s.opts.Term()
+	if term == s.term && s.entries != nil {
+		return nil
+	}
+	s.Close()
+	entries := map[schema.JobID]*entry{}
+	if term != 0 {
+		statuses, err := Load(ctx, s.opts.Store)
+		if err != nil {
+			s.entries = nil
+			return err
+		}
+		for id, status := range statuses {
+			e := &entry{Status: status, stored: true}
+			if e.Running != 0 { // the run was interrupted, so the job is still due
+				e.Running = 0
+				e.changes++
+			}
+			entries[id] = e
+		}
+	}
+	s.term, s.entries = term, entries
+	s.runs, s.endRuns = context.WithCancel(context.WithoutCancel(ctx))
+	return nil
+}
+
+// findDue brings the entries in line with the catalog, and returns the jobs that are due by kind.
+func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.opts.Clock().UnixMicro()
+	due, exists := map[schema.JobKind][]schema.JobID{}, map[schema.JobID]bool{}
+	for _, t := range s.opts.Tables() {
+		for _, j := range policy.Of(t) {
+			exists[j.ID] = true
+			if !s.opts.InCharge(t) || t.Temporary == 0 && s.term == 0 {
+				continue
+			}
+			e := s.entries[j.ID]
+			if e == nil || e.gone {
+				e = &entry{Status: Status{First: now}, stored: t.Temporary == 0, changes: 1}
+				if !s.old[j.ID] {
+					e.First = min(shift(now, j.Every, 1, time.UTC), now+maxFirstDelay.Microseconds())
+				}
+				s.entries[j.ID] = e
+				delete(s.old, j.ID)
+			}
+			if s.isDue(&j, e, now) {
+				due[j.Kind] = append(due[j.Kind], j.ID)
+			}
+		}
+	}
+	for id, e := range s.entries {
+		switch {
+		case exists[id]:
+		case !e.stored:
+			delete(s.entries, id)
+		case !e.gone:
+			e.gone = true
+			e.changes++
+		}
+	}
+	return due
+}
+
+func (s *Scheduler) isDue(j *policy.Job, e *entry, now int64) bool {
+	return !j.Paused && e.Running == 0 && NextStart(&j.Policy, &e.Status, s.zones) <= now
+}
+
+// start gives the due jobs of each kind to a worker, unless the last worker of that kind is busy.
+func (s *Scheduler) start(due map[schema.JobKind][]schema.JobID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx := s.runs
+	for kind, ids := range due {
+		if s.busy[kind] {
+			continue
+		}
+		s.busy[kind] = true
+		s.workers.Go(func() {
+			// A continuous aggregate has a higher ID than those it reads, and so runs after them.
+			for _, id := range slices.Sorted(slices.Values(ids)) {
+				s.run(ctx, id)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.busy[kind] = false
+		})
+	}
+}
+
+// run does one run of a job and records it.
+func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
+	// The job may have been changed or removed while it waited for others.
+	t := s.opts.Table(id.Table())
+	if t == nil || ctx.Err() != nil {
+		return
+	}
+	j, ok := policy.Get(t, id.Kind())
+	start := s.opts.Clock().UnixMicro()
+	s.mu.Lock()
+	e := s.entries[id]
+	if ok = ok && e != nil && s.isDue(&j, e, start); ok {
+		e.Running = start
+		e.changes++
+	}
+	s.mu.Unlock()
+	if !ok {
+		return
+	}
+	err := s.runWithinLimit(ctx, &j, start)
+	if ctx.Err() != nil {
+		return // the next manager repeats the run
+	}
+	run := Run{Start: start, Finish: s.opts.Clock().UnixMicro()}
+	failure, isSQL := errors.AsType[*sqlerr.Error](err)
+	if err != nil && !isSQL {
+		failure = sqlerr.New(sqlerr.InternalError, "%v", err)
+	}
+	if failure != nil {
+		run.Code, run.Message = failure.Code, failure.Message
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.record(run)
+	e.Honored = j.NextStartSet
+	e.changes++
+	// A table that is being written is no news, and neither is the same error as last time.
+	if failure != nil && failure.Code != sqlerr.LockNotAvailable && run.Message != e.logged {
+		s.opts.Logger.Warn("failed to run a job", slog.String("job", j.Title()), slog.String("table", t.Name),
+			slog.String("error", failure.Message), slog.String("hint", failure.Hint))
+	}
+	e.logged = run.Message
+}
+
+func (s *Scheduler) runWithinLimit(ctx context.Context, j *policy.Job, start int64) error {
+	if j.MaxRuntime == (schema.Interval{}) {
+		return s.RunNow(ctx, j)
+	}
+	const longest = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
+	limit := min(shift(start, j.MaxRuntime, 1, time.UTC)-start, longest.Microseconds())
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Microsecond)
+	defer cancel()
+	err := s.RunNow(ctx, j)
+	if err != nil && ctx.Err() != nil {
+		return sqlerr.New(sqlerr.QueryCanceled, "the job ran longer than its max_runtime")
+	}
+	return err
+}
+
+// save stores the statuses that have changed, and deletes those of jobs that are gone.
+func (s *Scheduler) save(ctx context.Context) error {
+	type write struct {
+		id      schema.JobID
+		entry   *entry
+		changes uint64
+		op      etcd.Op
+	}
+	var writes []write
+	var failed error
+	now := s.opts.Clock()
+	s.mu.Lock()
+	for id, e := range s.entries {
+		routine := id.Kind() == schema.JobRefresh && !e.gone && e.FailedInARow == 0 && e.Successes > 1
+		if !e.stored || e.changes == e.saved || routine && now.Sub(e.savedAt) < refreshSaveEvery {
+			continue
+		}
+		w := write{id, e, e.changes, etcd.Delete(statusKey(id))}
+		if !e.gone {
+			var err error
+			w.op, err = putStatus(id, &e.Status)
+			failed = cmp.Or(failed, err)
+		}
+		writes = append(writes, w)
+	}
+	s.mu.Unlock()
+	if failed != nil {
+		return failed
+	}
+	for batch := range slices.Chunk(writes, maxSaveOps) {
+		t := etcd.Txn{Fenced: true}
+		for _, w := range batch {
+			t.Then = append(t.Then, w.op)
+		}
+		if _, err := s.opts.Store.Txn(ctx, t); err != nil {
+			return err // the next Tick writes them again
+		}
+		s.mu.Lock()
+		for _, w := range batch {
+			w.entry.saved, w.entry.savedAt = w.changes, now
+			if w.entry.gone {
+				delete(s.entries, w.id)
+			}
+		}
+		s.mu.Unlock()
+	}
+	return nil
+}

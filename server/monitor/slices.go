@@ -1,0 +1,167 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	methodSlices = "monitor.slices"
+	// countedBytes is the size up to which a segment is measured by reading it. The store's estimate
+	// leaves out what is still in memory, and counts whole blocks.
+	countedBytes = 4 << 20
+)
+
+// Slice has the figures of one time slice of a table. Replicas do not count.
+type Slice struct {
+	// Written is the size of the rows before compression.
+	Written int64
+	// Packed is the size of the rows that segments have, and Loose that of the others. Slices share a
+	// segment, so each gets a part of the segment's size in proportion to its rows.
+	Packed, Loose int64
+	// PackedShards counts the shards that a segment has in their present state, and LooseShards the
+	// other shards with rows.
+	PackedShards, LooseShards int64
+}
+
+// Compressed reports whether segments have all rows of the slice.
+func (s Slice) Compressed() bool { return s.PackedShards > 0 && s.LooseShards == 0 }
+
+func (s Slice) plus(o Slice) Slice {
+	return Slice{s.Written + o.Written, s.Packed + o.Packed, s.Loose + o.Loose, s.PackedShards + o.PackedShards, s.LooseShards + o.LooseShards}
+}
+
+// Slices returns the figures of a storage's slices by their starts, with all commits up to after.
+// Packed is 0 unless sizes is set.
+func (m *Monitor) Slices(ctx context.Context, storage schema.TableID, after schema.Timestamp, sizes bool) (map[int64]Slice, error) {
+	if m.opts.Cluster.View().Level() < cluster.LevelPolicies {
+		return nil, sqlerr.NotSupported("reporting the compression of chunks before all nodes are upgraded")
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
+	defer cancel()
+	groups := m.groupsOf(storage)
+	parts := make([]map[int64]Slice, len(groups))
+	calls, ctx := errgroup.WithContext(ctx)
+	calls.SetLimit(maxGroupCalls)
+	for i, id := range groups {
+		calls.Go(func() (err error) {
+			parts[i], err = m.groupSlices(ctx, id, Query{Storage: storage, After: after, Disk: sizes})
+			return err
+		})
+	}
+	if err := calls.Wait(); err != nil {
+		return nil, err
+	}
+	all := map[int64]Slice{}
+	for _, part := range parts {
+		for start, s := range part {
+			all[start] = all[start].plus(s)
+		}
+	}
+	return all, nil
+}
+
+func (m *Monitor) groupSlices(ctx context.Context, id schema.GroupID, q Query) (found map[int64]Slice, err error) {
+	g := m.opts.Router.Group(id)
+	if local := g.Local(); local != nil {
+		if found, err = m.localSlices(ctx, local, q); !g.Moved(err) {
+			return found, err
+		}
+	}
+	err = g.Call(ctx, route.Reading(methodSlices), q.write, func(r *wire.Reader) {
+		found = map[int64]Slice{}
+		for n := r.Len(); n > 0 && r.Err() == nil; n-- {
+			start := r.Int()
+			found[start] = Slice{r.Int(), r.Int(), r.Int(), r.Int(), r.Int()}
+		}
+	})
+	return found, err
+}
+
+func (m *Monitor) serveSlices(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	q := readQuery(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	found, err := m.localSlices(ctx, g, q)
+	out.Len(len(found))
+	for start, s := range found {
+		for _, n := range [...]int64{start, s.Written, s.Packed, s.Loose, s.PackedShards, s.LooseShards} {
+			out.Int(n)
+		}
+	}
+	return err
+}
+
+func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (map[int64]Slice, error) {
+	if err := g.ReadBarrier(ctx, q.After); err != nil {
+		return nil, err
+	}
+	type packedShard struct {
+		last  schema.Timestamp
+		bytes int64
+	}
+	packed := map[schema.ShardID]packedShard{}
+	var failed error
+	err := segment.List(m.opts.Data.Reader(), g.ID(), q.Storage, func(id segment.ID, h *segment.Header) {
+		if h == nil {
+			return
+		}
+		var size, rows int64
+		if q.Disk && failed == nil {
+			size, failed = segmentSize(m.opts.Data, id, h)
+		}
+		for _, sh := range h.Shards {
+			rows += int64(sh.Rows)
+		}
+		for _, sh := range h.Shards {
+			if sh.LastTS >= packed[sh.ID].last { // a span segment may have an older copy
+				packed[sh.ID] = packedShard{sh.LastTS, int64(float64(size) * float64(sh.Rows) / float64(max(rows, 1)))}
+			}
+		}
+	})
+	found := map[int64]Slice{}
+	for _, sh := range g.Shards(q.Storage) {
+		if sh.ID.Index() || sh.ID.Partition == schema.NullPartition {
+			continue
+		}
+		add := Slice{Written: sh.Bytes}
+		if p, ok := packed[sh.ID]; ok && p.last == sh.LastTS {
+			add.Packed, add.PackedShards = p.bytes, 1
+		} else if sh.Rows > 0 {
+			add.Loose, add.LooseShards = sh.Bytes, 1
+		}
+		found[sh.ID.Start] = found[sh.ID.Start].plus(add)
+	}
+	return found, errors.Join(err, failed)
+}
+
+// segmentSize returns the bytes of a segment's column chunks.
+func segmentSize(data *store.Store, id segment.ID, h *segment.Header) (int64, error) {
+	from, to := keys.ColumnBounds(id.Group, id.Table, id.Block, 0, h.Generation+1)
+	estimate, err := data.DiskUsage(from, to)
+	if err != nil || estimate > countedBytes {
+		return int64(estimate), err
+	}
+	it, err := data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return 0, err
+	}
+	var size int64
+	for ok := it.First(); ok; ok = it.Next() {
+		size += int64(len(it.Key()) + len(it.Value()))
+	}
+	return size, it.Close()
+}

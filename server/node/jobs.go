@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// startJobs starts the coordinator's job scheduler.
+func (n *Node) startJobs(c *coordinator) {
+	s := jobs.New(jobs.Options{
+		Store: n.meta, Tables: func() []*schema.Table { return c.catalog.View().Tables() }, Table: c.catalog.Table,
+		InCharge: n.expires, Term: n.managerTerm.Load, Clock: time.Now, Logger: n.log.With(slog.String("component", "jobs")),
+	})
+	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })
+	// Packing also sorts the rows by the table's order.
+	pack := func(ctx context.Context, t *schema.Table) error { return c.db.Pack(ctx, t.Storage()) }
+	s.Register(schema.JobCompression, pack)
+	s.Register(schema.JobReorder, pack)
+	c.engine.Jobs = s
+	c.onClose(func(context.Context) error { s.Close(); return nil })
+	c.onClose(every(jobs.TickEvery, s.Tick))
+}
+
+// applyRetention drops the slices of t that are older than its retention.
+func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Table) error {
+	if t.RetentionSuspended() {
+		w := ddl.SuspendedRetention(t)
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", w.Message).WithHint("%s", w.Hint)
+	}
+	dropped, err := c.db.Expire(ctx, t.ID, c.catalog.Table, time.Now())
+	if errors.Is(err, txn.ErrBusy) {
+		return sqlerr.New(sqlerr.LockNotAvailable, "could not drop old slices of \"%s\": it is being written", t.Name)
+	}
+	if err == nil && dropped > 0 {
+		n.log.Info("dropped expired slices", slog.String("table", t.Name), slog.Int("shards", dropped))
+	}
+	return err
+}
