@@ -96,6 +96,8 @@ type Prepared struct {
 	Explain *ast.Explain
 	// Access is what the role that runs the statement needs: privilege.Check.
 	Access []*privilege.Access
+	// RunAs is the role that current_user returns while the statement runs, or 0 for the session's.
+	RunAs schema.ObjectID
 	// AsOf is the past time at which the statement reads, nil for the present.
 	AsOf ast.Expr
 	// Notices are sent before the result.
@@ -119,7 +121,7 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 		return nil, err
 	}
 	p := &Prepared{
-		AsOf: asOf, Sources: st.Sources,
+		AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
 	}
@@ -137,6 +139,9 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 			return nil, err
 		}
 		p.Plan = lower.Plan(root, st.Out)
+	}
+	if st.Input != nil {
+		*st.Input, p.Plan = p.Plan, st.Plan
 	}
 	if st.Into != nil {
 		st.Into.Input = p.Plan

@@ -38,6 +38,10 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)
 		}
+		if t.Materialized != nil {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy from materialized view \"%s\"", t.Name).
+				WithHint("Try the COPY (SELECT ...) TO variant.")
+		}
 		cols, err := copyColumns(t, s.Cols)
 		if err != nil {
 			return nil, err
@@ -53,6 +57,9 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 		return st, nil
 	}
 	t, err := b.LookupWritableTable(*s.Table)
+	if t != nil && t.Materialized != nil {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy to materialized view \"%s\"", t.Name)
+	}
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)
 	}

@@ -33,6 +33,10 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", o.Name).
 			WithDetail("This operation is not supported for views.")
 	}
+	if t, _, err := b.LookupTable(s.Table.Name); err == nil && t.Materialized != nil {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", t.Name).
+			WithDetail("This operation is not supported for materialized views.")
+	}
 	sc := &scope{ctes: b.visibleCTEs()}
 	ctes, err := b.with(s.With, sc)
 	if err != nil {

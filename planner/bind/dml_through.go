@@ -105,7 +105,7 @@ func throughView(view *catalog.View, o *schema.Object) (*through, refusal) {
 			return nil, r
 		}
 		v.table = v.below.table
-	} else if v.table = view.TableByID(schema.TableID(v.shown.ID)); v.table == nil {
+	} else if v.table = view.TableByID(schema.TableID(v.shown.ID)); v.table == nil || v.table.Materialized != nil {
 		return no(single)
 	}
 	for _, t := range q.Targets {

@@ -172,6 +172,9 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		if virtual {
 			return nil, nil, sqlerr.NotSupported("SELECT FOR %s of a system table", lock.Strength).At(t.Pos)
 		}
+		if tab.Materialized != nil {
+			return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "cannot lock rows in materialized view \"%s\"", tab.Name)
+		}
 		need |= schema.Update
 	}
 	s := b.scan(tab, virtual, alias, (t.Sample != nil || lock != nil) && !virtual)

@@ -23,6 +23,10 @@ type Statement struct {
 	Plan    physical.Node
 	// Into is the table that takes the rows of Root; its Input is not set yet.
 	Into *physical.CreateTableAs
+	// Input is the place in Plan that takes the plan of Root, if both are set.
+	Input *physical.Node
+	// RunAs is the role that current_user returns while the statement runs, or 0 for the session's.
+	RunAs schema.ObjectID
 	// Params are the types of $1, $2, …, all known.
 	Params []types.Type
 	// Tag is the command tag without counts: "SELECT", "CREATE TABLE".

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
@@ -16,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// alterRelation binds ALTER TABLE, VIEW and SEQUENCE.
+// alterRelation binds ALTER TABLE, VIEW, MATERIALIZED VIEW and SEQUENCE.
 func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
 	st := c.Statement("ALTER " + s.Kind)
@@ -30,11 +31,15 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	}
 	a := &s.Actions[0]
 	rename := a.Kind == "RENAME" || a.Kind == "OWNER" || a.Kind == "SET SCHEMA"
-	switch want := map[string]string{"TABLE": "table", "VIEW": "view", "SEQUENCE": "sequence"}[s.Kind]; {
+	switch want := strings.ToLower(s.Kind); {
 	case r.Virtual:
 		return nil, resolve.SystemTableError(r.Name())
 	case b.CheckRelationOwner(r) != nil:
 		return nil, b.CheckRelationOwner(r)
+	case r.Table != nil && r.Table.Materialized != nil && (s.Kind == "TABLE" || s.Kind == materializedView):
+		if err := checkMaterializedActions(r.Table, s.Actions); err != nil {
+			return nil, err
+		}
 	case r.Kind() != want && (s.Kind != "TABLE" || !rename):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	}
@@ -560,7 +565,7 @@ func (b *binder) alter(s *ast.Alter) (*bound.Statement, error) {
 	switch s.Kind {
 	case "SCHEMA":
 		return b.alterSchema(s)
-	case "TABLE", "VIEW", "SEQUENCE":
+	case "TABLE", "VIEW", materializedView, "SEQUENCE":
 		return b.alterRelation(s)
 	case "TYPE":
 		return b.alterType(s)

@@ -119,10 +119,10 @@ func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
 // retypable refuses a column whose type others rely on.
 func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
 	col := &t.Columns[i]
-	for _, o := range c.View.Objects(schema.ViewObject) {
+	for _, o := range bind.StoredQueries(c.View) {
 		if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}) {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on %s %s depends on column \"%s\"", o.Kind, b.DisplayName(o.Namespace, o.Name), col.Name)
+				WithDetail("rule _RETURN on %s depends on column \"%s\"", b.DescribeObject(o), col.Name)
 		}
 	}
 	generated, err := b.generatedFrom(t, i)

@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
@@ -65,7 +66,7 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)
 	}
-	want := map[string]string{"TABLE": "table", "VIEW": "view", "SEQUENCE": "sequence"}[s.Kind]
+	want := strings.ToLower(s.Kind)
 	switch {
 	case r.Virtual:
 		return nil, resolve.SystemTableError(r.Name())

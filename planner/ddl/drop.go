@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/acl"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -28,6 +29,8 @@ func (b *binder) dropTable(s *ast.DropTable) (*bound.Statement, error) {
 		switch {
 		case err == nil && virtual:
 			return nil, resolve.SystemTableError(name)
+		case err == nil && t.Materialized != nil:
+			return nil, wrongDrop(resolve.Relation{Table: t}, "table")
 		case err == nil:
 			if err := b.CheckDrop("table", t.Name, t.Namespace, t.Owner); err != nil {
 				return nil, err
@@ -158,7 +161,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 			return true
 		})
 	}
-	for _, o := range d.View.Objects(schema.ViewObject) {
+	for _, o := range bind.StoredQueries(d.View) {
 		if needs(o.Depends) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), on)
 		}
@@ -243,7 +246,7 @@ func (b *binder) drop(s *ast.Drop) (*bound.Statement, error) {
 		case err == nil && o.Kind == schema.SequenceObject && o.Sequence.Identity:
 			return nil, d.required(o)
 		case err == nil:
-			if err := b.CheckDrop(o.Kind.String(), o.Name, o.Namespace, o.Owner); err != nil {
+			if err := b.CheckDrop(strings.ToLower(s.Kind), o.Name, o.Namespace, o.Owner); err != nil {
 				return nil, err
 			}
 			d.target(o.ID, d.b.DescribeObject(o))
@@ -307,6 +310,8 @@ func (b *binder) dropTarget(kind string, n ast.Name) (*schema.Object, error) {
 		return nil, err
 	case r.Kind() != want:
 		return nil, wrongDrop(r, want)
+	case r.Table != nil:
+		return bind.AsView(r.Table), nil
 	}
 	return r.Object, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -42,7 +43,7 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	}
 	gone = append(gone, i)
 	for _, g := range gone {
-		for _, o := range c.View.Objects(schema.ViewObject) {
+		for _, o := range bind.StoredQueries(c.View) {
 			if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}) {
 				d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -196,7 +197,7 @@ func unnamed(c *bound.Change, o *schema.Object, label string) error {
 			return err
 		}
 	}
-	for _, w := range c.View.Objects(schema.ViewObject) {
+	for _, w := range bind.StoredQueries(c.View) {
 		if slices.ContainsFunc(w.Depends, is) && hasLabel(w.View.Text, label) {
 			return sqlerr.NotSupported("%s \"%s\", which view \"%s\" may name", what, o.Name, w.Name)
 		}
@@ -240,8 +241,8 @@ func (b *binder) dropType(n ast.Name) (*schema.Object, error) {
 // typedColumns notes the columns of the type that goes.
 func (d *dropper) typedColumns(id schema.ObjectID) {
 	for _, t := range d.View.Tables() {
-		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok {
-			continue
+		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok || t.Materialized != nil {
+			continue // a materialized view depends on the type as a whole
 		}
 		for i := range t.Columns {
 			c := &t.Columns[i]

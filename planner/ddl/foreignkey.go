@@ -119,7 +119,7 @@ func (b *binder) referencedTable(c *bound.Change, t *schema.Table, n ast.Name) (
 		return nil, resolve.WithoutPosition(err)
 	case r.Virtual:
 		return nil, resolve.SystemTableError(r.Name())
-	case r.Table == nil:
+	case r.Table == nil || r.Table.Materialized != nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "referenced relation \"%s\" is not a table", r.Name())
 	case r.Table.ID == t.ID:
 		return t, nil
@@ -295,7 +295,7 @@ func (b *binder) dropKeyed(c *bound.Change, st *bound.Statement, t *schema.Table
 	d.targets = []string{what}
 	stored := c.View.TableByID(t.ID)
 	keyDropped := len(t.Key) == 0 && len(stored.Key) > 0
-	for _, o := range c.View.Objects(schema.ViewObject) {
+	for _, o := range bind.StoredQueries(c.View) {
 		if keyDropped && !slices.Contains(c.Plan.Change.Drop, o.ID) && bind.GroupsByKey(b.Options, o, t.ID) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), what)
 		}

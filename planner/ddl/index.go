@@ -91,7 +91,7 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 	if virtual {
 		return nil, resolve.SystemTableError(t.Name)
 	}
-	if err := b.CheckOwner("table", t.Name, t.Owner); err != nil {
+	if err := b.CheckOwner(t.Kind(), t.Name, t.Owner); err != nil {
 		return nil, err
 	}
 	if err := b.CheckSchemaPrivilege(t.Namespace, schema.Create); err != nil {
@@ -525,7 +525,7 @@ func (b *binder) reindex(s *ast.Reindex) (*bound.Statement, error) {
 	case "TABLE":
 		t, virtual, err := b.LookupTable(s.Name)
 		if err == nil && !virtual {
-			err = b.CheckOwner("table", t.Name, t.Owner)
+			err = b.CheckOwner(t.Kind(), t.Name, t.Owner)
 		}
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)

@@ -61,7 +61,7 @@ func (b *binder) likeSource(n ast.Name) (*schema.Table, error) {
 	case err != nil:
 		return nil, err
 	case r.Table != nil:
-		return r.Table, b.CheckSelectAll("table", r.Table.Name, r.Virtual, privilege.Table(r.Table))
+		return r.Table, b.CheckSelectAll(r.Kind(), r.Table.Name, r.Virtual, privilege.Table(r.Table))
 	case r.Object.View != nil:
 		if err := b.CheckSelectAll("view", r.Object.Name, false, privilege.Object(r.Object)); err != nil {
 			return nil, err

@@ -209,6 +209,9 @@ func (b *binder) ownedBy(s *schema.Sequence, options []ast.SequenceOption, names
 			return resolve.WithoutPosition(err)
 		case virtual:
 			return resolve.SystemTableError(t.Name)
+		case t.Materialized != nil:
+			return sqlerr.New(sqlerr.WrongObjectType, "sequence cannot be owned by relation \"%s\"", t.Name).
+				WithDetail("This operation is not supported for materialized views.")
 		case cmp.Or(t.Owner, schema.BootstrapRole) != cmp.Or(owner, schema.BootstrapRole):
 			return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "sequence must have same owner as table it is linked to")
 		case t.Namespace != namespace:

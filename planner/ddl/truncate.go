@@ -16,6 +16,9 @@ func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
 	tr := &physical.Truncate{}
 	for _, n := range s.Names {
 		t, err := b.LookupWritableTable(n)
+		if t != nil && t.Materialized != nil {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table", t.Name)
+		}
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)
 		}

@@ -22,6 +22,8 @@ type Access struct {
 	// Need are the privileges that are needed, all of them; with Any one is enough.
 	Need schema.Privilege
 	Any  bool
+	// Unpopulated marks a materialized view that has no data, so that the statement cannot run.
+	Unpopulated bool
 	// Read, Inserted and Updated are the columns for which Select, Insert and Update
 	// are enough; none: any one column.
 	Read, Inserted, Updated []schema.ColumnID

@@ -25,7 +25,8 @@ func (r *Resolver) RequireTable(t *schema.Table, virtual bool, need schema.Privi
 		}
 		return nil
 	}
-	a := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: "table", Name: t.Name, As: r.ViewOwner, Need: need}
+	a := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, As: r.ViewOwner, Need: need}
+	a.Unpopulated = t.Materialized != nil && !t.Materialized.Populated
 	r.Access = append(r.Access, a)
 	return a
 }
@@ -105,7 +106,7 @@ func (r *Resolver) CheckRelationOwner(rel Relation) error {
 	if rel.Object != nil {
 		return r.CheckOwner(rel.Kind(), rel.Name(), rel.Object.Owner)
 	}
-	return r.CheckOwner("table", rel.Name(), rel.Table.Owner)
+	return r.CheckOwner(rel.Kind(), rel.Name(), rel.Table.Owner)
 }
 
 // CheckDrop checks that the current role owns a relation, or the schema that it is in.

@@ -34,12 +34,12 @@ func (r Relation) Name() string {
 	return r.Table.Name
 }
 
-// Kind returns "table", "view" or "sequence".
+// Kind returns "table", "materialized view", "view" or "sequence".
 func (r Relation) Kind() string {
 	if r.Object != nil {
 		return r.Object.Kind.String()
 	}
-	return "table"
+	return r.Table.Kind()
 }
 
 // LookupRelation finds a table, view or sequence; the error is that of LookupTable.
@@ -129,11 +129,14 @@ func (r *Resolver) NamespaceExists(ns string) bool {
 
 // DescribeTable names a table as messages about dependencies do, as in "table app.users".
 func (r *Resolver) DescribeTable(t *schema.Table) string {
-	return "table " + r.DisplayName(t.Namespace, t.Name)
+	return t.Kind() + " " + r.DisplayName(t.Namespace, t.Name)
 }
 
 // DescribeObject is DescribeTable for the other objects.
 func (r *Resolver) DescribeObject(o *schema.Object) string {
+	if t := r.View().TableByID(schema.TableID(o.ID)); t != nil { // a materialized view
+		return r.DescribeTable(t)
+	}
 	if o.Kind.Global() {
 		return o.Kind.String() + " " + format.Ident(o.Name)
 	}
@@ -214,6 +217,9 @@ func (r *Resolver) LookupWritableTable(n ast.Name) (*schema.Table, error) {
 	t, virtual, err := r.LookupTable(n)
 	if err == nil && virtual {
 		err = SystemTableError(t.Name)
+	}
+	if err == nil && t.Materialized != nil && t.ID != r.Refreshing {
+		err = sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view \"%s\"", t.Name)
 	}
 	return t, err
 }

@@ -58,6 +58,8 @@ type Resolver struct {
 	Access []*privilege.Access
 	// ViewOwner is the owner of the view whose text is being bound, and 0 outside views.
 	ViewOwner schema.ObjectID
+	// Refreshing is the materialized view that REFRESH may write to, or 0.
+	Refreshing schema.TableID
 }
 
 // New returns a Resolver for one statement, with the defaults of o filled in.

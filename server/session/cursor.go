@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // cursor is a running plan.
@@ -86,6 +87,9 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	if err := s.permitted(p); err != nil {
 		return nil, err
 	}
+	if err := checkPopulated(p); err != nil {
+		return nil, err
+	}
 	if !p.DDL {
 		if err := s.openDrafts(ctx); err != nil {
 			return nil, err
@@ -99,6 +103,9 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	if err != nil {
 		return nil, err
 	}
+	if p.RunAs != 0 {
+		q.Session.User = s.view().ObjectByID(p.RunAs).Name
+	}
 	c := &cursor{plan: p, q: q, statement: s.tx.statements}
 	if c.operators, err = s.build(p, t, input, profile); err != nil {
 		c.close()
@@ -109,6 +116,17 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 		return nil, err
 	}
 	return c, nil
+}
+
+// checkPopulated refuses a plan that reads a materialized view without data.
+func checkPopulated(p *planner.Prepared) error {
+	for _, a := range p.Access {
+		if a.Unpopulated {
+			return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", a.Name).
+				WithHint("Use the REFRESH MATERIALIZED VIEW command.")
+		}
+	}
+	return nil
 }
 
 // link makes a cursor that outlives calls end with ctx while one of them runs.

@@ -83,6 +83,9 @@ func (s *Session) lockable(name ast.Name, m tablelock.Mode) (storages []schema.T
 		seen = append(seen, id)
 		access := privilege.Access{Kind: "table", Relation: id, As: as, Need: need, Any: true}
 		if t := a.view.TableByID(schema.TableID(id)); t != nil {
+			if t.Materialized != nil {
+				return nil // as in PostgreSQL, locking a view leaves out the materialized views below it
+			}
 			access.Name = t.Name
 			storages = append(storages, t.Storage())
 			return privilege.Check(a.view, a.current.ID, []*privilege.Access{&access})
@@ -113,6 +116,8 @@ func (s *Session) lockable(name ast.Name, m tablelock.Mode) (storages []schema.T
 		kind := ""
 		if o := a.view.ObjectByID(id); o != nil && o.Sequence != nil {
 			kind = "sequences"
+		} else if t := a.view.TableByID(schema.TableID(id)); t != nil && t.Materialized != nil {
+			kind = "materialized views"
 		} else if _, x := a.view.Index(ns, last); x != nil {
 			kind = "indexes"
 		}

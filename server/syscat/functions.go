@@ -257,7 +257,7 @@ func (c *call) describeObject() (vector.Datum, error) {
 		if !w.ok() {
 			return vector.NullDatum, nil
 		}
-		word := map[byte]string{'r': "table", 'v': "view", 'i': "index", 'S': "sequence"}[w.char("relkind")] + " " + c.displayName(classRelation, w)
+		word := map[byte]string{'r': "table", 'v': "view", 'm': "materialized view", 'i': "index", 'S': "sequence"}[w.char("relkind")] + " " + c.displayName(classRelation, w)
 		if sub != 0 {
 			word = "column " + quote(c.columnName(oid, sub)) + " of " + word
 		}

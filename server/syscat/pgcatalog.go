@@ -100,6 +100,12 @@ func (r *Reader) typeFacts(t types.Type) typeFacts {
 	return f
 }
 
+// userTables returns the tables that the catalogs list. The tables in which continuous aggregates
+// store their rows belong to no schema, and are left out.
+func (r *Reader) userTables() []*schema.Table {
+	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return t.RollupID() != 0 })
+}
+
 // owner returns the OID of an object's owner.
 func owner(id schema.ObjectID) uint32 {
 	if id == 0 {
@@ -114,7 +120,7 @@ type classRow struct {
 	file                               uint32 // relfilenode; 0: oid
 	name, kind, persistence            string
 	columns, checks                    int
-	indexed, rules, triggers           bool
+	indexed, rules, triggers, empty    bool // empty is the opposite of relispopulated
 	acl                                []schema.Grant
 	options                            []string
 	stats                              *estimate.Statistics // nil unless it is a table that has been sampled
@@ -136,6 +142,11 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		if c.stats != nil {
 			tuples = int64(c.stats.Rows)
 		}
+	case "m":
+		identity, multixact = "d", "1"
+		if c.stats != nil && !c.empty {
+			tuples = int64(c.stats.Rows)
+		}
 	case "v":
 		file = 0
 	case "i":
@@ -148,7 +159,7 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		options = c.options
 	}
 	e.add(c.oid, c.name, c.namespace, c.rowType, c.owner, c.am, file, tuples, c.indexed, c.persistence, c.kind, c.columns,
-		c.checks, c.rules, c.triggers, true, identity, multixact, r.acl(c.acl), options)
+		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options)
 }
 
 func (r *Reader) classRows(e *emitter) error {
@@ -159,13 +170,16 @@ func (r *Reader) classRows(e *emitter) error {
 			kind: "v", persistence: "p", columns: len(t.Columns), acl: ownACL(),
 		})
 	}
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		id := tableOID(t)
 		c := classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
 			options:  ddl.TableOptions(t), stats: r.samples.Of(t),
+		}
+		if m := t.Materialized; m != nil {
+			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
 		}
 		r.addClass(e, c)
 		index := classRow{namespace: c.namespace, owner: c.owner, am: oidBtree, kind: "i", persistence: c.persistence}
@@ -205,7 +219,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, c.typ.Mod, f.byValue, f.align, f.storage,
 			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, r.collation(c.collation, c.typ), r.acl(c.acl))
 	}
-	for _, t := range slices.Concat(r.own, r.view.Tables()) {
+	for _, t := range slices.Concat(r.own, r.userTables()) {
 		for _, c := range t.Columns {
 			d := column{
 				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
@@ -282,7 +296,7 @@ func defaultText(r *Reader, c *schema.Column) string {
 }
 
 func (r *Reader) defaultRows(e *emitter) error {
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		for _, c := range t.Columns {
 			if d := defaultText(r, &c); d != "" {
 				e.add(derived(tableOID(t), partDefault, int(c.ID)), tableOID(t), int(c.ID), d)
@@ -302,7 +316,7 @@ func ids(t *schema.Table, ordinals []int) []int {
 }
 
 func (r *Reader) constraintRows(e *emitter) error {
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		ns := r.namespaceOID(t.Namespace)
 		if len(t.Key) > 0 {
 			e.add(derived(tableOID(t), partConstraint, 0), t.KeyName, ns, "p", true, tableOID(t), derived(tableOID(t), partKeyIndex, 0),
@@ -375,7 +389,7 @@ func referencedIndex(t *schema.Table, columns []schema.ColumnID) uint32 {
 }
 
 func (r *Reader) indexRows(e *emitter) error {
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		if len(t.Key) > 0 {
 			var collations, classes []int
 			for _, o := range t.Key {
@@ -508,7 +522,7 @@ const (
 )
 
 func (r *Reader) typeRows(e *emitter) error {
-	for _, t := range slices.Concat(r.own, r.view.Tables()) {
+	for _, t := range slices.Concat(r.own, r.userTables()) {
 		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner))
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 )
 
 func (r *Reader) defaultACLRows(e *emitter) error {
@@ -146,7 +147,7 @@ func (r *Reader) descriptionRows(e *emitter) error {
 			e.add(oid, class, column, text)
 		}
 	}
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		id := tableOID(t)
 		add(id, relations, 0, t.Comment)
 		for _, c := range t.Columns {
@@ -210,7 +211,7 @@ func sequenceType(name string) uint32 {
 
 // ruleRows has the rule that PostgreSQL keeps for each view; a tree is the SQL.
 func (r *Reader) ruleRows(e *emitter) error {
-	for _, o := range r.view.Objects(schema.ViewObject) {
+	for _, o := range bind.StoredQueries(r.view) {
 		e.add(derived(uint32(o.ID), partRule, 0), "_RETURN", uint32(o.ID), "1", "O", true, "<>", o.View.Text)
 	}
 	return nil
@@ -227,7 +228,7 @@ func (r *Reader) dependRows(e *emitter) error {
 	for _, t := range r.own {
 		e.add(relations, tableOID(t), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}
-	for _, t := range r.view.Tables() {
+	for _, t := range r.userTables() {
 		id := tableOID(t)
 		e.add(relations, id, 0, namespaces, r.namespaceOID(t.Namespace), 0, "n")
 		e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
@@ -289,10 +290,12 @@ func (r *Reader) dependRows(e *emitter) error {
 			}
 		}
 	}
-	for _, o := range r.view.Objects(schema.ViewObject) {
+	for _, o := range bind.StoredQueries(r.view) {
 		id, rule := uint32(o.ID), derived(uint32(o.ID), partRule, 0)
-		e.add(relations, id, 0, namespaces, r.namespaceOID(o.Namespace), 0, "n")
-		e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
+		if r.view.ObjectByID(o.ID) != nil { // a materialized view has these two as a table
+			e.add(relations, id, 0, namespaces, r.namespaceOID(o.Namespace), 0, "n")
+			e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
+		}
 		e.add(rules, rule, 0, relations, id, 0, "i")
 		for _, table := range o.View.GroupedKeys { // pg_dump must restore the key before the view
 			e.add(rules, rule, 0, constraints, derived(uint32(table), partConstraint, 0), 0, "n")

@@ -16,6 +16,9 @@ func viewSources() map[string]source {
 	return map[string]source{
 		"pg_tables": {columns: "schemaname tablename tableowner tablespace hasindexes hasrules hastriggers rowsecurity", rows: (*Reader).tableViewRows},
 		"pg_views":  {columns: "schemaname viewname viewowner definition", rows: (*Reader).viewViewRows, live: true},
+		"pg_matviews": {
+			columns: "schemaname matviewname matviewowner tablespace hasindexes ispopulated definition", rows: (*Reader).materializedViewRows, live: true,
+		},
 		"pg_indexes": {
 			columns: "schemaname tablename indexname tablespace indexdef", rows: (*Reader).indexViewRows, live: true,
 		},
@@ -58,6 +61,15 @@ func (r *Reader) viewViewRows(e *emitter) error {
 			e.add(r.namespaceName(w.oid("relnamespace")), w.text("relname"), r.roleName(w.oid("relowner")), textOrNil(r.viewText(w.oid("oid"), false)))
 		}
 	})
+	return nil
+}
+
+func (r *Reader) materializedViewRows(e *emitter) error {
+	for _, t := range r.view.Tables() {
+		if m := t.Materialized; m != nil {
+			e.add(t.Namespace, t.Name, r.roleName(owner(t.Owner)), nil, len(t.Indexes) > 0, m.Populated, r.viewText(tableOID(t), false))
+		}
+	}
 	return nil
 }
 

@@ -123,7 +123,7 @@ func (c *call) relationSize() (vector.Datum, error) {
 	switch {
 	case !w.ok():
 		return vector.NullDatum, nil
-	case w.char("relkind") != 'r' || w.oid("oid") < firstUserOID || c.sig.Name == "pg_indexes_size":
+	case w.char("relkind") != 'r' && w.char("relkind") != 'm' || w.oid("oid") < firstUserOID || c.sig.Name == "pg_indexes_size":
 		return vector.IntDatum(0), nil
 	case len(c.args) > 1 && c.text(1) != "main":
 		switch c.text(1) {

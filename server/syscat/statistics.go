@@ -62,7 +62,7 @@ func (r *Reader) tableStatisticRows(e *emitter) error {
 	}
 	delete(usage.Tables, 0) // the sum; some system tables have the relfilenode 0
 	r.each("pg_class", func(w row) {
-		if ns := r.namespaceName(w.oid("relnamespace")); w.char("relkind") == 'r' && shows(e.rel.def.Name, ns) {
+		if ns := r.namespaceName(w.oid("relnamespace")); (w.char("relkind") == 'r' || w.char("relkind") == 'm') && shows(e.rel.def.Name, ns) {
 			e.add(w.oid("oid"), ns, w.text("relname"), usage.Tables[schema.TableID(w.oid("relfilenode"))].Rows)
 		}
 	})

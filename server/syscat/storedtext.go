@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/lex"
@@ -45,6 +46,9 @@ func (r *Reader) shown(text string) string {
 // no view and for the views of the system, which Fasti computes.
 func (r *Reader) viewText(oid uint32, pretty bool) string {
 	o := r.view.ObjectByID(schema.ObjectID(oid))
+	if t := r.view.TableByID(schema.TableID(oid)); t != nil && t.Materialized != nil {
+		o = bind.AsView(t)
+	}
 	if o == nil || o.View == nil {
 		return ""
 	}
