@@ -43,7 +43,10 @@ func TestDump(t *testing.T) {
 	restore(t, postgres, "CREATE ROLE reader; CREATE ROLE fasti SUPERUSER;"+plain)
 	third := start()
 	restore(t, third, dump(t, postgres))
-	for _, query := range []string{"people ORDER BY id", "pets ORDER BY id", "app.metrics ORDER BY ts", "app.v2", "app.v4 ORDER BY one", "app.c"} {
+	for _, query := range []string{
+		"people ORDER BY id", "pets ORDER BY id", "app.metrics ORDER BY ts", "app.v2", "app.v4 ORDER BY one", "app.c",
+		"app.z_hosts ORDER BY host", "app.a_total", "(SELECT matviewname, hasindexes, ispopulated FROM pg_matviews) m ORDER BY 1",
+	} {
 		require.Equal(t, printed(t, "", "psql", "-X", "-c", "SELECT * FROM "+query, first), printed(t, "", "psql", "-X", "-c", "SELECT * FROM "+query, third), query)
 	}
 }

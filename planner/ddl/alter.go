@@ -40,7 +40,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		if err := checkMaterializedActions(r.Table, s.Actions); err != nil {
 			return nil, err
 		}
-	case r.Kind() != want && (s.Kind != "TABLE" || !rename):
+	case !r.Is(want) && (s.Kind != "TABLE" || !rename):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	}
 	if r.Object != nil {

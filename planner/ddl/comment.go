@@ -72,7 +72,7 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 		return nil, resolve.SystemTableError(r.Name())
 	case b.CheckRelationOwner(r) != nil:
 		return nil, b.CheckRelationOwner(r)
-	case r.Kind() != want:
+	case !r.Is(want):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	case r.Object != nil:
 		c.Object(r.Object).Comment = text

@@ -170,6 +170,10 @@ func (d *dropper) dependents(id schema.ObjectID) {
 		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok {
 			continue
 		}
+		if t.RollupID() == id {
+			d.add(schema.ObjectID(t.ID), on) // without a word: it is a part of the continuous aggregate
+			continue
+		}
 		if n := d.Tables[t.ID]; n != nil {
 			t = n // as the change leaves it
 		}
@@ -308,7 +312,10 @@ func (b *binder) dropTarget(kind string, n ast.Name) (*schema.Object, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "%s \"%s\" does not exist", want, name)
 	case err != nil:
 		return nil, err
-	case r.Kind() != want:
+	case kind == "VIEW" && r.Object.Rollup() != nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot drop continuous aggregate using DROP VIEW").
+			WithHint("Use DROP MATERIALIZED VIEW to drop a continuous aggregate.")
+	case !r.Is(want):
 		return nil, wrongDrop(r, want)
 	case r.Table != nil:
 		return bind.AsView(r.Table), nil

@@ -70,6 +70,9 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 	b.temporary(st, ns, name, ast.NoOnCommit, b.relationExists(ns, name))
 	have := b.View().Object(schema.ViewObject, ns, name)
 	switch {
+	case have.Rollup() != nil && s.Replace:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot replace the query of continuous aggregate \"%s\"", name).
+			WithHint("Drop the continuous aggregate and create it again.")
 	case have != nil && s.Replace:
 		if err := b.CheckOwner("view", name, have.Owner); err != nil {
 			return nil, err

@@ -42,6 +42,12 @@ func (r Relation) Kind() string {
 	return r.Table.Kind()
 }
 
+// Is reports whether a statement may call the relation by a kind that Kind returns. As in
+// TimescaleDB, a continuous aggregate is both a view and a materialized view.
+func (r Relation) Is(kind string) bool {
+	return r.Kind() == kind || kind == "materialized view" && r.Object.Rollup() != nil
+}
+
 // LookupRelation finds a table, view or sequence; the error is that of LookupTable.
 func (r *Resolver) LookupRelation(n ast.Name) (Relation, error) {
 	if err := r.CheckSchemaUsage(n); err != nil {

@@ -53,7 +53,9 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	case s.Replace || s.Recursive:
 	case !s.Temp && !unlogged && p.AcceptWord(lex.KwType):
 		return p.createType(pos)
-	case !s.Temp && p.AcceptWord(lex.KwMaterialized, lex.KwView):
+	case s.Temp && p.IsWord(lex.KwMaterialized):
+		p.Fail()
+	case p.AcceptWord(lex.KwMaterialized, lex.KwView):
 		return p.createMaterializedView(pos, unlogged)
 	case p.AcceptWord(lex.KwSequence):
 		return p.createSequence(&ast.CreateSequence{Pos: pos, Temp: s.Temp, Unlogged: unlogged})

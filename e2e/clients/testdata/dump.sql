@@ -37,3 +37,12 @@ ALTER TABLE people RENAME COLUMN name TO full_name;
 ALTER TABLE people ADD COLUMN name int;
 ALTER TABLE m RENAME TO metrics;
 ALTER TYPE mood RENAME TO temper;
+
+-- Materialized views are restored by refreshing them, each after those that it reads.
+CREATE MATERIALIZED VIEW z_hosts (host, readings) AS SELECT host, count(*) FROM metrics GROUP BY host;
+CREATE UNIQUE INDEX ON z_hosts (host);
+CREATE VIEW v6 AS SELECT * FROM z_hosts;
+CREATE MATERIALIZED VIEW a_total AS SELECT sum(readings), 'ok'::temper AS temper FROM v6;
+CREATE MATERIALIZED VIEW unfilled AS SELECT id FROM people WITH NO DATA;
+COMMENT ON MATERIALIZED VIEW a_total IS 'all readings';
+GRANT SELECT ON a_total TO reader;
