@@ -319,12 +319,6 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return ddl.Change(b.env.Catalog, b.env.DB, b.env.build, n), nil
 	case *physical.CreateIndex:
 		return ddl.CreateIndex(b.env.Catalog, b.env.DB, n), nil
-	case *physical.CreateHypertable:
-		migrate, err := b.all(n.Migrate)
-		if err != nil {
-			return nil, err
-		}
-		return ddl.CreateHypertable(b.env.Catalog, b.env.Txn, n, migrate), nil
 	}
 	return nil, sqlerr.NotSupported("the plan node %T", n)
 }

@@ -30,7 +30,7 @@ func rowCounts(t *schema.Table) (int64, bool) {
 //	rules         after the rules; "pushdown", "normalize", … one of them alone
 //	plan          the physical plan as EXPLAIN prints it
 //	verbose, json, yaml, xml  the same in EXPLAIN's other forms
-//	table         the descriptor that CREATE TABLE or create_hypertable makes
+//	table         the descriptor that CREATE TABLE makes
 //	error         what the client sees of an error
 //
 // The tables are those of testdata/schema.sql.
@@ -101,13 +101,9 @@ func runPlan(t *testing.T, cmd, sql string, o Options) string {
 	}
 	switch cmd {
 	case "table":
-		switch n := p.Plan.(type) {
-		case *physical.CreateTable:
+		if n, ok := p.Plan.(*physical.CreateTable); ok {
 			require.NoError(t, n.Table.Validate())
 			return notices + describeTable(n.Table)
-		case *physical.CreateHypertable:
-			require.NoError(t, n.Table.Validate())
-			return fmt.Sprintf("%sif_not_exists=%v out=%v\n%s", notices, n.IfNotExists, n.Out, describeTable(n.Table))
 		}
 		return notices + fmt.Sprintf("%T\n", p.Plan)
 	case "error":

@@ -82,9 +82,11 @@ type Prepared struct {
 	Writes bool
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.
 	Locks string
-	// DDL reports that it changes the catalog (TRUNCATE and create_hypertable
-	// too).
+	// DDL reports that it changes the catalog (TRUNCATE too).
 	DDL bool
+	// Calls reports that it calls functions that change tables, such as create_hypertable. The
+	// session plans each of those calls with PlanCall.
+	Calls bool
 	// Temporary is the temporary object that the statement makes, nil for none.
 	Temporary *bound.MadeTemporary
 	// Validate lists the foreign keys that stored rows must fulfil when the statement has run.
@@ -120,8 +122,27 @@ func Plan(stmt ast.Stmt, o Options) (*Prepared, error) {
 	if err != nil {
 		return nil, err
 	}
+	return prepare(st, asOf, o)
+}
+
+// PlanCall plans one call of a function that changes definitions, such as create_hypertable. The
+// plan returns the function's result as one row.
+func PlanCall(c *ddl.Call, o Options) (*Prepared, error) {
+	b := bind.New(surroundings(o))
+	st, err := ddl.BindCall(b, c)
+	if err == nil {
+		err = b.Finish(st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return prepare(st, nil, o)
+}
+
+// prepare turns a bound statement into a plan.
+func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 	p := &Prepared{
-		AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources,
+		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
 	}

@@ -108,7 +108,7 @@ func checkRows(q *op.Context, build Build, k *physical.RowCheck) (err error) {
 }
 
 func rowError(e *physical.RowError) error {
-	return &sqlerr.Error{Code: e.Code, Message: e.Message, Schema: e.Schema, Table: e.Table, Column: e.Column, Constraint: e.Constraint}
+	return &sqlerr.Error{Code: e.Code, Message: e.Message, Schema: e.Schema, Table: e.Table, Column: e.Column, Constraint: e.Constraint, Hint: e.Hint}
 }
 
 // changeError maps the errors of a change. All but an outdated one are found when

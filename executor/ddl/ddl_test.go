@@ -166,57 +166,6 @@ func (s *source) Next() (*vector.Batch, error) {
 	return vectortest.Batch([]vector.Kind{vector.Int32}, [][]vector.Datum{{vector.IntDatum(1)}, {vector.IntDatum(2)}}), nil
 }
 
-// create_hypertable changes an empty table, which gets another storage; one
-// with rows it skips if that has the layout and IF NOT EXISTS is said. Its result is
-// TimescaleDB's, as columns or as one text.
-func TestCreateHypertable(t *testing.T) {
-	field := func(name string, id types.ID) physical.Field { return physical.Field{Name: name, Type: types.Of(id)} }
-	record := []physical.Field{field("create_hypertable", types.Text)}
-	full := []physical.Field{field("hypertable_id", types.Int4), field("schema_name", types.Name), field("table_name", types.Name), field("created", types.Bool)}
-	for name, c := range map[string]struct {
-		rows     bool
-		ifNot    bool
-		other    bool  // the layout
-		err      error // of the first update
-		out      []physical.Field
-		log      []string
-		want     string
-		failWith string
-	}{
-		"empty":             {out: record, log: []string{"apply t empty []"}, want: "0 0 [0 0] \"(7,public,t,t)\"|"},
-		"columns":           {out: full, log: []string{"apply t empty []"}, want: `7 0 [0 0] ""|0 0 [0 0] "public"|0 0 [0 0] "t"|1 0 [0 0] ""|`},
-		"rows":              {rows: true, out: record, failWith: `table "t" is not empty (SQLSTATE 0A000)`},
-		"rows, changed":     {rows: true, ifNot: true, other: true, out: record, failWith: `table "t" is not empty (SQLSTATE 0A000)`},
-		"rows, not changed": {rows: true, ifNot: true, out: record, want: "0 0 [0 0] \"(7,public,t,f)\"|"},
-		"changed meanwhile": {err: catalog.ErrChanged, out: record, log: []string{"apply t empty []"}, failWith: "could not serialize access due to concurrent update (SQLSTATE 40001)"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := &world{Mem: scantest.New(), err: map[string]error{}}
-			if c.err != nil {
-				w.err["apply"] = c.err
-			}
-			if c.rows {
-				b := vectortest.Batch([]vector.Kind{vector.Int32}, [][]vector.Datum{{vector.IntDatum(1)}})
-				require.NoError(t, w.Insert(context.Background(), table, b))
-			}
-			asked := table.Clone()
-			if c.other {
-				asked.Partitions++
-			}
-			o := ddl.CreateHypertable(w, w.Mem, &physical.CreateHypertable{Old: table, Table: asked, IfNotExists: c.ifNot, Out: c.out}, nil)
-			rows, err := optest.Drain(optest.Context(t, op.Options{}), o)
-			require.Equal(t, c.log, w.log)
-			if c.failWith != "" {
-				require.EqualError(t, err, c.failWith)
-				return
-			}
-			require.NoError(t, err)
-			require.Equal(t, []string{c.want}, vectortest.Text(rows))
-			require.Zero(t, w.Open.Load())
-		})
-	}
-}
-
 // ALTER TABLE that writes rows anew fills a draft, which the change of the catalog makes
 // the table's storage.
 func TestRewrite(t *testing.T) {

@@ -60,6 +60,8 @@ type Binder struct {
 	// "SELECT FOR UPDATE" or so of the statement.
 	locking *locking
 	locks   string
+	// changesTables says that the statement calls a function such as create_hypertable.
+	changesTables bool
 	// viewing is set while the text of a view is bound.
 	viewing *viewing
 	// literals, unless nil, are those without a type in a text that is being made, by their
@@ -114,7 +116,8 @@ func (b *Binder) originOf(id int) (origin, bool) {
 func (b *Binder) Finish(s *bound.Statement) error {
 	if s.Root != nil {
 		s.Root = b.placeCTEs(s.Root)
-		s.Writes = s.Writes || b.HasWritingCTEs()
+		s.Writes = s.Writes || b.HasWritingCTEs() || b.changesTables
+		s.Calls = b.changesTables
 		if s.Rows {
 			s.Sources = b.resultSources(s)
 		}
@@ -142,8 +145,6 @@ func (b *Binder) Statement(stmt ast.Stmt) (*bound.Statement, error) {
 		return b.merge(stmt)
 	case *ast.Copy:
 		return b.copy(stmt)
-	case *ast.Call:
-		return nil, sqlerr.NotSupported("CALL")
 	case *ast.Unsupported:
 		return nil, sqlerr.NotSupported("%s", stmt.What)
 	}

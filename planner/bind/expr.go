@@ -242,7 +242,7 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	}
 	out := make([]expr.Expr, len(args))
 	for i, a := range args {
-		if p, ok := a.(expr.Param); ok && p.T.ID == types.Unknown && sig.Args[min(i, len(sig.Args)-1)] == function.Any {
+		if p, ok := a.(expr.Param); ok && p.T.ID == types.Unknown && sig.Args[min(i, len(sig.Args)-1)] == function.Any && !sig.ManagesTables {
 			out[i] = a // count($1) gives no type, and is refused at the end
 			continue
 		}

@@ -93,9 +93,6 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return b.sequenceCall(name, e, sc)
 	}
 	switch {
-	case IsDDLFunction(name):
-		return nil, sqlerr.NotSupported("%s as part of a query", name).
-			WithHint("Use SELECT %[1]s(…) or SELECT * FROM %[1]s(…) alone.", name).At(e.Pos)
 	case name == "grouping" && len(e.Name.Parts) == 1:
 		return b.groupingValue(e, sc)
 	case e.Over != nil:
@@ -201,6 +198,7 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 	if e.Star {
 		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", name, name).At(e.Pos)
 	}
+	b.changesTables = b.changesTables || sig.ChangesTables
 	args, err = b.order(sig, args, order, e.Pos)
 	return sig, args, err
 }
@@ -256,6 +254,9 @@ func (b *Binder) order(sig *function.Signature, args []expr.Expr, order []int, p
 		}
 		text, null := sig.Default(i)
 		t := types.Of(sig.Arg(i))
+		if t.ID == function.Any {
+			t = types.Of(types.Text)
+		}
 		if null {
 			out = append(out, expr.Const{Value: vector.NullDatum, T: t})
 			continue
@@ -482,14 +483,4 @@ func aggKey(a logical.Agg) (key string, stable bool) {
 		add(a.Filter)
 	}
 	return string(k), stable
-}
-
-// IsDDLFunction reports whether a function changes the definition of a table, as create_hypertable
-// does. Such a call is a statement of its own, which planner/ddl binds.
-func IsDDLFunction(name string) bool {
-	switch name {
-	case "create_hypertable", "add_retention_policy", "remove_retention_policy", "set_chunk_time_interval":
-		return true
-	}
-	return false
 }

@@ -86,10 +86,29 @@ func (a attachment) protect(j *logical.Join, sc *scope, fix func(expr.Expr) (exp
 		j.On[i] = expr.WithChildren(c, sides)
 	}
 	// One that is the same for all rows is cheaper without, and a volatile one has to stay so.
-	if a.on == nil && !harmless(a.node) && (!a.of(nil, sc) || mayFail(a.node) && !logical.Volatile(a.node)) {
+	// But a subquery that changes a table must not run where its guards do not hold.
+	if a.on == nil && !harmless(a.node) && (!a.of(nil, sc) || mayFail(a.node) && !logical.Volatile(a.node) || changesTables(a.node)) {
 		j.Kind, j.On, j.Lateral, j.Guard = physical.Left, []expr.Expr{all}, true, a.asked
 	}
 	return nil
+}
+
+// changesTables reports whether n's tree calls a function such as create_hypertable.
+func changesTables(n logical.Node) (is bool) {
+	changes := func(id function.ID) bool {
+		sig := function.ByID(id)
+		return sig != nil && sig.ChangesTables
+	}
+	if set, ok := n.(*logical.ProjectSet); ok {
+		is = slices.ContainsFunc(set.Calls, func(c logical.SetCall) bool { return changes(c.Func) })
+	}
+	logical.Exprs(n, func(e expr.Expr) {
+		is = is || expr.Any(e, func(e expr.Expr) bool {
+			c, ok := e.(expr.Call)
+			return ok && changes(c.Func)
+		})
+	})
+	return is || slices.ContainsFunc(n.Inputs(), changesTables)
 }
 
 // harmless reports whether n is a row of expressions that cannot fail, which becomes a projection.

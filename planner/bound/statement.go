@@ -34,6 +34,8 @@ type Statement struct {
 	// Rows reports that the statement gives rows to the client.
 	Rows   bool
 	Writes bool
+	// Calls reports that Root calls functions that change tables.
+	Calls bool
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.
 	Locks string
 	// Copy is set for COPY. FROM: Out are the columns of the rows to feed in.

@@ -137,7 +137,7 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 }
 
 func rowError(e *sqlerr.Error) physical.RowError {
-	return physical.RowError{Code: e.Code, Message: e.Message, Schema: e.Schema, Table: e.Table, Column: e.Column, Constraint: e.Constraint}
+	return physical.RowError{Code: e.Code, Message: e.Message, Schema: e.Schema, Table: e.Table, Column: e.Column, Constraint: e.Constraint, Hint: e.Hint}
 }
 
 // scanAll reads all columns of t.

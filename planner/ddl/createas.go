@@ -18,9 +18,6 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 	if _, into := bind.WithoutInto(s.As); into != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT ... INTO is not allowed here").At(into.Name.Pos)
 	}
-	if sel, ok := s.As.(*ast.Select); ok && tableCallOf(sel) != nil {
-		return nil, sqlerr.NotSupported("CREATE TABLE AS of this query").At(s.Pos)
-	}
 	st, err := b.SelectStatement(s.As)
 	switch {
 	case err != nil:

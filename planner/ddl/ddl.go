@@ -56,6 +56,8 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		st, err = b.renameIndex(s)
 	case *ast.Reindex:
 		st, err = b.reindex(s)
+	case *ast.Call:
+		st, err = b.callProcedure(s)
 	case *ast.Statistics:
 		st, err = b.statistics(s)
 	default:
@@ -64,19 +66,11 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 	return st, true, err
 }
 
-// definingQuery binds SELECT INTO and the calls of functions such as create_hypertable. It returns
-// nil for an ordinary query.
+// definingQuery binds SELECT INTO and a lone call of create_hypertable. It returns nil for an
+// ordinary query.
 func (b *binder) definingQuery(q ast.Query) (*bound.Statement, error) {
-	if sel, ok := q.(*ast.Select); ok {
-		switch call := tableCallOf(sel); {
-		case call == nil:
-		case call.function == "create_hypertable":
-			return b.hypertable(call)
-		case call.function == "set_chunk_time_interval":
-			return b.chunkInterval(call)
-		default:
-			return b.retentionPolicy(call)
-		}
+	if st, err := b.loneCreateHypertable(q); st != nil || err != nil {
+		return st, err
 	}
 	return b.selectInto(q)
 }

@@ -1,288 +1,205 @@
 package ddl
 
 import (
-	"cmp"
+	"math"
 	"slices"
+	"strconv"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// tableCall is a statement that calls one of TimescaleDB's functions that change a table, and
-// does nothing else.
-type tableCall struct {
-	*ast.FuncCall
-	function string
-	name     string // of the output column
-	from     bool   // SELECT * FROM create_hypertable(…): the result as columns
+// TimescaleDB's SQLSTATEs.
+const (
+	codeNoHypertable       = "TS001"
+	codeNoDimension        = "TS002"
+	codeHypertableExists   = "TS110"
+	codeDuplicateDimension = "TS160"
+)
+
+// defaultChunkWidth is the default width of a hypertable's slices, in µs.
+const defaultChunkWidth = 7 * day
+
+// createHypertable binds both signatures of create_hypertable. It lays the table out again, as
+// ALTER TABLE does.
+func (b *binder) createHypertable(c *Call) (*bound.Statement, error) {
+	t, err := b.ownTable(c, "relation")
+	if err != nil {
+		return nil, err
+	}
+	d, err := timeDimension(c)
+	if err != nil {
+		return nil, err
+	}
+	change := bound.NewChange(b.View())
+	answer := func(created bool) *bound.Statement {
+		id := vector.IntDatum(int64(t.ID))
+		if c.Given("dimension") {
+			return c.answer(change, id, vector.BoolDatum(created))
+		}
+		return c.answer(change, id, vector.StringDatum(t.Namespace), vector.StringDatum(t.Name), vector.BoolDatum(created))
+	}
+	switch {
+	case c.Bool("if_not_exists") && (t.FixedOrigin || b.mayBeOlderHypertable(c, t, d)):
+		st := answer(false)
+		st.Notice("table \"%s\" is already a hypertable, skipping", t.Name)
+		st.Notices[0].Code = codeHypertableExists
+		return st, nil
+	case t.FixedOrigin || t.RollupID() != 0:
+		return nil, sqlerr.New(codeHypertableExists, "table \"%s\" is already a hypertable", t.Name)
+	}
+
+	r := &alterRows{old: t, table: change.Table(t), anew: true}
+	if err := b.layOutHypertable(c, r.table, d); err != nil {
+		return nil, err
+	}
+	if !c.Bool("migrate_data") {
+		r.none(expr.Const{Value: vector.BoolDatum(true), T: expr.Bool},
+			sqlerr.New(sqlerr.FeatureNotSupported, "table \"%s\" is not empty", t.Name).
+				WithHint("You can migrate data by specifying 'migrate_data => true' when calling this function."))
+	} else if !t.Columns[r.table.Time].NotNull {
+		r.noNulls(r.table.Time)
+	}
+	return answer(true), b.alterRows(change, r)
 }
 
-// tableCallOf recognises SELECT f(…) and SELECT * FROM f(…); nil for anything else.
-func tableCallOf(s *ast.Select) *tableCall {
-	is := func(e ast.Expr) *tableCall {
-		f, ok := e.(*ast.FuncCall)
-		if !ok {
-			return nil
+// timeDimension returns the first dimension that a call of create_hypertable asks for.
+func timeDimension(c *Call) (dimension, error) {
+	// The other arguments name or size TimescaleDB's chunk tables, which changes no result.
+	if err := c.Refuse("partitioning_func", "time_partitioning_func", "data_nodes"); err != nil {
+		return dimension{}, err
+	}
+	if c.Bool("distributed") || c.Given("replication_factor") && c.Text("replication_factor") != "0" {
+		return dimension{}, sqlerr.NotSupported("a distributed hypertable").
+			WithHint("A cluster distributes and replicates every table. Leave out \"distributed\" and \"replication_factor\".")
+	}
+	d, err := dimensionOf(c, "time_column_name")
+	if err == nil && d.Hash {
+		err = sqlerr.New(sqlerr.WrongObjectType, "cannot partition using a closed dimension on primary column").
+			WithHint("Use range partitioning on the primary column.")
+	}
+	return d, err
+}
+
+// mayBeOlderHypertable reports whether create_hypertable of an earlier release may have made t.
+// Those releases left no mark, and an application that repeats the call at each start must go on
+// finding its hypertable. With the default width, such a table looks like any other that has rows.
+func (b *binder) mayBeOlderHypertable(c *Call, t *schema.Table, d dimension) bool {
+	switch {
+	case !t.Sliced() || t.Columns[t.Time].Name != d.Column:
+		return false
+	case t.Width != defaultWidth:
+		return true
+	case c.Bool("migrate_data") || !c.HasShards(t):
+		return false
+	case d.size() == nil:
+		return true
+	}
+	width, err := b.duration(t, "slice", d.size())
+	return err == nil && width == t.Width
+}
+
+// layOutHypertable gives t the layout that a call of create_hypertable asks for.
+func (b *binder) layOutHypertable(c *Call, t *schema.Table, d dimension) error {
+	column, err := namedColumn(t, d.Column)
+	if err != nil {
+		return err
+	}
+	o := options{replicas: t.Replicas, timeColumn: &d.Column, slice: d.size(), hypertable: true}
+	if err := checkChunkInterval(t.Columns[column], o.slice); err != nil {
+		return err
+	}
+	if column == t.Time && t.TimeUnit != 0 && !t.UnitUnknown {
+		o.timeUnit = unitNames[t.TimeUnit]
+	}
+	if t.MaxRows != 0 {
+		o.maxRows = new(t.MaxRows)
+	}
+	if c.Given("partitioning_column") {
+		o.partitionBy = []string{c.Text("partitioning_column")}
+		if _, err := namedColumn(t, o.partitionBy[0]); err != nil {
+			return err
 		}
-		if name := f.Name.Parts[len(f.Name.Parts)-1]; bind.IsDDLFunction(name) {
-			return &tableCall{FuncCall: f, function: name, name: name}
+	}
+	if c.Given("number_partitions") {
+		if err := o.set("partitions", c.option("number_partitions")); err != nil {
+			return err
 		}
+	}
+	order, source := slices.Clone(t.OrderBy), t.OrderSource
+	if err := b.applyOptions(t, &o); err != nil {
+		return err
+	}
+	t.OrderBy, t.OrderSource, t.OrderedKeys = order, source, false
+	t.SettleIndexes()
+	return checkRetentionUnit(t)
+}
+
+// namedColumn returns the ordinal of a column that a call names.
+func namedColumn(t *schema.Table, name string) (int, error) {
+	i := t.Column(name)
+	if i < 0 {
+		return 0, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" does not exist", name)
+	}
+	return i, nil
+}
+
+// integerLimits has the largest value of each integer type, and integerChunks TimescaleDB's default
+// chunk interval for it.
+var (
+	integerLimits = map[types.ID]int64{types.Int2: math.MaxInt16, types.Int4: math.MaxInt32, types.Int8: math.MaxInt64}
+	integerChunks = map[types.ID]int64{types.Int2: 10_000, types.Int4: 100_000, types.Int8: 1_000_000}
+)
+
+// checkChunkInterval checks that a column can be a range dimension with the interval, which may be nil.
+func checkChunkInterval(col schema.Column, interval *option) error {
+	id := col.Type.ID
+	if !isInteger(id) && id != types.Date && id != types.Timestamp && id != types.Timestamptz {
+		return sqlerr.New(sqlerr.WrongObjectType, "invalid type for dimension \"%s\"", col.Name).
+			WithHint("Use an integer, timestamp, or date type.")
+	}
+	if interval == nil || !interval.num {
 		return nil
 	}
-	if s.With != nil || len(s.Targets) != 1 || s.Where != nil || len(s.GroupBy) > 0 || s.Having != nil {
-		return nil
+	limit := int64(math.MaxInt64)
+	if isInteger(id) {
+		limit = integerLimits[id]
 	}
-	switch len(s.From) {
-	case 0:
-		if f := is(s.Targets[0].Expr); f != nil {
-			f.name = cmp.Or(s.Targets[0].Alias, f.name)
-			return f
-		}
-	case 1:
-		r, ok := s.From[0].(*ast.FuncRef)
-		if !ok || len(r.Funcs) != 1 {
-			return nil
-		}
-		if star, ok := s.Targets[0].Expr.(*ast.Star); !ok || star.Of != nil {
-			return nil
-		}
-		if f := is(r.Funcs[0]); f != nil {
-			f.from = true
-			return f
-		}
+	if n, err := strconv.ParseInt(interval.text, 10, 64); err != nil || n < 1 || n > limit {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid interval: must be between 1 and %d", limit)
 	}
 	return nil
 }
 
-// arguments returns the arguments by the names of the parameters, of which params may be
-// given by position.
-func (f *tableCall) arguments(params ...string) (map[string]ast.Expr, error) {
-	named := map[string]ast.Expr{}
-	for i, a := range f.Args {
-		name := a.Name
-		if name == "" {
-			if i >= len(params) {
-				return nil, sqlerr.NotSupported("argument %d of %s by position", i+1, f.function).At(a.Expr.Offset())
-			}
-			name = params[i]
-		}
-		named[name] = a.Expr
-	}
-	return named, nil
-}
-
-// ownTable returns the table that the call is about, and that the user must own.
-func (b *binder) ownTable(f *tableCall, e ast.Expr) (*schema.Table, error) {
-	rel, err := f.text("relation", e)
-	if err != nil {
-		return nil, err
-	}
-	t, err := b.LookupWritableTable(ast.Name{Pos: e.Offset(), Parts: resolve.SplitName(rel)})
-	if err == nil {
-		err = b.CheckOwner("table", t.Name, t.Owner)
-	}
-	return t, err
-}
-
-// hypertable binds create_hypertable: both TimescaleDB's first signature
-// (relation, time_column_name, partitioning_column, number_partitions, …) and
-// the one with dimensions (relation, by_range(…)).
-func (b *binder) hypertable(f *tableCall) (*bound.Statement, error) {
-	params := []string{"relation", "time_column_name", "partitioning_column", "number_partitions"}
-	ranged := slices.ContainsFunc(f.Args, func(a ast.Arg) bool { return a.Name == "dimension" })
-	if len(f.Args) > 1 && f.Args[1].Name == "" {
-		_, call := f.Args[1].Expr.(*ast.FuncCall)
-		ranged = ranged || call
-	}
-	if ranged {
-		params = []string{"relation", "dimension"}
-	}
-	named, err := f.arguments(params...)
-	if err != nil {
-		return nil, err
-	}
-	t, err := b.ownTable(f, named["relation"])
-	if err != nil {
-		return nil, err
-	}
-	o := options{replicas: t.Replicas}
-	if t.MaxRows != 0 {
-		o.maxRows = &t.MaxRows
-	}
-	plan := &physical.CreateHypertable{}
-	for name, e := range named {
-		if err := o.hypertable(f, name, e, plan); err != nil {
-			return nil, err
-		}
-	}
-	if o.timeColumn == nil {
-		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "time_column_name cannot be NULL").At(f.Pos)
-	}
-	c := *t.Clone()
-	c.Partitions, c.PartitionBy, c.OrderedKeys = 0, nil, false
-	if i := c.Column(*o.timeColumn); i < 0 {
-		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" does not exist", *o.timeColumn)
-	} else if id := c.Columns[i].Type.ID; id >= types.Int2 && id <= types.Int8 && o.timeUnit == "" {
-		// TimescaleDB leaves the unit of an integer column open.
-		o.timeUnit = unknownUnit
-	}
-	if err := b.applyOptions(&c, &o); err != nil {
-		return nil, err
-	}
-	if err := checkRetentionUnit(&c); err != nil {
-		return nil, err
-	}
-	c.OrderBy, c.OrderSource = slices.Clone(t.OrderBy), t.OrderSource
-	c.SettleIndexes()
-	plan.Old, plan.Table = t, &c
-	if o.migrate {
-		m := bound.NewChange(b.View())
-		n := m.Table(&c)
-		w, err := b.rewrite(&alterRows{old: t, table: n})
-		if err != nil {
-			return nil, err
-		}
-		m.Plan.Rewrites = []physical.Rewrite{w}
-		plan.Migrate = []physical.Node{&m.Plan}
-	}
-	text := types.Of(types.Text)
+// makeHypertable gives t, whose time column is chosen, what TimescaleDB gives a hypertable: a time
+// column that is NOT NULL, its default width, and slices that are counted from 1970, or from 0 for
+// an integer column.
+func makeHypertable(t *schema.Table, o *options) {
+	col := &t.Columns[t.Time]
+	col.NotNull = true
 	switch {
-	case !f.from:
-		plan.Out = []physical.Field{{Name: f.name, Type: text}}
-	case ranged:
-		plan.Out = []physical.Field{{Name: "hypertable_id", Type: types.Of(types.Int4)}, {Name: "created", Type: types.Of(types.Bool)}}
+	case o.slice != nil:
+	case t.UnitUnknown:
+		t.Width = integerChunks[col.Type.ID]
 	default:
-		plan.Out = []physical.Field{
-			{Name: "hypertable_id", Type: types.Of(types.Int4)},
-			{Name: "schema_name", Type: types.Of(types.Name)},
-			{Name: "table_name", Type: types.Of(types.Name)},
-			{Name: "created", Type: types.Of(types.Bool)},
-		}
+		t.Width = defaultChunkWidth
 	}
-	st := &bound.Statement{Plan: plan, Tag: "SELECT", Rows: true, Writes: true}
-	for _, x := range plan.Out {
-		st.Out = append(st.Out, logical.Col{Name: x.Name, T: x.Type})
+	if t.TimeUnit != 0 {
+		setOrigin(t, 0)
+	} else {
+		setOrigin(t, -vector.EpochUnixMicro)
 	}
-	return st, nil
 }
 
-// hypertable takes one argument of create_hypertable.
-func (o *options) hypertable(f *tableCall, name string, e ast.Expr, plan *physical.CreateHypertable) error {
-	if c, ok := e.(*ast.Const); ok && c.Kind == ast.Null {
+// CheckHypertable returns TimescaleDB's error for a table that has no time column.
+func CheckHypertable(t *schema.Table) error {
+	if t.Sliced() {
 		return nil
 	}
-	v, err := optionValue(ast.Option{Pos: e.Offset(), Name: name, Value: e})
-	if name != "dimension" && err != nil {
-		return err
-	}
-	switch name {
-	case "relation", "create_default_indexes":
-	case "time_column_name":
-		s := v.text
-		o.timeColumn = &s
-	case "chunk_time_interval":
-		o.slice = v
-	case "partitioning_column":
-		o.partitionBy = []string{v.text}
-	case "number_partitions":
-		return o.set("partitions", v)
-	case "if_not_exists":
-		plan.IfNotExists, err = v.boolean(name)
-	case "migrate_data":
-		o.migrate, err = v.boolean(name)
-	case "dimension":
-		return o.dimension(f, e)
-	default:
-		return sqlerr.NotSupported("argument \"%s\" of create_hypertable", name).At(e.Offset())
-	}
-	return err
-}
-
-// dimension takes by_range(column, interval) or by_hash(column, number).
-func (o *options) dimension(call *tableCall, e ast.Expr) error {
-	f, ok := e.(*ast.FuncCall)
-	if !ok || len(f.Args) < 1 || len(f.Args) > 3 {
-		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid dimension").At(e.Offset())
-	}
-	col, err := call.text("column_name", f.Args[0].Expr)
-	if err != nil {
-		return err
-	}
-	switch name := f.Name.Parts[len(f.Name.Parts)-1]; name {
-	case "by_range":
-		o.timeColumn = &col
-		for _, a := range f.Args[1:] {
-			if a.Name == "partition_func" || len(f.Args) > 2 {
-				return sqlerr.NotSupported("partition_func in by_range").At(f.Pos)
-			}
-			v, err := optionValue(ast.Option{Pos: f.Pos, Name: "partition_interval", Value: a.Expr})
-			if err != nil {
-				return err
-			}
-			o.slice = v
-		}
-		return nil
-	case "by_hash":
-		return sqlerr.NotSupported("by_hash as the first dimension of create_hypertable").At(f.Pos)
-	}
-	return sqlerr.New(sqlerr.InvalidParameterValue, "invalid dimension").At(e.Offset())
-}
-
-// chunkInterval binds set_chunk_time_interval(hypertable, chunk_time_interval): ALTER TABLE SET (slice).
-// Unlike TimescaleDB's it cuts the rows that are there anew, since all slices of a table are equally long.
-func (b *binder) chunkInterval(f *tableCall) (*bound.Statement, error) {
-	params := []string{"hypertable", "chunk_time_interval"}
-	named, err := f.arguments(params...)
-	if err != nil {
-		return nil, err
-	}
-	for name, e := range named {
-		if !slices.Contains(params, name) {
-			return nil, sqlerr.NotSupported("argument \"%s\" of %s", name, f.function).At(e.Offset())
-		}
-	}
-	t, err := b.ownTable(f, named["hypertable"])
-	if err != nil {
-		return nil, err
-	}
-	c := bound.NewChange(b.View())
-	r := &alterRows{old: t, table: c.Table(t)}
-	if err := b.setLayout(r, []ast.Option{{Pos: f.Pos, Name: "slice", Value: named["chunk_time_interval"]}}, false); err != nil {
-		return nil, err
-	}
-	st := c.Statement("SELECT")
-	f.answer(c, st, void())
-	return st, b.alterRows(c, r)
-}
-
-// answer makes v the result of st, which makes the change c.
-func (f *tableCall) answer(c *bound.Change, st *bound.Statement, v expr.Const) {
-	c.Plan.Answer, c.Plan.Out = []expr.Expr{v}, []physical.Field{{Name: f.name, Type: v.T}}
-	st.Rows, st.Out = true, []logical.Col{{Name: f.name, T: v.T}}
-}
-
-func void() expr.Const { return expr.Const{Value: vector.StringDatum(""), T: types.Of(types.Void)} }
-
-// text returns an argument that has to be a string literal.
-func (f *tableCall) text(name string, e ast.Expr) (string, error) {
-	if c, ok := e.(*ast.Cast); ok {
-		e = c.X
-	}
-	if c, ok := e.(*ast.Const); ok && c.Kind == ast.String {
-		return c.Raw, nil
-	}
-	pos := f.Pos
-	if e != nil {
-		pos = e.Offset()
-	}
-	return "", sqlerr.New(sqlerr.InvalidParameterValue, "%s of %s must be a string literal", name, f.function).At(pos)
+	return sqlerr.New(codeNoHypertable, "table \"%s\" is not a hypertable", t.Name).
+		WithHint("Only a table with a time column has chunks.")
 }

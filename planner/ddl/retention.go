@@ -5,10 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -16,49 +13,24 @@ import (
 // retentionPolicy binds TimescaleDB's add_retention_policy(relation, drop_after, …) and
 // remove_retention_policy(relation, if_exists): ALTER TABLE SET and RESET (retention). The id
 // of the job that they speak of is the table's.
-func (b *binder) retentionPolicy(f *tableCall) (*bound.Statement, error) {
-	add, params := f.function == "add_retention_policy", []string{"relation", "if_exists"}
-	if add {
-		params = []string{"relation", "drop_after", "if_not_exists"}
-	}
-	named, err := f.arguments(params...)
-	if err != nil {
-		return nil, err
-	}
-	lenient := false
-	var after *option
-	for name, e := range named {
-		v, err := optionValue(ast.Option{Pos: e.Offset(), Name: name, Value: e})
-		if err != nil && name != "relation" {
-			return nil, err
-		}
-		switch name {
-		case "relation":
-		case "drop_after":
-			after = v
-		case params[len(params)-1]:
-			if lenient, err = v.boolean(name); err != nil {
-				return nil, err
-			}
-		default:
-			return nil, sqlerr.NotSupported("argument \"%s\" of %s", name, f.function).At(e.Offset())
-		}
-	}
-	t, err := b.ownTable(f, named["relation"])
+func (b *binder) retentionPolicy(f *Call) (*bound.Statement, error) {
+	add, lenient := f.Sig.Name == "add_retention_policy", f.Bool("if_not_exists") || f.Bool("if_exists")
+	after := f.option("drop_after")
+	t, err := b.ownTable(f, "relation")
 	if err != nil {
 		return nil, err
 	}
 	c := bound.NewChange(b.View())
-	st := c.Statement("SELECT")
-	answer := expr.Const{Value: vector.IntDatum(int64(t.ID)), T: types.Of(types.Int4)}
+	st := c.Statement("")
+	answer := vector.IntDatum(int64(t.ID))
 	switch {
 	case add && after == nil:
-		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "drop_after of add_retention_policy is missing").At(f.Pos)
+		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "drop_after of add_retention_policy is missing")
 	case add && t.Retention != 0 && !lenient:
 		return nil, sqlerr.New(sqlerr.DuplicateObject, "retention policy already exists for hypertable \"%s\"", t.Name)
 	case add && t.Retention != 0:
 		st.Notice("retention policy already exists for hypertable \"%s\", skipping", t.Name)
-		answer.Value = vector.IntDatum(-1)
+		answer = vector.IntDatum(-1)
 	case add:
 		n := c.Table(t)
 		if err = b.retention(n, after); err == nil {
@@ -72,10 +44,11 @@ func (b *binder) retentionPolicy(f *tableCall) (*bound.Statement, error) {
 		c.Table(t).Retention = 0
 	}
 	if !add {
-		answer = void()
+		answer = vector.StringDatum("")
 	}
-	f.answer(c, st, answer)
-	return st, err
+	result := f.answer(c, answer)
+	result.Notices = st.Notices
+	return result, err
 }
 
 // checkRetentionUnit refuses a retention on an integer time column whose unit nobody has named.

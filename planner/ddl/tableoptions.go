@@ -27,25 +27,31 @@ const (
 	maxReplicas            = 7
 )
 
+// day is the length of a day in µs.
+const day = 24 * 3600 * 1000000
+
+// unitNames has the value of the option time_unit for each schema.Table.TimeUnit.
+var unitNames = map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}
+
 // unknownUnit is the time_unit of an integer time column whose unit nobody has named.
 const unknownUnit = "unknown"
 
 // knownOptions are listed when an option is not one of them.
-const knownOptions = "time_column, time_unit, slice, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
+const knownOptions = "time_column, time_unit, slice, origin, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
 	"due_column, due_by, due_unit, ttl_column, ttl_unit"
 
 // options are the options as written; what is nil or 0 was not given.
 type options struct {
 	timeColumn           *string
 	timeUnit             string
-	slice                *option
+	slice, origin        *option
 	maxRows              *int64
 	partitions           int
 	partitionBy, orderBy []string
 	replicas             int
 	retention, gcTTL     *option
 	partitionByPos       int
-	migrate              bool // create_hypertable's: the rows that are there too
+	hypertable           bool // see makeHypertable
 }
 
 // option is the value of an option and where it stands.
@@ -53,13 +59,15 @@ type option struct {
 	text string
 	num  bool
 	pos  int
+	// stored says that text comes from a descriptor, so the session's settings do not apply to it.
+	stored bool
 }
 
 // tableOptions reads WITH (…) and applies it to t, whose columns and key are
 // known. st gets a notice of each option that only means something to PostgreSQL's storage.
 func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.Option) error {
 	var o options
-	hypertable, timescale := false, false
+	timescale := false
 	seen := map[string]bool{}
 	var deadlines, compression []ast.Option
 	for _, w := range list {
@@ -105,7 +113,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		}
 		if name != w.Name {
 			if name == "hypertable" {
-				hypertable, err = v.boolean(w.Name)
+				o.hypertable, err = v.boolean(w.Name)
 			} else {
 				err = o.timescale(name, v, w)
 			}
@@ -116,7 +124,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 			return err
 		}
 	}
-	if timescale && !hypertable {
+	if timescale && !o.hypertable {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "timescaledb options require tsdb.hypertable")
 	}
 	if err := b.applyOptions(t, &o); err != nil {
@@ -198,7 +206,7 @@ func (v *option) integer(name string, low, high int64) (int64, error) {
 // set takes one of our options.
 func (o *options) set(name string, v *option) error {
 	switch name {
-	case "time_column", "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by", "replicas", "retention", "gc_ttl":
+	case "time_column", "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "order_by", "replicas", "retention", "gc_ttl":
 		if v == nil {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
 		}
@@ -217,6 +225,8 @@ func (o *options) set(name string, v *option) error {
 		}
 	case "slice":
 		o.slice = v
+	case "origin":
+		o.origin = v
 	case "max_rows":
 		n, err = v.integer(name, 0, 1<<40)
 		o.maxRows = &n
@@ -250,7 +260,14 @@ func (o *options) timescale(name string, v *option, w ast.Option) error {
 		return o.set("time_column", v)
 	case "chunk_interval":
 		return o.set("slice", v)
-	case "associated_schema", "associated_table_prefix", "create_default_indexes", "sparse_index", "index":
+	case "partitioning_column":
+		return o.set("time_column", v)
+	case "create_default_indexes":
+		_, err := v.boolean(w.Name) // the slices do the work of the index on the time column
+		return err
+	case "associated_schema", "associated_table_prefix": // they name TimescaleDB's chunk tables
+		return nil
+	case "sparse_index", "index":
 		return sqlerr.NotSupported("option %s", w.Name).At(w.Pos)
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name).
@@ -277,6 +294,7 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 	if t.Replicas == 0 {
 		t.Replicas = defaultReplicas
 	}
+	t.FixedOrigin = false
 	if t.Time >= 0 {
 		t.Width = defaultWidth
 		t.MaxRows = defaultMaxRows
@@ -285,11 +303,19 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 				return err
 			}
 		}
+		if o.hypertable {
+			makeHypertable(t, o)
+		}
+		if o.origin != nil {
+			if err := b.origin(t, o.origin); err != nil {
+				return err
+			}
+		}
 	} else {
 		for _, x := range []struct {
 			name string
 			v    *option
-		}{{"slice", o.slice}} {
+		}{{"slice", o.slice}, {"origin", o.origin}} {
 			if x.v != nil {
 				return sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", x.name).At(x.v.pos)
 			}
@@ -318,7 +344,7 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 func laidOutPlainly(t *schema.Table) bool {
 	plain := t.Clone()
 	plain.MaxRows = 0
-	return (&binder{}).applyOptions(plain, &options{replicas: t.Replicas}) == nil && plain.MaxRows == t.MaxRows && plain.SameLayout(t)
+	return !t.FixedOrigin && (&binder{}).applyOptions(plain, &options{replicas: t.Replicas}) == nil && plain.MaxRows == t.MaxRows && plain.SameLayout(t)
 }
 
 // TableOptions returns the options, as name=value, that make CREATE TABLE lay rows out as
@@ -355,9 +381,12 @@ func layoutOptions(t *schema.Table) []string {
 		if t.UnitUnknown {
 			add("time_unit", unknownUnit)
 		} else if t.TimeUnit != 0 {
-			add("time_unit", map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}[t.TimeUnit])
+			add("time_unit", unitNames[t.TimeUnit])
 		}
 		add("slice", intervalText(t.Width))
+		if t.FixedOrigin {
+			add("origin", originText(t))
+		}
 	}
 	if t.MaxRows > 0 || t.Sliced() {
 		add("max_rows", strconv.FormatInt(t.MaxRows, 10))
@@ -405,7 +434,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			t.Retention, others = 0, append(others, w)
 		case "gc_ttl":
 			t.History, others = 0, append(others, w)
-		case "time_unit", "slice", "max_rows", "partitions", "partition_by", "order_by":
+		case "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "order_by":
 			layout = append(layout, w)
 		default:
 			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
@@ -468,7 +497,7 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 		if given || name == "partitions" && len(t.PartitionBy) == 0 && t.Partitions == defaultKeyedPartitions {
 			continue
 		}
-		if err := o.set(name, &option{text: text}); err != nil {
+		if err := o.set(name, &option{text: text, stored: true}); err != nil {
 			return err
 		}
 	}
@@ -587,6 +616,9 @@ func timeColumn(t *schema.Table, o *options) error {
 	c := t.Columns[t.Time]
 	switch c.Type.ID {
 	case types.Int2, types.Int4, types.Int8:
+		if o.timeUnit == "" && o.hypertable {
+			o.timeUnit = unknownUnit // TimescaleDB does not ask for the unit
+		}
 		if o.timeUnit == "" {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "integer time column \"%s\" requires option \"time_unit\"", c.Name).
 				WithHint("Use time_unit = 's', 'ms', 'us' or 'ns'.")
@@ -605,8 +637,7 @@ func timeColumn(t *schema.Table, o *options) error {
 	return nil
 }
 
-// duration reads an interval of fixed length in µs; for an integer time column
-// a number counts its units.
+// duration reads an interval in µs; for an integer time column a number counts its units.
 func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error) {
 	bad := func(detail string) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"%s\": %s", name, v.text).WithDetail("%s", detail).At(v.pos)
@@ -636,13 +667,14 @@ func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error
 	return fixedLength(vector.IntervalOf(d.W), bad)
 }
 
+// fixedLength returns the length of an interval in µs. A month counts as 30 days, as in TimescaleDB.
 func fixedLength(iv vector.Interval, bad func(string) error) (int64, error) {
-	const day = 24 * 3600 * 1000000
-	if iv.Months != 0 {
-		return 0, bad("Months and years have no fixed length; use days.")
+	days := 30*int64(iv.Months) + int64(iv.Days)
+	if days > 1<<20 || days < -1<<20 || iv.Micros > 1<<62 || iv.Micros < -1<<62 {
+		return 0, bad("The interval is too long.")
 	}
-	us := int64(iv.Days)*day + iv.Micros
-	if us <= 0 || iv.Days > 1<<20 {
+	us := days*day + iv.Micros
+	if us <= 0 {
 		return 0, bad("A positive interval is expected.")
 	}
 	return us, nil

@@ -23,7 +23,7 @@ const (
 	kindDelete
 	kindCreateTable
 	kindChange
-	kindCreateHypertable
+	_ // reserved: an earlier release numbers a node here
 	kindTruncate
 	kindProjectSet
 	kindSingleRow
@@ -81,8 +81,6 @@ func newNode(kind byte) Node {
 		return &CreateTable{}
 	case kindCreateTableAs:
 		return &CreateTableAs{}
-	case kindCreateHypertable:
-		return &CreateHypertable{}
 	case kindTruncate:
 		return &Truncate{}
 	case kindProjectSet:
@@ -157,8 +155,6 @@ func kindOf(n Node) byte {
 		return kindCreateTable
 	case *CreateTableAs:
 		return kindCreateTableAs
-	case *CreateHypertable:
-		return kindCreateHypertable
 	case *Truncate:
 		return kindTruncate
 	case *ProjectSet:
@@ -386,12 +382,6 @@ func (c *coder) node(v *Node) {
 		c.table(&n.Table)
 		c.bool(&n.IfNotExists)
 		c.bool(&n.NoData)
-	case *CreateHypertable:
-		c.table(&n.Old)
-		c.table(&n.Table)
-		c.bool(&n.IfNotExists)
-		list(c, &n.Migrate, c.node)
-		c.fields(&n.Out)
 	case *Truncate:
 		c.tableList(&n.Tables)
 	case *ProjectSet:
@@ -487,7 +477,7 @@ func (c *coder) node(v *Node) {
 }
 
 func (c *coder) rowError(e *RowError) {
-	for _, s := range []*string{&e.Code, &e.Message, &e.Schema, &e.Table, &e.Column, &e.Constraint} {
+	for _, s := range []*string{&e.Code, &e.Message, &e.Schema, &e.Table, &e.Column, &e.Constraint, &e.Hint} {
 		c.string(s)
 	}
 }

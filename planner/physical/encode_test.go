@@ -128,7 +128,7 @@ func (g *gen) expr(depth int) expr.Expr {
 func (g *gen) tableID() schema.TableID { return schema.TableID(g.int(0, 1<<31-1)) }
 
 func (g *gen) node(depth int) Node {
-	kinds := []byte{kindScan, kindVirtualScan, kindInput, kindValues, kindCreateTable, kindChange, kindCreateHypertable, kindTruncate}
+	kinds := []byte{kindScan, kindVirtualScan, kindInput, kindValues, kindCreateTable, kindChange, kindTruncate}
 	if depth > 0 {
 		kinds = nil
 		for k := kindScan; k < kindEnd; k++ {
@@ -162,8 +162,6 @@ func (g *gen) node(depth int) Node {
 		}
 	case kindCreateTableAs:
 		return &CreateTableAs{Input: in(), Table: g.table(), IfNotExists: g.bool(), NoData: g.bool()}
-	case kindCreateHypertable:
-		return &CreateHypertable{Old: g.table(), Table: g.table(), IfNotExists: g.bool(), Out: g.fields(), Migrate: drawList(g, func() Node { return &Input{Out: g.fields()} })}
 	case kindTruncate:
 		return &Truncate{Tables: drawList(g, g.table)}
 	case kindFilter:
@@ -288,9 +286,9 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]*schema.Table:
 				*x = testTables()
 			case *[]RowCheck:
-				*x = []RowCheck{{&Input{Out: []Field{}}, RowError{"c", "m", "s", "t", "a", "k"}}}
+				*x = []RowCheck{{&Input{Out: []Field{}}, RowError{"c", "m", "s", "t", "a", "k", "h"}}}
 			case *[]Rewrite:
-				*x = []Rewrite{{0, &Input{Out: []Field{}}, []expr.Expr{one}, []NewRowCheck{{one, RowError{"c", "m", "s", "t", "a", "k"}}}}}
+				*x = []Rewrite{{0, &Input{Out: []Field{}}, []expr.Expr{one}, []NewRowCheck{{one, RowError{"c", "m", "s", "t", "a", "k", "h"}}}}}
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:

@@ -474,21 +474,12 @@ type (
 		RowError
 	}
 	// RowError is what is wrong with the rows of a table.
-	RowError struct{ Code, Message, Schema, Table, Column, Constraint string }
+	RowError struct{ Code, Message, Schema, Table, Column, Constraint, Hint string }
 	// CreateIndex makes the last of Table's indexes, which the catalog does not have
 	// yet; without entries if its State is IndexBuilding. Table.Version is the version that the catalog has.
 	CreateIndex struct {
 		Table   *schema.Table
 		Derived []expr.Expr // of that index, over ordinals
-	}
-	// CreateHypertable is create_hypertable() on an existing table, which is empty
-	// unless it has Migrate: it gets Table's options. Output: one row, as TimescaleDB's.
-	CreateHypertable struct {
-		Old, Table  *schema.Table // as it is, and with the new options
-		IfNotExists bool
-		// Migrate is a Change that gives a table with rows the options, if that was asked for.
-		Migrate []Node
-		Out     []Field
 	}
 )
 

@@ -26,6 +26,14 @@ type functions struct {
 
 var _ op.System = functions{}
 
+// Set is op.System's: the catalogs' sets and pg_listening_channels.
+func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
+		return f.s.listeningChannels
+	}
+	return f.Reader.Set(id)
+}
+
 // Function is op.System's.
 func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	sig := function.ByID(id)

@@ -2,123 +2,173 @@ package session
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/syscat"
-	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// Set is op.System's: the catalogs' sets, pg_listening_channels, show_chunks and drop_chunks.
-func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
-	sig := function.ByID(id)
-	if sig != nil && sig.Name == "pg_listening_channels" {
-		return f.s.listeningChannels
+// showChunks is show_chunks.
+func (s *Session) showChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+	if !c.Given("relation") {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "invalid hypertable or continuous aggregate")
 	}
-	if sig == nil || sig.Name != "show_chunks" && sig.Name != "drop_chunks" {
-		return f.Reader.Set(id)
-	}
-	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-		t := f.s.view().TableByID(schema.TableID(args[0].I))
-		if t == nil || !t.Sliced() {
-			return sqlerr.New(sqlerr.UndefinedTable, "relation is not a hypertable").WithHint("Only a table with a time column has chunks.")
-		}
-		from, before, err := slicesWithin(q, t, sig, args)
-		if err != nil {
-			return err
-		}
-		chunks := f.s.engine.DB.Slices(t, from, before)
-		if sig.Name == "drop_chunks" {
-			if chunks, err = f.s.dropSlices(q, t, from, before); err != nil {
-				return err
-			}
-		}
-		slices.SortFunc(chunks, func(a, b schema.ShardID) int { return cmp.Compare(a.Start, b.Start) })
-		chunks = slices.CompactFunc(chunks, func(a, b schema.ShardID) bool { return a.Start == b.Start })
-		for _, c := range chunks {
-			if err := add([]vector.Datum{vector.StringDatum(t.Namespace + "." + syscat.ChunkName(t, c.Start, q.Values))}); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
-// slicesWithin returns the range in which the arguments older_than and newer_than want
-// slices, in µs as the time column of t counts them.
-func slicesWithin(q *op.Context, t *schema.Table, sig *function.Signature, args []vector.Datum) (from, before int64, err error) {
-	bounds := [...]int64{math.MaxInt64, math.MinInt64}
-	given := false
-	for i, a := range args[1:] {
-		if a.Null {
-			continue
-		}
-		given = true
-		kind := sig.Args[1+i]
-		switch {
-		case (t.TimeUnit != 0) != (kind == types.Int8):
-			return 0, 0, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time argument type \"%s\" for a column of type %s", types.Of(kind), t.Columns[t.Time].Type)
-		case kind == types.Int8 && t.TimeUnit < 0:
-			bounds[i] = a.I / -t.TimeUnit
-			continue
-		case kind == types.Int8:
-			if bounds[i] = a.I * t.TimeUnit; bounds[i]/t.TimeUnit != a.I {
-				return 0, 0, sqlerr.New(sqlerr.NumericValueOutOfRange, "bigint out of range")
-			}
-			continue
-		case kind == types.Interval:
-			now := q.Now.UnixMicro() - vector.EpochUnixMicro
-			if a.I, err = datetime.Ago(now, vector.IntervalOf(a.W), q.Values.Zone); err != nil {
-				return 0, 0, err
-			}
-		}
-		if bounds[i] = a.I; t.Columns[t.Time].Type.ID != types.Timestamptz {
-			zone := value.NewZoneMemo(q.Values.Zone)
-			bounds[i] = zone.ToLocal(a.I)
-		}
-	}
-	if sig.Name == "drop_chunks" && !given {
-		return 0, 0, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range for dropping chunks").
-			WithHint("At least one of older_than and newer_than must be provided.")
-	}
-	return bounds[1], bounds[0], nil
-}
-
-// dropSlices is drop_chunks. What it removes is out of sight at once and for good, so it has
-// no place in a transaction block.
-func (s *Session) dropSlices(q *op.Context, t *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	a, err := s.authority()
+	t, starts, err := s.selectChunks(q, c)
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner):
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of table %s", t.Name)
-	case s.tx.status == txBlock || s.several:
-		return nil, sqlerr.New(sqlerr.ActiveSQLTransaction, "drop_chunks cannot run inside a transaction block")
-	case s.tx.isReadOnly(s):
-		return nil, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute drop_chunks in a read-only transaction")
+	return chunkNames(q, t, starts), nil
+}
+
+// dropChunks is drop_chunks. It waits for the table's writers and notes the slices, which are
+// removed when the transaction has committed; see pendingDrop.
+func (s *Session) dropChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+	if !slices.ContainsFunc([]string{"older_than", "newer_than", "created_before", "created_after"}, c.Given) {
+		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range for dropping chunks").
+			WithHint("At least one of older_than and newer_than must be provided.")
 	}
-	if len(t.Referrers) > 0 {
-		return nil, sqlerr.NotSupported("drop_chunks of a table that foreign keys refer to")
+	var locked schema.TableID
+	for {
+		t, starts, err := s.selectChunks(q, c)
+		if err == nil {
+			err = cmp.Or(s.checkMayDropChunks(t), s.checkNotWrittenByCaller(c, t.Storage()))
+		}
+		if err != nil || len(starts) == 0 {
+			return nil, err
+		}
+		if locked != t.Storage() {
+			// The table may change while the lock is awaited, so the chunks are selected again.
+			if err := s.lockForDrop(q.Go, t); err != nil {
+				return nil, err
+			}
+			locked = t.Storage()
+			continue
+		}
+		s.tx.drops = append(s.tx.drops, dropsOf(t, starts)...)
+		names := chunkNames(q, t, starts)
+		for i := 0; i < len(names) && c.Bool("verbose"); i++ {
+			s.notice(&sqlerr.Error{Severity: "INFO", Code: sqlerr.SuccessfulCompletion, Message: "dropping chunk " + names[i][0].S})
+		}
+		return names, nil
+	}
+}
+
+// checkMayDropChunks checks that the current role may drop slices of t, and that t allows it.
+func (s *Session) checkMayDropChunks(t *schema.Table) error {
+	a, err := s.authority()
+	switch {
+	case err != nil:
+		return err
+	case !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of table %s", t.Name)
+	case len(t.Referrers) > 0:
+		return sqlerr.NotSupported("drop_chunks of a table that foreign keys refer to")
 	}
 	if name := t.TimelessIndex(); name != "" {
-		return nil, sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", name).
+		return sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", name).
 			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
 	}
-	ids, err := s.engine.DB.DropSlices(q.Go, t.ID, s.engine.Catalog.Table, from, before)
-	if errors.Is(err, txn.ErrBusy) {
-		return nil, sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\": it is being written", t.Name)
+	return nil
+}
+
+// selectChunks returns the table of a call of show_chunks or drop_chunks, and the starts of the
+// slices that the arguments select, in order.
+func (s *Session) selectChunks(q *op.Context, c *ddl.Call) (t *schema.Table, starts []int64, err error) {
+	if t, err = c.Table(s.view(), "relation"); err != nil {
+		return nil, nil, err
 	}
-	return ids, err
+	// A shard does not record when it was created.
+	if err := cmp.Or(c.Refuse("created_before", "created_after"), ddl.CheckHypertable(t)); err != nil {
+		return nil, nil, err
+	}
+	from, before := int64(math.MinInt64), int64(math.MaxInt64)
+	if c.Given("older_than") {
+		before, err = chunkBound(q, t, c.Arg("older_than"))
+	}
+	if err == nil && c.Given("newer_than") {
+		from, err = chunkBound(q, t, c.Arg("newer_than"))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if c.Given("older_than") && c.Given("newer_than") && from >= before {
+		return nil, nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range").
+			WithHint("The start of the time range must be before the end.")
+	}
+	for _, id := range s.engine.DB.Slices(t, from, before) {
+		if !s.DropsSlice(t, id.Start) {
+			starts = append(starts, id.Start)
+		}
+	}
+	slices.Sort(starts)
+	return t, slices.Compact(starts), nil
+}
+
+func chunkNames(q *op.Context, t *schema.Table, starts []int64) [][]vector.Datum {
+	rows := make([][]vector.Datum, len(starts))
+	for i, start := range starts {
+		rows[i] = []vector.Datum{vector.StringDatum(t.Namespace + "." + syscat.ChunkName(t, start, q.Values))}
+	}
+	return rows
+}
+
+// chunkBound converts the argument older_than or newer_than to µs as the time column of t counts them.
+func chunkBound(q *op.Context, t *schema.Table, arg expr.Const) (_ int64, err error) {
+	column := t.Columns[t.Time].Type.Plain()
+	if arg.T.IsString() {
+		if arg.Value, err = value.Parse(column, arg.Value.S, q.Values); err != nil {
+			return 0, err
+		}
+		arg.T = column
+	}
+	integers, given := t.TimeUnit != 0, arg.T.ID
+	us, zone := arg.Value.I, value.NewZoneMemo(q.Values.Zone)
+	switch {
+	case integers && (given == types.Int2 || given == types.Int4 || given == types.Int8):
+		return t.IntegerTime(us), nil
+	case given == types.Interval && !t.UnitUnknown:
+		now := q.Now.UnixMicro() - vector.EpochUnixMicro
+		if us, err = datetime.Ago(now, vector.IntervalOf(arg.Value.W), q.Values.Zone); err != nil {
+			return 0, err
+		}
+		if integers {
+			return us + vector.EpochUnixMicro, nil
+		}
+		given = types.Timestamptz
+	case !integers && given == types.Date:
+		us = dateMicros(us)
+	case integers || given != types.Timestamp && given != types.Timestamptz:
+		return 0, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time argument type \"%s\"", arg.T.Plain()).
+			WithHint("Try casting the argument to \"%s\".", column)
+	}
+	switch {
+	case us == math.MinInt64 || us == math.MaxInt64:
+	case given == types.Timestamptz && column.ID != types.Timestamptz:
+		us = zone.ToLocal(us)
+	case given != types.Timestamptz && column.ID == types.Timestamptz:
+		us = zone.ToUTC(us)
+	}
+	return us, nil
+}
+
+// dateMicros returns the midnight of a date, or an infinity if that is no timestamp.
+func dateMicros(days int64) int64 {
+	const day int64 = 24 * 3600e6
+	switch {
+	case days >= math.MaxInt64/day:
+		return math.MaxInt64
+	case days <= math.MinInt64/day:
+		return math.MinInt64
+	}
+	return days * day
 }

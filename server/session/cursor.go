@@ -106,6 +106,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	if p.RunAs != 0 {
 		q.Session.User = s.view().ObjectByID(p.RunAs).Name
 	}
+	s.allowCalls(p, q)
 	c := &cursor{plan: p, q: q, statement: s.tx.statements}
 	if c.operators, err = s.build(p, t, input, profile); err != nil {
 		c.close()

@@ -47,6 +47,9 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		if err == nil && plan != nil {
 			err = s.readsPast(ctx, plan.AsOf)
 		}
+		if err == nil && plan != nil && len(s.tx.drops) > 0 {
+			err = s.deleteDropped(ctx, plan)
+		}
 		if err != nil || plan == nil || !plan.DDL {
 			return plan, err
 		}
@@ -100,8 +103,6 @@ func changes(n physical.Node, view *catalog.View) (storages []schema.TableID) {
 			add(t.ID)
 		}
 	case *physical.CreateIndex:
-		add(n.Table.ID)
-	case *physical.CreateHypertable:
 		add(n.Table.ID)
 	}
 	return storages

@@ -74,8 +74,6 @@ func (s *Session) tablesToPurge(p *plan) (tables []*schema.Table) {
 	case *physical.CreateIndex:
 		// An expression or a predicate can fail for a row.
 		changed, readsRows = []*schema.Table{n.Table}, n.Index().Unique || len(n.Derived) > 0
-	case *physical.CreateHypertable:
-		changed, readsRows = []*schema.Table{n.Table}, true
 	}
 	for _, after := range changed {
 		before := s.view().TableByID(after.ID)

@@ -67,6 +67,7 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 		case beginAttempt:
 			loop.mark, s.tx.notified = w.Mark(), s.notifications.Mark()
 			s.tx.ran++
+			s.tx.called = false
 			state = runStatement
 		case runStatement:
 			err = run()
@@ -95,9 +96,9 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 func (l *retryLoop) next(err error) retryState {
 	s, state := l.s, finished
 	switch {
-	case errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0:
+	case errors.Is(err, txn.ErrIndexNewer) && !s.tx.called && !s.tx.behind && s.tx.txn.Snapshot() != 0:
 		state = avoidNewIndexes
-	case s.outdated():
+	case s.outdated() && !s.tx.called:
 		state = restartStatement
 	case err != nil && l.autocommit && !l.portal.committed && l.transactionRestarts < maxTransactionRestarts && s.retryable(err):
 		state = restartTransaction

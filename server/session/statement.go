@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
@@ -33,6 +34,7 @@ type statement struct {
 	at       time.Time       // when it was prepared, zero for a part of a query string
 	sql      bool            // by PREPARE
 	literals *value.Settings // settings of the first plan; see reading
+	call     *ddl.Call       // instead of ast: a function call that runs as a statement
 	inner    bool            // the server's own: it needs no privileges, and names everything in full
 }
 
@@ -62,6 +64,9 @@ type portal struct {
 // planStatement plans st unless the plan it has still holds. Statements that are not
 // planned get none.
 func (s *Session) planStatement(st *statement) (*plan, error) {
+	if st.call != nil {
+		return s.planCall(st.call)
+	}
 	if !planned(st.ast) {
 		return nil, nil
 	}
@@ -87,6 +92,9 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 	}
 	if _, ok := st.ast.(*ast.Declare); ok && prepared.DDL {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT ... INTO is not allowed here")
+	}
+	if _, ok := st.ast.(*ast.Declare); ok && prepared.Calls {
+		return nil, sqlerr.NotSupported("a function that changes tables in DECLARE CURSOR")
 	}
 	if told := st.plan != nil && !st.at.IsZero() && prepared.Copy == nil; told && !slices.EqualFunc(prepared.Fields, st.plan.Fields, sameField) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")

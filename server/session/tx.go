@@ -3,11 +3,14 @@ package session
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -63,6 +66,14 @@ type transaction struct {
 	// unconfigured are the settings before the statement called set_config, nil while it has not.
 	unconfigured *settings.Snapshot
 	points       []savepoint
+	// caller is the running statement if it may call functions that change tables. During such a
+	// call it is nil, and callerWrites has its Access.
+	caller       *planner.Prepared
+	callerWrites []*privilege.Access
+	// called: the running statement has made such a call, which a restart would not undo.
+	called bool
+	// drops are the slices that the commit will remove.
+	drops []pendingDrop
 }
 
 type savepoint struct {
@@ -72,6 +83,7 @@ type savepoint struct {
 	saved   settings.Snapshot
 	keys    foreignkey.Deferred
 	notify  notify.Mark
+	drops   []pendingDrop
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// readOnly is the mode to return to when the savepoint is released or rolled back to.
@@ -244,7 +256,7 @@ func (s *Session) commit(ctx context.Context) error {
 			s.engine.Logger.Warn("failed to empty temporary tables after a commit", slog.Any("error", err))
 		}
 	}
-	return nil
+	return s.removeDropped(ctx, &t)
 }
 
 // abandon gives up the data of a transaction that has failed, back to its newest
@@ -344,6 +356,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		s.tx.points = append(s.tx.points, savepoint{
 			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),
 			keys: s.foreign.Save(), notify: s.notifications.Mark(), statement: s.tx.statements, readOnly: s.tx.readOnly,
+			drops: slices.Clone(s.tx.drops),
 		})
 		return "SAVEPOINT", nil
 	case *ast.Release:
@@ -491,6 +504,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	}
 	s.restore(p.saved)
 	s.foreign.Restore(p.keys)
+	s.tx.drops = slices.Clone(p.drops)
 	s.notifications.RollbackTo(p.notify)
 	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
 	return nil

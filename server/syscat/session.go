@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -24,6 +25,8 @@ type Session interface {
 	// AssignedTransactionID returns 0 in that case.
 	TransactionID(ctx context.Context) (uint64, error)
 	AssignedTransactionID() uint64
+	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.
+	DropsSlice(t *schema.Table, start int64) bool
 }
 
 // Setting is one run-time parameter.

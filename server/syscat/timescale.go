@@ -34,14 +34,16 @@ func timescaleViews() []fastiTable {
 
 // hypertables returns the tables with a time column.
 func (r *Reader) hypertables() []*schema.Table {
-	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return !t.Sliced() })
+	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return !t.Sliced() || t.RollupID() != 0 })
 }
 
 // chunks returns the starts of a table's slices, in order.
 func (r *Reader) chunks(t *schema.Table) []int64 {
 	var starts []int64
 	for _, id := range r.cluster.View().Slices(t, math.MinInt64, math.MaxInt64) {
-		starts = append(starts, id.Start)
+		if r.session == nil || !r.session.DropsSlice(t, id.Start) {
+			starts = append(starts, id.Start)
+		}
 	}
 	slices.Sort(starts)
 	return slices.Compact(starts)

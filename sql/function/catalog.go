@@ -294,14 +294,6 @@ hypertable_compression_stats(regclass) total_chunks:int8,number_compressed_chunk
 chunk_columnstore_stats(regclass) chunk_schema:name,chunk_name:text,compression_status:text,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
 hypertable_columnstore_stats(regclass) total_chunks:int8,number_compressed_chunks:int8,before_compression_table_bytes:int8,before_compression_index_bytes:int8,before_compression_toast_bytes:int8,before_compression_total_bytes:int8,after_compression_table_bytes:int8,after_compression_index_bytes:int8,after_compression_toast_bytes:int8,after_compression_total_bytes:int8,node_name:name v
 hypertable_detailed_size(regclass) table_bytes:int8,index_bytes:int8,toast_bytes:int8,total_bytes:int8,node_name:name v
-show_chunks(regclass) text v
-show_chunks(regclass,interval,interval) text v n
-show_chunks(regclass,timestamptz,timestamptz) text v n
-show_chunks(regclass,int8,int8) text v n
-drop_chunks(regclass) text v
-drop_chunks(regclass,interval,interval) text v n
-drop_chunks(regclass,timestamptz,timestamptz) text v n
-drop_chunks(regclass,int8,int8) text v n
 `
 
 // CatalogSets returns the set-returning signatures that op.System computes.

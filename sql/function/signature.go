@@ -75,6 +75,11 @@ type Signature struct {
 	// Defaults are the literals that stand for the last len(Defaults) arguments
 	// when a call leaves them out; "NULL" is the NULL.
 	Defaults []string
+	// ManagesTables marks timescaleFunctions. A statement that calls a function with ChangesTables
+	// counts as a write. Procedure says that CALL takes the function.
+	ManagesTables, ChangesTables, Procedure bool
+
+	returnsSet bool // the flag r
 }
 
 // Out is one column of the rows of a SetReturning function.

@@ -93,6 +93,7 @@ func newTable() *table {
 	t.addLines(Scalar, jsonFunctions)
 	t.addLines(Aggregate, jsonAggregates)
 	t.addLines(SetReturning, jsonSets)
+	t.addTimescale()
 	t.addNames(namedArguments)
 	t.addNames(jsonNames)
 	t.addNames(arrayNames)
@@ -144,6 +145,12 @@ func (t *table) parseLine(line string) *Signature {
 			s.Volatility = Volatile
 		case "n":
 			s.Strict = false
+		case "d":
+			s.ChangesTables = true
+		case "p":
+			s.Procedure = true
+		case "r":
+			s.returnsSet = true
 		case "t":
 			s.Total = true
 		default:

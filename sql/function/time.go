@@ -106,12 +106,6 @@ time_bucket(int8,int8) bucket_width ts
 time_bucket(int2,int2,int2) bucket_width ts offset
 time_bucket(int4,int4,int4) bucket_width ts offset
 time_bucket(int8,int8,int8) bucket_width ts offset
-show_chunks(regclass,interval,interval) relation older_than=NULL newer_than=NULL
-show_chunks(regclass,timestamptz,timestamptz) relation older_than=NULL newer_than=NULL
-show_chunks(regclass,int8,int8) relation older_than=NULL newer_than=NULL
-drop_chunks(regclass,interval,interval) relation older_than=NULL newer_than=NULL
-drop_chunks(regclass,timestamptz,timestamptz) relation older_than=NULL newer_than=NULL
-drop_chunks(regclass,int8,int8) relation older_than=NULL newer_than=NULL
 approximate_row_count(regclass) relation
 hypertable_approximate_detailed_size(regclass) relation
 hypertable_index_size(regclass) index_name

@@ -45,7 +45,7 @@ func catalogCall(s kernel.Site) kernel.Func {
 // SetEntries returns the set-returning functions that the session's op.System
 // computes.
 func SetEntries() kernel.SetTable {
-	all := kernel.SetTable{}
+	all := managerSetEntries()
 	for _, s := range function.CatalogSets() {
 		all[s.ID] = kernel.PerRow(catalogSet)
 	}

@@ -3,7 +3,7 @@ package system
 import "github.com/dejaq/fasti/executor/kernel"
 
 // Entries returns the functions that ask the session, its sequences or the catalog.
-func Entries() kernel.Table { return kernel.Merge(systemEntries(), catalogEntries()) }
+func Entries() kernel.Table { return kernel.Merge(systemEntries(), catalogEntries(), managerEntries()) }
 
 func systemEntries() kernel.Table {
 	return kernel.Table{

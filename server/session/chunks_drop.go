@@ -1,0 +1,176 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/expiry"
+	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// pendingDrop is a range of slices that drop_chunks has dropped in the open transaction.
+//
+// Removing a slice cannot be undone, so the slices are removed after the commit, before the client
+// is told. If a later statement of the transaction uses the table, it must not find the rows, so
+// they are first deleted one by one. If that statement may put rows into the range, the slices stay.
+type pendingDrop struct {
+	table *schema.Table
+	// from and before are in µs as the time column counts them.
+	from, before int64
+	// deleted: the transaction has deleted the rows. kept: the slices may have new rows.
+	deleted, kept bool
+}
+
+// dropRetryPause is the pause after writers have kept a committed drop from locking its table.
+const dropRetryPause = 50 * time.Millisecond
+
+// dropsOf returns the ranges that cover the given slices of t, and no other slice that has rows.
+func dropsOf(t *schema.Table, starts []int64) []pendingDrop {
+	cover := func(starts []int64) pendingDrop {
+		return pendingDrop{table: t, from: starts[0], before: t.SliceEnd(starts[len(starts)-1])}
+	}
+	// Only the slice of instant 0 can have been left out; see cluster.View.Slices.
+	if i, found := slices.BinarySearch(starts, t.SliceStart(0)); !found && i > 0 && i < len(starts) {
+		return []pendingDrop{cover(starts[:i]), cover(starts[i:])}
+	}
+	return []pendingDrop{cover(starts)}
+}
+
+// DropsSlice is syscat.Session's.
+func (s *Session) DropsSlice(t *schema.Table, start int64) bool {
+	return slices.ContainsFunc(s.tx.drops, func(d pendingDrop) bool {
+		return !d.kept && d.table.Storage() == t.Storage() && d.from <= start && (start < d.before || d.before == math.MaxInt64)
+	})
+}
+
+// lockForDrop waits for the writers of t, and keeps new ones out until the transaction ends.
+func (s *Session) lockForDrop(ctx context.Context, t *schema.Table) error {
+	x, err := s.transaction()
+	if err != nil {
+		return err
+	}
+	if err := x.ChangeTableYielding(ctx, t.Storage()); err != nil && !errors.Is(err, txn.ErrTableGone) {
+		return s.translate(err)
+	}
+	if err := s.engine.DB.Sync(ctx); err != nil {
+		return s.translate(err)
+	}
+	return s.refresh(ctx)
+}
+
+// deleteDropped deletes the rows of pending drops from the tables that p uses.
+func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
+	for i := range s.tx.drops {
+		d := &s.tx.drops[i]
+		adds := slices.Contains(changes(p.Plan, s.view()), d.table.Storage())
+		uses := adds
+		for _, a := range p.Access {
+			if schema.TableID(a.Relation) == d.table.ID {
+				uses, adds = true, adds || a.Need&(schema.Insert|schema.Update) != 0
+			}
+		}
+		d.kept = d.kept || adds
+		if !uses || d.deleted {
+			continue
+		}
+		if len(s.view().RollupsOn(schema.ObjectID(d.table.ID))) > 0 || d.table.RollupID() != 0 {
+			// Continuous aggregates outlive dropped slices, but would follow a DELETE.
+			return sqlerr.NotSupported("using a table of a continuous aggregate after drop_chunks in the same transaction")
+		}
+		d.deleted = true // the DELETE comes here too
+		statement := func() foreignkey.Statement { return d.deleteStatement(s.view().TableByID(d.table.ID)) }
+		if err := (keySession{s}).Run(ctx, statement, func(*vector.Batch) {}); err != nil {
+			return err
+		}
+		s.tx.shown = nil
+	}
+	return nil
+}
+
+// deleteStatement returns the DELETE of the rows in d. t is the table's current descriptor.
+func (d *pendingDrop) deleteStatement(t *schema.Table) foreignkey.Statement {
+	column := t.Columns[t.Time]
+	boundType := types.Of(types.Timestamp)
+	switch {
+	case t.TimeUnit != 0:
+		boundType = types.Of(types.Int8)
+	case column.Type.ID == types.Timestamptz:
+		boundType = types.Of(types.Timestamptz)
+	}
+	last := int64(math.MaxInt64)
+	if next := firstValueFrom(t, d.before); next != math.MaxInt64 {
+		last = next - 1
+	}
+	return foreignkey.Statement{
+		Text:   fmt.Sprintf("DELETE FROM %s WHERE t.%s BETWEEN $1 AND $2", expiry.TableAs(t), lex.QuoteIdent(column.Name)),
+		Types:  []types.Type{boundType, boundType},
+		Params: []vector.Datum{vector.IntDatum(firstValueFrom(t, d.from)), vector.IntDatum(last)},
+	}
+}
+
+// firstValueFrom returns the smallest value of the time column of t that is not before us. It returns
+// math.MaxInt64 if there is none. For a date column, the value is a timestamp.
+func firstValueFrom(t *schema.Table, us int64) int64 {
+	perMicro := -t.TimeUnit
+	switch {
+	case t.TimeUnit == 0 || us == math.MaxInt64:
+		return us
+	case us == math.MinInt64+1, perMicro > 0 && us < math.MinInt64/perMicro:
+		return math.MinInt64
+	case perMicro > 0 && us > math.MaxInt64/perMicro:
+		return math.MaxInt64
+	case perMicro > 0:
+		return us * perMicro
+	case us%t.TimeUnit > 0:
+		return us/t.TimeUnit + 1
+	}
+	return us / t.TimeUnit
+}
+
+// removeDropped removes the slices that the committed transaction t has dropped. A failure is an
+// error only if t did nothing else, because a client takes an error to mean that nothing was committed.
+func (s *Session) removeDropped(ctx context.Context, t *transaction) error {
+	for _, d := range t.drops {
+		if d.kept {
+			continue
+		}
+		if err := s.removeSlices(ctx, d); err != nil {
+			failure := sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\"", d.table.Name).
+				WithDetail("%v", s.translate(err)).WithHint("The rest of the transaction is committed. Call drop_chunks again.")
+			if t.status == txImplicit && t.statements == 1 {
+				return failure
+			}
+			failure.Severity = "WARNING"
+			s.notice(failure)
+		}
+	}
+	return nil
+}
+
+// removeSlices removes the slices of d. The commit has released the table's lock, so writers that
+// waited for it may come first.
+func (s *Session) removeSlices(ctx context.Context, d pendingDrop) error {
+	ctx, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
+	for {
+		_, err := s.engine.DB.DropSlices(ctx, d.table.ID, s.engine.Catalog.Table, d.from, d.before)
+		if !errors.Is(err, txn.ErrBusy) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(dropRetryPause):
+		}
+	}
+}

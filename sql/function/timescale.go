@@ -1,0 +1,63 @@
+package function
+
+import "slices"
+
+// timescaleFunctions are TimescaleDB's functions that manage tables. The session computes them,
+// and knows the types of the arguments, so a parameter of type "any" can take an interval, a time
+// or an integer. All are volatile and not strict. A function whose result has named columns, or
+// that has the flag r, returns a set. The flag d marks the functions that change tables,
+// and p the procedures, which CALL takes.
+//
+// by_range and by_hash describe a dimension as json, because Fasti has no type for that.
+const timescaleFunctions = `
+create_hypertable(regclass,name,name,int4,name,name,any,bool,bool,any,bool,any,any,any,any,any,bool) hypertable_id:int4,schema_name:name,table_name:name,created:bool d
+create_hypertable(regclass,json,bool,bool,bool) hypertable_id:int4,created:bool d
+add_dimension(regclass,name,int4,any,any,bool) dimension_id:int4,schema_name:name,table_name:name,column_name:name,created:bool d
+add_dimension(regclass,json,bool) dimension_id:int4,created:bool d
+by_range(name,any,any) json
+by_hash(name,int4,any) json
+set_chunk_time_interval(regclass,any,name) void d
+set_partitioning_interval(regclass,any,name) void d
+set_number_partitions(regclass,int4,name) void d
+show_chunks(regclass,any,any,any,any) text r
+drop_chunks(regclass,any,any,bool,any,any) text r d
+
+add_retention_policy(regclass,any,bool) int4 d
+remove_retention_policy(regclass,bool) void d
+`
+
+// timescaleNames are the names and defaults of the parameters of timescaleFunctions.
+const timescaleNames = `
+create_hypertable(regclass,name,name,int4,name,name,any,bool,bool,any,bool,any,any,any,any,any,bool) relation time_column_name partitioning_column=NULL number_partitions=NULL associated_schema_name=NULL associated_table_prefix=NULL chunk_time_interval=NULL create_default_indexes=true if_not_exists=false partitioning_func=NULL migrate_data=false time_partitioning_func=NULL chunk_target_size=NULL chunk_sizing_func=NULL replication_factor=NULL data_nodes=NULL distributed=NULL
+create_hypertable(regclass,json,bool,bool,bool) relation dimension create_default_indexes=true if_not_exists=false migrate_data=false
+add_dimension(regclass,name,int4,any,any,bool) hypertable column_name number_partitions=NULL chunk_time_interval=NULL partitioning_func=NULL if_not_exists=false
+add_dimension(regclass,json,bool) hypertable dimension if_not_exists=false
+by_range(name,any,any) column_name partition_interval=NULL partition_func=NULL
+by_hash(name,int4,any) column_name number_partitions partition_func=NULL
+set_chunk_time_interval(regclass,any,name) hypertable chunk_time_interval dimension_name=NULL
+set_partitioning_interval(regclass,any,name) hypertable partition_interval dimension_name=NULL
+set_number_partitions(regclass,int4,name) hypertable number_partitions dimension_name=NULL
+show_chunks(regclass,any,any,any,any) relation older_than=NULL newer_than=NULL created_before=NULL created_after=NULL
+drop_chunks(regclass,any,any,bool,any,any) relation older_than=NULL newer_than=NULL verbose=false created_before=NULL created_after=NULL
+
+add_retention_policy(regclass,any,bool) relation drop_after if_not_exists=false
+remove_retention_policy(regclass,bool) relation if_exists=false
+`
+
+// IsProcedure reports whether CALL takes the function of this name.
+func IsProcedure(name string) bool {
+	return slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return s.Procedure })
+}
+
+// addTimescale adds timescaleFunctions to the table.
+func (t *table) addTimescale() {
+	first := len(t.all)
+	t.addLines(Scalar, timescaleFunctions)
+	for _, s := range t.all[first:] {
+		s.ManagesTables, s.Volatility, s.Strict = true, Volatile, false
+		if s.Outs != nil || s.returnsSet {
+			s.Kind = SetReturning
+		}
+	}
+	t.addNames(timescaleNames)
+}
