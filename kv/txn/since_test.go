@@ -179,3 +179,21 @@ func FuzzChangeMessages(f *testing.F) {
 		}
 	})
 }
+
+// BenchmarkChangedSince asks about a table of 5,000 shards, of which one has changed.
+func BenchmarkChangedSince(b *testing.B) {
+	e := newEnv(b, nil)
+	tbl := e.table(nil)
+	for first := int64(0); first < 5000; first += 1000 {
+		var rows []row
+		for i := first; i < first+1000; i++ {
+			rows = append(rows, row{i * 1e6, i, "a", i})
+		}
+		e.insert(tbl, rows...)
+	}
+	since := e.timestamp()
+	e.insert(tbl, row{1, 1, "a", 1})
+	for b.Loop() {
+		require.Len(b, e.changedSince(tbl, since), 1)
+	}
+}
