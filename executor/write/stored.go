@@ -64,8 +64,11 @@ func (s *stored) of(w *writer, b *vector.Batch) (*vector.Batch, error) {
 	if s.inInput == nil || slices.ContainsFunc(s.columns, func(c int) bool { return s.inInput[c] < 0 }) {
 		return s.read(w, b.Cols[0], b.Rows())
 	}
-	for _, c := range s.columns {
-		s.out.Cols[c] = b.Cols[s.inInput[c]]
+	// The input may have more than the indexes need: the time column, for continuous aggregates.
+	for c, at := range s.inInput {
+		if at >= 0 {
+			s.out.Cols[c] = b.Cols[at]
+		}
 	}
 	s.out.Len, s.out.Sel = b.Len, b.Sel
 	return w.before.Derive(w.q, &s.out)

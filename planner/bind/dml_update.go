@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -159,7 +161,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc := &scope{items: []*item{seen}, entries: []*item{seen}, ctes: sc.ctes}
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
-	u := &logical.Update{Table: c.table, Locator: c.locator.ID}
+	u := &logical.Update{Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	r, err := b.returning(s.Returning, c.table, rsc, xmax(notRemoved()))
 	if err != nil {
 		return nil, err
@@ -312,7 +314,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
-	d := &logical.Delete{Input: c.node, Table: c.table, Locator: c.locator.ID}
+	d := &logical.Delete{Input: c.node, Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
 	}
@@ -322,4 +324,10 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	}
 	d.Returning, d.Out = r.exprs, r.out
 	return b.written("DELETE", d, r), nil
+}
+
+// needsOldTime reports whether an UPDATE or DELETE of t should read each row's time. Without it,
+// a continuous aggregate on t would have to recompute the row's whole slice.
+func (b *Binder) needsOldTime(t *schema.Table) bool {
+	return t.Sliced() && !slices.Contains(t.Key, t.Time) && b.Options.View != nil && len(b.Options.View.RollupsOn(schema.ObjectID(t.ID))) > 0
 }

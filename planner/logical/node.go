@@ -210,7 +210,10 @@ type (
 	Update struct {
 		Input Node
 		// Old has, by ordinal, the id of the input column with a column's stored value, or 0.
-		Old       []int
+		Old []int
+		// OldTime asks for the time column in Old, so that a continuous aggregate learns which of its
+		// buckets the rows have left.
+		OldTime   bool
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Locator   int
@@ -223,6 +226,7 @@ type (
 	Delete struct {
 		Input     Node
 		Old       []int // as in Update
+		OldTime   bool  // as in Update
 		Table     *schema.Table
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Locator   int

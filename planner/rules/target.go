@@ -22,23 +22,26 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 				assigned = append(assigned, ordinal)
 			}
 		}
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime)
 		return &c
 	case *logical.Delete:
 		c := *n
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil, n.OldTime)
 		return &c
 	}
 	return root
 }
 
 // readOnce returns the rewritten input of a write, and the write's Old.
-func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int) (_ logical.Node, old []int) {
+func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int, withTime bool) (_ logical.Node, old []int) {
 	target, _ := sourceOf(input, locator)
 	if target == nil {
 		return input, nil
 	}
 	indexed := expr.Columns(derived...)
+	if withTime {
+		indexed = append(indexed, target.Table.Time)
+	}
 	for _, x := range target.Table.Indexes {
 		for _, k := range x.Keys {
 			if k.Column >= 0 && x.State != schema.IndexImplied {
