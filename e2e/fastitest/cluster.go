@@ -2,14 +2,11 @@ package fastitest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -73,7 +70,7 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
 	n := &ClusterNode{Dir: t.TempDir()}
-	n.Link = rpctest.NewProxy(t, func() string {
+	n.Link = rpctest.NewProxyAt(t, anyAddress(t), func() string {
 		if a := n.rpc.Load(); a != nil {
 			return *a
 		}
@@ -120,20 +117,6 @@ func (n *ClusterNode) Restart(t testing.TB, args ...string) {
 	t.Helper()
 	n.Launch(t, args...)
 	require.NoError(t, n.AwaitReady())
-}
-
-// FreeAddress returns a loopback address that nobody listens on. Its port is below the range from
-// which the kernel assigns ports, so that no other socket of the tests takes it by chance.
-func FreeAddress(t testing.TB) string {
-	t.Helper()
-	for {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10000+rand.IntN(22000)))
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			require.NoError(t, err)
-			require.NoError(t, l.Close())
-			return l.Addr().String()
-		}
-	}
 }
 
 // DSN returns a connection string with all nodes, in random order.

@@ -124,7 +124,7 @@ func Launch(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, err := Binary()
 	require.NoError(t, err)
-	args = append([]string{"start", "--sql", "127.0.0.1:0", "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"}, args...)
+	args = append([]string{"start", "--sql", anyAddress(t), "--http", anyAddress(t), "--rpc", anyAddress(t)}, args...)
 	s := &Server{cmd: exec.Command(bin, args...), log: &lockedBuffer{}, exit: make(chan error, 1)}
 	s.cmd.Stderr = s.log
 	// A server in memory that is killed leaves its files for metadata behind.

@@ -28,7 +28,13 @@ type Filter func(client net.Conn, reply bool) bool
 // It ends with the test.
 func NewProxy(t testing.TB, to func() string) *Proxy {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return NewProxyAt(t, "127.0.0.1:0", to)
+}
+
+// NewProxyAt is NewProxy on a given address.
+func NewProxyAt(t testing.TB, address string, to func() string) *Proxy {
+	t.Helper()
+	l, err := net.Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
