@@ -23,6 +23,8 @@ const usage = `fasti is a distributed SQL time-series store that speaks the Post
   fasti start [flags]   run a node; fasti start --help lists the flags
   fasti init [flags]    found a cluster from nodes that were started with --join
   fasti node COMMAND    list, drain or decommission nodes; fasti node --help says how
+  fasti import FILE...  load CSV, TSV, JSON Lines or Parquet files; fasti import --help says how
+  fasti export [FILE]   write a query's result as CSV or Parquet; fasti export --help says how
   fasti token [flags]   print the token of the cluster of --data, or a new one with --new
   fasti check [flags]   verify the data directory of a stopped node
   fasti version         print the version
@@ -48,6 +50,10 @@ func run(args []string) int {
 		return initCluster(args[1:])
 	case "node":
 		return nodeCommand(args[1:])
+	case "import":
+		return importCommand(args[1:])
+	case "export":
+		return exportCommand(args[1:])
 	case "token":
 		return token(args[1:])
 	case "check":

@@ -42,6 +42,7 @@ var order = []string{
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
 	"server/settings", "server/expiry", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
 
+	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
 	"cmd/fasti", "cmd/broker",
 
 	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/recovery", "e2e/cluster", "e2e/bench",
@@ -55,6 +56,7 @@ var doors = map[string]string{
 	"github.com/cockroachdb/pebble":      "kv/store",
 	"github.com/pingcap/tidb/pkg/parser": "sql/skel",
 	"github.com/jackc/pgproto3":          "server/pgwire",
+	"github.com/parquet-go/parquet-go":   "cmd/internal/parquetfile",
 	"github.com/xdg-go/scram":            "server/auth",
 }
 

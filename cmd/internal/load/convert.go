@@ -1,0 +1,128 @@
+package load
+
+import (
+	"encoding/json"
+	"errors"
+	"regexp"
+	"time"
+
+	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+const copyNull = `\N`
+
+// appendCell appends a cell that is not NULL in the text format of COPY. Unless the rule is for
+// text, v is the classified cell. An error completes a sentence that starts with the cell.
+func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([]byte, error) {
+	switch {
+	case r.kind == asText:
+		return appendEscaped(dst, cell.Text), nil
+	case r.kind == asJSON && (cell.Kind == record.String || cell.Kind == record.Number && v.traits.has(isNonFinite)):
+		return appendEscaped(dst, record.AppendJSONString(nil, cell.Text)), nil
+	case r.kind == asJSON && len(cell.Text) > 0 && (!v.traits.has(isMissing) || json.Valid(cell.Text)):
+		return appendEscaped(dst, cell.Text), nil
+	case r.kind == asOther && (!v.traits.has(isMissing) || r.keepsWords):
+		return appendEscaped(dst, cell.Text), nil
+	case v.traits.has(isMissing):
+		return append(dst, copyNull...), nil
+	case v.traits.has(isNonFinite):
+		return append(dst, v.text...), nil
+	case v.traits.has(isTime) && r.kind.isTime():
+		return o.appendTime(dst, v, r)
+	case r.kind.isTime() && (rareDate.Match(v.text) || r.kind == asTimestampTZ && namedZone.Match(v.text)):
+		return appendEscaped(dst, v.text), nil
+	case !v.traits.has(isNumber) && r.kind.isTime():
+		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null")
+	case !v.traits.has(isNumber):
+		return nil, errors.New("is not a number; correct it, or read it as NULL with --null")
+	}
+	number := v.point
+	if r.mark == ',' {
+		number = v.comma
+	}
+	switch {
+	case number == nil:
+		return nil, errors.New("does not have the decimal mark that --decimal names")
+	case r.kind.isTime():
+		return o.appendEpoch(dst, number, r)
+	case r.kind == asInteger && v.traits.has(hasFraction|hasLonePoint|hasLoneComma):
+		var ok bool
+		if number, ok = literal.Integer(number); !ok {
+			return nil, errors.New("is not a whole number")
+		}
+	}
+	return append(dst, number...), nil
+}
+
+// The server reads these forms of times, in which the order of the fields is beyond doubt.
+var (
+	rareDate  = regexp.MustCompile(`^(\d{4}-\d\d-\d\d.* BC|\d{5,7}-\d\d-\d\d.*)$`)
+	namedZone = regexp.MustCompile(`^\d{4}-\d\d-\d\d[ T][\d:.]+ [A-Za-z]+/[A-Za-z_/-]+$`)
+)
+
+func (o *Options) appendTime(dst []byte, v *value, r *rule) ([]byte, error) {
+	if v.time.IsISO && r.kind != asDate {
+		return append(dst, v.text...), nil
+	}
+	t, ok := v.time.Resolve(r.order, o.FirstYear)
+	if !ok {
+		return nil, errors.New("is not a valid date in the order " + string(r.order))
+	}
+	if r.kind == asDate { // the day as it is written, whatever the offset
+		return o.appendResolved(dst, t.Add(time.Duration(v.time.Offset)*time.Second), false, r)
+	}
+	return o.appendResolved(dst, t, v.time.HasOffset, r)
+}
+
+func (o *Options) appendEpoch(dst, number []byte, r *rule) ([]byte, error) {
+	unit := o.Epoch
+	if unit == 0 {
+		if t, ok := literal.FromDigits(number); ok {
+			return o.appendResolved(dst, t, false, r)
+		}
+		if unit = literal.EpochUnit(number); unit == 0 {
+			return nil, errors.New("is a number whose unit of time is unknown; use --epoch s, ms, us, ns or excel")
+		}
+	}
+	t, ok := literal.FromEpoch(number, unit)
+	if !ok {
+		return nil, errors.New("is out of range in the unit that --epoch names")
+	}
+	return o.appendResolved(dst, t, unit != literal.SpreadsheetDays, r)
+}
+
+// appendResolved appends t, which is an instant if isInstant is set, and otherwise a wall clock time.
+func (o *Options) appendResolved(dst []byte, t time.Time, isInstant bool, r *rule) ([]byte, error) {
+	if isInstant && r.kind == asTimestampTZ {
+		return literal.AppendTime(dst, t, literal.TimestampTZLayout), nil
+	}
+	if isInstant && o.Zone != nil {
+		t = t.In(o.Zone)
+	}
+	if r.kind != asDate {
+		return literal.AppendTime(dst, t, literal.TimestampLayout), nil
+	}
+	if hour, minute, second := t.Clock(); hour+minute+second+t.Nanosecond() != 0 {
+		return nil, errors.New("has a time of day, which the column's type date would lose")
+	}
+	return literal.AppendTime(dst, t, literal.DateLayout), nil
+}
+
+func appendEscaped(dst, text []byte) []byte {
+	for _, c := range text {
+		switch c {
+		case '\\':
+			dst = append(dst, `\\`...)
+		case '\t':
+			dst = append(dst, `\t`...)
+		case '\n':
+			dst = append(dst, `\n`...)
+		case '\r':
+			dst = append(dst, `\r`...)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}

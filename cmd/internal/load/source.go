@@ -1,0 +1,203 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/dejaq/fasti/cmd/internal/parquetfile"
+	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/cmd/internal/textfile"
+)
+
+const gzipMagic = "\x1f\x8b"
+
+// otherFormats names the files that users mistake for supported ones, by their first bytes.
+var otherFormats = map[string]string{
+	"PK\x03\x04":       "a ZIP archive or an Excel workbook; unpack it, or save it as CSV",
+	"\xd0\xcf\x11\xe0": "an Excel workbook; save it as CSV",
+	"\x28\xb5\x2f\xfd": "compressed with Zstandard; unpack it, for example into standard input",
+	"\xfd7zXZ":         "compressed with xz; unpack it, for example into standard input",
+	"BZh91AY":          "compressed with bzip2; unpack it, for example into standard input",
+}
+
+// source is an input file, and what has been learnt about its columns.
+type source struct {
+	// name is the path, or "standard input".
+	name string
+	// copy is a temporary file with the contents, if the original cannot be read again or by offset.
+	copy      *os.File
+	size      int64
+	isParquet bool
+	// mayGroupWithPoints means that 1.234 could be 1234 in this file.
+	mayGroupWithPoints bool
+	columns            []*column
+	// isScanned means that the traits of all rows are known.
+	isScanned bool
+	notes     []string
+}
+
+// newSource checks that a file can be read. The path "-" is standard input.
+func newSource(ctx context.Context, path string, stdin io.Reader) (*source, error) {
+	s := &source{name: path}
+	if path == "-" {
+		s.name = "standard input"
+		if err := s.copyFrom(ctx, stdin); err != nil {
+			return s, err
+		}
+		return s, s.detectParquet(ctx, s.copy)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return s, errors.Unwrap(err) // the caller adds the path
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return s, err
+	}
+	if s.size = info.Size(); info.Mode().IsRegular() {
+		return s, s.detectParquet(ctx, f)
+	}
+	if err := s.copyFrom(ctx, f); err != nil {
+		return s, err
+	}
+	return s, s.detectParquet(ctx, s.copy)
+}
+
+// copyFrom stores the contents in a temporary file without a name, which no crash can leave behind.
+func (s *source) copyFrom(ctx context.Context, in io.Reader) error {
+	f, err := os.CreateTemp("", "fasti-import-")
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	// A read from a terminal or a pipe cannot be cancelled, so it runs on its own goroutine.
+	var size int64
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		size, err = io.Copy(f, in)
+		done <- err
+	}()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	s.close()
+	s.copy, s.size = f, size
+	return nil
+}
+
+// detectParquet looks at the first bytes, and unpacks a gzipped Parquet file.
+func (s *source) detectParquet(ctx context.Context, f io.ReaderAt) error {
+	in, isZipped, err := unzip(io.NewSectionReader(f, 0, s.size))
+	if err != nil {
+		return err
+	}
+	var head bytes.Buffer
+	if _, err := io.CopyN(&head, in, 8); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	for magic, description := range otherFormats {
+		if strings.HasPrefix(head.String(), magic) {
+			return errors.New("the file is " + description)
+		}
+	}
+	// The magic is followed by binary data, which tells it from a column named PAR1.
+	after, ok := strings.CutPrefix(head.String(), parquetfile.Magic)
+	if s.isParquet = ok && after != "" && !strings.ContainsAny(after[:1], ",;|\t\r\n _0123456789"); s.isParquet && isZipped {
+		return s.copyFrom(ctx, io.MultiReader(&head, in))
+	}
+	return nil
+}
+
+func unzip(raw *io.SectionReader) (_ io.Reader, isZipped bool, _ error) {
+	head := make([]byte, len(gzipMagic))
+	if n, _ := raw.ReadAt(head, 0); string(head[:n]) != gzipMagic {
+		return raw, false, nil
+	}
+	z, err := gzip.NewReader(raw)
+	if err != nil {
+		return nil, true, fmt.Errorf("the gzip file is damaged: %w", err)
+	}
+	return gzipReader{z}, true, nil
+}
+
+// gzipReader names the cause when a compressed file is cut short.
+type gzipReader struct{ io.Reader }
+
+func (z gzipReader) Read(p []byte) (int, error) {
+	n, err := z.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("the gzip file is damaged or incomplete: %w", err)
+	}
+	return n, err
+}
+
+// watchedFile reports the progress of reading, and stops it when the import is cancelled.
+type watchedFile struct {
+	ctx    context.Context
+	file   io.ReaderAt
+	onRead func(bytes int)
+}
+
+func (w watchedFile) ReadAt(p []byte, offset int64) (int, error) {
+	if err := w.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := w.file.ReadAt(p, offset)
+	if w.onRead != nil {
+		w.onRead(n)
+	}
+	return n, err
+}
+
+// read opens the file at its first row and calls use.
+func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int), use func(record.Reader) error) (err error) {
+	f := s.copy
+	if f == nil {
+		if f, err = os.Open(s.name); err != nil {
+			return err
+		}
+		defer f.Close()
+	}
+	// Each pass stops at the first size, so that all passes see the same rows of a growing file.
+	raw := io.NewSectionReader(watchedFile{ctx, f, onRead}, 0, s.size)
+	var r record.Reader
+	if s.isParquet {
+		r, err = parquetfile.Open(raw, s.size)
+	} else {
+		var in io.Reader
+		if in, _, err = unzip(raw); err == nil {
+			r, err = textfile.Open(in, o)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if csv, ok := r.(*textfile.CSVReader); ok {
+		s.mayGroupWithPoints = csv.MayGroupWithPoints()
+	}
+	err = use(r)
+	s.notes = r.Notes()
+	return err
+}
+
+func (s *source) close() {
+	if s.copy != nil {
+		_ = s.copy.Close() // it was only read
+	}
+}

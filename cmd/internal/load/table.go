@@ -1,0 +1,162 @@
+package load
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"golang.org/x/text/unicode/norm"
+)
+
+// maxNameBytes is the length at which the server truncates an identifier.
+const maxNameBytes = 63
+
+// Column is a column of the table.
+type Column struct {
+	Name, Type  string
+	isGenerated bool
+}
+
+var (
+	namePart  = `("(?:[^"]|"")+"|[^".]+)`
+	tableName = regexp.MustCompile(`^(?:` + namePart + `\.)?` + namePart + `$`)
+	// typeName matches what --type accepts. The text becomes part of a statement.
+	typeName = regexp.MustCompile(`^[a-z][a-z0-9_. ]*(\(\d+(, *-?\d+)?\))?[a-z ]*(\[\])?$`)
+)
+
+// QuoteTable turns a table's name as SQL writes it, with an optional schema, into one that is safe
+// to use in a statement. As in SQL, a part without quotes is folded to lower case.
+func QuoteTable(name string) (string, error) {
+	m := tableName.FindStringSubmatch(name)
+	if m == nil {
+		return "", fmt.Errorf("%q is not a table name; write TABLE or SCHEMA.TABLE", name)
+	}
+	var parts pgx.Identifier
+	for _, part := range m[1:] {
+		if strings.HasPrefix(part, `"`) {
+			parts = append(parts, strings.ReplaceAll(part[1:len(part)-1], `""`, `"`))
+		} else if part != "" {
+			parts = append(parts, strings.Map(lowerASCII, part))
+		}
+	}
+	return parts.Sanitize(), nil
+}
+
+func lowerASCII(r rune) rune {
+	if r > unicode.MaxASCII {
+		return r
+	}
+	return unicode.ToLower(r)
+}
+
+func quote(name string) string { return pgx.Identifier{name}.Sanitize() }
+
+// readTable returns the columns of a table, or nil if it does not exist.
+func readTable(ctx context.Context, conn *pgconn.PgConn, table string) ([]Column, error) {
+	const query = `SELECT attname, format_type(atttypid, atttypmod), attgenerated <> '' FROM pg_catalog.pg_attribute
+		WHERE attrelid = to_regclass($1::text) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
+	result := conn.ExecParams(ctx, query, [][]byte{[]byte(table)}, nil, nil, nil).Read()
+	var columns []Column
+	for _, row := range result.Rows {
+		columns = append(columns, Column{Name: string(row[0]), Type: string(row[1]), isGenerated: string(row[2]) == "t"})
+	}
+	return columns, result.Err
+}
+
+// createStatement returns the CREATE TABLE statement for a new table.
+func createStatement(table string, columns []Column) string {
+	lines := make([]string, len(columns))
+	for i, c := range columns {
+		lines[i] = "  " + quote(c.Name) + " " + c.Type
+	}
+	return "CREATE TABLE " + table + " (\n" + strings.Join(lines, ",\n") + "\n)"
+}
+
+// normalizeName turns "Sensor ID" into sensor_id, which SQL can name without quotes.
+func normalizeName(name string) string {
+	words := strings.FieldsFunc(strings.ToLower(norm.NFKC.String(name)), func(r rune) bool {
+		return unicode.IsSpace(r) || unicode.IsControl(r) || r == '\ufeff'
+	})
+	return strings.Join(words, "_")
+}
+
+// nameKey is equal for names that differ only in letter case and in what separates their words.
+func nameKey(name string) string {
+	return strings.NewReplacer("_", "", "-", "").Replace(normalizeName(name))
+}
+
+func truncateName(name string, maxBytes int) string {
+	return strings.ToValidUTF8(name[:min(len(name), maxBytes)], "")
+}
+
+// nameIndex finds the columns of a table by the names that a file gives them.
+type nameIndex struct {
+	exact map[string]int
+	// loose has -1 for a key that several columns share.
+	loose map[string]int
+}
+
+func newNameIndex() nameIndex { return nameIndex{map[string]int{}, map[string]int{}} }
+
+func (n nameIndex) add(name string, position int) {
+	n.exact[name] = position
+	if _, ok := n.loose[nameKey(name)]; ok {
+		position = -1
+	}
+	n.loose[nameKey(name)] = position
+}
+
+func (n nameIndex) find(name string) (int, bool) {
+	normal := truncateName(normalizeName(name), maxNameBytes)
+	for _, candidate := range []string{truncateName(name, maxNameBytes), normal} {
+		if position, ok := n.exact[candidate]; ok {
+			return position, true
+		}
+	}
+	position, ok := n.loose[nameKey(normal)]
+	return position, ok && position >= 0
+}
+
+// kind says how the cells of a column are converted.
+type kind uint8
+
+const (
+	asText  kind = iota
+	asOther      // a type that only the server reads, such as uuid
+	asJSON
+	asInteger
+	asDecimal
+	asDate
+	asTimestamp
+	asTimestampTZ
+)
+
+func (k kind) isTime() bool { return k >= asDate }
+
+func (k kind) isNumber() bool { return k == asInteger || k == asDecimal }
+
+var typeModifier = regexp.MustCompile(`\s*\(.*\)`)
+
+func kindOf(sqlType string) kind {
+	switch typeModifier.ReplaceAllString(sqlType, "") {
+	case "text", "varchar", "character varying", "char", "character", "bpchar", "name", `"char"`:
+		return asText
+	case "json", "jsonb":
+		return asJSON
+	case "smallint", "integer", "bigint", "int", "int2", "int4", "int8":
+		return asInteger
+	case "real", "double precision", "float", "float4", "float8", "numeric", "decimal":
+		return asDecimal
+	case "date":
+		return asDate
+	case "timestamp", "timestamp without time zone":
+		return asTimestamp
+	case "timestamptz", "timestamp with time zone":
+		return asTimestampTZ
+	}
+	return asOther
+}

@@ -1,0 +1,276 @@
+package load
+
+import (
+	"bytes"
+	"fmt"
+	"math/bits"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// traits is a set of facts about a cell. The traits of a column are the union of its cells'.
+type traits uint32
+
+const (
+	isText    traits = 1 << iota // none of the following
+	isMissing                    // a word such as N/A, which is NULL unless the column is text
+	isBool
+	isJSON
+	isNonFinite
+	isNumber
+	isTime
+
+	// Traits of numbers.
+	isCode        // it would lose something as a number: 007, +4912345678, or "12" in JSON
+	hasFraction   // it is no integer in any reading
+	exceedsBigint // it is an integer beyond 64 bits
+	exceedsFloat  // it has more digits than a float8 keeps
+	needsPoint    // 1.5 or 1,234,567
+	needsComma    // 1,5 or 1.234.567
+	hasLonePoint  // 1.234, which has two readings
+	hasLoneComma  // 1,234, which has two readings
+
+	// Traits of numbers in a column that may hold times. Each such number has exactly one.
+	isEpoch
+	isDigitDate // 20240131
+	isSerialDate
+	isOtherNumber
+
+	// Traits of times.
+	hasClock
+	hasOffset
+	hasNonzeroOffset
+	lacksOffset
+	hasNanos
+	needsDMY
+	needsMDY
+	hasTwoOrders // 03/04/2024
+	isDotted     // 03.04.2024, which no country writes with the month first
+	hasShortYear
+	hasShortNumericDate // 03/04/24
+
+	traitCount = iota
+)
+
+func (t traits) has(some traits) bool { return t&some != 0 }
+
+// example is the first cell of a column that had a trait.
+type example struct {
+	position record.Position
+	text     string
+}
+
+// column is a column of one file.
+type column struct {
+	record.Column
+	// mayBeTime means that the column's name suggests a time.
+	mayBeTime bool
+	seen      traits
+	examples  [traitCount]example
+	// typedCells and textCells count what the last scan saw. The majority tells a column of
+	// numbers with one bad cell from a column of text with one number.
+	typedCells, textCells int64
+	rule                  rule
+}
+
+var (
+	timeName     = regexp.MustCompile(`(^|_)(t|ts|time|date|datetime|created|updated|modified)(_(s|ms|us|ns|utc))?$|_at$|timestamp|epoch|unix`)
+	durationName = regexp.MustCompile(`(^|_)(cpu|duration|elapsed|exec|execution|gc|idle|latency|query|real|response|run|sys|system|total|up|user|wait|wall)_`)
+	camelHump    = regexp.MustCompile(`([a-z])([A-Z])`)
+)
+
+// suggestsTime reports whether a column's name says that its numbers are points in time.
+func suggestsTime(name string) bool {
+	name = normalizeName(camelHump.ReplaceAllString(name, "${1}_$2"))
+	return timeName.MatchString(name) && !durationName.MatchString(name)
+}
+
+// observe adds the traits of a cell, and reports whether one of them is new.
+func (c *column) observe(t traits, cell record.Cell, r record.Reader) bool {
+	fresh := t &^ c.seen
+	if fresh == 0 {
+		return false
+	}
+	c.seen |= t
+	e := example{r.Position(), fmt.Sprintf("%.60q", cell.Text)}
+	for ; fresh != 0; fresh &= fresh - 1 {
+		c.examples[bits.TrailingZeros32(uint32(fresh))] = e
+	}
+	return true
+}
+
+// example returns the first cell that had one of the traits.
+func (c *column) example(some traits) (first example) {
+	for rest := some & c.seen; rest != 0; rest &= rest - 1 {
+		if e := c.examples[bits.TrailingZeros32(uint32(rest))]; first.text == "" || e.position.Number < first.position.Number {
+			first = e
+		}
+	}
+	return first
+}
+
+// value is a classified cell. One value is reused for all cells, to avoid allocations.
+type value struct {
+	traits traits
+	// text is the cell without surrounding spaces.
+	text []byte
+	// point and comma are the number in SQL's form for each decimal mark, or nil if there is none.
+	point, comma             []byte
+	pointBuffer, commaBuffer []byte
+	time                     literal.Time
+}
+
+// classify fills in v for a cell that is not NULL.
+func (v *value) classify(cell record.Cell, mayBeTime bool) {
+	v.text = bytes.TrimSpace(cell.Text)
+	switch {
+	case cell.Kind == record.JSON:
+		v.traits = isJSON
+	case v.classifyNumber(cell.Kind):
+		if mayBeTime {
+			v.traits |= v.timeTraitOfNumber()
+		}
+	case v.classifyTime():
+	case literal.IsBool(v.text):
+		v.traits = isBool
+	case literal.IsMissing(v.text):
+		v.traits = isMissing
+	case literal.IsNonFinite(v.text):
+		v.traits = isNonFinite
+	default:
+		v.traits = isText
+	}
+}
+
+// ipAddress is also a number with points between groups of digits.
+var ipAddress = regexp.MustCompile(`^[12]?\d?\d(\.[12]\d\d){3}$`)
+
+func (v *value) classifyNumber(kind record.Kind) bool {
+	s := v.text
+	unsigned := s
+	if len(s) > 1 && s[0] == '-' {
+		unsigned = s[1:]
+	}
+	if len(unsigned) == 0 {
+		return false
+	}
+	v.traits = isNumber
+	if kind == record.String || len(unsigned) > 1 && unsigned[0] == '0' && unsigned[1]-'0' <= 9 {
+		v.traits |= isCode
+	}
+	digits := literal.CountDigits(unsigned)
+	if digits == len(unsigned) && digits <= 15 { // the fast path for plain integers
+		v.point, v.comma = s, s
+		return true
+	}
+	if digits < len(unsigned) && unsigned[digits] == '-' { // the fast path for dates
+		return false
+	}
+	var hasPoint, hasComma bool
+	v.pointBuffer, hasPoint = literal.AppendNumber(v.pointBuffer[:0], s, '.')
+	v.commaBuffer, hasComma = literal.AppendNumber(v.commaBuffer[:0], s, ',')
+	v.point, v.comma = v.pointBuffer, v.commaBuffer
+	number := v.point
+	switch {
+	case kind == record.Number && hasPoint: // the format fixes the decimal mark
+		v.comma = v.point
+	case hasPoint && hasComma && bytes.Equal(v.point, v.comma):
+	case hasPoint && hasComma:
+		if bytes.IndexByte(s, '.') >= 0 {
+			v.traits |= hasLonePoint
+		} else {
+			v.traits |= hasLoneComma
+		}
+		return true
+	case hasPoint:
+		v.traits, v.comma = v.traits|needsPoint, nil
+	case hasComma && !ipAddress.Match(s):
+		v.traits, v.point, number = v.traits|needsComma, nil, v.comma
+	default:
+		return false
+	}
+	if bytes.ContainsAny(number, ".e") {
+		v.traits |= hasFraction
+	} else {
+		if _, err := strconv.ParseInt(string(number), 10, 64); err != nil {
+			v.traits |= exceedsBigint
+		}
+		if s[0] == '+' && len(number) >= 7 || bytes.IndexByte(s, ' ') >= 0 && len(number) >= 9 { // a phone number
+			v.traits |= isCode
+		}
+	}
+	if !literal.FitsFloat(number) {
+		v.traits |= exceedsFloat
+	}
+	return true
+}
+
+func (v *value) timeTraitOfNumber() traits {
+	number := v.point
+	if number == nil {
+		number = v.comma
+	}
+	if literal.EpochUnit(number) != 0 {
+		return isEpoch
+	}
+	if _, ok := literal.FromDigits(number); ok {
+		if len(number) > len("20060102") {
+			return isDigitDate | hasClock
+		}
+		return isDigitDate
+	}
+	if literal.CountDigits(number) == 5 && number[0] >= '2' && number[0] <= '5' { // 1954 to 2064
+		return isSerialDate
+	}
+	return isOtherNumber
+}
+
+func (v *value) classifyTime() bool {
+	var ok bool
+	if v.time, ok = literal.ParseTime(v.text); !ok {
+		return false
+	}
+	t := &v.time
+	exists := func(order literal.Order) bool {
+		_, _, _, ok := t.Ordered(order, 2000)
+		return ok
+	}
+	v.traits = isTime
+	switch {
+	case t.HasShortYear && !exists(literal.DMY) && !exists(literal.MDY) && !exists(literal.YMD):
+		return false
+	case t.HasShortYear && t.NeedsOrder:
+		v.traits |= hasShortYear | hasShortNumericDate
+	case t.HasShortYear:
+		v.traits |= hasShortYear
+	case !t.NeedsOrder:
+		ok = exists(literal.MDY)
+	case !exists(literal.MDY):
+		v.traits, ok = v.traits|needsDMY, exists(literal.DMY)
+	case !exists(literal.DMY):
+		v.traits |= needsMDY
+	case t.Day != t.Month && t.IsDotted:
+		v.traits |= isDotted
+	case t.Day != t.Month:
+		v.traits |= hasTwoOrders
+	}
+	if t.HasClock {
+		v.traits |= hasClock
+	}
+	switch {
+	case t.Offset != 0:
+		v.traits |= hasOffset | hasNonzeroOffset
+	case t.HasOffset:
+		v.traits |= hasOffset
+	default:
+		v.traits |= lacksOffset
+	}
+	if t.Nano%int(time.Microsecond) != 0 {
+		v.traits |= hasNanos
+	}
+	return ok
+}

@@ -1,0 +1,261 @@
+package parquetfile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// Magic starts and ends a Parquet file.
+const Magic = "PAR1"
+
+// typesKey is the key of the metadata that maps column names to SQL types, as a JSON object.
+const typesKey = "fasti.types"
+
+// builtinType matches the type names that are taken from a file's metadata. They become part of a
+// CREATE TABLE statement, so nothing else may pass.
+var builtinType = regexp.MustCompile(`^(boolean|smallint|integer|bigint|real|double precision|numeric|text|character varying|character|bytea|uuid|` +
+	`date|time|timestamp|interval|jsonb?|jsonpath|inet|cidr|bit|bit varying|oid)(\(\d{1,8}(,-?\d{1,4})?\))?( with(out)? time zone)?(\[\])?$`)
+
+// Reader reads the rows of a Parquet file, one page of each column at a time.
+type Reader struct {
+	columns []record.Column
+	nodes   []*node
+	groups  []parquet.RowGroup
+	rows    parquet.Rows
+	// batch holds the rows that were read but not returned. It is a part of buffer.
+	batch, buffer []parquet.Row
+	// values holds the values of the current row that were not yet used, for each leaf column.
+	values [][]parquet.Value
+	number int64
+	cells  []record.Cell
+	text   []byte
+}
+
+// recoverDamage turns the panics of parquet-go on a damaged file into an error.
+func recoverDamage(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the Parquet file is damaged: %v", cause)
+	}
+}
+
+// Open reads the schema of a file.
+func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
+	defer recoverDamage(&err)
+	file, err := parquet.OpenFile(in, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(32<<10))
+	if err != nil {
+		return nil, fmt.Errorf("the Parquet file is damaged or incomplete: %w", err)
+	}
+	var sqlTypes map[string]string
+	if text, ok := file.Lookup(typesKey); ok {
+		_ = json.Unmarshal([]byte(text), &sqlTypes) // without them, the Parquet types decide
+	}
+	r := &Reader{groups: file.RowGroups(), buffer: make([]parquet.Row, 16)}
+	elements := []format.SchemaElement(file.Metadata().Schema[1:])
+	for _, c := range file.Root().Columns() {
+		n, err := r.newNode(c, &elements)
+		if err != nil {
+			return nil, fmt.Errorf("column %q: %w", c.Name(), err)
+		}
+		column := record.Column{Name: c.Name(), Type: n.leaf.sqlType}
+		if n.isNested() {
+			column.Type = "jsonb"
+		} else if builtinType.MatchString(sqlTypes[c.Name()]) {
+			column.Type = sqlTypes[c.Name()]
+		}
+		r.nodes, r.columns = append(r.nodes, n), append(r.columns, column)
+	}
+	if len(r.columns) > record.MaxColumns {
+		return nil, fmt.Errorf("the file has more than %d columns", record.MaxColumns)
+	}
+	r.cells = make([]record.Cell, len(r.columns))
+	return r, nil
+}
+
+// node is a field of the schema.
+type node struct {
+	column   *parquet.Column
+	children []*node
+	leaf     leafType
+	// first and end delimit the indexes of the leaf columns at or below this node.
+	first, end    int
+	isList, isMap bool
+}
+
+func (n *node) isNested() bool { return !n.column.Leaf() || n.column.Repeated() }
+
+// newNode describes a field. elements is the rest of the file's schema in depth-first order, which
+// has the annotations that parquet-go does not pass on.
+func (r *Reader) newNode(c *parquet.Column, elements *[]format.SchemaElement) (*node, error) {
+	element := &(*elements)[0]
+	*elements = (*elements)[1:]
+	n := &node{column: c, first: len(r.values)}
+	if c.Leaf() {
+		r.values = append(r.values, nil)
+		n.end = len(r.values)
+		var err error
+		n.leaf, err = leafTypeOf(c.Type(), element)
+		return n, err
+	}
+	for _, child := range c.Columns() {
+		childNode, err := r.newNode(child, elements)
+		if err != nil {
+			return nil, err
+		}
+		n.children = append(n.children, childNode)
+	}
+	if n.end = len(r.values); n.end == n.first {
+		return nil, errors.New("a Parquet group without fields is not supported")
+	}
+	wrapsRepeated := len(n.children) == 1 && n.children[0].column.Repeated()
+	switch logicalType(c.Type()).(type) {
+	case *format.ListType:
+		n.isList = wrapsRepeated
+	case *format.MapType:
+		n.isMap = wrapsRepeated && len(n.children[0].children) == 2
+	}
+	if _, ok := element.LogicalType.Value.(*format.VariantType); ok {
+		return nil, errors.New("the Parquet type VARIANT is not supported")
+	}
+	return n, nil
+}
+
+// Next implements record.Reader.
+func (r *Reader) Next() (_ []record.Cell, err error) {
+	defer recoverDamage(&err)
+	if err := r.fillBatch(); err != nil {
+		return nil, err
+	}
+	r.number++
+	r.batch[0].Range(func(column int, values []parquet.Value) bool {
+		r.values[column] = values
+		return true
+	})
+	r.batch, r.text = r.batch[1:], r.text[:0]
+	for i, n := range r.nodes {
+		start, kind := len(r.text), record.JSON
+		switch {
+		case !n.column.Repeated() && r.skipAbsent(n):
+			kind = record.Null
+		case n.isNested():
+			r.text = r.appendField(r.text, n)
+		default:
+			r.text, kind = n.leaf.appendText(r.text, r.pop(n)), n.leaf.kind
+		}
+		if len(r.text) > 2*record.MaxRowBytes { // bytea doubles in text
+			return nil, fmt.Errorf("%s: the row is longer than %d MiB", r.Position(), record.MaxRowBytes>>20)
+		}
+		r.cells[i] = record.Cell{Text: r.text[start:], Kind: kind}
+	}
+	return r.cells, nil
+}
+
+func (r *Reader) fillBatch() error {
+	for len(r.batch) == 0 {
+		if r.rows == nil {
+			if len(r.groups) == 0 {
+				return io.EOF
+			}
+			r.rows, r.groups = r.groups[0].Rows(), r.groups[1:]
+		}
+		n, err := r.rows.ReadRows(r.buffer)
+		switch r.batch = r.buffer[:n]; {
+		case err != nil && !errors.Is(err, io.EOF):
+			return fmt.Errorf("the Parquet file is damaged after row %d: %w", r.number, err)
+		case n == 0: // closing earlier would release the pages that the values point into
+			if err := r.rows.Close(); err != nil {
+				return err
+			}
+			r.rows = nil
+		}
+	}
+	return nil
+}
+
+func (r *Reader) pop(n *node) parquet.Value {
+	v := r.values[n.first][0]
+	r.values[n.first] = r.values[n.first][1:]
+	return v
+}
+
+// skipAbsent reports whether the next value of n is NULL or an empty list. In that case each leaf
+// below n holds one placeholder, which it removes.
+func (r *Reader) skipAbsent(n *node) bool {
+	if r.values[n.first][0].DefinitionLevel() >= n.column.MaxDefinitionLevel() {
+		return false
+	}
+	for i := n.first; i < n.end; i++ {
+		r.values[i] = r.values[i][1:]
+	}
+	return true
+}
+
+// appendField appends the next value of a field as JSON.
+func (r *Reader) appendField(dst []byte, n *node) []byte {
+	switch {
+	case n.column.Repeated():
+		return r.appendRepeated(dst, n, "[]", func(dst []byte) []byte { return r.appendPresent(dst, n) })
+	case r.skipAbsent(n):
+		return append(dst, "null"...)
+	}
+	return r.appendPresent(dst, n)
+}
+
+// appendRepeated calls appendOne for each repetition of n, and puts the results between brackets.
+func (r *Reader) appendRepeated(dst []byte, n *node, brackets string, appendOne func([]byte) []byte) []byte {
+	dst = append(dst, brackets[0])
+	for more := !r.skipAbsent(n); more; {
+		dst = appendOne(dst)
+		rest := r.values[n.first]
+		if more = len(rest) > 0 && rest[0].RepetitionLevel() == n.column.MaxRepetitionLevel(); more {
+			dst = append(dst, ',')
+		}
+	}
+	return append(dst, brackets[1])
+}
+
+// appendPresent appends one value of n that is known not to be NULL.
+func (r *Reader) appendPresent(dst []byte, n *node) []byte {
+	switch {
+	case n.column.Leaf():
+		return n.leaf.appendJSON(dst, r.pop(n))
+	case n.isList:
+		// The repeated group only wraps the element, except in the layouts of older writers.
+		entry := n.children[0]
+		if name := entry.column.Name(); len(entry.children) != 1 || name == "array" || name == n.column.Name()+"_tuple" {
+			return r.appendField(dst, entry)
+		}
+		return r.appendRepeated(dst, entry, "[]", func(dst []byte) []byte { return r.appendField(dst, entry.children[0]) })
+	case n.isMap:
+		entry := n.children[0]
+		return r.appendRepeated(dst, entry, "{}", func(dst []byte) []byte {
+			key := r.appendField(nil, entry.children[0])
+			if key[0] != '"' {
+				key = record.AppendJSONString(nil, key)
+			}
+			return r.appendField(append(append(dst, key...), ':'), entry.children[1])
+		})
+	}
+	separator := byte('{')
+	for _, child := range n.children {
+		dst = record.AppendJSONString(append(dst, separator), []byte(child.column.Name()))
+		dst, separator = r.appendField(append(dst, ':'), child), ','
+	}
+	return append(dst, '}')
+}
+
+// Columns implements record.Reader.
+func (r *Reader) Columns() []record.Column { return r.columns }
+
+// Position implements record.Reader.
+func (r *Reader) Position() record.Position { return record.Position{Unit: "row", Number: r.number} }
+
+// Notes implements record.Reader.
+func (r *Reader) Notes() []string { return nil }

@@ -1,0 +1,195 @@
+package parquetfile
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/big"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/parquet-go/parquet-go"
+)
+
+// A row group is kept in memory until it has this many bytes of input or this many values.
+const (
+	maxGroupBytes  = 32 << 20
+	maxGroupValues = 4 << 20
+)
+
+// PostgreSQL counts from the year 2000, and Parquet from 1970.
+const (
+	epochDays   = 10957
+	epochMicros = epochDays * secondsPerDay * 1_000_000
+)
+
+// Field describes a column of a query's result.
+type Field struct {
+	Name string
+	OID  uint32
+	// Type is the type's name with its modifiers, as format_type returns it.
+	Type string
+}
+
+// encoder converts the values of a column from the wire protocol.
+type encoder struct {
+	node     parquet.Node
+	isBinary bool
+	encode   func(wire []byte) (parquet.Value, error)
+}
+
+// Writer writes a Parquet file with Snappy compression.
+type Writer struct {
+	out      *parquet.Writer
+	fields   []Field
+	encoders []encoder
+	rows     []parquet.Row // one row
+	// groupBytes and groupValues measure the current row group.
+	groupBytes, groupValues int
+}
+
+// orderedGroup keeps the order of a query's columns, which parquet.Group would sort by name.
+type orderedGroup struct {
+	parquet.Group
+	fields []parquet.Field
+}
+
+func (g orderedGroup) Fields() []parquet.Field { return g.fields }
+
+// NewWriter starts a file with the given columns.
+func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
+	w := &Writer{fields: fields, rows: []parquet.Row{make(parquet.Row, len(fields))}}
+	root, sqlTypes := orderedGroup{Group: parquet.Group{}}, map[string]string{}
+	for _, f := range fields {
+		if _, ok := sqlTypes[f.Name]; ok {
+			return nil, fmt.Errorf("the query has two columns named %q; rename one with AS", f.Name)
+		}
+		e := encoderOf(f)
+		w.encoders, sqlTypes[f.Name], root.Group[f.Name] = append(w.encoders, e), f.Type, parquet.Optional(e.node)
+		root.fields = append(root.fields, parquet.Group{f.Name: root.Group[f.Name]}.Fields()[0])
+	}
+	metadata, err := json.Marshal(sqlTypes)
+	if err != nil {
+		return nil, err
+	}
+	w.out = parquet.NewWriter(out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(typesKey, string(metadata)),
+		// The plain encoding and pages of version 1 are what every reader knows.
+		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10))
+	return w, nil
+}
+
+// Formats returns the protocol's format code in which Write expects each column.
+func (w *Writer) Formats() []int16 {
+	formats := make([]int16, len(w.encoders))
+	for i, e := range w.encoders {
+		if e.isBinary {
+			formats[i] = pgtype.BinaryFormatCode
+		}
+	}
+	return formats
+}
+
+// Write writes a row, in which nil is NULL.
+func (w *Writer) Write(values [][]byte) error {
+	for i, wire := range values {
+		if wire == nil {
+			w.rows[0][i] = parquet.NullValue().Level(0, 0, i)
+			continue
+		}
+		v, err := w.encoders[i].encode(wire)
+		if err != nil {
+			return fmt.Errorf("column %q: %w", w.fields[i].Name, err)
+		}
+		w.rows[0][i] = v.Level(0, 1, i)
+		w.groupBytes += len(wire)
+	}
+	if _, err := w.out.WriteRows(w.rows); err != nil {
+		return err
+	}
+	if w.groupValues += len(values); w.groupBytes < maxGroupBytes && w.groupValues < maxGroupValues {
+		return nil
+	}
+	w.groupBytes, w.groupValues = 0, 0
+	return w.out.Flush()
+}
+
+// Close writes the last row group and the footer.
+func (w *Writer) Close() error { return w.out.Close() }
+
+func encoderOf(f Field) encoder {
+	order := binary.BigEndian
+	fromBinary := func(node parquet.Node, convert func([]byte) parquet.Value) encoder {
+		return encoder{node, true, func(wire []byte) (parquet.Value, error) { return convert(wire), nil }}
+	}
+	int64Value := func(b []byte) parquet.Value { return parquet.Int64Value(int64(order.Uint64(b))) }
+	text := encoder{parquet.String(), false, func(wire []byte) (parquet.Value, error) { return parquet.ByteArrayValue(wire), nil }}
+	switch f.OID {
+	case pgtype.BoolOID:
+		return fromBinary(parquet.Leaf(parquet.BooleanType), func(b []byte) parquet.Value { return parquet.BooleanValue(b[0] != 0) })
+	case pgtype.Int2OID:
+		return fromBinary(parquet.Int(16), func(b []byte) parquet.Value { return parquet.Int32Value(int32(int16(order.Uint16(b)))) })
+	case pgtype.Int4OID:
+		return fromBinary(parquet.Int(32), func(b []byte) parquet.Value { return parquet.Int32Value(int32(order.Uint32(b))) })
+	case pgtype.Int8OID:
+		return fromBinary(parquet.Int(64), int64Value)
+	case pgtype.Float4OID:
+		return fromBinary(parquet.Leaf(parquet.FloatType), func(b []byte) parquet.Value { return parquet.FloatValue(math.Float32frombits(order.Uint32(b))) })
+	case pgtype.Float8OID:
+		return fromBinary(parquet.Leaf(parquet.DoubleType), func(b []byte) parquet.Value { return parquet.DoubleValue(math.Float64frombits(order.Uint64(b))) })
+	case pgtype.ByteaOID:
+		return fromBinary(parquet.Leaf(parquet.ByteArrayType), parquet.ByteArrayValue)
+	case pgtype.UUIDOID:
+		return fromBinary(parquet.UUID(), parquet.FixedLenByteArrayValue)
+	case pgtype.TimeOID:
+		return fromBinary(parquet.TimeAdjusted(parquet.Microsecond, false), int64Value)
+	case pgtype.DateOID:
+		return fromBinary(parquet.Date(), encodeDate)
+	case pgtype.TimestampOID, pgtype.TimestamptzOID:
+		return encoder{parquet.TimestampAdjusted(parquet.Microsecond, f.OID == pgtype.TimestamptzOID), true, encodeTimestamp}
+	case pgtype.JSONOID, pgtype.JSONBOID:
+		text.node = parquet.JSON()
+	case pgtype.NumericOID:
+		// A numeric without a precision stays text, because each value has a scale of its own.
+		var precision, scale int
+		if _, err := fmt.Sscanf(f.Type, "numeric(%d,%d)", &precision, &scale); err == nil && precision <= 38 && scale >= 0 && scale <= precision {
+			return decimalEncoder(precision, scale)
+		}
+	}
+	return text
+}
+
+// encodeDate writes the infinities as the largest number and its negation, as DuckDB does.
+func encodeDate(wire []byte) parquet.Value {
+	days := int32(binary.BigEndian.Uint32(wire))
+	if days == math.MaxInt32 || days == math.MinInt32 {
+		return parquet.Int32Value(max(days, -math.MaxInt32))
+	}
+	return parquet.Int32Value(days + epochDays)
+}
+
+func encodeTimestamp(wire []byte) (parquet.Value, error) {
+	micros := int64(binary.BigEndian.Uint64(wire))
+	switch {
+	case micros == math.MaxInt64 || micros == math.MinInt64:
+		return parquet.Int64Value(max(micros, -math.MaxInt64)), nil
+	case micros >= math.MaxInt64-epochMicros:
+		return parquet.Value{}, errors.New("a timestamp is too late for Parquet; cast the column to text")
+	}
+	return parquet.Int64Value(micros + epochMicros), nil
+}
+
+func decimalEncoder(precision, scale int) encoder {
+	const size = 16
+	modulus := new(big.Int).Lsh(big.NewInt(1), 8*size)
+	return encoder{parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(size)), false, func(wire []byte) (parquet.Value, error) {
+		// The server prints exactly scale decimal places.
+		n, ok := new(big.Int).SetString(string(slices.DeleteFunc(slices.Clone(wire), func(c byte) bool { return c == '.' })), 10)
+		if !ok {
+			return parquet.Value{}, fmt.Errorf("a Parquet decimal cannot hold %s; cast the column to text or float8", wire)
+		}
+		return parquet.FixedLenByteArrayValue(n.Mod(n, modulus).FillBytes(make([]byte, size))), nil
+	}}
+}

@@ -1,0 +1,12 @@
+// Package textfile reads CSV, TSV and JSON Lines files as people save them, and writes CSV.
+//
+//	bytes ─▶ encoding.go ─▶ UTF-8 ─▶ sniff.go ─▶ split.go ─▶ csv.go ─▶ cells
+//	                          └────▶ jsonl.go ────────────────────────▶ cells
+//
+// sniff.go finds the delimiter and the header in the first lines. split.go cuts records into fields.
+// It does not use encoding/csv, because that package hides whether a field was quoted, and the
+// quotes are what tells empty text from NULL.
+//
+// An error names the line, and the flag of fasti import that settles the matter if there is one. A
+// reader holds at most a few times record.MaxRowBytes, however long the file is.
+package textfile

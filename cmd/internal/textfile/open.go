@@ -1,0 +1,85 @@
+package textfile
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"regexp"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// sampleBytes is how much of a file decides its format, delimiter and header.
+const sampleBytes = 256 << 10
+
+// NoHeader is the HeaderLine of a file that starts with data.
+const NoHeader = -1
+
+// Options override what a reader would detect. The zero value detects everything.
+type Options struct {
+	// Format is "csv", "tsv" or "jsonl".
+	Format    string
+	Encoding  string
+	Delimiter byte
+	// HeaderLine is the number of the line with the column names, or NoHeader.
+	HeaderLine int
+	// NoQuotes makes the quotation mark an ordinary character.
+	NoQuotes bool
+	// Verbatim keeps the spaces around fields, and the apostrophes that guard against formulas.
+	Verbatim bool
+	// Nulls are further texts that stand for NULL.
+	Nulls []string
+	// TotalRow is "skip" or "keep", for a last row that is labelled as a total.
+	TotalRow string
+}
+
+var (
+	jsonObject = regexp.MustCompile(`^\s*\{\s*["}]`)
+	jsonArray  = regexp.MustCompile(`^\s*\[\s*[{\]]`)
+)
+
+// Open detects the encoding and the format of a file, and returns a reader of its rows.
+func Open(r io.Reader, o Options) (record.Reader, error) {
+	d, err := newDecoder(r, o.Encoding)
+	if err != nil {
+		return nil, err
+	}
+	in := bufio.NewReaderSize(d, sampleBytes)
+	sample, err := in.Peek(sampleBytes)
+	switch {
+	case err != nil && err != io.EOF:
+		return nil, err
+	case err != nil && len(bytes.TrimSpace(sample)) == 0:
+		return nil, errors.New("the file is empty")
+	case o.Format != "csv" && o.Format != "tsv" && jsonArray.Match(sample):
+		return nil, errors.New("the file is one JSON array; convert it to JSON Lines, for example with jq -c '.[]'")
+	}
+	lines := &lineReader{in: in, end: lineEnd(sample), decoder: d}
+	if o.Format == "jsonl" || o.Format == "" && jsonObject.Match(sample) {
+		return &jsonReader{lines: lines, index: map[string]int{}, nulls: o.Nulls}, nil
+	}
+	if o.Format == "tsv" && o.Delimiter == 0 {
+		o.Delimiter = '\t'
+	}
+	return newCSVReader(lines, sample, o)
+}
+
+// lineEnd returns '\r' for a file from an old Mac, whose lines end with that byte alone.
+func lineEnd(sample []byte) byte {
+	isQuoted, hasReturn := false, false
+	for _, c := range sample {
+		switch {
+		case c == '"':
+			isQuoted = !isQuoted
+		case c == '\n' && (!isQuoted || !hasReturn):
+			return '\n'
+		case c == '\r' && !isQuoted:
+			hasReturn = true
+		}
+	}
+	if hasReturn {
+		return '\r'
+	}
+	return '\n'
+}

@@ -1,0 +1,74 @@
+package textfile
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// CSVWriter writes a CSV file that Open reads back to the same cells.
+type CSVWriter struct {
+	out      *bufio.Writer
+	verbatim bool
+}
+
+// NewCSVWriter writes the header. Unless verbatim is set, text that a spreadsheet would run as a
+// formula gets an apostrophe in front.
+func NewCSVWriter(out io.Writer, names []string, verbatim bool) (*CSVWriter, error) {
+	w := &CSVWriter{out: bufio.NewWriterSize(out, 64<<10), verbatim: verbatim}
+	header := make([]record.Cell, len(names))
+	for i, name := range names {
+		if header[i] = (record.Cell{Text: []byte(name), Kind: record.Untyped}); nameNeedsQuotes(header[i].Text) {
+			header[i].Kind = record.String
+		}
+	}
+	return w, w.Write(header)
+}
+
+// nameNeedsQuotes reports whether a reader could misread a column name without quotes.
+func nameNeedsQuotes(name []byte) bool {
+	return len(name) == 0 || bytes.ContainsAny(name, "\",;|\t\r\n\\{[=\ufeff") || len(bytes.TrimSpace(name)) < len(name) ||
+		needsGuard(name) || looksLikeData(name)
+}
+
+// needsGuard reports whether text would start a formula. Text that has only apostrophes before
+// such a start is guarded too, so that the reader can always remove exactly one.
+func needsGuard(text []byte) bool {
+	text = bytes.TrimLeft(bytes.TrimLeft(text, "'"), " ")
+	return len(text) > 0 && strings.IndexByte("=+-@\t\r\n", text[0]) >= 0
+}
+
+// Write writes a row. It quotes cells of the kind String, and writes the others as they are.
+func (w *CSVWriter) Write(cells []record.Cell) error {
+	line := w.out.AvailableBuffer()
+	if !slices.ContainsFunc(cells, func(c record.Cell) bool { return c.Kind != record.Null }) {
+		line = append(line, nullMarker...)
+	}
+	for i, c := range cells {
+		if i > 0 {
+			line = append(line, ',')
+		}
+		if c.Kind != record.String {
+			line = append(line, c.Text...)
+			continue
+		}
+		if line = append(line, '"'); !w.verbatim && needsGuard(c.Text) {
+			line = append(line, '\'')
+		}
+		for _, b := range c.Text {
+			if line = append(line, b); b == '"' {
+				line = append(line, '"')
+			}
+		}
+		line = append(line, '"')
+	}
+	_, err := w.out.Write(append(line, '\n'))
+	return err
+}
+
+// Close writes the buffered rows.
+func (w *CSVWriter) Close() error { return w.out.Flush() }
