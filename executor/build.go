@@ -353,8 +353,12 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	right := &builder{env: b.env, serial: true, work: b.work, ctes: b.ctes}
-	return made(join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, n))
+	right := &builder{env: b.env, serial: b.serial || !n.PerRange, work: b.work, ctes: b.ctes}
+	buildRight := func() (op.Operator, error) { return right.build(n.Right) }
+	if n.PerRange {
+		return join.NewPerRange(left, buildRight, n), nil
+	}
+	return made(join.NewApply(left, buildRight, n))
 }
 
 func (b *builder) with(n *physical.With) (op.Operator, error) {

@@ -91,6 +91,8 @@ type Prepared struct {
 	Temporary *bound.MadeTemporary
 	// Validate lists the foreign keys that stored rows must fulfil when the statement has run.
 	Validate []bound.ForeignKey
+	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
+	Populate []string
 	// Copy is set for COPY.
 	Copy *bound.Copy
 	// Explain is set for EXPLAIN; Plan is then that of the explained statement,
@@ -142,7 +144,7 @@ func PlanCall(c *ddl.Call, o Options) (*Prepared, error) {
 // prepare turns a bound statement into a plan.
 func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 	p := &Prepared{
-		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources,
+		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources, Populate: st.Populate,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
 	}

@@ -119,8 +119,19 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		By: txn.OrderBy(n.Order.By), Desc: n.Order.Desc, NullsFirst: n.Order.NullsFirst,
 		Skip: n.Order.Skip, Groups: n.Order.Groups, Wanted: n.Order.Wanted,
 	}
+	if s.Nulls && len(s.Key) == 0 && s.KeyIn == nil && s.Index == 0 && slices.ContainsFunc(n.Filter, func(e expr.Expr) bool { return isNullTime(n, e) }) {
+		s.Lo, s.Hi = 0, 0 // only the shard of the rows without a time
+		return s, false, true
+	}
 	// Equal ends at the top are the infinity alone.
 	return s, exact, s.Lo < s.Hi || s.Lo == math.MaxInt64
+}
+
+// isNullTime reports whether a condition of the scan n is that its time column IS NULL.
+func isNullTime(n *physical.Scan, cond expr.Expr) bool {
+	test, ok := cond.(expr.IsNull)
+	column, plain := test.X.(expr.Column)
+	return ok && plain && !test.Not && n.Table.Sliced() && n.Columns[column.Index] == n.Table.Time
 }
 
 // leadsOf evaluates Lead. If known is false all rows are read, and the filter or a join above

@@ -190,6 +190,8 @@ type DB struct {
 	closed atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.
 	beforeDrop atomic.Pointer[DropHook]
+	// expiryFilter is the function that FilterExpiry has set, or nil.
+	expiryFilter atomic.Pointer[DropFilter]
 	// halted ends by Halt.
 	halted context.Context
 	halt   context.CancelFunc

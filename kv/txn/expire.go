@@ -46,6 +46,12 @@ type DropHook func(ctx context.Context, t *schema.Table, shards []schema.ShardID
 // OnDrop sets the DB's DropHook.
 func (db *DB) OnDrop(hook DropHook) { db.beforeDrop.Store(&hook) }
 
+// DropFilter returns those of the shards, whose slices lie in [from, before), that may be removed now.
+type DropFilter func(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID
+
+// FilterExpiry sets the DropFilter by which Expire holds slices back.
+func (db *DB) FilterExpiry(filter DropFilter) { db.expiryFilter.Store(&filter) }
+
 func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
 	if hook := db.beforeDrop.Load(); hook != nil {
 		return (*hook)(ctx, t, shards, locked)
@@ -137,7 +143,11 @@ func (db *DB) expired(t *schema.Table, now time.Time) []schema.ShardID {
 	if t.TimeUnit == 0 {
 		before -= vector.EpochUnixMicro
 	}
-	return db.Slices(t, math.MinInt64, before)
+	shards := db.Slices(t, math.MinInt64, before)
+	if filter := db.expiryFilter.Load(); filter != nil && len(shards) > 0 {
+		return (*filter)(t, math.MinInt64, before, shards)
+	}
+	return shards
 }
 
 // Slices is cluster.View's of now.

@@ -64,6 +64,8 @@ type Binder struct {
 	changesTables bool
 	// viewing is set while the text of a view is bound.
 	viewing *viewing
+	// analyzingRollup binds a continuous aggregate as its table of stored rows.
+	analyzingRollup bool
 	// literals, unless nil, are those without a type in a text that is being made, by their
 	// places: they get one.
 	literals map[int]*ast.Const

@@ -274,7 +274,9 @@ func (b *Binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 		r = b.sequenceRow(o)
 	}
 	access := b.RequireObject(o, need)
-	if o.Sequence == nil {
+	if o.Rollup() != nil && lock == nil { // with a lock the query itself is refused, as it groups
+		r, err = b.rollupQuery(o, sc)
+	} else if o.Sequence == nil {
 		r, err = b.viewQuery(o, lock, sc)
 	}
 	if err == nil && len(r.cols) != len(o.View.Columns) {

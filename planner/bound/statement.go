@@ -45,6 +45,8 @@ type Statement struct {
 	// Validate lists the foreign keys that the rows of their tables must fulfil when the statement
 	// has run.
 	Validate []ForeignKey
+	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
+	Populate []string
 	// Access is what the statement does with relations: to be checked when it runs.
 	Access []*privilege.Access
 	// Notices are for the client, whether or not the statement then succeeds.

@@ -43,6 +43,9 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	case !r.Is(want) && (s.Kind != "TABLE" || !rename):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	}
+	if r.Object.Rollup() != nil {
+		return st, b.alterRollup(c, st, r.Object, s.Actions)
+	}
 	if r.Object != nil {
 		return st, b.alterOther(c, r.Object, s.Actions)
 	}

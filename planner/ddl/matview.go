@@ -19,6 +19,9 @@ const materializedView = "MATERIALIZED VIEW"
 // TABLE AS fills, and whose descriptor also holds the query.
 func (b *binder) createMaterializedView(s *ast.CreateMaterializedView) (*bound.Statement, error) {
 	const tag = "CREATE " + materializedView
+	if isContinuous(s) {
+		return b.createRollup(s)
+	}
 	if err := b.RequireLevel(cluster.LevelMaterializedViews, tag); err != nil {
 		return nil, err
 	}

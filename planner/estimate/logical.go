@@ -88,6 +88,9 @@ func (e *Estimator) join(n *logical.Join) Relation {
 		}
 		return right.describe(expr.Column{Index: id})
 	}}
+	if n.PerRange {
+		return both.withRows(right.Rows)
+	}
 	if n.Asof {
 		return both.withRows(left.Rows)
 	}

@@ -122,6 +122,9 @@ type (
 		Guard       Col
 		Binds       []Bind
 		Asof        bool
+		// PerRange marks the inner lateral join that reads a continuous aggregate. Left gives a few
+		// ranges of time, and Right must be evaluated for each so that its scans are bounded.
+		PerRange bool
 		// Param is the parameter of a physical.Feed that the join may have, 0 if none.
 		Param int
 		// LeftOrder and RightOrder, columns that On finds equal in pairs, are the orders

@@ -15,6 +15,7 @@ func lowerApply(n *logical.Join, need logical.Set) rel {
 	left := narrow(gather(lower(n.Left, bound), bound), bound)
 	right := narrow(gather(lower(n.Right, in), in), in)
 	a := &physical.Apply{Kind: n.Kind, Left: left.node, Right: right.node, Memo: !logical.Volatile(n.Right)}
+	a.PerRange = n.PerRange && len(n.On) == 0
 	for i, b := range n.Binds {
 		if i == 0 {
 			a.First = b.N

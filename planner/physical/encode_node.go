@@ -423,6 +423,7 @@ func (c *coder) node(v *Node) {
 		small(c, &n.First)
 		c.exprs(&n.Residual)
 		c.bool(&n.Memo)
+		c.bool(&n.PerRange)
 		c.fields(&n.Out)
 	case *Lock:
 		c.node(&n.Input)

@@ -235,7 +235,10 @@ type (
 		First       int
 		Residual    []expr.Expr
 		Memo        bool
-		Out         []Field
+		// PerRange says that the Apply is Inner without Residual, and that Left has a few ranges of
+		// time with many right rows each. Right may use workers then.
+		PerRange bool
+		Out      []Field
 	}
 	// Sort orders by Keys, of which the first Presorted, columns, order the input
 	// already; with Slices it comes in the stretches of a scan in SliceOrder. It then

@@ -12,7 +12,7 @@ import (
 // of the join.
 func Decorrelate(n logical.Node) logical.Node {
 	n = logical.MapInputs(n, Decorrelate)
-	if j, ok := n.(*logical.Join); ok && j.Lateral {
+	if j, ok := n.(*logical.Join); ok && j.Lateral && !j.PerRange {
 		return decorrelate(j)
 	}
 	return n

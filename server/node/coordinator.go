@@ -19,11 +19,13 @@ import (
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/skel"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // coordinator runs the sessions and transactions of this node's clients. When the cluster has
@@ -231,6 +233,14 @@ func (n *Node) openEngine(c *coordinator) {
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now,
 		Logger: n.log.With(slog.String("component", "session")),
 	}
+	values := value.Default()
+	values.Zones = value.NewZones()
+	c.engine.Rollups = &rollup.Service{
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Spool: n.spool, Values: values,
+		Workers: c.engine.Workers, Version: Version,
+	}
+	c.db.OnDrop(c.engine.Rollups.BeforeDrop)
+	c.db.FilterExpiry(c.engine.Rollups.Droppable)
 }
 
 func (n *Node) openSessions(c *coordinator) {

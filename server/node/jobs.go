@@ -24,6 +24,8 @@ func (n *Node) startJobs(c *coordinator) {
 	pack := func(ctx context.Context, t *schema.Table) error { return c.db.Pack(ctx, t.Storage()) }
 	s.Register(schema.JobCompression, pack)
 	s.Register(schema.JobReorder, pack)
+	s.Register(schema.JobRefresh, c.engine.Rollups.Maintain)
+	s.Register(schema.JobRefreshPolicy, c.engine.Rollups.Maintain)
 	c.engine.Jobs = s
 	c.onClose(func(context.Context) error { s.Close(); return nil })
 	c.onClose(every(jobs.TickEvery, s.Tick))

@@ -27,6 +27,8 @@ func sessionCallOf(name string) sessionCall {
 	switch name {
 	case "by_range", "by_hash":
 		return describeDimension
+	case "refresh_continuous_aggregate":
+		return (*Session).refreshRollup
 	case "show_chunks":
 		return (*Session).showChunks
 	case "drop_chunks":

@@ -105,7 +105,16 @@ func (s *Session) selectChunks(q *op.Context, c *ddl.Call) (t *schema.Table, sta
 		return nil, nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range").
 			WithHint("The start of the time range must be before the end.")
 	}
-	for _, id := range s.engine.DB.Slices(t, from, before) {
+	shards := s.engine.DB.Slices(t, from, before)
+	if all := len(shards); c.Sig.ChangesTables {
+		if shards = s.engine.Rollups.Droppable(t, from, before, shards); len(shards) < all {
+			s.notice(&sqlerr.Error{
+				Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion,
+				Message: "keeping chunks that share a bucket of a continuous aggregate with times outside the range",
+			})
+		}
+	}
+	for _, id := range shards {
 		if !s.DropsSlice(t, id.Start) {
 			starts = append(starts, id.Start)
 		}

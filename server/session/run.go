@@ -259,7 +259,10 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if n := concurrent(plan.Plan); n != nil {
 		err = s.buildConcurrently(ctx, p, n)
 	} else if last && s.tx.status == txImplicit {
-		err = s.commit(ctx)
+		if err = s.commit(ctx); err == nil && plan.Populate != nil {
+			p.committed = true
+			err = s.populate(ctx, plan.Populate[0], plan.Populate[1])
+		}
 	}
 	if err == nil && late != nil {
 		rows, _, err = late.send(w, -1)

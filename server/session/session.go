@@ -27,6 +27,7 @@ import (
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
@@ -66,6 +67,8 @@ type Engine struct {
 	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
 	Notifications *notify.Hub
 	Epoch         uint64
+	// Rollups refreshes continuous aggregates.
+	Rollups *rollup.Service
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.

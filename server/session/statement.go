@@ -164,6 +164,9 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 	if table := t.engine.System.Table(namespace, name); table != nil {
 		return table, true
 	}
+	if namespace == schema.RollupNamespace {
+		return nil, false // only server/rollup writes these tables
+	}
 	table = t.view.Table(namespace, name)
 	newer := func(x schema.Index) bool { return x.State == schema.IndexReady && x.Since > t.at }
 	if t.at == 0 || table == nil || !slices.ContainsFunc(table.Indexes, newer) {

@@ -21,6 +21,7 @@ set_partitioning_interval(regclass,any,name) void d
 set_number_partitions(regclass,int4,name) void d
 show_chunks(regclass,any,any,any,any) text r
 drop_chunks(regclass,any,any,bool,any,any) text r d
+refresh_continuous_aggregate(regclass,any,any,bool) void d p
 
 add_retention_policy(regclass,any,bool) int4 d
 remove_retention_policy(regclass,bool) void d
@@ -39,6 +40,7 @@ set_partitioning_interval(regclass,any,name) hypertable partition_interval dimen
 set_number_partitions(regclass,int4,name) hypertable number_partitions dimension_name=NULL
 show_chunks(regclass,any,any,any,any) relation older_than=NULL newer_than=NULL created_before=NULL created_after=NULL
 drop_chunks(regclass,any,any,bool,any,any) relation older_than=NULL newer_than=NULL verbose=false created_before=NULL created_after=NULL
+refresh_continuous_aggregate(regclass,any,any,bool) continuous_aggregate window_start window_end force=false
 
 add_retention_policy(regclass,any,bool) relation drop_after if_not_exists=false
 remove_retention_policy(regclass,bool) relation if_exists=false

@@ -1,0 +1,268 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// RollupDefinition is what AnalyzeRollup finds in the query of a continuous aggregate.
+type RollupDefinition struct {
+	// Source and Bucket are as in schema.Rollup.
+	Source schema.ObjectID
+	Bucket schema.Bucket
+	// BucketColumn is the ordinal of the bucket among the view's columns, and GroupColumns are those
+	// of the other grouping keys.
+	BucketColumn int
+	GroupColumns []int
+}
+
+func invalidRollup(detail string, args ...any) *sqlerr.Error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "invalid continuous aggregate query").WithDetail(detail, args...)
+}
+
+// AnalyzeRollup checks that the recorded view o, whose query is q, can be a continuous aggregate.
+// The rows of a bucket must depend only on the source's rows in that bucket and on regular tables.
+// Otherwise a stored row could become wrong without a change that anybody tracks.
+func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query) (def RollupDefinition, err error) {
+	if err := checkRollupClauses(q); err != nil {
+		return def, err
+	}
+	if def.Source, err = b.rollupSource(o); err != nil {
+		return def, err
+	}
+	// A continuous aggregate in FROM is bound as its table, so that both kinds of source look alike.
+	b.analyzingRollup = true
+	r, err := b.viewQuery(o, nil, &scope{})
+	b.analyzingRollup = false
+	if err != nil {
+		return def, resolve.WithoutPosition(err)
+	}
+	if err := checkRepeatable(r.node); err != nil {
+		return def, err
+	}
+	var bucket expr.Call
+	def.BucketColumn = -1
+	for i, c := range r.cols {
+		agg, key := groupKeyOf(r.node, c.ID)
+		switch call, ok := key.(expr.Call); {
+		case key == nil:
+		case def.BucketColumn < 0 && ok && isBucketOfSource(agg, call):
+			def.BucketColumn, bucket = i, call
+		default:
+			def.GroupColumns = append(def.GroupColumns, i)
+		}
+	}
+	if def.BucketColumn < 0 {
+		return def, sqlerr.New(sqlerr.FeatureNotSupported, "continuous aggregate view must include a valid time bucket function").
+			WithHint("Select time_bucket(width, time column) and group by it. The time-partitioned table must not be on the optional side of an outer join.")
+	}
+	def.Bucket, err = b.bucketArguments(bucket)
+	return def, err
+}
+
+// checkRollupClauses refuses the clauses that make the rows of one bucket depend on other buckets.
+func checkRollupClauses(q ast.Query) (err error) {
+	s, ok := q.(*ast.Select)
+	switch {
+	case !ok:
+		return invalidRollup("UNION, INTERSECT, EXCEPT and VALUES are not supported.")
+	case s.Distinct:
+		return invalidRollup("DISTINCT and DISTINCT ON are not supported.")
+	case s.Tail.Limit != nil || s.Tail.Offset != nil:
+		return invalidRollup("LIMIT and OFFSET are not supported.").WithHint("Use them in queries of the continuous aggregate instead.")
+	case s.Latest != nil:
+		return invalidRollup("LATEST ON is not supported.")
+	case len(s.GroupBy) == 0:
+		return invalidRollup("The query must have a GROUP BY clause with a time_bucket.")
+	}
+	ast.Walk(q, func(n any) bool {
+		switch n.(type) {
+		case *ast.With:
+			err = invalidRollup("WITH is not supported.")
+		case *ast.Grouping:
+			err = invalidRollup("GROUPING SETS, ROLLUP and CUBE are not supported.")
+		}
+		return err == nil
+	})
+	return err
+}
+
+// rollupSource returns the only relation of the view o that is divided by time.
+func (b *Binder) rollupSource(o *schema.Object) (schema.ObjectID, error) {
+	var sources []schema.ObjectID
+	for _, ref := range o.View.Refs {
+		t, other := b.View().TableByID(schema.TableID(ref.ID)), b.View().ObjectByID(ref.ID)
+		if t == nil {
+			if other.Rollup() == nil {
+				return 0, invalidRollup("It reads %s, which is neither a table nor a continuous aggregate.", b.DescribeObject(other))
+			}
+			sources = append(sources, ref.ID)
+			continue
+		}
+		switch _, expires := t.TTL(); {
+		case t.Temporary != 0:
+			return 0, invalidRollup("It reads the temporary table \"%s\".", t.Name)
+		case expires:
+			return 0, invalidRollup("It reads the table \"%s\", whose rows expire by a ttl_column.", t.Name)
+		case t.Sliced():
+			sources = append(sources, ref.ID)
+		}
+	}
+	if len(sources) != 1 {
+		return 0, invalidRollup("It must read exactly one time-partitioned table (hypertable) or continuous aggregate, and only once.")
+	}
+	return sources[0], nil
+}
+
+// checkRepeatable refuses everything in n that can return other rows although no table has changed.
+func checkRepeatable(n logical.Node) (err error) {
+	check := func(id function.ID) {
+		// An offset that depends on the session's time zone is refused by bucketArguments.
+		if sig := function.ByID(id); sig != nil && sig.Volatility != function.Immutable && sig.Name != "time_bucket" {
+			err = sqlerr.New(sqlerr.FeatureNotSupported, "only immutable functions supported in continuous aggregate view").
+				WithDetail("The result of %s can change, for example with the time or the session's settings.", id)
+		}
+	}
+	switch n := n.(type) {
+	case *logical.Scan:
+		if n.Virtual {
+			return invalidRollup("It reads the system table \"%s\".", n.Table.Name)
+		}
+		if n.Sample != nil {
+			return invalidRollup("TABLESAMPLE is not supported.")
+		}
+		return nil
+	case *logical.Window:
+		return invalidRollup("Window functions are not supported.").WithHint("Use them in queries of the continuous aggregate instead.")
+	case *logical.GapFill:
+		return invalidRollup("time_bucket_gapfill is not supported.").WithHint("Use it in queries of the continuous aggregate instead.")
+	case *logical.Lock:
+		return invalidRollup("FOR UPDATE and FOR SHARE are not supported.")
+	case *logical.ProjectSet:
+		for _, c := range n.Calls {
+			check(c.Func)
+		}
+	case *logical.Aggregate:
+		for _, a := range n.Aggs {
+			check(a.Func)
+		}
+	}
+	logical.Exprs(n, func(e expr.Expr) {
+		expr.Walk(e, func(x expr.Expr) bool {
+			if call, ok := x.(expr.Call); ok {
+				if check(call.Func); shiftsBySessionZone(call) {
+					err = invalidRollup("An offset of days or months depends on the session's time zone.").WithHint("Pass a time zone to time_bucket.")
+				}
+			}
+			return err == nil
+		})
+	})
+	for _, in := range n.Inputs() {
+		if err == nil {
+			err = checkRepeatable(in)
+		}
+	}
+	return err
+}
+
+// shiftsBySessionZone reports whether call is a time_bucket whose offset may have days or months,
+// which are added in the session's time zone.
+func shiftsBySessionZone(call expr.Call) bool {
+	if call.Func != "time_bucket(interval,timestamptz,interval)" {
+		return false
+	}
+	c, known := call.Args[2].(expr.Const)
+	offset := vector.IntervalOf(c.Value.W)
+	return !known || offset.Months != 0 || offset.Days != 0
+}
+
+// isBucketOfSource reports whether call, a key of agg, is time_bucket of a table's time column.
+func isBucketOfSource(agg *logical.Aggregate, call expr.Call) bool {
+	if sig := function.ByID(call.Func); sig == nil || sig.Name != "time_bucket" {
+		return false
+	}
+	time, ok := call.Args[1].(expr.Column)
+	if !ok {
+		return false
+	}
+	n, id := producerOf(agg.Input, time.Index)
+	s, ok := n.(*logical.Scan)
+	return ok && s.Table.Sliced() && s.Out[slices.Index(s.Ordinals, s.Table.Time)].ID == id
+}
+
+// bucketArguments reads the constants of a call of time_bucket.
+func (b *Binder) bucketArguments(call expr.Call) (bucket schema.Bucket, err error) {
+	for i, arg := range call.Args {
+		if i == 1 {
+			continue // the time
+		}
+		value, ok := constantOf(arg)
+		switch t := arg.Type().ID; {
+		case !ok:
+			return bucket, invalidRollup("The width, origin, offset and time zone of time_bucket must be constants.")
+		case value.Null && i > 2: // the optional arguments after a time zone
+		case value.Null:
+			return bucket, invalidRollup("The arguments of time_bucket must not be NULL.")
+		case t == types.Text:
+			bucket.Zone = value.S
+			if _, err := b.Options.Values.Zones.Lookup(value.S); err != nil {
+				return bucket, err
+			}
+		case t == types.Date || t == types.Timestamp || t == types.Timestamptz:
+			bucket.Origin, bucket.HasOrigin = value.I, true
+		default:
+			length := schema.Interval{Micros: value.I}
+			if t == types.Interval {
+				iv := vector.IntervalOf(value.W)
+				length = schema.Interval{Months: iv.Months, Days: iv.Days, Micros: iv.Micros}
+			}
+			if i == 0 {
+				bucket.Width = length
+			} else {
+				bucket.Offset = length
+			}
+		}
+	}
+	return bucket, checkBucket(bucket, call.T.ID)
+}
+
+// constantOf returns the value of a literal, which may have been converted to a wider integer type.
+func constantOf(e expr.Expr) (vector.Datum, bool) {
+	if call, ok := e.(expr.Call); ok && slices.Contains([]function.ID{"cast(int2,int4)", "cast(int2,int8)", "cast(int4,int8)", "cast(int4,int2)"}, call.Func) {
+		value, ok := constantOf(call.Args[0])
+		return value, ok && (call.T.ID != types.Int2 || value.I == int64(int16(value.I)))
+	}
+	c, ok := e.(expr.Const)
+	return c.Value, ok
+}
+
+// checkBucket refuses arguments with which time_bucket fails, and those with which a bucket would
+// not be a range of times that begins at the bucket's value.
+func checkBucket(bucket schema.Bucket, t types.ID) error {
+	const day = 24 * 3600 * 1_000_000
+	w := bucket.Width
+	infinite := bucket.Origin == vector.TimeInfinity || bucket.Origin == vector.TimeNegInfinity ||
+		t == types.Date && (bucket.Origin == vector.DateInfinity || bucket.Origin == vector.DateNegInfinity)
+	switch {
+	case w.Months != 0 && (w.Days != 0 || w.Micros != 0):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "month intervals cannot have day or time component")
+	case w.Months < 0, w.Months == 0 && float64(w.Days)*day+float64(w.Micros) <= 0:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "period must be greater than 0")
+	case infinite:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid origin value: infinity")
+	case t == types.Date && (w.Micros%day != 0 || bucket.Offset.Micros%day != 0):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "interval must not have sub-day precision")
+	case bucket.Offset.Months != 0 && (w.Months == 0 || bucket.Offset.Days != 0 || bucket.Offset.Micros != 0):
+		return invalidRollup("An offset of months needs a width of months, and cannot have days or a time.")
+	}
+	return nil
+}

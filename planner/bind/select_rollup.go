@@ -1,0 +1,192 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// rollupQuery binds a read of a continuous aggregate. Which stored rows are current is known only
+// when the statement runs, so the plan asks a function for the ranges of time:
+//
+//	SELECT part.* FROM fasti_rollup_ranges(view) r, LATERAL (
+//	    SELECT * FROM stored_rows WHERE bucket BETWEEN r.stored_from AND r.stored_to
+//	    UNION ALL
+//	    defining query, with WHERE time BETWEEN r.stale_from AND r.stale_to) part
+//
+// Each range is a scan of its own, and so reads only its own shards.
+func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
+	rows := b.View().TableByID(o.Rollup().Rows)
+	stored := b.scan(rows, false, o.Name, false)
+	storedCols := stored.Out[:len(rows.Columns)]
+	if b.analyzingRollup {
+		return result{stored, storedCols}, nil
+	}
+	bucket := storedCols[rows.Time]
+	ranges, ends := b.rangesOf(function.RollupRanges, o, bucket.T, 4)
+	current, err := b.within(bucket.Ref(), ends[0], ends[1])
+	if err != nil {
+		return result{}, err
+	}
+	stale, err := b.rollupPart(o, sc, func(time expr.Expr) ([]expr.Expr, error) { return b.within(time, ends[2], ends[3]) })
+	if err != nil {
+		return result{}, err
+	}
+	all := perRange(ranges, b.appendParts(o, result{&logical.Filter{Input: stored, Conds: current}, storedCols}, stale))
+	if source := b.View().RollupSource(o); source.Columns[source.Time].NotNull {
+		return all, nil
+	}
+
+	// Rows without a time form a bucket that is never stored. The second function returns a row only
+	// if the source may have such rows.
+	needed, _ := b.rangesOf(function.RollupNulls, o, expr.Bool, 1)
+	timeless, err := b.rollupPart(o, sc, func(time expr.Expr) ([]expr.Expr, error) { return []expr.Expr{expr.IsNull{X: time}}, nil })
+	if err != nil {
+		return result{}, err
+	}
+	return b.appendParts(o, all, perRange(needed, timeless)), nil
+}
+
+// RollupRefresh binds the statement that computes the rows of a continuous aggregate for the times
+// from $1 to $2, both included, and inserts them into its table.
+func (b *Binder) RollupRefresh(o *schema.Object) (*bound.Statement, error) {
+	rows := b.View().TableByID(o.Rollup().Rows)
+	t := rows.Columns[rows.Time].Type
+	b.params = []types.Type{t, t}
+	r, err := b.rollupPart(o, &scope{}, func(time expr.Expr) ([]expr.Expr, error) {
+		return b.within(time, expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t})
+	})
+	if err != nil {
+		return nil, err
+	}
+	insert := &logical.Insert{Input: r.node, Table: rows}
+	for _, c := range r.cols {
+		insert.Row = append(insert.Row, c.ID)
+	}
+	return &bound.Statement{Root: insert, Tag: "INSERT", Writes: true}, nil
+}
+
+// rollupPart binds the defining query of a continuous aggregate for the source rows that satisfy
+// the conditions on their time which restrict returns.
+func (b *Binder) rollupPart(o *schema.Object, sc *scope, restrict func(time expr.Expr) ([]expr.Expr, error)) (result, error) {
+	if err := b.countView(); err != nil {
+		return result{}, err
+	}
+	r, err := b.viewQuery(o, nil, sc)
+	if err != nil {
+		return result{}, err
+	}
+	agg, key := groupKeyOf(r.node, r.cols[b.View().TableByID(o.Rollup().Rows).Time].ID)
+	call, ok := key.(expr.Call)
+	if !ok {
+		return result{}, sqlerr.New(sqlerr.InternalError, "continuous aggregate \"%s\" has no bucket", o.Name)
+	}
+	conds, err := restrict(call.Args[1])
+	agg.Input = &logical.Filter{Input: agg.Input, Conds: conds}
+	return r, err
+}
+
+// groupKeyOf returns the grouping expression that the output column id of n passes on, with its
+// aggregation. It returns nils for any other column, and if a node above the aggregation lets one
+// group affect another.
+func groupKeyOf(n logical.Node, id int) (*logical.Aggregate, expr.Expr) {
+	n, id = producerOf(n, id)
+	if agg, ok := n.(*logical.Aggregate); ok {
+		if i := slices.IndexFunc(agg.KeyCols, func(c logical.Col) bool { return c.ID == id }); i >= 0 {
+			return agg, agg.Keys[i]
+		}
+	}
+	return nil, nil
+}
+
+// producerOf follows the column id down through the nodes that treat each row of it separately. It
+// returns the first other node, and the column's ID there. A condition on the column has the same
+// effect directly above that node as above n.
+func producerOf(n logical.Node, id int) (logical.Node, int) {
+	for {
+		switch x := n.(type) {
+		case *logical.Filter:
+			n = x.Input
+		case *logical.Sort:
+			n = x.Input
+		case *logical.ProjectSet:
+			if !logical.Columns(x.Input).Has(id) {
+				return n, id
+			}
+			n = x.Input
+		case *logical.Project:
+			c, ok := x.Exprs[slices.IndexFunc(x.Out, func(c logical.Col) bool { return c.ID == id })].(expr.Column)
+			if !ok {
+				return n, id
+			}
+			n, id = x.Input, c.Index
+		case *logical.Join:
+			// An outer join invents NULLs for its other side, and ASOF picks one of the right rows.
+			switch left := logical.Columns(x.Left).Has(id); {
+			case left && x.Kind != physical.Right && x.Kind != physical.Full:
+				n = x.Left
+			case !left && !x.Asof && (x.Kind == physical.Inner || x.Kind == physical.Right):
+				n = x.Right
+			default:
+				return n, id
+			}
+		default:
+			return n, id
+		}
+	}
+}
+
+// rangesOf returns the call of a function that describes o, and its n result columns of type t.
+func (b *Binder) rangesOf(f function.ID, o *schema.Object, t types.Type, n int) (logical.Node, []expr.Expr) {
+	call := logical.SetCall{Func: f, Args: []expr.Expr{objectID(o.ID)}}
+	var refs []expr.Expr
+	for _, name := range []string{"stored_from", "stored_to", "stale_from", "stale_to"}[:n] {
+		c := b.col(name, t)
+		call.Out, refs = append(call.Out, c), append(refs, c.Ref())
+	}
+	return &logical.ProjectSet{Input: oneRow(), Calls: []logical.SetCall{call}}, refs
+}
+
+// within returns the conditions of x BETWEEN from AND to.
+func (b *Binder) within(x, from, to expr.Expr) ([]expr.Expr, error) {
+	lower, err := b.call(">=", []expr.Expr{x, from}, -1)
+	if err != nil {
+		return nil, err
+	}
+	upper, err := b.call("<=", []expr.Expr{x, to}, -1)
+	return []expr.Expr{lower, upper}, err
+}
+
+// perRange returns the rows of part for each row of ranges.
+func perRange(ranges logical.Node, part result) result {
+	p := &logical.Project{Input: &logical.Join{Kind: physical.Inner, Left: ranges, Right: part.node, Lateral: true, PerRange: true}, Out: part.cols}
+	for _, c := range part.cols {
+		p.Exprs = append(p.Exprs, c.Ref())
+	}
+	return result{p, part.cols}
+}
+
+// appendParts returns the UNION ALL of results that have the columns of the view o.
+func (b *Binder) appendParts(o *schema.Object, parts ...result) result {
+	all := &logical.Append{}
+	for _, c := range o.View.Columns {
+		col := b.col(c.Name, c.Type)
+		b.setCollation(col.ID, c.Collation)
+		all.Out = append(all.Out, col)
+	}
+	for _, part := range parts {
+		ids := make([]int, len(part.cols))
+		for i, c := range part.cols {
+			ids[i] = c.ID
+		}
+		all.All, all.In = append(all.All, part.node), append(all.In, ids)
+	}
+	return result{all, all.Out}
+}

@@ -1,0 +1,35 @@
+// Package rollup keeps continuous aggregates (rollups), whose reads always equal their query.
+//
+// A continuous aggregate is a view with two hidden tables (schema.Rollup). The first has finished
+// result rows, partitioned by bucket. The second has one row, the state, which says for which times
+// those rows equalled the query at one timestamp. Writes to the source do not touch either table.
+//
+// # Reading
+//
+// The planner turns a read into the stored rows of some ranges of time, UNION ALL the query over the
+// other ranges (planner/bind/select_rollup.go). The plan asks [Functions] for the ranges each time it
+// runs. They are the state at the statement's snapshot, less the buckets in which txn.ChangedSince
+// reports a change after the state's timestamp. A change in a joined table makes every bucket stale.
+//
+// A continuous aggregate on top of another reads that one as a view. It takes its changes from the
+// time-partitioned table at the bottom, so the levels can be refreshed in any order.
+//
+// # Refreshing
+//
+// A refresh is a series of ordinary REPEATABLE READ transactions. Each replaces the rows of some
+// stale buckets and stores the state as of its own snapshot. The write conflict on the state's row
+// serializes them across nodes, and a crash leaves nothing to repair.
+//
+// # Dropped slices
+//
+// Before retention or drop_chunks removes slices, [Service.BeforeDrop] refreshes their buckets and
+// marks them as frozen. A read takes frozen buckets from the stored rows whatever has changed. Slices
+// of a continuous aggregate's own table are dropped in the same way, which leaves frozen buckets
+// without rows.
+//
+// # Format
+//
+// The state is a record (schema.AppendRecord) of version 1 whose body consists of uvarints: the
+// timestamp, the list of storage IDs, the list of current spans, and the list of frozen spans. A list
+// is its length followed by its elements. A span is its first and last time, in two's complement.
+package rollup

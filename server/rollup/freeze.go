@@ -1,0 +1,122 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// maxFrozenSpans is how many spans state.frozen has before the gaps between new ones are frozen too.
+const maxFrozenSpans = 64
+
+// affectedBy returns the continuous aggregates whose result depends directly on the slices of t:
+// those that read t, and last the one whose rows t stores.
+func affectedBy(view *catalog.View, t *schema.Table) []*schema.Object {
+	if id := t.RollupID(); id != 0 {
+		return append(view.RollupsOn(id), view.ObjectByID(id))
+	}
+	return view.RollupsOn(schema.ObjectID(t.ID))
+}
+
+// Droppable is a txn.DropFilter. It holds back each slice that shares a bucket with times outside
+// [from, before), because freezing that bucket would hide changes of rows that stay.
+func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID {
+	view := s.Catalog.View()
+	for _, o := range affectedBy(view, t) {
+		if o == nil {
+			continue // it has just been dropped
+		}
+		r, err := lookUp(view, o.ID, s.Values.Zones)
+		if err != nil {
+			continue // BeforeDrop reports the error, and keeps all slices
+		}
+		whole := r.buckets.inside(timesOf(t, from, before))
+		shards = slices.DeleteFunc(shards, func(id schema.ShardID) bool {
+			slice := timesOf(t, id.Start, t.SliceEnd(id.Start))
+			return slice.intersect(whole) != slice
+		})
+	}
+	return shards
+}
+
+// BeforeDrop is a txn.DropHook. It makes the stored rows final where slices of t are about to go.
+// The first call refreshes them. The second, while nobody writes t, catches up and freezes them.
+func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
+	// Creating a continuous aggregate locks its source, so the locked call finds all of them.
+	if err := s.DB.Sync(ctx); err != nil {
+		return err
+	}
+	times := span{math.MaxInt64, math.MinInt64}
+	for _, id := range shards {
+		// Shards that only hold keys may be far from the rows.
+		if slice := timesOf(t, id.Start, t.SliceEnd(id.Start)); !id.Index() && !slice.empty() {
+			times = span{min(times.from, slice.from), max(times.to, slice.to)}
+		}
+	}
+	view := s.Catalog.View()
+	for _, o := range affectedBy(view, t) {
+		if o == nil || times.empty() {
+			continue
+		}
+		r, err := lookUp(view, o.ID, s.Values.Zones)
+		switch own := o.ID == t.RollupID(); {
+		case err != nil:
+		case locked:
+			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, t, times, own) })
+		case !own:
+			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(times))
+		}
+		if err != nil && !errors.Is(err, errDropped) {
+			return err
+		}
+	}
+	return nil
+}
+
+// freeze makes the stored rows final for times that t is about to lose. If t has the continuous
+// aggregate's own rows, they need no refresh: the frozen buckets will be empty.
+func (c *change) freeze(ctx context.Context, t *schema.Table, times span, own bool) error {
+	if len(c.now.frozen) >= maxFrozenSpans {
+		var err error
+		if times, err = c.withGapBefore(ctx, t, times); err != nil {
+			return err
+		}
+	}
+	var stale spans
+	if own {
+		times = c.buckets.startingIn(times)
+	} else {
+		times = c.buckets.covering(times)
+		stale = c.staleIn(times)
+	}
+	c.now.frozen = c.now.frozen.union(times)
+	if err := c.save(ctx, stale); err != nil {
+		return err
+	}
+	// The record of changes goes with the slices, so the levels above must take note of them now.
+	return c.restampDependents(ctx, c.rollup, noSpan())
+}
+
+// withGapBefore extends times back to the preceding frozen span, if t has no slices in between.
+func (c *change) withGapBefore(ctx context.Context, t *schema.Table, times span) (span, error) {
+	gap := noSpan()
+	for _, s := range c.now.frozen {
+		if s.to < times.from {
+			gap = span{s.to + 1, times.from - 1}
+		}
+	}
+	stored, err := c.tx.StoredRanges(ctx, t, math.MinInt64, math.MaxInt64)
+	if err != nil || gap.empty() {
+		return times, err
+	}
+	for _, r := range stored {
+		if !timesOf(t, r.Lo, r.Hi).intersect(gap).empty() {
+			return times, nil
+		}
+	}
+	return span{gap.from, times.to}, nil
+}

@@ -1,0 +1,173 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// One transaction of a refresh reads about pieceRows rows of the source, but at least one slice and
+// one bucket. It reads at most maxPieceShards shards, or defaultPieceShards if their size is unknown.
+const (
+	pieceRows          = 2 << 20
+	maxPieceShards     = 1024
+	defaultPieceShards = 96
+)
+
+const (
+	// quietTime is how long a bucket must be unchanged before the background job stores it.
+	// Refreshing a bucket that is being written would be wasted work.
+	quietTime = 3 * time.Second
+	// One run of the background job begins no new transaction after idleWork, or after busyWork if
+	// the source is being written. In that case the job then rests restFactor times as long as it
+	// has worked, so that it takes at most 4 % of one core from the load.
+	idleWork   = 4 * time.Second
+	busyWork   = 100 * time.Millisecond
+	restFactor = 24
+)
+
+// Window is the times that a refresh covers, as values of the bucket's type. A nil end is open.
+type Window struct {
+	// Start is included and End is not.
+	Start, End *int64
+}
+
+// Refresh stores the stale buckets that lie wholly in the window, and reports whether there were
+// any. With force it computes all of them again, frozen ones too, from the rows that the source has now.
+func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, force bool) (refreshed bool, err error) {
+	times := span{math.MinInt64, math.MaxInt64}
+	if w.Start != nil && w.End != nil && *w.Start >= *w.End {
+		return false, sqlerr.New(sqlerr.InvalidParameterValue, "invalid refresh window").WithHint("The start of the window must be before the end.")
+	}
+	if w.Start != nil {
+		times.from = *w.Start
+	}
+	err = s.update(ctx, id, s.Workers, func(c *change) error {
+		if w.End != nil && *w.End < c.buckets.all.to {
+			times.to = addSaturating(*w.End, -1)
+		}
+		whole := c.buckets.inside(times)
+		if whole.empty() {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "refresh window too small").
+				WithDetail("The refresh window must cover at least one bucket of data.").
+				WithHint("Align the refresh window with the bucket time zone or use at least two buckets.")
+		}
+		if times = whole; !force {
+			return nil
+		}
+		c.now.current, c.now.frozen = c.now.current.minus(spans{whole}), c.now.frozen.minus(spans{whole})
+		if err := c.save(ctx, nil); err != nil {
+			return err
+		}
+		return c.restampDependents(ctx, c.rollup, whole)
+	})
+	if err != nil {
+		return false, err
+	}
+	return s.refreshAll(ctx, id, times)
+}
+
+// refreshAll stores the stale buckets in a span of whole buckets. It passes over the span once, so
+// it ends even while the source keeps changing.
+func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span) (refreshed bool, err error) {
+	for !times.empty() && err == nil {
+		var rest span
+		err = s.update(ctx, id, s.Workers, func(c *change) error {
+			var piece spans
+			if piece, rest = c.nextPiece(times, nil); len(piece) == 0 {
+				return nil
+			}
+			refreshed = true
+			return c.save(ctx, piece)
+		})
+		times = rest
+	}
+	return refreshed, err
+}
+
+// Maintain is the background job of the continuous aggregate whose rows t stores. It stores some of
+// the stale buckets that are no longer changing.
+func (s *Service) Maintain(ctx context.Context, t *schema.Table) (err error) {
+	began, busy, worked := time.Now(), false, false
+	times := span{math.MinInt64, math.MaxInt64}
+	for !times.empty() && err == nil && time.Since(began) < idleWork && !(busy && time.Since(began) >= busyWork) {
+		rest := noSpan()
+		err = s.update(ctx, t.RollupID(), 1, func(c *change) error {
+			if c.now.inputs == nil || len(c.staleIn(times)) == 0 {
+				return nil
+			}
+			recently := c.now.at - min(c.now.at, schema.Timestamp(quietTime.Milliseconds())<<schema.LogicalBits)
+			changing, err := c.changedSince(ctx, c.tx, recently)
+			if busy = len(changing) > 0; err != nil || busy && s.isResting() {
+				return err
+			}
+			var piece spans
+			if piece, rest = c.nextPiece(times, changing); len(piece) == 0 {
+				return nil
+			}
+			worked = true
+			return c.save(ctx, piece)
+		})
+		times = rest
+	}
+	if busy && worked {
+		s.rest(restFactor * time.Since(began))
+	}
+	if errors.Is(err, errDropped) {
+		return nil
+	}
+	return err
+}
+
+func (s *Service) isResting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Now().Before(s.restUntil)
+}
+
+func (s *Service) rest(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restUntil = time.Now().Add(d)
+}
+
+// staleIn returns the times in a span whose stored rows are neither current nor frozen.
+func (c *change) staleIn(times span) spans {
+	return spans{}.union(times.intersect(c.buckets.all)).minus(c.now.current).minus(c.now.frozen)
+}
+
+// nextPiece returns the first stale spans in times, except for skip, that one transaction should
+// refresh. It also returns the part of times after them, which is empty if nothing there is stale.
+func (c *change) nextPiece(times span, skip spans) (piece spans, rest span) {
+	stale := c.staleIn(times).minus(skip)
+	if len(stale) == 0 {
+		return nil, noSpan()
+	}
+	end := min(stale[min(len(stale), maxCurrentSpans)-1].to, c.pieceEnd(stale[0].from))
+	if end >= stale[len(stale)-1].to {
+		return stale, noSpan()
+	}
+	rest = span{end + 1, times.to}
+	return stale.minus(spans{rest}), rest
+}
+
+// pieceEnd returns the last time of the bucket at which a piece that begins at from has read enough.
+func (c *change) pieceEnd(from int64) int64 {
+	view, storage := c.service.Cluster.View(), c.source.Storage()
+	limit := int64(defaultPieceShards)
+	if rows, _, known := view.TableRows(storage); known && rows > 0 {
+		limit = max(1, min(maxPieceShards, pieceRows*int64(view.ShardCount(storage))/rows))
+	}
+	place := layout.Of(c.source)
+	shards := view.Shards(storage, place.Micros(from), math.MaxInt64, false)
+	if int64(len(shards)) <= limit {
+		return c.buckets.all.to
+	}
+	last := &shards[limit-1]
+	return c.buckets.last(max(from, timesOf(c.source, last.ID.Start, last.End).to))
+}

@@ -1,0 +1,166 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// rollup is a continuous aggregate as one view of the catalog shows it.
+type rollup struct {
+	view        *schema.Object
+	rows, state *schema.Table
+	// source is the time-partitioned table at the bottom, and joined are all other tables that the
+	// query reads, also through other continuous aggregates.
+	source *schema.Table
+	joined []*schema.Table
+	// buckets are its own. levels are those of every continuous aggregate from the source up to it.
+	buckets *buckets
+	levels  []*buckets
+}
+
+// errDropped is returned for a continuous aggregate that does not exist.
+var errDropped = sqlerr.New(sqlerr.UndefinedTable, "continuous aggregate does not exist")
+
+func lookUp(view *catalog.View, id schema.ObjectID, zones *value.Zones) (*rollup, error) {
+	o := view.ObjectByID(id)
+	if o.Rollup() == nil {
+		return nil, errDropped
+	}
+	r := &rollup{view: o, rows: view.TableByID(o.Rollup().Rows), state: view.TableByID(o.Rollup().State), source: view.RollupSource(o)}
+	for ; o.Rollup() != nil; o = view.ObjectByID(o.Rollup().Source) {
+		level, err := newBuckets(o.Rollup().Bucket, r.rows.Columns[r.rows.Time].Type.ID, zones)
+		if err != nil {
+			return nil, err
+		}
+		r.levels = append(r.levels, level)
+		for _, ref := range o.View.Refs {
+			if ref.ID != o.Rollup().Source {
+				r.joined = append(r.joined, view.TableByID(schema.TableID(ref.ID)))
+			}
+		}
+	}
+	r.buckets = r.levels[0]
+	slices.Reverse(r.levels)
+	return r, nil
+}
+
+// inputs returns the value for state.inputs. It returns nil if a table has been altered so that its
+// rows can vanish without a tracked change: by a ttl_column, or by dropping slices of a joined table.
+func (r *rollup) inputs() (ids []schema.TableID) {
+	for i, t := range slices.Concat([]*schema.Table{r.source}, r.joined) {
+		if _, expires := t.TTL(); expires || i > 0 && t.Sliced() {
+			return nil
+		}
+		ids = append(ids, t.Storage())
+	}
+	return ids
+}
+
+// readState returns the stored state as the transaction's statement sees it.
+func (r *rollup) readState(ctx context.Context, tx *txn.Txn) (s state, err error) {
+	scan, err := tx.Scan(ctx, txn.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(stateKey)}})
+	if err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, scan.Close()) }()
+	reader, err := scan.Open()
+	if err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, reader.Close()) }()
+	row, err := reader.Next()
+	if row == nil || err != nil {
+		return s, err
+	}
+	column := vector.Vector{Kind: vector.Bytes}
+	if err := row.Decode(0, 0, 1, &column); err != nil {
+		return s, err
+	}
+	return decodeState([]byte(vector.At(&column, 0).S))
+}
+
+// stateNow returns the state at the transaction's snapshot: the stored state without the buckets
+// that have changed since it was stored.
+func (r *rollup) stateNow(ctx context.Context, tx *txn.Txn) (state, error) {
+	stored, err := r.readState(ctx, tx)
+	if err != nil {
+		return state{}, err
+	}
+	now := state{at: tx.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
+	if len(stored.current) == 0 || now.inputs == nil || !slices.Equal(now.inputs, stored.inputs) {
+		return now, nil
+	}
+	changed, err := r.changedSince(ctx, tx, stored.at)
+	now.current = stored.current.minus(changed)
+	return now, err
+}
+
+// changedSince returns the buckets whose rows may differ between a timestamp and the transaction's
+// statement, which also sees the transaction's own writes.
+func (r *rollup) changedSince(ctx context.Context, tx *txn.Txn, since schema.Timestamp) (spans, error) {
+	for _, t := range r.joined {
+		changes, err := tx.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, since)
+		if err != nil || changes.Newest() > since {
+			return spans{r.buckets.all}, err
+		}
+	}
+	changes, err := tx.ChangedSince(ctx, r.source, math.MinInt64, math.MaxInt64, since)
+	if err != nil {
+		return nil, err
+	}
+	var changed spans
+	for _, c := range changes.Ranges {
+		if c.Newest > since {
+			changed = append(changed, timesOf(r.source, c.Lo, c.Hi))
+		}
+	}
+	// A bucket's value is among its times, so the buckets of one level are the changed times of the next.
+	for _, level := range r.levels {
+		changed = changed.union()
+		for i := range changed {
+			changed[i] = level.covering(changed[i])
+		}
+	}
+	return changed.union(), nil
+}
+
+// maxCurrentSpans bounds state.current, and so the scans of one read. Beyond it the shortest spans
+// count as stale.
+const maxCurrentSpans = 64
+
+// stored returns the times for which a reader uses the stored rows.
+func (s *state) stored() spans { return s.current.longest(maxCurrentSpans).union(s.frozen...) }
+
+// ranges computes function.RollupRanges for the statement that tx runs. The rows divide all times
+// into ranges that are read from the stored rows and stale ranges that must be computed.
+func (r *rollup) ranges(ctx context.Context, tx *txn.Txn, add func([]vector.Datum) error) error {
+	s, err := r.stateNow(ctx, tx)
+	if err != nil {
+		return err
+	}
+	stored := s.stored()
+	stale := spans{r.buckets.all}.minus(stored)
+	for len(stored)+len(stale) > 0 {
+		// A row has a stored range and the stale range after it. Either may be missing.
+		row := []vector.Datum{vector.NullDatum, vector.NullDatum, vector.NullDatum, vector.NullDatum}
+		if len(stored) > 0 && (len(stale) == 0 || stored[0].from < stale[0].from) {
+			row[0], row[1], stored = vector.IntDatum(stored[0].from), vector.IntDatum(stored[0].to), stored[1:]
+		}
+		if len(stale) > 0 {
+			row[2], row[3], stale = vector.IntDatum(stale[0].from), vector.IntDatum(stale[0].to), stale[1:]
+		}
+		if err := add(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,280 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+const (
+	// stateKey is the primary key of the only row of a state table.
+	stateKey = 1
+	// maxAttempts bounds how often one transaction is tried. Each conflict means that another refresh
+	// has made progress.
+	maxAttempts = 100
+	// maxStoredSpans bounds state.current when it is stored.
+	maxStoredSpans = 1024
+	// workMem is what one operator of a refresh keeps in memory before it spills.
+	workMem = 64 << 20
+)
+
+// Service changes the stored rows and the state of continuous aggregates. It is safe for concurrent
+// use, also with the services of other nodes.
+type Service struct {
+	Catalog *catalog.Catalog
+	Cluster *cluster.Cluster
+	DB      *txn.DB
+	// Memory is the node's budget for running statements, and Spool is where they spill.
+	Memory *op.Account
+	Spool  *spool.Dir
+	// Values are the settings under which a refresh runs. No result depends on them.
+	Values *value.Settings
+	// Workers is how many goroutines a refresh may use when somebody waits for it.
+	Workers int
+	// Version is Fasti's own version.
+	Version string
+
+	mu sync.Mutex
+	// restUntil is when the background job may next work beside a load.
+	restUntil time.Time
+}
+
+// change is a transaction that changes one continuous aggregate. All its statements read one
+// snapshot, whose timestamp goes into the state. Every change writes the state's row, so the later
+// of two concurrent changes conflicts and is retried.
+type change struct {
+	*rollup
+	service *Service
+	tx      *txn.Txn
+	catalog *catalog.View
+	workers int
+	// now is the state at the snapshot.
+	now state
+}
+
+// update runs f in a transaction and commits it. It tries again after a conflict.
+func (s *Service) update(ctx context.Context, id schema.ObjectID, workers int, f func(*change) error) error {
+	for attempt := 1; ; attempt++ {
+		err := s.attempt(ctx, id, workers, f)
+		if err == nil || attempt == maxAttempts || !isConflict(err) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Duration(attempt) * time.Millisecond):
+		}
+	}
+}
+
+func isConflict(err error) bool {
+	_, deadlock := errors.AsType[*replica.DeadlockError](err)
+	_, duplicate := errors.AsType[*txn.DuplicateKeyError](err) // two first changes
+	code := sqlerr.Code(err)
+	return deadlock || duplicate || errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrTableGone) || errors.Is(err, txn.ErrLost) ||
+		code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected || code == sqlerr.UniqueViolation
+}
+
+func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, f func(*change) error) (err error) {
+	// The query has a user's expressions. A panic in one would otherwise end the node after every start.
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("internal error: %v", p)
+		}
+	}()
+	tx := s.DB.Begin(txn.RepeatableRead)
+	tx.Locking = txn.Locking{Early: true}
+	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
+	// The descriptors are read after the snapshot, which brings this node's catalog up to date.
+	if err := tx.Statement(ctx); err != nil {
+		return err
+	}
+	c := &change{service: s, tx: tx, catalog: s.Catalog.View(), workers: workers}
+	if c.rollup, err = lookUp(c.catalog, id, s.Values.Zones); err != nil {
+		return err
+	}
+	if c.now, err = c.stateNow(ctx, tx); err != nil {
+		return err
+	}
+	if err := f(c); err != nil {
+		return err
+	}
+	return tx.Commit(ctx)
+}
+
+// save stores the state with the stale spans as current, and computes their rows.
+func (c *change) save(ctx context.Context, stale spans) error {
+	// The table is locked before the state, because dropping its slices locks them in that order.
+	if len(stale) > 0 {
+		if err := c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true); err != nil {
+			return err
+		}
+	}
+	// The state comes before the rows, so that a conflict is found before the work is done.
+	c.now.current = c.now.current.union(stale...).longest(maxStoredSpans)
+	if err := c.writeState(ctx, c.rollup, &c.now); err != nil || len(stale) == 0 {
+		return err
+	}
+	bucket := lex.QuoteIdent(c.rows.Columns[c.rows.Time].Name)
+	remove, err := c.plan("DELETE FROM %s WHERE %s BETWEEN $1 AND $2", nameOf(c.rows), bucket)
+	if err != nil {
+		return err
+	}
+	insert, err := planner.PlanRollupRefresh(c.view, c.planOptions())
+	if err != nil {
+		return err
+	}
+	for _, s := range stale {
+		for _, plan := range []physical.Node{remove, insert} {
+			if err := c.run(ctx, plan, vector.IntDatum(s.from), vector.IntDatum(s.to)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {
+	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), stateKey)
+	if err != nil {
+		return err
+	}
+	return c.run(ctx, plan, vector.StringDatum(string(s.encode())))
+}
+
+// restampDependents stores the state, as of the snapshot, of every continuous aggregate that is
+// built on r. It also marks the buckets of r in changed as stale in them.
+func (c *change) restampDependents(ctx context.Context, r *rollup, changed span) error {
+	for _, o := range c.catalog.RollupsOn(r.view.ID) {
+		above, err := lookUp(c.catalog, o.ID, c.service.Values.Zones)
+		if err != nil {
+			return err
+		}
+		now, err := above.stateNow(ctx, c.tx)
+		if err != nil {
+			return err
+		}
+		stale := above.buckets.covering(changed)
+		now.current = now.current.minus(spans{}.union(stale))
+		if err := c.writeState(ctx, above, &now); err != nil {
+			return err
+		}
+		if err := c.restampDependents(ctx, above, stale); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func nameOf(t *schema.Table) string {
+	return lex.QuoteIdent(t.Namespace) + "." + lex.QuoteIdent(t.Name)
+}
+
+func (c *change) plan(format string, args ...any) (physical.Node, error) {
+	list, err := parse.Parse(fmt.Sprintf(format, args...), parse.Options{})
+	if err != nil {
+		return nil, err
+	}
+	p, err := planner.Plan(list[0].AST, c.planOptions())
+	if err != nil {
+		return nil, err
+	}
+	return p.Plan, nil
+}
+
+func (c *change) planOptions() planner.Options {
+	return planner.Options{
+		Catalog: storedTables{c.catalog}, View: c.catalog, Values: c.service.Values,
+		Rows: func(t *schema.Table) (int64, bool) {
+			rows, _, known := c.service.Cluster.View().TableRows(t.Storage())
+			return rows, known
+		},
+	}
+}
+
+// storedTables is a planner.Catalog in which the tables of continuous aggregates can be named.
+type storedTables struct{ view *catalog.View }
+
+func (s storedTables) Table(namespace, name string) (t *schema.Table, virtual bool) {
+	return s.view.Table(namespace, name), false
+}
+
+// run runs one statement of the transaction.
+func (c *change) run(ctx context.Context, plan physical.Node, params ...vector.Datum) error {
+	if err := c.tx.Statement(ctx); err != nil {
+		return err
+	}
+	s := c.service
+	env := &executor.Env{DB: c.tx}
+	bound := executor.Over(c.tx)
+	if env.Txn = bound; len(s.Cluster.View().Nodes()) > 1 {
+		env.Pushdown = &fragment.Coordinator{Router: bound, Network: s.DB.Network(), Version: s.Version}
+	}
+	root, err := executor.Build(plan, env)
+	if err != nil {
+		return err
+	}
+	q := op.NewContext(ctx, op.Options{
+		Memory: s.Memory, WorkMem: workMem, Spool: s.Spool.Space(-1), Workers: c.workers, Values: s.Values, Params: params,
+		System: Functions{Txn: c.tx, Catalog: c.catalog, Cluster: s.Cluster},
+	})
+	defer q.Close()
+	err = executor.Run(q, root, func(*vector.Batch) error { return nil })
+	if err == nil && c.tx.Outdated() {
+		return txn.ErrConflict
+	}
+	return err
+}
+
+// Functions is an op.System with the two functions that the plan of a read calls.
+type Functions struct {
+	// Txn runs the statement, and Catalog is what the statement sees.
+	Txn     *txn.Txn
+	Catalog *catalog.View
+	Cluster *cluster.Cluster
+}
+
+// Function returns nil, because both functions return sets.
+func (Functions) Function(function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
+	return nil
+}
+
+// Set returns the code of function.RollupRanges and function.RollupNulls, and nil for any other.
+func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if id != function.RollupRanges && id != function.RollupNulls {
+		return nil
+	}
+	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+		r, err := lookUp(f.Catalog, schema.ObjectID(args[0].I), q.Values.Zones)
+		switch {
+		case err != nil:
+			return err
+		case id == function.RollupRanges:
+			return q.Explain(r.ranges(q.Go, f.Txn, add))
+		case len(f.Cluster.View().Slice(r.source.Storage(), 0, schema.NullPartition)) > 0:
+			return add([]vector.Datum{vector.BoolDatum(true)})
+		}
+		return nil
+	}
+}
