@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: test-binary test-race test-e2e
+.PHONY: prometheus test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -46,7 +46,7 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
-E2E = $(addprefix %/e2e/,bench cluster differential isolation layering logictest manual recovery)
+E2E = $(addprefix %/e2e/,bench cluster differential ingest isolation layering logictest manual recovery)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
@@ -103,6 +103,10 @@ claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 
 leases: ## 500 workers on three nodes lease messages under kill -9: no two hold one message, none is lost
 	$(GO) test ./e2e/cluster -run TestLeasesUnderKill -leases -count 1 -v -timeout 1h
+
+PROMETHEUS ?= prometheus
+prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through two restarts of the server: no sample is lost or doubled
+	$(GO) test ./e2e/ingest -run TestPrometheus -prometheus $(PROMETHEUS) -count 1 -v
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)

@@ -40,12 +40,13 @@ var order = []string{
 	"executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/foreignkey", "server/sequence", "server/session", "server/admin", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
+	"server/settings", "server/expiry", "server/rollup", "server/foreignkey", "server/sequence", "server/session", "server/admin",
+	"server/ingest/point", "server/ingest/load", "server/ingest", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
 	"cmd/fasti", "cmd/broker",
 
-	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/recovery", "e2e/cluster", "e2e/bench",
+	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/recovery", "e2e/cluster", "e2e/bench",
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,

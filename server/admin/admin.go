@@ -1,5 +1,5 @@
 // Package admin is a node's HTTP door: health for supervisors, metrics for
-// Prometheus, profiles for developers. It serves no data.
+// Prometheus, profiles for developers. It serves no data, but other packages may add routes.
 //
 //	GET /healthz       200 while the process lives: "ok", or what an operator should look at,
 //	                   a line each
@@ -13,6 +13,7 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -29,10 +30,22 @@ type Server struct {
 	done chan error
 }
 
+// WithOptionalTLS returns a listener for Serve that accepts HTTPS in addition to HTTP. It returns
+// l itself if config is nil.
+func WithOptionalTLS(l net.Listener, config *tls.Config) net.Listener {
+	if config == nil {
+		return l
+	}
+	return optionalTLSListener{l, config}
+}
+
 // Serve answers on l, which it closes, until Close. ready says whether the node
-// serves, troubles what is wrong with it, and login who may read profiles.
-func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, login Login) *Server {
+// serves, troubles what is wrong with it, and login who may read profiles. routes add further routes.
+func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, login Login, routes ...func(*http.ServeMux)) *Server {
 	mux := http.NewServeMux()
+	for _, add := range routes {
+		add(mux)
+	}
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		lines := troubles()
 		if len(lines) == 0 {
@@ -53,6 +66,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10},
 		done: make(chan error, 1),
 	}
+	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	go func() { s.done <- s.http.Serve(l) }()
 	return s
 }

@@ -99,7 +99,7 @@ func Parse(args []string, env func(string) (string, bool), out io.Writer) (Confi
 	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
 	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
-	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks and metrics")
+	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
 	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` to listen on for other nodes")
 	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
 	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))

@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/server/config"
 )
 
-// clientTLS returns what SQL clients are encrypted with, nil for nothing: the operator's
+// clientTLS returns what SQL and HTTP clients are encrypted with, nil for nothing: the operator's
 // certificate or, where clients of other machines come in, here or by other nodes, one that the
 // node makes for as long as it runs.
 func clientTLS(c *config.Config, log *slog.Logger) (*tls.Config, error) {
@@ -29,7 +29,7 @@ func clientTLS(c *config.Config, log *slog.Logger) (*tls.Config, error) {
 			return nil, fmt.Errorf("certificate for SQL clients: %w", err)
 		}
 		t.GetCertificate = f.get
-	case !c.Insecure && (c.Public() || c.RPC != "" && !config.Loopback(c.RPC)):
+	case !c.Insecure && (c.Public() || c.RPC != "" && !config.Loopback(c.RPC) || c.HTTP != "" && !config.Loopback(c.HTTP)):
 		made, err := makeCertificate()
 		if err != nil {
 			return nil, fmt.Errorf("make a certificate for SQL clients: %w", err)

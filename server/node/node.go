@@ -69,7 +69,7 @@ type Node struct {
 	socket         net.Listener // of SQL too
 	dir            *datadir.Dir
 	self           *datadir.Identity
-	tls            *tls.Config // of SQL clients, nil for none
+	tls            *tls.Config // of SQL and HTTP clients, nil for none
 	door           door
 	port           *peer.Port // nil without rpc
 	peers          *rpc.Peers
@@ -146,9 +146,14 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.listen(); err != nil {
 		return err
 	}
+	var err error
+	if n.tls, err = clientTLS(c, n.log); err != nil {
+		return err
+	}
 	metrics := prometheus.NewRegistry()
 	if n.http != nil {
-		a := admin.Serve(n.http, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser)
+		l := admin.WithOptionalTLS(n.http, n.tls)
+		a := admin.Serve(l, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(metrics).Register)
 		n.onClose(a.Close)
 	}
 
@@ -165,9 +170,6 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.joining.init(n.self.Node)
-	if n.tls, err = clientTLS(c, n.log); err != nil {
-		return err
-	}
 	n.openDoor()
 	var server *rpc.Server
 	if n.rpc != nil {

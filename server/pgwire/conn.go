@@ -32,6 +32,8 @@ type conn struct {
 	writer  Writer
 
 	pid, secret uint32
+	// authenticated, unless empty, is a role that needs no password on this connection.
+	authenticated string
 
 	running  running
 	draining atomic.Bool

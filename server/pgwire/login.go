@@ -78,7 +78,7 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 	}
 	account := s.opts.Account(startup.User)
 	verifier, refusal := account.Challenge(startup.User, guarded, s.opts.DecoyKey)
-	if verifier != nil {
+	if verifier != nil && startup.User != c.authenticated {
 		if err := c.authenticate(startup.User, verifier); err != nil {
 			return refusal, err
 		}

@@ -82,12 +82,16 @@ type Server struct {
 	open     Open
 	opts     Options
 	registry registry
+	// passwords serves Authenticate.
+	passwords auth.Cache
 
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	conns    sync.WaitGroup
 	sessions atomic.Int64
 	closing  atomic.Bool
+	// accepting orders ServeAuthenticated before or after the start of Close.
+	accepting sync.Mutex
 }
 
 // NewServer returns a server that asks open for a session per connection.
@@ -137,7 +141,9 @@ func (s *Server) ServeConn(c net.Conn) { s.conns.Go(newConn(s, c).serve) }
 // busy ones finish their statement for Options.Drain (or until ctx ends), then
 // cancels them, and returns when every connection's goroutine has ended.
 func (s *Server) Close(ctx context.Context) {
+	s.accepting.Lock()
 	s.closing.Store(true)
+	s.accepting.Unlock()
 	for _, c := range s.registry.all() {
 		c.drain()
 	}

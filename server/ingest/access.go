@@ -1,0 +1,74 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/dejaq/fasti/server/pgwire"
+)
+
+// defaultUser is the role of a request without credentials.
+const defaultUser = "fasti"
+
+// isFromBrowser reports whether a web page has caused a request. Any page may POST to a loopback
+// port, where roles without a password are trusted. Browsers add these headers to such a request,
+// and the page cannot remove them.
+func isFromBrowser(r *http.Request) bool {
+	return len(r.Header.Values("Origin")) > 0 || len(r.Header.Values("Sec-Fetch-Site")) > 0
+}
+
+// authenticate returns the role that a request has logged in as.
+func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request) (string, error) {
+	user, password, err := credentials(r)
+	if err != nil {
+		return "", err
+	}
+	// If the address does not parse, it is the zero value, which is not loopback.
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	c := pgwire.Credentials{User: cmp.Or(user, defaultUser), Password: password, Client: client, Encrypted: h.opts.IsEncrypted(r)}
+	provedPassword, err := db.Authenticate(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	// A page can make its own domain resolve to a loopback address (DNS rebinding). Its requests
+	// then name that domain as their host.
+	if !provedPassword && client.Addr().IsLoopback() && !isOwnHost(r.Host) {
+		return "", refuse(http.StatusForbidden, "a request without a password must be addressed to localhost or an IP address, not to %.100q", r.Host)
+	}
+	return c.User, nil
+}
+
+func credentials(r *http.Request) (user, password string, err error) {
+	if user, password, ok := r.BasicAuth(); ok {
+		return user, password, nil
+	}
+	switch scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.ToLower(scheme) {
+	case "":
+		query := r.URL.Query()
+		return query.Get("u"), query.Get("p"), nil
+	case "token", "bearer":
+		user, password, hasPassword := strings.Cut(token, ":")
+		// Such a token is probably an InfluxDB secret. As the name of a role it would be logged.
+		if !hasPassword && token != "" {
+			return "", "", refuse(http.StatusUnauthorized, "the token must have the form user:password")
+		}
+		return user, password, nil
+	}
+	return "", "", refuse(http.StatusUnauthorized, "use basic authentication, or a token of the form user:password")
+}
+
+// isOwnHost reports whether a Host header names this machine in a way that a foreign DNS server
+// cannot influence.
+func isOwnHost(header string) bool {
+	host := strings.TrimSuffix((&url.URL{Host: header}).Hostname(), ".")
+	if _, err := netip.ParseAddr(host); err == nil || strings.EqualFold(host, "localhost") {
+		return true
+	}
+	name, err := os.Hostname()
+	return err == nil && strings.EqualFold(host, name)
+}

@@ -1,0 +1,139 @@
+package ingest
+
+import (
+	"compress/gzip"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/golang/snappy"
+
+	"github.com/dejaq/fasti/server/ingest/point"
+)
+
+const (
+	// maxBody bounds the body of a request, both before and after decompression.
+	maxBody = 32 << 20
+	// maxRequestMemory bounds the body and the decoded points of a request, and maxMemory those of
+	// all requests together.
+	maxRequestMemory = 384 << 20
+	maxMemory        = 512 << 20
+	// maxPooledBytes is the size of the largest request whose buffers are reused.
+	maxPooledBytes = 32 << 20
+)
+
+// buffers is the memory that one request passes on to another.
+type buffers struct {
+	body  []byte
+	batch point.Batch
+}
+
+// reservation is one request's share of maxMemory.
+type reservation struct {
+	total *atomic.Int64
+	bytes int64
+}
+
+// grow reserves more memory. It refuses instead of waiting, because requests that each hold a part
+// of the memory would wait for each other forever.
+func (r *reservation) grow(bytes int) error {
+	r.bytes += int64(bytes)
+	switch total := r.total.Add(int64(bytes)); {
+	case r.bytes > maxRequestMemory:
+		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; send smaller batches", maxRequestMemory>>20)
+	case total > maxMemory:
+		return refuse(http.StatusServiceUnavailable, "too many large requests are in progress")
+	}
+	return nil
+}
+
+func (r *reservation) release() { r.total.Add(-r.bytes) }
+
+func errBodyTooLarge() error {
+	return refuse(http.StatusRequestEntityTooLarge, "the body is larger than %d MiB; send smaller batches", maxBody>>20)
+}
+
+// readBody returns the decompressed body. It reuses dst, which is empty.
+func readBody(r *http.Request, encoding string, dst []byte, memory *reservation) ([]byte, error) {
+	if r.ContentLength > maxBody {
+		return nil, errBodyTooLarge()
+	}
+	body := &trackedReader{reader: http.MaxBytesReader(nil, r.Body, maxBody)}
+	var err error
+	switch encoding {
+	case "identity":
+		dst, err = readAll(body, dst, memory)
+	case "gzip":
+		var unzipped *gzip.Reader
+		if unzipped, err = gzip.NewReader(body); err == nil {
+			dst, err = readAll(unzipped, dst, memory)
+		}
+	case "snappy":
+		dst, err = readSnappy(body, dst, memory)
+	default:
+		return nil, refuse(http.StatusUnsupportedMediaType, "the content encoding %.20q is not supported", encoding)
+	}
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
+	_, refused := errors.AsType[*refusal](err)
+	switch {
+	case tooLarge:
+		return nil, errBodyTooLarge()
+	case err == nil || refused || body.failed:
+		return dst, err
+	}
+	return nil, refuse(http.StatusBadRequest, "failed to decompress the body: %v", err)
+}
+
+// trackedReader tells a failed upload, which is worth another attempt, from corrupt content.
+type trackedReader struct {
+	reader io.Reader
+	failed bool
+}
+
+func (t *trackedReader) Read(p []byte) (int, error) {
+	n, err := t.reader.Read(p)
+	t.failed = t.failed || err != nil && !errors.Is(err, io.EOF)
+	return n, err
+}
+
+// readAll reserves memory as the data arrives, not by what the headers announce.
+func readAll(r io.Reader, dst []byte, memory *reservation) ([]byte, error) {
+	for reserved := 0; ; {
+		if len(dst) == reserved {
+			more := min(max(reserved, 64<<10), maxBody+1-reserved)
+			if err := memory.grow(more); err != nil {
+				return nil, err
+			}
+			dst, reserved = slices.Grow(dst, more), reserved+more
+		}
+		n, err := r.Read(dst[len(dst):reserved])
+		switch dst = dst[:len(dst)+n]; {
+		case len(dst) > maxBody:
+			return nil, errBodyTooLarge()
+		case errors.Is(err, io.EOF):
+			return dst, nil
+		case err != nil:
+			return nil, err
+		}
+	}
+}
+
+func readSnappy(r io.Reader, dst []byte, memory *reservation) ([]byte, error) {
+	compressed, err := readAll(r, nil, memory)
+	if err != nil {
+		return nil, err
+	}
+	size, err := snappy.DecodedLen(compressed)
+	if err != nil {
+		return nil, err
+	}
+	if size > maxBody {
+		return nil, errBodyTooLarge()
+	}
+	if err := memory.grow(size); err != nil {
+		return nil, err
+	}
+	return snappy.Decode(dst[:cap(dst)], compressed)
+}

@@ -1,0 +1,16 @@
+// Package ingest serves the HTTP routes through which metrics agents write points:
+//
+//	POST /write          InfluxDB 1 line protocol
+//	POST /api/v2/write   InfluxDB 2 line protocol
+//	POST /api/v1/write   Prometheus remote write 1.0
+//	GET  /ping           the health check of InfluxDB's clients
+//
+// It authenticates a request, bounds its memory and chooses its status code. Package point decodes
+// the body, and package load stores the points. docs/ingest.md describes what users see.
+//
+// Each request has its own SQL session. No session outlives a change of its role or of the node's
+// coordinator, and an idle sender takes none of the node's connections.
+//
+// The status code decides whether a sender keeps its points. Every temporary failure is 503, because
+// that is the one code on which Telegraf and Prometheus both retry by default.
+package ingest

@@ -1,0 +1,168 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dejaq/fasti/server/ingest/load"
+	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/pgwire"
+)
+
+const (
+	// maxSessions bounds the requests that are being decoded or written. Further requests wait.
+	maxSessions = 16
+	// requestTimeout bounds a request, including its upload.
+	requestTimeout = 2 * time.Minute
+)
+
+// Database is a node that can run statements.
+type Database interface {
+	load.Database
+	// Authenticate is pgwire.Server.Authenticate.
+	Authenticate(context.Context, pgwire.Credentials) (provedPassword bool, err error)
+}
+
+// Options configures a Handler. All fields are required.
+type Options struct {
+	// Database returns nil while the node cannot run statements.
+	Database func() Database
+	// IsEncrypted reports whether a request came over TLS.
+	IsEncrypted func(*http.Request) bool
+	Metrics     prometheus.Registerer
+	Logger      *slog.Logger
+}
+
+// Handler serves the routes. It is safe for concurrent use.
+type Handler struct {
+	opts Options
+	// sessions holds one element for each request that is being decoded or written.
+	sessions chan struct{}
+	// memory is the number of bytes that all requests have reserved.
+	memory atomic.Int64
+	// buffers has the *buffers of finished requests, until the next garbage collections.
+	buffers sync.Pool
+
+	requests, points *prometheus.CounterVec
+	// lastWarning is the Unix time of the last log line about a failed request.
+	lastWarning atomic.Int64
+}
+
+// New returns a Handler and registers its metrics.
+func New(o Options) *Handler {
+	h := &Handler{
+		opts: o, sessions: make(chan struct{}, maxSessions),
+		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "fasti_ingest_requests_total", Help: "Write requests on the HTTP port, by status code.",
+		}, []string{"code"}),
+		points: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "fasti_ingest_points_total", Help: "Points of write requests that were stored or rejected.",
+		}, []string{"result"}),
+	}
+	o.Metrics.MustRegister(h.requests, h.points)
+	return h
+}
+
+// Register adds the routes to mux.
+func (h *Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("POST /write", h.route(lineProtocol))
+	mux.HandleFunc("POST /api/v2/write", h.route(lineProtocol))
+	mux.HandleFunc("POST /api/v1/write", h.route(remoteWrite))
+	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) {
+		if h.opts.Database() == nil {
+			respond(w, errNotReady())
+			return
+		}
+		respond(w, nil)
+	})
+}
+
+func (h *Handler) route(p protocol) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		deadline := time.Now().Add(requestTimeout)
+		ctx, cancel := context.WithDeadline(r.Context(), deadline)
+		defer cancel()
+		_ = http.NewResponseController(w).SetReadDeadline(deadline) // fails only for a test's recorder
+		err := h.write(ctx, p, r)
+		status := respond(w, err)
+		h.requests.WithLabelValues(strconv.Itoa(status)).Inc()
+		// A misconfigured sender fails with every request, so at most one a second is logged.
+		if now := time.Now().Unix(); err != nil && h.lastWarning.Swap(now) != now {
+			h.opts.Logger.Warn("failed to store points", slog.String("client", r.RemoteAddr), slog.Int("status", status), slog.Any("error", err))
+		}
+	}
+}
+
+// write stores the points of a request, and returns when they are durable.
+func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error {
+	if isFromBrowser(r) {
+		return refuse(http.StatusForbidden, "requests from web pages are not allowed")
+	}
+	db := h.opts.Database()
+	if db == nil {
+		return errNotReady()
+	}
+	user, err := h.authenticate(ctx, db, r)
+	if err != nil {
+		return err
+	}
+	format, err := p(r)
+	if err != nil {
+		return err
+	}
+
+	memory := reservation{total: &h.memory}
+	defer memory.release()
+	buf, ok := h.buffers.Get().(*buffers)
+	if !ok {
+		buf = new(buffers)
+	}
+	defer func() {
+		if memory.bytes <= maxPooledBytes {
+			buf.batch.Reset()
+			h.buffers.Put(buf)
+		}
+	}()
+	// The body is read first, so that slow senders do not hold the sessions.
+	if buf.body, err = readBody(r, format.encoding, buf.body[:0], &memory); err != nil {
+		return err
+	}
+	select {
+	case h.sessions <- struct{}{}:
+		defer func() { <-h.sessions }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	batch := &buf.batch
+	batch.Reserve = memory.grow
+	if err := format.decode(batch, buf.body); errors.Is(err, point.ErrMalformed) {
+		return refuse(http.StatusBadRequest, "%v", err)
+	} else if err != nil {
+		return err
+	}
+
+	result, err := load.Write(ctx, db, user, namespace(r), batch)
+	if err != nil {
+		return err
+	}
+	h.points.WithLabelValues("stored").Add(float64(result.Stored))
+	h.points.WithLabelValues("rejected").Add(float64(batch.Rejected))
+	switch reasons := strings.Join(batch.Reasons, "; "); {
+	case batch.Rejected == 0:
+		return nil
+	case result.Stored == 0 && result.Denied == batch.Rejected:
+		return refuse(http.StatusForbidden, "%s", reasons)
+	default:
+		// Telegraf looks for the words "partial write", and then does not send the request again.
+		return refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", reasons, result.Stored, batch.Rejected)
+	}
+}

@@ -1,0 +1,29 @@
+// Package load writes a point.Batch to the database through an ordinary SQL session, so that
+// privileges, constraints and the cluster apply as they do for any client. It reads the catalog
+// directly, but changes nothing except by SQL.
+//
+// # Steps
+//
+//  1. plan.go matches each table of the batch with the catalog. It rejects the points that do not
+//     fit, and finds the tables and columns that the other points need.
+//  2. ddl.go creates them. Other requests may do the same concurrently, so the DDL says IF NOT
+//     EXISTS and the tables are planned again afterwards.
+//  3. write.go sorts the points by series and time, merges those that are equal in both, and
+//     writes the rows of many tables in one transaction.
+//
+// # Duplicates
+//
+// A table's primary key is its series ID and time. Rows are first sent with COPY, which is the
+// cheapest way in. If a key exists, the transaction runs again with INSERT … ON CONFLICT. Writing
+// a batch is therefore idempotent, and no state outside the table is needed: a sender may repeat a
+// request after any failure and through any node. For the same reason, a request need not be atomic.
+//
+// # Failures
+//
+// If the database refuses a transaction because of its content, the transaction is split in halves
+// until the table or the row at fault is found, and only that is rejected. Any other failure ends
+// the request, which the sender then repeats.
+//
+// Tables are always locked in the order of their names and rows in the order of their keys, so
+// requests do not deadlock with each other.
+package load

@@ -1,0 +1,158 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	// MaxTables is the number of tables in the database at which no more are created on demand.
+	MaxTables = 10000
+	// maxAttempts bounds how often a step is repeated after conflicts with other sessions.
+	maxAttempts = 20
+)
+
+// Database is the node that a batch is written to.
+type Database interface {
+	// Connect returns a connection on which user logs in without a password.
+	Connect(user string) (net.Conn, error)
+	// View returns the node's current copy of the catalog.
+	View() *catalog.View
+	// CatchUp returns when that copy has all changes that any node has acknowledged.
+	CatchUp(context.Context) error
+}
+
+// Result says what became of a batch. The batch itself counts the rejected points.
+type Result struct {
+	// Stored counts the points that are durable.
+	Stored int
+	// Denied counts the points that were rejected because the role lacks a privilege.
+	Denied int
+}
+
+// errTableChanged says that a table was altered or dropped after it was planned.
+var errTableChanged = errors.New("a table was changed concurrently")
+
+// loader writes one batch.
+type loader struct {
+	db        Database
+	session   *session
+	batch     *point.Batch
+	namespace string
+	role      schema.ObjectID
+	result    Result
+	// rowSplits counts the transactions that were split in order to find a bad row.
+	rowSplits int
+	buffer    []byte
+}
+
+// Write stores a batch as the role user, whom the caller has authenticated. The tables are in the
+// schema namespace if that exists, and otherwise in the role's current schema.
+//
+// Points that cannot be stored are added to the rejections of the batch. After an error, any part of
+// the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
+func Write(ctx context.Context, db Database, user, namespace string, batch *point.Batch) (Result, error) {
+	conn, err := db.Connect(user)
+	if err != nil {
+		return Result{}, err
+	}
+	defer func() { _ = conn.Close() }()
+	// Closing the connection cancels its statement.
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
+	l := &loader{db: db, batch: batch, namespace: namespace}
+	if l.session, err = openSession(conn, user); err == nil {
+		err = l.load(ctx)
+	}
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return l.result, err
+}
+
+func (l *loader) load(ctx context.Context) error {
+	if err := l.session.exec("SELECT current_user, pg_catalog.current_schema()"); err != nil {
+		return err
+	}
+	view := l.db.View()
+	if role := view.Object(schema.RoleObject, "", l.session.row[0]); role != nil {
+		l.role = role.ID
+	}
+	if !view.HoldsTables(l.namespace) || strings.HasPrefix(l.namespace, "pg_") {
+		l.namespace = l.session.row[1]
+	}
+	if l.namespace == "" {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "the role may use no schema of its search_path")
+	}
+	tables := slices.DeleteFunc(slices.Clone(l.batch.Tables), func(t *point.Table) bool { return len(t.Points) == 0 })
+	slices.SortFunc(tables, func(a, b *point.Table) int { return strings.Compare(a.Name, b.Name) })
+	plans, err := l.prepareTables(ctx, tables)
+	if err != nil {
+		return err
+	}
+	return l.writeTables(ctx, plans)
+}
+
+// reject counts points of a table that are not stored.
+func (l *loader) reject(table string, points int, reason error) {
+	if e, ok := errors.AsType[*sqlerr.Error](reason); ok {
+		if e.Code == sqlerr.InsufficientPrivilege {
+			l.result.Denied += points
+		}
+		reason = fmt.Errorf("%s (SQLSTATE %s)", e.Message, e.Code)
+	}
+	l.batch.Reject(points, "table %q: %v", table, reason)
+}
+
+// errorClass returns the first two characters of the SQLSTATE of a failed statement, or "" if err
+// is anything else.
+func errorClass(err error) string {
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Severity != "FATAL" && len(e.Code) == 5 {
+		return e.Code[:2]
+	}
+	return ""
+}
+
+// isConflict reports whether a transaction lost against a concurrent one.
+func isConflict(err error) bool {
+	code := sqlerr.Code(err)
+	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected
+}
+
+// isRowError reports whether single rows may have caused err: a bad value, a violated constraint,
+// two rows with one key, or a row that is too large.
+func isRowError(err error) bool {
+	return slices.Contains([]string{"21", "22", "23", "54"}, errorClass(err))
+}
+
+// isPermanent reports whether the same statement would fail again. An error that is not known to be
+// permanent counts as temporary, because the sender then keeps its points.
+func isPermanent(err error) bool {
+	return isRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
+}
+
+// backOff waits for a random time before the next attempt, at most 128 ms.
+func backOff(ctx context.Context, attempt int) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(rand.N(time.Millisecond << min(attempt, 7))):
+		return nil
+	}
+}
+
+// quote returns a name as a quoted SQL identifier. Names have no zero bytes.
+func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+func (l *loader) qualified(table string) string { return quote(l.namespace) + "." + quote(table) }

@@ -1,0 +1,190 @@
+package load
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/ingest/point"
+)
+
+// postgresEpoch is the start of the year 2000 in microseconds since the Unix epoch.
+const postgresEpoch = 946684800_000000
+
+// splitTime splits nanoseconds into microseconds and a remainder that is never negative.
+func splitTime(nanoseconds int64) (micros, rest int64) {
+	micros, rest = nanoseconds/1000, nanoseconds%1000
+	if rest < 0 {
+		return micros - 1, rest + 1000
+	}
+	return micros, rest
+}
+
+// arrange chooses the columns to write and groups the accepted points into rows, in key order. The
+// points of one row stay in the order of the request, so that a later field replaces an earlier one.
+func (p *plan) arrange() {
+	hasNanos := false
+	for _, c := range p.target.Columns {
+		if c.Name == point.TimeColumn || c.Name == point.SeriesColumn || c.Name == point.NanosColumn {
+			p.builtin = append(p.builtin, column{name: c.Name, typ: c.Type.ID})
+			hasNanos = hasNanos || c.Name == point.NanosColumn
+		}
+	}
+	for i, c := range p.columns {
+		if c.used {
+			p.written = append(p.written, int32(i))
+		}
+	}
+
+	type key struct {
+		series, time int64
+		point        int32
+	}
+	keys := make([]key, len(p.accepted))
+	for i, at := range p.accepted {
+		pt := &p.Points[at]
+		keys[i] = key{p.Series[pt.Series].ID, pt.Time, at}
+		if !hasNanos {
+			keys[i].time, _ = splitTime(pt.Time)
+		}
+	}
+	slices.SortFunc(keys, func(a, b key) int {
+		if a.series != b.series {
+			return cmp.Compare(a.series, b.series)
+		}
+		if a.time != b.time {
+			return cmp.Compare(a.time, b.time)
+		}
+		return int(a.point - b.point)
+	})
+	p.rows = make([]int32, 0, len(keys)+1)
+	for i, k := range keys {
+		p.accepted[i] = k.point
+		if i == 0 || k.series != keys[i-1].series || k.time != keys[i-1].time {
+			p.rows = append(p.rows, int32(i))
+		}
+	}
+	p.rows = append(p.rows, int32(len(keys)))
+}
+
+// writtenColumns returns the columns of the statements, in order.
+func (p *plan) writtenColumns() []column {
+	columns := slices.Clone(p.builtin)
+	for _, i := range p.written {
+		columns = append(columns, p.columns[i])
+	}
+	return columns
+}
+
+// rowEncoder encodes the rows of a plan as fields of binary COPY. The elements of a binary array
+// have the same form: a 32-bit length, which is -1 for NULL, and the value.
+type rowEncoder struct {
+	*plan
+	batch *point.Batch
+	// cells has the values of the current row by column, and nil for NULL.
+	cells []*point.Value
+}
+
+func newRowEncoder(p *plan, b *point.Batch) *rowEncoder {
+	return &rowEncoder{plan: p, batch: b, cells: make([]*point.Value, len(p.columns))}
+}
+
+// appendRow appends the fields of a row, in the order of writtenColumns.
+func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
+	points := e.accepted[e.rows[row]:e.rows[row+1]]
+	first := &e.Points[points[0]]
+	series := &e.Series[first.Series]
+	e.setCells(series.Tags)
+	for _, i := range points {
+		e.setCells(e.Points[i].Fields)
+	}
+
+	micros, nanos := splitTime(first.Time)
+	for i := range e.builtin {
+		switch e.builtin[i].name {
+		case point.TimeColumn:
+			dst = append64(dst, uint64(micros-postgresEpoch))
+		case point.SeriesColumn:
+			dst = append64(dst, uint64(series.ID))
+		default:
+			dst = append16(dst, uint16(nanos))
+		}
+	}
+	for _, i := range e.written {
+		if v := e.cells[i]; v != nil {
+			dst, e.cells[i] = e.appendValue(dst, e.columns[i].typ, *v), nil
+		} else {
+			dst = binary.BigEndian.AppendUint32(dst, math.MaxUint32)
+		}
+	}
+	return dst
+}
+
+func (e *rowEncoder) setCells(span point.Span) {
+	values := e.batch.Values(span)
+	for i := range values {
+		// A line may name a new field twice with different types, of which the column got the first.
+		if v := &values[i]; e.cells[v.Column] == nil || fits(e.columns[v.Column].typ, *v) {
+			e.cells[v.Column] = v
+		}
+	}
+}
+
+// appendValue appends a value that fits its column.
+func (e *rowEncoder) appendValue(dst []byte, typ types.ID, v point.Value) []byte {
+	switch {
+	case v.Kind == point.String:
+		text := e.batch.Text(v)
+		return append(binary.BigEndian.AppendUint32(dst, uint32(len(text))), text...)
+	case v.Kind == point.Bool:
+		return append(dst, 0, 0, 0, 1, byte(v.Bits))
+	case typ == types.Float8:
+		return append64(dst, math.Float64bits(asFloat(v)))
+	case typ == types.Float4:
+		return append32(dst, math.Float32bits(float32(asFloat(v))))
+	}
+	n, _ := asInt(v)
+	switch {
+	case typ == types.Int8:
+		return append64(dst, uint64(n))
+	case typ == types.Int4:
+		return append32(dst, uint32(n))
+	case typ == types.Int2:
+		return append16(dst, uint16(n))
+	case n < 0 && v.Kind != point.Uint:
+		return appendNumeric(dst, uint64(-n), true)
+	}
+	return appendNumeric(dst, uint64(n), false)
+}
+
+func append16(dst []byte, n uint16) []byte {
+	return binary.BigEndian.AppendUint16(append(dst, 0, 0, 0, 2), n)
+}
+
+func append32(dst []byte, n uint32) []byte {
+	return binary.BigEndian.AppendUint32(append(dst, 0, 0, 0, 4), n)
+}
+
+func append64(dst []byte, n uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, 0, 0, 0, 8), n)
+}
+
+// appendNumeric appends an integer in the binary form of numeric: the number of digits, the weight
+// of the first digit, the sign, the scale, and then the digits in base 10,000.
+func appendNumeric(dst []byte, n uint64, negative bool) []byte {
+	const digits = 5
+	words := [4 + digits]uint16{digits, digits - 1}
+	if negative {
+		words[2] = 0x4000
+	}
+	for i := len(words) - 1; n > 0; i, n = i-1, n/10000 {
+		words[i] = uint16(n % 10000)
+	}
+	dst = binary.BigEndian.AppendUint32(dst, uint32(2*len(words)))
+	for _, w := range words {
+		dst = binary.BigEndian.AppendUint16(dst, w)
+	}
+	return dst
+}

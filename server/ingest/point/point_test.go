@@ -1,0 +1,178 @@
+package point
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
+	"pgregory.net/rapid"
+)
+
+// dump prints the points of a batch, and checks what package load relies on.
+func dump(t require.TestingT, b *Batch) (lines []string) {
+	for _, table := range b.Tables {
+		for _, name := range append([]string{table.Name}, table.Columns...) {
+			require.True(t, name != "" && len(name) <= maxName && utf8.ValidString(name) && !strings.Contains(name, "\x00"), "%q", name)
+		}
+		for _, p := range table.Points {
+			require.NotEmpty(t, b.Values(p.Fields))
+			line := table.Name
+			for _, span := range []Span{table.Series[p.Series].Tags, p.Fields} {
+				line += " |"
+				for _, v := range b.Values(span) {
+					line += " " + table.Columns[v.Column] + "=" + show(b, v)
+				}
+			}
+			lines = append(lines, fmt.Sprintf("%s | %d", line, p.Time))
+		}
+	}
+	return lines
+}
+
+func show(b *Batch, v Value) string {
+	if v.Kind == String {
+		return fmt.Sprintf("%q", b.Text(v))
+	}
+	return [...]string{
+		Float: fmt.Sprint(math.Float64frombits(v.Bits)), Int: fmt.Sprint(int64(v.Bits), "i"), Uint: fmt.Sprint(v.Bits, "u"), Bool: fmt.Sprint(v.Bits == 1),
+	}[v.Kind]
+}
+
+// TestLines compares the points of example lines with the expected ones.
+func TestLines(t *testing.T) {
+	for _, c := range []struct {
+		text     string
+		want     []string
+		rejected int
+	}{
+		{text: "# it=\"s\n\r\n  m,b=2,a=1 f=1.5,i=-2i,u=3u,b2=t,s=\"x\" -7\r\n", want: []string{`m | a="1" b="2" | f=1.5 i=-2i u=3u b2=true s="x" | -7`}},
+		{text: "m f=1", want: []string{"m | | f=1 | 42"}},
+		{text: `a\ b,c\,d=e\ f,g=h\=i j\ k="l\"m" 1`, want: []string{`a b | c,d="e f" g="h=i" | j k="l\"m" | 1`}},
+		{text: "m s=\"a\nm f=9 9\n\" 1\nm f=2 2", want: []string{`m | | s="a\nm f=9 9\n" | 1`, "m | | f=2 | 2"}},
+		{text: "m s=\"open 1\nm f=2 2", want: []string{"m | | f=2 | 2"}, rejected: 1},
+		{text: "m,time=a,time_=b,x=c x=1,xmin=2,value=3 1", want: []string{`m | time_="a" time__="b" x="c" | x_field=1 xmin_=2 value=3 | 1`}},
+		{text: "m f=1 1\nm f=NaN 2\nm,a=1,a=2 f=1\nm\nm s=\"\x00\"\nm f=1 9223372036854775808\nm f=1 3", want: []string{"m | | f=1 | 1", "m | | f=1 | 3"}, rejected: 5},
+	} {
+		var b Batch
+		require.NoError(t, b.DecodeLines([]byte(c.text), time.Nanosecond, time.Unix(0, 42)))
+		require.Equal(t, c.want, dump(t, &b), "%q: %v", c.text, b.Reasons)
+		require.Equal(t, c.rejected, b.Rejected, c.text)
+	}
+}
+
+// TestStoredIdentities pins what users' tables depend on. The expected values are from sha256sum.
+func TestStoredIdentities(t *testing.T) {
+	var b Batch
+	require.NoError(t, b.DecodeLines([]byte("m,b=2,a=1 f=1\nm,a=1,b=2 f=1"), time.Second, time.Now()))
+	for _, s := range b.Tables[0].Series {
+		require.Equal(t, "37664b19301f4651", fmt.Sprintf("%016x", uint64(s.ID)))
+	}
+	require.Equal(t, strings.Repeat("n", 50)+"_ce068a195ab3", shorten(strings.Repeat("n", 64)))
+	require.True(t, utf8.ValidString(shorten("x"+strings.Repeat("é", 40))))
+}
+
+// TestReserveEndsDecoding checks that decoding stops when memory is refused.
+func TestReserveEndsDecoding(t *testing.T) {
+	full := errors.New("full")
+	b := Batch{Reserve: func(int) error { return full }}
+	require.ErrorIs(t, b.DecodeLines([]byte(strings.Repeat("m f=1 1\n", 10000)), time.Second, time.Now()), full)
+	require.Less(t, len(b.Tables[0].Points), 10000)
+}
+
+// checkShortcut compares the decoding with and without decodeKnown.
+func checkShortcut(t require.TestingT, data []byte) {
+	var fast, slow Batch
+	require.NoError(t, newLineDecoder(&fast, time.Millisecond, time.Unix(1, 0)).decode(data))
+	d := newLineDecoder(&slow, time.Millisecond, time.Unix(1, 0))
+	d.libraryOnly = true
+	require.NoError(t, d.decode(data))
+	require.Equal(t, dump(t, &slow), dump(t, &fast))
+	require.Equal(t, slow.Reasons, fast.Reasons)
+}
+
+// TestShortcutAgreesWithLibrary runs checkShortcut on random lines with repeated series.
+func TestShortcutAgreesWithLibrary(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		number := `(-?[0-9]{1,3}(i|\.[0-9]{0,2})?|-?922337203685477580[789]i?|[-0-9.eiu"t]{0,4})`
+		line := rapid.StringMatching(`m(,[at]=x)? a=` + number + `(,b=` + number + `)?( [0-9]{1,3}| [0-9]{12,20}| -1| )?\r?\n`)
+		checkShortcut(t, []byte(strings.Join(rapid.SliceOfN(line, 2, 30).Draw(t, "lines"), "")))
+	})
+}
+
+// FuzzLines runs checkShortcut on any input.
+func FuzzLines(f *testing.F) {
+	f.Add([]byte("m,t=x a=1i,b=2.5 1\nm,t=x a=-3i,b=4 2\nm\\ n s=\"a\n\\\"\" 3\n# c"))
+	f.Fuzz(func(t *testing.T, data []byte) { checkShortcut(t, data) })
+}
+
+func appendMessage(dst []byte, number protowire.Number, message []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), message)
+}
+
+// remoteSeries encodes a WriteRequest with one sample. extra is appended to the series.
+func remoteSeries(bits uint64, millis int64, extra []byte, labels ...string) []byte {
+	sample := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), bits)
+	sample = protowire.AppendVarint(protowire.AppendTag(sample, 2, protowire.VarintType), uint64(millis))
+	series := appendMessage(nil, 2, sample)
+	for i := 0; i < len(labels); i += 2 {
+		series = appendMessage(series, 1, appendMessage(appendMessage(nil, 1, []byte(labels[i])), 2, []byte(labels[i+1])))
+	}
+	return appendMessage(nil, 1, append(series, extra...))
+}
+
+func remoteExample() (data []byte) {
+	one := math.Float64bits(1)
+	for _, s := range [][]byte{
+		remoteSeries(one, -1, nil, "value", "v", "__name__", "up", "empty", ""),
+		remoteSeries(math.Float64bits(math.NaN()), 2, nil, "__name__", "up"),
+		remoteSeries(staleMarker, 3, nil, "__name__", "up"),
+		remoteSeries(one, 4, appendMessage(nil, 4, nil), "__name__", "up"),
+		remoteSeries(one, math.MaxInt64, nil, "__name__", "up"),
+		remoteSeries(one, 5, nil, "job", "no name"),
+		remoteSeries(one, 6, nil, "__name__", "up", "job", "\xff"),
+		appendMessage(nil, 3, []byte("metadata")),
+	} {
+		data = append(data, s...)
+	}
+	return data
+}
+
+// TestRemoteWrite decodes a request with good, stale and bad samples.
+func TestRemoteWrite(t *testing.T) {
+	var b Batch
+	data := remoteExample()
+	require.NoError(t, b.DecodeRemoteWrite(data))
+	require.Equal(t, []string{`up | value_="v" | value=1 | -1000000`, "up | | value=NaN | 2000000", "up | | value=1 | 4000000"}, dump(t, &b))
+	require.Equal(t, 4, b.Rejected)
+	require.Contains(t, b.Reasons[0], "native histograms")
+	require.ErrorIs(t, new(Batch).DecodeRemoteWrite(data[:len(data)-1]), ErrMalformed)
+}
+
+func checkRemoteWrite(t require.TestingT, data []byte) {
+	var b Batch
+	if err := b.DecodeRemoteWrite(data); err != nil {
+		require.ErrorIs(t, err, ErrMalformed)
+	}
+	dump(t, &b)
+}
+
+// TestCorruptRemoteWrite changes one byte of a request, which must give an error or a sound batch.
+func TestCorruptRemoteWrite(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		data := remoteExample()
+		data[rapid.IntRange(0, len(data)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
+		checkRemoteWrite(t, data)
+	})
+}
+
+// FuzzRemoteWrite checks that any input gives an error or a sound batch.
+func FuzzRemoteWrite(f *testing.F) {
+	f.Add(remoteExample())
+	f.Fuzz(func(t *testing.T, data []byte) { checkRemoteWrite(t, data) })
+}

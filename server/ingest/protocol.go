@@ -1,0 +1,65 @@
+package ingest
+
+import (
+	"cmp"
+	"mime"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dejaq/fasti/server/ingest/point"
+)
+
+// format says how to read the body of one request.
+type format struct {
+	// encoding is the compression, named as in Content-Encoding.
+	encoding string
+	decode   func(*point.Batch, []byte) error
+}
+
+// protocol returns the format that the headers and parameters of a request ask for.
+type protocol func(*http.Request) (format, error)
+
+func lineProtocol(r *http.Request) (format, error) {
+	var precision time.Duration
+	switch name := r.URL.Query().Get("precision"); name {
+	case "", "n", "ns":
+		precision = time.Nanosecond
+	case "u", "us", "µ", "µs":
+		precision = time.Microsecond
+	case "ms":
+		precision = time.Millisecond
+	case "s":
+		precision = time.Second
+	case "m":
+		precision = time.Minute
+	case "h":
+		precision = time.Hour
+	default:
+		return format{}, refuse(http.StatusBadRequest, "invalid precision %.20q; use ns, us, ms, s, m or h", name)
+	}
+	return format{
+		encoding: contentEncoding(r, "identity"),
+		decode:   func(b *point.Batch, body []byte) error { return b.DecodeLines(body, precision, time.Now()) },
+	}, nil
+}
+
+func remoteWrite(r *http.Request) (format, error) {
+	// A message of version 2 would decode as an empty one of version 1, and its samples would be lost.
+	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if message := params["proto"]; message != "" && message != "prometheus.WriteRequest" {
+		return format{}, refuse(http.StatusUnsupportedMediaType, "the message %.100q is not supported; send prometheus.WriteRequest", message)
+	}
+	return format{encoding: contentEncoding(r, "snappy"), decode: (*point.Batch).DecodeRemoteWrite}, nil
+}
+
+func contentEncoding(r *http.Request, otherwise string) string {
+	return cmp.Or(strings.ToLower(r.Header.Get("Content-Encoding")), otherwise)
+}
+
+// namespace returns the name that a request gives for its database.
+func namespace(r *http.Request) string {
+	query := r.URL.Query()
+	bucket, _, _ := strings.Cut(query.Get("bucket"), "/") // a retention policy may follow
+	return cmp.Or(query.Get("db"), bucket)
+}

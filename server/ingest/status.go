@@ -1,0 +1,76 @@
+package ingest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// refusal is an error that has its HTTP status.
+type refusal struct {
+	status  int
+	message string
+}
+
+func (r *refusal) Error() string { return r.message }
+
+func refuse(status int, format string, args ...any) error {
+	return &refusal{status, fmt.Sprintf(format, args...)}
+}
+
+func errNotReady() error {
+	return refuse(http.StatusServiceUnavailable, "this node cannot run statements at the moment")
+}
+
+// asRefusal chooses the status of an error. An unknown error is 503, so the sender keeps its points.
+func asRefusal(err error) *refusal {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r
+	}
+	e, ok := errors.AsType[*sqlerr.Error](err)
+	switch {
+	case !ok:
+		return &refusal{http.StatusServiceUnavailable, err.Error()}
+	case e.Code == sqlerr.InvalidPassword || e.Code == sqlerr.InvalidAuthorization:
+		return &refusal{http.StatusUnauthorized, e.Message}
+	case e.Code == sqlerr.InsufficientPrivilege:
+		return &refusal{http.StatusForbidden, e.Message}
+	}
+	return &refusal{http.StatusServiceUnavailable, fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.Code)}
+}
+
+// respond answers a request and returns the status.
+func respond(w http.ResponseWriter, err error) int {
+	header := w.Header()
+	// Some clients take the presence of this header as the sign of a working server.
+	header.Set("X-Influxdb-Version", "1.8-fasti")
+	if err == nil {
+		w.WriteHeader(http.StatusNoContent)
+		return http.StatusNoContent
+	}
+	r := asRefusal(err)
+	code := "invalid"
+	switch r.status {
+	case http.StatusUnauthorized:
+		code = "unauthorized"
+		header.Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
+	case http.StatusForbidden:
+		code = "forbidden"
+	case http.StatusRequestEntityTooLarge:
+		code = "request too large"
+	case http.StatusUnsupportedMediaType:
+		code = "unsupported media type"
+	case http.StatusServiceUnavailable:
+		code = "unavailable"
+		header.Set("Retry-After", "1")
+	}
+	header.Set("Content-Type", "application/json")
+	header.Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(r.status)
+	// Clients of InfluxDB 1 read "error", and those of InfluxDB 2 read "code" and "message".
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": r.message, "code": code, "message": r.message})
+	return r.status
+}

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/ingest"
+	"github.com/dejaq/fasti/server/pgwire"
+)
+
+// newIngest returns the handler of line protocol and remote write.
+func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
+	return ingest.New(ingest.Options{
+		Database: func() ingest.Database {
+			if c := n.coordinator.Load(); c != nil && c.wire != nil {
+				return ingestDatabase{c}
+			}
+			return nil
+		},
+		IsEncrypted: admin.IsEncrypted, Metrics: metrics, Logger: n.log.With(slog.String("component", "ingest")),
+	})
+}
+
+// ingestDatabase is a coordinator as package ingest sees it.
+type ingestDatabase struct{ c *coordinator }
+
+func (d ingestDatabase) View() *catalog.View               { return d.c.catalog.View() }
+func (d ingestDatabase) CatchUp(ctx context.Context) error { return d.c.engine.CatchUp(ctx) }
+
+func (d ingestDatabase) Authenticate(ctx context.Context, c pgwire.Credentials) (bool, error) {
+	return d.c.wire.Authenticate(ctx, c)
+}
+
+func (d ingestDatabase) Connect(user string) (net.Conn, error) {
+	client, server, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	d.c.wire.ServeAuthenticated(server, user)
+	return client, nil
+}
