@@ -17,6 +17,7 @@ const options = `
 CREATE TABLE sliced (at timestamptz NOT NULL, host text NOT NULL, v int, PRIMARY KEY (at, host))
 WITH (slice = '2 hours', partitions = 4, partition_by = 'host', retention = '90 days');
 CREATE TABLE ordered (at int8 NOT NULL, host text) WITH (time_column = at, time_unit = s, order_by = 'host, at');
+CREATE TABLE monthly (at timestamptz NOT NULL) WITH (retention = '1 year 1 month 2 days');
 CREATE TABLE keyed (id int8 PRIMARY KEY, at timestamptz) WITH (partitions = 64);
 INSERT INTO keyed VALUES (1, now());
 `

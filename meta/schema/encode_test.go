@@ -161,6 +161,11 @@ func drawTable(t *rapid.T) *Table {
 		Changed:    Timestamp(rapid.Uint64().Draw(t, "changed")),
 		History:    rapid.Int64Range(0, 1e18).Draw(t, "history"),
 	}
+	tbl.RetentionMonths = rapid.Int32Range(0, int32(tbl.Retention/NominalMonth)).Draw(t, "months")
+	for _, p := range rapid.SliceOfN(rapid.Make[Policy](), 0, 3).Draw(t, "policies") {
+		p.Kind = p.Kind%JobRefresh + 1
+		tbl.SetPolicy(p)
+	}
 	names := rapid.SliceOfNDistinct(rapid.StringN(1, 10, -1), 0, 20, rapid.ID).Draw(t, "names")
 	for i, name := range names {
 		tbl.Columns = append(tbl.Columns, Column{

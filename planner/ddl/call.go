@@ -27,8 +27,20 @@ var calls = map[string]func(*binder, *Call) (*bound.Statement, error){
 	"set_partitioning_interval": (*binder).setChunkInterval,
 	"set_number_partitions":     (*binder).setNumberPartitions,
 
-	"add_retention_policy":    (*binder).retentionPolicy,
-	"remove_retention_policy": (*binder).retentionPolicy,
+	"add_retention_policy":               (*binder).addRetentionPolicy,
+	"remove_retention_policy":            removePolicy(schema.JobRetention),
+	"add_compression_policy":             (*binder).addCompressionPolicy,
+	"remove_compression_policy":          removePolicy(schema.JobCompression),
+	"add_columnstore_policy":             (*binder).addCompressionPolicy,
+	"remove_columnstore_policy":          removePolicy(schema.JobCompression),
+	"add_reorder_policy":                 (*binder).addReorderPolicy,
+	"remove_reorder_policy":              removePolicy(schema.JobReorder),
+	"add_continuous_aggregate_policy":    (*binder).addRefreshPolicy,
+	"remove_continuous_aggregate_policy": removePolicy(schema.JobRefreshPolicy),
+	"set_integer_now_func":               (*binder).setIntegerNowFunc,
+	"add_job":                            (*binder).addJob,
+	"alter_job":                          (*binder).alterJob,
+	"delete_job":                         (*binder).deleteJob,
 }
 
 // Call is one call of a function that manages tables, with its arguments evaluated. A query makes

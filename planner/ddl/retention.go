@@ -1,54 +1,48 @@
 package ddl
 
 import (
-	"cmp"
-
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
-// retentionPolicy binds TimescaleDB's add_retention_policy(relation, drop_after, …) and
-// remove_retention_policy(relation, if_exists): ALTER TABLE SET and RESET (retention). The id
-// of the job that they speak of is the table's.
-func (b *binder) retentionPolicy(f *Call) (*bound.Statement, error) {
-	add, lenient := f.Sig.Name == "add_retention_policy", f.Bool("if_not_exists") || f.Bool("if_exists")
-	after := f.option("drop_after")
-	t, err := b.ownTable(f, "relation")
-	if err != nil {
-		return nil, err
+// retention sets how long t keeps its rows.
+func (b *binder) retention(t *schema.Table, v *option) (err error) {
+	bad := func(detail string) error {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"retention\": %s", v.text).WithDetail("%s", detail).At(v.pos)
 	}
-	c := bound.NewChange(b.View())
-	st := c.Statement("")
-	answer := vector.IntDatum(int64(t.ID))
-	switch {
-	case add && after == nil:
-		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "drop_after of add_retention_policy is missing")
-	case add && t.Retention != 0 && !lenient:
-		return nil, sqlerr.New(sqlerr.DuplicateObject, "retention policy already exists for hypertable \"%s\"", t.Name)
-	case add && t.Retention != 0:
-		st.Notice("retention policy already exists for hypertable \"%s\", skipping", t.Name)
-		answer = vector.IntDatum(-1)
-	case add:
-		n := c.Table(t)
-		if err = b.retention(n, after); err == nil {
-			err = cmp.Or(canExpire(n), checkRetentionUnit(n))
-		}
-	case t.Retention == 0 && !lenient:
-		return nil, sqlerr.New(sqlerr.UndefinedObject, "retention policy not found for hypertable \"%s\"", t.Name)
-	case t.Retention == 0:
-		st.Notice("retention policy not found for hypertable \"%s\", skipping", t.Name)
-	default:
-		c.Table(t).Retention = 0
+	if v.num && t.TimeUnit == 0 { // microseconds: hardly what is meant
+		return bad("An interval is expected, such as '30 days'.")
 	}
-	if !add {
-		answer = vector.StringDatum("")
+	if p := t.Policy(schema.JobRetention); p != nil {
+		p.Config = "" // it has the old drop_after
 	}
-	result := f.answer(c, answer)
-	result.Notices = st.Notices
-	return result, err
+	t.RetentionMonths = 0
+	if t.Retention, err = b.duration(t, "retention", v); err != nil || v.num {
+		return err
+	}
+	d, err := value.Parse(types.Of(types.Interval), v.text, b.Options.Values)
+	months := storedInterval(d).Months
+	if err != nil || months == 0 {
+		return err
+	}
+	if months < 0 || t.Retention < int64(months)*schema.NominalMonth {
+		return bad("An interval with months cannot have a negative part.")
+	}
+	t.RetentionMonths = months
+	return b.RequireLevel(cluster.LevelPolicies, "a retention in months")
+}
+
+// retentionText returns the value of t's option retention.
+func retentionText(t *schema.Table) string {
+	if t.RetentionMonths != 0 {
+		return policy.IntervalText(policy.Retention(t))
+	}
+	return intervalText(t.Retention)
 }
 
 // checkRetentionUnit refuses a retention on an integer time column whose unit nobody has named.

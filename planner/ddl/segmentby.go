@@ -12,7 +12,7 @@ import (
 )
 
 // compressionOption returns "compress", "segmentby" or "orderby" for any spelling of that option of
-// TimescaleDB, and "" for all other options.
+// TimescaleDB, "tuning" for those that tune its compressed chunks, and "" for all other options.
 func compressionOption(written string) string {
 	namespace, name, _ := strings.Cut(written, ".")
 	if namespace != "timescaledb" && namespace != "tsdb" {
@@ -21,8 +21,12 @@ func compressionOption(written string) string {
 	switch name {
 	case "compress", "columnstore", "enable_columnstore":
 		return "compress"
-	case "segmentby", "compress_segmentby", "orderby", "compress_orderby":
-		return strings.TrimPrefix(name, "compress_")
+	case "segmentby", "segment_by", "compress_segmentby":
+		return "segmentby"
+	case "orderby", "order_by", "compress_orderby":
+		return "orderby"
+	case "compress_chunk_interval", "compress_chunk_time_interval", "index", "sparse_index", "compress_index", "compress_sparse_index":
+		return "tuning"
 	}
 	return ""
 }
@@ -44,6 +48,10 @@ func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, res
 			if _, err := v.boolean(w.Name); err != nil {
 				return false, err
 			}
+			continue
+		}
+		if name == "tuning" {
+			st.Notice("storage parameter \"%s\" has no effect", w.Name)
 			continue
 		}
 		var cols []int

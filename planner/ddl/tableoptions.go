@@ -267,8 +267,6 @@ func (o *options) timescale(name string, v *option, w ast.Option) error {
 		return err
 	case "associated_schema", "associated_table_prefix": // they name TimescaleDB's chunk tables
 		return nil
-	case "sparse_index", "index":
-		return sqlerr.NotSupported("option %s", w.Name).At(w.Pos)
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name).
 		WithHint("Known parameters are tsdb.hypertable, tsdb.partition_column, tsdb.chunk_interval, %s.", knownOptions)
@@ -355,7 +353,7 @@ func TableOptions(t *schema.Table) []string {
 		list = layoutOptions(t)
 	}
 	if t.Retention > 0 {
-		list = append(list, "retention="+intervalText(t.Retention))
+		list = append(list, "retention="+retentionText(t))
 	}
 	if t.History > 0 {
 		list = append(list, "gc_ttl="+intervalText(t.History))
@@ -431,7 +429,13 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 		}
 		switch w.Name {
 		case "retention":
-			t.Retention, others = 0, append(others, w)
+			t.Retention, t.RetentionMonths, others = 0, 0, append(others, w)
+			if reset {
+				t.RemovePolicy(schema.JobRetention)
+			}
+		case "timescaledb.chunk_interval", "tsdb.chunk_interval":
+			w.Name = "slice"
+			layout = append(layout, w)
 		case "gc_ttl":
 			t.History, others = 0, append(others, w)
 		case "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "order_by":
@@ -542,16 +546,6 @@ func (b *binder) history(t *schema.Table, v *option) (err error) {
 	return err
 }
 
-// retention sets how long t keeps its rows.
-func (b *binder) retention(t *schema.Table, v *option) (err error) {
-	if v.num && t.TimeUnit == 0 { // microseconds: hardly what is meant
-		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"retention\": %s", v.text).
-			WithDetail("An interval is expected, such as '30 days'.").At(v.pos)
-	}
-	t.Retention, err = b.duration(t, "retention", v)
-	return err
-}
-
 // canExpire checks that rows of t can expire, and old slices be dropped, if its options ask for that.
 func canExpire(t *schema.Table) error {
 	if _, ok := t.TTL(); ok && len(t.Referrers) > 0 {
@@ -644,7 +638,7 @@ func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error
 	}
 	if v.num {
 		n, err := strconv.ParseInt(v.text, 10, 64)
-		if err != nil || n <= 0 || n > 1<<53 {
+		if err != nil || n <= 0 || n > 1<<53 && t.TimeUnit >= 0 {
 			return 0, bad("A positive number of units of the time column is expected.")
 		}
 		switch {

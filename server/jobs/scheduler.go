@@ -107,6 +107,13 @@ func (s *Scheduler) RunNow(ctx context.Context, j *policy.Job) error {
 	return f(ctx, j.Table)
 }
 
+// NextStart returns when a job is due according to its stored status; see the function NextStart.
+func (s *Scheduler) NextStart(ctx context.Context, j *policy.Job) (int64, error) {
+	statuses, err := Load(ctx, s.opts.Store)
+	status := statuses[j.ID]
+	return NextStart(&j.Policy, &status, s.zones), err
+}
+
 // Tick stores the statuses that have changed, and starts the jobs that are due. It does not wait for
 // them. Only one goroutine at a time may call it.
 func (s *Scheduler) Tick(ctx context.Context) {

@@ -29,6 +29,14 @@ func sessionCallOf(name string) sessionCall {
 		return describeDimension
 	case "refresh_continuous_aggregate":
 		return (*Session).refreshRollup
+	case "alter_job":
+		return (*Session).alterJob
+	case "run_job":
+		return (*Session).runJob
+	case "compress_chunk", "recompress_chunk", "convert_to_columnstore", "reorder_chunk":
+		return (*Session).compressChunk
+	case "decompress_chunk", "convert_to_rowstore":
+		return (*Session).decompressChunk
 	case "show_chunks":
 		return (*Session).showChunks
 	case "drop_chunks":

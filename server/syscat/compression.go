@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"context"
 	"strings"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -103,19 +104,19 @@ func (r *Reader) chunkSettingRows(ts schema.Timestamp) (rows [][]vector.Datum, _
 }
 
 // SliceFigures returns the figures of a table's slices, with every commit that has been acknowledged.
-func (r *Reader) SliceFigures(q *op.Context, t *schema.Table, sizes bool) (map[int64]monitor.Slice, error) {
-	ts, err := r.with(q).catchUp()
+func (t *Tables) SliceFigures(q *op.Context, table *schema.Table, sizes bool) (map[int64]monitor.Slice, error) {
+	ts, err := t.catchUp(q.Go)
 	if err != nil {
 		return nil, err
 	}
-	return r.monitor.Slices(q.Go, t.Storage(), ts, sizes)
+	return t.monitor.Slices(q.Go, table.Storage(), ts, sizes)
 }
 
 // catchUp returns a timestamp after every acknowledged commit, once this node knows their shards.
-func (r *Reader) catchUp() (schema.Timestamp, error) {
-	ts, rev, err := r.oracle.Now(r.q.Go, 1)
+func (t *Tables) catchUp(ctx context.Context) (schema.Timestamp, error) {
+	ts, rev, err := t.oracle.Now(ctx, 1)
 	if err == nil {
-		_, err = r.cluster.WaitRev(r.q.Go, rev)
+		_, err = t.cluster.WaitRev(ctx, rev)
 	}
 	return ts, err
 }
@@ -186,7 +187,7 @@ func (c *call) approximateRowCount() (vector.Datum, error) {
 	if t == nil {
 		return number(0), nil
 	}
-	ts, err := c.catchUp()
+	ts, err := c.catchUp(c.q.Go)
 	if err != nil {
 		return vector.NullDatum, err
 	}

@@ -59,7 +59,7 @@ func withoutCounts(rows func(*Reader) [][]vector.Datum) rowsFunc {
 // source reads the rows after every commit that was acknowledged earlier, like any read.
 func (f fastiTable) source() source {
 	return source{live: true, rows: func(r *Reader, e *emitter) error {
-		ts, err := r.catchUp()
+		ts, err := r.catchUp(r.q.Go)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"context"
 	"math"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -21,7 +23,7 @@ func timescaleViews() []fastiTable {
 				"num_dimensions int2, num_chunks int8, compression_enabled bool, tablespaces _name, primary_dimension name, primary_dimension_type regtype",
 		},
 		{
-			name{catalog.Timescale, "chunks"}, withoutCounts((*Reader).chunkRows), "hypertable_schema name, hypertable_name name, chunk_schema name, " +
+			name{catalog.Timescale, "chunks"}, (*Reader).chunkRows, "hypertable_schema name, hypertable_name name, chunk_schema name, " +
 				"chunk_name text, primary_dimension name, primary_dimension_type regtype, range_start timestamptz, range_end timestamptz, " +
 				"range_start_integer int8, range_end_integer int8, is_compressed bool, chunk_tablespace name, chunk_creation_time timestamptz",
 		},
@@ -68,10 +70,16 @@ func (r *Reader) hypertableRows() [][]vector.Datum {
 	return rows
 }
 
-// chunkRows leaves is_compressed NULL: rows become columns without a command.
-func (r *Reader) chunkRows() [][]vector.Datum {
+// chunkRows leaves is_compressed NULL from the first table on whose groups do not answer, so that the
+// chunks can also be listed during an outage or an upgrade.
+func (r *Reader) chunkRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	var rows [][]vector.Datum
+	var figures map[int64]monitor.Slice
+	var unknown error
 	for _, t := range r.hypertables() {
+		if unknown == nil {
+			figures, unknown = r.monitor.Slices(r.q.Go, t.Storage(), ts, false)
+		}
 		integers := t.TimeUnit != 0
 		for _, start := range r.chunks(t) {
 			end := start + t.Width
@@ -79,11 +87,11 @@ func (r *Reader) chunkRows() [][]vector.Datum {
 				text(t.Namespace), text(t.Name), text(t.Namespace), text(ChunkName(t, start, r.q.Values)), text(t.Columns[t.Time].Name), typeOf(t, t.Time),
 				orNull(integers, number(start)), orNull(integers, number(end)),
 				orNull(!integers, number(inUnits(t, start))), orNull(!integers, number(inUnits(t, end))),
-				vector.NullDatum, vector.NullDatum, vector.NullDatum,
+				orNull(unknown != nil, vector.BoolDatum(figures[start].Compressed())), vector.NullDatum, vector.NullDatum,
 			})
 		}
 	}
-	return rows
+	return rows, context.Cause(r.q.Go)
 }
 
 func (r *Reader) dimensionRows() [][]vector.Datum {

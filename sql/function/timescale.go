@@ -23,8 +23,27 @@ show_chunks(regclass,any,any,any,any) text r
 drop_chunks(regclass,any,any,bool,any,any) text r d
 refresh_continuous_aggregate(regclass,any,any,bool) void d p
 
-add_retention_policy(regclass,any,bool) int4 d
+add_retention_policy(regclass,any,bool,interval,timestamptz,text,interval) int4 d
 remove_retention_policy(regclass,bool) void d
+add_compression_policy(regclass,any,bool,interval,timestamptz,text,interval) int4 d
+remove_compression_policy(regclass,bool) bool d
+add_columnstore_policy(regclass,any,bool,interval,timestamptz,text,interval) void d p
+remove_columnstore_policy(regclass,bool) void d p
+add_reorder_policy(regclass,name,bool,timestamptz,text) int4 d
+remove_reorder_policy(regclass,bool) void d
+add_continuous_aggregate_policy(regclass,any,any,interval,bool,timestamptz,text,bool,int4,int4,bool) int4 d
+remove_continuous_aggregate_policy(regclass,bool,bool) void d
+set_integer_now_func(regclass,any,bool) void d
+add_job(any,interval,jsonb,timestamptz,bool,any,bool,text,text) int4 d
+alter_job(int4,interval,interval,int4,interval,bool,jsonb,timestamptz,bool,any,bool,timestamptz,text,text) job_id:int4,schedule_interval:interval,max_runtime:interval,max_retries:int4,retry_period:interval,scheduled:bool,config:jsonb,next_start:timestamptz,check_config:text,fixed_schedule:bool,initial_start:timestamptz,timezone:text,application_name:name d
+delete_job(int4) void d
+run_job(int4) void p
+compress_chunk(text,bool,bool) text
+decompress_chunk(text,bool) text
+recompress_chunk(text,bool) void p
+convert_to_columnstore(text,bool,bool) void p
+convert_to_rowstore(text,bool) void p
+reorder_chunk(text,any,bool) void
 `
 
 // timescaleNames are the names and defaults of the parameters of timescaleFunctions.
@@ -42,8 +61,27 @@ show_chunks(regclass,any,any,any,any) relation older_than=NULL newer_than=NULL c
 drop_chunks(regclass,any,any,bool,any,any) relation older_than=NULL newer_than=NULL verbose=false created_before=NULL created_after=NULL
 refresh_continuous_aggregate(regclass,any,any,bool) continuous_aggregate window_start window_end force=false
 
-add_retention_policy(regclass,any,bool) relation drop_after if_not_exists=false
+add_retention_policy(regclass,any,bool,interval,timestamptz,text,interval) relation drop_after=NULL if_not_exists=false schedule_interval=NULL initial_start=NULL timezone=NULL drop_created_before=NULL
 remove_retention_policy(regclass,bool) relation if_exists=false
+add_compression_policy(regclass,any,bool,interval,timestamptz,text,interval) hypertable compress_after=NULL if_not_exists=false schedule_interval=NULL initial_start=NULL timezone=NULL compress_created_before=NULL
+remove_compression_policy(regclass,bool) hypertable if_exists=false
+add_columnstore_policy(regclass,any,bool,interval,timestamptz,text,interval) hypertable after=NULL if_not_exists=false schedule_interval=NULL initial_start=NULL timezone=NULL created_before=NULL
+remove_columnstore_policy(regclass,bool) hypertable if_exists=false
+add_reorder_policy(regclass,name,bool,timestamptz,text) hypertable index_name if_not_exists=false initial_start=NULL timezone=NULL
+remove_reorder_policy(regclass,bool) hypertable if_exists=false
+add_continuous_aggregate_policy(regclass,any,any,interval,bool,timestamptz,text,bool,int4,int4,bool) continuous_aggregate start_offset end_offset schedule_interval if_not_exists=false initial_start=NULL timezone=NULL include_tiered_data=NULL buckets_per_batch=NULL max_batches_per_execution=NULL refresh_newest_first=NULL
+remove_continuous_aggregate_policy(regclass,bool,bool) continuous_aggregate if_not_exists=false if_exists=NULL
+set_integer_now_func(regclass,any,bool) hypertable integer_now_func replace_if_exists=false
+add_job(any,interval,jsonb,timestamptz,bool,any,bool,text,text) proc schedule_interval config=NULL initial_start=NULL scheduled=true check_config=NULL fixed_schedule=true timezone=NULL job_name=NULL
+alter_job(int4,interval,interval,int4,interval,bool,jsonb,timestamptz,bool,any,bool,timestamptz,text,text) job_id schedule_interval=NULL max_runtime=NULL max_retries=NULL retry_period=NULL scheduled=NULL config=NULL next_start=NULL if_exists=false check_config=NULL fixed_schedule=NULL initial_start=NULL timezone=NULL job_name=NULL
+delete_job(int4) job_id
+run_job(int4) job_id
+compress_chunk(text,bool,bool) uncompressed_chunk if_not_compressed=true recompress=false
+decompress_chunk(text,bool) uncompressed_chunk if_compressed=true
+recompress_chunk(text,bool) chunk if_not_compressed=true
+convert_to_columnstore(text,bool,bool) chunk if_not_columnstore=true recompress=false
+convert_to_rowstore(text,bool) chunk if_columnstore=true
+reorder_chunk(text,any,bool) chunk index=NULL verbose=false
 `
 
 // IsProcedure reports whether CALL takes the function of this name.
