@@ -144,6 +144,9 @@ bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGT
 bench-fresh: deps ## the part of bench that times a one-host query during a load and on the idle server
 	$(GO) test ./e2e/bench -run TestFreshRows -bench-report -v -count 1 -timeout 10m
 
+bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one
+	$(GO) test ./e2e/bench -run TestRollup -bench-report -v -count 1 -timeout 10m
+
 bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
 	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m
 

@@ -52,6 +52,74 @@ func TestDump(t *testing.T) {
 	}
 }
 
+// downsampled has continuous aggregates on two levels whose first days exist only in them.
+const downsampled = `
+SET timezone = UTC;
+CREATE TYPE mood AS ENUM ('sad', 'happy');
+CREATE TABLE raw (ts timestamptz NOT NULL, host text, v float8, m mood);
+SELECT create_hypertable('raw', 'ts', chunk_time_interval => interval '1 day');
+INSERT INTO raw SELECT '2026-01-01'::timestamptz + i * interval '20 minutes', (ARRAY['a "b"', E'c\t\\', NULL])[i % 3 + 1], i / 8.0, 'happy'
+	FROM generate_series(0, 72 * 6) i;
+CREATE MATERIALIZED VIEW "hour's" WITH (timescaledb.continuous, retention = '100 years') AS
+	SELECT time_bucket('1 hour', ts) AS hour, host, m, count(*), avg(v) / 7 AS "Odd", array_agg(DISTINCT v > 9) FROM raw GROUP BY 1, 2, 3;
+CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous, timescaledb.materialized_only) AS
+	SELECT time_bucket('1 day', hour) AS day, sum(count) FROM "hour's" GROUP BY 1;
+COMMENT ON MATERIALIZED VIEW daily IS 'by day';
+GRANT SELECT ON daily TO PUBLIC;
+`
+
+// TestDumpRollups: a dump restores continuous aggregates, also their rows that have outlived the source.
+func TestDumpRollups(t *testing.T) {
+	ask := func(dsn, sql string) string {
+		return printed(t, "", "psql", "-XAt", "-v", "ON_ERROR_STOP=1", "-c", sql, dsn)
+	}
+	first := fastitest.Start(t, "--memory").DSN()
+	restore(t, first, downsampled)
+	require.Equal(t, "raw|hour's|f\nhour's|daily|t\n",
+		ask(first, "SELECT hypertable_name, view_name, materialized_only FROM timescaledb_information.continuous_aggregates ORDER BY 2 DESC"))
+	for _, listing := range []string{
+		"relname FROM pg_class WHERE relkind = 'r' AND oid >= 16384", "hypertable_name FROM timescaledb_information.hypertables",
+		"DISTINCT hypertable_name FROM timescaledb_information.dimensions", "table_name FROM fasti.tables",
+	} {
+		require.Equal(t, "raw\n", ask(first, "SELECT "+listing), listing)
+	}
+	printed(t, "", "pg_dump", "--inserts", first)
+
+	const rows = `SELECT * FROM "hour's" ORDER BY 1, 2; SELECT * FROM daily ORDER BY 1`
+	want := ask(first, rows)
+	ask(first, "SELECT drop_chunks('raw', older_than => '2026-01-04Z'::timestamptz)")
+	require.Equal(t, "217\n", ask(first, "SELECT count(*) FROM raw"))
+	whole := dump(t, first)
+	require.Error(t, exec.Command("pg_dump", "--inserts", first).Run(), "it cannot carry the frozen rows")
+
+	second := fastitest.Start(t, "--memory").DSN()
+	for _, script := range []string{whole, "BEGIN;" + whole + "COMMIT;"} {
+		ask(second, "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+		restore(t, second, script)
+		require.Equal(t, want, ask(second, rows))
+		ask(second, `CALL refresh_continuous_aggregate('daily', NULL, NULL)`)
+		require.Equal(t, want, ask(second, rows))
+		require.Equal(t, lines(printed(t, "", "pg_dump", "-t", "public.*", first)), lines(printed(t, "", "pg_dump", "-t", "public.*", second)))
+	}
+
+	// A COPY that is refused changes nothing.
+	ask(second, "CREATE ROLE stranger")
+	for _, c := range []struct{ role, row, message string }{
+		{"NONE", "public\traw\t0\t86399999999\t\\N", "does not exist"},
+		{"NONE", "public\tdaily\t0\t5\t\\N", "whole buckets"},
+		{"NONE", "public\tdaily\t0\t86399999999\t{2000-01-01Z}", "has 2 columns"},
+		{"NONE", "public\tdaily\t0\t86399999999\t{2001-01-01Z,1}", "outside its frozen range"},
+		{"stranger", "public\tdaily\t0\t86399999999\t{2000-01-01Z,1}", "must be owner"},
+	} {
+		psql := exec.Command("psql", "-X", "-c", "SET ROLE "+c.role, "-c", "COPY pg_catalog.fasti_frozen_rows FROM STDIN", second)
+		psql.Stdin = strings.NewReader(c.row + "\n")
+		out, err := psql.CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(out), c.message)
+	}
+	require.Equal(t, want, ask(second, rows))
+}
+
 func dump(t *testing.T, dsn string) string { return printed(t, "", "pg_dump", dsn) }
 
 func restore(t *testing.T, dsn, script string) {

@@ -24,6 +24,10 @@ func (b *binder) refresh(s *ast.Refresh) (*bound.Statement, error) {
 	switch {
 	case err != nil:
 		return nil, resolve.WithoutPosition(err)
+	case r.Object.Rollup() != nil:
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "operation not supported on continuous aggregate").
+			WithDetail("A continuous aggregate does not support REFRESH MATERIALIZED VIEW, and is always current without it.").
+			WithHint("Use \"refresh_continuous_aggregate\" to store its rows now.")
 	case r.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table or materialized view", r.Name())
 	case b.CheckRelationOwner(r) != nil:

@@ -15,6 +15,9 @@ import (
 
 // createView binds CREATE VIEW.
 func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
+	if m := dumpedRollup(s); m != nil {
+		return b.createRollup(m)
+	}
 	if s.Recursive {
 		s = recursiveView(s)
 	}

@@ -50,6 +50,9 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	if options.Freeze {
 		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "COPY FREEZE has no effect"})
 	}
+	if namesFrozenRows(st) {
+		return s.copyFrozenRows(ctx, st, options, last, w)
+	}
 	plan, err := s.ready(ctx, p.statement)
 	if err == nil && st.From {
 		plan, err = s.settled(ctx, p.statement, plan)
@@ -74,7 +77,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	if st.From {
 		rows, committed, err = s.copyFrom(ctx, p.statement, plan, options, w)
 	} else {
-		rows, err = s.copyTo(ctx, plan, options, w)
+		rows, err = s.copyTo(ctx, plan, nil, options, w)
 	}
 	if err == nil && s.outdated() {
 		err = txn.ErrConflict
@@ -231,13 +234,13 @@ func (s *copySource) Next() (*vector.Batch, error) {
 func (s *copySource) Close() error { return nil }
 
 // copyTo sends the rows of the plan, a query.
-func (s *Session) copyTo(ctx context.Context, plan *plan, options copyio.Options, w *pgwire.Writer) (int64, error) {
+func (s *Session) copyTo(ctx context.Context, plan *plan, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	values := s.valuesNow()
 	out, err := copyio.NewWriter(options, copyColumns(plan.Fields), values)
 	if err != nil {
 		return 0, err
 	}
-	c, err := s.open(ctx, plan.Prepared, nil, nil)
+	c, err := s.open(ctx, plan.Prepared, params, nil)
 	if err != nil {
 		return 0, err
 	}

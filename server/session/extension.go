@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -11,6 +12,8 @@ const ownExtension = "fasti"
 // builtIn are extensions of PostgreSQL with which schema files begin, and what Fasti has of
 // them from the start.
 var builtIn = map[string]string{
+	syscat.RollupExtension: "A dump names it to carry the rows of continuous aggregates.",
+
 	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
 	"plpgsql":     "Fasti does not support user-defined functions.",
 	"timescaledb": "Hypertables, time_bucket() and most of its other functions are built into Fasti.",

@@ -24,7 +24,10 @@ func extensions() []extension {
 
 func (r *Reader) extensionRows(e *emitter) error {
 	for _, x := range extensions() {
-		e.add(x.oid, x.name, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, x.version)
+		e.add(x.oid, x.name, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, x.version, nil, nil)
+	}
+	if r.hasRollups() {
+		e.add(oidRollupExtension, RollupExtension, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", []int{oidFrozenRows}, []string{""})
 	}
 	return nil
 }

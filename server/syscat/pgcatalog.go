@@ -49,7 +49,7 @@ func catalogSources() map[string]source {
 			columns: "oid datname datdba encoding datlocprovider datallowconn datconnlimit datfrozenxid datminmxid dattablespace datcollate datctype datacl",
 			rows:    (*Reader).databaseRows,
 		},
-		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion", rows: (*Reader).extensionRows},
+		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion extconfig extcondition", rows: (*Reader).extensionRows},
 		"pg_init_privs": {columns: "objoid classoid objsubid privtype initprivs", rows: (*Reader).initialACLRows},
 		"pg_authid": {
 			columns: "oid rolname rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolbypassrls rolconnlimit rolpassword rolvaliduntil",
@@ -163,11 +163,11 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 }
 
 func (r *Reader) classRows(e *emitter) error {
-	for _, t := range r.own {
+	for _, t := range r.ownRelations() {
 		id := tableOID(t)
 		r.addClass(e, classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: oidBootstrapRole,
-			kind: "v", persistence: "p", columns: len(t.Columns), acl: ownACL(),
+			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(),
 		})
 	}
 	for _, t := range r.userTables() {
@@ -195,10 +195,7 @@ func (r *Reader) classRows(e *emitter) error {
 		}
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
-		id, options := uint32(o.ID), o.View.Options
-		if o.View.Check != "" {
-			options = append(slices.Clone(options), "check_option="+o.View.Check)
-		}
+		id, options := uint32(o.ID), r.viewOptions(o)
 		r.addClass(e, classRow{
 			oid: id, name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: derived(id, partRowType, 0), owner: owner(o.Owner),
 			kind: "v", persistence: persistence(o.Namespace), columns: len(o.View.Columns), rules: true, acl: o.ACL, options: options,
@@ -219,7 +216,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, c.typ.Mod, f.byValue, f.align, f.storage,
 			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, r.collation(c.collation, c.typ), r.acl(c.acl))
 	}
-	for _, t := range slices.Concat(r.own, r.userTables()) {
+	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
 		for _, c := range t.Columns {
 			d := column{
 				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
@@ -522,7 +519,7 @@ const (
 )
 
 func (r *Reader) typeRows(e *emitter) error {
-	for _, t := range slices.Concat(r.own, r.userTables()) {
+	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
 		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner))
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {

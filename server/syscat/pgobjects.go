@@ -74,7 +74,7 @@ func ownACL() []schema.Grant {
 // initialACLRows says that the views of the extension came with their privileges, or pg_dump
 // would grant them.
 func (r *Reader) initialACLRows(e *emitter) error {
-	for _, t := range r.own {
+	for _, t := range r.ownRelations() {
 		e.add(tableOID(t), r.catalogOID("pg_class"), 0, "e", r.acl(ownACL()))
 	}
 	return nil
@@ -225,7 +225,7 @@ func (r *Reader) dependRows(e *emitter) error {
 	for _, own := range []schema.ObjectID{schema.FastiNamespace, schema.TimescaleSchema} {
 		e.add(namespaces, uint32(own), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}
-	for _, t := range r.own {
+	for _, t := range r.ownRelations() {
 		e.add(relations, tableOID(t), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}
 	for _, t := range r.userTables() {

@@ -127,6 +127,9 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	}
 	var rows [][]vector.Datum
 	for _, d := range r.Tables.catalog.View().Tables() {
+		if d.RollupID() != 0 {
+			continue
+		}
 		shards := r.cluster.View().Shards(d.Storage(), minTime, maxTime, true)
 		totals := usage.Tables[d.Storage()]
 		timeColumn := vector.NullDatum

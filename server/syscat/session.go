@@ -25,6 +25,8 @@ type Session interface {
 	// AssignedTransactionID returns 0 in that case.
 	TransactionID(ctx context.Context) (uint64, error)
 	AssignedTransactionID() uint64
+	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
+	HasFrozenRows(ctx context.Context) (bool, error)
 	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.
 	DropsSlice(t *schema.Table, start int64) bool
 }

@@ -1,0 +1,34 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/ast"
+)
+
+// RollupOptions returns the options, as name=value, that create the continuous aggregate o with its
+// table rows again.
+func RollupOptions(o *schema.Object, rows *schema.Table) []string {
+	list := []string{"timescaledb.continuous=true"}
+	if o.Rollup().MaterializedOnly {
+		list = append(list, "timescaledb.materialized_only=true")
+	}
+	for _, option := range TableOptions(rows) {
+		if name, _, _ := strings.Cut(option, "="); slices.Contains([]string{"slice", "retention", "gc_ttl"}, name) {
+			list = append(list, option)
+		}
+	}
+	return list
+}
+
+// dumpedRollup returns the continuous aggregate that CREATE VIEW stands for, or nil for an ordinary
+// view. The catalogs list a continuous aggregate as a view, so that is how pg_dump writes it.
+func dumpedRollup(s *ast.CreateView) *ast.CreateMaterializedView {
+	m := &ast.CreateMaterializedView{Pos: s.Pos, Name: s.Name, Cols: s.Cols, Options: s.Options, Query: s.Query, Source: s.Source}
+	if s.Replace || s.Temp || s.Recursive || s.Check != "" || !isContinuous(m) {
+		return nil
+	}
+	return m
+}

@@ -1,0 +1,239 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/ast"
+	sqlformat "github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// namesFrozenRows reports whether a COPY names syscat.FrozenRows as pg_dump does.
+func namesFrozenRows(st *ast.Copy) bool {
+	return st.Table != nil && slices.Equal(st.Table.Parts, []string{"pg_catalog", syscat.FrozenRows})
+}
+
+// copyFrozenRows runs COPY to or from syscat.FrozenRows, by which a dump carries the rows of
+// continuous aggregates whose source rows have been dropped.
+func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copyio.Options, last bool, w *pgwire.Writer) error {
+	table := s.engine.System.Table("pg_catalog", syscat.FrozenRows)
+	listsAll := slices.EqualFunc(st.Cols, table.Columns, func(n ast.Name, c schema.Column) bool { return n.Parts[0] == c.Name })
+	if st.Where != nil || st.Cols != nil && !listsAll {
+		return sqlerr.NotSupported("COPY of a part of %s", table.Name)
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	var rows int64
+	var err error
+	if st.From {
+		rows, err = s.restoreFrozenRows(ctx, table, options, w)
+	} else {
+		rows, err = s.dumpFrozenRows(ctx, options, w)
+	}
+	if err == nil && last && s.tx.status == txImplicit {
+		err = s.commit(ctx)
+	}
+	if err == nil {
+		s.completeRows(w, "COPY", rows)
+	}
+	return err
+}
+
+// HasFrozenRows is syscat.Session's.
+func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
+	ranges, err := s.engine.Rollups.Frozen(ctx, s.tx.txn, s.view())
+	return len(ranges) > 0, err
+}
+
+// dumpFrozenRows reads the frozen ranges with an ordinary query, which needs SELECT on their views.
+func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w *pgwire.Writer) (int64, error) {
+	t, err := s.data(ctx)
+	if err != nil {
+		return 0, err
+	}
+	view := s.view()
+	ranges, err := s.engine.Rollups.Frozen(ctx, t, view)
+	if err != nil {
+		return 0, err
+	}
+	st := &statement{}
+	var params []vector.Datum
+	parts := []string{"SELECT '' AS view_schema, '' AS view_name, 0::int8 AS range_first, 0::int8 AS range_last, NULL::text[] AS row_values WHERE false"}
+	for _, f := range ranges {
+		o := view.ObjectByID(f.Rollup)
+		bucket := o.View.Columns[view.TableByID(o.Rollup().Rows).Time]
+		st.given = append(st.given, bucket.Type, bucket.Type)
+		params = append(params, vector.IntDatum(f.From), vector.IntDatum(f.To))
+		var texts []string
+		for _, c := range o.View.Columns {
+			texts = append(texts, sqlformat.Ident(c.Name)+"::text")
+		}
+		head := fmt.Sprintf("SELECT %s, %s, '%d', '%d'", sqlformat.String(o.Namespace), sqlformat.String(o.Name), f.From, f.To)
+		parts = append(parts, head+", NULL", fmt.Sprintf("%s, ARRAY[%s] FROM %s.%s WHERE %s BETWEEN $%d AND $%d",
+			head, strings.Join(texts, ", "), sqlformat.Ident(o.Namespace), sqlformat.Ident(o.Name), sqlformat.Ident(bucket.Name), len(params)-1, len(params)))
+	}
+	st.text = strings.Join(parts, " UNION ALL ")
+	list, err := parse.Parse(st.text, parse.Options{})
+	if err != nil {
+		return 0, err
+	}
+	st.ast = list[0].AST
+	plan, err := s.begin(ctx, st)
+	if err != nil {
+		return 0, err
+	}
+	return s.copyTo(ctx, plan, params, options, w)
+}
+
+// restoreFrozenRows reads the client's rows and stores them in the session's transaction.
+func (s *Session) restoreFrozenRows(ctx context.Context, table *schema.Table, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
+	if s.tx.isReadOnly(s) {
+		return 0, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute COPY FROM in a read-only transaction")
+	}
+	s.tx.wrote = true
+	r := frozenRestorer{s: s, values: s.valuesNow(), frozen: map[rollup.FrozenRange]bool{}}
+	if err := s.openDrafts(ctx); err != nil {
+		return 0, err
+	}
+	if r.tx, err = s.data(ctx); err != nil {
+		return 0, err
+	}
+	s.lockEagerly()
+	r.view = s.view()
+	var columns []copyio.Column
+	for _, c := range table.Columns {
+		columns = append(columns, copyio.Column{Name: c.Name, Type: c.Type})
+	}
+	source := &copySource{}
+	if source.reader, err = copyio.NewReader(source.read, options, table.Name, columns, r.values); err != nil {
+		return 0, err
+	}
+	defer source.reader.Close()
+	if source.in, err = w.CopyIn(ctx, len(columns), options.Binary()); err != nil {
+		return 0, err
+	}
+	for {
+		b, err := source.reader.Next()
+		if b == nil || err != nil {
+			return rows, err
+		}
+		if err := r.restoreBatch(ctx, b); err != nil {
+			return rows, err
+		}
+		rows += int64(b.Count())
+	}
+}
+
+// maxRestoredRanges bounds frozenRestorer.frozen.
+const maxRestoredRanges = 100_000
+
+// frozenRestorer stores the rows of one COPY into syscat.FrozenRows.
+type frozenRestorer struct {
+	s      *Session
+	tx     *txn.Txn
+	view   *catalog.View
+	values *value.Settings
+	// frozen holds the ranges that the COPY has frozen and emptied so far.
+	frozen map[rollup.FrozenRange]bool
+}
+
+func (r *frozenRestorer) restoreBatch(ctx context.Context, b *vector.Batch) error {
+	batches := map[*schema.Table]*vector.Builder{}
+	for _, i := range b.Rows().Selection() {
+		field := func(column int) vector.Datum { return vector.At(b.Cols[column], int(i)) }
+		namespace, name, first, last, texts := field(0), field(1), field(2), field(3), field(4)
+		o := r.view.Object(schema.ViewObject, namespace.S, name.S)
+		switch {
+		case namespace.Null || name.Null || first.Null || last.Null:
+			return sqlerr.New(sqlerr.NotNullViolation, "only the column \"row_values\" of %s may be null", syscat.FrozenRows)
+		case o.Rollup() == nil:
+			return sqlerr.New(sqlerr.UndefinedTable, "continuous aggregate \"%s.%s\" does not exist", namespace.S, name.S)
+		}
+		f := rollup.FrozenRange{Rollup: o.ID, From: first.I, To: last.I}
+		if err := r.freeze(ctx, o, f); err != nil {
+			return err
+		}
+		if texts.Null { // the range itself, which may have no rows
+			continue
+		}
+		table := r.view.TableByID(o.Rollup().Rows)
+		row, err := r.parseRow(o, table, texts)
+		if err != nil {
+			return err
+		}
+		if bucket := row[table.Time]; bucket.Null || bucket.I < f.From || bucket.I > f.To {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "row of continuous aggregate \"%s\" is outside its frozen range", o.Name)
+		}
+		if batches[table] == nil {
+			var kinds []vector.Kind
+			for _, c := range table.Columns {
+				kinds = append(kinds, vector.KindOf(c.Type))
+			}
+			batches[table] = vector.NewBuilder(kinds...)
+		}
+		if err := batches[table].AppendDatums(row); err != nil {
+			return err
+		}
+	}
+	for table, rows := range batches {
+		if err := r.tx.Insert(ctx, table, rows.Batch()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// freeze freezes and empties a range of the continuous aggregate o when the COPY first names it.
+func (r *frozenRestorer) freeze(ctx context.Context, o *schema.Object, f rollup.FrozenRange) error {
+	if r.frozen[f] {
+		return nil
+	}
+	a, err := r.s.authority()
+	switch {
+	case err != nil:
+		return err
+	case !privilege.Owns(r.view, a.current.ID, o.Owner):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of continuous aggregate \"%s\"", o.Name)
+	case len(r.frozen) == maxRestoredRanges:
+		return sqlerr.New(sqlerr.ProgramLimitExceeded, "one COPY restores at most %d frozen ranges", maxRestoredRanges)
+	}
+	r.frozen[f] = true
+	return r.s.engine.Rollups.RestoreFrozen(ctx, r.tx, r.view, f)
+}
+
+// parseRow converts an array with the text of each column to a row of the table of o.
+func (r *frozenRestorer) parseRow(o *schema.Object, table *schema.Table, texts vector.Datum) ([]vector.Datum, error) {
+	array, err := nested.OpenArray([]byte(texts.S))
+	if err != nil {
+		return nil, err
+	}
+	if array.Len() != len(table.Columns) {
+		return nil, sqlerr.New(sqlerr.BadCopyFileFormat, "continuous aggregate \"%s\" has %d columns, but a row has %d values", o.Name, len(table.Columns), array.Len())
+	}
+	row := make([]vector.Datum, array.Len())
+	for i := range row {
+		if row[i] = array.Datum(i); row[i].Null {
+			continue
+		}
+		if row[i], err = value.Parse(table.Columns[i].Type, row[i].S, r.values); err != nil {
+			return nil, err
+		}
+	}
+	return row, nil
+}
