@@ -10,8 +10,13 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
+<<<<<<< HEAD
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: prometheus test-binary test-race test-e2e
+=======
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
+.PHONY: test-binary test-race test-e2e
+>>>>>>> 8c417f59 (e2e/rollup: compare continuous aggregates with their queries under random changes)
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -46,7 +51,11 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
+<<<<<<< HEAD
 E2E = $(addprefix %/e2e/,bench cluster differential ingest isolation layering logictest manual recovery)
+=======
+E2E = $(addprefix %/e2e/,bench cluster differential isolation layering logictest manual recovery rollup)
+>>>>>>> 8c417f59 (e2e/rollup: compare continuous aggregates with their queries under random changes)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
@@ -119,6 +128,9 @@ storm: ## each test that kills the server while clients work, for LENGTH: nothin
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added and removed while clients work: nothing lost, no stale read
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h
+
+rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
+	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk
 	$(GO) test ./e2e/recovery -run Soak -soak $(LENGTH) -count 1 -v -timeout 24h
