@@ -83,6 +83,8 @@ func everyCall() []physical.Agg {
 			continue
 		case s.Name == "percentile_agg" || s.Name == "rollup":
 			continue // a sketch depends on the order of a sum; see executor/sketch
+		case s.UsesSummaries():
+			continue // see sql/summary and TestSummariesMatchPlainSQL in e2e/logictest
 		case s.Name == "histogram":
 			continue // of bounds that stay; see TestHistogramsMerge and histogram.slt
 		case s.ByTime():

@@ -20,6 +20,7 @@
 //	min, max, bool_*, bit_*            the value, NULL for none
 //	rate, increase, delta, …           Int64 rows; Float64 value and Int64 time of the first, the last but one, the last; Float64 increase
 //	percentile_agg, rollup             Bytes sketch (executor/sketch)
+//	stats_agg, counter_agg, …          Bytes state (sql/summary)
 //	histogram                          Bytes array of counts
 //	first, last                        value, time (NULL for none)
 //	corr, covar_*, regr_*              Float64 rows, Sx, Sxx, Sy, Syy, Sxy

@@ -65,6 +65,8 @@ func newState(id function.ID, args []types.Type, result types.Type) (s state, st
 
 func stateOf(name string, arg types.Type, args []types.Type, result types.Type) state {
 	switch name {
+	case "counter_agg", "gauge_agg", "time_weight", "fasti_counter_agg", "fasti_gauge_agg", "fasti_time_weight", "stats_agg", "rolling":
+		return newSummaries(name, result.ID)
 	case "count":
 		return &count{}
 	case "sum", "avg":
@@ -103,6 +105,9 @@ func stateOf(name string, arg types.Type, args []types.Type, result types.Type) 
 	case "histogram":
 		return &histogram{}
 	case "percentile_agg", "rollup":
+		if result.ID.IsSummary() {
+			return newSummaries(name, result.ID)
+		}
 		return &sketches{encoded: name == "rollup"}
 	case "corr", "covar_pop", "covar_samp", "regr_avgx", "regr_avgy", "regr_count", "regr_intercept", "regr_r2", "regr_slope",
 		"regr_sxx", "regr_sxy", "regr_syy":

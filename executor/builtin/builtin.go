@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/series"
 	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/builtin/text"
+	"github.com/dejaq/fasti/executor/builtin/toolkit"
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -21,7 +22,7 @@ import (
 var entries = sync.OnceValue(func() kernel.Table {
 	all := kernel.Merge(
 		compare.Entries(), numeric.Entries(), datetime.Entries(), text.Entries(), array.Entries(), json.Entries(),
-		inet.Entries(), system.Entries(), cast.Entries(),
+		inet.Entries(), system.Entries(), cast.Entries(), toolkit.Entries(),
 	)
 	// These casts are derived from the others, and those of arrays from those of their elements.
 	cast.AddDefaults(all)

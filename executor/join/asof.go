@@ -83,6 +83,34 @@ func (b *Build) indexTimes(q *op.Context) error {
 	return nil
 }
 
+// compileAsof compiles the left time and the residual of an ASOF join.
+func (j *Join) compileAsof(n *physical.Join, left, both []types.Type) (err error) {
+	var ofLeft, ofBoth []expr.Expr
+	for _, c := range n.Residual {
+		readsRight := expr.Any(c, func(e expr.Expr) bool {
+			col, ok := e.(expr.Column)
+			return ok && col.Index >= len(left)
+		})
+		if readsRight {
+			ofBoth = append(ofBoth, c)
+		} else {
+			ofLeft = append(ofLeft, c)
+		}
+	}
+	if len(ofLeft) > 0 {
+		if j.residual, err = compute.CompileFilter(ofLeft, left); err != nil {
+			return err
+		}
+	}
+	if len(ofBoth) > 0 {
+		if j.tolerance, err = compute.CompileFilter(ofBoth, both); err != nil {
+			return err
+		}
+	}
+	j.time, err = compute.Compile([]expr.Expr{n.LeftTime}, left)
+	return err
+}
+
 // nearest puts, for each row of a left batch, the place in the Build's list of the
 // nearest right row in the place of the row's key, hash.None when there is none.
 // Of right rows at the same time any is taken.
@@ -135,6 +163,35 @@ func (j *Join) nearest(b *vector.Batch) error {
 		case !before && at < to:
 			j.ids[r] = at
 		default:
+			j.ids[r] = hash.None
+		}
+	}
+	return j.dropDistant(b, search)
+}
+
+// dropDistant takes their partners from those left rows that fail the tolerance.
+func (j *Join) dropDistant(b *vector.Batch, rows []uint16) (err error) {
+	if j.tolerance == nil {
+		return nil
+	}
+	j.lefts, j.rights = j.lefts[:0], j.rights[:0]
+	for _, r := range rows {
+		if at := j.ids[r]; at != hash.None {
+			j.lefts, j.rights = append(j.lefts, uint32(r)), append(j.rights, j.build.list[at])
+		}
+	}
+	if len(j.lefts) == 0 {
+		return nil
+	}
+	pairs := j.pairs.gather(b.Cols, j.lefts, j.build.rows.Columns(), j.rights)
+	if j.kept, err = j.tolerance.Filter(j.q, pairs, j.kept[:0]); err != nil {
+		return err
+	}
+	kept := j.kept
+	for pair, r := range j.lefts {
+		if len(kept) > 0 && int(kept[0]) == pair {
+			kept = kept[1:]
+		} else {
 			j.ids[r] = hash.None
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/expr"
 )
 
 // Join is the operator: it reads the left side against a Build.
@@ -24,6 +23,8 @@ type Join struct {
 	keys  *compute.Program // of the left side; nil without keys
 	asof  physical.Asof
 	time  *compute.Program // of the left side; nil without asof
+	// tolerance tests the nearest right row, over the columns of both sides; nil for none.
+	tolerance *compute.Program
 
 	ready  bool
 	table  *hash.Table // the Build's, to look up in
@@ -61,16 +62,12 @@ func New(left op.Operator, build *Build, owned bool, n *physical.Join) (*Join, e
 			return nil, err
 		}
 	}
-	in := l
+	both := slices.Concat(l, r)
 	if n.Asof != physical.NotAsof {
-		if j.time, err = compute.Compile([]expr.Expr{n.LeftTime}, l); err != nil {
-			return nil, err
-		}
-	} else {
-		in = append(append(make([]types.Type, 0, len(l)+len(r)), l...), r...)
+		return j, j.compileAsof(n, l, both)
 	}
 	if len(n.Residual) > 0 {
-		j.residual, err = compute.CompileFilter(n.Residual, in)
+		j.residual, err = compute.CompileFilter(n.Residual, both)
 	}
 	return j, err
 }

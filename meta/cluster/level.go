@@ -44,6 +44,10 @@ const (
 	LevelMaterializedViews = 4
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
 	LevelCompactRowIDs = 4
+	// LevelSummaries allows the types and functions of the toolkit's summaries, in descriptors and fragments.
+	LevelSummaries = 4
+	// LevelAsofTolerance allows an ASOF join with a tolerance, in views and fragments.
+	LevelAsofTolerance = 4
 	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
 	LevelTimeHints = 4
 

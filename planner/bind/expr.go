@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -237,6 +238,11 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
+	if sig.UsesSummaries() {
+		if err := b.RequireLevel(cluster.LevelSummaries, "function "+sig.Name); err != nil {
+			return nil, result, err
+		}
+	}
 	if err := rowArgument(sig, result); err != nil {
 		return nil, result, err
 	}
@@ -280,6 +286,9 @@ func isComparison(op string) bool {
 func (b *Binder) binary(e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if e.Schema != "" && e.Schema != "pg_catalog" {
 		return nil, b.missingOperator(e.Schema, e.Op, []ast.Expr{e.L, e.R}, e.Pos, sc)
+	}
+	if x, ok, err := b.arrowAccessor(e, sc); ok {
+		return x, err
 	}
 	l, lrow := e.L.(*ast.Row)
 	r, rrow := e.R.(*ast.Row)

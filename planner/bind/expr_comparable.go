@@ -7,10 +7,10 @@ import (
 )
 
 // comparable reports whether values of t can be told apart and ordered. All can
-// but json, whose texts may differ and mean the same, and jsonpath.
+// but json, whose texts may differ and mean the same, jsonpath and the toolkit's summaries.
 func comparable(t types.Type) bool {
 	id := t.ID.Elem()
-	return id != types.JSON && id != types.JSONPath
+	return id != types.JSON && id != types.JSONPath && !id.IsSummary()
 }
 
 // groupable is the 42883 of grouping by, or removing duplicates of, a type

@@ -101,6 +101,9 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return b.orderedSet(name, e, sc)
 	}
 	if _, agg := function.Exists(name); agg {
+		if x, ok, err := b.accessorOfAggregate(name, e, sc); ok || err != nil {
+			return x, err
+		}
 		return b.aggregate(name, e, sc)
 	}
 	args, names, err := b.callArgs(e, sc)
@@ -377,6 +380,15 @@ func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 	if err != nil {
 		return nil, err
 	}
+	if len(args) > 0 && args[0].Type().ID.IsSummary() && function.IsAccessor(name) {
+		// The call is an accessor with the name of an aggregate, as in sum(summary).
+		for _, a := range subs {
+			if err := b.scalar(a, sc, e.Pos); err != nil {
+				return nil, err
+			}
+		}
+		return b.accessor(name, e, args, names)
+	}
 	for _, n := range names {
 		if n != "" {
 			return nil, sqlerr.NotSupported("named argument of an aggregate").At(e.Pos)
@@ -445,6 +457,9 @@ func (b *Binder) aggregateOrder(sig *function.Signature, e *ast.FuncCall, args [
 	}
 	if !sig.OrderMatters() {
 		return nil, nil
+	}
+	if sig.SummarizesSeries() {
+		return b.seriesOrder(args)
 	}
 	if sig.ByTime() && len(keys) == 0 {
 		return []physical.SortKey{{Expr: args[1]}}, nil

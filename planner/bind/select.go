@@ -69,7 +69,6 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	w, sets := &windowing{}, &setCalls{}
 	gaps := &gapfilling{}
 	tsc.group, tsc.scalars, tsc.windows, tsc.sets, tsc.gaps = g, &subs, w, sets, gaps
-	where := node
 	s.Targets = b.spelled(s.Targets, tsc)
 	targets, err := b.targets(s.Targets, tsc)
 	if err != nil {
@@ -194,14 +193,14 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		if err := sets.fix(ck.fix); err != nil {
 			return result{}, err
 		}
-		if node, err = b.gapFill(node, where, gaps, ck, sc); err != nil {
+		if node, err = b.gapFill(node, &agg.Input, subs, gaps, ck, sc); err != nil {
 			return result{}, err
 		}
 		agg.Keys, agg.KeyCols = ck.exprs(), ck.cols()
 		agg.Aggs, agg.AggCols = g.aggs, g.cols // HAVING's subqueries may have added some
 		b.groupBySets(agg, groupSets, g.groupings, groupings)
 	} else {
-		if node, err = b.gapFill(node, where, gaps, &groupCheck{}, sc); err != nil {
+		if node, err = b.gapFill(node, &node, subs, gaps, &groupCheck{}, sc); err != nil {
 			return result{}, err
 		}
 		for i := range targets {

@@ -309,10 +309,15 @@ func (b *Binder) join(t *ast.JoinExpr, sc *scope) (logical.Node, []*item, error)
 			if len(subs) > 0 {
 				return nil, nil, sqlerr.NotSupported("subquery in ON of an ASOF JOIN").At(t.Pos)
 			}
-			if err := asof(j, conds, t.Pos); err != nil {
+			if err := b.asof(j, conds, t.Pos); err != nil {
 				return nil, nil, err
 			}
 		} else if node, err = onSubqueries(j, subs, conds, on); err != nil {
+			return nil, nil, err
+		}
+	}
+	if t.Tolerance != nil {
+		if err := b.asofTolerance(j, t.Tolerance, on); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -17,6 +18,7 @@ import (
 // level, as TimescaleDB has them.
 type gapfilling struct {
 	bucket        expr.Expr // the time_bucket call, tagged; nil for none
+	written       ast.Expr  // the call
 	pos           int
 	start, finish expr.Expr // nil: from WHERE
 	fills         []physical.Fill
@@ -41,23 +43,6 @@ func (g *gapfilling) arguments() (args []expr.Expr) {
 
 func gapfillError(format string, args ...any) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidParameterValue, format, args...)
-}
-
-// sameForAllRows reports whether e reads only columns of enclosing queries, if any. Such a value
-// is fixed while the query of sc runs, so it can define the buckets.
-func (sc *scope) sameForAllRows(e expr.Expr) bool {
-	used := logical.Set{}
-	addUntagged(used, e)
-	for id := range used {
-		owner := sc
-		for owner != nil && !owner.has(id) {
-			owner = owner.parent
-		}
-		if owner == nil || owner == sc {
-			return false
-		}
-	}
-	return true
 }
 
 // timeBucketGapfill binds time_bucket_gapfill(width, time [, zone] [, start,
@@ -106,15 +91,15 @@ func (b *Binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	if bucket, ok := x.(expr.Call); !ok || !sc.sameForAllRows(bucket.Args[0]) {
-		return nil, gapfillError("invalid time_bucket_gapfill argument: bucket_width must be a simple expression").At(e.Pos)
-	}
-	if parts[2] != nil && !sc.sameForAllRows(parts[2]) {
-		return nil, sqlerr.NotSupported("time_bucket_gapfill with a time zone from a subquery or a column of its own rows").
-			WithHint("Use a constant, a parameter, or a column of an outer query with LATERAL.").At(e.Pos)
+	if _, ok := x.(expr.Call); !ok {
+		return nil, notSimple("bucket_width", e.Pos)
 	}
 	g := sc.gaps
 	if g.bucket != nil && !expr.Equal(clean(g.bucket, sc.level), clean(x, sc.level)) {
+		// A subquery gets new columns each time it is bound, so only the text shows a repetition.
+		if format.Expr(g.written) == format.Expr(e) {
+			return g.bucket, nil
+		}
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "multiple time_bucket_gapfill calls not allowed").At(e.Pos)
 	}
 	t := x.(expr.Call).Args[1].Type()
@@ -130,12 +115,9 @@ func (b *Binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 		if err != nil {
 			return nil, err
 		}
-		if a = clean(a, sc.level); !sc.sameForAllRows(a) {
-			return nil, gapfillError("invalid time_bucket_gapfill argument: %s must be a simple expression", []string{"start", "finish"}[i]).At(e.Pos)
-		}
-		*dst = a
+		*dst = clean(a, sc.level)
 	}
-	g.bucket, g.pos = x, e.Pos
+	g.bucket, g.written, g.pos = x, e, e.Pos
 	return x, nil
 }
 
@@ -272,9 +254,9 @@ func (b *Binder) withPlaceholder(n logical.Node, g *gapfilling, groups *grouping
 	return &logical.Join{Kind: physical.Left, Left: &logical.Values{Rows: [][]expr.Expr{{}}}, Right: n}, nil
 }
 
-// gapFill puts the GapFill node of g on n, the aggregation. where is the input of
-// the aggregation, whose conditions bound the time.
-func (b *Binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, sc *scope) (logical.Node, error) {
+// gapFill puts the GapFill node of g on n, the aggregation. rows is the input of the aggregation,
+// whose conditions bound the time. subs are the subqueries that have not been joined yet.
+func (b *Binder) gapFill(n logical.Node, rows *logical.Node, subs []attachment, g *gapfilling, ck *groupCheck, sc *scope) (logical.Node, error) {
 	if g.bucket == nil {
 		if len(g.fills) > 0 {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be used in an aggregation query with time_bucket_gapfill", g.out[0].Name).At(g.fillPos)
@@ -301,7 +283,8 @@ func (b *Binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "no top level time_bucket_gapfill in group by clause").At(g.pos)
 	}
 	time := bucket.Args[1]
-	if err := b.inferRange(f, time, where, sc, g.pos); err != nil {
+	search := &rangeSearch{b: b, sc: sc, pos: g.pos}
+	if err := search.settle(f, time, rows, subs); err != nil {
 		return nil, err
 	}
 	args := append([]expr.Expr(nil), bucket.Args...)
@@ -334,95 +317,5 @@ func (b *Binder) gapFill(n, where logical.Node, g *gapfilling, ck *groupCheck, s
 			}
 		}
 	}
-	return f, nil
-}
-
-// inferRange takes a start or finish that was not given from the comparisons of
-// the time with values that are the same for all rows.
-func (b *Binder) inferRange(f *logical.GapFill, time expr.Expr, where logical.Node, sc *scope, pos int) error {
-	var conds []expr.Expr
-	for where != nil {
-		switch n := where.(type) {
-		case *logical.Filter:
-			conds, where = append(conds, n.Conds...), n.Input
-		case *logical.Join: // one with a subquery lies above the conditions, one of FROM below
-			if where = nil; n.Filters() {
-				where = n.Left
-			}
-		default:
-			where = nil
-		}
-	}
-	var starts, finishes []expr.Expr
-	for _, c := range conds {
-		call, ok := c.(expr.Call)
-		if !ok || len(call.Args) != 2 {
-			continue
-		}
-		sig := function.ByID(call.Func)
-		if sig == nil {
-			continue
-		}
-		op, value := sig.Name, call.Args[1]
-		if !expr.Equal(call.Args[0], time) {
-			if !expr.Equal(call.Args[1], time) {
-				continue
-			}
-			op, value = map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op], call.Args[0]
-		}
-		if !sc.sameForAllRows(value) {
-			continue
-		}
-		value, err := b.cast(value, time.Type(), pos)
-		if err != nil {
-			return err
-		}
-		if op == ">" || op == "<=" {
-			if value, err = b.justAfter(value, pos); err != nil {
-				return err
-			}
-		}
-		switch op {
-		case ">", ">=":
-			starts = append(starts, value)
-		case "<", "<=":
-			finishes = append(finishes, value)
-		}
-	}
-	for _, end := range []struct {
-		e    *expr.Expr
-		all  []expr.Expr
-		word string
-	}{{&f.Start, starts, "start"}, {&f.Finish, finishes, "finish"}} {
-		switch {
-		case *end.e != nil:
-		case len(end.all) == 0:
-			return gapfillError("missing time_bucket_gapfill argument: could not infer %s from WHERE clause", end.word).
-				WithHint("Specify start and finish as arguments or in the WHERE clause.").At(pos)
-		case len(end.all) == 1:
-			*end.e = end.all[0]
-		default:
-			less, err := b.call("<", end.all[:2], pos)
-			if err != nil {
-				return err
-			}
-			*end.e = expr.Extreme{Max: end.e == &f.Start, Args: end.all, Less: less.(expr.Call).Func, T: time.Type()}
-		}
-	}
-	return nil
-}
-
-// justAfter returns the least time above x.
-func (b *Binder) justAfter(x expr.Expr, pos int) (expr.Expr, error) {
-	t := x.Type()
-	switch t.ID {
-	case types.Timestamp, types.Timestamptz:
-		step := expr.Const{Value: vector.WordDatum(vector.Interval{Micros: 1}.Word()), T: types.Of(types.Interval)}
-		return b.call("+", []expr.Expr{x, step}, pos)
-	}
-	sum, err := b.call("+", []expr.Expr{x, expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int4)}}, pos)
-	if err != nil {
-		return nil, err
-	}
-	return b.cast(sum, t, pos)
+	return search.supply(f), nil
 }

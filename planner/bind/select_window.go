@@ -139,14 +139,15 @@ func (b *Binder) windows(defs []ast.WindowDef, w *windowing, sc *scope) ([]*wind
 	}
 	out := make([]*window, len(w.calls))
 	for i, c := range w.calls {
+		var err error
 		if c.over.Bare {
 			if out[i] = named[c.over.Base]; out[i] == nil {
 				return nil, noWindow(c.over)
 			}
-			continue
+		} else if out[i], err = b.window(c.over, named, &wsc); err != nil {
+			return nil, err
 		}
-		var err error
-		if out[i], err = b.window(c.over, named, &wsc); err != nil {
+		if out[i], err = b.orderSeriesWindow(&w.calls[i].call, out[i], sc.level); err != nil {
 			return nil, err
 		}
 	}

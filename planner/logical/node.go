@@ -113,7 +113,8 @@ type (
 	// An Asof join, which is Inner or Left, gives each left row with at most one of
 	// the right rows on which On is TRUE: the one nearest by the inequality of On.
 	// On holds it (Between), equalities between the sides, and, of a Left join,
-	// conditions over left columns.
+	// conditions over left columns. Later conditions over both sides are tolerances: they
+	// are tested on the nearest row.
 	Join struct {
 		Kind        physical.JoinKind
 		Left, Right Node

@@ -33,7 +33,10 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	j := &physical.Join{Kind: n.Kind, Left: left.node, Right: right.node}
 	lcols, rcols := logical.Columns(n.Left), logical.Columns(n.Right)
 	both := beside(left, right)
-	conds := cheapFirst(n.On)
+	conds := n.On
+	if !n.Asof { // its first inequality chooses the row, and a later one is a tolerance
+		conds = cheapFirst(conds)
+	}
 	if n.Kind == physical.Anti {
 		var l, r []expr.Expr
 		if l, r, conds = nullAwareKeys(conds, lcols, rcols); l != nil {

@@ -189,7 +189,7 @@ type (
 	//
 	// With Asof it is Inner or Left and gives each left row with at most one of
 	// these right rows: that whose RightTime is nearest to LeftTime and on the side
-	// that Asof says. Residual is of left columns then.
+	// that Asof says. The conditions of Residual that read right columns are tested on that row only.
 	Join struct {
 		Kind                JoinKind
 		Left, Right         Node

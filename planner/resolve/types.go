@@ -98,6 +98,11 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 	case "void":
 		return types.Void, true
 	}
+	for _, t := range types.Summaries() {
+		if name == t.Udt() {
+			return t.ID, true
+		}
+	}
 	return types.Invalid, false
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
@@ -14,6 +15,14 @@ import (
 // LookupType resolves a type name to a built-in type or an enum type. For a name in the text of a
 // view, stored is the type that it meant when the view was created; otherwise stored is nil.
 func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
+	t, err := r.lookupType(n, stored)
+	if err == nil && t.ID.Elem().IsSummary() {
+		err = r.RequireLevel(cluster.LevelSummaries, "type "+t.String())
+	}
+	return t, err
+}
+
+func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	parts := n.Name.Parts
 	name := parts[len(parts)-1]
 	if len(parts) == 1 || parts[len(parts)-2] == "pg_catalog" {

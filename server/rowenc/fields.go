@@ -72,6 +72,8 @@ func codeOf(t types.Type, format int16) (code, error) {
 			return binaryDatum, nil
 		}
 		return textDatum, nil
+	case t.ID.IsSummary() && format == Text:
+		return textDatum, nil
 	case t.ID == types.Bytea && format == Text:
 		return textBytea, nil
 	case t.ID == types.Inet || t.ID == types.Cidr || t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.JSONPath:

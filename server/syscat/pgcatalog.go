@@ -519,6 +519,14 @@ const (
 )
 
 func (r *Reader) typeRows(e *emitter) error {
+	// The toolkit's summaries are read and written like bytea.
+	const byteaIn, byteaOut, byteaRecv, byteaSend = 1244, 31, 2412, 2413
+	for _, t := range types.Summaries() {
+		array := t.Array().OID()
+		e.add(t.OID(), t.Udt(), oidPgCatalog, owner(0), -1, false, "b", "U", true, ",", 0, 0, 0, array,
+			byteaIn, byteaOut, byteaRecv, byteaSend, 0, "i", "x", -1, nil)
+		r.arrayType(e, array, t.OID(), t.Array().Udt(), oidPgCatalog, owner(0), "i")
+	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
 		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner))
 	}

@@ -217,6 +217,7 @@ type JoinExpr struct {
 	On          Expr
 	Using       []string
 	UsingAlias  string
+	Tolerance   Expr       // of an ASOF JOIN: how far the right row may be; nil for any distance
 	Alias       TableAlias // of a parenthesised join
 }
 

@@ -158,6 +158,7 @@ func (p printer) appendJoin(dst []byte, j *ast.JoinExpr) []byte {
 			dst = AppendIdent(append(dst, " AS "...), j.UsingAlias)
 		}
 	}
+	dst = p.appendClause(dst, " TOLERANCE ", j.Tolerance)
 	if closed {
 		dst = append(dst, ')')
 	}

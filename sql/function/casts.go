@@ -84,6 +84,11 @@ jsonb float8 e
 // IntervalStyle), or the renaming of a label: PostgreSQL calls some of these immutable, but folding them
 // when a statement is compiled would freeze the setting.
 const ioTypes = `
+countersummary
+gaugesummary
+timeweightsummary
+statssummary1d
+statssummary2d
 bool
 int2
 int4
@@ -139,7 +144,7 @@ func (t *table) addCasts() {
 		}
 	}
 	// A type's own cast stands for date(x) where x is a date already.
-	for _, ty := range append(types.All(), types.Of(types.Enum)) {
+	for _, ty := range slices.Concat(types.All(), []types.Type{types.Of(types.Enum)}, types.Summaries()) {
 		if !ty.ID.IsPseudo() && !ty.ID.IsArray() && t.casts[[2]types.ID{ty.ID, ty.ID}] == nil {
 			s := t.parseLine("cast(" + ty.Udt() + ") " + ty.Udt() + " t")
 			s.Context = Implicit
@@ -179,6 +184,9 @@ func (t *table) addArrayCasts() {
 		if ty.ID.IsArray() {
 			elems = append(elems, ty.ID.Elem())
 		}
+	}
+	for _, ty := range types.Summaries() {
+		elems = append(elems, ty.ID)
 	}
 	for _, c := range slices.Clone(t.all) {
 		if c.Kind == Cast && slices.Contains(elems, c.Args[0]) && slices.Contains(elems, c.Result) && c.Args[0] != types.Record {

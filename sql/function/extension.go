@@ -8,7 +8,7 @@ func (s *Signature) OfExtension() bool {
 		"uuid_generate_v4":
 		return true
 	}
-	return s.ManagesTables || s.ByTime() || ManagesNodes(s.Name)
+	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
 // ManagesNodes reports whether name is that of a function that changes the state of a node.

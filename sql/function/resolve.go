@@ -187,7 +187,7 @@ func (t *table) function(name string, in []types.Type, variadic, param bool) (*S
 	if s := t.castCall(name, in); s != nil && (!param || types.Of(s.Result).IsString()) {
 		return s, nil
 	}
-	fits := coercible(in, all)
+	fits := t.withoutGuessedSummaries(name, in, coercible(in, all))
 	if len(fits) > 1 {
 		fits = choose(in, fits)
 	}

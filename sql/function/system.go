@@ -49,7 +49,7 @@ int4range int8range numrange daterange tsrange tstzrange int4multirange datemult
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval
 pg_current_xact_id
-time_weight candlestick_agg
+candlestick_agg with_bounds extrapolated_delta extrapolated_rate
 `) {
 		out[name] = true
 	}

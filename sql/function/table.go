@@ -67,6 +67,9 @@ func newTable() *table {
 	for _, ty := range types.All() {
 		t.types[ty.Udt()] = ty.ID
 	}
+	for _, ty := range types.Summaries() {
+		t.types[ty.Udt()] = ty.ID
+	}
 	t.types["enum"], t.types["_enum"] = types.Enum, types.Enum.Array()
 	t.addOperators()
 	t.addScalars()
@@ -94,6 +97,7 @@ func newTable() *table {
 	t.addLines(Aggregate, jsonAggregates)
 	t.addLines(SetReturning, jsonSets)
 	t.addTimescale()
+	t.addSummaries()
 	t.addNames(namedArguments)
 	t.addNames(jsonNames)
 	t.addNames(arrayNames)

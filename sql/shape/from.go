@@ -111,15 +111,34 @@ func (p *parser) join(l item) item {
 		if p.AcceptWord(lex.KwAs) {
 			node.UsingAlias = p.ColID()
 		}
-		p.leaf(node)
+		if !node.Asof || !p.acceptTolerance() {
+			p.leaf(node)
+			break
+		}
+		p.open(node)
+		height = max(height, p.expr(levelAny).height)
+		p.emit(")")
 	default:
 		p.ExpectWord(lex.KwOn)
 		p.open(node)
 		height = max(height, p.expr(levelAny).height)
+		if node.Asof && p.acceptTolerance() {
+			p.emit(",")
+			height = max(height, p.expr(levelAny).height)
+		}
 		p.emit(")")
 	}
 	p.leave()
 	return item{at: l.at, height: p.grow(height, 0), join: node}
+}
+
+// acceptTolerance reads the word TOLERANCE, which is no keyword, if it follows.
+func (p *parser) acceptTolerance() bool {
+	if t := p.Tok(); t.Kind != lex.Ident || t.Text != "tolerance" {
+		return false
+	}
+	p.Next()
+	return true
 }
 
 // tableRef reads one item of FROM without the joins behind it.

@@ -25,8 +25,13 @@ func (l *lowering) table(t *skel.Table) ast.TableExpr {
 		left, right := l.table(t.Left), l.table(t.Right)
 		j := take[*ast.JoinExpr](l, t.On.Node)
 		j.Left, j.Right = left, right
-		if len(t.On.Args) > 0 {
-			j.On = l.expr(&t.On.Args[0])
+		// The arguments are the condition, unless the join has USING, and then the tolerance.
+		args := t.On.Args
+		if len(args) > 0 && j.Using == nil {
+			j.On, args = l.expr(&args[0]), args[1:]
+		}
+		if len(args) > 0 {
+			j.Tolerance = l.expr(&args[0])
 		}
 		return j
 	}

@@ -25,6 +25,8 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 	switch {
 	case t.ID.IsArray():
 		return parseArrayBinary(t, b)
+	case t.ID.IsSummary():
+		return parseSummaryBinary(t, b)
 	case t.ID == types.Enum:
 		if err := CheckText(b); err != nil {
 			return vector.NullDatum, err

@@ -97,6 +97,9 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 		place, err := ParseTid(text)
 		return vector.StringDatum(place), err
 	}
+	if t.ID.IsSummary() {
+		return parseSummary(t, text, s)
+	}
 	if t.ID.IsReg() {
 		return parseReg(t.ID, text, s)
 	}
@@ -160,6 +163,9 @@ func Append(dst []byte, t types.Type, d vector.Datum, s *Settings) []byte {
 		return DecodeInet(d.S).AppendText(dst, t.ID == types.Cidr)
 	case types.Tid:
 		return AppendTid(dst, d.S)
+	}
+	if t.ID.IsSummary() {
+		return AppendBytea(dst, d.S, false)
 	}
 	if t.ID.IsReg() {
 		return appendReg(dst, t.ID, uint32(d.I), s)

@@ -78,7 +78,7 @@ func UndefinedName(t types.ID, name string) error {
 func builtinType(text string) uint32 {
 	name := strings.ToLower(strings.Trim(text, blanks))
 	name = strings.TrimPrefix(name, "pg_catalog.")
-	for _, t := range types.All() {
+	for _, t := range append(types.All(), types.Summaries()...) {
 		if name == t.String() || name == t.Udt() && t.ID != types.Char {
 			return t.OID()
 		}
