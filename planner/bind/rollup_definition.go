@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -30,13 +31,10 @@ func invalidRollup(detail string, args ...any) *sqlerr.Error {
 }
 
 // AnalyzeRollup checks that the recorded view o, whose query is q, can be a continuous aggregate.
-// The rows of a bucket must depend only on the source's rows in that bucket and on regular tables.
+// The rows of a bucket must depend only on the source's rows in that bucket and on other tables.
 // Otherwise a stored row could become wrong without a change that anybody tracks.
 func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query) (def RollupDefinition, err error) {
 	if err := checkRollupClauses(q); err != nil {
-		return def, err
-	}
-	if def.Source, err = b.rollupSource(o); err != nil {
 		return def, err
 	}
 	// A continuous aggregate in FROM is bound as its table, so that both kinds of source look alike.
@@ -50,20 +48,24 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query) (def RollupDefinit
 		return def, err
 	}
 	var bucket expr.Call
-	def.BucketColumn = -1
 	for i, c := range r.cols {
 		agg, key := groupKeyOf(r.node, c.ID)
-		switch call, ok := key.(expr.Call); {
-		case key == nil:
-		case def.BucketColumn < 0 && ok && isBucketOfSource(agg, call):
-			def.BucketColumn, bucket = i, call
-		default:
+		if call, ok := key.(expr.Call); ok && def.Source == 0 {
+			if def.Source = bucketedRelation(agg, call); def.Source != 0 {
+				def.BucketColumn, bucket = i, call
+				continue
+			}
+		}
+		if key != nil {
 			def.GroupColumns = append(def.GroupColumns, i)
 		}
 	}
-	if def.BucketColumn < 0 {
+	if err := b.checkRollupRelations(o, def.Source); err != nil {
+		return def, err
+	}
+	if def.Source == 0 {
 		return def, sqlerr.New(sqlerr.FeatureNotSupported, "continuous aggregate view must include a valid time bucket function").
-			WithHint("Select time_bucket(width, time column) and group by it. The time-partitioned table must not be on the optional side of an outer join.")
+			WithHint("Select and group by time_bucket of a time-partitioned table's time column. That table must not be on the optional side of an outer join.")
 	}
 	def.Bucket, err = b.bucketArguments(bucket)
 	return def, err
@@ -96,31 +98,30 @@ func checkRollupClauses(q ast.Query) (err error) {
 	return err
 }
 
-// rollupSource returns the only relation of the view o that is divided by time.
-func (b *Binder) rollupSource(o *schema.Object) (schema.ObjectID, error) {
-	var sources []schema.ObjectID
+// checkRollupRelations refuses the relations of the view o whose changes cannot be tracked. source is
+// the relation whose time is divided into buckets, or 0 if there is none.
+func (b *Binder) checkRollupRelations(o *schema.Object, source schema.ObjectID) error {
+	sourceSeen := false
 	for _, ref := range o.View.Refs {
-		t, other := b.View().TableByID(schema.TableID(ref.ID)), b.View().ObjectByID(ref.ID)
+		if ref.ID == source && sourceSeen {
+			return invalidRollup("It must read the relation that it divides into buckets only once.")
+		}
+		sourceSeen = sourceSeen || ref.ID == source
+		t := b.View().TableByID(schema.TableID(ref.ID))
 		if t == nil {
-			if other.Rollup() == nil {
-				return 0, invalidRollup("It reads %s, which is neither a table nor a continuous aggregate.", b.DescribeObject(other))
+			if other := b.View().ObjectByID(ref.ID); other.Rollup() == nil || source != 0 && ref.ID != source {
+				return invalidRollup("It reads %s, which is neither a table nor the continuous aggregate that it divides into buckets.", b.DescribeObject(other))
 			}
-			sources = append(sources, ref.ID)
 			continue
 		}
 		switch _, expires := t.TTL(); {
 		case t.Temporary != 0:
-			return 0, invalidRollup("It reads the temporary table \"%s\".", t.Name)
+			return invalidRollup("It reads the temporary table \"%s\".", t.Name)
 		case expires:
-			return 0, invalidRollup("It reads the table \"%s\", whose rows expire by a ttl_column.", t.Name)
-		case t.Sliced():
-			sources = append(sources, ref.ID)
+			return invalidRollup("It reads the table \"%s\", whose rows expire by a ttl_column.", t.Name)
 		}
 	}
-	if len(sources) != 1 {
-		return 0, invalidRollup("It must read exactly one time-partitioned table (hypertable) or continuous aggregate, and only once.")
-	}
-	return sources[0], nil
+	return nil
 }
 
 // checkRepeatable refuses everything in n that can return other rows although no table has changed.
@@ -185,18 +186,22 @@ func shiftsBySessionZone(call expr.Call) bool {
 	return !known || offset.Months != 0 || offset.Days != 0
 }
 
-// isBucketOfSource reports whether call, a key of agg, is time_bucket of a table's time column.
-func isBucketOfSource(agg *logical.Aggregate, call expr.Call) bool {
-	if sig := function.ByID(call.Func); sig == nil || sig.Name != "time_bucket" {
-		return false
+// bucketedRelation returns the table or continuous aggregate whose time column key, a grouping
+// expression of agg, passes to time_bucket. It returns 0 for any other key.
+func bucketedRelation(agg *logical.Aggregate, key expr.Call) schema.ObjectID {
+	if sig := function.ByID(key.Func); sig == nil || sig.Name != "time_bucket" {
+		return 0
 	}
-	time, ok := call.Args[1].(expr.Column)
+	time, ok := key.Args[1].(expr.Column)
 	if !ok {
-		return false
+		return 0
 	}
 	n, id := producerOf(agg.Input, time.Index)
 	s, ok := n.(*logical.Scan)
-	return ok && s.Table.Sliced() && s.Out[slices.Index(s.Ordinals, s.Table.Time)].ID == id
+	if !ok || !s.Table.Sliced() || s.Out[slices.Index(s.Ordinals, s.Table.Time)].ID != id {
+		return 0
+	}
+	return cmp.Or(s.Table.RollupID(), schema.ObjectID(s.Table.ID))
 }
 
 // bucketArguments reads the constants of a call of time_bucket.

@@ -84,10 +84,11 @@ func (r *alterRows) holds(name string, cond expr.Expr) {
 
 // layOut lets do change the key of t, or columns that decide where rows lie, and then
 // chooses a layout as for a new table, if t has the one that it got without options. A
-// layout that was asked for stays, and so does one by whose time rows expire: fits returns why it cannot.
+// layout that was asked for stays, and so does one by whose time rows expire or are rolled up:
+// fits returns why it cannot.
 func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
 	t := r.table
-	ours := laidOutPlainly(t) && t.Retention == 0
+	ours := laidOutPlainly(t) && t.Retention == 0 && len(b.View().RollupsOn(schema.ObjectID(t.ID))) == 0
 	if !ours {
 		if err := fits(); err != nil {
 			return err
@@ -104,6 +105,9 @@ func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
 
 // alterRows puts into the plan what the actions of ALTER TABLE do with rows.
 func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
+	if err := b.checkRollupsKeepTime(r.old, r.table); err != nil {
+		return err
+	}
 	at := slices.Index(c.Plan.Change.Tables, r.table)
 	if r.anew {
 		r.table.OrderedKeys = false

@@ -84,6 +84,9 @@ func keyName(e ast.Expr) string {
 
 // createIndex binds CREATE INDEX.
 func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
+	if o := b.FindObject(s.Table, schema.ViewObject); o.Rollup() != nil {
+		return b.indexRollup(o, s)
+	}
 	t, virtual, err := b.LookupTable(s.Table)
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)

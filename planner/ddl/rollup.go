@@ -102,14 +102,16 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, 
 	}
 	rows = addRollupTable(c, o, rows)
 	state := addRollupTable(c, o, &schema.Table{
-		Time: -1, Partitions: 1, Key: []int{0}, History: rows.History,
+		Time: -1, Partitions: 1, Key: []int{0},
 		Columns: []schema.Column{{ID: 1, Name: "id", Type: types.Of(types.Int4), NotNull: true}, {ID: 2, Name: "state", Type: types.Of(types.Bytea)}},
 	})
 	o.Rollup().Rows, o.Rollup().State = rows.ID, state.ID
 	if s.WithData {
 		st.Populate = []string{ns, name}
 	}
-	return st, b.setRollupOptions(c, st, o, rows, s.Options, true)
+	err = b.setRollupOptions(c, st, o, rows, s.Options, true)
+	state.History = rows.History
+	return st, err
 }
 
 // lockRollupSource puts the table whose slices a new continuous aggregate reads into the change. That
@@ -241,8 +243,37 @@ func (b *binder) alterRollup(c *bound.Change, st *bound.Statement, o *schema.Obj
 	for i := range rows.Columns {
 		rows.Columns[i].Name = view.View.Columns[i].Name
 	}
-	if view.Owner != o.Owner {
-		rows.Owner, c.Table(b.View().TableByID(o.Rollup().State)).Owner = view.Owner, view.Owner
+	state := c.Table(b.View().TableByID(o.Rollup().State))
+	rows.Owner, state.Owner, state.History = view.Owner, view.Owner, rows.History
+	return nil
+}
+
+// indexRollup binds CREATE INDEX on a continuous aggregate. Scripts for TimescaleDB have such
+// statements, so a valid one is accepted with a notice although no index is built.
+func (b *binder) indexRollup(o *schema.Object, s *ast.CreateIndex) (*bound.Statement, error) {
+	if err := b.CheckOwner("continuous aggregate", o.Name, o.Owner); err != nil {
+		return nil, err
+	}
+	x, _, _, err := b.newIndex(b.View().TableByID(o.Rollup().Rows), s)
+	if err != nil {
+		return nil, err
+	}
+	if x.Unique {
+		return nil, sqlerr.NotSupported("a unique index on a continuous aggregate")
+	}
+	st := bound.NewChange(b.View()).Statement("CREATE INDEX")
+	st.Notice("no index is created on continuous aggregate \"%s\", whose rows are sorted by group and bucket", o.Name)
+	return st, nil
+}
+
+// checkRollupsKeepTime refuses to give a table another time column, or none, while continuous
+// aggregates track its changes by that column.
+func (b *binder) checkRollupsKeepTime(old, t *schema.Table) error {
+	if !old.Sliced() || t.Sliced() && t.Columns[t.Time].ID == old.Columns[old.Time].ID {
+		return nil
+	}
+	if rollups := b.View().RollupsOn(schema.ObjectID(old.ID)); len(rollups) > 0 {
+		return sqlerr.NotSupported("changing the time column of a table with the continuous aggregate \"%s\"", rollups[0].Name)
 	}
 	return nil
 }

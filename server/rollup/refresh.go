@@ -60,16 +60,22 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 		if times = whole; !force {
 			return nil
 		}
-		c.now.current, c.now.frozen = c.now.current.minus(spans{whole}), c.now.frozen.minus(spans{whole})
-		if err := c.save(ctx, nil); err != nil {
-			return err
-		}
-		return c.restampDependents(ctx, c.rollup, whole)
+		c.now.frozen = c.now.frozen.minus(spans{whole})
+		return c.invalidate(ctx, whole)
 	})
 	if err != nil {
 		return false, err
 	}
 	return s.refreshAll(ctx, id, times)
+}
+
+// invalidate stores a span of whole buckets as stale, also in the continuous aggregates above.
+func (c *change) invalidate(ctx context.Context, times span) error {
+	c.now.current = c.now.current.minus(spans{times})
+	if err := c.save(ctx, nil); err != nil {
+		return err
+	}
+	return c.restampDependents(ctx, c.rollup, times)
 }
 
 // refreshAll stores the stale buckets in a span of whole buckets. It passes over the span once, so
@@ -92,12 +98,13 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 
 // Maintain is the background job of the continuous aggregate whose rows t stores. It stores some of
 // the stale buckets that are no longer changing.
-func (s *Service) Maintain(ctx context.Context, t *schema.Table) (err error) {
-	began, busy, worked := time.Now(), false, false
+func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error) {
+	began, budget := time.Now(), idleWork
+	busy, worked := false, false
 	times := span{math.MinInt64, math.MaxInt64}
-	for !times.empty() && err == nil && time.Since(began) < idleWork && !(busy && time.Since(began) >= busyWork) {
+	for !times.empty() && time.Since(began) < budget && ctx.Err() == nil {
 		rest := noSpan()
-		err = s.update(ctx, t.RollupID(), 1, func(c *change) error {
+		err := s.update(ctx, t.RollupID(), 1, func(c *change) error {
 			if c.now.inputs == nil || len(c.staleIn(times)) == 0 {
 				return nil
 			}
@@ -113,15 +120,18 @@ func (s *Service) Maintain(ctx context.Context, t *schema.Table) (err error) {
 			worked = true
 			return c.save(ctx, piece)
 		})
-		times = rest
+		// The query may fail for one bucket. That must not keep the later ones stale.
+		if times = rest; firstErr == nil && !errors.Is(err, errDropped) {
+			firstErr = err
+		}
+		if busy {
+			budget = busyWork
+		}
 	}
 	if busy && worked {
 		s.rest(restFactor * time.Since(began))
 	}
-	if errors.Is(err, errDropped) {
-		return nil
-	}
-	return err
+	return firstErr
 }
 
 func (s *Service) isResting() bool {

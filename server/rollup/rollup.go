@@ -53,11 +53,11 @@ func lookUp(view *catalog.View, id schema.ObjectID, zones *value.Zones) (*rollup
 	return r, nil
 }
 
-// inputs returns the value for state.inputs. It returns nil if a table has been altered so that its
-// rows can vanish without a tracked change: by a ttl_column, or by dropping slices of a joined table.
+// inputs returns the value for state.inputs. It returns nil if a table has been given a ttl_column,
+// because its rows then vanish without a change.
 func (r *rollup) inputs() (ids []schema.TableID) {
-	for i, t := range slices.Concat([]*schema.Table{r.source}, r.joined) {
-		if _, expires := t.TTL(); expires || i > 0 && t.Sliced() {
+	for _, t := range slices.Concat([]*schema.Table{r.source}, r.joined) {
+		if _, expires := t.TTL(); expires {
 			return nil
 		}
 		ids = append(ids, t.Storage())

@@ -33,6 +33,9 @@ const (
 	// maxAttempts bounds how often one transaction is tried. Each conflict means that another refresh
 	// has made progress.
 	maxAttempts = 100
+	// lockTimeout bounds a wait for a lock. Freezing waits while it keeps the source's writers out,
+	// which the deadlock detector does not know.
+	lockTimeout = 30 * time.Second
 	// maxStoredSpans bounds state.current when it is stored.
 	maxStoredSpans = 1024
 	// workMem is what one operator of a refresh keeps in memory before it spills.
@@ -104,7 +107,7 @@ func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, 
 		}
 	}()
 	tx := s.DB.Begin(txn.RepeatableRead)
-	tx.Locking = txn.Locking{Early: true}
+	tx.Locking = txn.Locking{Early: true, Timeout: lockTimeout}
 	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
 	// The descriptors are read after the snapshot, which brings this node's catalog up to date.
 	if err := tx.Statement(ctx); err != nil {
@@ -125,9 +128,9 @@ func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, 
 
 // save stores the state with the stale spans as current, and computes their rows.
 func (c *change) save(ctx context.Context, stale spans) error {
-	// The table is locked before the state, because dropping its slices locks them in that order.
+	// Tables are locked before the state, because dropping slices locks them in that order.
 	if len(stale) > 0 {
-		if err := c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true); err != nil {
+		if err := c.lockTables(ctx); err != nil {
 			return err
 		}
 	}
@@ -153,6 +156,19 @@ func (c *change) save(ctx context.Context, stale spans) error {
 		}
 	}
 	return nil
+}
+
+// lockTables locks the table of the stored rows for writing. It also keeps joined tables from losing
+// slices during the refresh, since that would leave no trace from which to find the stale buckets.
+func (c *change) lockTables(ctx context.Context) error {
+	for _, t := range c.joined {
+		if t.Sliced() {
+			if err := c.tx.LockTable(ctx, t.Storage(), tablelock.AccessShare, true); err != nil {
+				return err
+			}
+		}
+	}
+	return c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true)
 }
 
 func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {

@@ -126,7 +126,8 @@ func (s *Session) compact(q *op.Context, args []vector.Datum) (vector.Datum, err
 	return vector.StringDatum(""), err // void
 }
 
-// namedTable returns the table of that name, nil for one of the system's.
+// namedTable returns the table of that name, nil for one of the system's. For a continuous
+// aggregate it returns the table of its rows.
 func (s *Session) namedTable(n ast.Name) (*schema.Table, error) {
 	view := tables{engine: s.engine, view: s.view()}
 	var found *schema.Table
@@ -135,7 +136,10 @@ func (s *Session) namedTable(n ast.Name) (*schema.Table, error) {
 		if !virtual {
 			found = t
 		}
-		return t != nil
+		if r := view.view.Object(schema.ViewObject, namespace, name).Rollup(); r != nil {
+			found = view.view.TableByID(r.Rows)
+		}
+		return t != nil || found != nil
 	})
 	return found, err
 }
