@@ -59,11 +59,12 @@ func (b *binder) deleteJob(c *Call) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if j.Kind == schema.JobRefresh {
-		return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot delete job %d because it is a part of continuous aggregate \"%s\"",
-			j.ID, policy.SubjectOf(b.View(), j.Table).Name).WithHint("Pause it with alter_job(%d, scheduled => false).", j.ID)
-	}
 	change := bound.NewChange(b.View())
+	if j.Kind == schema.JobRefresh { // no error, because scripts delete every job that they find
+		st := c.answer(change)
+		st.Notice("job %d is a part of continuous aggregate \"%s\", skipping", j.ID, policy.SubjectOf(b.View(), j.Table).Name)
+		return st, nil
+	}
 	removeJob(change.Table(j.Table), j.Kind)
 	return c.answer(change), nil
 }
