@@ -65,7 +65,7 @@ type Policy struct {
 	Fixed        bool
 	InitialStart int64
 	Timezone     string
-	// NextStart overrides the schedule until a run has started after NextStartSet, when it was set.
+	// NextStart overrides the schedule for one run. NextStartSet differs each time that it is set.
 	NextStart, NextStartSet int64
 	Paused                  bool
 	// MaxRuntime limits a run, unless it is zero.
