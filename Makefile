@@ -10,13 +10,8 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-<<<<<<< HEAD
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: prometheus test-binary test-race test-e2e
-=======
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: test-binary test-race test-e2e
->>>>>>> 8c417f59 (e2e/rollup: compare continuous aggregates with their queries under random changes)
+.PHONY: prometheus test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -51,11 +46,7 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
-<<<<<<< HEAD
-E2E = $(addprefix %/e2e/,bench cluster differential ingest isolation layering logictest manual recovery)
-=======
-E2E = $(addprefix %/e2e/,bench cluster differential isolation layering logictest manual recovery rollup)
->>>>>>> 8c417f59 (e2e/rollup: compare continuous aggregates with their queries under random changes)
+E2E = $(addprefix %/e2e/,bench cluster differential ingest isolation layering logictest manual recovery rollup)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
