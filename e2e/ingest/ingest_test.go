@@ -129,6 +129,10 @@ func TestLineProtocol(t *testing.T) {
 	require.Contains(t, c.post(400, "/write", "cpu_pkey f=1 1\nother f=1 1"), "stored=1 dropped=1")
 	require.Contains(t, c.post(400, "/write", "x f=1 1\nx_pkey f=1 1"), "stored=1 dropped=1")
 
+	// One column may be a tag of some points and a field of others.
+	c.post(204, "/write", "mixed,k=tag,o=1 f=1 1\nmixed,k=tag,o=1 f=2 2\nmixed k=\"field\",f=3 1\nmixed f=4 2")
+	c.expect("SELECT k, o, f FROM mixed ORDER BY f", "tag|1|1", "tag|1|2", "field||3", "||4")
+
 	c.exec("CREATE SCHEMA lab")
 	c.post(204, "/write?db=lab", "cpu x=1 1")
 	c.expect("SELECT count(*) FROM lab.cpu", "1")
@@ -187,6 +191,47 @@ func TestAccess(t *testing.T) {
 	c.post(401, "/write", line)
 }
 
+// TestLargeRequest needs several transactions, first with one connection and then with several.
+func TestLargeRequest(t *testing.T) {
+	c := start(t)
+	c.exec("CREATE ROLE agent LOGIN CONNECTION LIMIT 1; GRANT CREATE ON SCHEMA public TO agent")
+	lines := func(value int) string {
+		var text strings.Builder
+		for i := range 4000 {
+			fmt.Fprintf(&text, "m,t=%0900d f=%di %d\n", i%10, value, i)
+		}
+		return text.String()
+	}
+	for value := range 2 {
+		c.post(204, "/write?u=agent", lines(value))
+		c.expect("SELECT count(*), count(DISTINCT series_id), sum(f) FROM m", fmt.Sprint("4000|10|", 4000*value))
+	}
+	c.post(204, "/write", lines(2))
+	c.expect("SELECT count(*), sum(f) FROM m", "4000|8000")
+}
+
+// TestTypeChangesDuringRequest lets a request wait for a transaction that changes a column's type.
+// The request must not store the bits of the old type.
+func TestTypeChangesDuringRequest(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	c := connect(t, s)
+	c.post(204, "/write", "m n=1i 1")
+	c.exec("BEGIN; ALTER TABLE m ALTER n TYPE float8")
+	var status int
+	var group errgroup.Group
+	group.Go(func() (err error) {
+		status, _, err = c.send(http.MethodPost, "/write", "m n=2i 2")
+		return err
+	})
+	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE 'COPY%'", "1")
+	c.exec("COMMIT")
+	require.NoError(t, group.Wait())
+	require.Equal(t, 503, status)
+	c.expect("SELECT n FROM m", "1")
+	c.post(204, "/write", "m n=2i 2")
+	c.expect("SELECT n FROM m ORDER BY n", "1", "2")
+}
+
 // remoteWrite returns a request with one sample of each of so many metrics.
 func remoteWrite(metrics int, millis uint64) string {
 	message := func(dst []byte, number protowire.Number, content []byte) []byte {
@@ -207,10 +252,10 @@ func remoteWrite(metrics int, millis uint64) string {
 func TestRemoteWriteOfManyMetrics(t *testing.T) {
 	c := start(t)
 	for _, millis := range []uint64{1000, 2000, 2000} {
-		c.post(204, "/api/v1/write", remoteWrite(1100, millis), "Content-Encoding", "snappy", "Content-Type", "application/x-protobuf")
+		c.post(204, "/api/v1/write", remoteWrite(450, millis), "Content-Encoding", "snappy", "Content-Type", "application/x-protobuf")
 	}
-	c.expect("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'metric%'", "1100")
-	c.expect("SELECT extract(epoch FROM time)::int, job, value FROM metric_999 ORDER BY 1", "1|test|999", "2|test|999")
+	c.expect("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'metric%'", "450")
+	c.expect("SELECT extract(epoch FROM time)::int, job, value FROM metric_99 ORDER BY 1", "1|test|99", "2|test|99")
 	c.post(415, "/api/v1/write", remoteWrite(1, 1), "Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request")
 	c.post(400, "/api/v1/write", string(snappy.Encode(nil, []byte{0x0a, 0x7f})))
 }

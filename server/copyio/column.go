@@ -285,6 +285,9 @@ func (c *column) putBinary(row int, b []byte) error {
 	case id == types.Int4 && len(b) == 4:
 		c.v.I32[row] = int32(binary.BigEndian.Uint32(b))
 		return nil
+	case id == types.Int2 && len(b) == 2:
+		c.v.I32[row] = int32(int16(binary.BigEndian.Uint16(b)))
+		return nil
 	case id == types.Int8 && len(b) == 8:
 		c.v.I64[row] = int64(binary.BigEndian.Uint64(b))
 		return nil

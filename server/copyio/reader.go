@@ -131,7 +131,8 @@ func (r *Reader) Close() {
 	for _, c := range r.columns {
 		c.release()
 	}
-	if spare := r.buf[:0]; cap(spare) <= chunk {
+	// The buffer holds a chunk and the piece that completed it, and append has rounded that up.
+	if spare := r.buf[:0]; cap(spare) <= 4*chunk {
 		spareBuffers.Put(&spare)
 	}
 	r.columns, r.buf = nil, nil

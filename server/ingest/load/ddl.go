@@ -100,9 +100,9 @@ func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
 // ddl returns the statement that creates a plan's table or its missing columns.
 func (l *loader) ddl(p *plan) string {
 	var columns []string
-	for _, tags := range []bool{true, false} {
+	for _, fields := range []bool{false, true} {
 		for _, c := range p.columns {
-			if c.used && !c.exists && c.isTag == tags {
+			if c.used && !c.exists && c.isField == fields {
 				columns = append(columns, quote(c.name)+" "+types.Of(c.typ).String())
 			}
 		}

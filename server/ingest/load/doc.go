@@ -9,7 +9,7 @@
 //  2. ddl.go creates them. Other requests may do the same concurrently, so the DDL says IF NOT
 //     EXISTS and the tables are planned again afterwards.
 //  3. write.go sorts the points by series and time, merges those that are equal in both, and
-//     writes the rows of many tables in one transaction.
+//     writes about 1 MiB of rows, which may belong to many tables, in each transaction.
 //
 // # Duplicates
 //

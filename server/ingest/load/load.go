@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -51,10 +53,13 @@ type loader struct {
 	batch     *point.Batch
 	namespace string
 	role      schema.ObjectID
-	result    Result
+	user      string
 	// rowSplits counts the transactions that were split in order to find a bad row.
-	rowSplits int
-	buffer    []byte
+	rowSplits atomic.Int64
+
+	// mu guards result and the rejections of batch.
+	mu     sync.Mutex
+	result Result
 }
 
 // Write stores a batch as the role user, whom the caller has authenticated. The tables are in the
@@ -63,16 +68,10 @@ type loader struct {
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
 func Write(ctx context.Context, db Database, user, namespace string, batch *point.Batch) (Result, error) {
-	conn, err := db.Connect(user)
-	if err != nil {
-		return Result{}, err
-	}
-	defer func() { _ = conn.Close() }()
-	// Closing the connection cancels its statement.
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-
-	l := &loader{db: db, batch: batch, namespace: namespace}
-	if l.session, err = openSession(conn, user); err == nil {
+	l := &loader{db: db, user: user, batch: batch, namespace: namespace}
+	var err error
+	if l.session, err = openSession(ctx, db, user); err == nil {
+		defer l.session.close()
 		err = l.load(ctx)
 	}
 	if err != nil && ctx.Err() != nil {
@@ -106,6 +105,8 @@ func (l *loader) load(ctx context.Context) error {
 
 // reject counts points of a table that are not stored.
 func (l *loader) reject(table string, points int, reason error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if e, ok := errors.AsType[*sqlerr.Error](reason); ok {
 		if e.Code == sqlerr.InsufficientPrivilege {
 			l.result.Denied += points

@@ -18,8 +18,8 @@ type column struct {
 	typ types.ID
 	// exists says that the table has the column, and used that an accepted point has a value for it.
 	exists, used bool
-	// isTag says that an accepted point has the column as a tag.
-	isTag bool
+	// isField says that an accepted point has the column as a field, not as a tag.
+	isField bool
 }
 
 // plan says how the points of a table are written.
@@ -42,8 +42,9 @@ type plan struct {
 
 	// builtin has those of the series, time and nanosecond columns that the table has.
 	builtin []column
-	// written has the indexes of the used columns.
-	written []int32
+	// written has the indexes of the used columns. The first tagColumns of them are never fields.
+	written    []int32
+	tagColumns int
 	// rows has, for each row and for the end of the last row, the index in accepted of its first point.
 	rows []int32
 }
@@ -86,10 +87,10 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		p.accepted = append(p.accepted, int32(i))
 		for _, v := range tags {
 			p.use(v)
-			p.columns[v.Column].isTag = true
 		}
 		for _, v := range fields {
 			p.use(v)
+			p.columns[v.Column].isField = true
 		}
 	}
 }
@@ -122,6 +123,7 @@ func (p *plan) checkPoint(tags, fields []point.Value, room int) error {
 			switch c := &p.columns[v.Column]; {
 			case c.typ == types.Invalid:
 				added++
+			case c.typ == defaultType(v.Kind):
 			case !fits(c.typ, v) && !c.widens(v):
 				return &typeConflict{c.name, c.typ, v.Kind}
 			}
@@ -141,11 +143,16 @@ func (p *plan) use(v point.Value) {
 	c := &p.columns[v.Column]
 	c.used = true
 	if c.typ == types.Invalid {
-		c.typ = [...]types.ID{point.Float: types.Float8, point.Int: types.Int8, point.Uint: types.Numeric, point.Bool: types.Bool, point.String: types.Text}[v.Kind]
+		c.typ = defaultType(v.Kind)
 		p.missing++
 	} else if c.widens(v) {
 		c.typ = types.Float8
 	}
+}
+
+// defaultType returns the type of a column that is created for a value.
+func defaultType(k point.Kind) types.ID {
+	return [...]types.ID{point.Float: types.Float8, point.Int: types.Int8, point.Uint: types.Numeric, point.Bool: types.Bool, point.String: types.Text}[k]
 }
 
 // widens reports whether v turns an integer column that is yet to be created into a float column.

@@ -32,11 +32,15 @@ func (p *plan) arrange() {
 			hasNanos = hasNanos || c.Name == point.NanosColumn
 		}
 	}
+	var fields []int32
 	for i, c := range p.columns {
-		if c.used {
+		if c.isField {
+			fields = append(fields, int32(i))
+		} else if c.used {
 			p.written = append(p.written, int32(i))
 		}
 	}
+	p.tagColumns, p.written = len(p.written), append(p.written, fields...)
 
 	type key struct {
 		series, time int64
@@ -85,6 +89,11 @@ type rowEncoder struct {
 	batch *point.Batch
 	// cells has the values of the current row by column, and nil for NULL.
 	cells []*point.Value
+	// tags is the encoding of the tag columns of series, which consecutive rows share.
+	tags   []byte
+	series *point.Series
+	// sharedTags are the tags of series whose columns other points have as fields.
+	sharedTags []point.Value
 }
 
 func newRowEncoder(p *plan, b *point.Batch) *rowEncoder {
@@ -96,9 +105,12 @@ func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
 	points := e.accepted[e.rows[row]:e.rows[row+1]]
 	first := &e.Points[points[0]]
 	series := &e.Series[first.Series]
-	e.setCells(series.Tags)
+	if series != e.series {
+		e.encodeTags(series)
+	}
+	e.setCells(e.sharedTags)
 	for _, i := range points {
-		e.setCells(e.Points[i].Fields)
+		e.setCells(e.batch.Values(e.Points[i].Fields))
 	}
 
 	micros, nanos := splitTime(first.Time)
@@ -112,7 +124,25 @@ func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
 			dst = append16(dst, uint16(nanos))
 		}
 	}
-	for _, i := range e.written {
+	return e.appendCells(append(dst, e.tags...), e.written[e.tagColumns:])
+}
+
+func (e *rowEncoder) encodeTags(series *point.Series) {
+	e.series, e.sharedTags = series, e.sharedTags[:0]
+	tags := e.batch.Values(series.Tags)
+	for i, v := range tags {
+		if e.columns[v.Column].isField {
+			e.sharedTags = append(e.sharedTags, v)
+		} else {
+			e.cells[v.Column] = &tags[i]
+		}
+	}
+	e.tags = e.appendCells(e.tags[:0], e.written[:e.tagColumns])
+}
+
+// appendCells appends the cells of some columns, and clears them.
+func (e *rowEncoder) appendCells(dst []byte, columns []int32) []byte {
+	for _, i := range columns {
 		if v := e.cells[i]; v != nil {
 			dst, e.cells[i] = e.appendValue(dst, e.columns[i].typ, *v), nil
 		} else {
@@ -122,8 +152,7 @@ func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
 	return dst
 }
 
-func (e *rowEncoder) setCells(span point.Span) {
-	values := e.batch.Values(span)
+func (e *rowEncoder) setCells(values []point.Value) {
 	for i := range values {
 		// A line may name a new field twice with different types, of which the column got the first.
 		if v := &values[i]; e.cells[v.Column] == nil || fits(e.columns[v.Column].typ, *v) {

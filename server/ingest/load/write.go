@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -14,18 +17,19 @@ import (
 )
 
 const (
-	// maxCells bounds the rows times the columns of a transaction. A sparse table could otherwise
-	// turn a small request into gigabytes of NULLs.
-	maxCells = 1 << 19
-	// cellBytes is the length of tags that counts as one cell, and statementRows the number of rows
-	// that a statement's own text counts as.
-	cellBytes, statementRows = 32, 8
-	// maxStatements bounds the tables of a transaction.
-	maxStatements = 1000
+	// transactionBytes bounds the estimated size of a transaction's rows, without string fields. A
+	// larger transaction does not fit into one Raft entry, and staging it writes its rows twice. The
+	// bound also keeps a sparse table from turning a small request into gigabytes of NULLs in memory.
+	transactionBytes = 1 << 20
+	// maxStatements bounds the tables of a transaction. Each statement costs time for each table
+	// that the transaction has written before.
+	maxStatements = 400
+	// maxWriters bounds the sessions of a request.
+	maxWriters = 3
 	// maxRowSplits bounds the search for bad rows in a request. Beyond it, a range of rows that the
 	// database refuses is rejected as a whole.
 	maxRowSplits = 5000
-	// copyBytes is the size of a CopyData message.
+	// copyBytes is the amount of COPY data that is sent at a time.
 	copyBytes = 64 << 10
 )
 
@@ -37,40 +41,74 @@ type rowRange struct {
 
 func (r rowRange) points() int { return int(r.rows[r.to] - r.rows[r.from]) }
 
-// writeTables writes the accepted points in as few transactions as the limits allow.
+// writeTables writes the accepted points. The transactions of a large request run concurrently, so
+// that one of them computes while another waits for the disk or for other nodes.
 func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
-	var ranges []rowRange
-	cells := 0
+	transactions := divide(plans)
+	var next atomic.Int64
+	work := func(w *writer) error {
+		for i := next.Add(1) - 1; i < int64(len(transactions)); i = next.Add(1) - 1 {
+			if err := w.write(ctx, transactions[i], false); err != nil {
+				next.Store(int64(len(transactions))) // the sender has to repeat the request anyway
+				return err
+			}
+		}
+		return nil
+	}
+	var group errgroup.Group
+	for range min(len(transactions), maxWriters) - 1 {
+		group.Go(func() error {
+			// If the role or the node has no connection to spare, the first session does the work.
+			if s, err := openSession(ctx, l.db, l.user); err == nil {
+				defer s.close()
+				return work(&writer{loader: l, session: s})
+			}
+			return nil
+		})
+	}
+	group.Go(func() error { return work(&writer{loader: l, session: l.session}) })
+	return group.Wait()
+}
+
+// divide returns the rows of each transaction. No row is in two of them, so their order is free.
+func divide(plans []*plan) (transactions [][]rowRange) {
+	total := 0
 	for _, p := range plans {
 		p.arrange()
-		width := len(p.builtin) + len(p.written) + p.TagBytes/cellBytes
-		for from, rows := 0, len(p.rows)-1; from < rows; {
-			r := rowRange{p, from, min(rows, from+maxCells/width)}
-			size := (r.to - r.from + statementRows) * width
-			if cells+size > maxCells || len(ranges) == maxStatements {
-				if err := l.write(ctx, ranges, false); err != nil {
-					return err
-				}
-				ranges, cells = ranges[:0], 0
+		rows, rowBytes := len(p.rows)-1, 24+8*(len(p.builtin)+len(p.written))+p.TagBytes
+		parts := 1 + rows*rowBytes/transactionBytes
+		for part := range parts {
+			r := rowRange{p, rows * part / parts, rows * (part + 1) / parts}
+			// The additional row stands for the statement's text, which has a limit too.
+			size := (r.to - r.from + 1) * rowBytes
+			if n := len(transactions); n == 0 || total+size > transactionBytes || len(transactions[n-1]) == maxStatements {
+				transactions, total = append(transactions, nil), 0
 			}
-			ranges, cells, from = append(ranges, r), cells+size, r.to
+			last := &transactions[len(transactions)-1]
+			*last, total = append(*last, r), total+size
 		}
 	}
-	return l.write(ctx, ranges, false)
+	return transactions
+}
+
+// writer runs transactions on one session.
+type writer struct {
+	*loader
+	session *session
 }
 
 // write stores rows in one transaction, or in several if some of the rows have to be rejected.
 // mayExist says that some of their keys probably exist.
-func (l *loader) write(ctx context.Context, ranges []rowRange, mayExist bool) (err error) {
+func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (err error) {
 	if len(ranges) == 0 {
 		return nil
 	}
 	if !mayExist {
-		err = l.copyRows(ranges)
+		err = w.copyRows(ranges)
 		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || isConflict(err)
 	}
 	for attempt := 0; mayExist; attempt++ {
-		if err = l.upsertRows(ranges); !isConflict(err) || attempt == maxAttempts {
+		if err = w.upsertRows(ranges); !isConflict(err) || attempt == maxAttempts {
 			break
 		}
 		if err := backOff(ctx, attempt); err != nil {
@@ -80,36 +118,37 @@ func (l *loader) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 	r := ranges[0]
 	switch {
 	case err == nil:
+		w.mu.Lock()
+		defer w.mu.Unlock()
 		for _, r := range ranges {
-			l.result.Stored += r.points()
+			w.result.Stored += r.points()
 		}
 		return nil
 	case !isPermanent(err):
 		return err
 	case len(ranges) > 1:
-		return l.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
-	case !l.isCurrent(r.plan):
+		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
+	case !w.isCurrent(r.plan):
 		return errTableChanged // the rows may fit the new definition
-	case isRowError(err) && r.to-r.from > 1 && l.rowSplits < maxRowSplits:
-		l.rowSplits++
+	case isRowError(err) && r.to-r.from > 1 && w.rowSplits.Add(1) <= maxRowSplits:
 		middle := (r.from + r.to) / 2
-		return l.writeHalves(ctx, []rowRange{{r.plan, r.from, middle}}, []rowRange{{r.plan, middle, r.to}}, mayExist)
+		return w.writeHalves(ctx, []rowRange{{r.plan, r.from, middle}}, []rowRange{{r.plan, middle, r.to}}, mayExist)
 	}
-	l.reject(r.Name, r.points(), err)
+	w.reject(r.Name, r.points(), err)
 	return nil
 }
 
-func (l *loader) writeHalves(ctx context.Context, first, second []rowRange, mayExist bool) error {
-	if err := l.write(ctx, first, mayExist); err != nil {
+func (w *writer) writeHalves(ctx context.Context, first, second []rowRange, mayExist bool) error {
+	if err := w.write(ctx, first, mayExist); err != nil {
 		return err
 	}
-	return l.write(ctx, second, mayExist)
+	return w.write(ctx, second, mayExist)
 }
 
 // isCurrent reports whether a plan's table still has the columns that it was planned with. Columns
 // that were added since do not matter.
-func (l *loader) isCurrent(p *plan) bool {
-	now, then := l.db.View().Table(l.namespace, p.Name), p.target
+func (w *writer) isCurrent(p *plan) bool {
+	now, then := w.db.View().Table(w.namespace, p.Name), p.target
 	return now == then || now != nil && now.ID == then.ID && len(now.Columns) >= len(then.Columns) &&
 		slices.EqualFunc(now.Columns[:len(then.Columns)], then.Columns, func(a, b schema.Column) bool {
 			return a.Name == b.Name && a.Type.ID == b.Type.ID
@@ -125,44 +164,51 @@ func columnList(columns []column) string {
 }
 
 // copyRows inserts rows in one transaction, which fails if any of their keys exists.
-func (l *loader) copyRows(ranges []rowRange) error {
+func (w *writer) copyRows(ranges []rowRange) error {
 	var sql strings.Builder
 	for _, r := range ranges {
-		fmt.Fprintf(&sql, "COPY %s (%s) FROM STDIN (FORMAT binary);", l.qualified(r.Name), columnList(r.writtenColumns()))
+		fmt.Fprintf(&sql, "COPY %s (%s) FROM STDIN (FORMAT binary);", w.qualified(r.Name), columnList(r.writtenColumns()))
 	}
-	return l.session.copyIn(sql.String(), len(ranges), func(i int) error {
-		r := ranges[i]
-		// Binary COPY does not name types, so a column that has changed from bigint to float8 would
-		// take the wrong bits. From here on the statement's lock keeps the table as it is.
-		if !l.isCurrent(r.plan) {
+	send := func(out *copyStream) error {
+		for i, r := range ranges {
+			if i > 0 {
+				out.endStatement()
+			}
+			encoder := newRowEncoder(r.plan, w.batch)
+			out.data = slices.Grow(out.data, min(copyBytes+1024, 256*(r.to-r.from)))
+			out.data = append(out.data, "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"...)
+			for row := r.from; row < r.to; row++ {
+				out.data = encoder.appendRow(binary.BigEndian.AppendUint16(out.data, uint16(len(r.builtin)+len(r.written))), row)
+				if len(out.data) >= copyBytes {
+					if err := out.flush(); err != nil {
+						return err
+					}
+				}
+			}
+			out.data = append(out.data, 0xff, 0xff)
+		}
+		return nil
+	}
+	// Binary COPY does not name types, so a column that has changed from bigint to float8 since the
+	// planning would take the wrong bits.
+	check := func() error {
+		if slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }) {
 			return errTableChanged
 		}
-		encoder := newRowEncoder(r.plan, l.batch)
-		data := append(l.buffer[:0], make([]byte, copyHeader)...)
-		data = append(data, "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"...)
-		for row := r.from; row < r.to; row++ {
-			data = encoder.appendRow(binary.BigEndian.AppendUint16(data, uint16(len(r.builtin)+len(r.written))), row)
-			if len(data) >= copyBytes {
-				if err := l.session.copyData(data); err != nil {
-					return err
-				}
-				data = data[:copyHeader]
-			}
-		}
-		l.buffer = append(data, 0xff, 0xff)
-		return l.session.copyData(l.buffer)
-	})
+		return nil
+	}
+	return w.session.copyIn(sql.String(), len(ranges), send, check)
 }
 
 // upsertRows writes rows in one transaction, and merges them into the rows that exist.
-func (l *loader) upsertRows(ranges []rowRange) error {
-	return l.session.execEach(len(ranges), func(i int) (string, [][]byte) {
-		return l.upsertStatement(ranges[i].plan), l.columnArrays(ranges[i])
+func (w *writer) upsertRows(ranges []rowRange) error {
+	return w.session.execEach(len(ranges), func(i int) (string, [][]byte) {
+		return w.upsertStatement(ranges[i].plan), w.columnArrays(ranges[i])
 	})
 }
 
 // upsertStatement returns an INSERT that takes one array for each column.
-func (l *loader) upsertStatement(p *plan) string {
+func (w *writer) upsertStatement(p *plan) string {
 	var key, arrays, updates []string
 	for _, i := range p.target.Key {
 		key = append(key, quote(p.target.Columns[i].Name))
@@ -178,15 +224,15 @@ func (l *loader) upsertStatement(p *plan) string {
 	// A role that may only insert must still be able to repeat a request.
 	action := "DO NOTHING"
 	const needed = schema.Select | schema.Update
-	if have, _ := privilege.Rights(l.db.View(), l.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
+	if have, _ := privilege.Rights(w.db.View(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
 		action = "(" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 	}
 	return fmt.Sprintf("INSERT INTO %s AS stored (%s) SELECT * FROM unnest(%s) ON CONFLICT %s",
-		l.qualified(p.Name), columnList(columns), strings.Join(arrays, ", "), action)
+		w.qualified(p.Name), columnList(columns), strings.Join(arrays, ", "), action)
 }
 
 // columnArrays returns the parameters of upsertStatement.
-func (l *loader) columnArrays(r rowRange) [][]byte {
+func (w *writer) columnArrays(r rowRange) [][]byte {
 	columns := r.writtenColumns()
 	arrays := make([][]byte, len(columns))
 	for i, c := range columns {
@@ -195,10 +241,11 @@ func (l *loader) columnArrays(r rowRange) [][]byte {
 			arrays[i] = binary.BigEndian.AppendUint32(arrays[i], n)
 		}
 	}
-	encoder := newRowEncoder(r.plan, l.batch)
+	encoder := newRowEncoder(r.plan, w.batch)
+	var buffer []byte
 	for row := r.from; row < r.to; row++ {
-		l.buffer = encoder.appendRow(l.buffer[:0], row)
-		fields := l.buffer
+		buffer = encoder.appendRow(buffer[:0], row)
+		fields := buffer
 		for i := range arrays {
 			n := 4 + max(0, int(int32(binary.BigEndian.Uint32(fields))))
 			arrays[i], fields = append(arrays[i], fields[:n]...), fields[n:]

@@ -79,7 +79,7 @@ type Table struct {
 	Columns []string
 	Series  []Series
 	Points  []Point
-	// TagBytes is the length of the tags of the longest series.
+	// TagBytes is the largest total length of the tag values of a series.
 	TagBytes int
 
 	columnByName map[string]int32
@@ -108,10 +108,18 @@ type Batch struct {
 	// unreserved is the memory that Reserve has not been called for yet.
 	unreserved int
 	hashInput  []byte
+	// sparePoints is memory for the points of the first table.
+	sparePoints []Point
 }
 
 // Reset empties the batch, but keeps its largest buffers.
-func (b *Batch) Reset() { *b = Batch{values: b.values[:0], text: b.text[:0]} }
+func (b *Batch) Reset() {
+	spare := b.sparePoints
+	if len(b.Tables) > 0 {
+		spare = b.Tables[0].Points[:0]
+	}
+	*b = Batch{values: b.values[:0], text: b.text[:0], sparePoints: spare}
+}
 
 // Values returns the tags of a series or the fields of a point.
 func (b *Batch) Values(s Span) []Value { return b.values[s.From:s.To] }
@@ -151,6 +159,7 @@ func (b *Batch) table(name []byte) *Table {
 			b.tableByName = map[string]*Table{}
 		}
 		t = &Table{Name: short, columnByName: map[string]int32{}}
+		t.Points, b.sparePoints = b.sparePoints, nil
 		b.tableByName[short], b.Tables = t, append(b.Tables, t)
 		b.unreserved += tableBytes
 	}
@@ -189,7 +198,7 @@ func (b *Batch) addSeries(t *Table, tags []tag, areLabels bool) (int32, error) {
 		return 0, fmt.Errorf("more than %d tags", MaxColumns)
 	}
 	slices.SortFunc(tags, func(x, y tag) int { return bytes.Compare(x.name, y.name) })
-	size := 0
+	size, valueSize := 0, 0
 	for i, tag := range tags {
 		if size += len(tag.name) + len(tag.value); size > maxTagBytes {
 			return 0, fmt.Errorf("the tags are longer than %d bytes", maxTagBytes)
@@ -205,10 +214,10 @@ func (b *Batch) addSeries(t *Table, tags []tag, areLabels bool) (int32, error) {
 	for _, tag := range tags {
 		input = append(append(append(append(input, tag.name...), 0), tag.value...), 0)
 		column := b.column(t, columnName(string(tag.name), areLabels))
-		t.isTag[column] = true
+		t.isTag[column], valueSize = true, valueSize+len(tag.value)
 		b.values = append(b.values, b.stringValue(column, tag.value))
 	}
-	b.hashInput, t.TagBytes = input, max(t.TagBytes, size)
+	b.hashInput, t.TagBytes = input, max(t.TagBytes, valueSize)
 	sum := sha256.Sum256(input)
 	t.Series = append(t.Series, Series{ID: int64(binary.BigEndian.Uint64(sum[:])), Tags: Span{int32(from), int32(len(b.values))}})
 	b.unreserved += seriesBytes + valueBytes*len(tags)
