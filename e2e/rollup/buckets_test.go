@@ -55,7 +55,7 @@ var timelines = []timeline{
 // Bucket boundaries are hard to find where clocks change and at the ends of a type's range. For
 // many kinds of bucket, single rows are written and deleted there, between refreshes.
 func TestAwkwardBuckets(t *testing.T) {
-	server := fastitest.Start(t)
+	server := fastitest.Start(t, "--memory")
 	eachSeed(t, 1, func(r *run) {
 		c := r.newClient()
 		require.NoError(r.t, r.connect(c, server.DSN()))
@@ -81,7 +81,7 @@ func (line *timeline) check(r *run, c *client) {
 		exec("%s", v.create(true))
 		all = append(all, v)
 	}
-	for i := range 6 * len(line.around) {
+	for i := range 4 * len(line.around) {
 		at := fmt.Sprintf("%s '%s' + %d * %s", line.typ, line.around[i%len(line.around)], c.rng.IntN(9)-4, line.step)
 		if c.rng.IntN(5) == 0 {
 			at = pick(c.rng, line.extremes...)

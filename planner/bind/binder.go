@@ -66,6 +66,9 @@ type Binder struct {
 	viewing *viewing
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
+	// rollupBounds are the first and last time for which the query of a continuous aggregate is being
+	// bound, or nil.
+	rollupBounds []expr.Expr
 	// literals, unless nil, are those without a type in a text that is being made, by their
 	// places: they get one.
 	literals map[int]*ast.Const

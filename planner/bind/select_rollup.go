@@ -1,8 +1,10 @@
 package bind
 
 import (
+	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -16,12 +18,14 @@ import (
 // rollupQuery binds a read of a continuous aggregate. Which stored rows are current is known only
 // when the statement runs, so the plan asks a function for the ranges of time:
 //
-//	SELECT part.* FROM fasti_rollup_ranges(view) r, LATERAL (
+//	SELECT part.* FROM fasti_rollup_ranges(view, from, to) r, LATERAL (
 //	    SELECT * FROM stored_rows WHERE bucket BETWEEN r.stored_from AND r.stored_to
 //	    UNION ALL
 //	    defining query, with WHERE time BETWEEN r.stale_from AND r.stale_to) part
 //
-// Each range is a scan of its own, and so reads only its own shards.
+// Each range is a scan of its own, and so reads only its own shards. If the defining query reads
+// another continuous aggregate, the stale range becomes that one's from and to. Otherwise each range
+// of the upper level would run all ranges of the lower one.
 func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	rows := b.View().TableByID(o.Rollup().Rows)
 	stored := b.scan(rows, false, o.Name, false)
@@ -30,12 +34,17 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 		return result{stored, storedCols}, nil
 	}
 	bucket := storedCols[rows.Time]
-	ranges, ends := b.rangesOf(function.RollupRanges, o, bucket.T, 4)
+	wanted := b.rollupBounds
+	if wanted == nil {
+		bigint := types.Of(types.Int8)
+		wanted = []expr.Expr{expr.Const{T: bigint, Value: vector.IntDatum(math.MinInt64)}, expr.Const{T: bigint, Value: vector.IntDatum(math.MaxInt64)}}
+	}
+	ranges, ends := b.rangesOf(function.RollupRanges, o, bucket.T, 4, wanted...)
 	current, err := b.within(bucket.Ref(), ends[0], ends[1])
 	if err != nil {
 		return result{}, err
 	}
-	stale, err := b.rollupPart(o, sc, func(time expr.Expr) ([]expr.Expr, error) { return b.within(time, ends[2], ends[3]) })
+	stale, err := b.rollupPart(o, sc, ends[2:])
 	if err != nil {
 		return result{}, err
 	}
@@ -47,7 +56,7 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	// Rows without a time form a bucket that is never stored. The second function returns a row only
 	// if the source may have such rows.
 	needed, _ := b.rangesOf(function.RollupNulls, o, expr.Bool, 1)
-	timeless, err := b.rollupPart(o, sc, func(time expr.Expr) ([]expr.Expr, error) { return []expr.Expr{expr.IsNull{X: time}}, nil })
+	timeless, err := b.rollupPart(o, sc, nil)
 	if err != nil {
 		return result{}, err
 	}
@@ -60,9 +69,7 @@ func (b *Binder) RollupRefresh(o *schema.Object) (*bound.Statement, error) {
 	rows := b.View().TableByID(o.Rollup().Rows)
 	t := rows.Columns[rows.Time].Type
 	b.params = []types.Type{t, t}
-	r, err := b.rollupPart(o, &scope{}, func(time expr.Expr) ([]expr.Expr, error) {
-		return b.within(time, expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t})
-	})
+	r, err := b.rollupPart(o, &scope{}, []expr.Expr{expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t}})
 	if err != nil {
 		return nil, err
 	}
@@ -73,14 +80,16 @@ func (b *Binder) RollupRefresh(o *schema.Object) (*bound.Statement, error) {
 	return &bound.Statement{Root: insert, Tag: "INSERT", Writes: true}, nil
 }
 
-// rollupPart binds the defining query of a continuous aggregate for the source rows that satisfy
-// the conditions on their time which restrict returns.
-func (b *Binder) rollupPart(o *schema.Object, sc *scope, restrict func(time expr.Expr) ([]expr.Expr, error)) (result, error) {
+// rollupPart binds the defining query of a continuous aggregate for the source rows whose time
+// lies between two bounds, both included. Without bounds it takes the rows whose time is NULL.
+func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (result, error) {
 	if err := b.countView(); err != nil {
 		return result{}, err
 	}
+	outer := b.rollupBounds
+	b.rollupBounds = bounds
 	r, err := b.viewQuery(o, nil, sc)
-	if err != nil {
+	if b.rollupBounds = outer; err != nil {
 		return result{}, err
 	}
 	agg, key := groupKeyOf(r.node, r.cols[b.View().TableByID(o.Rollup().Rows).Time].ID)
@@ -88,7 +97,10 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, restrict func(time expr
 	if !ok {
 		return result{}, sqlerr.New(sqlerr.InternalError, "continuous aggregate \"%s\" has no bucket", o.Name)
 	}
-	conds, err := restrict(call.Args[1])
+	conds := []expr.Expr{expr.IsNull{X: call.Args[1]}}
+	if bounds != nil {
+		conds, err = b.within(call.Args[1], bounds[0], bounds[1])
+	}
 	agg.Input = &logical.Filter{Input: agg.Input, Conds: conds}
 	return r, err
 }
@@ -144,8 +156,8 @@ func producerOf(n logical.Node, id int) (logical.Node, int) {
 }
 
 // rangesOf returns the call of a function that describes o, and its n result columns of type t.
-func (b *Binder) rangesOf(f function.ID, o *schema.Object, t types.Type, n int) (logical.Node, []expr.Expr) {
-	call := logical.SetCall{Func: f, Args: []expr.Expr{objectID(o.ID)}}
+func (b *Binder) rangesOf(f function.ID, o *schema.Object, t types.Type, n int, args ...expr.Expr) (logical.Node, []expr.Expr) {
+	call := logical.SetCall{Func: f, Args: append([]expr.Expr{objectID(o.ID)}, args...)}
 	var refs []expr.Expr
 	for _, name := range []string{"stored_from", "stored_to", "stale_from", "stale_to"}[:n] {
 		c := b.col(name, t)

@@ -140,15 +140,16 @@ const maxCurrentSpans = 64
 // stored returns the times for which a reader uses the stored rows.
 func (s *state) stored() spans { return s.current.longest(maxCurrentSpans).union(s.frozen...) }
 
-// ranges computes function.RollupRanges for the statement that tx runs. The rows divide all times
-// into ranges that are read from the stored rows and stale ranges that must be computed.
-func (r *rollup) ranges(ctx context.Context, tx *txn.Txn, add func([]vector.Datum) error) error {
+// ranges computes function.RollupRanges for the statement that tx runs. The rows divide the wanted
+// buckets into ranges that are read from the stored rows and stale ranges that must be computed.
+func (r *rollup) ranges(ctx context.Context, tx *txn.Txn, wanted span, add func([]vector.Datum) error) error {
 	s, err := r.stateNow(ctx, tx)
 	if err != nil {
 		return err
 	}
-	stored := s.stored()
-	stale := spans{r.buckets.all}.minus(stored)
+	all := spans{}.union(r.buckets.covering(wanted))
+	stale := all.minus(s.stored())
+	stored := all.minus(stale)
 	for len(stored)+len(stale) > 0 {
 		// A row has a stored range and the stale range after it. Either may be missing.
 		row := []vector.Datum{vector.NullDatum, vector.NullDatum, vector.NullDatum, vector.NullDatum}

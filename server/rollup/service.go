@@ -286,8 +286,9 @@ func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 		switch {
 		case err != nil:
 			return err
+		case id == function.RollupRanges && args[1].Null:
 		case id == function.RollupRanges:
-			return q.Explain(r.ranges(q.Go, f.Txn, add))
+			return q.Explain(r.ranges(q.Go, f.Txn, span{args[1].I, args[2].I}, add))
 		case len(f.Cluster.View().Slice(r.source.Storage(), 0, schema.NullPartition)) > 0:
 			return add([]vector.Datum{vector.BoolDatum(true)})
 		}

@@ -279,7 +279,7 @@ pg_available_extensions() name:name,default_version:text,comment:text s
 pg_listening_channels() text s
 pg_config() name:text,setting:text s
 fasti_sequence(oid) last_value:int8,log_cnt:int8,is_called:bool v
-fasti_rollup_ranges(oid) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s
+fasti_rollup_ranges(oid,int8,int8) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s
 fasti_rollup_nulls(oid) bool s
 pg_sequence_parameters(oid) start_value:int8,minimum_value:int8,maximum_value:int8,increment:int8,cycle_option:bool,cache_size:int8,data_type:oid s
 pg_options_to_table(_text) option_name:text,option_value:text s
