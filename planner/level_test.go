@@ -1,0 +1,30 @@
+package planner
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// A node of an earlier release knows neither summaries nor tolerances, and would meet them in
+// descriptors, views and fragments.
+func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
+	c := newCatalog(t)
+	const join = "SELECT 1 FROM (VALUES (1)) l(n) ASOF JOIN (VALUES (1)) r(n) ON l.n >= r.n "
+	for sql, level := range map[string]uint32{
+		"SELECT stats_agg(1)":                    cluster.LevelSummaries,
+		"SELECT counter_agg(now(), 1) OVER ()":   cluster.LevelSummaries,
+		"CREATE TABLE kept (s statssummary1d[])": cluster.LevelSummaries,
+		join + "TOLERANCE 1":                     cluster.LevelAsofTolerance,
+		join + "AND l.n - r.n <= 1":              cluster.LevelAsofTolerance,
+	} {
+		_, err := planText(sql, Options{Catalog: c, Level: level - 1})
+		require.ErrorContains(t, err, "upgraded", sql)
+		require.Equal(t, sqlerr.FeatureNotSupported, sqlerr.Code(err), sql)
+		_, err = planText(sql, Options{Catalog: c, Level: level})
+		require.NoError(t, err, sql)
+	}
+}
