@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-queue bench-cycle bench-slices scale sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: prometheus test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -149,6 +149,9 @@ bench-fresh: deps ## the part of bench that times a one-host query during a load
 
 bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one
 	$(GO) test ./e2e/bench -run TestRollup -bench-report -v -count 1 -timeout 10m
+
+bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
+	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m
 
 bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
 	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m

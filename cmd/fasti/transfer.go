@@ -258,7 +258,13 @@ func withConnection(dsn, application string, work func(context.Context, *pgconn.
 	defer stop()
 	context.AfterFunc(ctx, stop)
 	if client.conn, err = pgconn.ConnectConfig(ctx, client.config); err == nil {
-		err = work(ctx, client.conn)
+		if err = work(ctx, client.conn); client.conn.IsClosed() {
+			// pgconn cancels an interrupted statement in the background, which needs the process alive.
+			select {
+			case <-client.conn.CleanupDone():
+			case <-time.After(time.Second):
+			}
+		}
 	}
 	if err != nil && ctx.Err() != nil && !errors.Is(err, load.ErrMaybeLoaded) {
 		return errors.New("interrupted")

@@ -94,7 +94,7 @@ func IsNonFinite(s []byte) bool {
 
 // IsMissing reports whether s is a usual word for a missing value.
 func IsMissing(s []byte) bool {
-	return len(s) == 0 || equalsAny(s, "na", "n/a", "#n/a", "null", "none")
+	return len(s) == 0 || equalsAny(s, "na", "n/a", "#n/a", "nat", "null", "none")
 }
 
 // IsBool reports whether s is true or false, in any letter case.

@@ -17,13 +17,13 @@ const copyNull = `\N`
 func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([]byte, error) {
 	switch {
 	case r.kind == asText:
-		return appendEscaped(dst, cell.Text), nil
+		return appendEscaped(dst, cell.Text)
 	case r.kind == asJSON && (cell.Kind == record.String || cell.Kind == record.Number && v.traits.has(isNonFinite)):
-		return appendEscaped(dst, record.AppendJSONString(nil, cell.Text)), nil
+		return appendEscaped(dst, record.AppendJSONString(nil, cell.Text))
 	case r.kind == asJSON && len(cell.Text) > 0 && (!v.traits.has(isMissing) || json.Valid(cell.Text)):
-		return appendEscaped(dst, cell.Text), nil
+		return appendEscaped(dst, cell.Text)
 	case r.kind == asOther && (!v.traits.has(isMissing) || r.keepsWords):
-		return appendEscaped(dst, cell.Text), nil
+		return appendEscaped(dst, cell.Text)
 	case v.traits.has(isMissing):
 		return append(dst, copyNull...), nil
 	case v.traits.has(isNonFinite):
@@ -31,7 +31,7 @@ func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([
 	case v.traits.has(isTime) && r.kind.isTime():
 		return o.appendTime(dst, v, r)
 	case r.kind.isTime() && (rareDate.Match(v.text) || r.kind == asTimestampTZ && namedZone.Match(v.text)):
-		return appendEscaped(dst, v.text), nil
+		return appendEscaped(dst, v.text)
 	case !v.traits.has(isNumber) && r.kind.isTime():
 		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null")
 	case !v.traits.has(isNumber):
@@ -109,9 +109,11 @@ func (o *Options) appendResolved(dst []byte, t time.Time, isInstant bool, r *rul
 	return literal.AppendTime(dst, t, literal.DateLayout), nil
 }
 
-func appendEscaped(dst, text []byte) []byte {
+func appendEscaped(dst, text []byte) ([]byte, error) {
 	for _, c := range text {
 		switch c {
+		case 0:
+			return nil, errors.New("has a zero byte, which text cannot hold")
 		case '\\':
 			dst = append(dst, `\\`...)
 		case '\t':
@@ -124,5 +126,5 @@ func appendEscaped(dst, text []byte) []byte {
 			dst = append(dst, c)
 		}
 	}
-	return dst
+	return dst, nil
 }

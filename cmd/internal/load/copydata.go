@@ -1,7 +1,10 @@
 package load
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"math"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
 )
@@ -13,15 +16,35 @@ type copyData struct {
 	reader record.Reader
 	value  value
 	rows   int64
+	// lastTimes has an entry for each column, which is used if the column holds times.
+	lastTimes []convertedCell
 	// buffer holds whole rows, of which the first sent bytes have been returned.
 	buffer []byte
 	sent   int
+	// budget is the number of bytes after which Read reports io.EOF at the end of a row. Raising it
+	// continues the file.
+	budget int64
 	// err is returned after the buffer.
 	err error
 }
 
+// maxTimeBytes bounds the cells in lastTimes, which could be padded with any number of spaces.
+const maxTimeBytes = 64
+
+type convertedCell struct {
+	cell      record.Cell
+	converted []byte
+}
+
+func (im *importer) newCopyData(s *source, r record.Reader) *copyData {
+	return &copyData{im: im, source: s, reader: r, budget: math.MaxInt64, lastTimes: make([]convertedCell, len(s.columns))}
+}
+
 func (d *copyData) Read(p []byte) (int, error) {
 	if d.sent == len(d.buffer) {
+		if d.budget <= 0 {
+			return 0, io.EOF
+		}
 		d.buffer, d.sent = d.buffer[:0], 0
 		// Stopping short of p's size avoids sending a few remaining bytes as a message of their own.
 		for d.err == nil && len(d.buffer) <= len(p)-len(p)/16 {
@@ -33,6 +56,7 @@ func (d *copyData) Read(p []byte) (int, error) {
 	}
 	n := copy(p, d.buffer[d.sent:])
 	d.sent += n
+	d.budget -= int64(n)
 	return n, nil
 }
 
@@ -50,6 +74,13 @@ func (d *copyData) appendRow() error {
 		if i < len(cells) {
 			cell = cells[i]
 		}
+		if c.rule.kind.isTime() && cell.Kind != record.Null {
+			// Neighbouring rows often have the same time, and reading it is the largest cost.
+			if last := &d.lastTimes[i]; cell.Kind == last.cell.Kind && bytes.Equal(cell.Text, last.cell.Text) {
+				row = append(append(row, last.converted...), '\t')
+				continue
+			}
+		}
 		// Once a column holds text, only a JSON document could change its type.
 		isSettled := c.rule.kind == asText && c.seen.has(isText) && cell.Kind != record.JSON
 		if cell.Kind != record.Null && !isSettled {
@@ -63,9 +94,16 @@ func (d *copyData) appendRow() error {
 			continue
 		case cell.Kind == record.Null:
 			row = append(row, copyNull...)
+		case c.rule.kind.isNumber() && d.value.traits == isNumber: // a plain integer
+			row = append(row, d.value.point...)
 		default:
+			start := len(row)
 			if row, err = d.im.appendCell(row, cell, &d.value, &c.rule); err != nil {
 				return fmt.Errorf("%s, column %q: %.60q %w", d.reader.Position(), c.rule.target, cell.Text, err)
+			}
+			if last := &d.lastTimes[i]; c.rule.kind.isTime() && len(cell.Text) <= maxTimeBytes {
+				last.cell = record.Cell{Text: append(last.cell.Text[:0], cell.Text...), Kind: cell.Kind}
+				last.converted = append(last.converted[:0], row[start:]...)
 			}
 		}
 		row = append(row, '\t')

@@ -23,6 +23,9 @@ import (
 // sampleRows is how many rows of each file the first plan is made from.
 const sampleRows = 10_000
 
+// batchBytes is how much COPY data one transaction of Options.InBatches gets.
+const batchBytes = 4 << 20
+
 // Options describe an import. Zero values leave a choice to the importer.
 type Options struct {
 	// Table is a result of QuoteTable.
@@ -74,7 +77,7 @@ type Result struct {
 }
 
 // ErrMaybeLoaded marks a failure after which the table may hold rows of the import.
-var ErrMaybeLoaded = errors.New("the table may hold rows of this import")
+var ErrMaybeLoaded = errors.New("the table may hold a part or all of this import")
 
 // errPlanChanged stops a load when a row contradicts the plan.
 var errPlanChanged = errors.New("a file has changed during the import")
@@ -151,7 +154,7 @@ func (im *importer) loadAtomically(ctx context.Context) (int64, error) {
 }
 
 func (im *importer) loadInTransaction(ctx context.Context) (int64, error) {
-	if err := im.exec(ctx, "BEGIN; SET LOCAL copy_from_atomic = on"); err != nil {
+	if err := im.exec(ctx, "BEGIN"); err != nil {
 		return 0, err
 	}
 	if err := im.createTable(ctx); err != nil {
@@ -185,7 +188,7 @@ func (im *importer) checkThenLoad(ctx context.Context) (rows int64, err error) {
 	onRead := im.startPass("checking")
 	for _, s := range im.sources {
 		err := s.read(ctx, im.Text, onRead, func(r record.Reader) error {
-			data := &copyData{im: im, source: s, reader: r}
+			data := im.newCopyData(s, r)
 			_, err := io.Copy(io.Discard, data)
 			rows += data.rows
 			return err
@@ -197,14 +200,11 @@ func (im *importer) checkThenLoad(ctx context.Context) (rows int64, err error) {
 	if im.DryRun {
 		return rows, nil
 	}
-	if err := im.exec(ctx, "SET copy_from_atomic = off"); err != nil {
-		return 0, err
-	}
 	if err := im.createTable(ctx); err != nil {
 		return 0, err
 	}
 	if rows, err = im.copyAll(ctx); err != nil {
-		return 0, fmt.Errorf("%w\nearlier batches were committed, so %w", err, ErrMaybeLoaded)
+		return 0, fmt.Errorf("%w\nat least the first %d rows were committed, so %w", err, rows, ErrMaybeLoaded)
 	}
 	return rows, nil
 }
@@ -274,6 +274,7 @@ func (s *source) scan(r record.Reader, maxRows int64) error {
 		} else if err != nil {
 			return err
 		}
+		s.hasRows = true
 		s.addColumns(r)
 		for i, cell := range cells {
 			if cell.Kind == record.Null {
@@ -299,30 +300,45 @@ func (s *source) addColumns(r record.Reader) {
 	}
 }
 
-// copyAll sends each file with a COPY of its own, because files may differ in their columns.
-func (im *importer) copyAll(ctx context.Context) (rows int64, _ error) {
+// copyAll sends each file with a COPY of its own, because files may differ in their columns. It
+// returns the number of rows that the server has accepted, also after an error.
+func (im *importer) copyAll(ctx context.Context) (total int64, _ error) {
 	onRead := im.startPass("loading")
 	for _, s := range im.sources {
-		var names []string
-		for _, c := range s.columns {
-			if c.rule.target != "" {
-				names = append(names, quote(c.rule.target))
-			}
-		}
-		err := s.read(ctx, im.Text, onRead, func(r record.Reader) error {
-			data := &copyData{im: im, source: s, reader: r}
-			tag, err := im.conn.CopyFrom(ctx, data, "COPY "+im.Table+" ("+strings.Join(names, ", ")+") FROM STDIN")
-			rows += tag.RowsAffected()
-			// If the data failed, the server only repeats that, unless it refused an earlier row.
-			refused, ok := errors.AsType[*pgconn.PgError](err)
-			if ok && refused.Code == sqlerr.QueryCanceled && data.err != nil && !errors.Is(data.err, io.EOF) {
-				return data.err
-			}
+		var rows int64
+		err := s.read(ctx, im.Text, onRead, func(r record.Reader) (err error) {
+			rows, err = im.copyFile(ctx, s, r)
 			return err
 		})
-		if err != nil {
-			return 0, fmt.Errorf("%s: %w", s.name, im.locate(ctx, s, err))
+		if total += rows; err != nil {
+			return total, fmt.Errorf("%s: %w", s.name, im.locate(ctx, s, rows, err))
 		}
+	}
+	return total, nil
+}
+
+func (im *importer) copyFile(ctx context.Context, s *source, r record.Reader) (rows int64, _ error) {
+	var names []string
+	for _, c := range s.columns {
+		if c.rule.target != "" {
+			names = append(names, quote(c.rule.target))
+		}
+	}
+	statement := "COPY " + im.Table + " (" + strings.Join(names, ", ") + ") FROM STDIN"
+	data := im.newCopyData(s, r)
+	for !errors.Is(data.err, io.EOF) || data.sent < len(data.buffer) {
+		if im.InBatches {
+			data.budget = batchBytes
+		}
+		tag, err := im.conn.CopyFrom(ctx, data, statement)
+		// If the data failed, the server only repeats that, unless it refused an earlier row.
+		if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == sqlerr.QueryCanceled && data.err != nil && !errors.Is(data.err, io.EOF) {
+			err = data.err
+		}
+		if err != nil {
+			return rows, err
+		}
+		rows += tag.RowsAffected()
 	}
 	return rows, nil
 }
@@ -331,8 +347,8 @@ func (im *importer) copyAll(ctx context.Context) (rows int64, _ error) {
 var copyLine = regexp.MustCompile(`^COPY .*?, line (\d+)(?:, column ([^:]*))?`)
 
 // locate adds the position in the file to the server's error about a row. The server counts the
-// rows that were sent, so the file is read again up to that row.
-func (im *importer) locate(ctx context.Context, s *source, err error) error {
+// rows of the last COPY, which followed earlierRows, so the file is read again up to that row.
+func (im *importer) locate(ctx context.Context, s *source, earlierRows int64, err error) error {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
 		return err
@@ -344,7 +360,7 @@ func (im *importer) locate(ctx context.Context, s *source, err error) error {
 	row, _ := strconv.ParseInt(m[1], 10, 64)
 	var where string
 	if s.read(ctx, im.Text, nil, func(r record.Reader) (err error) {
-		for ; row > 0 && err == nil; row-- {
+		for row += earlierRows; row > 0 && err == nil; row-- {
 			_, err = r.Next()
 		}
 		where = r.Position().String()

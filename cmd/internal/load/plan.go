@@ -3,6 +3,7 @@ package load
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -76,6 +77,11 @@ func makePlan(o *Options, existing []Column, sources []*source) (*plan, error) {
 	}
 	if err := p.applyTypes(); err != nil {
 		return nil, err
+	}
+	// Without rows every column would be text, and later imports into the table would follow that.
+	if slices.ContainsFunc(p.columns, func(c Column) bool { return c.Type == "" }) &&
+		!slices.ContainsFunc(sources, func(s *source) bool { return s.hasRows || s.isParquet }) {
+		return nil, errors.New("there are no rows to choose the types from; create the table first, or name each type with --type")
 	}
 	for i := range p.columns {
 		if err := p.planColumn(&p.columns[i], p.inputs[i]); err != nil {
@@ -189,8 +195,8 @@ func (p *planner) applyTypes() error {
 
 // planColumn chooses the type of a column if it has none, and the rules of its inputs.
 func (p *planner) planColumn(c *Column, inputs []input) (err error) {
-	alternative := ""
-	if c.Type == "" {
+	alternative, isGiven := "", c.Type != ""
+	if !isGiven {
 		alternative = fmt.Sprintf(", or keep the text with --type '%s=text'", c.Name)
 		if c.Type, err = p.chooseType(c.Name, inputs); err != nil {
 			return err
@@ -202,7 +208,7 @@ func (p *planner) planColumn(c *Column, inputs []input) (err error) {
 		if in.rule.kind = k; !k.isNumber() && !k.isTime() {
 			continue
 		}
-		if in.rule.mark, err = p.chooseMark(in); err == nil && k.isTime() {
+		if in.rule.mark, err = p.chooseMark(in, isGiven && k == asInteger); err == nil && k.isTime() {
 			err = p.planTimes(in)
 		}
 		if err != nil {
@@ -230,6 +236,9 @@ func findInput(inputs []input, some traits) (input, bool) {
 	return input{}, false
 }
 
+// quantity matches a quoted example such as "$5.00", "5%" or "21.5 °C".
+var quantity = regexp.MustCompile(`^"-?(\p{Sc} ?-?[\d.,]+|[\d.,]+( ?[%\p{Sc}]| ?°[CF]| \pL{1,3}))"$`)
+
 // chooseType returns the narrowest type that holds every cell without loss.
 func (p *planner) chooseType(name string, inputs []input) (string, error) {
 	if !slices.ContainsFunc(inputs, func(in input) bool { return in.Type == "" || in.Type != inputs[0].Type }) {
@@ -252,7 +261,13 @@ func (p *planner) chooseType(name string, inputs []input) (string, error) {
 		return "jsonb", nil
 	case classes == isBool:
 		return "boolean", nil
+	case seen == 0:
+		p.note("column %q is text, because it has no values; --type names another type", name)
+		return "text", nil
 	case !classes.has(isNumber | isTime):
+		if in, ok := findInput(inputs, isText); ok && quantity.MatchString(in.example(isText).text) {
+			p.note("column %q is text, because %s has a unit", name, in.describe(isText))
+		}
 		return "text", nil
 	case !classes.has(isText|isBool|isTime) && seen.has(isCode):
 		p.note("column %q is text, because %s would change as a number", name, example(isCode))
@@ -295,7 +310,7 @@ func (p *planner) chooseNumberType(name string, seen traits, inputs []input) (st
 	}
 	for _, in := range inputs {
 		// planColumn reports the error, with the other ways to settle it.
-		if mark, _ := p.chooseMark(in); mark == '.' && in.seen.has(hasLonePoint) || mark == ',' && in.seen.has(hasLoneComma) {
+		if mark, _ := p.chooseMark(in, false); mark == '.' && in.seen.has(hasLonePoint) || mark == ',' && in.seen.has(hasLoneComma) {
 			seen |= hasFraction
 		}
 	}
@@ -340,7 +355,8 @@ func (in input) evidence(either traits) traits {
 	return seen
 }
 
-func (p *planner) chooseMark(in input) (byte, error) {
+// chooseMark returns the decimal mark. isInteger means that the user or the table says so.
+func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
 	const flags = "use --decimal point or --decimal comma"
 	switch evidence := in.evidence(needsPoint | needsComma); {
 	case p.DecimalMark != 0:
@@ -351,6 +367,8 @@ func (p *planner) chooseMark(in input) (byte, error) {
 		return '.', nil
 	case evidence == needsComma && (in.seen.has(needsComma) || in.source.mayGroupWithPoints || !in.seen.has(hasLonePoint)):
 		return ',', nil
+	case isInteger && in.seen&(hasLoneComma|hasLonePoint) == hasLoneComma && !in.source.mayGroupWithPoints:
+		return '.', nil
 	case in.seen.has(hasLoneComma):
 		return 0, in.errorAt(hasLoneComma, "is ambiguous: the comma could group thousands or be the decimal mark; "+flags)
 	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || evidence == needsComma):

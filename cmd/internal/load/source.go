@@ -40,6 +40,7 @@ type source struct {
 	columns            []*column
 	// isScanned means that the traits of all rows are known.
 	isScanned bool
+	hasRows   bool
 	notes     []string
 }
 

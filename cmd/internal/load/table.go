@@ -111,11 +111,12 @@ func (n nameIndex) add(name string, position int) {
 }
 
 func (n nameIndex) find(name string) (int, bool) {
+	if position, ok := n.exact[truncateName(name, maxNameBytes)]; ok {
+		return position, true
+	}
 	normal := truncateName(normalizeName(name), maxNameBytes)
-	for _, candidate := range []string{truncateName(name, maxNameBytes), normal} {
-		if position, ok := n.exact[candidate]; ok {
-			return position, true
-		}
+	if position, ok := n.exact[normal]; ok {
+		return position, true
 	}
 	position, ok := n.loose[nameKey(normal)]
 	return position, ok && position >= 0

@@ -3,7 +3,6 @@ package load
 import (
 	"bytes"
 	"fmt"
-	"math/bits"
 	"regexp"
 	"strconv"
 	"time"
@@ -52,14 +51,13 @@ const (
 	isDotted     // 03.04.2024, which no country writes with the month first
 	hasShortYear
 	hasShortNumericDate // 03/04/24
-
-	traitCount = iota
 )
 
 func (t traits) has(some traits) bool { return t&some != 0 }
 
-// example is the first cell of a column that had a trait.
+// example is the first cell of a column that had some traits.
 type example struct {
+	traits   traits
 	position record.Position
 	text     string
 }
@@ -70,7 +68,7 @@ type column struct {
 	// mayBeTime means that the column's name suggests a time.
 	mayBeTime bool
 	seen      traits
-	examples  [traitCount]example
+	examples  []example
 	// typedCells and textCells count what the last scan saw. The majority tells a column of
 	// numbers with one bad cell from a column of text with one number.
 	typedCells, textCells int64
@@ -91,26 +89,22 @@ func suggestsTime(name string) bool {
 
 // observe adds the traits of a cell, and reports whether one of them is new.
 func (c *column) observe(t traits, cell record.Cell, r record.Reader) bool {
-	fresh := t &^ c.seen
-	if fresh == 0 {
+	if t&^c.seen == 0 {
 		return false
 	}
 	c.seen |= t
-	e := example{r.Position(), fmt.Sprintf("%.60q", cell.Text)}
-	for ; fresh != 0; fresh &= fresh - 1 {
-		c.examples[bits.TrailingZeros32(uint32(fresh))] = e
-	}
+	c.examples = append(c.examples, example{t, r.Position(), fmt.Sprintf("%.60q", cell.Text)})
 	return true
 }
 
 // example returns the first cell that had one of the traits.
-func (c *column) example(some traits) (first example) {
-	for rest := some & c.seen; rest != 0; rest &= rest - 1 {
-		if e := c.examples[bits.TrailingZeros32(uint32(rest))]; first.text == "" || e.position.Number < first.position.Number {
-			first = e
+func (c *column) example(some traits) example {
+	for _, e := range c.examples {
+		if e.traits.has(some) {
+			return e
 		}
 	}
-	return first
+	return example{}
 }
 
 // value is a classified cell. One value is reused for all cells, to avoid allocations.

@@ -94,7 +94,7 @@ func (r *CSVReader) Next() ([]record.Cell, error) {
 	width := len(r.columns)
 	// A separator at the end of the header or of a row adds no field.
 	if len(fields) > width && !isBlank(fields[width:]) || len(fields) < width && (len(fields) < width-1 || r.columns[width-1].Name != "" || r.options.HeaderLine == NoHeader) {
-		return nil, atLine(r.firstLine, fmt.Errorf("the row has %d fields, but the file has %d columns separated by %q; "+
+		return nil, atLine(r.firstLine, fmt.Errorf("the row has %d field(s), but the file has %d column(s) separated by %q; "+
 			"if the header or the delimiter is another one, use --header-line or --delimiter", len(fields), width, r.delimiter))
 	}
 	r.cells[width-1] = record.Cell{}

@@ -3,6 +3,7 @@ package textfile
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -119,12 +120,14 @@ func (d *decoder) Read(p []byte) (int, error) {
 }
 
 func countASCII(s []byte) int {
-	for i, c := range s {
-		if c >= utf8.RuneSelf {
-			return i
-		}
+	n := 0
+	for len(s)-n >= 8 && binary.LittleEndian.Uint64(s[n:])&0x8080808080808080 == 0 {
+		n += 8
 	}
-	return len(s)
+	for n < len(s) && s[n] < utf8.RuneSelf {
+		n++
+	}
+	return n
 }
 
 // looksLikeWindows1252 reports whether s is not UTF-8 and has accents as Western languages use
@@ -161,6 +164,7 @@ func looksLikeWindows1252(s []byte) bool {
 // checkText returns an error if a line was not valid in the file's encoding.
 func (d *decoder) checkText(line []byte) error {
 	switch {
+	case d.decoded == nil: // everything so far was ASCII
 	case d.isLossy && bytes.Contains(line, []byte("\ufffd")):
 		return fmt.Errorf("the text is not valid %s; name the file's encoding with --encoding", d.name)
 	case !utf8.Valid(line):

@@ -35,7 +35,9 @@ type Options struct {
 }
 
 var (
-	jsonObject = regexp.MustCompile(`^\s*\{\s*["}]`)
+	// jsonObject allows remarks above the first object. They are then reported as invalid JSON,
+	// which is better than loading the file as one column of text.
+	jsonObject = regexp.MustCompile(`^\s*(?:(?:#|//|\x60{3}).*\s+)*\{\s*["}]`)
 	jsonArray  = regexp.MustCompile(`^\s*\[\s*[{\]]`)
 )
 

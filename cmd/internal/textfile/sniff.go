@@ -16,7 +16,7 @@ import (
 const sampleRecords = 200
 
 // delimiterLine is the first line with which Excel names the delimiter.
-var delimiterLine = regexp.MustCompile(`^"?sep=([ -~\t])"?[ ,;]*[\r\n]`)
+var delimiterLine = regexp.MustCompile(`^sep=([ -~\t])[ ,;]*[\r\n]`)
 
 // shape summarizes a record of the sample.
 type shape struct {
@@ -27,6 +27,9 @@ type shape struct {
 	// isRemark means that the record starts like "# comment" or "Station:".
 	isRemark    bool
 	beforeBlank bool
+	// hasStrayQuote means that an unquoted field has a quotation mark, as it does when the record
+	// is split at a character inside a quoted field.
+	hasStrayQuote bool
 }
 
 // layout is one way to read the sample.
@@ -107,6 +110,7 @@ func sampleShapes(sample []byte, end, delimiter byte, skip int64, noQuotes bool)
 				continue
 			}
 			sh.filled++
+			sh.hasStrayQuote = sh.hasStrayQuote || !f.isQuoted && bytes.IndexByte(text, '"') >= 0
 			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted) && looksLikeData(text)
 			sh.isRemark = sh.isRemark || i == 0 && (text[0] == '#' || text[len(text)-1] == ':')
 		}
@@ -154,14 +158,17 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 	}
 	l.header = shapes[start]
 	for _, sh := range shapes[start:] {
-		if sh.fields == l.width {
+		switch {
+		case sh.fields != l.width:
+			l.score -= 4
+		case sh.hasStrayQuote:
 			l.score++
-		} else {
-			l.score -= 2
+		default:
+			l.score += 2
 		}
 	}
 	if l.header.hasData && !isFirst {
-		l.score--
+		l.score -= 2
 	}
 	return l
 }
@@ -190,7 +197,8 @@ func isPreamble(shapes []shape, width int) bool {
 	case shapes[1+i].hasData:
 		return false
 	}
-	if sh.filled == 1 && (width > 2 || sh.beforeBlank || len(shapes) > 2+i && shapes[2+i].hasData) {
+	// Names above names above data are a title, or the upper row of a header that groups columns.
+	if sh.filled == 1 && width > 2 || sh.filled*2 <= width && len(shapes) > 2+i && shapes[2+i].hasData {
 		return true
 	}
 	// A short record of names could be the header of a table of text that lacks some names.

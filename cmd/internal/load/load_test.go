@@ -1,0 +1,172 @@
+package load
+
+import (
+	"context"
+	"io"
+	"math/big"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// convert returns the types that a file gets and its rows as COPY would receive them.
+func convert(ctx context.Context, file string, o Options, existing []Column) (types, rows string, _ error) {
+	s, err := newSource(ctx, "-", strings.NewReader(file))
+	defer s.close()
+	if err != nil {
+		return "", "", err
+	}
+	im := &importer{Options: o, existing: existing, sources: []*source{s}}
+	if err := im.planFromAllRows(ctx); err != nil {
+		return "", "", err
+	}
+	var out strings.Builder
+	err = s.read(ctx, o.Text, nil, func(r record.Reader) error {
+		_, err := io.Copy(&out, im.newCopyData(s, r))
+		return err
+	})
+	var names []string
+	for _, c := range im.plan.columns {
+		names = append(names, c.Type)
+	}
+	return strings.Join(names, ","), strings.TrimSuffix(out.String(), "\n"), err
+}
+
+func TestColumns(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	require.NoError(t, err)
+	for _, c := range []struct {
+		// cells are the header and the cells of one column, separated by "|".
+		cells    string
+		options  Options
+		existing string
+		// want is the type and the values, or a part of the error.
+		want string
+	}{
+		{cells: "n|1|-2|N/A", want: `bigint: 1|-2|\N`},
+		{cells: "n|1|007", want: "text: 1|007"},
+		{cells: "n|+4915112345678", want: "text: +4915112345678"},
+		{cells: "n|1|9223372036854775808", want: "numeric: 1|9223372036854775808"},
+		{cells: "n|0.5|9007199254740993", want: "numeric: 0.5|9007199254740993"},
+		{cells: "n|1|2.5|NaN", want: "double precision: 1|2.5|NaN"},
+		{cells: "n|1,234|2,5", want: "double precision: 1.234|2.5"},
+		{cells: "n|1,234|2.5", want: "double precision: 1234|2.5"},
+		{cells: "n|1.234|1.234.567", want: "bigint: 1234|1234567"},
+		{cells: "n|1,234", want: `line 2, column "n": "1,234" is ambiguous: the comma could group thousands or be the decimal mark; use --decimal`},
+		{cells: "n|1.234", want: `"1.234" is ambiguous`},
+		{cells: "n|1.234", options: Options{DecimalMark: ','}, want: "bigint: 1234"},
+		{cells: "n|1.5", options: Options{DecimalMark: ','}, want: "does not have the decimal mark"},
+		{cells: "n|1.5|2,5", want: "different decimal marks"},
+		{cells: "n|192.168.100.200", want: "text: 192.168.100.200"},
+		{cells: "n|1|2|#DIV/0!", want: `line 4, column "n": "#DIV/0!" is not a number`},
+		{cells: "n|a|1|NA", want: "text: a|1|NA"},
+		{cells: "n|TRUE|false|null", want: `boolean: TRUE|false|\N`},
+		{cells: "d|03/04/2024", want: "--date-order dmy"},
+		{cells: "d|03/04/2024|13/04/2024", want: "date: 2024-04-03|2024-04-13"},
+		{cells: "d|03/04/2024|4/13/2024 1:05 PM", want: "timestamp: 2024-03-04 00:00:00|2024-04-13 13:05:00"},
+		{cells: "d|03.04.2024", want: "date: 2024-04-03"},
+		{cells: "d|13/04/2024|04/13/2024", want: "has the day first"},
+		{cells: "d|13/04/2024", options: Options{DateOrder: literal.MDY}, want: "not a valid date in the order mdy"},
+		{cells: "d|31/01/24", want: "--date-order"},
+		{cells: "d|31-Jan-24", want: "--first-year"},
+		{cells: "d|31/01/69|31/01/70", options: Options{DateOrder: literal.DMY, FirstYear: 1970}, want: "date: 2069-01-31|1970-01-31"},
+		{cells: "d|2024-02-28|2024-02-29|2024-02-30", want: `line 4, column "d": "2024-02-30" is not a valid date`},
+		{cells: "d|2024-01-01T01:00+01:00|2024-01-01 10:00", want: "--timezone"},
+		{cells: "d|2024-01-01 10:00", options: Options{Zone: berlin}, want: "timestamptz: 2024-01-01 10:00:00"},
+		{cells: "createdAt|1704067200|1704067200500", want: "timestamptz: 2024-01-01 00:00:00Z|2024-01-01 00:00:00.5Z"},
+		{cells: "bytes|1704067200", want: "bigint: 1704067200"},
+		{cells: "response_time|1704067200", want: "bigint: 1704067200"},
+		{cells: "date|20240131", want: "date: 2024-01-31"},
+		{cells: "date|45292", want: "--epoch excel"},
+		{cells: "date|45292.5", options: Options{Epoch: literal.SpreadsheetDays}, want: "timestamp: 2024-01-01 12:00:00"},
+		{cells: "n|007|5.0|1e3", existing: "integer", want: "integer: 007|5|1000"},
+		{cells: "n|5.5", existing: "integer", want: "is not a whole number"},
+		{cells: "n|1,234|03/04/2024|NA", existing: "text", want: "text: 1,234|03/04/2024|NA"},
+		{cells: "n|1704067200", existing: "timestamp", want: "timestamp: 2024-01-01 00:00:00"},
+		{cells: "n|5", existing: "timestamptz", want: "--epoch"},
+		{cells: "n|now", existing: "timestamptz", want: "is not a valid date"},
+		{cells: "n|2024-01-01T10:00+05:00", existing: "timestamp", want: "--timezone"},
+		{cells: "n|2024-01-01T10:00+05:00", existing: "timestamp", options: Options{Zone: berlin}, want: "timestamp: 2024-01-01 06:00:00"},
+		{cells: "n|2024-01-01 10:00:00", existing: "date", want: "has a time of day"},
+		{cells: "n", want: "there are no rows"},
+	} {
+		var existing []Column
+		if c.existing != "" {
+			existing = []Column{{Name: "n", Type: c.existing}}
+		}
+		c.options.Text.Delimiter = ';'
+		types, rows, err := convert(t.Context(), strings.ReplaceAll(c.cells, "|", "\n"), c.options, existing)
+		if err != nil {
+			require.ErrorContains(t, err, c.want, c.cells)
+		} else {
+			require.Equal(t, c.want, types+": "+strings.ReplaceAll(rows, "\n", "|"), c.cells)
+		}
+	}
+}
+
+// TestNumbersKeepTheirValue: whichever type a column of numbers gets, that type holds each exactly.
+func TestNumbersKeepTheirValue(t *testing.T) {
+	number := rapid.StringMatching(`-?(0|[1-9]\d{0,24})(\.\d{1,12})?`)
+	ctx := t.Context()
+	rapid.Check(t, func(t *rapid.T) {
+		cells := rapid.SliceOfN(number, 1, 4).Draw(t, "cells")
+		sqlType, rows, err := convert(ctx, "n\n"+strings.Join(cells, "\n"), Options{}, nil)
+		require.NoError(t, err)
+		require.Equal(t, cells, strings.Split(rows, "\n"))
+		for _, cell := range cells {
+			exact, _ := new(big.Rat).SetString(cell)
+			switch f, _ := exact.Float64(); sqlType {
+			case "bigint":
+				require.True(t, exact.IsInt() && exact.Num().IsInt64(), cell)
+			case "double precision":
+				_, fraction, _ := strings.Cut(strings.TrimRight(cell, "0"), ".")
+				stored, _ := new(big.Rat).SetString(big.NewFloat(f).Text('f', len(fraction)))
+				shortest, _ := new(big.Rat).SetString(big.NewFloat(f).Text('f', -1))
+				require.True(t, stored.Cmp(exact) == 0 || shortest.Cmp(exact) == 0, cell)
+			default:
+				require.Equal(t, "numeric", sqlType)
+			}
+		}
+	})
+}
+
+func TestQuoteTable(t *testing.T) {
+	for name, want := range map[string]string{"Cpu": `"cpu"`, `s."My.""T"`: `"s"."My.""T"`, "a; b": `"a; b"`, "a.b.c": "", `a"b`: "", "": ""} {
+		got, err := QuoteTable(name)
+		require.Equal(t, want, got)
+		require.Equal(t, want == "", err != nil)
+	}
+}
+
+// FuzzConvert: a plan from all rows holds for each of them, and no cell breaks out of its field.
+func FuzzConvert(f *testing.F) {
+	f.Add("ts;n;s\n03.04.2024 10:00;1.234,5;\"a\tb\\\"\n1704067200;NA;x\n")
+	f.Add(`{"date":20240131,"a":[1],"b":"1,234"}` + "\n" + `{"a":"x","b":true}`)
+	f.Fuzz(func(t *testing.T, file string) {
+		_, rows, err := convert(t.Context(), file, Options{}, nil)
+		require.NotErrorIs(t, err, errPlanChanged)
+		lines := strings.Split(rows, "\n")
+		for _, line := range lines {
+			require.Equal(t, strings.Count(lines[0], "\t"), strings.Count(line, "\t"))
+		}
+	})
+}
+
+func BenchmarkFlights(b *testing.B) {
+	s, err := newSource(b.Context(), "../../../e2e/testdata/flights-100k.csv.gz", nil)
+	require.NoError(b, err)
+	im := &importer{sources: []*source{s}}
+	require.NoError(b, im.planFromAllRows(b.Context()))
+	for b.Loop() {
+		require.NoError(b, s.read(b.Context(), im.Text, nil, func(r record.Reader) error {
+			_, err := io.Copy(io.Discard, im.newCopyData(s, r))
+			return err
+		}))
+	}
+}

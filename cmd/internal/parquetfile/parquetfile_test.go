@@ -1,0 +1,105 @@
+package parquetfile
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+type point struct {
+	At   time.Time `parquet:"at,timestamp(millisecond)"`
+	Tags []string  `parquet:"tags,list"`
+}
+
+type sample struct {
+	Big    uint64           `parquet:"big"`
+	Price  int64            `parquet:"price,decimal(2:12)"`
+	Name   *string          `parquet:"name,optional"`
+	Points []point          `parquet:"points,list"`
+	Counts map[int32]string `parquet:"counts"`
+	Plain  []float64        `parquet:"plain"`
+}
+
+func sampleFile(t testing.TB, options ...parquet.WriterOption) []byte {
+	var file bytes.Buffer
+	points := []point{{time.UnixMilli(1500), []string{"a", `"`}}, {time.UnixMilli(-1), nil}}
+	rows := []sample{{1<<64 - 1, -5, new(""), points, map[int32]string{7: "x"}, []float64{1.5, 2}}, {}}
+	require.NoError(t, parquet.Write(&file, rows, append(options, parquet.MaxRowsPerRowGroup(1))...))
+	return file.Bytes()
+}
+
+// readAll returns the types, followed by the rows.
+func readAll(file []byte) ([][]string, error) {
+	r, err := Open(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return nil, err
+	}
+	rows := [][]string{nil}
+	for _, c := range r.Columns() {
+		rows[0] = append(rows[0], c.Type)
+	}
+	for {
+		cells, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return rows, nil
+		} else if err != nil {
+			return nil, err
+		}
+		var row []string
+		for _, c := range cells {
+			if c.Kind == record.Null {
+				c.Text = []byte("NULL")
+			}
+			row = append(row, string(c.Text))
+		}
+		rows = append(rows, row)
+	}
+}
+
+func TestTypesAndNesting(t *testing.T) {
+	rows, err := readAll(sampleFile(t))
+	require.NoError(t, err)
+	require.Equal(t, [][]string{
+		{"numeric(20,0)", "numeric(12,2)", "text", "jsonb", "jsonb", "jsonb"},
+		{
+			"18446744073709551615", "-0.05", "",
+			`[{"at":"1970-01-01 00:00:01.5Z","tags":["a","\""]},{"at":"1969-12-31 23:59:59.999Z","tags":[]}]`, `{"7":"x"}`, "[1.5,2]",
+		},
+		{"0", "0.00", "NULL", "[]", "{}", "[]"},
+	}, rows)
+}
+
+// TestTypesFromMetadata: only the name of a built-in type gets from a file into a statement.
+func TestTypesFromMetadata(t *testing.T) {
+	for declared, want := range map[string]string{"character varying(5)[]": "character varying(5)[]", "text, extra int": "text", "mood": "text"} {
+		rows, err := readAll(sampleFile(t, parquet.KeyValueMetadata(typesKey, `{"name":"`+declared+`"}`)))
+		require.NoError(t, err)
+		require.Equal(t, want, rows[0][2])
+	}
+}
+
+func TestTruncatedFile(t *testing.T) {
+	file := sampleFile(t)
+	for size := range len(file) {
+		_, err := readAll(file[:size])
+		require.ErrorContains(t, err, "damaged", "%d bytes", size)
+	}
+}
+
+// FuzzRead: a damaged file gives an error or whole rows, and never a panic.
+func FuzzRead(f *testing.F) {
+	f.Add(sampleFile(f))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		rows, _ := readAll(file)
+		for _, row := range rows {
+			require.Len(t, row, len(rows[0]))
+		}
+	})
+}

@@ -1,0 +1,188 @@
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"pgregory.net/rapid"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+const null = "<NULL>"
+
+// readAll returns the column names, followed by the rows.
+func readAll(in io.Reader, o Options) ([][]string, error) {
+	r, err := Open(in, o)
+	if err != nil {
+		return nil, err
+	}
+	rows := [][]string{nil}
+	for {
+		cells, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		var row []string
+		for _, c := range cells {
+			if c.Kind == record.Null {
+				c.Text = []byte(null)
+			}
+			row = append(row, string(c.Text))
+		}
+		rows = append(rows, row)
+	}
+	for _, c := range r.Columns() {
+		rows[0] = append(rows[0], c.Name)
+	}
+	return rows, nil
+}
+
+func encode(t require.TestingT, e encoding.Encoding, text string) string {
+	encoded, err := e.NewEncoder().String(text)
+	require.NoError(t, err)
+	return encoded
+}
+
+// TestSavedForms: a table reads the same in any combination of the ways in which people save it.
+func TestSavedForms(t *testing.T) {
+	encodings := []encoding.Encoding{
+		unicode.UTF8, unicode.UTF8BOM, charmap.Windows1252, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.UseBOM), unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		want := [][]string{{"day", "city", "value"}}
+		for range rapid.IntRange(2, 20).Draw(t, "rows") {
+			want = append(want, []string{
+				"2024-01-31", rapid.SampledFrom([]string{"Zürich", "a, b", "x;y", `5" nail`, "two\nlines", null}).Draw(t, "city"),
+				rapid.SampledFrom([]string{"1", "2.5", "3,5"}).Draw(t, "value"),
+			})
+		}
+		delimiter := rapid.SampledFrom([]string{",", ";", "\t", "|"}).Draw(t, "delimiter")
+		quoteAll, padding := rapid.Bool().Draw(t, "quoteAll"), rapid.SampledFrom([]string{"", " "}).Draw(t, "padding")
+		lines := rapid.SampledFrom([][]string{nil, {"Readings"}, {"Readings, March 2024", ""}, {"Readings" + delimiter + delimiter}, {"Station:" + delimiter + "Oslo", "# raw"}}).Draw(t, "title")
+		lines = append([]string(nil), lines...)
+		for _, row := range want {
+			var fields []string
+			for _, text := range row {
+				if text = strings.TrimPrefix(text, null); quoteAll || strings.ContainsAny(text, delimiter+"\"\n") {
+					text = `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
+				}
+				fields = append(fields, text)
+			}
+			lines = append(lines, strings.Join(fields, delimiter+padding))
+			lines = append(lines, rapid.SampledFrom([][]string{nil, nil, nil, {""}, {delimiter + delimiter}}).Draw(t, "gap")...)
+		}
+		file := strings.Join(lines, rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "end"))
+		got, err := readAll(iotest.HalfReader(strings.NewReader(encode(t, rapid.SampledFrom(encodings).Draw(t, "encoding"), file))), Options{})
+		require.NoError(t, err, "%q", file)
+		require.Equal(t, want, got, "%q", file)
+	})
+}
+
+// TestWriteThenRead: any text comes back unchanged, and no field starts a formula.
+func TestWriteThenRead(t *testing.T) {
+	pieces := []string{"a", "1", "Total", ",", ";", "|", "\t", "\n", "\r", `"`, "'", " ", "=", "-", "@", "#", ":", `\N`, "é", "{", "[", "sep=", "\x1a"}
+	text := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 4), func(s []string) string { return strings.Join(s, "") })
+	// A header of nothing but quoted numbers needs --header-line.
+	isName := func(s string) bool { return s != "" && !looksLikeData(bytes.TrimSpace([]byte(s))) }
+	rapid.Check(t, func(t *rapid.T) {
+		width := rapid.IntRange(1, 4).Draw(t, "width")
+		want := [][]string{rapid.SliceOfN(text.Filter(isName), width, width).Draw(t, "names")}
+		want = append(want, rapid.SliceOfN(rapid.SliceOfN(rapid.OneOf(text, rapid.Just(null)), width, width), 0, 6).Draw(t, "rows")...)
+		var file bytes.Buffer
+		w, err := NewCSVWriter(&file, want[0], false)
+		require.NoError(t, err)
+		for _, row := range want[1:] {
+			cells := make([]record.Cell, width)
+			for i, s := range row {
+				if s != null {
+					cells[i] = record.Cell{Text: []byte(s), Kind: record.String}
+				}
+			}
+			require.NoError(t, w.Write(cells))
+		}
+		require.NoError(t, w.Close())
+		got, err := readAll(bytes.NewReader(file.Bytes()), Options{})
+		require.NoError(t, err, "%q", file.String())
+		require.Equal(t, want, got, "%q", file.String())
+
+		shown, err := readAll(&file, Options{Verbatim: true})
+		require.NoError(t, err)
+		for _, row := range shown {
+			for _, s := range row {
+				require.NotRegexp(t, `^ *[-=+@\t\r]`, s)
+			}
+		}
+	})
+}
+
+func TestFiles(t *testing.T) {
+	ascii := "a,b\n" + strings.Repeat("x,1\n", sampleBytes/2)
+	for name, c := range map[string]struct {
+		file    string
+		options Options
+		// want is the header and the last row, or a part of the error.
+		want string
+	}{
+		"late accent":         {file: ascii + "\xe9,2\n", want: "a|b é|2"},
+		"late UTF-8":          {file: ascii + "é,2\n", want: "a|b é|2"},
+		"damaged UTF-8":       {file: "a,b\né,1\n\xe9,2\n", want: "line 3: the text is not valid UTF-8"},
+		"Cyrillic":            {file: encode(t, charmap.Windows1251, "a,b\nМосква,1\n"), want: "line 2: the text is not valid UTF-8; name the file's encoding with --encoding"},
+		"named encoding":      {file: encode(t, charmap.Windows1251, "a,b\nМосква,1\n"), options: Options{Encoding: "cp1251"}, want: "a|b Москва|1"},
+		"sep line":            {file: "sep=;\na,x;b\n1,5;2\n", want: "a,x|b 1,5|2"},
+		"two delimiters":      {file: "a,x;b\nc,y;d\n", want: "choose one with --delimiter"},
+		"no header":           {file: "2024-01-01,5\n2024-01-02,6\n", want: "line 1: the header seems to be missing"},
+		"years as names":      {file: "land,2023\nx,5\n", options: Options{HeaderLine: 1}, want: "land|2023 x|5"},
+		"two header rows":     {file: "Place,,Values,\ncity,land,low,high\nx,y,1,2\n", want: "city|land|low|high x|y|1|2"},
+		"unnamed index":       {file: ",a\n0,x\n1,y\n", want: "|a 1|y"},
+		"short rows":          {file: "a,b,c\nx,y\nx,y\nx,y\n", want: "line 2: the row has 2 field"},
+		"long rows":           {file: "a,b\nx,y,z\nx,y,z\nx,y,z\n", want: "line 2: the row has 3 field"},
+		"line after newlines": {file: "a,b\n\"1\n2\",3\n\n4\n", want: "line 5: the row has 1 field"},
+		"open quote":          {file: "a,b\n1,2\n\"3,4\n5,6\n", want: "line 3: a quotation mark is never closed"},
+		"no quotes":           {file: "a\tb\n\"3\t4\n", options: Options{NoQuotes: true}, want: `a|b "3|4`},
+		"endless row":         {file: "a,b\n1,2\n\"" + strings.Repeat("x", record.MaxRowBytes+1), want: "line 3: the row is longer than 16 MiB"},
+		"total":               {file: "a,b\nx,1\nTotal,1\n\n", want: "line 3: the last row seems to be a total"},
+		"total skipped":       {file: "a,b\nx,1\nTotal,1\n", options: Options{TotalRow: "skip"}, want: "a|b x|1"},
+		"one column":          {file: "name\nAda\nDoe, J\n", want: "name Doe, J"},
+		"JSON":                {file: "{\"b\":1}\n\n{\"a\":[1, 2],\"b\":\"\\u00e9\"}\n", want: "b|a é|[1, 2]"},
+		"JSON with a remark":  {file: "// exported\n{\"a\":1}\n", want: "line 1: invalid JSON"},
+		"JSON key twice":      {file: "{\"a\":1}\n{\"a\":1,\"a\":2}\n", want: `line 2: the key "a" occurs twice`},
+		"JSON array":          {file: `[{"a":1}]`, want: "one JSON array"},
+		"empty":               {file: "\xef\xbb\xbf\n", want: "the file is empty"},
+	} {
+		rows, err := readAll(strings.NewReader(c.file), c.options)
+		if err != nil {
+			require.ErrorContains(t, err, c.want, name)
+		} else {
+			require.Equal(t, c.want, strings.Join(rows[0], "|")+" "+strings.Join(rows[len(rows)-1], "|"), name)
+		}
+	}
+}
+
+// FuzzOpen: any bytes give an error or valid text, however they are cut into reads.
+func FuzzOpen(f *testing.F) {
+	for _, seed := range []string{"t\n\na;b\r\n\"x\"\"\n\";1,5\n", "{\"a\":{\"b\":1}}\n{\"c\":null}", "\xff\xfea\x00,\x00b\x00", "a,b\n\xe9,1\nTotal,1"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		rows, err := readAll(bytes.NewReader(file), Options{})
+		again, errAgain := readAll(iotest.OneByteReader(bytes.NewReader(file)), Options{})
+		require.Equal(t, err == nil, errAgain == nil)
+		require.Equal(t, rows, again)
+		for _, row := range rows {
+			require.LessOrEqual(t, len(row), len(rows[0]))
+			require.Equal(t, strings.ToValidUTF8(strings.Join(row, ","), ""), strings.Join(row, ","))
+		}
+	})
+}
