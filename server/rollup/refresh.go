@@ -140,10 +140,14 @@ func (s *Service) isResting() bool {
 	return time.Now().Before(s.restUntil)
 }
 
+// rest extends the pause by d. The jobs of all continuous aggregates share it, so their pauses add up.
 func (s *Service) rest(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.restUntil = time.Now().Add(d)
+	if now := time.Now(); s.restUntil.Before(now) {
+		s.restUntil = now
+	}
+	s.restUntil = s.restUntil.Add(d)
 }
 
 // staleIn returns the times in a span whose stored rows are neither current nor frozen.
