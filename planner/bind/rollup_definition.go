@@ -109,7 +109,9 @@ func (b *Binder) checkRollupRelations(o *schema.Object, source schema.ObjectID) 
 		sourceSeen = sourceSeen || ref.ID == source
 		t := b.View().TableByID(schema.TableID(ref.ID))
 		if t == nil {
-			if other := b.View().ObjectByID(ref.ID); other.Rollup() == nil || source != 0 && ref.ID != source {
+			// The text also refers to types, which have no rows.
+			other := b.View().ObjectByID(ref.ID)
+			if other != nil && other.View != nil && (other.Rollup() == nil || source != 0 && ref.ID != source) {
 				return invalidRollup("It reads %s, which is neither a table nor the continuous aggregate that it divides into buckets.", b.DescribeObject(other))
 			}
 			continue

@@ -43,8 +43,8 @@ func lookUp(view *catalog.View, id schema.ObjectID, zones *value.Zones) (*rollup
 		}
 		r.levels = append(r.levels, level)
 		for _, ref := range o.View.Refs {
-			if ref.ID != o.Rollup().Source {
-				r.joined = append(r.joined, view.TableByID(schema.TableID(ref.ID)))
+			if t := view.TableByID(schema.TableID(ref.ID)); t != nil && ref.ID != o.Rollup().Source {
+				r.joined = append(r.joined, t)
 			}
 		}
 	}
