@@ -47,7 +47,7 @@ func TestTimeBucket(t *testing.T) {
 		{`time_bucket(10, 23, 5)`, "15"},
 		{`time_bucket('10'::int8, '-5'::int8, '5'::int8)`, "-5"},
 		{`time_bucket('3'::int2, '7'::int2)`, "6"},
-		{`time_bucket('10'::int2, '-32768'::int2)`, "! 22008 timestamp out of range"},
+		{`time_bucket('10'::int2, '-32768'::int2)`, "! 22003 timestamp out of range"},
 		{`time_bucket(0, 23)`, "! 22023 period must be greater than 0"},
 		{`time_bucket('0', '2021-01-01'::timestamp)`, "! 22023 period must be greater than 0"},
 		{`time_bucket('-1 mon', '2021-01-01'::timestamp)`, "! 22023 period must be greater than 0"},

@@ -566,9 +566,7 @@ func (s *Scan) choose() (err error) {
 		return nil
 	}
 	if s.keep != nil {
-		n := len(s.sel)
-		s.sel = append(s.sel[:0], s.keep(s.cols[s.by], vector.Rows{N: s.out.Len, Sel: s.sel}).Selection()...)
-		s.unwanted += int64(n - len(s.sel))
+		s.keepWanted()
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 // Package ddl binds the statements that create, alter and drop tables, indexes, views, sequences,
-// types and schemas. It also binds COMMENT, TRUNCATE, SELECT INTO, and calls such as
-// create_hypertable, which look like queries but change a table's definition.
+// types and schemas. It also binds COMMENT, TRUNCATE and SELECT INTO.
+//
+// A function such as create_hypertable can be called anywhere in a query, so its arguments are
+// known only while that query runs. The session passes each call to BindCall at that point, and
+// runs the result as a statement of the same transaction.
 //
 // The result is a plan that applies a catalog change; executor/ddl runs it. Binding does no I/O and
 // changes nothing. When an ALTER TABLE must check or rewrite stored rows, the plan says so, and the

@@ -16,6 +16,11 @@
 // plus the transaction's own changes. DDL locks the tables that it changes, and other sessions
 // see nothing of it before the commit.
 //
+// A query can call functions that change tables, such as create_hypertable. Each call runs as a DDL
+// statement within the query (call.go). The query cannot restart on its own after such a call, so a
+// conflict then fails or reruns the whole transaction. drop_chunks removes its slices only after
+// the commit (chunks_drop.go).
+//
 // # Cursors
 //
 // A cursor (cursor.go) is a running plan. DECLARE makes a portal with a cursor, which FETCH reads

@@ -20,6 +20,10 @@ func tuningSettings() []Definition {
 		name := "enable_" + plan
 		add(name, "on", boolean(name), "Enables the planner's use of "+strings.ReplaceAll(plan, "_", " ")+" plans.")
 	}
+	for _, plan := range []string{"aggregate", "join"} {
+		name := "enable_partitionwise_" + plan
+		add(name, "off", boolean(name), "Enables partitionwise "+plan+" plans.")
+	}
 	add("geqo", "on", boolean("geqo"), "Enables genetic query optimization.")
 	for _, c := range [][3]string{
 		{"seq_page_cost", "1", "a sequentially fetched disk page"},

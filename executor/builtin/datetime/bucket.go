@@ -382,12 +382,12 @@ func bucketInt[T kernel.Integer](low, high int64) kernel.Func {
 			}
 			rest := v - shift
 			if (v^shift)&(v^rest) < 0 || rest < low || rest > high {
-				return timestampOutOfRange() // TimescaleDB says so for every type
+				return integerBucketOutOfRange()
 			}
 			start := floorDiv(rest, width) * width
 			sum := start + shift
 			if start > rest || start < low || sum < low || sum > high {
-				return timestampOutOfRange() // TimescaleDB says so for every type
+				return integerBucketOutOfRange()
 			}
 			d[i] = T(sum)
 		}
@@ -431,4 +431,9 @@ func dateBin(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vect
 		out.I64[i] = lo
 	}
 	return nil
+}
+
+// integerBucketOutOfRange is TimescaleDB's error, which speaks of a timestamp for integers too.
+func integerBucketOutOfRange() error {
+	return sqlerr.New(sqlerr.NumericValueOutOfRange, "timestamp out of range")
 }
