@@ -53,6 +53,8 @@ type Options struct {
 	// Statistics returns what a sample has shown about a table. It must do no I/O. Both the
 	// function and its result may be nil.
 	Statistics func(*schema.Table) *estimate.Statistics
+	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
+	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
 	Check func() error
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
@@ -201,7 +203,7 @@ func surroundings(o Options) resolve.Options {
 		Upgrading: o.Upgrading, Level: o.Level,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
-		Check: o.Check,
+		Check: o.Check, Setting: o.Setting,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // Project is the operator. A column of the input that it passes on is shared,
@@ -14,8 +15,11 @@ import (
 type Project struct {
 	input op.Operator
 	exprs *compute.Program
-	q     *op.Context
-	out   vector.Batch
+	// passed has, for each result column, the input column that it repeats, or -1. It is nil if an
+	// expression is volatile, because leaving rows out would then change what is called.
+	passed []int
+	q      *op.Context
+	out    vector.Batch
 }
 
 // New returns a Project over input, whose columns have the types in.
@@ -24,7 +28,27 @@ func New(input op.Operator, in []types.Type, exprs []expr.Expr) (*Project, error
 	if err != nil {
 		return nil, err
 	}
-	return &Project{input: input, exprs: p}, nil
+	return &Project{input: input, exprs: p, passed: passedColumns(exprs)}, nil
+}
+
+func passedColumns(exprs []expr.Expr) []int {
+	passed := make([]int, len(exprs))
+	for i, e := range exprs {
+		passed[i] = -1
+		if c, ok := e.(expr.Column); ok {
+			passed[i] = c.Index
+		} else if expr.VolatilityOf(e) == function.Volatile {
+			return nil
+		}
+	}
+	return passed
+}
+
+// Choose implements op.Lazy for a column that repeats one of the input.
+func (p *Project) Choose(column int, keep op.Keep) {
+	if p.passed != nil && p.passed[column] >= 0 {
+		op.Choose(p.input, p.passed[column], keep)
+	}
 }
 
 // Open opens the input.

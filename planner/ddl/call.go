@@ -26,6 +26,7 @@ var calls = map[string]func(*binder, *Call) (*bound.Statement, error){
 	"set_chunk_time_interval":   (*binder).setChunkInterval,
 	"set_partitioning_interval": (*binder).setChunkInterval,
 	"set_number_partitions":     (*binder).setNumberPartitions,
+	"enable_chunk_skipping":     (*binder).enableChunkSkipping,
 
 	"add_retention_policy":               (*binder).addRetentionPolicy,
 	"remove_retention_policy":            removePolicy(schema.JobRetention),

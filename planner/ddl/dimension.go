@@ -194,6 +194,20 @@ func (b *binder) setNumberPartitions(c *Call) (*bound.Statement, error) {
 	return c.answer(change), b.changeLayout(change, t, textOption("partitions", strconv.FormatInt(n, 10)))
 }
 
+// enableChunkSkipping binds enable_chunk_skipping. It has nothing to change, because segments
+// always store the bounds of their columns.
+func (b *binder) enableChunkSkipping(c *Call) (*bound.Statement, error) {
+	t, err := b.ownHypertable(c)
+	if err != nil {
+		return nil, err
+	}
+	column, err := namedColumn(t, c.Text("column_name"))
+	if err != nil {
+		return nil, err
+	}
+	return c.answer(bound.NewChange(b.View()), vector.IntDatum(int64(t.Columns[column].ID)), vector.BoolDatum(true)), nil
+}
+
 func errNoDimension(t *schema.Table) error {
 	return sqlerr.New(codeNoDimension, "hypertable \"%s\" does not have a matching dimension", t.Name)
 }

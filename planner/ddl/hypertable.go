@@ -178,7 +178,7 @@ func checkChunkInterval(col schema.Column, interval *option) error {
 // makeHypertable gives t, whose time column is chosen, what TimescaleDB gives a hypertable: a time
 // column that is NOT NULL, its default width, and slices that are counted from 1970, or from 0 for
 // an integer column.
-func makeHypertable(t *schema.Table, o *options) {
+func (b *binder) makeHypertable(t *schema.Table, o *options) (err error) {
 	col := &t.Columns[t.Time]
 	col.NotNull = true
 	switch {
@@ -186,13 +186,27 @@ func makeHypertable(t *schema.Table, o *options) {
 	case t.UnitUnknown:
 		t.Width = integerChunks[col.Type.ID]
 	default:
-		t.Width = defaultChunkWidth
+		if t.Width, err = b.defaultChunkInterval(t); err != nil {
+			return err
+		}
 	}
 	if t.TimeUnit != 0 {
 		setOrigin(t, 0)
 	} else {
 		setOrigin(t, -vector.EpochUnixMicro)
 	}
+	return nil
+}
+
+// defaultChunkInterval returns the width of a hypertable's slices when the statement names none.
+func (b *binder) defaultChunkInterval(t *schema.Table) (int64, error) {
+	const parameter = "timescaledb.default_chunk_time_interval"
+	if b.Options.Setting != nil {
+		if text, _ := b.Options.Setting(parameter); text != "" {
+			return b.duration(t, parameter, &option{text: text, pos: -1})
+		}
+	}
+	return defaultChunkWidth, nil
 }
 
 // CheckHypertable returns TimescaleDB's error for a table that has no time column.

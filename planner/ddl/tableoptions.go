@@ -302,7 +302,9 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 			}
 		}
 		if o.hypertable {
-			makeHypertable(t, o)
+			if err := b.makeHypertable(t, o); err != nil {
+				return err
+			}
 		}
 		if o.origin != nil {
 			if err := b.origin(t, o.origin); err != nil {

@@ -23,7 +23,7 @@ const (
 	kindDelete
 	kindCreateTable
 	kindChange
-	_ // reserved: an earlier release numbers a node here
+	kindReserved // keeps the numbers that earlier releases use
 	kindTruncate
 	kindProjectSet
 	kindSingleRow

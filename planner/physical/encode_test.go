@@ -362,6 +362,9 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 		}
 	}
 	for k := kindScan; k < kindEnd; k++ {
+		if k == kindReserved {
+			continue
+		}
 		n := newNode(k)
 		fill(reflect.ValueOf(n).Elem(), true)
 		back, err := Decode(Encode(n))

@@ -41,6 +41,8 @@ type Options struct {
 	// Values are the settings that decide what literals mean. Default:
 	// value.Default().
 	Values *value.Settings
+	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
+	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the binding. nil: nothing does.
 	Check func() error
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest

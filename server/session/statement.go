@@ -131,6 +131,7 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 		User: s.userName(), SessionUser: s.vars.Values().SessionUser, Accounts: accounts{s},
 		Temporary: s.temporaryOptions(),
 		Check:     s.check,
+		Setting:   s.setting,
 		Upgrading: s.engine.upgrading,
 		Level:     s.engine.Cluster.View().Level(),
 	}

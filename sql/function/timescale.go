@@ -19,6 +19,7 @@ by_hash(name,int4,any) json
 set_chunk_time_interval(regclass,any,name) void d
 set_partitioning_interval(regclass,any,name) void d
 set_number_partitions(regclass,int4,name) void d
+enable_chunk_skipping(regclass,name,bool) column_stats_id:int4,enabled:bool d
 show_chunks(regclass,any,any,any,any) text r
 drop_chunks(regclass,any,any,bool,any,any) text r d
 refresh_continuous_aggregate(regclass,any,any,bool) void d p
@@ -57,6 +58,7 @@ by_hash(name,int4,any) column_name number_partitions partition_func=NULL
 set_chunk_time_interval(regclass,any,name) hypertable chunk_time_interval dimension_name=NULL
 set_partitioning_interval(regclass,any,name) hypertable partition_interval dimension_name=NULL
 set_number_partitions(regclass,int4,name) hypertable number_partitions dimension_name=NULL
+enable_chunk_skipping(regclass,name,bool) hypertable column_name if_not_exists=false
 show_chunks(regclass,any,any,any,any) relation older_than=NULL newer_than=NULL created_before=NULL created_after=NULL
 drop_chunks(regclass,any,any,bool,any,any) relation older_than=NULL newer_than=NULL verbose=false created_before=NULL created_after=NULL
 refresh_continuous_aggregate(regclass,any,any,bool) continuous_aggregate window_start window_end force=false
