@@ -105,14 +105,17 @@ func sampleShapes(sample []byte, end, delimiter byte, skip int64, noQuotes bool)
 		sh := shape{line: s.firstLine, fields: len(fields)}
 		allQuoted := len(fields) > 1 && !slices.ContainsFunc(fields, func(f field) bool { return !f.isQuoted })
 		for i, f := range fields {
-			text := bytes.TrimSpace(f.text)
+			text := f.text
+			if !f.isQuoted {
+				text = bytes.TrimSpace(text)
+			}
 			if len(text) == 0 {
 				continue
 			}
 			sh.filled++
 			sh.hasStrayQuote = sh.hasStrayQuote || !f.isQuoted && bytes.IndexByte(text, '"') >= 0
 			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted) && looksLikeData(text)
-			sh.isRemark = sh.isRemark || i == 0 && (text[0] == '#' || text[len(text)-1] == ':')
+			sh.isRemark = sh.isRemark || i == 0 && !f.isQuoted && looksLikeRemark(text)
 		}
 		if sh.filled > 0 || err != nil {
 			shapes = append(shapes, sh)
@@ -122,6 +125,8 @@ func sampleShapes(sample []byte, end, delimiter byte, skip int64, noQuotes bool)
 	}
 	return shapes
 }
+
+func looksLikeRemark(text []byte) bool { return text[0] == '#' || text[len(text)-1] == ':' }
 
 func looksLikeData(text []byte) bool {
 	_, isTime := literal.ParseTime(text)
@@ -202,5 +207,6 @@ func isPreamble(shapes []shape, width int) bool {
 		return true
 	}
 	// A short record of names could be the header of a table of text that lacks some names.
-	return sh.beforeBlank || sh.hasData || i > 0 || sh.filled*2 <= width && sh.fields < width
+	isSetApart := slices.ContainsFunc(shapes[:1+i], func(above shape) bool { return above.beforeBlank || above.isRemark })
+	return isSetApart || sh.hasData || sh.filled*2 <= width && sh.fields < width
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -71,7 +72,7 @@ func TestSavedForms(t *testing.T) {
 		delimiter := rapid.SampledFrom([]string{",", ";", "\t", "|"}).Draw(t, "delimiter")
 		quoteAll, padding := rapid.Bool().Draw(t, "quoteAll"), rapid.SampledFrom([]string{"", " "}).Draw(t, "padding")
 		lines := rapid.SampledFrom([][]string{nil, {"Readings"}, {"Readings, March 2024", ""}, {"Readings" + delimiter + delimiter}, {"Station:" + delimiter + "Oslo", "# raw"}}).Draw(t, "title")
-		lines = append([]string(nil), lines...)
+		lines = slices.Clone(lines)
 		for _, row := range want {
 			var fields []string
 			for _, text := range row {
@@ -146,6 +147,7 @@ func TestFiles(t *testing.T) {
 		"years as names":      {file: "land,2023\nx,5\n", options: Options{HeaderLine: 1}, want: "land|2023 x|5"},
 		"two header rows":     {file: "Place,,Values,\ncity,land,low,high\nx,y,1,2\n", want: "city|land|low|high x|y|1|2"},
 		"unnamed index":       {file: ",a\n0,x\n1,y\n", want: "|a 1|y"},
+		"unnamed text index":  {file: ",a\nx,\ny,z\n", want: "|a y|z"},
 		"short rows":          {file: "a,b,c\nx,y\nx,y\nx,y\n", want: "line 2: the row has 2 field"},
 		"long rows":           {file: "a,b\nx,y,z\nx,y,z\nx,y,z\n", want: "line 2: the row has 3 field"},
 		"line after newlines": {file: "a,b\n\"1\n2\",3\n\n4\n", want: "line 5: the row has 1 field"},

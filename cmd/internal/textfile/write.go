@@ -32,7 +32,7 @@ func NewCSVWriter(out io.Writer, names []string, verbatim bool) (*CSVWriter, err
 // nameNeedsQuotes reports whether a reader could misread a column name without quotes.
 func nameNeedsQuotes(name []byte) bool {
 	return len(name) == 0 || bytes.ContainsAny(name, "\",;|\t\r\n\\{[=\x1a\ufeff") || len(bytes.TrimSpace(name)) < len(name) ||
-		needsGuard(name) || looksLikeData(name)
+		needsGuard(name) || looksLikeData(name) || looksLikeRemark(name)
 }
 
 // needsGuard reports whether text would start a formula. Text that has only apostrophes before
