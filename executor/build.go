@@ -105,6 +105,9 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 // repeats reports whether the batches of n may have much more text than those of its
 // inputs: a row of them in many rows, or rows from elsewhere.
 func repeats(n physical.Node) bool {
+	if a, ok := n.(*physical.Apply); ok && a.RightOnly {
+		return false // it passes batches on as they are
+	}
 	switch n.(type) {
 	case *physical.Scan, *physical.VirtualScan, *physical.Values, *physical.CTEScan, *physical.WorkTable, *physical.Project, *physical.Fetch,
 		*physical.ProjectSet, *physical.Join, *physical.Apply, *physical.Sort, *physical.Window, *physical.GapFill, *physical.Aggregate:
@@ -251,6 +254,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
+		}
+		if n.Mode == physical.Final {
+			return made(agg.NewFinal(in, n))
 		}
 		return made(agg.New(in, b.types(n.Input), n))
 	case *physical.Insert:

@@ -154,7 +154,14 @@ func (d *deparser) column(n physical.Node, i int) string {
 		if i < len(n.Input.Fields()) {
 			return d.column(n.Input, i)
 		}
+	case *physical.Append:
+		if p := partial(n); p != nil && p.Mode == physical.Partial {
+			return d.column(p, i)
+		}
 	case *physical.Apply:
+		if n.RightOnly {
+			return d.column(n.Right, i)
+		}
 		if w := len(n.Left.Fields()); i >= w {
 			return d.column(n.Right, i-w)
 		}
@@ -168,10 +175,15 @@ func (d *deparser) column(n physical.Node, i int) string {
 	return "?column?"
 }
 
-// partial finds the first half of an aggregation below its Gather.
+// partial finds the first half of an aggregation below its second half. Of several it returns the first.
 func partial(n physical.Node) *physical.Aggregate {
-	if g, ok := n.(*physical.Gather); ok {
-		n = g.Input
+	switch n := n.(type) {
+	case *physical.Gather:
+		return partial(n.Input)
+	case *physical.Apply:
+		return partial(n.Right)
+	case *physical.Append:
+		return partial(n.All[0])
 	}
 	p, _ := n.(*physical.Aggregate)
 	return p

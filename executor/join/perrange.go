@@ -49,6 +49,9 @@ func (p *PerRange) Next() (*vector.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
+		if b != nil && p.node.RightOnly {
+			return b, nil
+		}
 		if b != nil {
 			left := p.out.Cols[:len(p.kinds)]
 			for _, v := range left {

@@ -102,6 +102,9 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		return both.withRows(joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{n.LeftKeys, n.RightKeys, len(n.Residual)}))
 	case *physical.Apply:
 		rows := joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{Others: len(n.Residual)})
+		if n.RightOnly {
+			return in[1].Relation
+		}
 		if n.PerRange {
 			rows = in[1].Rows
 		}

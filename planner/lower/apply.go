@@ -5,16 +5,15 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 )
 
-// lowerApply evaluates the right side of a lateral join for each left row.
-func lowerApply(n *logical.Join, need logical.Set) rel {
-	in := plus(need, n.On...)
-	bound := plus(in)
+// applyOver returns the Apply of a lateral join without its right side, and its lowered left side,
+// which has at least the columns in need.
+func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
+	bound := plus(need)
 	for _, b := range n.Binds {
 		bound.Add(b.Col.ID)
 	}
 	left := narrow(gather(lower(n.Left, bound), bound), bound)
-	right := narrow(gather(lower(n.Right, in), in), in)
-	a := &physical.Apply{Kind: n.Kind, Left: left.node, Right: right.node, Memo: !logical.Volatile(n.Right)}
+	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right)}
 	a.PerRange = n.PerRange && len(n.On) == 0
 	for i, b := range n.Binds {
 		if i == 0 {
@@ -22,6 +21,15 @@ func lowerApply(n *logical.Join, need logical.Set) rel {
 		}
 		a.Params = append(a.Params, left.pos[b.Col.ID])
 	}
+	return a, left
+}
+
+// lowerApply evaluates the right side of a lateral join for each left row.
+func lowerApply(n *logical.Join, need logical.Set) rel {
+	in := plus(need, n.On...)
+	a, left := applyOver(n, in)
+	right := narrow(gather(lower(n.Right, in), in), in)
+	a.Right = right.node
 	both := rel{pos: make(map[int]int, len(left.pos)+len(right.pos))}
 	width := len(left.node.Fields())
 	for id, p := range left.pos {

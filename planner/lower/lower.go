@@ -340,16 +340,31 @@ func lowerProject(n *logical.Project, need logical.Set) rel {
 // lowerAggregate puts the first half of an aggregation below the Gather when
 // the input is a chain and every aggregate can be split.
 func lowerAggregate(n *logical.Aggregate) rel {
+	splittable := !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return a.Distinct || len(a.Order) > 0 })
+	if splittable && readsRanges(n.Input) {
+		return lowerRangeAggregation(n)
+	}
+	need := neededBy(n)
+	in := lower(n.Input, need)
+	if splittable && in.chain {
+		half := partialOver(n, in)
+		return finalize(n, half, &physical.Gather{Input: half})
+	}
+	agg := aggregateOver(n, gather(in, need))
+	computeOnce(agg)
+	loosen(agg)
+	return newRel(agg, n.Cols())
+}
+
+// neededBy returns the columns that an aggregation reads.
+func neededBy(n *logical.Aggregate) logical.Set {
 	need := logical.Set{}
 	logical.Exprs(n, need.AddExpr)
-	in := lower(n.Input, need)
-	split := in.chain
-	for _, a := range n.Aggs {
-		split = split && !a.Distinct && len(a.Order) == 0
-	}
-	if !split {
-		in = gather(in, need)
-	}
+	return need
+}
+
+// aggregateOver returns the whole aggregation n over the lowered input in.
+func aggregateOver(n *logical.Aggregate, in rel) *physical.Aggregate {
 	aggs := make([]physical.Agg, len(n.Aggs))
 	for i, a := range n.Aggs {
 		aggs[i] = physical.Agg{Func: a.Func, Args: in.exprs(a.Args), Distinct: a.Distinct, T: a.T, Direct: in.exprs(a.Direct)}
@@ -360,18 +375,21 @@ func lowerAggregate(n *logical.Aggregate) rel {
 			aggs[i].Order = append(aggs[i].Order, physical.SortKey{Expr: in.expr(k.Expr), Desc: k.Desc, NullsFirst: k.NullsFirst})
 		}
 	}
-	out := fields(n.Cols())
-	keys := in.exprs(n.Keys)
-	agg := &physical.Aggregate{Input: in.node, Keys: keys, Aggs: aggs, Mode: physical.Single, Out: out}
-	if !split {
-		computeOnce(agg)
-		loosen(agg)
-		return newRel(agg, n.Cols())
-	}
-	agg.Mode, agg.Out = physical.Partial, out[:len(keys):len(keys)]
-	loosen(agg)
-	final := &physical.Aggregate{Input: &physical.Gather{Input: agg}, Aggs: aggs, Mode: physical.Final, Out: out}
-	for i, k := range keys {
+	return &physical.Aggregate{Input: in.node, Keys: in.exprs(n.Keys), Aggs: aggs, Mode: physical.Single, Out: fields(n.Cols())}
+}
+
+// partialOver returns the first half of the aggregation n over the lowered input in.
+func partialOver(n *logical.Aggregate, in rel) *physical.Aggregate {
+	half := aggregateOver(n, in)
+	half.Mode, half.Out = physical.Partial, slices.Clip(half.Out[:len(half.Keys)])
+	loosen(half)
+	return half
+}
+
+// finalize returns the second half of the aggregation n, over states that first halves such as half give.
+func finalize(n *logical.Aggregate, half *physical.Aggregate, states physical.Node) rel {
+	final := &physical.Aggregate{Input: states, Aggs: half.Aggs, Mode: physical.Final, Out: fields(n.Cols())}
+	for i, k := range half.Keys {
 		final.Keys = append(final.Keys, expr.Column{Index: i, T: k.Type()})
 	}
 	return newRel(final, n.Cols())

@@ -424,6 +424,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Residual)
 		c.bool(&n.Memo)
 		c.bool(&n.PerRange)
+		c.bool(&n.RightOnly)
 		c.fields(&n.Out)
 	case *Lock:
 		c.node(&n.Input)

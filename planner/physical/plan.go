@@ -156,7 +156,8 @@ type (
 	// Aggregate groups by Keys and computes Aggs; without Keys it gives one row.
 	// Output: keys, then aggregates. A Partial gives keys, then the states as
 	// columns that only the executor knows: its Out holds the keys. The Final
-	// stands over Gather{Partial}, its Keys are the Partial's first output
+	// stands over Gather{Partial}, or over Appends and RightOnly Applies of several
+	// Partials. Its Keys are the Partial's first output
 	// columns and its Aggs equal the Partial's (Args and Filter speak of the
 	// Partial's input). DISTINCT is an Aggregate without Aggs.
 	Aggregate struct {
@@ -238,7 +239,10 @@ type (
 		// PerRange says that the Apply is Inner without Residual, and that Left has a few ranges of
 		// time with many right rows each. Right may use workers then.
 		PerRange bool
-		Out      []Field
+		// RightOnly, with PerRange, leaves the left columns out of the output. Right then gives the
+		// states of Partial aggregations.
+		RightOnly bool
+		Out       []Field
 	}
 	// Sort orders by Keys, of which the first Presorted, columns, order the input
 	// already; with Slices it comes in the stretches of a scan in SliceOrder. It then
