@@ -122,15 +122,31 @@ func TestRollup(t *testing.T) {
 	server, s, rate := loadReadings(t, l, true)
 	rates[true] = append(rates[true], rate)
 
-	s.exec(t, "CALL refresh_continuous_aggregate('summary', NULL, NULL)")
-	s.exec(t, "VACUUM") // both tables are then stored in columns
+	settle := func() {
+		s.exec(t, "CALL refresh_continuous_aggregate('summary', NULL, NULL)")
+		s.exec(t, "VACUUM") // both tables are then stored in columns
+	}
 	var out strings.Builder
+	settle()
 	compareDashboard(t, s, "idle", idleSpan, &out)
-	stop, appended := make(chan struct{}), make(chan error, 1)
-	go func() { appended <- appendReadings(t.Context(), server.DSN(), l.steps, stop) }()
-	compareDashboard(t, s, "while 10,000 rows/s arrive", busySpan, &out)
-	close(stop)
-	require.NoError(t, <-appended)
+	// A steady load writes a slice that has not been sealed. A load that resumes after a pause writes
+	// one that has, which takes longer to read.
+	const sliceSteps = 12 * stepsPerHour
+	for _, live := range []struct {
+		when string
+		step int
+		span time.Duration
+	}{
+		{"while 10,000 rows/s go to a sealed slice", l.steps, idleSpan},
+		{"while 10,000 rows/s go to a new slice", (l.steps/sliceSteps + 1) * sliceSteps, busySpan},
+	} {
+		settle()
+		stop, appended := make(chan struct{}), make(chan error, 1)
+		go func() { appended <- appendReadings(t.Context(), server.DSN(), live.step, stop) }()
+		compareDashboard(t, s, live.when, live.span, &out)
+		close(stop)
+		require.NoError(t, <-appended)
+	}
 	if !*reportFlag {
 		return
 	}
