@@ -59,6 +59,10 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 	if err := b.tableOptions(st, t, s.Options); err != nil {
 		return nil, err
 	}
+	if t.Sliced() {
+		// The query's rows are stored unchecked, so even a hypertable cannot promise NOT NULL.
+		t.Columns[t.Time].NotNull = false
+	}
 	st.Into = &physical.CreateTableAs{Table: t, IfNotExists: s.IfNotExists, NoData: !s.WithData}
 	st.Rows, st.Writes = false, true
 	b.temporary(st, t.Namespace, t.Name, s.OnCommit, false)

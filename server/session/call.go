@@ -75,7 +75,8 @@ func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []typ
 // It also acts as the current role, so a query that another role has written must not call it.
 func (s *Session) allowCalls(p *planner.Prepared, q *op.Context) {
 	s.tx.caller = nil
-	if _, fills := p.Plan.(*physical.CreateTableAs); p.Calls && p.RunAs == 0 && (!p.DDL || fills) {
+	create, isCreate := p.Plan.(*physical.CreateTableAs)
+	if p.Calls && p.RunAs == 0 && (!p.DDL || isCreate && create.Table.Materialized == nil) {
 		s.tx.caller, q.Workers = p, 1
 		s.lockEagerly()
 	}
