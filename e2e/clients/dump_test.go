@@ -52,6 +52,26 @@ func TestDump(t *testing.T) {
 	}
 }
 
+// TestDumpRetention: a restore keeps the pause of a retention, and the unit in which it counts.
+func TestDumpRetention(t *testing.T) {
+	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	restore(t, first, `
+		CREATE TABLE paused (ts timestamptz) WITH (retention = '1 day');
+		CREATE TABLE postponed (ts timestamptz) WITH (retention = '1 day');
+		CREATE TABLE running (ts timestamptz) WITH (retention = '1 day');
+		CREATE TABLE ticks (n int8);
+		SELECT create_hypertable('ticks', 'n', chunk_time_interval => 100000);
+		CREATE MATERIALIZED VIEW counted WITH (timescaledb.continuous) AS SELECT time_bucket(1000, n), count(*) FROM ticks GROUP BY 1;
+		ALTER MATERIALIZED VIEW counted SET (time_unit = 's', retention = '1 year');
+		SELECT alter_job(job_id, scheduled => false) FROM timescaledb_information.jobs
+		WHERE hypertable_name IN ('paused', 'counted') AND proc_name = 'policy_retention';
+		SELECT alter_job(job_id, next_start => 'infinity') FROM timescaledb_information.jobs WHERE hypertable_name = 'postponed';`)
+	restore(t, second, dump(t, first))
+	const jobs = "SELECT hypertable_name, scheduled FROM timescaledb_information.jobs WHERE proc_name = 'policy_retention' ORDER BY 1"
+	require.Equal(t, "counted|f\npaused|f\npostponed|f\nrunning|t\n", printed(t, "", "psql", "-XAt", "-c", jobs, second))
+	require.Equal(t, lines(printed(t, "", "pg_dump", first)), lines(printed(t, "", "pg_dump", second)))
+}
+
 // downsampled has continuous aggregates on two levels whose first days exist only in them.
 const downsampled = `
 SET timezone = UTC;

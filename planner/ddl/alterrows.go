@@ -105,6 +105,9 @@ func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
 
 // alterRows puts into the plan what the actions of ALTER TABLE do with rows.
 func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
+	if r.table.Materialized != nil && r.table.Sliced() { // by create_hypertable
+		return sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table", r.table.Name)
+	}
 	if err := b.checkRollupsKeepTime(r.old, r.table); err != nil {
 		return err
 	}

@@ -1,10 +1,13 @@
 package ddl
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -35,6 +38,29 @@ func (b *binder) retention(t *schema.Table, v *option) (err error) {
 	}
 	t.RetentionMonths = months
 	return b.RequireLevel(cluster.LevelPolicies, "a retention in months")
+}
+
+// retentionPausedOption is the table option that pauses the retention job, as alter_job does. It
+// exists because pg_dump keeps a table's options, but not its jobs.
+const retentionPausedOption = "retention_paused"
+
+// pauseRetention applies the option retention_paused, if list has it. With reset it resumes the job.
+func (b *binder) pauseRetention(t *schema.Table, list []ast.Option, reset bool) error {
+	i := slices.IndexFunc(list, func(w ast.Option) bool { return w.Name == retentionPausedOption })
+	if i < 0 {
+		return nil
+	}
+	paused, err := booleanOption(list[i])
+	if paused = paused && !reset; err != nil || paused == policy.RetentionPaused(t) {
+		return err
+	}
+	j, ok := policy.Get(t, schema.JobRetention)
+	if !ok {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires option \"retention\"", retentionPausedOption).At(list[i].Pos)
+	}
+	j.Paused, j.NextStart = paused, 0
+	t.SetPolicy(j.Policy)
+	return b.RequireLevel(cluster.LevelPolicies, "option "+retentionPausedOption)
 }
 
 // retentionText returns the value of t's option retention.

@@ -170,6 +170,8 @@ func addRollupTable(c *bound.Change, o *schema.Object, t *schema.Table) *schema.
 // aggregate and of its table.
 func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schema.Object, rows *schema.Table, list []ast.Option, creating bool) error {
 	var ofTable []ast.Option
+	// A width depends on the unit, so the two are set together.
+	namesUnit := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "time_unit" })
 	for _, w := range list {
 		v, err := optionValue(w)
 		if err != nil {
@@ -183,9 +185,9 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 			if _, err = v.boolean(w.Name); !creating {
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter option \"%s\" of a continuous aggregate", w.Name)
 			}
-		case creating && v != nil && (name == "chunk_interval" || w.Name == "slice"):
+		case creating && v != nil && (name == "chunk_interval" || w.Name == "slice") && !namesUnit:
 			rows.Width, err = b.duration(rows, "slice", v)
-		case compressionOption(w.Name) != "" || slices.Contains([]string{"retention", "gc_ttl", "time_unit", "slice"}, w.Name):
+		case compressionOption(w.Name) != "" || slices.Contains([]string{"retention", retentionPausedOption, "gc_ttl", "time_unit", "slice"}, w.Name):
 			ofTable = append(ofTable, w)
 		case name == "chunk_interval":
 			w.Name = "slice"

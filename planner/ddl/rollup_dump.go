@@ -16,7 +16,7 @@ func RollupOptions(o *schema.Object, rows *schema.Table) []string {
 		list = append(list, "timescaledb.materialized_only=true")
 	}
 	for _, option := range TableOptions(rows) {
-		if name, _, _ := strings.Cut(option, "="); slices.Contains([]string{"slice", "retention", "gc_ttl"}, name) {
+		if name, _, _ := strings.Cut(option, "="); slices.Contains([]string{"time_unit", "slice", "retention", retentionPausedOption, "gc_ttl"}, name) {
 			list = append(list, option)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
@@ -38,7 +39,7 @@ const unknownUnit = "unknown"
 
 // knownOptions are listed when an option is not one of them.
 const knownOptions = "time_column, time_unit, slice, origin, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
-	"due_column, due_by, due_unit, ttl_column, ttl_unit"
+	"retention_paused, due_column, due_by, due_unit, ttl_column, ttl_unit"
 
 // options are the options as written; what is nil or 0 was not given.
 type options struct {
@@ -92,6 +93,9 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 			compression = append(compression, w)
 			continue
 		}
+		if w.Name == retentionPausedOption {
+			continue // it is applied after the retention
+		}
 		if name == "oids" {
 			with, err := v.boolean(name)
 			if with {
@@ -131,6 +135,9 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		return err
 	}
 	if _, err := setCompression(st, t, compression, false); err != nil {
+		return err
+	}
+	if err := b.pauseRetention(t, list, false); err != nil {
 		return err
 	}
 	if t.RetentionSuspended() { // a dump of such a table must restore
@@ -357,6 +364,9 @@ func TableOptions(t *schema.Table) []string {
 	if t.Retention > 0 {
 		list = append(list, "retention="+retentionText(t))
 	}
+	if policy.RetentionPaused(t) {
+		list = append(list, retentionPausedOption+"=true")
+	}
 	if t.History > 0 {
 		list = append(list, "gc_ttl="+intervalText(t.History))
 	}
@@ -435,6 +445,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			if reset {
 				t.RemovePolicy(schema.JobRetention)
 			}
+		case retentionPausedOption: // it is applied after the retention
 		case "timescaledb.chunk_interval", "tsdb.chunk_interval":
 			w.Name = "slice"
 			layout = append(layout, w)
@@ -466,7 +477,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			WithHint("%s", nameUnitHint(t))
 	}
 	if reset {
-		return nil
+		return b.pauseRetention(t, list, true)
 	}
 	for _, w := range others {
 		v, err := optionValue(w)
@@ -484,6 +495,9 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 		if err != nil {
 			return err
 		}
+	}
+	if err := b.pauseRetention(t, list, false); err != nil {
+		return err
 	}
 	if !was.UnitUnknown {
 		return checkRetentionUnit(t)

@@ -139,6 +139,13 @@ func Retention(t *schema.Table) schema.Interval {
 	return schema.Interval{Months: t.RetentionMonths, Days: int32(rest / day), Micros: rest % day}
 }
 
+// RetentionPaused reports whether t has a retention whose job never runs by itself. TimescaleDB's
+// users pause a job either with scheduled => false or with next_start => 'infinity'.
+func RetentionPaused(t *schema.Table) bool {
+	j, ok := Get(t, schema.JobRetention)
+	return ok && (j.Paused || j.NextStart == vector.TimeInfinity)
+}
+
 // IntervalDatum returns iv as an SQL value.
 func IntervalDatum(iv schema.Interval) vector.Datum {
 	return vector.WordDatum(vector.Interval{Months: iv.Months, Days: iv.Days, Micros: iv.Micros}.Word())

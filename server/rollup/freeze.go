@@ -50,16 +50,17 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 	if err := s.DB.Sync(ctx); err != nil {
 		return err
 	}
-	times := span{math.MaxInt64, math.MinInt64}
+	var times spans
 	for _, id := range shards {
 		// Shards that only hold keys may be far from the rows.
-		if slice := timesOf(t, id.Start, t.SliceEnd(id.Start)); !id.Index() && !slice.empty() {
-			times = span{min(times.from, slice.from), max(times.to, slice.to)}
+		if !id.Index() {
+			times = append(times, timesOf(t, id.Start, t.SliceEnd(id.Start)))
 		}
 	}
+	times = times.union()
 	view := s.Catalog.View()
 	for _, o := range affectedBy(view, t) {
-		if o == nil || times.empty() {
+		if o == nil || len(times) == 0 {
 			continue
 		}
 		r, err := lookUp(view, o.ID, s.Values.Zones)
@@ -68,7 +69,7 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 		case locked:
 			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, t, times, own) })
 		case !own:
-			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(times))
+			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(times.hull()))
 		}
 		if err != nil && !errors.Is(err, errDropped) {
 			return err
@@ -98,21 +99,28 @@ func (s *Service) invalidateJoiners(ctx context.Context, view *catalog.View, t *
 
 // freeze makes the stored rows final for times that t is about to lose. If t has the continuous
 // aggregate's own rows, they need no refresh: the frozen buckets will be empty.
-func (c *change) freeze(ctx context.Context, t *schema.Table, times span, own bool) error {
-	if len(c.now.frozen) >= maxFrozenSpans {
-		var err error
-		if times, err = c.withGapBefore(ctx, t, times); err != nil {
+func (c *change) freeze(ctx context.Context, t *schema.Table, times spans, own bool) error {
+	align := c.buckets.covering
+	if own {
+		align = c.buckets.startingIn
+	}
+	// The gaps between the slices lose no rows, and may get some later. For example, two stray rows
+	// with future times must not freeze the years between them.
+	var final, stale spans
+	for _, s := range times {
+		final = append(final, align(s))
+	}
+	if final = final.union(); len(c.now.frozen.union(final...)) > maxFrozenSpans {
+		whole, err := c.withGapBefore(ctx, t, times.hull())
+		if err != nil {
 			return err
 		}
+		final = spans{}.union(align(whole))
 	}
-	var stale spans
-	if own {
-		times = c.buckets.startingIn(times)
-	} else {
-		times = c.buckets.covering(times)
-		stale = c.staleIn(times)
+	if !own {
+		stale = final.minus(c.now.current).minus(c.now.frozen)
 	}
-	c.now.frozen = c.now.frozen.union(times)
+	c.now.frozen = c.now.frozen.union(final...)
 	if err := c.save(ctx, stale); err != nil {
 		return err
 	}

@@ -62,6 +62,9 @@ func (a spans) minus(b spans) spans {
 	return out
 }
 
+// hull returns the shortest span that contains a, which must not be empty.
+func (a spans) hull() span { return span{a[0].from, a[len(a)-1].to} }
+
 // longest returns the n longest spans of a, in order.
 func (a spans) longest(n int) spans {
 	if len(a) <= n {

@@ -105,6 +105,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	}
 	if p.RunAs != 0 {
 		q.Session.User = s.view().ObjectByID(p.RunAs).Name
+		q.System = refreshFunctions{functions{s.system(), s}}
 	}
 	s.allowCalls(p, q)
 	c := &cursor{plan: p, q: q, statement: s.tx.statements}

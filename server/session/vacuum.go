@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -62,6 +63,9 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 		}
 		if t.RetentionSuspended() {
 			s.notice(ddl.SuspendedRetention(t))
+			continue
+		}
+		if policy.RetentionPaused(t) { // a routine VACUUM must not drop what the user means to keep
 			continue
 		}
 		_, err := s.engine.DB.Expire(ctx, t.ID, s.engine.Catalog.Table, time.Now())
