@@ -28,14 +28,32 @@ var ErrBusy = errors.New("txn: another transaction is writing the table")
 // others would have to wait behind it, and gives up with ErrBusy then. Statements that read
 // meanwhile may miss the rows that go.
 func (db *DB) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := db.remove(ctx, id, current, func(t *schema.Table) []schema.ShardID { return db.expired(t, now) })
+	ids, err := db.remove(ctx, id, current, nil, func(t *schema.Table) []schema.ShardID { return db.expired(t, now) })
 	return len(ids), err
 }
 
 // DropSlices removes the slices of a table that lie in [from, before), in µs as its time
 // column counts them, as Expire does, and returns their shards.
 func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	return db.remove(ctx, id, current, func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) })
+	return db.remove(ctx, id, current, nil, func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) })
+}
+
+// KeepTables makes the transaction's locks of some storages, which it has taken with ChangeTable,
+// outlast its end. The caller must call ReleaseTables after that end.
+func (t *Txn) KeepTables(storages []schema.TableID) { t.kept = storages }
+
+// ReleaseTables undoes KeepTables. It may be called more than once.
+func (t *Txn) ReleaseTables() {
+	if t.done && t.kept != nil {
+		t.db.unlockTables(&t.locks, tablelock.All)
+	}
+	t.kept = nil
+}
+
+// DropSlices is DB.DropSlices for a transaction that has committed. If it has kept the table's lock,
+// no writer can put rows into the slices between the commit and their removal.
+func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
+	return t.db.remove(ctx, id, current, t.kept, func(tbl *schema.Table) []schema.ShardID { return t.db.Slices(tbl, from, before) })
 }
 
 // DropHook is told which shards of t Expire or DropSlices is about to remove, and can still read
@@ -59,8 +77,9 @@ func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema
 	return nil
 }
 
-// remove removes the shards of a table that which says.
-func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, which func(*schema.Table) []schema.ShardID) (ids []schema.ShardID, err error) {
+// remove removes the shards of a table that which says. It locks the table, unless its storage is
+// among those that the caller has locked.
+func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, locked []schema.TableID, which func(*schema.Table) []schema.ShardID) (ids []schema.ShardID, err error) {
 	if db.closed.Load() {
 		return nil, ErrClosed
 	}
@@ -75,7 +94,10 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 		return nil, err
 	}
 	locks, storage := db.newHolder(), t.Storage()
-	if err := db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy}); err != nil {
+	if !slices.Contains(locked, storage) {
+		err = db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy})
+	}
+	if err != nil {
 		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {
 			err = ErrBusy
 		}

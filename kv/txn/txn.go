@@ -41,6 +41,8 @@ type Txn struct {
 	// nobody else knows the table.
 	guarded bool
 	locks   tablelock.Holder
+	// kept are the storages whose locks outlast the transaction; see KeepTables.
+	kept []schema.TableID
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by
 	// Commit, which then rolls back.
 	broken error
@@ -655,7 +657,7 @@ func (t *Txn) end() {
 		t.cancel()
 	}
 	t.unlock(0)
-	t.db.unlockTables(&t.locks, tablelock.All)
+	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return !slices.Contains(t.kept, h.Storage) })
 	if t.registered {
 		t.db.unregister(t.id)
 	}

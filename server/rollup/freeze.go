@@ -81,14 +81,21 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 	return s.invalidateJoiners(ctx, view, t)
 }
 
+// Joiners returns the continuous aggregates that read t other than as their source.
+func Joiners(view *catalog.View, t *schema.Table) (joiners []*schema.Object) {
+	for _, o := range view.Objects(schema.ViewObject) {
+		joins := func(ref schema.ViewRef) bool { return ref.ID == schema.ObjectID(t.ID) && ref.ID != o.Rollup().Source }
+		if o.Rollup() != nil && slices.ContainsFunc(o.View.Refs, joins) {
+			joiners = append(joiners, o)
+		}
+	}
+	return joiners
+}
+
 // invalidateJoiners makes all buckets stale in the continuous aggregates that join t, which is about
 // to lose slices. Their stored rows outlive only the slices of their source.
 func (s *Service) invalidateJoiners(ctx context.Context, view *catalog.View, t *schema.Table) error {
-	for _, o := range view.Objects(schema.ViewObject) {
-		joins := func(ref schema.ViewRef) bool { return ref.ID == schema.ObjectID(t.ID) && ref.ID != o.Rollup().Source }
-		if o.Rollup() == nil || !slices.ContainsFunc(o.View.Refs, joins) {
-			continue
-		}
+	for _, o := range Joiners(view, t) {
 		err := s.update(ctx, o.ID, 1, func(c *change) error { return c.invalidate(ctx, c.buckets.all) })
 		if err != nil && !errors.Is(err, errDropped) {
 			return err

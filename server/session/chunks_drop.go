@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -137,6 +138,25 @@ func firstValueFrom(t *schema.Table, us int64) int64 {
 	return us / t.TimeUnit
 }
 
+// locksForDrops returns the storages that must stay locked from the commit until their slices are
+// removed. Otherwise a writer that has waited for the lock would lose the rows that it writes then.
+func (s *Session) locksForDrops() (storages []schema.TableID) {
+	view := s.view()
+	for _, d := range s.tx.drops {
+		// The commit itself locks a storage that it drops or empties.
+		t := view.TableByID(d.table.ID)
+		if d.kept || t == nil || t.Storage() != d.table.Storage() || t.Temporary != 0 {
+			continue
+		}
+		// Freezing buckets before another table's slices are removed would wait for such a lock.
+		several := slices.ContainsFunc(s.tx.drops, func(other pendingDrop) bool { return other.table.ID != t.ID })
+		if t.RollupID() == 0 && (!several || len(rollup.Joiners(view, t)) == 0) {
+			storages = append(storages, t.Storage())
+		}
+	}
+	return storages
+}
+
 // removeDropped removes the slices that the committed transaction t has dropped. A failure is an
 // error only if t did nothing else, because a client takes an error to mean that nothing was committed.
 func (s *Session) removeDropped(ctx context.Context, t *transaction) error {
@@ -144,7 +164,7 @@ func (s *Session) removeDropped(ctx context.Context, t *transaction) error {
 		if d.kept {
 			continue
 		}
-		if err := s.removeSlices(ctx, d); err != nil {
+		if err := s.removeSlices(ctx, t.txn, d); err != nil {
 			failure := sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\"", d.table.Name).
 				WithDetail("%v", s.translate(err)).WithHint("The rest of the transaction is committed. Call drop_chunks again.")
 			if t.status == txImplicit && t.statements == 1 {
@@ -157,16 +177,16 @@ func (s *Session) removeDropped(ctx context.Context, t *transaction) error {
 	return nil
 }
 
-// removeSlices removes the slices of d. The commit has released the table's lock, so writers that
-// waited for it may come first.
-func (s *Session) removeSlices(ctx context.Context, d pendingDrop) error {
+// removeSlices removes the slices of d, which the committed transaction x has dropped.
+func (s *Session) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) error {
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
 	for {
-		_, err := s.engine.DB.DropSlices(ctx, d.table.ID, s.engine.Catalog.Table, d.from, d.before)
+		_, err := x.DropSlices(ctx, d.table.ID, s.engine.Catalog.Table, d.from, d.before)
 		if !errors.Is(err, txn.ErrBusy) {
 			return err
 		}
+		x.ReleaseTables() // whoever is in the way may be waiting for them
 		select {
 		case <-ctx.Done():
 			return err

@@ -243,6 +243,10 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	s.closePortals()
 	s.foreign.EndTransaction()
+	if len(t.drops) > 0 {
+		t.txn.KeepTables(s.locksForDrops())
+		defer t.txn.ReleaseTables()
+	}
 	if err := s.commitAndNotify(ctx, t.txn, t.catalog); err != nil {
 		s.rollback()
 		return s.translate(err)
