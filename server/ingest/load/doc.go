@@ -8,7 +8,7 @@
 //     fit, and finds the tables and columns that the other points need.
 //  2. ddl.go creates them. Other requests may do the same concurrently, so the DDL says IF NOT
 //     EXISTS and the tables are planned again afterwards.
-//  3. write.go sorts the points by series and time, merges those that are equal in both, and
+//  3. write.go sorts the points by the table's key, merges those that are equal in it, and
 //     writes about 1 MiB of rows, which may belong to many tables, in each transaction.
 //
 // # Duplicates

@@ -55,7 +55,9 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
 	existing := map[string]types.ID{}
 	room := point.MaxColumns - 3 // for the built-in columns
+	var changingKey []string
 	if target != nil {
+		changingKey = changingKeyColumns(target)
 		for _, c := range target.Columns {
 			existing[c.Name] = c.Type.ID
 		}
@@ -77,7 +79,11 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 			tags = b.Values(p.Series[pt.Series].Tags)
 		}
 		fields := b.Values(pt.Fields)
-		if err := p.checkPoint(tags, fields, room); err != nil {
+		err := p.checkPoint(tags, fields, room)
+		if err == nil && changingKey != nil {
+			err = p.checkKey(b, pt, changingKey)
+		}
+		if err != nil {
 			if p.refusal == nil {
 				p.refusal = err
 			}
@@ -182,14 +188,14 @@ func fits(typ types.ID, v point.Value) bool {
 		return typ == types.Text || typ == types.Varchar
 	case v.Kind == point.Bool:
 		return typ == types.Bool
-	case typ == types.Float8, typ == types.Numeric && v.Kind == point.Uint:
+	case typ == types.Float8, typ == types.Numeric:
 		return true
 	case typ == types.Float4:
 		f := asFloat(v)
 		return !(math.Abs(f) > math.MaxFloat32) || math.IsInf(f, 0)
 	}
 	n, ok := asInt(v)
-	return ok && (typ == types.Int8 || typ == types.Numeric || typ == types.Int4 && n == int64(int32(n)) || typ == types.Int2 && n == int64(int16(n)))
+	return ok && (typ == types.Int8 || typ == types.Int4 && n == int64(int32(n)) || typ == types.Int2 && n == int64(int16(n)))
 }
 
 func asFloat(v point.Value) float64 {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/ingest/point"
@@ -24,14 +26,13 @@ func splitTime(nanoseconds int64) (micros, rest int64) {
 
 // arrange chooses the columns to write and groups the accepted points into rows, in key order. The
 // points of one row stay in the order of the request, so that a later field replaces an earlier one.
-func (p *plan) arrange() {
-	hasNanos := false
+func (p *plan) arrange(b *point.Batch) {
 	for _, c := range p.target.Columns {
-		if c.Name == point.TimeColumn || c.Name == point.SeriesColumn || c.Name == point.NanosColumn {
+		if isBuiltin(c.Name) {
 			p.builtin = append(p.builtin, column{name: c.Name, typ: c.Type.ID})
-			hasNanos = hasNanos || c.Name == point.NanosColumn
 		}
 	}
+	hasNanos := slices.ContainsFunc(p.target.Key, func(i int) bool { return p.target.Columns[i].Name == point.NanosColumn })
 	var fields []int32
 	for i, c := range p.columns {
 		if c.isField {
@@ -46,10 +47,13 @@ func (p *plan) arrange() {
 		series, time int64
 		point        int32
 	}
-	keys := make([]key, len(p.accepted))
+	keys, ranks := make([]key, len(p.accepted)), p.keyRanks(b)
 	for i, at := range p.accepted {
 		pt := &p.Points[at]
 		keys[i] = key{p.Series[pt.Series].ID, pt.Time, at}
+		if ranks != nil {
+			keys[i].series = ranks[i]
+		}
 		if !hasNanos {
 			keys[i].time, _ = splitTime(pt.Time)
 		}
@@ -103,17 +107,27 @@ func newRowEncoder(p *plan, b *point.Batch) *rowEncoder {
 // appendRow appends the fields of a row, in the order of writtenColumns.
 func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
 	points := e.accepted[e.rows[row]:e.rows[row+1]]
-	first := &e.Points[points[0]]
-	series := &e.Series[first.Series]
+	last := &e.Points[points[len(points)-1]]
+	series := &e.Series[last.Series]
 	if series != e.series {
 		e.encodeTags(series)
 	}
-	e.setCells(e.sharedTags)
+	// If the table's key has only some of the tags, one row may merge several series.
+	tags, columns := e.tags, e.written[e.tagColumns:]
+	mergesSeries := len(points) > 1 && slices.ContainsFunc(points, func(i int32) bool { return e.Points[i].Series != last.Series })
+	if mergesSeries {
+		tags, columns = nil, e.written
+	} else {
+		e.setCells(e.sharedTags)
+	}
 	for _, i := range points {
+		if mergesSeries {
+			e.setCells(e.batch.Values(e.Series[e.Points[i].Series].Tags))
+		}
 		e.setCells(e.batch.Values(e.Points[i].Fields))
 	}
 
-	micros, nanos := splitTime(first.Time)
+	micros, nanos := splitTime(last.Time)
 	for i := range e.builtin {
 		switch e.builtin[i].name {
 		case point.TimeColumn:
@@ -124,7 +138,7 @@ func (e *rowEncoder) appendRow(dst []byte, row int) []byte {
 			dst = append16(dst, uint16(nanos))
 		}
 	}
-	return e.appendCells(append(dst, e.tags...), e.written[e.tagColumns:])
+	return e.appendCells(append(dst, tags...), columns)
 }
 
 func (e *rowEncoder) encodeTags(series *point.Series) {
@@ -173,6 +187,8 @@ func (e *rowEncoder) appendValue(dst []byte, typ types.ID, v point.Value) []byte
 		return append64(dst, math.Float64bits(asFloat(v)))
 	case typ == types.Float4:
 		return append32(dst, math.Float32bits(float32(asFloat(v))))
+	case typ == types.Numeric && v.Kind == point.Float:
+		return appendFloatAsNumeric(dst, asFloat(v))
 	}
 	n, _ := asInt(v)
 	switch {
@@ -206,11 +222,42 @@ func appendNumeric(dst []byte, n uint64, negative bool) []byte {
 	const digits = 5
 	words := [4 + digits]uint16{digits, digits - 1}
 	if negative {
-		words[2] = 0x4000
+		words[2] = numericNegative
 	}
 	for i := len(words) - 1; n > 0; i, n = i-1, n/10000 {
 		words[i] = uint16(n % 10000)
 	}
+	return appendWords(dst, words[:]...)
+}
+
+// The values of a numeric's sign.
+const numericNegative, numericNaN, numericInfinity, numericMinusInfinity = 0x4000, 0xc000, 0xd000, 0xf000
+
+// appendFloatAsNumeric appends the shortest decimal number that identifies f.
+func appendFloatAsNumeric(dst []byte, f float64) []byte {
+	switch {
+	case math.IsNaN(f):
+		return appendWords(dst, 0, 0, numericNaN, 0)
+	case math.IsInf(f, 1):
+		return appendWords(dst, 0, 0, numericInfinity, 0)
+	case math.IsInf(f, -1):
+		return appendWords(dst, 0, 0, numericMinusInfinity, 0)
+	}
+	whole, fraction, _ := strings.Cut(strconv.FormatFloat(math.Abs(f), 'f', -1, 64), ".")
+	// Both sides of the decimal point are padded to whole digits in base 10,000.
+	text := "000"[:-len(whole)&3] + whole + fraction + "000"[:-len(fraction)&3]
+	words := []uint16{uint16(len(text) / 4), uint16((len(whole) - 1) / 4), 0, uint16(len(fraction))}
+	if f < 0 {
+		words[2] = numericNegative
+	}
+	for ; text != ""; text = text[4:] {
+		digit, _ := strconv.ParseUint(text[:4], 10, 16)
+		words = append(words, uint16(digit))
+	}
+	return appendWords(dst, words...)
+}
+
+func appendWords(dst []byte, words ...uint16) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(2*len(words)))
 	for _, w := range words {
 		dst = binary.BigEndian.AppendUint16(dst, w)

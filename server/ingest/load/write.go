@@ -44,7 +44,12 @@ func (r rowRange) points() int { return int(r.rows[r.to] - r.rows[r.from]) }
 // writeTables writes the accepted points. The transactions of a large request run concurrently, so
 // that one of them computes while another waits for the disk or for other nodes.
 func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
-	transactions := divide(plans)
+	var arranged []*plan
+	for _, p := range plans {
+		p.arrange(l.batch)
+		arranged = append(arranged, p.splitByDefaults(l.batch)...)
+	}
+	transactions := divide(arranged)
 	var next atomic.Int64
 	work := func(w *writer) error {
 		for i := next.Add(1) - 1; i < int64(len(transactions)); i = next.Add(1) - 1 {
@@ -74,7 +79,6 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 func divide(plans []*plan) (transactions [][]rowRange) {
 	total := 0
 	for _, p := range plans {
-		p.arrange()
 		rows, rowBytes := len(p.rows)-1, 24+8*(len(p.builtin)+len(p.written))+p.TagBytes
 		parts := 1 + rows*rowBytes/transactionBytes
 		for part := range parts {
