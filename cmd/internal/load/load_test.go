@@ -71,6 +71,8 @@ func TestColumns(t *testing.T) {
 		{cells: "d|03/04/2024|13/04/2024", want: "date: 2024-04-03|2024-04-13"},
 		{cells: "d|03/04/2024|4/13/2024 1:05 PM", want: "timestamp: 2024-03-04 00:00:00|2024-04-13 13:05:00"},
 		{cells: "d|03.04.2024", want: "date: 2024-04-03"},
+		{cells: "d;e|03.04.2024;12/31/2024", want: `"03.04.2024" is ambiguous`},
+		{cells: "d|03.04.2024|12.31.2024", want: "date: 2024-03-04|2024-12-31"},
 		{cells: "d|13/04/2024|04/13/2024", want: "has the day first"},
 		{cells: "d|13/04/2024", options: Options{DateOrder: literal.MDY}, want: "not a valid date in the order mdy"},
 		{cells: "d|31/01/24", want: "--date-order"},

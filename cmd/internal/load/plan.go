@@ -392,6 +392,8 @@ func (p *planner) planTimes(in input) error {
 		in.rule.order = p.DateOrder
 	case in.seen.has(needsDMY) && in.seen.has(needsMDY):
 		return in.errorAt(needsDMY, "has the day first, but %s has the month first; correct one of them", in.describe(needsMDY))
+	case evidence == needsMDY && in.seen&(isDotted|needsMDY) == isDotted:
+		return in.errorAt(isDotted, "is ambiguous: such dates have the day first, but another column has the month first; use --date-order dmy or --date-order mdy")
 	case evidence == needsMDY:
 		in.rule.order = literal.MDY
 	case evidence == needsDMY || !in.seen.has(hasTwoOrders):

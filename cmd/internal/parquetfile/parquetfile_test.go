@@ -93,6 +93,25 @@ func TestTruncatedFile(t *testing.T) {
 	}
 }
 
+// TestDamagedPageHeader: no checksum covers a page's header, so a wrong count of values in it must
+// not pass for a shorter file.
+func TestDamagedPageHeader(t *testing.T) {
+	var file bytes.Buffer
+	w, err := NewWriter(&file, []Field{{Name: "n", Type: "text"}})
+	require.NoError(t, err)
+	for range 100 {
+		require.NoError(t, w.Write([][]byte{[]byte("x")}))
+	}
+	require.NoError(t, w.Close())
+	for at := len(Magic); at < 32; at++ {
+		damaged := bytes.Clone(file.Bytes())
+		damaged[at] ^= 8
+		if rows, err := readAll(damaged); err == nil {
+			require.Len(t, rows[1:], 100, "byte %d", at)
+		}
+	}
+}
+
 // FuzzRead: a damaged file gives an error or whole rows, and never a panic.
 func FuzzRead(f *testing.F) {
 	f.Add(sampleFile(f))

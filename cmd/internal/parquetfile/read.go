@@ -35,8 +35,10 @@ type Reader struct {
 	// values holds the values of the current row that were not yet used, for each leaf column.
 	values [][]parquet.Value
 	number int64
-	cells  []record.Cell
-	text   []byte
+	// groupEnd is the number of the current row group's last row, according to the footer.
+	groupEnd int64
+	cells    []record.Cell
+	text     []byte
 }
 
 // recoverDamage turns the panics of parquet-go on a damaged file into an error.
@@ -163,12 +165,15 @@ func (r *Reader) fillBatch() error {
 			if len(r.groups) == 0 {
 				return io.EOF
 			}
+			r.groupEnd += r.groups[0].NumRows()
 			r.rows, r.groups = r.groups[0].Rows(), r.groups[1:]
 		}
 		n, err := r.rows.ReadRows(r.buffer)
 		switch r.batch = r.buffer[:n]; {
 		case err != nil && !errors.Is(err, io.EOF):
 			return fmt.Errorf("the Parquet file is damaged after row %d: %w", r.number, err)
+		case n == 0 && r.number != r.groupEnd: // parquet-go takes some damage for the end of the rows
+			return fmt.Errorf("the Parquet file is damaged: a row group ends after row %d instead of row %d", r.number, r.groupEnd)
 		case n == 0: // closing earlier would release the pages that the values point into
 			if err := r.rows.Close(); err != nil {
 				return err
