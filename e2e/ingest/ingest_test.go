@@ -143,10 +143,11 @@ func TestTablesOfUsers(t *testing.T) {
 	c := start(t)
 	c.exec(`CREATE TABLE own (time timestamptz, host varchar(3), n int CHECK (n <> 13), r real, d numeric, PRIMARY KEY (host, time));
 		CREATE TABLE keyless (time timestamptz, n int)`)
-	lines := "keyless n=1 1\nown,host=long n=1i 1\nown,host=a n=3000000000i 1\nown n=1i 1\nfine f=1 1\n"
+	text := []byte("keyless n=1 1\nown,host=long n=1i 1\nown,host=a n=3000000000i 1\nown n=1i 1\nfine f=1 1\n")
 	for i := range 100 {
-		lines += fmt.Sprintf("own,host=a n=%di,r=0.5,d=-10001i %d\n", i, i)
+		text = fmt.Appendf(text, "own,host=a n=%di,r=0.5,d=-10001i %d\n", i, i)
 	}
+	lines := string(text)
 	for range 2 {
 		require.Contains(t, c.post(400, "/write?precision=s", lines), "stored=100 dropped=5")
 		c.expect("SELECT count(*), sum(n), sum(r), min(d) FROM own", "99|4937|49.5|-10001")

@@ -147,7 +147,7 @@ func (t *tree) renewHeads(n *node) {
 // for all of them at once. The result only keeps the compiler from dropping the loads.
 //
 //go:noinline
-func (t *tree) fetch(n *node, from, to int) (sum byte) {
+func (t *tree) fetch(n *node, from, to int) (sum byte) { //nolint:unparam // See above.
 	if n.branches == nil {
 		for _, x := range n.refs[from:to] {
 			sum += t.arena.record(x).fetch()
@@ -398,7 +398,7 @@ func (t *tree) walk(n *node, from, to []byte, backward bool, visit func(ref) boo
 // step runs for all keys before the next begins, so that their waits for memory overlap.
 //
 //go:noinline
-func (t *tree) fetchAll(wanted [][]byte) (sum uint64) {
+func (t *tree) fetchAll(wanted [][]byte) (sum uint64) { //nolint:unparam // See fetch.
 	var nodeBuffer [fetchAhead]*node
 	var positions [fetchAhead]int
 	nodes := nodeBuffer[:len(wanted)]

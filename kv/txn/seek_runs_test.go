@@ -164,6 +164,6 @@ func TestSeekRunsOfDistantSeries(t *testing.T) {
 		want = append(want, r.v)
 	}
 	got := e.readNumbers(s, wholeRuns)
-	require.Equal(t, len(want), len(got))
+	require.Len(t, got, len(want))
 	require.Equal(t, want, got)
 }

@@ -113,8 +113,9 @@ func (t *Table) Searched() bool {
 	switch t.Columns[by[0]].Type.ID {
 	case types.Int2, types.Int4, types.Int8, types.Timestamp, types.Timestamptz, types.Date, types.Text, types.Varchar:
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // SettleIndexes gives a table without rows the order that its indexes suggest, and gives the indexes

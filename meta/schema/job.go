@@ -187,6 +187,7 @@ func decodePolicy(f field) (Policy, error) {
 			return setInt(&p.MaxRetries, f)
 		case policyConfig:
 			return setString(&p.Config, f)
+		default: // a field of a later release
 		}
 		return nil
 	})
@@ -205,6 +206,7 @@ func setInterval(iv *Interval, f field) error {
 			return setInt(&iv.Days, f)
 		case intervalMicros:
 			return setInt(&iv.Micros, f)
+		default: // a field of a later release
 		}
 		return nil
 	})

@@ -35,6 +35,7 @@ func (m *Materialized) field(num protowire.Number, f field) error {
 		return f.message(m.Query.field)
 	case materializedPopulated:
 		m.Populated = f.num != 0
+	default: // a field of a later release
 	}
 	return nil
 }

@@ -111,6 +111,7 @@ func (r *Rollup) field(num protowire.Number, f field) error {
 		return setString(&r.Bucket.Zone, f)
 	case rollupMaterializedOnly:
 		r.MaterializedOnly = f.num != 0
+	default: // a field of a later release
 	}
 	return nil
 }

@@ -286,8 +286,7 @@ func (s *rangeSearch) share(source *rowSource) {
 // justAfter returns the least time above x.
 func (b *Binder) justAfter(x expr.Expr, pos int) (expr.Expr, error) {
 	t := x.Type()
-	switch t.ID {
-	case types.Timestamp, types.Timestamptz:
+	if t.ID == types.Timestamp || t.ID == types.Timestamptz {
 		step := expr.Const{Value: vector.WordDatum(vector.Interval{Micros: 1}.Word()), T: types.Of(types.Interval)}
 		return b.call("+", []expr.Expr{x, step}, pos)
 	}

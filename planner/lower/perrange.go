@@ -36,7 +36,7 @@ func lowerRangeAggregation(n *logical.Aggregate) rel {
 // states returns the plan of the partial states for the rows of n. above puts the nodes that were
 // between n and the aggregation on top of a branch. inRange says that n is below the join with the ranges.
 func (a *rangeAggregation) states(n logical.Node, above func(logical.Node) logical.Node, inRange bool) physical.Node {
-	if _, splits := n.(*logical.Append); !readsRanges(n) && !(inRange && (splits || projectsAppend(n))) {
+	if _, splits := n.(*logical.Append); !readsRanges(n) && (!inRange || !splits && !projectsAppend(n)) {
 		return a.branch(above(n))
 	}
 	switch n := n.(type) {

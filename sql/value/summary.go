@@ -21,7 +21,7 @@ func parseSummary(t types.Type, text string, s *Settings) (vector.Datum, error) 
 
 func parseSummaryBinary(t types.Type, b []byte) (vector.Datum, error) {
 	if !summary.Valid(t.ID, b) {
-		return vector.NullDatum, binaryFormat("invalid external " + t.String() + " value")
+		return vector.NullDatum, binaryFormat("invalid external %s value", t)
 	}
 	return vector.StringDatum(string(b)), nil
 }

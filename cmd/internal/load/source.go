@@ -142,7 +142,7 @@ type gzipReader struct{ io.Reader }
 
 func (z gzipReader) Read(p []byte) (int, error) {
 	n, err := z.Reader.Read(p)
-	if err != nil && err != io.EOF {
+	if err != nil && !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("the gzip file is damaged or incomplete: %w", err)
 	}
 	return n, err

@@ -43,7 +43,7 @@ type encoder struct {
 
 // Writer writes a Parquet file with Snappy compression.
 type Writer struct {
-	out      *parquet.Writer
+	out      *parquet.GenericWriter[any]
 	fields   []Field
 	encoders []encoder
 	rows     []parquet.Row // one row
@@ -75,7 +75,7 @@ func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.out = parquet.NewWriter(out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(typesKey, string(metadata)),
+	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(typesKey, string(metadata)),
 		// The plain encoding and pages of version 1 are what every reader knows.
 		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10))
 	return w, nil

@@ -126,12 +126,7 @@ func (r *CSVReader) dropNeedlessQuotes(fields []field) {
 }
 
 func isOneOf(text []byte, words []string) bool {
-	for _, word := range words {
-		if string(text) == word {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(words, string(text))
 }
 
 // clean removes the spaces around an unquoted field, and the guard of a quoted one.

@@ -50,7 +50,7 @@ func Open(r io.Reader, o Options) (record.Reader, error) {
 	in := bufio.NewReaderSize(d, sampleBytes)
 	sample, err := in.Peek(sampleBytes)
 	switch {
-	case err != nil && err != io.EOF:
+	case err != nil && !errors.Is(err, io.EOF):
 		return nil, err
 	case err != nil && len(bytes.TrimSpace(sample)) == 0:
 		return nil, errors.New("the file is empty")

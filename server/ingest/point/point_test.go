@@ -22,11 +22,11 @@ func dump(t require.TestingT, b *Batch) (lines []string) {
 		}
 		for _, p := range table.Points {
 			require.NotEmpty(t, b.Values(p.Fields))
-			line := table.Name
+			line := []byte(table.Name)
 			for _, span := range []Span{table.Series[p.Series].Tags, p.Fields} {
-				line += " |"
+				line = append(line, " |"...)
 				for _, v := range b.Values(span) {
-					line += " " + table.Columns[v.Column] + "=" + show(b, v)
+					line = fmt.Appendf(line, " %s=%s", table.Columns[v.Column], show(b, v))
 				}
 			}
 			lines = append(lines, fmt.Sprintf("%s | %d", line, p.Time))
