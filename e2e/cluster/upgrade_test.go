@@ -23,10 +23,13 @@ import (
 // later binary.
 const format1 = "testdata/format1"
 
-func unpack(t *testing.T, archive string) string {
+// level4 is the same for a single node at cluster level 4, whose make.sh names the commit.
+const level4 = "testdata/level4"
+
+func unpack(t *testing.T, fixture, archive string) string {
 	t.Helper()
 	dir := t.TempDir()
-	out, err := exec.CommandContext(t.Context(), "tar", "-xzf", filepath.Join(format1, archive), "--no-same-owner", "-C", dir).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "tar", "-xzf", filepath.Join(fixture, archive), "--no-same-owner", "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return dir
 }
@@ -39,9 +42,9 @@ func readFile(t *testing.T, path ...string) string {
 }
 
 // requireOldAnswers checks that a node answers as the binary did that wrote the data.
-func requireOldAnswers(t *testing.T, s *fastitest.Server) {
+func requireOldAnswers(t *testing.T, fixture string, s *fastitest.Server) {
 	t.Helper()
-	results, err := s.Connect(t).PgConn().Exec(t.Context(), readFile(t, format1, "queries.sql")).ReadAll()
+	results, err := s.Connect(t).PgConn().Exec(t.Context(), readFile(t, fixture, "queries.sql")).ReadAll()
 	require.NoError(t, err)
 	var got strings.Builder
 	for _, r := range results {
@@ -49,7 +52,7 @@ func requireOldAnswers(t *testing.T, s *fastitest.Server) {
 			got.WriteString(string(bytes.Join(row, []byte("|"))) + "\n")
 		}
 	}
-	require.Equal(t, readFile(t, format1, "answers.txt"), got.String())
+	require.Equal(t, readFile(t, fixture, "answers.txt"), got.String())
 }
 
 // requireWritable checks that the old constraints hold and the old sequences go on.
@@ -80,25 +83,43 @@ func requireWritable(t *testing.T, s *fastitest.Server) {
 }
 
 func TestUpgradeSingleNode(t *testing.T) {
-	dir := filepath.Join(unpack(t, "single.tar.gz"), "single")
+	dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
 	require.Equal(t, "fasti 1\n", readFile(t, dir, "FASTI"), "fasti check changes nothing")
 
 	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
 	require.Equal(t, "fasti 2\n", readFile(t, dir, "FASTI"), "older releases must refuse the directory from now on")
-	requireOldAnswers(t, s)
+	requireOldAnswers(t, format1, s)
 	s.Kill()
 	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")
-	requireOldAnswers(t, s)
+	requireOldAnswers(t, format1, s)
 	s.Stop(t)
 	out, err = fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
 	requireWritable(t, fastitest.Start(t, "--data", dir, "--cache", "16MiB"))
 }
 
+func TestUpgradeFromLevel4(t *testing.T) {
+	dir := filepath.Join(unpack(t, level4, "single.tar.gz"), "single")
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	requireOldAnswers(t, level4, s)
+
+	// The stored row IDs must lead an update to its row, and the continuous aggregate must notice.
+	c := s.Connect(t)
+	var before, after float64
+	require.NoError(t, c.QueryRow(t.Context(), "SELECT sum(sum) FROM hourly").Scan(&before))
+	tag, err := c.Exec(t.Context(), "UPDATE cpu SET usage = usage + 1 WHERE host = 7")
+	require.NoError(t, err)
+	require.EqualValues(t, 576, tag.RowsAffected())
+	require.NoError(t, c.QueryRow(t.Context(), "SELECT sum(sum) FROM hourly").Scan(&after))
+	require.InDelta(t, before+576, after, 0)
+}
+
 func TestUpgradeCluster(t *testing.T) {
-	dir := unpack(t, "cluster.tar.gz")
+	dir := unpack(t, format1, "cluster.tar.gz")
 	// The nodes find each other at the loopback addresses that their metadata names. Another run of
 	// this test may be using them.
 	address := func(node int) string { return fmt.Sprintf("127.83.1.%d:7433", node) }
@@ -119,11 +140,11 @@ func TestUpgradeCluster(t *testing.T) {
 	fastitest.AwaitReplicas(t, nodes[0].DSN())
 	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.nodes WHERE state = 'active' AND level >= 2 AND metadata = 'voter'", "3")
 	for _, n := range nodes {
-		requireOldAnswers(t, n)
+		requireOldAnswers(t, format1, n)
 	}
 
 	nodes[0].Kill()
 	fastitest.AwaitValue(t, nodes[1].DSN(), "SELECT count(*) FROM readings", "1983")
-	requireOldAnswers(t, nodes[1])
+	requireOldAnswers(t, format1, nodes[1])
 	requireWritable(t, nodes[2])
 }
