@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/skel"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -232,9 +233,13 @@ func objectID(id schema.ObjectID) expr.Expr {
 	return expr.Const{Value: vector.IntDatum(int64(int32(id))), T: types.Of(types.OID)}
 }
 
+// viewSkeletons caches the shapes of views' queries, because every statement that reads a view
+// parses its text again. A shape has no names or literals, so no catalog change can outdate it.
+var viewSkeletons = skel.NewCache(1 << 20)
+
 // viewQuery binds the query of a view, as its owner.
 func (b *Binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r result, err error) {
-	list, err := parse.Parse(o.View.Text, parse.Options{})
+	list, err := parse.Parse(o.View.Text, parse.Options{Skeletons: viewSkeletons})
 	if err != nil || len(list) != 1 {
 		return result{}, sqlerr.New(sqlerr.InternalError, "text of view \"%s\": %v", o.Name, err)
 	}
