@@ -41,9 +41,11 @@ func (s *intSum) updateOne(group uint32, args []*vector.Vector, sel []uint16, n 
 		s.acc[group].sum += sumOne(v.I32, sel)
 		return nil
 	}
-	if !s.narrow && s.high == nil && s.fits(magnitude(v, sel), len(sel)) {
-		s.acc[group].sum += sumOne(v.I64, sel)
-		return nil
+	if !s.narrow && s.high == nil {
+		if sum, most := sumAndMagnitude(v, sel); s.fits(most, len(sel)) {
+			s.acc[group].sum += sum
+			return nil
+		}
 	}
 	s.widen()
 	if s.narrow {
@@ -66,6 +68,29 @@ func sumOne[T int32 | int64](vals []T, sel []uint16) (sum int64) {
 		}
 	}
 	return sum
+}
+
+// sumAndMagnitude returns the results of sumOne and magnitude, in one pass if the rows are adjacent.
+// The sum may have wrapped around, so the caller must check the magnitude before it uses the sum.
+func sumAndMagnitude(v *vector.Vector, sel []uint16) (sum int64, most uint64) {
+	all := stretch(v.I64, sel)
+	if all == nil || v.Bounded {
+		return sumOne(v.I64, sel), magnitude(v, sel)
+	}
+	var set int64 // the bits that any value has
+	rest := all
+	for ; len(rest) >= 4; rest = rest[4:] {
+		sum += rest[0] + rest[1] + rest[2] + rest[3]
+		set |= rest[0] | rest[1] | rest[2] | rest[3]
+	}
+	for _, x := range rest {
+		sum += x
+		set |= x
+	}
+	if set < 0 { // the bits of a negative value do not show its size
+		return sum, 1 << bits.Len64(reach(all))
+	}
+	return sum, 1 << bits.Len64(uint64(set))
 }
 
 func (s *intSum) update(gids []uint32, args []*vector.Vector, sel []uint16) error {
@@ -92,6 +117,8 @@ func magnitude(v *vector.Vector, sel []uint16) uint64 {
 	var m uint64
 	if v.Bounded {
 		m = uint64(v.Lo^v.Lo>>63) | uint64(v.Hi^v.Hi>>63)
+	} else if len(sel) == v.Len {
+		m = reach(v.I64[:v.Len])
 	} else {
 		for _, r := range sel {
 			x := v.I64[r]
