@@ -137,6 +137,7 @@ type Scan struct {
 	at     int      // next row of the morsel
 
 	own    []vector.Vector // what Decode fills, per column
+	pooled buffers         // the memory of own, once a batch has been large
 	absent []vector.Vector // stand for columns that are not decoded yet; nil before there are any
 	cols   []*vector.Vector
 	sel    []uint16
@@ -600,6 +601,9 @@ func (s *Scan) decode(columns []int, from, to int) error {
 		if s.cols[i] = s.coarse.times(i, to-from); s.cols[i] != nil {
 			continue
 		}
+		if to-from >= pooledRows {
+			s.pooled.provide(&s.own[i], slices.Contains(s.source.node.Decimals, i))
+		}
 		if err := s.morsel.Decode(i, from, to, &s.own[i]); err != nil {
 			return s.q.Explain(err)
 		}
@@ -657,6 +661,7 @@ func (s *Scan) Close() error {
 	if s.owned {
 		err = errors.Join(err, s.source.Close())
 	}
+	s.pooled.release()
 	for i := range s.own {
 		if s.own[i].Kind == vector.Bytes { // its text is the reader's
 			s.own[i] = vector.Vector{Kind: vector.Bytes, Codes: s.own[i].Codes[:0]}
