@@ -77,6 +77,8 @@ type builder struct {
 	shared map[physical.Node]*sharedFragment
 	// inputs are the right sides of joins that a coordinator has sent with a fragment.
 	inputs map[*physical.Input]op.Operator
+	// missing is set while the builder makes the operators for one range of a continuous aggregate.
+	missing missingBounds
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -159,7 +161,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.Values:
 		return values.New(n.Rows, typesOf(n.Out)), nil
 	case *physical.Append:
-		all, err := b.all(n.All)
+		all, err := b.all(b.missing.prune(n.All))
 		if err != nil {
 			return nil, err
 		}
@@ -360,11 +362,14 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 		return nil, err
 	}
 	right := &builder{env: b.env, serial: b.serial || !n.PerRange, work: b.work, ctes: b.ctes}
-	buildRight := func() (op.Operator, error) { return right.build(n.Right) }
 	if n.PerRange {
-		return join.NewPerRange(left, buildRight, n), nil
+		return join.NewPerRange(left, func(params []vector.Datum) (op.Operator, error) {
+			forRange := *right
+			forRange.missing = missingBoundsOf(n, params)
+			return forRange.build(n.Right)
+		}, n), nil
 	}
-	return made(join.NewApply(left, buildRight, n))
+	return made(join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, n))
 }
 
 func (b *builder) with(n *physical.With) (op.Operator, error) {

@@ -13,7 +13,7 @@ import (
 type PerRange struct {
 	node  *physical.Apply
 	left  op.Operator
-	make  func() (op.Operator, error)
+	make  func(params []vector.Datum) (op.Operator, error)
 	kinds []vector.Kind // of the left columns
 
 	q     *op.Context
@@ -24,8 +24,9 @@ type PerRange struct {
 	out   vector.Batch
 }
 
-// NewPerRange returns the operator of n over left; right makes the operators of its right side.
-func NewPerRange(left op.Operator, right func() (op.Operator, error), n *physical.Apply) *PerRange {
+// NewPerRange returns the operator of n over left; right makes the operators of its right side
+// for the parameters that they will run with.
+func NewPerRange(left op.Operator, right func(params []vector.Datum) (op.Operator, error), n *physical.Apply) *PerRange {
 	return &PerRange{node: n, left: left, make: right, kinds: kindsOf(fieldTypes(n.Left))}
 }
 
@@ -86,7 +87,7 @@ func (p *PerRange) openRight() (more bool, err error) {
 	for i, column := range p.node.Params {
 		p.child.Params[p.node.First-1+i] = vector.At(p.batch.Cols[column], row)
 	}
-	if p.right, err = p.make(); err != nil {
+	if p.right, err = p.make(p.child.Params); err != nil {
 		return false, err
 	}
 	return true, p.right.Open(p.child)

@@ -1,0 +1,61 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// missingBounds lists the numbers of the parameters that are NULL for one range of a continuous
+// aggregate. Such a range lacks its stored part or its stale part. The branch for that part would
+// return no rows, so the builder saves the time to make its operators.
+type missingBounds []int
+
+// missingBoundsOf returns the parameters that n sets and that are NULL in params.
+func missingBoundsOf(n *physical.Apply, params []vector.Datum) (missing missingBounds) {
+	for i := range n.Params {
+		if number := n.First + i; params[number-1].Null {
+			missing = append(missing, number)
+		}
+	}
+	return missing
+}
+
+// prune returns the branches of a UNION ALL that may return rows.
+func (m missingBounds) prune(branches []physical.Node) []physical.Node {
+	if len(m) == 0 {
+		return branches
+	}
+	return slices.DeleteFunc(slices.Clone(branches), m.isEmpty)
+}
+
+// isEmpty reports whether n certainly returns no rows.
+func (m missingBounds) isEmpty(n physical.Node) bool {
+	switch n := n.(type) {
+	case *physical.Scan:
+		return slices.ContainsFunc(n.Filter, m.rejectsAll)
+	case *physical.Aggregate:
+		return len(n.Keys) > 0 && m.isEmpty(n.Input) // without keys it always returns a row
+	case *physical.Filter, *physical.Project, *physical.Gather:
+		return m.isEmpty(n.Inputs()[0])
+	}
+	return false
+}
+
+// rejectsAll reports whether a condition compares with a missing bound, and so is never true.
+func (m missingBounds) rejectsAll(cond expr.Expr) bool {
+	call, ok := cond.(expr.Call)
+	if !ok {
+		return false
+	}
+	if name := function.ByID(call.Func).Name; name != ">=" && name != "<=" {
+		return false
+	}
+	return slices.ContainsFunc(call.Args, func(arg expr.Expr) bool {
+		p, ok := arg.(expr.Param)
+		return ok && slices.Contains(m, p.N)
+	})
+}
