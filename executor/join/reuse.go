@@ -6,7 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// This file lets a prepared statement run a small hash join again without building its operators anew.
+// This file lets a prepared statement reuse the operators of a small hash join from one run to the next.
 
 // Reusable reports whether both sides are reusable and the last run has left little memory.
 func (j *Join) Reusable() bool {
