@@ -20,6 +20,9 @@ import (
 // ErrBusy is returned by Expire when transactions write the table for longer than it waits.
 var ErrBusy = errors.New("txn: another transaction is writing the table")
 
+// ErrWritten is returned by Txn.DropSlices when the slices have been written since they were selected.
+var ErrWritten = errors.New("txn: another transaction has written to the slices")
+
 // Expire removes the slices of a table that are older than its retention says, and returns
 // how many shards that were. Rows at the infinities and without a time stay. current returns
 // the table's newest descriptor, nil when it is gone.
@@ -28,14 +31,14 @@ var ErrBusy = errors.New("txn: another transaction is writing the table")
 // others would have to wait behind it, and gives up with ErrBusy then. Statements that read
 // meanwhile may miss the rows that go.
 func (db *DB) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := db.remove(ctx, id, current, nil, func(t *schema.Table) []schema.ShardID { return db.expired(t, now) })
+	ids, err := db.remove(ctx, id, current, removal{which: func(t *schema.Table) []schema.ShardID { return db.expired(t, now) }})
 	return len(ids), err
 }
 
 // DropSlices removes the slices of a table that lie in [from, before), in µs as its time
 // column counts them, as Expire does, and returns their shards.
 func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	return db.remove(ctx, id, current, nil, func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) })
+	return db.remove(ctx, id, current, removal{which: func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) }})
 }
 
 // KeepTables makes the transaction's locks of some storages, which it has taken with ChangeTable,
@@ -51,9 +54,34 @@ func (t *Txn) ReleaseTables() {
 }
 
 // DropSlices is DB.DropSlices for a transaction that has committed. If it has kept the table's lock,
-// no writer can put rows into the slices between the commit and their removal.
-func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	return t.db.remove(ctx, id, current, t.kept, func(tbl *schema.Table) []schema.ShardID { return t.db.Slices(tbl, from, before) })
+// no writer can put rows into the slices between the commit and their removal. If it has not, the
+// slices stay and the result is ErrWritten when they may have changed after since. A since of 0
+// removes them regardless.
+func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64, since schema.Timestamp) ([]schema.ShardID, error) {
+	return t.db.remove(ctx, id, current, removal{
+		locked: t.kept,
+		which:  func(tbl *schema.Table) []schema.ShardID { return t.db.Slices(tbl, from, before) },
+		check: func(tbl *schema.Table) error {
+			if since == 0 || slices.Contains(t.kept, tbl.Storage()) {
+				return nil
+			}
+			return t.db.checkUnwritten(ctx, tbl, from, before, since)
+		},
+	})
+}
+
+// checkUnwritten returns ErrWritten if the times [from, before) of a table may have changed after since.
+func (db *DB) checkUnwritten(ctx context.Context, tbl *schema.Table, from, before int64, since schema.Timestamp) error {
+	reader := db.Begin(ReadCommitted)
+	defer reader.Rollback(ctx)
+	if err := reader.Statement(ctx); err != nil {
+		return err
+	}
+	changed, err := reader.ChangedSince(ctx, tbl, from, before, since)
+	if err == nil && len(changed.Ranges) > 0 {
+		return ErrWritten
+	}
+	return err
 }
 
 // DropHook is told which shards of t Expire or DropSlices is about to remove, and can still read
@@ -77,24 +105,33 @@ func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema
 	return nil
 }
 
-// remove removes the shards of a table that which says. It locks the table, unless its storage is
-// among those that the caller has locked.
-func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, locked []schema.TableID, which func(*schema.Table) []schema.ShardID) (ids []schema.ShardID, err error) {
+// removal says which shards of a table are to be removed.
+type removal struct {
+	which func(*schema.Table) []schema.ShardID
+	// locked are the storages whose locks the caller holds.
+	locked []schema.TableID
+	// check, if not nil, runs under the table's lock. Its error keeps the shards.
+	check func(*schema.Table) error
+}
+
+// remove removes shards of a table. It locks the table unless the caller has.
+func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, r removal) (ids []schema.ShardID, err error) {
 	if db.closed.Load() {
 		return nil, ErrClosed
 	}
 	t := current(id)
-	if len(which(t)) == 0 {
+	if len(r.which(t)) == 0 {
 		return nil, nil
 	}
-	if slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
+	locked := slices.Contains(r.locked, t.Storage())
+	if !locked && slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
 		return nil, ErrBusy // to wait would only hold writers up
 	}
-	if err := db.callDropHook(ctx, t, which(t), false); err != nil {
+	if err := db.callDropHook(ctx, t, r.which(t), false); err != nil {
 		return nil, err
 	}
 	locks, storage := db.newHolder(), t.Storage()
-	if !slices.Contains(locked, storage) {
+	if !locked {
 		err = db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy})
 	}
 	if err != nil {
@@ -105,7 +142,12 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	}
 	// It may have another retention by now, or another storage.
 	if t = current(id); t != nil && t.Storage() == storage {
-		ids, err = db.expire(ctx, t, which(t))
+		if r.check != nil {
+			err = r.check(t)
+		}
+		if err == nil {
+			ids, err = db.expire(ctx, t, r.which(t))
+		}
 	}
 	db.unlockTables(locks, tablelock.All)
 	if len(ids) == 0 || err != nil {

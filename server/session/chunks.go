@@ -54,7 +54,11 @@ func (s *Session) dropChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 			locked = t.Storage()
 			continue
 		}
-		s.tx.drops = append(s.tx.drops, dropsOf(t, starts)...)
+		now, err := s.engine.DB.Now(q.Go)
+		if err != nil {
+			return nil, s.translate(err)
+		}
+		s.tx.drops = append(s.tx.drops, dropsOf(t, starts, now)...)
 		names := chunkNames(q, t, starts)
 		for i := 0; i < len(names) && c.Bool("verbose"); i++ {
 			s.notice(&sqlerr.Error{Severity: "INFO", Code: sqlerr.SuccessfulCompletion, Message: "dropping chunk " + names[i][0].S})

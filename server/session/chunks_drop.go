@@ -30,15 +30,18 @@ type pendingDrop struct {
 	from, before int64
 	// deleted: the transaction has deleted the rows. kept: the slices may have new rows.
 	deleted, kept bool
+	// selected is a timestamp from while the transaction held the table's lock. Later writes are not
+	// the drop's to remove.
+	selected schema.Timestamp
 }
 
 // dropRetryPause is the pause after writers have kept a committed drop from locking its table.
 const dropRetryPause = 50 * time.Millisecond
 
 // dropsOf returns the ranges that cover the given slices of t, and no other slice that has rows.
-func dropsOf(t *schema.Table, starts []int64) []pendingDrop {
+func dropsOf(t *schema.Table, starts []int64, selected schema.Timestamp) []pendingDrop {
 	cover := func(starts []int64) pendingDrop {
-		return pendingDrop{table: t, from: starts[0], before: t.SliceEnd(starts[len(starts)-1])}
+		return pendingDrop{table: t, from: starts[0], before: t.SliceEnd(starts[len(starts)-1]), selected: selected}
 	}
 	// Only the slice of instant 0 can have been left out; see cluster.View.Slices.
 	if i, found := slices.BinarySearch(starts, t.SliceStart(0)); !found && i > 0 && i < len(starts) {
@@ -139,7 +142,7 @@ func firstValueFrom(t *schema.Table, us int64) int64 {
 }
 
 // locksForDrops returns the storages that must stay locked from the commit until their slices are
-// removed. Otherwise a writer that has waited for the lock would lose the rows that it writes then.
+// removed. Otherwise a writer that has waited for the lock could write to them, and the drop would fail.
 func (s *Session) locksForDrops() (storages []schema.TableID) {
 	view := s.view()
 	for _, d := range s.tx.drops {
@@ -181,8 +184,15 @@ func (s *Session) removeDropped(ctx context.Context, t *transaction) error {
 func (s *Session) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) error {
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
+	since := d.selected
+	if d.table.RollupID() != 0 || d.table.Temporary != 0 {
+		since = 0 // no other client writes such a table
+	}
 	for {
-		_, err := x.DropSlices(ctx, d.table.ID, s.engine.Catalog.Table, d.from, d.before)
+		_, err := x.DropSlices(ctx, d.table.ID, s.engine.Catalog.Table, d.from, d.before, since)
+		if d.deleted && errors.Is(err, txn.ErrWritten) {
+			return nil // the dropped rows are gone, and the slices stay for the new ones
+		}
 		if !errors.Is(err, txn.ErrBusy) {
 			return err
 		}
