@@ -14,19 +14,11 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/spf13/cobra"
 
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
-
-const nodeUsage = `fasti node manages the nodes of a running cluster, over SQL.
-
-  fasti node list [flags]              show all nodes
-  fasti node drain ID [flags]          move a node's leaders away, and refuse its new clients
-  fasti node undrain ID [flags]        make it active again; also cancels a decommission
-  fasti node decommission ID [flags]   move its replicas away too, and then stop it for good
-
-`
 
 const (
 	// progressEvery is how often a command asks for the progress of its job.
@@ -37,64 +29,51 @@ const (
 	outageLimit = time.Minute
 )
 
-// nodeCommand runs fasti node.
-func nodeCommand(args []string) int {
+func newNodeCommand() *cobra.Command {
 	set := flag.NewFlagSet("fasti node", flag.ContinueOnError)
-	url := set.String("url", os.Getenv("FASTI_URL"), "PostgreSQL connection `string` of any node (default: the PG* variables, else the node on this machine)")
+	// The variable is not the flag's default, because --help would print its password.
+	url := os.Getenv("FASTI_URL")
+	set.Func("url", "PostgreSQL connection `string` of any node (default: FASTI_URL, else the PG* variables, else the node on this machine)", func(s string) error {
+		url = s
+		return nil
+	})
 	noWait := set.Bool("no-wait", false, "return as soon as the drain or decommission has begun")
-	set.Usage = func() { fmt.Fprint(set.Output(), nodeUsage); set.PrintDefaults() }
-	words, err := parseInterspersed(set, args)
-	if errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return 2
+	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster", RunE: requireSubcommand}
+	addFlags(group, group.PersistentFlags(), set)
+	group.AddCommand(newCommand("list", "Show all nodes", new(flag.FlagSet), func([]string) int { return withSQLClient(url, listNodes) }))
+	for _, change := range []struct{ name, short string }{
+		{"drain", "Move a node's leaders away, and refuse its new clients"},
+		{"undrain", "Make a node active again; also cancels a decommission"},
+		{"decommission", "Move a node's leaders and replicas away, and then stop it for good"},
+	} {
+		cmd := newCommand(change.name+" ID", change.short, new(flag.FlagSet), func(args []string) int {
+			id, err := strconv.ParseUint(args[0], 10, 16)
+			if err != nil {
+				return fail(exitUsage, errors.New("the ID of a node is a number, as fasti node list shows it"))
+			}
+			return withSQLClient(url, func(ctx context.Context, client *sqlClient) error {
+				return changeNode(ctx, client, change.name, id, !*noWait)
+			})
+		})
+		cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
+		group.AddCommand(cmd)
 	}
-	command, id, ok := nodeArguments(words)
-	if !ok {
-		set.Usage()
-		return 2
-	}
-	client, err := newSQLClient(*url)
+	return group
+}
+
+// withSQLClient calls work with a context that a signal cancels, and returns the exit code.
+func withSQLClient(url string, work func(context.Context, *sqlClient) error) int {
+	client, err := newSQLClient(url)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "fasti:", err)
-		return 2
+		return fail(exitUsage, err)
 	}
 	defer client.close()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	if command == "list" {
-		err = listNodes(ctx, client)
-	} else {
-		err = changeNode(ctx, client, command, id, !*noWait)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "fasti:", err)
-		return 1
+	if err := work(ctx, client); err != nil {
+		return fail(exitFailure, err)
 	}
 	return 0
-}
-
-// parseInterspersed parses flags that may stand before, between and after the other arguments, and
-// returns those arguments.
-func parseInterspersed(set *flag.FlagSet, args []string) (words []string, err error) {
-	for {
-		if err := set.Parse(args); err != nil || set.NArg() == 0 {
-			return words, err
-		}
-		words, args = append(words, set.Arg(0)), set.Args()[1:]
-	}
-}
-
-// nodeArguments checks the command and its node ID.
-func nodeArguments(words []string) (command string, id uint64, ok bool) {
-	switch {
-	case len(words) == 1 && words[0] == "list":
-		return words[0], 0, true
-	case len(words) == 2 && (words[0] == "drain" || words[0] == "undrain" || words[0] == "decommission"):
-		id, err := strconv.ParseUint(words[1], 10, 16)
-		return words[0], id, err == nil
-	}
-	return "", 0, false
 }
 
 func listNodes(ctx context.Context, client *sqlClient) error {

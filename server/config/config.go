@@ -5,9 +5,7 @@ package config
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"math"
 	"net"
 	"slices"
@@ -88,81 +86,6 @@ func Default() Config {
 		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
 		RepairAfter: DefaultRepairAfter,
 	}
-}
-
-// Parse reads flags and environment. Usage and complaints about flags go to out.
-func Parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
-	c := Default()
-	set := flag.NewFlagSet("fasti start", flag.ContinueOnError)
-	set.SetOutput(tokenHider{out})
-	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
-	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
-	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
-	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
-	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
-	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` to listen on for other nodes")
-	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
-	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))
-	set.UintVar(&c.Replace, "replace", 0, "with --join: the `id` of a lost node that this node replaces")
-	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join, as fasti token prints it")
-	tokenFile := set.String("token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
-	set.Func("roles", "comma-separated `roles` of the node: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
-	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
-	set.DurationVar(&c.RepairAfter, "repair-after", c.RepairAfter, "`duration` for which a node must be down before its replicas are rebuilt elsewhere")
-	set.Func("cache", "`size` of the data cache, such as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
-		c.Cache, err = ParseSize(s)
-		return err
-	})
-	set.Func("max-txn-bytes", "maximum `size` of one transaction's writes (default 1GiB)", func(s string) (err error) {
-		c.MaxTxnBytes, err = ParseSize(s)
-		return err
-	})
-	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the TLS certificate for SQL clients (default self-signed)")
-	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with the private key of --tls-cert")
-	set.BoolVar(&c.Insecure, "insecure", false, "let remote SQL clients connect without TLS, and to roles that have no password")
-
-	err := parseFlags(set, args, env, &c, tokenFile)
-	return c, err
-}
-
-// ParseInit reads the flags and environment of fasti init. It returns a Config whose Join and Token
-// are set, and how long to wait for the nodes.
-func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (Config, time.Duration, error) {
-	c := Default()
-	set := flag.NewFlagSet("fasti init", flag.ContinueOnError)
-	set.SetOutput(tokenHider{out})
-	set.Func("join", "comma-separated --rpc `addresses` of the nodes that are waiting to form a cluster", list(&c.Join))
-	set.StringVar(&c.Token, "token", "", "the `token` that they were started with")
-	tokenFile := set.String("token-file", "", "`file` that contains the token")
-	timeout := set.Duration("timeout", time.Minute, "how long to wait for the nodes")
-	err := parseFlags(set, args, env, &c, tokenFile)
-	if err == nil && len(c.Join) == 0 {
-		err = errors.New("fasti init needs the --join and the token that the nodes were started with")
-	}
-	return c, *timeout, err
-}
-
-// parseFlags fills c through the flags of set, first from the environment and then from args.
-func parseFlags(set *flag.FlagSet, args []string, env func(string) (string, bool), c *Config, tokenFile *string) error {
-	var errs []error
-	set.VisitAll(func(f *flag.Flag) {
-		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		if v, ok := env(name); ok {
-			if err := f.Value.Set(v); err != nil {
-				errs = append(errs, fmt.Errorf("%s=%q: %w", name, v, err))
-			}
-		}
-	})
-	if err := set.Parse(args); err != nil {
-		return withoutTokens(err)
-	}
-	if set.NArg() > 0 {
-		errs = append(errs, fmt.Errorf("unexpected argument %q", set.Arg(0)))
-	}
-	if *tokenFile != "" {
-		errs = append(errs, c.readToken(*tokenFile))
-	}
-	return withoutTokens(errors.Join(append(errs, c.Validate())...))
 }
 
 // Validate returns every complaint about the combination, each naming the field

@@ -54,9 +54,9 @@ func RedactArgs(args []string) []string {
 
 func isTokenFlag(arg string) bool { return arg == "--token" || arg == "-token" }
 
-// withoutTokens hides tokens in an error about the command line. Such an error quotes the
+// WithoutTokens hides tokens in an error about the command line. Such an error quotes the
 // argument, which is the token if the user forgot --token or passed it to another flag.
-func withoutTokens(err error) error {
+func WithoutTokens(err error) error {
 	if err == nil || !tokenPattern.MatchString(err.Error()) {
 		return err
 	}

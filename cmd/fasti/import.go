@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/spf13/cobra"
+
+	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/load"
+	"github.com/dejaq/fasti/cmd/internal/textfile"
+)
+
+func newImportCommand() *cobra.Command {
+	set := flag.NewFlagSet("fasti import", flag.ContinueOnError)
+	dsn := dsnFlag(set)
+	o := load.Options{Stdin: os.Stdin}
+	defineImportFlags(set, &o)
+	cmd := newCommand("import --table TABLE [flags] FILE...", "Load CSV, TSV, JSON Lines or Parquet files", set, func(files []string) int {
+		if o.Files = files; o.Table == "" || len(files) == 0 {
+			set.Usage()
+			return exitUsage
+		}
+		return importFiles(*dsn, o)
+	})
+	cmd.Long = `Load CSV, TSV, JSON Lines and Parquet files, gzipped or not, in one transaction.
+The table is created if there is none. The file - is standard input.`
+	return cmd
+}
+
+func defineImportFlags(set *flag.FlagSet, o *load.Options) {
+	tableFlag(set, &o.Table, "the `table` to load, as SQL writes it")
+	set.Func("type", "`COLUMN=TYPE` sets the type of a column of a new table; may be repeated", o.SetType)
+	choiceFlag(set, &o.Text.Format, "format", "the `format` of text files", map[string]string{"csv": "csv", "tsv": "tsv", "jsonl": "jsonl"})
+	set.Func("encoding", "the `encoding` of files without a byte order mark, such as windows-1250", func(s string) error {
+		o.Text.Encoding = s
+		_, err := textfile.LookupEncoding(s)
+		return err
+	})
+	set.Func("delimiter", "the `character` between fields, or tab", func(s string) error {
+		if s == "tab" || s == `\t` {
+			s = "\t"
+		}
+		if len(s) != 1 || s[0] > '~' || strings.ContainsAny(s, "\"\r\n") {
+			return errors.New("use one ASCII character, or tab")
+		}
+		o.Text.Delimiter = s[0]
+		return nil
+	})
+	numberFlag(set, &o.Text.HeaderLine, "header-line", "the `line` with the column names", 1, 1000)
+	set.BoolFunc("no-header", "the first line is data, and fields go to the columns in order", func(s string) error {
+		isSet, err := strconv.ParseBool(s)
+		if isSet {
+			o.Text.HeaderLine = textfile.NoHeader
+		}
+		return err
+	})
+	set.BoolVar(&o.Text.NoQuotes, "no-quotes", false, "read quotation marks as ordinary characters")
+	set.BoolVar(&o.Text.Verbatim, "verbatim", false, "keep spaces around fields, and apostrophes that guard against formulas")
+	set.Func("null", "a `text` that stands for NULL; may be repeated", func(s string) error {
+		o.Text.Nulls = append(o.Text.Nulls, s)
+		return nil
+	})
+	choiceFlag(set, &o.Text.TotalRow, "total-row", "the `action` for a last row that is labelled as a total", map[string]string{"skip": "skip", "keep": "keep"})
+	choiceFlag(set, &o.DecimalMark, "decimal", "the decimal `mark`", map[string]byte{"point": '.', "comma": ','})
+	choiceFlag(set, &o.DateOrder, "date-order", "the `order` of fields in dates such as 03/04/2024",
+		map[string]literal.Order{"dmy": literal.DMY, "mdy": literal.MDY, "ymd": literal.YMD})
+	numberFlag(set, &o.FirstYear, "first-year", "the first `year` of the hundred that two-digit years stand for", 100, 9900)
+	choiceFlag(set, &o.Epoch, "epoch", "the `unit` of numbers in time columns",
+		map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond, "excel": literal.SpreadsheetDays})
+	set.Func("timezone", "the `zone` of times without an offset, such as Europe/Berlin", func(s string) (err error) {
+		if o.Zone, err = time.LoadLocation(s); err != nil || o.Zone == time.Local {
+			return errors.New("use a name such as UTC or Europe/Berlin")
+		}
+		return nil
+	})
+	set.BoolVar(&o.SkipExtraColumns, "skip-extra-columns", false, "leave out the columns that an existing table lacks")
+	set.BoolVar(&o.InBatches, "in-batches", false, "commit in batches, for more than the server's --max-txn-bytes; a failure leaves the earlier batches")
+	set.BoolVar(&o.DryRun, "dry-run", false, "read the files and print the types, but change nothing")
+}
+
+// importFiles runs fasti import.
+func importFiles(dsn string, o load.Options) int {
+	var bar progress
+	o.Progress = bar.start
+	var result load.Result
+	err := withConnection(dsn, "fasti import", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+		result, err = load.Run(ctx, conn, o)
+		return err
+	})
+	bar.clear()
+	if err != nil {
+		printTransferError(err)
+		if !errors.Is(err, load.ErrMaybeLoaded) {
+			fmt.Fprintln(os.Stderr, "fasti: nothing was loaded")
+		}
+		return 1
+	}
+	for _, note := range result.Notes {
+		fmt.Fprintln(os.Stderr, "note:", note)
+	}
+	if result.Created != "" {
+		fmt.Println(result.Created + ";")
+	}
+	verb := "loaded"
+	if o.DryRun {
+		verb = "would load"
+	}
+	fmt.Printf("%s %s into %s\n", verb, countRows(result.Rows), o.Table)
+	return 0
+}

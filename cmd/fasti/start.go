@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/node"
+)
+
+// spareProcessors is how many more goroutines may run at once than there are cores (see DECISIONS.md).
+const spareProcessors = 2
+
+func newStartCommand() *cobra.Command {
+	flags := config.StartFlags()
+	cmd := newCommand("start", "Run a node", flags.Set, func([]string) int { return start(flags) })
+	cmd.Long = "Run a node. Each flag has an environment variable: --max-txn-bytes is FASTI_MAX_TXN_BYTES."
+	completeWords(cmd, "roles", config.RoleData, config.RoleMeta, config.RoleGateway, "data,meta")
+	return cmd
+}
+
+// ignoreProxy keeps the traffic between nodes away from the HTTP proxy that the environment may
+// name. The embedded etcd would use it, and has no option against that.
+func ignoreProxy() {
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
+		_ = os.Unsetenv(name)
+	}
+}
+
+// start runs a node until a signal or a failure stops it.
+func start(flags *config.Flags) int {
+	// Signals first: one that comes during start-up is not lost.
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+
+	c, err := flags.Load(os.LookupEnv)
+	if err != nil {
+		return fail(exitUsage, err)
+	}
+	ignoreProxy()
+	limitHeap()
+	// The garbage collector runs whenever the heap has doubled. A small heap would double many
+	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
+	ballast := make([]byte, c.Cache/64)
+	defer runtime.KeepAlive(ballast)
+	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
+	// get one from a scan. With spare ones no core idles during syncs, and small statements pass large ones.
+	cores := runtime.GOMAXPROCS(0)
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(cores + spareProcessors)
+	}
+
+	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	// The first signal ends start-up or the node in good order, the second the
+	// process. So does a disk without space.
+	stop, full := make(chan struct{}), make(chan error, 1)
+	code := 0
+	go func() {
+		select {
+		case s := <-signals:
+			logger.Info("stopping", slog.String("signal", s.String()))
+		case err := <-full:
+			if errors.Is(err, node.ErrLeftCluster) { // the operator asked for it
+				logger.Info("stopping", slog.Any("reason", err))
+				break
+			}
+			logger.Error("stopping", slog.Any("error", err))
+			code = 1
+		}
+		cancel()
+		close(stop)
+		<-signals
+		os.Exit(1)
+	}()
+	n, err := node.Start(ctx, node.Options{Config: c, Workers: cores, Logger: logger, OnFatal: func(err error) {
+		logger.Error("fatal error; exiting", slog.Any("error", err))
+		os.Exit(1)
+	}, OnStop: func(err error) { full <- err }})
+	if err != nil {
+		if ctx.Err() != nil {
+			return code
+		}
+		fmt.Fprintln(os.Stderr, "fasti:", err)
+		return 1
+	}
+	fmt.Println(n.ReadyLine())
+	<-stop
+	if err := n.Close(context.Background()); err != nil {
+		logger.Error("failed to shut down cleanly", slog.Any("error", err))
+		return 1
+	}
+	return code
+}
+
+// limitHeap makes the garbage collector run before the process exceeds its memory. Without cgo,
+// as the binary is shipped, the stores' cache is on the Go heap, and the heap would otherwise
+// grow to twice the cache plus twice what statements use. GOMEMLIMIT overrides the limit.
+func limitHeap() {
+	if memory := config.AvailableMemory(); memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(memory / 10 * 8) // the rest is for code, socket buffers and the page cache
+	}
+}

@@ -1,0 +1,112 @@
+package config
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+)
+
+// Flags collects a Config from the command line and the environment. The caller parses the command
+// line into Set and then calls Load. Each flag has a variable, which is derived from its name.
+type Flags struct {
+	// Set holds the flags. The caller may add its own before it parses the command line.
+	Set *flag.FlagSet
+
+	config    Config
+	tokenFile string
+	needsJoin bool
+}
+
+// StartFlags returns the flags of fasti start.
+func StartFlags() *Flags {
+	f := &Flags{Set: flag.NewFlagSet("fasti start", flag.ContinueOnError), config: Default()}
+	set, c := f.Set, &f.config
+	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
+	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
+	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
+	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
+	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
+	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` to listen on for other nodes")
+	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
+	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))
+	set.UintVar(&c.Replace, "replace", 0, "with --join: the `id` of a lost node that this node replaces")
+	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join, as fasti token prints it")
+	set.StringVar(&f.tokenFile, "token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
+	set.Func("roles", "comma-separated `roles` of the node: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))
+	set.StringVar(&c.Zone, "zone", "", "`name` of the node's failure domain; replicas avoid sharing one (default none)")
+	set.DurationVar(&c.RepairAfter, "repair-after", c.RepairAfter, "`duration` for which a node must be down before its replicas are rebuilt elsewhere")
+	set.Func("cache", "`size` of the data cache, such as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
+		c.Cache, err = ParseSize(s)
+		return err
+	})
+	set.Func("max-txn-bytes", "maximum `size` of one transaction's writes (default 1GiB)", func(s string) (err error) {
+		c.MaxTxnBytes, err = ParseSize(s)
+		return err
+	})
+	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the TLS certificate for SQL clients (default self-signed)")
+	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with the private key of --tls-cert")
+	set.BoolVar(&c.Insecure, "insecure", false, "let remote SQL clients connect without TLS, and to roles that have no password")
+	return f
+}
+
+// InitFlags returns the flags of fasti init, and the place of its --timeout.
+func InitFlags() (*Flags, *time.Duration) {
+	f := &Flags{Set: flag.NewFlagSet("fasti init", flag.ContinueOnError), config: Default(), needsJoin: true}
+	set, c := f.Set, &f.config
+	set.Func("join", "comma-separated --rpc `addresses` of the nodes that are waiting to form a cluster", list(&c.Join))
+	set.StringVar(&c.Token, "token", "", "the `token` that they were started with")
+	set.StringVar(&f.tokenFile, "token-file", "", "`file` that contains the token")
+	return f, set.Duration("timeout", time.Minute, "how long to wait for the nodes")
+}
+
+// Parse reads flags and environment. Usage and complaints about flags go to out.
+func Parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
+	return StartFlags().parse(args, env, out)
+}
+
+// ParseInit reads the flags and environment of fasti init. It returns a Config whose Join and Token
+// are set, and how long to wait for the nodes.
+func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (Config, time.Duration, error) {
+	f, timeout := InitFlags()
+	c, err := f.parse(args, env, out)
+	return c, *timeout, err
+}
+
+func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
+	f.Set.SetOutput(tokenHider{out})
+	if err := f.Set.Parse(args); err != nil {
+		return f.config, WithoutTokens(err)
+	}
+	if f.Set.NArg() > 0 {
+		return f.config, WithoutTokens(fmt.Errorf("unexpected argument %q", f.Set.Arg(0)))
+	}
+	return f.Load(env)
+}
+
+// Load fills in the flags that the command line left out from the environment, and validates the
+// result. Its errors never contain a token.
+func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
+	given := map[string]bool{}
+	f.Set.Visit(func(option *flag.Flag) { given[option.Name] = true })
+	var errs []error
+	f.Set.VisitAll(func(option *flag.Flag) {
+		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(option.Name, "-", "_"))
+		if v, ok := env(name); ok && !given[option.Name] {
+			given[option.Name] = true
+			if err := option.Value.Set(v); err != nil {
+				errs = append(errs, fmt.Errorf("%s=%q: %w", name, v, err))
+			}
+		}
+	})
+	if f.tokenFile != "" {
+		errs = append(errs, f.config.readToken(f.tokenFile))
+	}
+	err := errors.Join(append(errs, f.config.Validate())...)
+	if err == nil && f.needsJoin && len(f.config.Join) == 0 {
+		err = errors.New("fasti init needs the --join and the token that the nodes were started with")
+	}
+	return f.config, WithoutTokens(err)
+}
