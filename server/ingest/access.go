@@ -5,10 +5,9 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"os"
 	"strings"
 
+	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/pgwire"
 )
 
@@ -37,7 +36,7 @@ func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request
 	}
 	// A page can make its own domain resolve to a loopback address (DNS rebinding). Its requests
 	// then name that domain as their host.
-	if !provedPassword && client.Addr().IsLoopback() && !isOwnHost(r.Host) {
+	if !provedPassword && client.Addr().IsLoopback() && !admin.IsOwnHost(r.Host) {
 		return "", refuse(http.StatusForbidden, "a request without a password must be addressed to localhost or an IP address, not to %.100q", r.Host)
 	}
 	return c.User, nil
@@ -60,15 +59,4 @@ func credentials(r *http.Request) (user, password string, err error) {
 		return user, password, nil
 	}
 	return "", "", refuse(http.StatusUnauthorized, "use basic authentication, or a token of the form user:password")
-}
-
-// isOwnHost reports whether a Host header names this machine in a way that a foreign DNS server
-// cannot influence.
-func isOwnHost(header string) bool {
-	host := strings.TrimSuffix((&url.URL{Host: header}).Hostname(), ".")
-	if _, err := netip.ParseAddr(host); err == nil || strings.EqualFold(host, "localhost") {
-		return true
-	}
-	name, err := os.Hostname()
-	return err == nil && strings.EqualFold(host, name)
 }

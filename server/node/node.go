@@ -153,7 +153,7 @@ func (n *Node) start(ctx context.Context) error {
 	metrics := prometheus.NewRegistry()
 	if n.http != nil {
 		l := admin.WithOptionalTLS(n.http, n.tls)
-		a := admin.Serve(l, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(metrics).Register)
+		a := admin.Serve(l, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(metrics).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}
 

@@ -1,0 +1,29 @@
+// Package console serves the web console: its files, and the JSON API through which its pages run
+// SQL. The pages are written in TypeScript in web/, and dist/ holds the built files, which are
+// embedded in the binary. docs/console.md describes what users see.
+//
+//	GET  /                    dist/index.html
+//	GET  /console/FILE        dist/FILE
+//	POST /console/api/login   {user, password} -> {token, user, superuser, node, version}
+//	POST /console/api/whoami  {} -> the same without the token
+//	POST /console/api/logout  {}
+//	POST /console/api/open    {} -> {session}
+//	POST /console/api/close   {session}
+//	POST /console/api/query   {sql, params, session, id, maxRows} -> see queryResponse
+//	POST /console/api/cancel  {id}
+//
+// The console has no privileges of its own. It runs each query on an in-process SQL connection of the
+// role that has logged in. An editor session keeps its connection between requests, and with it
+// settings and an open transaction. A query without a session gets a new connection.
+//
+// # Other web pages
+//
+// A login is identified by a bearer token and not by a cookie. Browsers send a cookie to every port
+// of a host, so any other server on the same machine would receive it.
+//
+// The call that needs most protection is login, because local roles may have no password. A browser
+// cannot send it for another origin: it must be a POST of application/json, which needs a CORS
+// preflight that is never granted, and its Origin and Sec-Fetch-Site headers are checked. A page can
+// become the same origin by DNS rebinding, so a login without a password must also name a host that
+// no foreign DNS server controls.
+package console

@@ -1,0 +1,152 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	// defaultMaxRows and highestMaxRows bound the rows of each result.
+	defaultMaxRows = 10_000
+	highestMaxRows = 100_000
+	// maxRunning bounds the running queries of a node, and thereby the memory of their responses.
+	// maxRunningPerLogin bounds those of one login. Further queries wait for queueTimeout.
+	maxRunning         = 32
+	maxRunningPerLogin = 8
+	queueTimeout       = 30 * time.Second
+)
+
+// statelessSettings override the role's defaults, because the pages parse the values that they get.
+var statelessSettings = map[string]string{"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}
+
+type queryRequest struct {
+	// SQL is a script, or one statement if there are Params.
+	SQL string
+	// Params are the values of $1, $2 and so on as text. A nil element is NULL.
+	Params []*string
+	// Session is the ID of an editor session, or empty for a new connection.
+	Session string
+	// ID names the query for cancel.
+	ID      string
+	MaxRows int
+}
+
+func (q *queryRequest) validate() error {
+	switch {
+	case strings.ContainsRune(q.SQL, 0):
+		return refuse(http.StatusBadRequest, sqlerr.CharacterNotInRepertoire, "the SQL text contains a zero byte")
+	case q.MaxRows < 0 || q.MaxRows > highestMaxRows:
+		return refuse(http.StatusBadRequest, sqlerr.InvalidParameterValue, "maxRows must be between 1 and %d", highestMaxRows)
+	case len(q.Params) > math.MaxUint16:
+		return refuse(http.StatusBadRequest, sqlerr.ProgramLimitExceeded, "a statement can have at most %d parameters", math.MaxUint16)
+	}
+	return nil
+}
+
+func (h *Handler) query(c *call, l *login) error {
+	var request queryRequest
+	if err := c.decode(&request, maxQueryBytes); err != nil {
+		return err
+	}
+	if err := request.validate(); err != nil {
+		return err
+	}
+	request.MaxRows = cmp.Or(request.MaxRows, defaultMaxRows)
+
+	// The query is cancelled by a cancel call, by a disconnect, and by the end of the login.
+	ctx, cancel := context.WithCancel(c.r.Context())
+	defer cancel()
+	defer context.AfterFunc(l.ctx, cancel)()
+	if request.ID != "" {
+		unregister, err := h.registerQuery(l, request.ID, cancel)
+		if err != nil {
+			return err
+		}
+		defer unregister()
+	}
+
+	// The slots are held until the response has been sent, because it takes memory until then.
+	timeout := time.After(queueTimeout)
+	for _, slots := range []chan struct{}{l.running, h.running} {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-timeout:
+			return refuse(http.StatusTooManyRequests, sqlerr.TooManyConnections, "too many console queries are running")
+		case <-ctx.Done():
+			return refuse(http.StatusConflict, sqlerr.QueryCanceled, "the query was cancelled before it started")
+		}
+	}
+	db, err := h.databaseFor(ctx, l)
+	if err != nil {
+		return err
+	}
+	var response *queryResponse
+	if request.Session == "" {
+		response, err = runStateless(ctx, db, l, &request)
+	} else {
+		response, err = h.runInSession(ctx, l, &request)
+	}
+	if err != nil {
+		return err
+	}
+	c.respond(http.StatusOK, response)
+	return nil
+}
+
+func runStateless(ctx context.Context, db Database, l *login, request *queryRequest) (*queryResponse, error) {
+	conn, err := connect(l.ctx, db, l.role.Name, statelessSettings)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.close()
+	response, err := conn.run(ctx, request)
+	if err == nil && conn.status != statusIdle {
+		response.Transaction = transactionStates[statusIdle]
+		response.warn(sqlerr.ActiveSQLTransaction, "the open transaction was rolled back, because the query has no session")
+	}
+	return response, err
+}
+
+func (h *Handler) runInSession(ctx context.Context, l *login, request *queryRequest) (*queryResponse, error) {
+	s, err := h.acquireSession(l, request.Session)
+	if err != nil {
+		return nil, err
+	}
+	defer h.releaseSession(l, s)
+	return s.conn.run(ctx, request)
+}
+
+func (h *Handler) registerQuery(l *login, id string, cancel context.CancelFunc) (unregister func(), err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if l.queries[id] != nil {
+		return nil, refuse(http.StatusConflict, sqlerr.ObjectInUse, "a query with this id is running")
+	}
+	l.queries[id] = cancel
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		delete(l.queries, id)
+	}, nil
+}
+
+func (h *Handler) cancel(c *call, l *login) error {
+	var request struct{ ID string }
+	if err := c.decode(&request, maxRequestBytes); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	if cancel := l.queries[request.ID]; cancel != nil {
+		cancel()
+	}
+	h.mu.Unlock()
+	c.respond(http.StatusOK, struct{}{})
+	return nil
+}

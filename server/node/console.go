@@ -1,0 +1,39 @@
+package node
+
+import (
+	"context"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/console"
+)
+
+// newConsole returns the handler of the web console, which ends when the node closes.
+func (n *Node) newConsole() *console.Handler {
+	h := console.New(console.Options{
+		Database: func() console.Database {
+			if c := n.coordinator.Load(); c != nil && c.wire != nil {
+				return consoleDatabase{ingestDatabase{c}, int(n.self.Node)}
+			}
+			return nil
+		},
+		IsEncrypted: admin.IsEncrypted, Version: Version,
+	})
+	n.onClose(func(context.Context) error { h.Close(); return nil })
+	return h
+}
+
+// consoleDatabase is a coordinator as package console sees it.
+type consoleDatabase struct {
+	ingestDatabase
+	node int
+}
+
+func (d consoleDatabase) Role(name string) *schema.Object {
+	return d.View().Object(schema.RoleObject, "", name)
+}
+
+func (d consoleDatabase) Account(user string) auth.Account { return d.c.engine.Account(user) }
+func (d consoleDatabase) Cancel(pid, secret uint32)        { d.c.wire.Cancel(pid, secret) }
+func (d consoleDatabase) Node() int                        { return d.node }
