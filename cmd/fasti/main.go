@@ -24,6 +24,7 @@ func newRootCommand() *cobra.Command {
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(newStartCommand())
+	root.AddCommand(newDemoCommand())
 	root.AddCommand(newInitCommand())
 	root.AddCommand(newNodeCommand())
 	root.AddCommand(newImportCommand())

@@ -43,7 +43,7 @@ var order = []string{
 	"server/settings", "server/expiry", "server/rollup", "server/foreignkey", "server/sequence", "server/session", "server/admin",
 	"server/ingest/point", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/peer", "server/datadir", "server/node", "server/embedded",
 
-	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
+	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export", "cmd/internal/demo",
 	"cmd/fasti", "cmd/broker",
 
 	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/recovery", "e2e/rollup", "e2e/cluster", "e2e/bench",
