@@ -43,8 +43,9 @@ func start(flags *config.Flags) int {
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 
 	c, err := flags.Load(os.LookupEnv)
+	logger := startLogging(&c)
 	if err != nil {
-		return fail(exitUsage, err)
+		return failStart(&c, exitUsage, err)
 	}
 	ignoreProxy()
 	limitHeap()
@@ -59,7 +60,6 @@ func start(flags *config.Flags) int {
 		runtime.GOMAXPROCS(cores + spareProcessors)
 	}
 
-	logger := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	// The first signal ends start-up or the node in good order, the second the
@@ -91,8 +91,7 @@ func start(flags *config.Flags) int {
 		if ctx.Err() != nil {
 			return code
 		}
-		fmt.Fprintln(os.Stderr, "fasti:", err)
-		return 1
+		return failStart(&c, exitFailure, err)
 	}
 	fmt.Println(n.ReadyLine())
 	<-stop

@@ -44,6 +44,8 @@ type Site struct {
 	Logger  *slog.Logger
 	// Counters, if not nil, counts the fragments.
 	Counters *Counters
+	// Rows, if not nil, counts the rows that the fragments read.
+	Rows *op.RowCounts
 }
 
 // Counters says how many fragments a node has begun, and how many of them still run.
@@ -83,6 +85,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	o := m.options
 	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), s.Workers, out.notice
 	q := op.NewContext(ctx, o)
+	q.Rows = s.Rows
 	defer q.Close()
 
 	task := Task{Read: read, Plan: m.plan, Inputs: map[*physical.Input]op.Operator{}}

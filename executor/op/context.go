@@ -53,6 +53,8 @@ type Context struct {
 	System     System          // the functions over the system catalogs; nil for none
 	// Notice passes a NOTICE or WARNING to the client; nil drops it.
 	Notice func(*sqlerr.Error)
+	// Rows counts the rows that are read and changed; nil if nobody asks.
+	Rows *RowCounts
 
 	checks atomic.Int64 // calls of Check left before CancelAt cancels, below 0 when it has; 0 without
 }
@@ -164,7 +166,7 @@ func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
 		Go: ctx, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
 		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
-		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget,
+		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows,
 	}
 }
 

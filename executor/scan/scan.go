@@ -393,6 +393,7 @@ func (s *Scan) Next() (*vector.Batch, error) {
 		s.widest = max(s.widest, s.at-from)
 		b, err := s.window(from, s.at)
 		s.read += int64(s.at - from)
+		s.q.Rows.AddRead(s.at - from)
 		if b != nil {
 			s.given += int64(b.Count())
 			s.widestGiven = max(s.widestGiven, b.Len)

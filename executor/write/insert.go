@@ -52,6 +52,7 @@ func (i *Insert) insert(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
+	i.q.Rows.AddChanges(op.TableChanges{Table: i.table.ID, Inserted: b.Count()})
 	if !i.gathers || i.affected == 0 {
 		return b, i.store.Insert(i.q.Go, i.table, rows)
 	}

@@ -53,6 +53,7 @@ func (m *Merge) merge(b *vector.Batch) (*vector.Batch, error) {
 		if err := m.changed(old, nil, rows); err != nil {
 			return nil, err
 		}
+		m.q.Rows.AddChanges(op.TableChanges{Table: m.table.ID, Deleted: len(m.gone)})
 		if err := m.store.Delete(m.q.Go, m.table, b.Cols[0], rows, old); err != nil {
 			return nil, err
 		}

@@ -55,6 +55,7 @@ func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
+	u.q.Rows.AddChanges(op.TableChanges{Table: u.table.ID, Updated: rows.Count()})
 	return b, u.store.Update(u.q.Go, u.table, b.Cols[0], rows, old)
 }
 
@@ -91,6 +92,7 @@ func (d *Delete) delete(b *vector.Batch) (*vector.Batch, error) {
 	if err := d.changed(old, nil, b.Rows()); err != nil {
 		return nil, err
 	}
+	d.q.Rows.AddChanges(op.TableChanges{Table: d.table.ID, Deleted: b.Count()})
 	return b, d.store.Delete(d.q.Go, d.table, b.Cols[0], b.Rows(), old)
 }
 

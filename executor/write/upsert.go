@@ -54,6 +54,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
+		u.q.Rows.AddChanges(op.TableChanges{Table: u.table.ID, Inserted: len(u.fresh)})
 		if err := u.store.Insert(u.q.Go, u.table, rows); err != nil {
 			return nil, err
 		}
@@ -76,6 +77,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
+	u.q.Rows.AddChanges(op.TableChanges{Table: u.table.ID, Updated: len(u.have)})
 	return b, u.store.Update(u.q.Go, u.table, b.Cols[0], rows, old)
 }
 

@@ -460,7 +460,7 @@ func (g *Group) takeState(rd raft.Ready) {
 	default:
 		return
 	}
-	g.h.logger.Info("leadership changed", slog.Uint64("group", uint64(g.id)), slog.Uint64("term", term), slog.Bool("leads", g.leading))
+	g.h.logger.Debug("leadership changed", slog.Uint64("group", uint64(g.id)), slog.Uint64("term", term), slog.Bool("leads", g.leading))
 }
 
 const (

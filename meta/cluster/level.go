@@ -50,6 +50,8 @@ const (
 	LevelAsofTolerance = 4
 	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
 	LevelTimeHints = 4
+	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
+	LevelStatistics = 5
 
 	firstRollingLevel = 2
 )

@@ -6,6 +6,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"net"
 	"slices"
@@ -77,6 +78,12 @@ type Config struct {
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.
 	MaxTxnBytes int64
+	// LogFormat is LogText, also if empty, or LogJSON. LogLevel is the lowest level that is logged.
+	// They configure the logger of fasti start; a Go program passes a logger of its own instead.
+	LogFormat string
+	LogLevel  slog.Level
+	// LogMinDuration, unless nil, is the default of the parameter log_min_duration_statement.
+	LogMinDuration *time.Duration
 }
 
 // Default returns the configuration of a node that is told nothing.

@@ -6,10 +6,10 @@
 //
 // # Questions to nodes
 //
-// Sessions, locks and index builds are in the memory of their nodes. All living coordinators are
-// asked at once. One that does not answer within a second is left out and named in the result,
-// because these views are needed most when a node is in trouble. The answers are not one snapshot.
-// They are rare and small, so they travel as JSON.
+// Sessions, locks, index builds and counters are in the memory of their nodes. All living
+// coordinators are asked at once. One that does not answer within a second is left out and named in
+// the result, because these views are needed most when a node is in trouble. The answers are not
+// one snapshot. They are rare, so they travel as JSON.
 //
 // # Questions to groups
 //

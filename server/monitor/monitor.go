@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/stats"
 )
 
 const (
@@ -31,6 +32,7 @@ type Options struct {
 	DB       *txn.DB
 	Data     *store.Store
 	Activity *Activity
+	Stats    *stats.Node
 	// Coordinators returns the living coordinators.
 	Coordinators func() []live.Coordinator
 	// NodeOf returns the node of a session.
@@ -52,6 +54,10 @@ type Monitor struct {
 	locks    *question[struct{}, []Lock]
 	builds   *question[struct{}, []Build]
 	report   *question[struct{}, int64]
+
+	counters   *question[struct{}, Counters]
+	statements *question[struct{}, stats.Statements]
+	reset      *question[stats.Key, struct{}]
 }
 
 // New returns a monitor that answers other nodes until Close.
@@ -63,6 +69,9 @@ func New(o Options) *Monitor {
 	m.locks = serve(m, "monitor.locks", m.localLocks)
 	m.builds = serve(m, "monitor.builds", m.localBuilds)
 	m.report = serve(m, "monitor.report", m.localReport)
+	m.counters = serve(m, "monitor.counters", m.localCounters)
+	m.statements = serve(m, "monitor.statements", m.localStatements)
+	m.reset = serve(m, "monitor.reset", m.localReset)
 	m.remove = append(m.remove,
 		o.Router.Handle(route.Reading(methodUsage), serveUsage),
 		o.Router.Handle(route.Reading(methodSlices), m.serveSlices),

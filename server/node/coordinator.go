@@ -220,6 +220,7 @@ func (n *Node) openEngine(c *coordinator) {
 	watcher := monitor.New(monitor.Options{
 		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
 		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
+		Stats:        n.stats,
 		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
@@ -227,11 +228,14 @@ func (n *Node) openEngine(c *coordinator) {
 	c.engine = &session.Engine{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
-		Notifications: n.notifications, Epoch: c.registration.Epoch,
+		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now,
 		Logger: n.log.With(slog.String("component", "session")),
+	}
+	if d := n.opts.Config.LogMinDuration; d != nil {
+		c.engine.Settings.LogStatementsFrom(*d)
 	}
 	values := value.Default()
 	values.Zones = value.NewZones()

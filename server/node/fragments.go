@@ -17,7 +17,7 @@ import (
 func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 	site := &fragment.Site{
 		Build: executor.VisitsOf(e.DB).Build, Memory: e.Memory, Spool: e.Spool, Workers: e.Workers,
-		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments,
+		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments, Rows: &n.stats.Fragments,
 		Logger: n.log.With(slog.String("component", "fragment")),
 	}
 	return n.mux.HandleStream(fragment.Method, site.Serve)

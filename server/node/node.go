@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
@@ -31,6 +32,7 @@ import (
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/server/stats"
 )
 
 // Version is Fasti's version.
@@ -87,6 +89,7 @@ type Node struct {
 	routing        routing
 	notifications  *notify.Hub
 	spool          *spool.Dir
+	stats          *stats.Node
 
 	coordinator atomic.Pointer[coordinator] // nil while none runs
 	// managerTerm is the term in which this node is the manager, 0 while it is not.
@@ -132,6 +135,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		o.OnStop = o.OnFatal
 	}
 	n := &Node{opts: o, log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	n.stats = stats.New(func(id schema.TableID) bool { return n.catalog.View().TableByID(id) != nil })
 	n.closing, n.close = context.WithCancel(context.Background())
 	if err := n.start(ctx); err != nil {
 		return nil, errors.Join(err, n.Close(context.WithoutCancel(ctx)))

@@ -12,7 +12,8 @@ const ownExtension = "fasti"
 // builtIn are extensions of PostgreSQL with which schema files begin, and what Fasti has of
 // them from the start.
 var builtIn = map[string]string{
-	syscat.RollupExtension: "A dump names it to carry the rows of continuous aggregates.",
+	syscat.RollupExtension:     "A dump names it to carry the rows of continuous aggregates.",
+	syscat.StatementsExtension: "The view pg_stat_statements is built into Fasti.",
 
 	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
 	"plpgsql":     "Fasti does not support user-defined functions.",
@@ -48,11 +49,12 @@ func (s *Session) extension(st *ast.Extension) (tag string, err error) {
 		return "CREATE EXTENSION", nil
 	}
 	for _, name := range st.Names {
+		isInstalled := name == "timescaledb" || name == syscat.StatementsExtension
 		switch {
-		case name == "timescaledb" && st.Lenient: // scripts that start afresh begin with this
-			note(sqlerr.SuccessfulCompletion, "extension \"timescaledb\" is built in, skipping", "")
+		case isInstalled && st.Lenient: // scripts that start afresh begin with this
+			note(sqlerr.SuccessfulCompletion, "extension \""+name+"\" is built in, skipping", "")
 			continue
-		case name == ownExtension || name == "timescaledb":
+		case name == ownExtension || isInstalled:
 			return "", sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop extension %s because it is required by the database system", name)
 		case !st.Lenient:
 			return "", sqlerr.New(sqlerr.UndefinedObject, "extension \"%s\" does not exist", name)

@@ -132,7 +132,7 @@ func (l *retryLoop) replaceTransaction(ctx context.Context) error {
 	// The rollback forgets all portals. This one must stay listed, or nothing would close the
 	// cursor of its next attempt.
 	listed := s.portals[p.name] == p
-	s.rollback()
+	s.discardTransaction()
 	if listed {
 		s.portals[p.name] = p
 	}
@@ -154,6 +154,7 @@ func (l *retryLoop) replaceTransaction(ctx context.Context) error {
 
 func (l *retryLoop) discardResult() {
 	l.portal.close()
+	l.s.recorder.CountRetry()
 	l.s.notices = l.s.notices[:0]
 }
 

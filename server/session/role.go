@@ -121,7 +121,7 @@ const replicationRole = "session_replication_role"
 
 // checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
 func (s *Session) checkMaySet(name string) error {
-	if !strings.EqualFold(name, replicationRole) {
+	if !strings.EqualFold(name, replicationRole) && !strings.EqualFold(name, settings.LogMinDurationName) {
 		return nil
 	}
 	a, err := s.authority()

@@ -36,6 +36,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 			return s.fail(err, text)
 		}
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
+		p.statement.described = describeForStats(&next)
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
 			return s.fail(err, text)
@@ -119,11 +120,13 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.tx.statements++
 	s.tx.alone = last && s.tx.status == txImplicit && s.tx.statements == 1
 	s.tx.taken, s.tx.shown = false, nil
-	s.active(p.statement.text)
+	began := s.active(p.statement.text)
+	measured := s.beginExecution(p)
 	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
 	defer s.sendNotices(w)
 	err := s.because(ctx, s.dispatch(ctx, p, limit, last, w))
+	s.endExecution(p, measured, began, err)
 	if p.done {
 		s.due = time.Time{}
 	}
@@ -323,6 +326,7 @@ func (s *Session) fetch(ctx context.Context, p *portal, limit uint32, w *pgwire.
 	case err != nil:
 		return err
 	case more:
+		s.taggedRows = rows
 		w.Suspended()
 	default:
 		s.finish(p)

@@ -31,6 +31,7 @@ import (
 	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
+	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/parse"
@@ -62,6 +63,8 @@ type Engine struct {
 	Settings  *settings.Registry
 	// Statistics holds the samples of tables that the planner uses.
 	Statistics *statistics.Store
+	// Stats counts what the sessions do.
+	Stats *stats.Node
 	// Jobs runs the background jobs of tables.
 	Jobs *jobs.Scheduler
 	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
@@ -131,6 +134,8 @@ type Session struct {
 	foreign       *foreignkey.Enforcer
 	internal      map[string]*statement // the server's own statements, by text and parameter types
 	random        op.Random
+	recorder      *stats.Recorder
+	taggedRows    int64 // that the current run of a portal has reported to the client
 	// txID is what txid_current returns in this transaction, and 0 before its first call.
 	txID atomic.Uint64
 }
@@ -181,6 +186,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	s.server = st.Server
 	s.backend.SetApplication(s.vars.Values().ApplicationName)
 	e.Activity.Add(s.backend)
+	s.recorder = e.Stats.NewRecorder()
 	return s, nil
 }
 
@@ -230,6 +236,7 @@ func (s *Session) Close() {
 	s.advisory.Close()
 	s.notifications.Close()
 	s.closeTemporary()
+	s.recorder.Close()
 	s.engine.Activity.Remove(s.backend)
 }
 
@@ -285,6 +292,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		},
 		System: functions{s.system(), s},
 	})
+	q.Rows = &s.recorder.Rows
 	s.holds(q.Memory)
 	return q, nil
 }
@@ -316,6 +324,7 @@ func (s *Session) complete(w *pgwire.Writer, tag string) {
 
 // completeRows is complete for a command whose tag counts rows.
 func (s *Session) completeRows(w *pgwire.Writer, tag string, rows int64) {
+	s.taggedRows = rows
 	if tag == "INSERT" {
 		tag = "INSERT 0"
 	}
@@ -375,6 +384,7 @@ func (s *Session) setting(name string) (string, bool) {
 // the position in characters of text, and no values that the role may not read.
 func (s *Session) fail(err error, text string) error {
 	defer s.failed() // which forgets the role and the grants of the transaction
+	s.countError(err)
 	var e *sqlerr.Error
 	if !errors.As(s.translate(err), &e) {
 		return err

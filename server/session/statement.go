@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -29,13 +30,14 @@ type statement struct {
 	ast  ast.Stmt // nil for an empty one
 	// given are the parameter types the client has said, Invalid leaves one open; and
 	// from the first plan on, all of them.
-	given    []types.Type
-	plan     *plan           // of a statement that is planned, else nil
-	at       time.Time       // when it was prepared, zero for a part of a query string
-	sql      bool            // by PREPARE
-	literals *value.Settings // settings of the first plan; see reading
-	call     *ddl.Call       // instead of ast: a function call that runs as a statement
-	inner    bool            // the server's own: it needs no privileges, and names everything in full
+	given     []types.Type
+	plan      *plan           // of a statement that is planned, else nil
+	at        time.Time       // when it was prepared, zero for a part of a query string
+	sql       bool            // by PREPARE
+	literals  *value.Settings // settings of the first plan; see reading
+	call      *ddl.Call       // instead of ast: a function call that runs as a statement
+	inner     bool            // the server's own: it needs no privileges, and names everything in full
+	described stats.Statement
 }
 
 // plan is what the planner made of a statement, and when.
@@ -59,6 +61,9 @@ type portal struct {
 	done      bool
 	committed bool   // a part of its statement is, so that it cannot be run again
 	tag       string // of a portal that is done and gives rows, else ""
+	// measured is what its runs have taken so far. isUnrecorded says that the statistics lack it.
+	measured     stats.Execution
+	isUnrecorded bool
 }
 
 // planStatement plans st unless the plan it has still holds. Statements that are not
@@ -282,7 +287,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		st.given = append(st.given, t)
 	}
 	if len(list) == 1 {
-		st.ast = list[0].AST
+		st.ast, st.described = list[0].AST, describeForStats(&list[0])
 		if err := s.allowed(st.ast); err != nil {
 			return s.fail(err, text)
 		}
@@ -345,6 +350,7 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 			return s.fail(sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", b.Portal), "")
 		}
 		old.close()
+		s.recordSuspended(old)
 	}
 	if len(s.portals) >= portalsMax {
 		return s.fail(sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax), "")
@@ -501,6 +507,7 @@ func (s *Session) CloseStatement(name string) { delete(s.statements, name) }
 func (s *Session) ClosePortal(name string) {
 	if p, ok := s.portals[name]; ok {
 		p.close()
+		s.recordSuspended(p)
 		delete(s.portals, name)
 	}
 }

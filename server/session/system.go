@@ -118,10 +118,11 @@ func (s *Session) Cursors() []syscat.Cursor {
 	return list
 }
 
-// active tells others that a statement runs.
-func (s *Session) active(text string) {
+// active tells others that a statement runs, and returns the time.
+func (s *Session) active(text string) time.Time {
 	now := s.engine.Clock()
 	s.backend.Set(monitor.BackendState{State: "active", Changed: now, Begin: now, Query: text, Transaction: s.tx.start})
+	return now
 }
 
 // holds tells others what the running statement's memory is.

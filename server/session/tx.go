@@ -225,7 +225,9 @@ func (s *Session) Sync(ctx context.Context, failed bool, w *pgwire.Writer) error
 	case failed:
 		s.failed() // the session may not have seen the message
 	case s.tx.status == txImplicit:
-		return s.commit(ctx)
+		err := s.commit(ctx)
+		s.countError(err)
+		return err
 	}
 	return nil
 }
@@ -251,6 +253,7 @@ func (s *Session) commit(ctx context.Context) error {
 		s.rollback()
 		return s.translate(err)
 	}
+	s.recorder.CountCommit()
 	if s.vars.EndTransaction() {
 		s.changed()
 	}
@@ -281,6 +284,14 @@ func (s *Session) abandon() {
 
 // rollback undoes what is open, settings too.
 func (s *Session) rollback() {
+	if s.tx.status != txNone {
+		s.recorder.CountRollback()
+		s.discardTransaction()
+	}
+}
+
+// discardTransaction is rollback without counting it.
+func (s *Session) discardTransaction() {
 	if s.tx.status == txNone {
 		return
 	}

@@ -258,7 +258,8 @@ func (s *Session) prepareStatement(p *portal, st *ast.Prepare) error {
 	if _, taken := s.statements[st.Name]; taken {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
-	inner := &statement{text: p.statement.text, ast: st.Stmt, sql: true}
+	inner := &statement{text: p.statement.text, ast: st.Stmt, sql: true, described: p.statement.described}
+	inner.described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
 		t, err := planner.Type(name, s.planOptions(s.view(), nil, nil))
 		if err != nil {

@@ -143,7 +143,10 @@ func parseMilliseconds(text string) (int64, error) {
 	return 0, errUnit
 }
 
-func milliseconds(name string) func(string) (string, error) {
+func milliseconds(name string) func(string) (string, error) { return millisecondsFrom(name, 0) }
+
+// millisecondsFrom checks a duration of at least least milliseconds.
+func millisecondsFrom(name string, least int64) func(string) (string, error) {
 	return func(text string) (string, error) {
 		ms, err := parseMilliseconds(text)
 		switch {
@@ -153,9 +156,11 @@ func milliseconds(name string) func(string) (string, error) {
 			return "", Invalid(name, text)
 		case ms > math.MaxInt32 || ms < -math.MaxInt32:
 			return "", Invalid(name, text).WithHint("Value exceeds integer range.")
-		case ms < 0:
+		case ms < least:
 			return "", sqlerr.New(sqlerr.InvalidParameterValue,
-				"%d ms is outside the valid range for parameter %q (0 .. %d)", ms, name, math.MaxInt32)
+				"%d ms is outside the valid range for parameter %q (%d .. %d)", ms, name, least, math.MaxInt32)
+		case ms < 0:
+			return strconv.FormatInt(ms, 10), nil
 		}
 		for _, u := range timeUnits {
 			if unit := int64(u.ms); ms != 0 && unit != 0 && ms%unit == 0 {

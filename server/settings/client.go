@@ -14,6 +14,10 @@ func clientSettings() []Definition {
 		return Definition{Name: name, Default: value, Fixed: true, Description: describe}
 	}
 	return []Definition{
+		shown("autovacuum", "on", "Starts the autovacuum subprocess."),
+		shown("autovacuum_naptime", "1min", "Time to sleep between autovacuum runs."),
+		shown("autovacuum_vacuum_scale_factor", "0.2", "Number of tuple updates or deletes prior to vacuum as a fraction of reltuples."),
+		shown("autovacuum_vacuum_threshold", "50", "Minimum number of tuple updates or deletes prior to vacuum."),
 		shown("block_size", "8192", "Shows the size of a disk block."),
 		either("check_function_bodies", "on", "Check routine bodies during CREATE FUNCTION and CREATE PROCEDURE."),
 		one("default_table_access_method", "heap", "Sets the default table access method for new tables."),
@@ -35,7 +39,9 @@ func clientSettings() []Definition {
 			Description: "Sets the session's behavior for triggers and rewrite rules.",
 		},
 		either("synchronize_seqscans", "on", "Enable synchronized sequential scans."),
+		shown("track_counts", "on", "Collects statistics on database activity."),
 		one("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
+		shown("wal_level", "replica", "Sets the level of information written to the WAL."),
 		{
 			Name: "xmloption", Default: "content", check: enum("xmloption", "content", "document"),
 			Description: "Sets whether XML data in implicit parsing and serialization operations is to be considered as documents or content fragments.",

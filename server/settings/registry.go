@@ -2,9 +2,11 @@ package settings
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -26,6 +28,9 @@ type Definition struct {
 	// Description is the short description in pg_settings.
 	Description string
 }
+
+// LogMinDurationName is the parameter that turns on the log of slow statements.
+const LogMinDurationName = "log_min_duration_statement"
 
 // settingList holds every parameter, by name. What Fasti cannot do differently
 // accepts the one value that is true.
@@ -52,6 +57,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"lc_collate", "C", false, true, nil, "Shows the collation order locale."},
 		{"lc_ctype", "C.UTF-8", false, true, nil, "Shows the character classification and case conversion locale."},
 		{"lock_timeout", "0", false, false, milliseconds("lock_timeout"), "Sets the maximum allowed duration of any wait for a lock."},
+		{LogMinDurationName, "-1", false, false, millisecondsFrom(LogMinDurationName, -1), "Sets the minimum execution time above which all statements will be logged."},
 		{"max_connections", strconv.Itoa(maxConnections), false, true, nil, "Sets the maximum number of concurrent connections."},
 		{"max_identifier_length", "63", false, true, nil, "Shows the maximum identifier length."},
 		{"max_query_memory", "1GB", false, false, size("max_query_memory"), "Sets the memory one statement may use for sorting, joining and grouping."},
@@ -94,6 +100,14 @@ func NewRegistry(version string, maxConnections int) *Registry {
 		r.sorted = append(r.sorted, r.byName[name])
 	}
 	return r
+}
+
+// LogStatementsFrom sets the default of log_min_duration_statement, rounded up to a millisecond.
+// It must be called before the registry is shared.
+func (r *Registry) LogStatementsFrom(d time.Duration) {
+	ms := min(max(-1, math.Ceil(float64(d)/float64(time.Millisecond))), math.MaxInt32)
+	def := r.byName[LogMinDurationName]
+	def.Default = checked(def.check(strconv.Itoa(int(ms))))
 }
 
 // Lookup returns the definition of a parameter, or nil. The name's case does not matter.

@@ -36,6 +36,9 @@ type Values struct {
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout time.Duration
 
+	// LogMinDuration is the duration from which statements are logged. It is negative for none.
+	LogMinDuration time.Duration
+
 	// MaxQueryMemory, WorkMem and TempFileLimit are in bytes. TempFileLimit is -1 for no limit.
 	MaxQueryMemory, WorkMem, TempFileLimit int64
 	BatchRows                              int
@@ -94,6 +97,7 @@ func (v *Variables) rebuild() {
 		LockTimeout:              v.duration("lock_timeout"),
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),
 		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),
+		LogMinDuration:           v.duration(LogMinDurationName),
 		MaxQueryMemory:           v.bytes("max_query_memory"),
 		WorkMem:                  v.bytes("work_mem"),
 		TempFileLimit:            v.bytes("temp_file_limit"),

@@ -123,6 +123,12 @@ func functionNamed(name string) code {
 		}
 	case "pg_trigger_depth":
 		return always(vector.IntDatum(0))
+	case "pg_stat_statements_reset":
+		return (*call).resetStatements
+	case "pg_lsn":
+		return (*call).castToLSN
+	case "pg_wal_lsn_diff":
+		return (*call).subtractLSNs
 	case "pg_stat_clear_snapshot":
 		return always(vector.StringDatum(""))
 	case "txid_current", "pg_current_xact_id":

@@ -16,6 +16,7 @@ const (
 	oidDefaultParser = 3722 // pg_ts_parser
 	oidExtension     = 9002 // pg_extension, our own
 	oidTimescale     = 9005 // pg_extension
+	oidStatements    = 9006 // pg_extension
 	oidFrozenRows    = 9004 // pg_class
 	// oidRollupExtension must not be that of a built-in object, or pg_dump would skip the extension.
 	oidRollupExtension = firstUserOID

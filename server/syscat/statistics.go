@@ -22,10 +22,9 @@ func statisticSources() map[string]source {
 		"pg_stat_progress_create_index": {
 			columns: "pid datid datname relid index_relid command phase tuples_total tuples_done", rows: (*Reader).buildRows, live: true,
 		},
-		"pg_locks":         {columns: lockColumns, rows: (*Reader).lockRows, live: true},
-		"pg_stat_database": {columns: "datid datname numbackends", rows: (*Reader).databaseStatisticRows, live: true},
-		"pg_stat_ssl":      {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
-		"pg_stat_gssapi":   {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
+		"pg_locks":       {columns: lockColumns, rows: (*Reader).lockRows, live: true},
+		"pg_stat_ssl":    {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
+		"pg_stat_gssapi": {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
 		"pg_config": {
 			rows: func(r *Reader, e *emitter) error { // the paths and flags of a build are not those of Fasti
 				e.add("VERSION", r.q.Session.Version)
@@ -37,7 +36,7 @@ func statisticSources() map[string]source {
 		"pg_timezone_abbrevs": {rows: (*Reader).zoneAbbreviationRows, live: true},
 	}
 	for _, which := range []string{"all", "user", "sys"} {
-		sources["pg_stat_"+which+"_tables"] = source{columns: "relid schemaname relname n_live_tup", rows: (*Reader).tableStatisticRows, live: true}
+		sources["pg_stat_"+which+"_tables"] = source{columns: "relid schemaname relname n_live_tup n_tup_ins n_tup_upd n_tup_del", rows: (*Reader).tableStatisticRows, live: true}
 		sources["pg_stat_"+which+"_indexes"] = source{columns: "relid indexrelid schemaname relname indexrelname", rows: (*Reader).indexStatisticRows, live: true}
 	}
 	return sources
@@ -61,9 +60,11 @@ func (r *Reader) tableStatisticRows(e *emitter) error {
 		return err
 	}
 	delete(usage.Tables, 0) // the sum; some system tables have the relfilenode 0
+	changes := r.counters().Tables
 	r.each("pg_class", func(w row) {
 		if ns := r.namespaceName(w.oid("relnamespace")); (w.char("relkind") == 'r' || w.char("relkind") == 'm') && shows(e.rel.def.Name, ns) {
-			e.add(w.oid("oid"), ns, w.text("relname"), usage.Tables[schema.TableID(w.oid("relfilenode"))].Rows)
+			t := changes[schema.TableID(w.oid("oid"))]
+			e.add(w.oid("oid"), ns, w.text("relname"), usage.Tables[schema.TableID(w.oid("relfilenode"))].Rows, t.Inserted, t.Updated, t.Deleted)
 		}
 	})
 	return nil
@@ -109,20 +110,6 @@ func (r *Reader) buildRows(e *emitter) error {
 func (r *Reader) liveRows(storage schema.TableID) (int64, error) {
 	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{Storage: storage})
 	return usage.Tables[storage].Rows, err
-}
-
-func (r *Reader) databaseStatisticRows(e *emitter) error {
-	sessions := r.sessions()
-	r.each("pg_database", func(w row) {
-		n := 0
-		for _, b := range sessions {
-			if b.Database == w.text("datname") {
-				n++
-			}
-		}
-		e.add(w.oid("oid"), w.text("datname"), n)
-	})
-	return nil
 }
 
 func (r *Reader) sslRows(e *emitter) error {
@@ -172,6 +159,8 @@ func statistic(name string) code {
 			rows, err := c.liveRows(schema.TableID(w.oid("relfilenode")))
 			return vector.IntDatum(rows), err
 		}
+	case name == "pg_stat_get_tuples_inserted", name == "pg_stat_get_tuples_updated", name == "pg_stat_get_tuples_deleted":
+		return (*call).changedRows
 	case name == "pg_stat_get_backend_pid":
 		return func(c *call) (vector.Datum, error) {
 			if list := c.sessions(); c.number(0) >= 1 && c.number(0) <= int64(len(list)) {

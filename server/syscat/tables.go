@@ -72,12 +72,14 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	for _, d := range slices.Concat(jobViews(), compressionViews(), rollupViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
+	t.addStatementViews()
 	t.addFrozenRows()
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
 	t.register(pgCatalog, extensionSources())
 	t.register(pgCatalog, sessionSources())
 	t.register(pgCatalog, statisticSources())
+	t.register(pgCatalog, counterSources())
 	t.register(informationSchema, informationSources())
 	return t
 }

@@ -200,6 +200,11 @@ pg_is_other_temp_schema(oid) bool s
 pg_is_wal_replay_paused() bool v
 pg_jit_available() bool v
 pg_last_xact_replay_timestamp() timestamptz v
+pg_last_wal_receive_lsn() text v
+pg_last_wal_replay_lsn() text v
+pg_current_wal_lsn() text v
+pg_lsn(text) text s
+pg_wal_lsn_diff(text,text) numeric s
 pg_my_temp_schema() oid s
 pg_notification_queue_usage() float8 v
 pg_notify(text,text) void v n
@@ -230,6 +235,7 @@ pg_stat_get_tuples_inserted(oid) int8 s
 pg_stat_get_tuples_returned(oid) int8 s
 pg_stat_get_tuples_updated(oid) int8 s
 pg_stat_get_vacuum_count(oid) int8 s
+pg_stat_statements_reset(oid,oid,int8) void v
 pg_statistics_obj_is_visible(oid) bool s
 pg_table_is_visible(oid) bool s
 pg_tablespace_location(oid) text s

@@ -87,6 +87,7 @@ time_bucket(int8,int8,int8) int8
 // namedArguments are the functions that people call with name => value.
 const namedArguments = `
 pg_terminate_backend(int4,int8) pid timeout=0
+pg_stat_statements_reset(oid,oid,int8) userid=0 dbid=0 queryid=0
 normalize(text,text) text form=NFC
 is_normalized(text,text) text form=NFC
 make_interval(int4,int4,int4,int4,int4,int4,float8) years=0 months=0 weeks=0 days=0 hours=0 mins=0 secs=0

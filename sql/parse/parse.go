@@ -36,6 +36,9 @@ type Statement struct {
 	// Source is the statement's text, without the white space around it and
 	// without the semicolon.
 	Source string
+	// Fingerprint is the same for statements that differ only in white space, comments, the case of
+	// words, and the constants that Normalize replaces.
+	Fingerprint uint64
 	// Pos is the byte offset of Source in the text. Offsets in AST count from the
 	// beginning of the text, not of Source.
 	Pos int
@@ -93,6 +96,7 @@ func Parse(sql string, o Options) ([]Statement, error) {
 // statement reads one statement, and checks that it ends.
 func statement(c *lex.Cursor, r *translate.Reader) (s Statement, res translate.Result, err error) {
 	s.Pos = c.Pos()
+	first := c.I
 	if r.StatementAhead(c) {
 		s.AST, res, err = r.Statement(c)
 	} else {
@@ -105,6 +109,7 @@ func statement(c *lex.Cursor, r *translate.Reader) (s Statement, res translate.R
 		return s, res, err
 	}
 	s.Source = c.Src[s.Pos:c.PrevEnd()]
+	s.Fingerprint = fingerprint(c.Toks[first:c.I])
 	s.Params = params(res.Params)
 	return s, res, nil
 }

@@ -1,0 +1,59 @@
+package op
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// RowCounts collects how many rows operators have read and changed, for the server's statistics.
+// It is safe for concurrent use. Adding to a nil *RowCounts does nothing.
+type RowCounts struct {
+	read atomic.Int64
+
+	mu      sync.Mutex
+	changes []TableChanges // one for each table that was written since the last Take
+}
+
+// TableChanges counts the changed rows of one table.
+type TableChanges struct {
+	Table                      schema.TableID
+	Inserted, Updated, Deleted int
+}
+
+// AddRead counts rows that a scan has examined.
+func (c *RowCounts) AddRead(rows int) {
+	if c != nil {
+		c.read.Add(int64(rows))
+	}
+}
+
+// Read returns the rows that scans have examined since the last Take.
+func (c *RowCounts) Read() int64 { return c.read.Load() }
+
+// AddChanges counts changed rows.
+func (c *RowCounts) AddChanges(add TableChanges) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.changes {
+		if t := &c.changes[i]; t.Table == add.Table {
+			t.Inserted += add.Inserted
+			t.Updated += add.Updated
+			t.Deleted += add.Deleted
+			return
+		}
+	}
+	c.changes = append(c.changes, add)
+}
+
+// Take returns the counts and starts again from zero. The slice is valid until the next AddChanges.
+func (c *RowCounts) Take() (read int64, changes []TableChanges) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	changes, c.changes = c.changes, c.changes[:0]
+	return c.read.Swap(0), changes
+}

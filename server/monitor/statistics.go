@@ -1,0 +1,93 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/stats"
+)
+
+// ErrUpgrading means that some nodes may still run a release that keeps no statistics.
+var ErrUpgrading = errors.New("monitor: the cluster has not been upgraded yet")
+
+// Counters is what the nodes have counted since each of them started.
+type Counters struct {
+	Totals stats.Totals
+	Tables map[schema.TableID]stats.TableTotals
+}
+
+func (m *Monitor) isUpgrading() bool { return m.opts.Cluster.View().Level() < cluster.LevelStatistics }
+
+// Counters adds up the counters of all nodes that answer. During an upgrade from a release without
+// counters it returns only those of this node.
+func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeError) {
+	if m.isUpgrading() {
+		sum, _ = m.localCounters(ctx, struct{}{})
+		return sum, nil
+	}
+	all, silent := m.counters.askAll(ctx, viewTimeout, struct{}{})
+	sum.Tables = map[schema.TableID]stats.TableTotals{}
+	for i := range all {
+		sum.Totals.Add(&all[i].Totals)
+		for id, t := range all[i].Tables {
+			sum.Tables[id] = sum.Tables[id].Plus(t)
+		}
+	}
+	return sum, silent
+}
+
+func (m *Monitor) localCounters(context.Context, struct{}) (Counters, error) {
+	return Counters{m.opts.Stats.Totals(), m.opts.Stats.Tables()}, nil
+}
+
+// Statements merges the statement statistics of all nodes that answer, ordered by key. ResetAt is
+// the earliest of the nodes. The only error is ErrUpgrading.
+func (m *Monitor) Statements(ctx context.Context) (merged stats.Statements, silent []*NodeError, err error) {
+	if m.isUpgrading() {
+		return merged, nil, ErrUpgrading
+	}
+	// An answer can have 20 MB, so it gets more time than those of other views.
+	all, silent := m.statements.askAll(ctx, commandTimeout, struct{}{})
+	position := map[stats.Key]int{}
+	for _, s := range all {
+		merged.Evictions += s.Evictions
+		if merged.ResetAt.IsZero() || s.ResetAt.Before(merged.ResetAt) {
+			merged.ResetAt = s.ResetAt
+		}
+		for _, e := range s.Entries {
+			if i, ok := position[e.Key]; ok {
+				merged.Entries[i].Merge(&e)
+			} else {
+				position[e.Key] = len(merged.Entries)
+				merged.Entries = append(merged.Entries, e)
+			}
+		}
+	}
+	slices.SortFunc(merged.Entries, func(a, b stats.Entry) int {
+		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Fingerprint, b.Fingerprint))
+	})
+	return merged, silent, nil
+}
+
+func (m *Monitor) localStatements(context.Context, struct{}) (stats.Statements, error) {
+	return m.opts.Stats.Statements(), nil
+}
+
+// ResetStatements calls stats.Node.ResetStatements on all nodes, and returns those that did not
+// answer. The only error is ErrUpgrading.
+func (m *Monitor) ResetStatements(ctx context.Context, match stats.Key) (silent []*NodeError, err error) {
+	if m.isUpgrading() {
+		return nil, ErrUpgrading
+	}
+	_, silent = m.reset.askAll(ctx, commandTimeout, match)
+	return silent, nil
+}
+
+func (m *Monitor) localReset(_ context.Context, match stats.Key) (struct{}, error) {
+	m.opts.Stats.ResetStatements(match)
+	return struct{}{}, nil
+}
