@@ -11,17 +11,17 @@ import (
 
 // newConsole returns the handler of the web console, which ends when the node closes.
 func (n *Node) newConsole() *console.Handler {
-	h := console.New(console.Options{
-		Database: func() console.Database {
-			if c := n.coordinator.Load(); c != nil && c.wire != nil {
-				return consoleDatabase{ingestDatabase{c}, int(n.self.Node)}
-			}
-			return nil
-		},
-		IsEncrypted: admin.IsEncrypted, Version: Version,
-	})
+	h := console.New(console.Options{Database: n.consoleDatabase, IsEncrypted: admin.IsEncrypted, Version: Version})
 	n.onClose(func(context.Context) error { h.Close(); return nil })
 	return h
+}
+
+// consoleDatabase returns nil while the node has no coordinator.
+func (n *Node) consoleDatabase() console.Database {
+	if c := n.coordinator.Load(); c != nil && c.wire != nil {
+		return consoleDatabase{ingestDatabase{c}, int(n.self.Node)}
+	}
+	return nil
 }
 
 // consoleDatabase is a coordinator as package console sees it.
