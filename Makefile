@@ -83,6 +83,22 @@ lint: ## formatting, go vet and staticcheck on all code, golangci-lint on new co
 	$(GO) tool staticcheck $(PKG)
 	GO=$(GO) .ci/golangci-lint $(PKG)
 
+# The web console's sources. Its bundle is committed, so building Fasti needs no Node.js.
+WEB = server/console/web
+WEB_MODULES = $(WEB)/node_modules/.package-lock.json
+.PHONY: console lint-console test-console
+
+$(WEB_MODULES): $(WEB)/package-lock.json
+	@command -v npm >/dev/null || bash e2e/deps.sh
+	cd $(WEB) && npm ci --ignore-scripts
+
+console: $(WEB_MODULES) ## format the web console's sources and rebuild its bundle in server/console/dist
+	cd $(WEB) && npm run --silent format && npm run --silent build
+
+lint: lint-console
+lint-console: $(WEB_MODULES) ## type-check and lint the web console, and check that its bundle is current
+	cd $(WEB) && npm run --silent lint
+
 fmt: ## format
 	$(GO) tool gofumpt -w .
 
@@ -170,3 +186,4 @@ differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED ch
 
 deps:
 	@bash e2e/deps.sh
+	@$(MAKE) --silent $(WEB_MODULES)

@@ -2,6 +2,8 @@ module github.com/dejaq/fasti
 
 go 1.26.0
 
+ignore ./server/console/web
+
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/anishathalye/porcupine v1.3.1

@@ -7,6 +7,8 @@ command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)
 /usr/bin/python3 -c 'import asyncpg' 2>/dev/null || want+=(python3-asyncpg)
 /usr/bin/python3 -c 'import psycopg' 2>/dev/null || want+=(python3-psycopg)
+command -v npm >/dev/null || want+=(nodejs npm)
+command -v "${CHROMIUM:-chromium}" >/dev/null || want+=(chromium)
 command -v gcc >/dev/null || want+=(gcc libc6-dev)
 [ ${#want[@]} -eq 0 ] && exit 0
 command -v apt-get >/dev/null || { echo "please install: ${want[*]}" >&2; exit 1; }

@@ -1,0 +1,60 @@
+import { useEffect, useState } from "preact/hooks";
+import { type Identity, logOut, onLoginExpired, resumeLogin } from "./api/client";
+import { Header } from "./components/Header";
+import { Loading } from "./components/states";
+import { type Route, useRoute } from "./hooks/useRoute";
+import { ThemeContext, useTheme } from "./hooks/useTheme";
+import { ClusterPage } from "./pages/cluster/ClusterPage";
+import { LoginPage } from "./pages/LoginPage";
+import { QueryPage } from "./pages/query/QueryPage";
+import { StatementsPage } from "./pages/statements/StatementsPage";
+import { TablePage } from "./pages/tables/TablePage";
+import { TablesPage } from "./pages/tables/TablesPage";
+
+export function App() {
+  // The identity is undefined until the server has answered, and null when nobody is logged in.
+  const [identity, setIdentity] = useState<Identity | null>();
+  const [expired, setExpired] = useState(false);
+  const [theme, toggleTheme] = useTheme();
+  const route = useRoute();
+
+  useEffect(() => {
+    void resumeLogin().then(setIdentity);
+    onLoginExpired(() => {
+      setExpired(true);
+      setIdentity(null);
+    });
+  }, []);
+
+  async function leave() {
+    await logOut();
+    setExpired(false);
+    setIdentity(null);
+  }
+
+  if (identity === undefined) return <Loading />;
+  if (identity === null) return <LoginPage expired={expired} onLogin={setIdentity} />;
+  return (
+    <ThemeContext.Provider value={theme}>
+      <Header identity={identity} page={route.page} onToggleTheme={toggleTheme} onLogOut={leave} />
+      <main>
+        {/* The editor stays mounted, so that its transaction and running statement outlive a visit to another page. */}
+        <QueryPage user={identity.user} hidden={route.page !== "query"} />
+        <MonitoringPage route={route} identity={identity} />
+      </main>
+    </ThemeContext.Provider>
+  );
+}
+
+function MonitoringPage({ route, identity }: { route: Route; identity: Identity }) {
+  switch (route.page) {
+    case "query":
+      return null;
+    case "tables":
+      return route.table ? <TablePage key={JSON.stringify(route.table)} table={route.table} /> : <TablesPage />;
+    case "cluster":
+      return <ClusterPage ownNode={identity.node} />;
+    case "statements":
+      return <StatementsPage />;
+  }
+}

@@ -1,0 +1,47 @@
+/** A value in PostgreSQL's text format, or null for NULL. */
+export type Value = string | null;
+
+export interface Column {
+  name: string;
+  /** The type's name in pg_type, such as int8. */
+  type: string;
+}
+
+/** What one statement returned. */
+export interface Result {
+  columns: Column[];
+  rows: Value[][];
+  tag: string;
+  truncated: boolean;
+}
+
+/** An error or a notice. */
+export interface Message {
+  severity?: string;
+  code?: string;
+  message: string;
+  detail?: string;
+  hint?: string;
+  /** Counts the characters of the SQL text from 1. */
+  position?: number;
+}
+
+export type TransactionState = "idle" | "open" | "failed";
+
+export interface QueryRequest {
+  sql: string;
+  params?: Value[];
+  session?: string;
+  id?: string;
+  maxRows?: number;
+}
+
+export interface QueryResponse {
+  results: Result[];
+  notices: Message[];
+  error?: Message;
+  /** Is true if results or notices were left out. */
+  truncated?: boolean;
+  elapsedMs: number;
+  transaction: TransactionState;
+}

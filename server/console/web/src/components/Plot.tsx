@@ -1,0 +1,93 @@
+import { useContext, useEffect, useRef } from "preact/hooks";
+import uPlot from "uplot";
+import { ThemeContext } from "../hooks/useTheme";
+import { resolveColor } from "../lib/colors";
+import { formatCompact } from "../lib/format";
+
+export type PlotOptions = Omit<uPlot.Options, "width" | "height">;
+
+// Each row is a tick distance in seconds, the label, and the second line that a new year or a new day adds.
+const timeLabels = [
+  [365 * 86400, "{YYYY}", null, null, null, null, null, null, 1],
+  [28 * 86400, "{MMM}", "\n{YYYY}", null, null, null, null, null, 1],
+  [86400, "{MMM} {D}", "\n{YYYY}", null, null, null, null, null, 1],
+  [60, "{HH}:{mm}", "\n{MMM} {D}, {YYYY}", null, "\n{MMM} {D}", null, null, null, 1],
+  [1, "{HH}:{mm}:{ss}", "\n{MMM} {D}, {YYYY}", null, "\n{MMM} {D}", null, null, null, 1],
+  [0.001, "{ss}.{fff}", "\n{MMM} {D}, {HH}:{mm}", null, null, null, "\n{HH}:{mm}", null, 1],
+];
+
+function themedAxes(formatY: (value: number) => string, wholeNumbers: boolean): uPlot.Axis[] {
+  const line = { stroke: resolveColor("var(--grid)"), width: 1 };
+  const font = `11px ${getComputedStyle(document.body).fontFamily}`;
+  const common = { stroke: resolveColor("var(--muted)"), font, grid: line, ticks: line };
+  const label = (tick: number) => (wholeNumbers && !Number.isInteger(tick) ? "" : formatY(tick));
+  return [
+    { ...common, values: timeLabels, space: 80, size: 50 },
+    { ...common, values: (_, ticks) => ticks.map(label), size: 62 },
+  ];
+}
+
+interface Props {
+  /** Describes the chart to a screen reader. */
+  label: string;
+  data: uPlot.AlignedData;
+  /** Runs again when the theme changes. A new function rebuilds the chart, so callers memoize it. */
+  options: () => PlotOptions;
+  formatY?: (value: number) => string;
+  /** Leaves out the labels of fractions on the y axis. */
+  wholeNumbers?: boolean;
+}
+
+/** A uPlot chart with a time axis in UTC. It fills its box, with the legend below the plot. */
+export function Plot({ label, data, options, formatY = formatCompact, wholeNumbers = false }: Props) {
+  const box = useRef<HTMLElement>(null);
+  const legend = useRef<HTMLDivElement>(null);
+  const plot = useRef<uPlot | null>(null);
+  const zoomed = useRef(false);
+  const theme = useContext(ThemeContext);
+
+  // A new theme rebuilds the chart, because its colours are fixed. New data does not: see the next effect.
+  useEffect(() => {
+    const element = box.current;
+    if (!element) return;
+    const size = () => ({ width: element.clientWidth, height: element.clientHeight });
+    const own = options();
+    const chart = new uPlot(
+      {
+        ...own,
+        ...size(),
+        axes: themedAxes(formatY, wholeNumbers),
+        padding: [12, 24, 0, 0],
+        tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
+        legend: { ...own.legend, mount: (_, table) => legend.current?.append(table) },
+        hooks: { ...own.hooks, setSelect: [() => (zoomed.current = true)] },
+      },
+      data,
+      element,
+    );
+    plot.current = chart;
+    zoomed.current = false;
+    chart.over.addEventListener("dblclick", () => (zoomed.current = false));
+    const resize = new ResizeObserver(() => element.clientWidth > 0 && chart.setSize(size()));
+    resize.observe(element);
+    return () => {
+      resize.disconnect();
+      chart.destroy();
+    };
+  }, [options, formatY, wholeNumbers, theme]);
+
+  useEffect(() => {
+    const chart = plot.current;
+    if (!chart || chart.data === data) return;
+    // A refresh keeps the range that the user has zoomed into.
+    chart.setData(data, !zoomed.current);
+    if (zoomed.current) chart.redraw();
+  }, [data]);
+
+  return (
+    <div class="plot">
+      <figure ref={box} aria-label={label} />
+      <div ref={legend} class="plot-legend" />
+    </div>
+  );
+}

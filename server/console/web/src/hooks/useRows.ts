@@ -1,0 +1,55 @@
+import { useCallback, useEffect, useState } from "preact/hooks";
+import { select, toMessage } from "../api/client";
+import type { Message, Value } from "../api/types";
+
+export interface Rows<Row> {
+  /** Undefined until the first answer. A failed refresh keeps the earlier rows. */
+  rows?: Row[];
+  error?: Message;
+  reload: () => void;
+}
+
+interface Options {
+  params?: Value[];
+  /** The pause between two refreshes. Without it the statement runs once. */
+  refreshMs?: number;
+}
+
+/** Runs a statement and keeps its rows up to date while the tab is visible. */
+export function useRows<Row>(sql: string, { params = [], refreshMs }: Options = {}): Rows<Row> {
+  const request = JSON.stringify([sql, params]);
+  const [state, setState] = useState<{ request: string; rows?: Row[]; error?: Message }>({ request });
+  const [reloads, setReloads] = useState(0);
+
+  // The request stands for sql and params, and reloads restarts the effect.
+  useEffect(() => {
+    const abort = new AbortController();
+    let timer: number | undefined;
+
+    async function load() {
+      const started = performance.now();
+      try {
+        const rows = await select<Row>(sql, params, abort.signal);
+        if (!abort.signal.aborted) setState({ request, rows });
+      } catch (error) {
+        if (abort.signal.aborted) return;
+        setState((old) => ({ request, rows: old.request === request ? old.rows : undefined, error: toMessage(error) }));
+      }
+      // A slow statement is repeated less often, so that an open console adds little load to a busy cluster.
+      const backoffMs = Math.min(5 * (performance.now() - started), 60_000);
+      if (refreshMs && !abort.signal.aborted) schedule(Math.max(refreshMs, backoffMs));
+    }
+    function schedule(delayMs: number) {
+      timer = window.setTimeout(() => (document.hidden ? schedule(500) : load()), delayMs);
+    }
+
+    void load();
+    return () => {
+      abort.abort();
+      clearTimeout(timer);
+    };
+  }, [request, refreshMs, reloads]);
+
+  const reload = useCallback(() => setReloads((n) => n + 1), []);
+  return state.request === request ? { rows: state.rows, error: state.error, reload } : { reload };
+}

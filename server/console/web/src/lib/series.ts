@@ -1,0 +1,70 @@
+// Turns the rows of a result into the lines of a time-series chart.
+import type { Column, Result } from "../api/types";
+import { isNumericType, isTimeType } from "./sql";
+import { parseTime } from "./time";
+
+export const maxSeries = 20;
+
+/** The positions of the columns that give a chart its time, its values and the labels of its lines. */
+export interface ChartColumns {
+  time: number;
+  values: number[];
+  labels: number[];
+}
+
+export interface Series {
+  /** The position of the value column. */
+  column: number;
+  /** The values of the label columns, or "" if there are no label columns. */
+  label: string;
+  /** One point for each time: null where the value is NULL, undefined where the series has no row. */
+  points: (number | null | undefined)[];
+}
+
+export interface ChartData {
+  times: number[];
+  series: Series[];
+  /** The number of distinct labels, of which the first maxSeries are drawn. */
+  labelCount: number;
+  /** The number of rows that a later row with the same time and label has replaced. */
+  duplicates: number;
+}
+
+export function columnsWhere(columns: Column[], test: (type: string) => boolean): number[] {
+  return columns.flatMap((column, i) => (test(column.type) ? [i] : []));
+}
+
+/** Chooses the first time column, all numbers as values and the rest as labels. Returns null if nothing can be drawn. */
+export function defaultChartColumns(columns: Column[]): ChartColumns | null {
+  const [time] = columnsWhere(columns, isTimeType);
+  const values = columnsWhere(columns, isNumericType);
+  const labels = columnsWhere(columns, (type) => !isTimeType(type) && !isNumericType(type));
+  return time === undefined || values.length === 0 ? null : { time, values, labels };
+}
+
+export function buildSeries(rows: Result["rows"], columns: ChartColumns): ChartData {
+  const groups = new Map<string, { label: string; rowAt: Map<number, Result["rows"][number]> }>();
+  let duplicates = 0;
+  for (const row of rows) {
+    const time = parseTime(row[columns.time]);
+    if (time === null) continue;
+    const labels = columns.labels.map((i) => row[i]);
+    const key = JSON.stringify(labels);
+    const group = groups.get(key) ?? { label: labels.map((l) => (l ?? "NULL") || '""').join(" · "), rowAt: new Map() };
+    groups.set(key, group);
+    if (group.rowAt.has(time)) duplicates++;
+    group.rowAt.set(time, row);
+  }
+
+  const drawn = [...groups.values()].slice(0, maxSeries);
+  const times = [...new Set(drawn.flatMap((group) => [...group.rowAt.keys()]))].sort((a, b) => a - b);
+  const series = columns.values.flatMap((column) =>
+    drawn.map(({ label, rowAt }) => ({ column, label, points: times.map((t) => toPoint(rowAt.get(t)?.[column])) })),
+  );
+  return { times, series, labelCount: groups.size, duplicates };
+}
+
+function toPoint(value: string | null | undefined): number | null | undefined {
+  if (value === null || value === undefined) return value;
+  return Number.isFinite(Number(value)) ? Number(value) : null;
+}

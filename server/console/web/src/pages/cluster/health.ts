@@ -1,0 +1,53 @@
+// Judges the health of nodes and groups from the system views.
+
+/** A row of fasti.nodes. */
+export interface Node {
+  node_id: string;
+  name: string;
+  state: string;
+  version: string | null;
+  sql: string | null;
+  roles: string;
+  zone: string | null;
+  replicas: string | null;
+  groups_led: string | null;
+  metadata: string | null;
+  disk_full: string | null;
+}
+
+/** A row of fasti.groups. Most values are null while the group has no leader. */
+export interface Group {
+  group_id: string;
+  leader: string | null;
+  term: string | null;
+  log_bytes: string | null;
+  shards: string | null;
+  replicas: string | null;
+  under_replicated: string | null;
+}
+
+export interface Health {
+  label: string;
+  tone: "good" | "warn" | "bad" | "plain";
+}
+
+export function nodeHealth(node: Node): Health {
+  if (node.state === "down") return { label: "down", tone: "bad" };
+  if (node.state === "dead") return { label: "removed", tone: "plain" };
+  if (node.disk_full === "t") return { label: "disk full", tone: "bad" };
+  return { label: node.state, tone: node.state === "active" ? "good" : "warn" };
+}
+
+export function groupHealth(group: Group): Health {
+  if (group.leader === null) return { label: "no leader", tone: "bad" };
+  if (group.under_replicated === "t") return { label: "under-replicated", tone: "warn" };
+  return { label: "healthy", tone: "good" };
+}
+
+/** Reads the column replicas, such as "node 1: leader at 42; node 2: lagging, 3 behind". */
+export function parseReplicas(text: string | null): { node: string; status: string }[] {
+  const replicas = [...(text ?? "").matchAll(/node (\d+): ([^;]*)/g)];
+  return replicas
+    .map(([, node = "", status = ""]) => ({ node, status: status.replace(/^(leader at \d+|insync) ?/, "") }))
+    .sort((a, b) => Number(a.node) - Number(b.node));
+}

@@ -1,0 +1,99 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { ApiError, cancelQuery, closeSession, openSession, query, toMessage } from "../../api/client";
+import type { Message, QueryResponse, TransactionState } from "../../api/types";
+
+const sessionGone = 410;
+
+const sessionReplaced: Message = {
+  severity: "WARNING",
+  message: "The editor's session had ended, so this statement ran in a new one.",
+  detail: "Settings and temporary tables of the old session are gone.",
+};
+
+const transactionLost: Message = {
+  message: "The editor's session has ended, and its transaction was rolled back.",
+  detail: "This statement did not run.",
+};
+
+const outcomeUnknown: Message = {
+  message: "The connection to the node was lost.",
+  hint: "The statement may have taken effect. Check before you run it again.",
+};
+
+/** The editor's SQL session, which keeps settings and an open transaction between statements. */
+export function useSession() {
+  const [transaction, setTransaction] = useState<TransactionState>("idle");
+  const state = useRef({ id: "", queryId: "", transaction }).current;
+
+  useEffect(() => {
+    const close = () => state.id && closeSession(state.id);
+    const warn = (event: Event) => state.transaction !== "idle" && event.preventDefault();
+    addEventListener("pagehide", close);
+    addEventListener("beforeunload", warn);
+    return () => {
+      removeEventListener("pagehide", close);
+      removeEventListener("beforeunload", warn);
+    };
+  }, [state]);
+
+  async function send(sql: string, maxRows?: number): Promise<QueryResponse> {
+    state.id ||= await openSession();
+    state.queryId = crypto.getRandomValues(new Uint32Array(2)).join("-");
+    try {
+      return await query({ sql, maxRows, session: state.id, id: state.queryId });
+    } catch (error) {
+      throw error instanceof ApiError && error.status === 0 ? new ApiError(0, outcomeUnknown) : error;
+    }
+  }
+
+  async function sendOrReopen(sql: string, maxRows?: number): Promise<QueryResponse> {
+    try {
+      return await send(sql, maxRows);
+    } catch (error) {
+      if (!(error instanceof ApiError && error.status === sessionGone)) throw error;
+      state.id = "";
+      // A statement that was meant for a transaction must not commit by itself in a new session.
+      if (state.transaction !== "idle") {
+        return { results: [], notices: [], elapsedMs: 0, transaction: "idle", error: transactionLost };
+      }
+      const response = await send(sql, maxRows);
+      return { ...response, notices: [sessionReplaced, ...response.notices] };
+    }
+  }
+
+  /** Runs SQL text. Every failure is reported in the response. */
+  async function run(sql: string, maxRows?: number): Promise<QueryResponse> {
+    const response = await sendOrReopen(sql, maxRows).catch(
+      (error): QueryResponse => ({
+        results: [],
+        notices: [],
+        elapsedMs: 0,
+        transaction: state.transaction,
+        error: toMessage(error),
+      }),
+    );
+    state.transaction = response.transaction;
+    setTransaction(response.transaction);
+    return response;
+  }
+
+  /** Runs SQL text and then rolls back what it changed, also inside the user's own transaction. */
+  async function runAndRollBack(sql: string): Promise<QueryResponse> {
+    const [begin, rollBack] =
+      state.transaction === "idle"
+        ? ["BEGIN", "ROLLBACK"]
+        : ["SAVEPOINT console_plan", "ROLLBACK TO console_plan; RELEASE console_plan"];
+    const begun = await run(begin);
+    if (begun.error) return begun;
+    const response = await run(sql);
+    const undone = await run(rollBack);
+    return { ...response, notices: [...begun.notices, ...response.notices], error: response.error ?? undone.error };
+  }
+
+  function cancel() {
+    // If the node does not answer, the running statement reports that.
+    cancelQuery(state.queryId).catch(() => {});
+  }
+
+  return { transaction, run, runAndRollBack, cancel };
+}

@@ -1,0 +1,115 @@
+import { DataTable, type Field } from "../../components/DataTable";
+import { Icon } from "../../components/Icon";
+import { Empty, Loaded } from "../../components/states";
+import { Card, Stats } from "../../components/widgets";
+import { useRows } from "../../hooks/useRows";
+import { formatBytes, formatCount } from "../../lib/format";
+import { previewSql, quoteTable, type TableName, tableLabel } from "../../lib/sql";
+import { openInEditor } from "../query/editorRequests";
+import { DueHistogram } from "./DueHistogram";
+import { Shards } from "./Shards";
+import { formatInterval, type TableRow, tablesSql } from "./tableRows";
+
+interface ColumnRow {
+  name: string;
+  type: string;
+  not_null: string;
+}
+
+const columnsSql = `
+SELECT attname AS name, pg_catalog.format_type(atttypid, atttypmod) AS type, attnotnull AS not_null
+FROM pg_catalog.pg_attribute
+WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped
+ORDER BY attnum`;
+
+const columnFields: Field<ColumnRow>[] = [
+  { title: "Name", cell: (column) => <code>{column.name}</code> },
+  { title: "Type", cell: (column) => column.type },
+  { title: "Nullable", cell: (column) => (column.not_null === "t" ? "no" : "yes") },
+];
+
+const optionNames = [
+  "time_column",
+  "slice",
+  "primary_key",
+  "order_by",
+  "partitions",
+  "partition_by",
+  "retention",
+  "due_column",
+  "due_by",
+  "due_unit",
+  "ttl_column",
+] as const;
+
+export function TablePage({ table }: { table: TableName }) {
+  const details = useRows<TableRow>(`${tablesSql} WHERE table_schema = $1 AND table_name = $2`, {
+    params: [table.schema, table.name],
+    refreshMs: 5000,
+  });
+  return (
+    <div class="page">
+      <div class="page-title">
+        <h1>
+          <a href="#/tables">Tables</a> <Icon name="chevron" /> {tableLabel(table)}
+        </h1>
+        {details.rows?.length === 1 && (
+          <button type="button" onClick={() => openInEditor(previewSql(table), { run: true })}>
+            <Icon name="run" /> Show rows
+          </button>
+        )}
+      </div>
+      <Loaded from={details}>
+        {([row]) =>
+          row ? (
+            <TableDetails table={row} />
+          ) : (
+            <Empty icon="tables" title="This table does not exist">
+              It may have been dropped or renamed.
+            </Empty>
+          )
+        }
+      </Loaded>
+    </div>
+  );
+}
+
+function TableDetails({ table }: { table: TableRow }) {
+  const columns = useRows<ColumnRow>(columnsSql, { params: [quoteTable(table)] });
+  const options = optionNames.flatMap((name) => {
+    const value = table[name];
+    if (value === null) return [];
+    return { name, value: name === "slice" || name === "retention" ? formatInterval(value) : value };
+  });
+  return (
+    <>
+      <Stats
+        items={[
+          ["Rows", formatCount(table.rows)],
+          ["Size", formatBytes(table.bytes)],
+          ["Shards", formatCount(table.shards)],
+          ["Replicas", table.replicas],
+        ]}
+      />
+      {table.due_column !== null && <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />}
+      <Shards table={table} />
+      <div class="side-by-side">
+        <Card title="Columns">
+          <Loaded from={columns}>
+            {(rows) => <DataTable rows={rows} fields={columnFields} rowKey={(c) => c.name} />}
+          </Loaded>
+        </Card>
+        <Card title="Options">
+          <DataTable
+            rows={options}
+            rowKey={(option) => option.name}
+            fields={[
+              { title: "Option", cell: (option) => <code>{option.name}</code> },
+              { title: "Value", cell: (option) => option.value },
+            ]}
+          />
+        </Card>
+      </div>
+    </>
+  );
+}
