@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need besides Go, when it is missing: psql, PostgreSQL 15
-# as the oracle, two Python drivers, and a C compiler for the race detector (Debian or Ubuntu).
+# as the oracle, two Python drivers, postgres_exporter, and a C compiler for the race detector (Debian or Ubuntu).
 set -euo pipefail
 want=()
 command -v psql >/dev/null || want+=(postgresql-client)
@@ -10,9 +10,18 @@ command -v psql >/dev/null || want+=(postgresql-client)
 command -v npm >/dev/null || want+=(nodejs npm)
 command -v "${CHROMIUM:-chromium}" >/dev/null || want+=(chromium)
 command -v gcc >/dev/null || want+=(gcc libc6-dev)
-[ ${#want[@]} -eq 0 ] && exit 0
-command -v apt-get >/dev/null || { echo "please install: ${want[*]}" >&2; exit 1; }
+# These packages would start a service, so only their programs are installed.
+unpack=()
+command -v prometheus-postgres-exporter >/dev/null || unpack+=(prometheus-postgres-exporter)
+[ $((${#want[@]} + ${#unpack[@]})) -eq 0 ] && exit 0
+command -v apt-get >/dev/null || { echo "please install: ${want[*]} ${unpack[*]}" >&2; exit 1; }
 sudo=(); [ "$(id -u)" = 0 ] || sudo=(sudo)
 export DEBIAN_FRONTEND=noninteractive
 "${sudo[@]}" apt-get update -q
-"${sudo[@]}" apt-get install -q -y --no-install-recommends "${want[@]}"
+[ ${#want[@]} -eq 0 ] || "${sudo[@]}" apt-get install -q -y --no-install-recommends "${want[@]}"
+for package in "${unpack[@]}"; do
+  dir=$(mktemp -d)
+  (cd "$dir" && apt-get download -q "$package" && dpkg-deb -x ./*.deb root)
+  "${sudo[@]}" install "$dir/root/usr/bin/$package" /usr/local/bin/
+  rm -r "$dir"
+done

@@ -55,6 +55,7 @@ func (c *CreateAs) create() error {
 		return err
 	}
 	c.rows = n
+	c.q.Rows.AddChanges(op.TableChanges{Table: t.ID, Inserted: int(n)})
 	return change(c.q, c.catalog, t)
 }
 
