@@ -23,7 +23,9 @@ const spareProcessors = 2
 func newStartCommand() *cobra.Command {
 	flags := config.StartFlags()
 	cmd := newCommand("start", "Run a node", flags.Set, func([]string) int { return start(flags) })
-	cmd.Long = "Run a node. Each flag has an environment variable: --max-txn-bytes is FASTI_MAX_TXN_BYTES."
+	cmd.Long = `Run a node. Each flag also has an environment variable and a key in the file that --config
+names: --max-txn-bytes is FASTI_MAX_TXN_BYTES and max-txn-bytes. A flag overrides its variable,
+and both override the file.`
 	completeWords(cmd, "roles", config.RoleData, config.RoleMeta, config.RoleGateway, "data,meta")
 	return cmd
 }

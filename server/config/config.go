@@ -1,6 +1,6 @@
 // Package config is the configuration of a node: one struct, filled from flags,
-// the environment (FASTI_…) and defaults, in this order of precedence, and
-// checked as a whole.
+// the environment (FASTI_…), a YAML file and defaults, in this order of precedence,
+// and checked as a whole.
 package config
 
 import (
@@ -187,7 +187,7 @@ func ParseSize(s string) (int64, error) {
 		}
 	}
 	n, err := strconv.ParseFloat(text, 64)
-	if err != nil || n < 0 || n*float64(unit) > 1<<50 {
+	if err != nil || math.IsNaN(n) || n < 0 || n*float64(unit) > 1<<50 {
 		return 0, fmt.Errorf("%q is not a size such as 512MiB", s)
 	}
 	return int64(n * float64(unit)), nil

@@ -9,13 +9,15 @@ import (
 	"time"
 )
 
-// Flags collects a Config from the command line and the environment. The caller parses the command
-// line into Set and then calls Load. Each flag has a variable, which is derived from its name.
+// Flags collects a Config from the command line, the environment and the configuration file. The
+// caller parses the command line into Set and then calls Load. Each flag of StartFlags has a
+// variable and a key in the file, which are derived from its name.
 type Flags struct {
 	// Set holds the flags. The caller may add its own before it parses the command line.
 	Set *flag.FlagSet
 
 	config    Config
+	file      string
 	tokenFile string
 	needsJoin bool
 }
@@ -24,6 +26,7 @@ type Flags struct {
 func StartFlags() *Flags {
 	f := &Flags{Set: flag.NewFlagSet("fasti start", flag.ContinueOnError), config: Default()}
 	set, c := f.Set, &f.config
+	set.StringVar(&f.file, "config", "", "YAML `file` whose keys are these flags; flags and variables override it")
 	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
 	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
@@ -57,13 +60,15 @@ func StartFlags() *Flags {
 func InitFlags() (*Flags, *time.Duration) {
 	f := &Flags{Set: flag.NewFlagSet("fasti init", flag.ContinueOnError), config: Default(), needsJoin: true}
 	set, c := f.Set, &f.config
+	set.StringVar(&f.file, "config", "", "a node's configuration `file`, from which to take the addresses and the token")
 	set.Func("join", "comma-separated --rpc `addresses` of the nodes that are waiting to form a cluster", list(&c.Join))
 	set.StringVar(&c.Token, "token", "", "the `token` that they were started with")
 	set.StringVar(&f.tokenFile, "token-file", "", "`file` that contains the token")
 	return f, set.Duration("timeout", time.Minute, "how long to wait for the nodes")
 }
 
-// Parse reads flags and environment. Usage and complaints about flags go to out.
+// Parse reads flags, the environment and the file that --config names.
+// Usage and complaints about flags go to out.
 func Parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
 	return StartFlags().parse(args, env, out)
 }
@@ -87,8 +92,8 @@ func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Wri
 	return f.Load(env)
 }
 
-// Load fills in the flags that the command line left out from the environment, and validates the
-// result. Its errors never contain a token.
+// Load fills in the flags that the command line left out from the environment and then from the
+// configuration file, and validates the result. Its errors never contain a token.
 func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 	given := map[string]bool{}
 	f.Set.Visit(func(option *flag.Flag) { given[option.Name] = true })
@@ -102,10 +107,17 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 			}
 		}
 	})
-	if f.tokenFile != "" {
-		errs = append(errs, f.config.readToken(f.tokenFile))
+	var lines map[string]int
+	if f.file != "" {
+		var err error
+		if lines, err = f.applyFile(given); err != nil {
+			return f.config, WithoutTokens(errors.Join(append(errs, err)...))
+		}
 	}
-	err := errors.Join(append(errs, f.config.Validate())...)
+	if f.tokenFile != "" {
+		errs = append(errs, f.locate(f.config.readToken(f.tokenFile), lines))
+	}
+	err := errors.Join(append(errs, f.locate(f.config.Validate(), lines))...)
 	if err == nil && f.needsJoin && len(f.config.Join) == 0 {
 		err = errors.New("fasti init needs the --join and the token that the nodes were started with")
 	}
