@@ -24,6 +24,12 @@ cluster: build ## start five nodes on this machine, with their data in fasti-clu
 build: ## the binary, into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti
 
+.PHONY: dist
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
+	rm -rf dist
+	GO=$(GO) FASTI_BINARY= bash cmd/fasti/deploy/dist.sh dist $(PLATFORMS)
+
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
@@ -46,7 +52,7 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
-E2E = $(addprefix %/e2e/,bench cluster differential ingest isolation layering logictest manual recovery rollup)
+E2E = $(addprefix %/e2e/,bench cluster differential ingest install isolation layering logictest manual recovery rollup)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
