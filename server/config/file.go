@@ -64,6 +64,9 @@ func readFile(path string) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
 	if len(text) > maxFileBytes {
 		err = fmt.Errorf("%s is larger than 1 MiB", path)
+	} else if err == nil && len(bytes.TrimSpace(text)) == 0 {
+		// A failed copy leaves such a file. With the defaults, the node would start without its data.
+		err = fmt.Errorf("%s is empty; to use the defaults, leave out --config or write a comment into the file", path)
 	}
 	return text, errors.Join(err, file.Close())
 }

@@ -42,7 +42,7 @@ func TestFilePrecedence(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, want.Join, got.Join)
 
-	for _, empty := range []string{"", "# nothing\n", "---\n"} {
+	for _, empty := range []string{"# nothing\n", "---\n"} {
 		got, err = Parse([]string{"--config", writeFile(t, empty)}, lookupIn(nil), io.Discard)
 		require.NoError(t, err)
 		require.Equal(t, Default(), got)
@@ -85,6 +85,8 @@ func TestFileErrors(t *testing.T) {
 	}
 	_, err := Parse([]string{"--config", writeFile(t, "cache: much"), "--cache", "1GiB"}, lookupIn(nil), io.Discard)
 	require.ErrorContains(t, err, ":1: cache")
+	_, err = Parse([]string{"--config", writeFile(t, "\n")}, lookupIn(nil), io.Discard)
+	require.ErrorContains(t, err, "is empty")
 	_, err = Parse([]string{"--config", filepath.Join(t.TempDir(), "missing")}, lookupIn(nil), io.Discard)
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
