@@ -184,6 +184,8 @@ type Host struct {
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
 
+	rowWaits, advisoryWaits WaitCounter
+
 	// ctx ends when the Host stops serving; stop is for the workers.
 	ctx       context.Context
 	cancel    context.CancelFunc

@@ -132,6 +132,8 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		return false, ErrTooManyLocks
 	}
 	var w *rowlock.Waiter
+	var waitBegan time.Time
+	defer func() { l.g.waitCounter().End(waitBegan) }()
 	for l.alive() {
 		if t.Free(o, h, w) {
 			t.Keep(o, h)
@@ -169,7 +171,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		case r.Wait == NoWait:
 			return false, errBusy
 		case w == nil:
-			w = t.Enqueue(o, h)
+			w, waitBegan = t.Enqueue(o, h), l.g.waitCounter().Begin()
 		default:
 			w.Again()
 		}
@@ -268,6 +270,8 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 	mu.Lock()
 	defer mu.Unlock()
 	var w *rowlock.Waiter
+	var waitBegan time.Time
+	defer func() { l.g.waitCounter().End(waitBegan) }()
 	for {
 		if !l.alive() {
 			return ErrNotLeader
@@ -292,6 +296,9 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 		}
 		if w == nil {
 			w = l.locks.Enqueue(o, hash)
+		}
+		if waitBegan.IsZero() {
+			waitBegan = l.g.waitCounter().Begin()
 		}
 		mu.Unlock()
 		err := l.await(ctx, w, r.LockTimeout)

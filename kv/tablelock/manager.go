@@ -21,6 +21,8 @@ type Options struct {
 	// ClusterDeadlock returns an error if a session is part of a cycle and has to give up. It is
 	// called instead of the local search while InCluster is true, and may call the Manager.
 	ClusterDeadlock func(context.Context, replica.SessionID) error
+	// Waits counts the requests that had to wait. It may be nil.
+	Waits *replica.WaitCounter
 }
 
 // Manager has the table locks of one node. It is safe for concurrent use.
@@ -41,6 +43,9 @@ type Manager struct {
 
 // New returns a Manager without locks.
 func New(o Options) *Manager {
+	if o.Waits == nil {
+		o.Waits = new(replica.WaitCounter)
+	}
 	return &Manager{opts: o, m: make(map[schema.TableID]*tableLock), waiters: make(map[*Holder]struct{})}
 }
 
@@ -164,12 +169,15 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 	}
 	t.waiting[m]++ // which keeps t in the map
 	var patience, deadlock <-chan time.Time
+	var waitBegan time.Time
+	defer func() { l.opts.Waits.End(waitBegan) }()
 	for wait && polite && t.wanted(m) || len(t.blockers(o, m)) > 0 {
 		if patience == nil {
 			timer, search := time.NewTimer(YieldTime), time.NewTicker(DeadlockAfter)
 			defer timer.Stop()
 			defer search.Stop()
 			patience, deadlock = timer.C, search.C
+			waitBegan = l.opts.Waits.Begin()
 		}
 		o.waits, o.mode = id, m
 		l.waiters[o] = struct{}{}

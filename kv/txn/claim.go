@@ -192,6 +192,8 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 	}
 	pending := slices.Clone(p.Registry.View().Coordinators())
 	var blockedFor, checkedAt time.Duration
+	var waitBegan time.Time
+	defer func() { db.opts.TableWaits.End(waitBegan) }()
 	for answered := time.Now(); ; {
 		poll := claimPoll
 		if wait.limit != 0 {
@@ -205,6 +207,9 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 		}
 		if blocked {
 			blockedFor += poll
+			if waitBegan.IsZero() && poll > 0 {
+				waitBegan = db.opts.TableWaits.Begin().Add(-poll) // the poll was the start of the wait
+			}
 		}
 		switch {
 		case len(pending) == 0:

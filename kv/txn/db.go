@@ -108,6 +108,8 @@ type Options struct {
 	// megabytes.
 	freedRows int64
 	Logger    *slog.Logger // default: nothing
+	// TableWaits counts the waits for table locks. It may be nil.
+	TableWaits *replica.WaitCounter
 }
 
 func (o *Options) setDefaults() error {
@@ -229,7 +231,12 @@ func New(o Options) (*DB, error) {
 	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), changes: newChangeCache(o.Data)}
 	db.halted, db.halt = context.WithCancel(context.Background())
 	db.readers.open = make(map[*Txn]struct{})
-	db.tables = tablelock.New(tablelock.Options{RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock})
+	if db.opts.TableWaits == nil {
+		db.opts.TableWaits = new(replica.WaitCounter)
+	}
+	db.tables = tablelock.New(tablelock.Options{
+		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
+	})
 	db.morsels.New = func() any { return new(Morsel) }
 	if o.Peers != nil {
 		db.router = o.Peers.Router

@@ -29,18 +29,9 @@ func LiveVoters(nodes []*cluster.Node, g *cluster.Group) (have, want int) {
 	return have, 1
 }
 
-// Warnings returns a line for each problem of the cluster that an operator should look at.
-func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
-	for _, n := range nodes {
-		switch {
-		case n.State == cluster.NodeDead:
-		case n.Down:
-			lines = append(lines, fmt.Sprintf("node %d is down", n.ID))
-		case n.Full:
-			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: writes that make its data grow are refused", n.ID))
-		}
-	}
-	var short, lost []schema.GroupID
+// DegradedGroups returns the groups that have a majority but too few live voters, and the groups
+// that have lost their majority.
+func DegradedGroups(nodes []*cluster.Node, groups []*cluster.Group) (short, lost []schema.GroupID) {
 	for _, g := range groups {
 		voters := 0
 		for _, r := range g.Replicas {
@@ -55,6 +46,21 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
 			short = append(short, g.ID)
 		}
 	}
+	return short, lost
+}
+
+// Warnings returns a line for each problem of the cluster that an operator should look at.
+func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
+	for _, n := range nodes {
+		switch {
+		case n.State == cluster.NodeDead:
+		case n.Down:
+			lines = append(lines, fmt.Sprintf("node %d is down", n.ID))
+		case n.Full:
+			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: writes that make its data grow are refused", n.ID))
+		}
+	}
+	short, lost := DegradedGroups(nodes, groups)
 	if len(short) > 0 {
 		lines = append(lines, "groups with fewer than three live replicas: "+listGroups(short))
 	}

@@ -31,7 +31,9 @@ type Options struct {
 	HasListener func(channel string) bool
 	// Publish sends one notification for each payload to the channel's listeners on all nodes.
 	Publish func(channel string, payloads []string) error
-	Logger  *slog.Logger
+	// OnAnnounced receives the delay between a due time and its notifications, once for each wake-up.
+	OnAnnounced func(delay time.Duration)
+	Logger      *slog.Logger
 }
 
 // Service starts and stops the timers of a node.

@@ -141,7 +141,7 @@ func (t *timer) sleep(ctx context.Context) bool {
 // fire announces the entries that have fallen due, and sets the next alarms of their shards.
 func (t *timer) fire(ctx context.Context) error {
 	t.mu.Lock()
-	reached := t.now()
+	previous, reached := t.reached, t.now()
 	alarms, overdue := t.schedule.takeReached(reached), t.overdue
 	t.reached, t.overdue, t.overdueKeys = reached, nil, nil
 	t.mu.Unlock()
@@ -153,6 +153,7 @@ func (t *timer) fire(ctx context.Context) error {
 				return err
 			}
 		}
+		addedOverdue := out.added
 		for _, a := range alarms {
 			err := s.eachValue(a.shard, a.at, reached+1, func(by []byte) (bool, error) { return t.index.hasBy, out.add(ctx, by) })
 			if err != nil {
@@ -161,6 +162,9 @@ func (t *timer) fire(ctx context.Context) error {
 		}
 		if err := out.flush(ctx); err != nil {
 			return err
+		}
+		if out.added > addedOverdue {
+			t.reportDelay(alarms, previous)
 		}
 		for _, a := range alarms {
 			next, err := t.nextAlarm(s, a.shard, reached)

@@ -44,6 +44,8 @@ type Options struct {
 	Term   func() uint64
 	Clock  func() time.Time
 	Logger *slog.Logger
+	// Counters count the runs. They may be nil.
+	Counters *Counters
 }
 
 // Scheduler runs the jobs that are due. It is safe for concurrent use after the calls of Register.
@@ -78,6 +80,9 @@ type entry struct {
 
 // New returns a Scheduler that does nothing until Tick is called. The caller closes it.
 func New(o Options) *Scheduler {
+	if o.Counters == nil {
+		o.Counters = new(Counters)
+	}
 	old := map[schema.JobID]bool{}
 	for _, t := range o.Tables() {
 		for _, j := range policy.Of(t) {
@@ -96,6 +101,7 @@ func (s *Scheduler) Close() {
 		s.endRuns()
 	}
 	s.workers.Wait()
+	s.opts.Counters.setFailing([numKinds]int64{}) // the next manager reports the failing jobs
 }
 
 // RunNow runs a job on this node, whatever its schedule says. The run does not count in its Status.
@@ -162,6 +168,7 @@ func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
 	defer s.mu.Unlock()
 	now := s.opts.Clock().UnixMicro()
 	due, exists := map[schema.JobKind][]schema.JobID{}, map[schema.JobID]bool{}
+	var failing [numKinds]int64
 	for _, t := range s.opts.Tables() {
 		for _, j := range policy.Of(t) {
 			exists[j.ID] = true
@@ -180,8 +187,12 @@ func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
 			if s.isDue(&j, e, now) {
 				due[j.Kind] = append(due[j.Kind], j.ID)
 			}
+			if last, ok := e.Last(); ok && last.isFailure() && !j.Paused {
+				failing[j.Kind]++
+			}
 		}
 	}
+	s.opts.Counters.setFailing(failing)
 	for id, e := range s.entries {
 		switch {
 		case exists[id]:
@@ -240,7 +251,10 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	if !ok {
 		return
 	}
+	running := &s.opts.Counters[j.Kind].Running
+	running.Add(1)
 	err := s.runWithinLimit(ctx, &j, start)
+	running.Add(-1)
 	if ctx.Err() != nil {
 		return // the next manager repeats the run
 	}
@@ -254,6 +268,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.opts.Counters.countRun(j.Kind, run)
 	e.record(run)
 	e.Honored = j.NextStartSet
 	e.changes++

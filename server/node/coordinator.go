@@ -205,7 +205,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 			},
 		},
 		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes,
-		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal,
+		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal, TableWaits: &n.counters.TableWaits,
 		Logger: n.log.With(slog.String("component", "txn")),
 	})
 	if err != nil {

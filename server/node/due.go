@@ -23,8 +23,9 @@ func (n *Node) startDueTimers() {
 			}
 			return hub.Publish(list...)
 		},
-		Logger: n.log.With(slog.String("component", "due")),
+		OnAnnounced: n.counters.ObserveDueDelay, Logger: n.log.With(slog.String("component", "due")),
 	})
+	n.dueTimers = timers
 	stopWatching := hub.Watch(func(channel string, listened bool) {
 		if listened {
 			timers.Listened(channel)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -22,14 +21,10 @@ type health struct {
 	stores []*store.Store // those that are open
 }
 
-// troubles says what an operator should look at, a line each.
+// troubles returns a line for each problem of this node's disk.
 func (h *health) troubles() (lines []string) {
 	if err := h.disk.Load().Room(); err != nil {
 		lines = append(lines, "the disk is nearly full: writes that make data grow are refused")
-	}
-	if c := h.cluster.Load(); c != nil {
-		view := c.View()
-		lines = append(lines, placement.Warnings(view.Nodes(), view.Groups())...)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

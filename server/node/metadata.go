@@ -97,30 +97,3 @@ func (n *Node) share(ctx context.Context) error {
 	}
 	return n.meta.Share(ctx, *n.metaPeer())
 }
-
-// troubles returns what an operator should look at, a line each.
-func (n *Node) troubles() []string {
-	lines := n.health.troubles()
-	if n.started() && !n.meta.Reachable() {
-		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
-	}
-	if n.started() && n.peers != nil && !n.isAlone() {
-		lines = append(lines, n.linkTroubles()...)
-	}
-	return lines
-}
-
-// linkTroubles reports the broken links of this node. The cluster's own warnings miss them, because
-// those only say which nodes the manager reaches.
-func (n *Node) linkTroubles() (lines []string) {
-	if !n.serves() {
-		lines = append(lines, "this node cannot reach the manager, so it runs no statements")
-	}
-	view := n.cluster.View()
-	for _, id := range n.peers.Unreachable() {
-		if other := view.Node(id); other != nil && !other.Down && other.State != cluster.NodeDead {
-			lines = append(lines, fmt.Sprintf("this node cannot reach node %d", id))
-		}
-	}
-	return lines
-}

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/server/metrics"
 )
 
 // withProcessMetrics adds the metrics of the process and the Go runtime to the node's own. They are
@@ -48,57 +48,52 @@ type closableCollector struct {
 }
 
 // Collect implements prometheus.Collector.
-func (c *closableCollector) Collect(metrics chan<- prometheus.Metric) {
+func (c *closableCollector) Collect(out chan<- prometheus.Metric) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if !c.closed {
-		c.Collector.Collect(metrics)
+		c.Collector.Collect(out)
 	}
 }
 
-// registerMetrics registers what the node shows at /metrics.
-func registerMetrics(reg *prometheus.Registry, n *Node, host *replica.Host, raft, data *store.Store) {
+// registerHealthMetrics registers the metrics that exist from the first moment. A node that starts
+// while most of its cluster is down shows only these until the quorum is back.
+func (n *Node) registerHealthMetrics(reg *prometheus.Registry) {
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, value))
 	}
-	registerTrafficMetrics(reg, n)
-	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
-	gauge("fasti_pgwire_sessions", "Open client sessions.", nil, func() float64 {
-		if c := n.coordinator.Load(); c != nil {
-			return float64(c.wire.Sessions())
-		}
-		return 0
-	})
-	free := func() float64 { f, _ := n.health.disk.Load().Space(); return float64(f) }
-	gauge("fasti_disk_free_bytes", "Free bytes of the data directory's disk; 0 in memory.", nil, free)
-	gauge("fasti_troubles", "Number of warnings in /healthz: a nearly full disk, a stalled disk or a corrupt file.", nil, func() float64 { return float64(len(n.health.troubles())) })
-	gauge("fasti_shard_cache_bytes", "Memory of the shards of regular tables that are cached whole.", nil, func() float64 {
-		_, bytes := host.ShardCache().Usage()
-		return float64(bytes)
-	})
-	sum := func(f func(replica.GroupInfo) int64) func() float64 {
+	oneIf := func(condition func() bool) func() float64 {
 		return func() float64 {
-			var total int64
-			for _, g := range host.Groups() {
-				total += f(g.Info())
+			if condition() {
+				return 1
 			}
-			return float64(total)
+			return 0
 		}
 	}
-	gauge("fasti_replica_log_bytes", "Bytes of raft log held for all groups.", nil, sum(func(i replica.GroupInfo) int64 { return i.LogBytes }))
-	gauge("fasti_replica_prepared", "Transactions prepared and not resolved.", nil, sum(func(i replica.GroupInfo) int64 { return int64(i.Prepared) }))
-	gauge("fasti_replica_shards", "Shards held.", nil, sum(func(i replica.GroupInfo) int64 { return int64(i.Shards) }))
-	gauge("fasti_replica_groups_led", "Groups that this node leads.", nil, sum(func(i replica.GroupInfo) int64 {
-		if i.Leading {
-			return 1
-		}
-		return 0
-	}))
-	for name, s := range map[string]*store.Store{"raft": raft, "data": data} {
-		labels := prometheus.Labels{"store": name}
-		gauge("fasti_store_disk_bytes", "Bytes of the store's files.", labels, func() float64 { return float64(s.Metrics().DiskSpaceUsage()) })
-		gauge("fasti_store_memtable_bytes", "Bytes of the store's memtables.", labels, func() float64 { return float64(s.Metrics().MemTable.Size) })
-		gauge("fasti_store_read_amplification", "Files and memtables that one read may have to search.", labels, func() float64 { return float64(s.Metrics().ReadAmp()) })
-		gauge("fasti_store_compaction_debt_bytes", "Bytes that compactions still have to rewrite.", labels, func() float64 { return float64(s.Metrics().Compact.EstimatedDebt) })
+	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
+	gauge("fasti_troubles", "Number of warnings in /healthz.", nil, func() float64 { return float64(len(n.troubles())) })
+	gauge("fasti_ready", "1 while the node takes new SQL clients, as /readyz says.", nil, oneIf(n.takesClients))
+	gauge("fasti_quorum", "1 while the node reaches a majority of the nodes that store the metadata.", nil, oneIf(n.hasQuorum))
+}
+
+// registerMetrics registers the metrics of the node's layers, which must all have started.
+func (n *Node) registerMetrics(reg *prometheus.Registry, raft *store.Store) {
+	if n.opts.inspect != nil {
+		return
 	}
+	registerTrafficMetrics(reg, n)
+	collector := metrics.New(metrics.Options{
+		Counters: n.counters, Host: n.host, Raft: raft, Data: n.data, Disk: n.health.disk.Load(),
+		Cluster: n.clusterState, Queues: n.dueTimers.Lateness, Clients: n.clients,
+	})
+	reg.MustRegister(collector)
+	n.onClose(func(context.Context) error { collector.Close(); return nil })
+}
+
+func (n *Node) clients() metrics.Clients {
+	clients := metrics.Clients{MaxSessions: n.files.Sessions, MaxMemory: queryMemory(n.opts.Config.Cache)}
+	if c := n.coordinator.Load(); c != nil {
+		clients.Sessions, clients.Memory = c.wire.Sessions(), c.engine.Memory.Used()
+	}
+	return clients
 }

@@ -29,6 +29,8 @@ import (
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"
+	"github.com/dejaq/fasti/server/due"
+	"github.com/dejaq/fasti/server/metrics"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/session"
@@ -88,6 +90,8 @@ type Node struct {
 	registry       *live.Registry
 	routing        routing
 	notifications  *notify.Hub
+	dueTimers      *due.Service
+	counters       *metrics.Counters
 	spool          *spool.Dir
 	stats          *stats.Node
 
@@ -154,10 +158,12 @@ func (n *Node) start(ctx context.Context) error {
 	if n.tls, err = clientTLS(c, n.log); err != nil {
 		return err
 	}
-	metrics := prometheus.NewRegistry()
+	n.counters = metrics.NewCounters()
+	exported := prometheus.NewRegistry()
+	n.registerHealthMetrics(exported)
 	if n.http != nil {
 		l := admin.WithOptionalTLS(n.http, n.tls)
-		a := admin.Serve(l, withProcessMetrics(metrics), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(metrics).Register, n.newConsole().Register)
+		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(exported).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}
 
@@ -261,7 +267,6 @@ func (n *Node) start(ctx context.Context) error {
 	if n.spool, err = spool.Open(dir.Sub("spool"), n.health.disk.Load().Room); err != nil {
 		return fmt.Errorf("open folder of temporary files: %w", err)
 	}
-	registerMetrics(metrics, n, n.host, raft, n.data)
 
 	if server != nil {
 		server.Ready()
@@ -272,7 +277,8 @@ func (n *Node) start(ctx context.Context) error {
 	if n.port != nil && !c.Memory {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
-	if err := n.exportMetrics(metrics); err != nil {
+	n.registerMetrics(exported, raft)
+	if err := n.exportMetrics(exported); err != nil {
 		return err
 	}
 	close(n.ready)

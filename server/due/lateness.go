@@ -1,0 +1,82 @@
+package due
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Lateness says how far the consumers of a table are behind.
+type Lateness struct {
+	Table *schema.Table
+	// Oldest is how long ago the earliest due row fell due, or 0 if no row is due.
+	Oldest time.Duration
+}
+
+// Lateness measures the permanent tables with a due_column in the groups that this node leads,
+// whether or not they have a listener. It reads one index entry of each shard. After an error it
+// returns what it could measure.
+func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
+	groups := s.opts.Host.Groups()
+	for _, table := range s.opts.Catalog.View().Tables() {
+		index, ok := dueIndexOf(table)
+		if !ok || table.Temporary != 0 {
+			continue
+		}
+		late, measured := Lateness{Table: table}, false
+		for _, g := range groups {
+			if g.Serving() == 0 || len(g.Shards(index.storage)) == 0 {
+				continue
+			}
+			oldest, failure := newTimer(&s.opts, timerKey{index: index, group: g}).oldestDue(ctx)
+			switch {
+			case failure == nil:
+				late.Oldest, measured = max(late.Oldest, oldest), true
+			case ctx.Err() != nil:
+				return list, failure
+			case !errors.Is(failure, errTableChanged) && !errors.Is(failure, replica.ErrNotLeader):
+				err = failure
+			}
+		}
+		if measured {
+			list = append(list, late)
+		}
+	}
+	return list, err
+}
+
+// oldestDue returns how long ago the earliest entry in the timer's group fell due, or 0.
+func (t *timer) oldestDue(ctx context.Context) (oldest time.Duration, err error) {
+	// The clock is read before the snapshot is taken. Otherwise a slow read would count a row as
+	// late although it was deleted in time.
+	now := time.Now().UnixMicro()
+	reached := t.index.clock.Reached(now)
+	err = t.read(ctx, func(s *snapshot) error {
+		for _, shard := range t.group.Shards(t.index.storage) {
+			at, err := s.first(shard.ID, math.MinInt64, reached+1)
+			if err != nil {
+				return err
+			}
+			if at != never {
+				oldest = max(oldest, time.Duration(now-t.index.clock.UnixMicros(at))*time.Microsecond)
+			}
+		}
+		return ctx.Err()
+	})
+	return oldest, err
+}
+
+// reportDelay tells Options.OnAnnounced how long after the earliest alarm its rows were announced.
+// Alarms up to previous are left out, because they stand for rows that were committed already due.
+func (t *timer) reportDelay(alarms []alarm, previous int64) {
+	for _, a := range alarms { // in the order of their times
+		if a.at > previous {
+			t.opts.OnAnnounced(time.Since(time.UnixMicro(t.index.clock.UnixMicros(a.at))))
+			return
+		}
+	}
+}

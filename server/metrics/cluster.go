@@ -1,0 +1,126 @@
+package metrics
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// ClusterState is one node's picture of its cluster.
+type ClusterState struct {
+	Nodes  []*cluster.Node
+	Groups []*cluster.Group
+	// Unreachable lists the nodes to which this node cannot connect.
+	Unreachable []schema.NodeID
+	// IsManager is true on the node that is the cluster's manager.
+	IsManager bool
+}
+
+// stateOf returns the state that fasti.nodes shows, or "unreachable" for a node that is not known
+// to be down although this node cannot connect to it.
+func (c *ClusterState) stateOf(n *cluster.Node) string {
+	switch {
+	case n.State == cluster.NodeDead:
+		return n.State.String()
+	case n.Epoch == 0:
+		return "joining"
+	case n.Down:
+		return "down"
+	case slices.Contains(c.Unreachable, n.ID):
+		return "unreachable"
+	}
+	return n.State.String()
+}
+
+func nodeLabel(id schema.NodeID) string { return strconv.FormatUint(uint64(id), 10) }
+
+func (c *Collector) addCluster(read func() ClusterState) {
+	nodes := c.gauge("fasti_cluster_nodes", "Nodes of the cluster by state, as this node sees them.", "state")
+	up := c.gauge("fasti_cluster_node_up", "0 if a member of the cluster is down or unreachable from this node, otherwise 1.", "peer")
+	groups := c.gauge("fasti_cluster_groups", "Replication groups of the cluster by state, as this node sees them.", "state")
+	manager := c.gauge("fasti_manager", "1 on the node that is the cluster's manager.")
+	c.addReader(func(s *samples) {
+		state := read()
+		// Every state has a series from the start, so that a change from zero is visible.
+		counts := map[string]int{"active": 0, "draining": 0, "decommissioning": 0, "joining": 0, "unreachable": 0, "down": 0, "dead": 0}
+		for _, n := range state.Nodes {
+			name := state.stateOf(n)
+			counts[name]++
+			if name != "dead" && name != "joining" {
+				s.add(up, oneIf(name != "down" && name != "unreachable"), nodeLabel(n.ID))
+			}
+		}
+		for name, count := range counts {
+			s.add(nodes, float64(count), name)
+		}
+		short, lost := placement.DegradedGroups(state.Nodes, state.Groups)
+		s.add(groups, float64(len(state.Groups)-len(short)-len(lost)), "healthy")
+		s.add(groups, float64(len(short)), "under_replicated")
+		s.add(groups, float64(len(lost)), "unavailable")
+		s.add(manager, oneIf(state.IsManager))
+	})
+}
+
+func (c *Collector) addReplicas(host *replica.Host) {
+	held := c.gauge("fasti_replica_groups", "Groups of which this node has a replica.")
+	led := c.gauge("fasti_replica_groups_led", "Groups that this node leads.")
+	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
+	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the shards of regular tables that are cached whole.")
+	c.addReader(func(s *samples) {
+		groups := host.Groups()
+		var numLed, numLeaderless float64
+		for _, g := range groups {
+			numLed += oneIf(g.Serving() != 0)
+			numLeaderless += oneIf(g.Leader() == 0)
+		}
+		s.add(held, float64(len(groups)))
+		s.add(led, numLed)
+		s.add(leaderless, numLeaderless)
+	})
+
+	logBytes := c.gauge("fasti_replica_log_bytes", "Bytes of Raft log held for all groups.")
+	prepared := c.gauge("fasti_replica_prepared", "Transactions prepared and not resolved.")
+	shards := c.gauge("fasti_replica_shards", "Shards held.")
+	unapplied := c.gauge("fasti_replica_unapplied_entries", "Committed log entries that this node has not applied yet.")
+	lag := c.gauge("fasti_replica_lag_entries", "Committed log entries that a node lacks in the groups that this node leads.", "peer")
+	// Info waits for the group's Raft worker, which a stalled disk can block.
+	c.addProbe("replicas", func(_ context.Context, s *samples) error {
+		var sum replica.GroupInfo
+		lagOf := map[schema.NodeID]uint64{}
+		for _, g := range host.Groups() {
+			info := g.Info()
+			sum.LogBytes += info.LogBytes
+			sum.Prepared += info.Prepared
+			sum.Shards += info.Shards
+			sum.Committed += info.Committed
+			sum.Applied += info.Applied
+			addLag(lagOf, &info)
+		}
+		s.add(logBytes, float64(sum.LogBytes))
+		s.add(prepared, float64(sum.Prepared))
+		s.add(shards, float64(sum.Shards))
+		s.add(unapplied, float64(sum.Committed-sum.Applied))
+		for node, entries := range lagOf {
+			s.add(lag, float64(entries), nodeLabel(node))
+		}
+		_, cached := host.ShardCache().Usage()
+		s.add(cache, float64(cached))
+		return nil
+	})
+}
+
+// addLag adds how far the other voters of a group are behind its leader. Learners are left out,
+// because a replica that is being built is expected to be behind.
+func addLag(lagOf map[schema.NodeID]uint64, info *replica.GroupInfo) {
+	for _, r := range info.Replicas {
+		if info.Leading && r.ID != info.Replica && !r.Learner {
+			// A follower may have entries that are not committed yet.
+			lagOf[schema.ReplicaNode(r.ID)] += info.Committed - min(r.Match, info.Committed)
+		}
+	}
+}

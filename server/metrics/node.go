@@ -1,0 +1,70 @@
+package metrics
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/server/disk"
+	"github.com/dejaq/fasti/server/due"
+	"github.com/dejaq/fasti/server/jobs"
+)
+
+// Counters are what the parts of a node count for this package. They outlive a coordinator, so that
+// its replacement does not reset them.
+type Counters struct {
+	TableWaits replica.WaitCounter
+	Jobs       jobs.Counters
+	dueDelay   prometheus.Histogram
+}
+
+// NewCounters returns counters at zero.
+func NewCounters() *Counters {
+	return &Counters{dueDelay: prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:    "fasti_queue_notify_delay_seconds",
+		Help:    "Time from a row's due time until its notification was published.",
+		Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
+	})}
+}
+
+// ObserveDueDelay implements due.Options.OnAnnounced.
+func (c *Counters) ObserveDueDelay(delay time.Duration) { c.dueDelay.Observe(delay.Seconds()) }
+
+// Options are the parts of a node that a Collector reads. All but Disk are required.
+type Options struct {
+	Counters   *Counters
+	Host       *replica.Host
+	Raft, Data *store.Store
+	// Disk is nil for a node in memory.
+	Disk *disk.Watcher
+	// Cluster returns this node's picture of the cluster. It must not wait for other nodes.
+	Cluster func() ClusterState
+	// Queues measures the tables that have a due column.
+	Queues func(context.Context) ([]due.Lateness, error)
+	// Clients describes the present coordinator. It must not wait.
+	Clients func() Clients
+}
+
+// Clients says what the clients of a node use of its limits.
+type Clients struct {
+	Sessions, MaxSessions int
+	// Memory is the memory of the running statements in bytes.
+	Memory, MaxMemory int64
+}
+
+// New returns the Collector of a node. The caller closes it before anything in the options.
+func New(o Options) *Collector {
+	c := newCollector()
+	c.addClients(o.Clients)
+	c.addLocks(o.Host, &o.Counters.TableWaits)
+	c.addQueues(o.Queues, o.Counters.dueDelay)
+	c.addJobs(&o.Counters.Jobs)
+	c.addCluster(o.Cluster)
+	c.addReplicas(o.Host)
+	c.addDisk(o.Disk)
+	c.addStores(map[string]*store.Store{"raft": o.Raft, "data": o.Data})
+	return c
+}

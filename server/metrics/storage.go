@@ -1,0 +1,49 @@
+package metrics
+
+import (
+	"context"
+
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/server/disk"
+)
+
+func (c *Collector) addDisk(w *disk.Watcher) {
+	free := c.gauge("fasti_disk_free_bytes", "Free bytes of the data directory's disk; 0 in memory.")
+	size := c.gauge("fasti_disk_size_bytes", "Size of the data directory's disk; 0 in memory.")
+	writable := c.gauge("fasti_disk_writable_bytes", "Bytes that are left until writes are refused; 0 in memory.")
+	full := c.gauge("fasti_disk_full", "1 while the disk is so full that writes which add data are refused.")
+	c.addReader(func(s *samples) {
+		freeBytes, sizeBytes := w.Space()
+		s.add(free, float64(freeBytes))
+		s.add(size, float64(sizeBytes))
+		s.add(writable, min(float64(max(0, w.Spare())), float64(freeBytes)))
+		s.add(full, oneIf(w.Room() != nil))
+	})
+}
+
+func (c *Collector) addStores(stores map[string]*store.Store) {
+	stalled := c.gauge("fasti_store_stalled", "1 while the store waits for a disk that does not answer.", "store")
+	corrupt := c.gauge("fasti_store_corruptions", "Corruptions that reads have found in the store's files.", "store")
+	c.addReader(func(s *samples) {
+		for name, st := range stores {
+			s.add(stalled, oneIf(st.Stalled()), name)
+			s.add(corrupt, float64(len(st.Damaged())), name)
+		}
+	})
+
+	files := c.gauge("fasti_store_disk_bytes", "Bytes of the store's files.", "store")
+	memtables := c.gauge("fasti_store_memtable_bytes", "Bytes of the store's memtables.", "store")
+	amplification := c.gauge("fasti_store_read_amplification", "Files and memtables that one read may have to search.", "store")
+	debt := c.gauge("fasti_store_compaction_debt_bytes", "Bytes that compactions still have to rewrite.", "store")
+	// Pebble takes locks for its metrics that it also holds while it writes its manifest.
+	c.addProbe("stores", func(_ context.Context, s *samples) error {
+		for name, st := range stores {
+			m := st.Metrics()
+			s.add(files, float64(m.DiskSpaceUsage()), name)
+			s.add(memtables, float64(m.MemTable.Size), name)
+			s.add(amplification, float64(m.ReadAmp()), name)
+			s.add(debt, float64(m.Compact.EstimatedDebt), name)
+		}
+		return nil
+	})
+}

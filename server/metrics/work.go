@@ -1,0 +1,88 @@
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/due"
+	"github.com/dejaq/fasti/server/jobs"
+)
+
+// maxQueues bounds the tables that a node reports with labels of their own.
+const maxQueues = 100
+
+func (c *Collector) addClients(read func() Clients) {
+	sessions := c.gauge("fasti_pgwire_sessions", "Open client sessions.")
+	maxSessions := c.gauge("fasti_pgwire_sessions_limit", "The most client sessions that the node accepts.")
+	memory := c.gauge("fasti_statement_memory_bytes", "Memory of the running statements.")
+	maxMemory := c.gauge("fasti_statement_memory_limit_bytes", "The most memory that the running statements may use together.")
+	c.addReader(func(s *samples) {
+		clients := read()
+		s.add(sessions, float64(clients.Sessions))
+		s.add(maxSessions, float64(clients.MaxSessions))
+		s.add(memory, float64(clients.Memory))
+		s.add(maxMemory, float64(clients.MaxMemory))
+	})
+}
+
+func (c *Collector) addLocks(host *replica.Host, tables *replica.WaitCounter) {
+	waits := c.counter("fasti_lock_waits_total", "Lock requests that had to wait.", "kind")
+	seconds := c.counter("fasti_lock_wait_seconds_total", "Duration of the lock waits that have ended.", "kind")
+	waiters := c.gauge("fasti_lock_waiters", "Lock requests that are waiting now.", "kind")
+	rows, advisory := host.LockWaits()
+	counters := map[string]*replica.WaitCounter{"row": rows, "advisory": advisory, "table": tables}
+	c.addReader(func(s *samples) {
+		for kind, counter := range counters {
+			begun, waiting, total := counter.Read()
+			s.add(waits, float64(begun), kind)
+			s.add(seconds, total.Seconds(), kind)
+			s.add(waiters, float64(waiting), kind)
+		}
+	})
+}
+
+func (c *Collector) addQueues(measure func(context.Context) ([]due.Lateness, error), delay prometheus.Histogram) {
+	c.descs = append(c.descs, delay.Desc())
+	c.addReader(func(s *samples) { *s = append(*s, delay) })
+
+	lateness := c.gauge("fasti_queue_lateness_seconds", "How long ago the earliest due row of a table fell due; 0 if no row is due.", "schema", "table")
+	c.addProbe("queues", func(ctx context.Context, s *samples) error {
+		list, err := measure(ctx)
+		// The latest tables are kept, so that the limit hides no problem. The order of the others is
+		// stable, so that their series do not come and go.
+		slices.SortFunc(list, func(a, b due.Lateness) int {
+			return cmp.Or(cmp.Compare(b.Oldest, a.Oldest), cmp.Compare(a.Table.ID, b.Table.ID))
+		})
+		for _, q := range list[:min(len(list), maxQueues)] {
+			s.add(lateness, q.Oldest.Seconds(), q.Table.Namespace, q.Table.Name)
+		}
+		return err
+	})
+}
+
+func (c *Collector) addJobs(counters *jobs.Counters) {
+	runs := c.counter("fasti_job_runs_total", "Scheduled runs of background jobs that have ended.", "kind", "result")
+	seconds := c.counter("fasti_job_seconds_total", "Duration of the scheduled runs that have ended.", "kind")
+	running := c.gauge("fasti_jobs_running", "Scheduled runs in progress.", "kind")
+	failing := c.gauge("fasti_jobs_failing", "Jobs whose last run failed.", "kind")
+	names := map[schema.JobKind]string{
+		schema.JobRetention: "retention", schema.JobCompression: "compression", schema.JobReorder: "reorder",
+		schema.JobRefreshPolicy: "refresh_policy", schema.JobRefresh: "refresh",
+	}
+	c.addReader(func(s *samples) {
+		for kind, name := range names {
+			k := &counters[kind]
+			s.add(runs, float64(k.Successes.Load()), name, "success")
+			s.add(runs, float64(k.Failures.Load()), name, "failure")
+			s.add(runs, float64(k.Busy.Load()), name, "busy")
+			s.add(seconds, float64(k.Nanos.Load())/1e9, name)
+			s.add(running, float64(k.Running.Load()), name)
+			s.add(failing, float64(k.Failing.Load()), name)
+		}
+	})
+}

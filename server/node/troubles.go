@@ -1,0 +1,99 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/metrics"
+)
+
+// This file says what is wrong with a node and its cluster, for /healthz and the metrics. It reads
+// only memory, because it must also answer when no other node does.
+
+// troubles returns a line for each problem that an operator should look at.
+func (n *Node) troubles() []string {
+	lines := n.health.troubles()
+	if !n.started() {
+		return append(lines, "this node is starting; in a cluster it waits until a majority of the nodes that store the metadata is running")
+	}
+	state := n.clusterState()
+	if live, all := n.countVoters(state.Nodes, state.Unreachable); isMinority(live, all) {
+		lines = append(lines, fmt.Sprintf("the quorum is lost: this node reaches %d of the %d nodes that store the metadata", live, all))
+	}
+	lines = append(lines, placement.Warnings(state.Nodes, state.Groups)...)
+	if !n.meta.Reachable() {
+		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
+	}
+	if n.peers == nil || n.isAlone() {
+		return lines
+	}
+	// The cluster's own warnings miss broken links, because they only say which nodes the manager reaches.
+	if !n.serves() {
+		lines = append(lines, "this node cannot reach the manager, so it runs no statements")
+	}
+	for _, other := range state.Nodes {
+		if slices.Contains(state.Unreachable, other.ID) && !other.Down && other.State != cluster.NodeDead {
+			lines = append(lines, fmt.Sprintf("this node cannot reach node %d", other.ID))
+		}
+	}
+	return lines
+}
+
+// clusterState returns this node's picture of the cluster.
+//
+// The manager records which nodes are down, but it needs a quorum for that. Without a quorum the
+// record is frozen, so the nodes that this node cannot reach count as down too.
+func (n *Node) clusterState() metrics.ClusterState {
+	view := n.cluster.View()
+	state := metrics.ClusterState{Nodes: view.Nodes(), Groups: view.Groups(), Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0}
+	if n.reachesMajority(state.Nodes, state.Unreachable) {
+		return state
+	}
+	state.Nodes = slices.Clone(state.Nodes)
+	for i, other := range state.Nodes {
+		if slices.Contains(state.Unreachable, other.ID) {
+			down := *other // the view's descriptors are shared
+			down.Down = true
+			state.Nodes[i] = &down
+		}
+	}
+	return state
+}
+
+func (n *Node) unreachable() []schema.NodeID {
+	if n.peers == nil {
+		return nil
+	}
+	return n.peers.Unreachable()
+}
+
+// hasQuorum reports whether this node has started and reaches a majority of the metadata's voters.
+func (n *Node) hasQuorum() bool {
+	return n.started() && n.reachesMajority(n.cluster.View().Nodes(), n.unreachable())
+}
+
+// reachesMajority combines two signs of a lost quorum. Connections fail at once when a process dies,
+// whereas the probes of the metadata store notice a frozen process sooner.
+func (n *Node) reachesMajority(nodes []*cluster.Node, unreachable []schema.NodeID) bool {
+	return n.meta.Reachable() && !isMinority(n.countVoters(nodes, unreachable))
+}
+
+// countVoters returns how many of the metadata's voters are alive as far as this node knows.
+func (n *Node) countVoters(nodes []*cluster.Node, unreachable []schema.NodeID) (live, all int) {
+	for _, other := range nodes {
+		if !other.MetaVoter {
+			continue
+		}
+		all++
+		if other.ID == n.cluster.Node() || !other.Down && other.State != cluster.NodeDead && !slices.Contains(unreachable, other.ID) {
+			live++
+		}
+	}
+	return live, all
+}
+
+// isMinority is false without voters, because descriptors of the first version lack MetaVoter.
+func isMinority(live, all int) bool { return all > 0 && 2*live <= all }
