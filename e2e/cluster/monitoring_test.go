@@ -9,10 +9,29 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// TestMonitoringOfLostNodes kills one and then two of three nodes, and watches the survivor. Every
-// request must be answered within Prometheus's timeout.
-func TestMonitoringOfLostNodes(t *testing.T) {
+// TestMonitoring uses one cluster for all its steps, because a cluster takes long to start.
+func TestMonitoring(t *testing.T) {
 	c := fastitest.StartCluster(t)
+	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes)) // a leader that moves would end the lock waits
+	t.Run("workload", func(t *testing.T) {
+		w := watched{t, c, c.Nodes[0].Connect(t), c.Nodes[1].Connect(t)}
+		w.checkStatements()
+		w.checkLocks()
+		w.checkQueues()
+		w.checkJobs()
+
+		// Every metric has a series by now.
+		all := readExported(t, c)
+		checkManual(t, all)
+		checkQueries(t, all)
+	})
+	t.Run("lost nodes", func(t *testing.T) { checkLostNodes(t, c) })
+}
+
+// checkLostNodes kills one and then two of three nodes, and watches the survivor. Every
+// request must be answered within Prometheus's timeout.
+func checkLostNodes(t *testing.T, c *fastitest.Cluster) {
+	t.Helper()
 	survivor := c.Nodes[0]
 	const (
 		short = `fasti_cluster_groups{state="under_replicated"}`
@@ -35,7 +54,7 @@ func TestMonitoringOfLostNodes(t *testing.T) {
 		down: 0, short: 0, lost: 0, "fasti_replica_groups_leaderless": 0,
 	}
 	// The queue gives the scrapes something to read that needs a timestamp from the manager.
-	_, err := survivor.Connect(t).Exec(t.Context(), `CREATE TABLE q (at timestamptz) WITH (due_column = 'at'); INSERT INTO q VALUES (now())`)
+	_, err := survivor.Connect(t).Exec(t.Context(), `CREATE TABLE late (at timestamptz) WITH (due_column = 'at'); INSERT INTO late VALUES (now())`)
 	require.NoError(t, err)
 	survivor.AwaitMetrics(t, healthy)
 
@@ -46,7 +65,7 @@ func TestMonitoringOfLostNodes(t *testing.T) {
 	require.Positive(t, values[short])
 	awaitHealth("node 3 is down", "groups with fewer than three live replicas: 0, 1")
 	require.NotContains(t, healthz(t, survivor), "quorum")
-	fastitest.AwaitValue(t, survivor.DSN(), "INSERT INTO q VALUES (now()) RETURNING 1", "1")
+	fastitest.AwaitValue(t, survivor.DSN(), "INSERT INTO late VALUES (now()) RETURNING 1", "1")
 	retry(t, func(r require.TestingT) {
 		const lag = `fasti_replica_lag_entries{peer="3"}`
 		require.Positive(r, survivor.Metrics(t)[lag]+c.Nodes[1].Metrics(t)[lag])

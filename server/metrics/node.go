@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/server/due"
 	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/server/stats"
 )
 
 // Counters are what the parts of a node count for this package. They outlive a coordinator, so that
@@ -40,6 +41,8 @@ type Options struct {
 	Raft, Data *store.Store
 	// Disk is nil for a node in memory.
 	Disk *disk.Watcher
+	// Statements returns the counts of the node's statements.
+	Statements func() stats.Totals
 	// Cluster returns this node's picture of the cluster. It must not wait for other nodes.
 	Cluster func() ClusterState
 	// Queues measures the tables that have a due column.
@@ -58,6 +61,7 @@ type Clients struct {
 // New returns the Collector of a node. The caller closes it before anything in the options.
 func New(o Options) *Collector {
 	c := newCollector()
+	c.addStatements(o.Statements)
 	c.addClients(o.Clients)
 	c.addLocks(o.Host, &o.Counters.TableWaits)
 	c.addQueues(o.Queues, o.Counters.dueDelay)
