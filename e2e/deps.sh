@@ -10,16 +10,14 @@ command -v psql >/dev/null || want+=(postgresql-client)
 command -v npm >/dev/null || want+=(nodejs npm)
 command -v "${CHROMIUM:-chromium}" >/dev/null || want+=(chromium)
 command -v gcc >/dev/null || want+=(gcc libc6-dev)
+# The sandboxes of e2e/install.
+command -v ip >/dev/null || [ -x /usr/sbin/ip ] || want+=(iproute2)
+command -v curl >/dev/null || want+=(curl)
 # These packages would start a service, so only their programs are installed.
 unpack=()
 command -v prometheus-postgres-exporter >/dev/null || unpack+=(prometheus-postgres-exporter)
 [ $((${#want[@]} + ${#unpack[@]})) -eq 0 ] && exit 0
 command -v apt-get >/dev/null || { echo "please install: ${want[*]} ${unpack[*]}" >&2; exit 1; }
-# The sandboxes of e2e/install.
-command -v ip >/dev/null || [ -x /usr/sbin/ip ] || want+=(iproute2)
-command -v curl >/dev/null || want+=(curl)
-[ ${#want[@]} -eq 0 ] && exit 0
-command -v apt-get >/dev/null || { echo "please install: ${want[*]}" >&2; exit 1; }
 sudo=(); [ "$(id -u)" = 0 ] || sudo=(sudo)
 export DEBIAN_FRONTEND=noninteractive
 "${sudo[@]}" apt-get update -q
