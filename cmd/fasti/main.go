@@ -22,6 +22,7 @@ func newRootCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.Flags().Bool("version", false, "print the version") // cobra would add a one-letter form
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(newStartCommand())
 	root.AddCommand(newDemoCommand())

@@ -42,6 +42,7 @@ func TestCompatibleCommandLines(t *testing.T) {
 		{"version", 0, "fasti 0.1.0"},
 		{"version extra --unknown", 0, "fasti 0.1.0"},
 		{"--version", 0, "fasti 0.1.0"},
+		{"-v", 2, ""},
 		{"start -help", 0, ""},
 		{"start --h", 0, ""},
 		{"start -hello", 2, ""},
