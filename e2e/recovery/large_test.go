@@ -49,6 +49,32 @@ func TestLargeRows(t *testing.T) {
 	}
 }
 
+// With copy_from_atomic = off, the batches fit the smallest limit, whatever the shape of the rows.
+func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
+	c := fastitest.Start(t, "--memory", "--max-txn-bytes", "1MiB").Connect(t)
+	for _, table := range []struct {
+		definition, row string
+		rows            int
+	}{
+		{"(id int PRIMARY KEY, body text)", "%01000[1]d\t%01000[1]d\n", 3000},
+		{"(id int8 PRIMARY KEY)", "%d\n", 100_000},
+		{"(id int, body text)", "%[1]d\t%0100[1]d\n", 30_000},
+		{"(id int PRIMARY KEY, body text); CREATE INDEX ON m (body); CREATE INDEX ON m (body, id)", "%[1]d\t%0200[1]d\n", 5000},
+	} {
+		for _, sql := range []string{"DROP TABLE IF EXISTS m; CREATE TABLE m " + table.definition, "SET copy_from_atomic = off"} {
+			_, err := c.Exec(t.Context(), sql)
+			require.NoError(t, err)
+		}
+		var data strings.Builder
+		for i := range table.rows {
+			fmt.Fprintf(&data, table.row, i)
+		}
+		_, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data.String()), "COPY m FROM STDIN")
+		require.NoError(t, err, table.definition)
+		require.EqualValues(t, table.rows, count(t, c, "SELECT count(DISTINCT id) FROM m"))
+	}
+}
+
 // A COPY of more than a transaction may write is refused whole, and goes in with copy_from_atomic = off. When that
 // fails it tells how many rows are committed.
 func TestCopyInPieces(t *testing.T) {

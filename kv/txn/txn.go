@@ -364,6 +364,9 @@ func (t *Txn) register() {
 	}
 }
 
+// MaxTxnBytes returns the bound on what one transaction writes.
+func (db *DB) MaxTxnBytes() int64 { return db.opts.MaxTxnBytes }
+
 // grow accounts for n more bytes of writes.
 func (t *Txn) grow(n int) error {
 	if t.bytes += int64(n); t.bytes > t.db.opts.MaxTxnBytes {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/server/rowenc"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -24,7 +23,7 @@ func (r *Reader) readBinary() (rows int, err error) {
 			return 0, err
 		}
 	}
-	for rows < vector.MaxRows && !r.done && !r.full() {
+	for rows < r.maxRows && !r.done && !r.full() {
 		ok, err := r.binaryRow(rows)
 		if err != nil {
 			return rows, err

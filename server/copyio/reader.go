@@ -31,6 +31,8 @@ type Reader struct {
 	columns []*column
 	null    []byte
 	batch   vector.Batch
+	// maxRows bounds the rows of a batch, and maxText the bytes in each of its columns.
+	maxRows, maxText int
 	// special are the bytes that may matter for where a line ends.
 	special [256]bool
 
@@ -88,6 +90,7 @@ const (
 func NewReader(next func() ([]byte, error), o Options, table string, columns []Column, s *value.Settings) (*Reader, error) {
 	r := &Reader{
 		next: next, options: o, table: table, null: []byte(o.Null), step: chunk, longest: maxLine,
+		maxRows: vector.MaxRows, maxText: maxArena,
 		bad: -1, quoteAt: -1, slashAt: -1, returnAt: -1,
 	}
 	if spare, ok := spareBuffers.Get().(*[]byte); ok {
@@ -120,6 +123,13 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 		}
 	}
 	return r, nil
+}
+
+// LimitBatches makes batches smaller. A batch ends after maxRows rows, or soon after its values of
+// variable length exceed maxBytes. It always has at least one row.
+func (r *Reader) LimitBatches(maxRows, maxBytes int) {
+	r.maxRows = min(max(maxRows, 1), vector.MaxRows)
+	r.maxText = min(maxBytes/max(len(r.columns), 1), maxArena)
 }
 
 // spareBuffers has the read buffers of closed Readers, of at most a chunk each.
@@ -190,8 +200,8 @@ func (r *Reader) read() (rows int, err error) {
 			}
 		}
 	}
-	for rows < vector.MaxRows && !r.done && !r.full() {
-		if rows = r.fastRows(rows); rows == vector.MaxRows {
+	for rows < r.maxRows && !r.done && !r.full() {
+		if rows = r.fastRows(rows); rows == r.maxRows {
 			break
 		}
 		ok, err := r.slowRow(rows)
@@ -208,7 +218,7 @@ func (r *Reader) read() (rows int, err error) {
 // full reports whether a column's text leaves no room for another line.
 func (r *Reader) full() bool {
 	for _, c := range r.columns {
-		if len(c.v.Arena) > maxArena {
+		if len(c.v.Arena) > r.maxText {
 			return true
 		}
 	}
@@ -322,7 +332,7 @@ func (r *Reader) fastRows(row int) int {
 	if len(r.columns) == 0 || r.slowOnly {
 		return row
 	}
-	for row < vector.MaxRows && !r.full() {
+	for row < r.maxRows && !r.full() {
 		b := r.text()
 		end := bytes.IndexByte(b, '\n')
 		if end < 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/copyio"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -129,6 +130,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, optio
 		return 0, 0, err
 	}
 	defer source.reader.Close()
+	if source.inPieces {
+		source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
+	}
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
 		if rows += n; err == nil && source.more {
@@ -211,6 +215,18 @@ type copySource struct {
 	inPieces bool
 	bytes    int  // that have come for this piece
 	more     bool // it has ended before the rows have
+	// size estimates the stored size of this piece's rows, and maxSize ends the piece. Each row
+	// counts rowSize in addition to its values of variable length.
+	size, maxSize, rowSize int
+}
+
+// fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
+// measure for that, because short rows grow when they are stored, and indexes repeat their values.
+func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
+	// The last batch can exceed maxSize by twice maxSize. The rest is a margin for the estimate.
+	s.maxSize = int(maxTxnBytes) / 5 / (1 + len(t.Indexes))
+	s.rowSize = 48 + 16*len(t.Columns)
+	s.reader.LimitBatches(s.maxSize/s.rowSize, s.maxSize)
 }
 
 func (s *copySource) read() ([]byte, error) {
@@ -220,15 +236,22 @@ func (s *copySource) read() ([]byte, error) {
 }
 
 func (s *copySource) Open(*op.Context) error {
-	s.bytes, s.more = 0, false
+	s.bytes, s.size, s.more = 0, 0, false
 	return nil
 }
 
 func (s *copySource) Next() (*vector.Batch, error) {
-	if s.more = s.inPieces && s.bytes >= pieceBytes; s.more {
+	if s.more = s.inPieces && (s.bytes >= pieceBytes || s.size > s.maxSize); s.more {
 		return nil, nil
 	}
-	return s.reader.Next()
+	b, err := s.reader.Next()
+	if b != nil {
+		s.size += b.Len * s.rowSize
+		for _, column := range b.Cols {
+			s.size += len(column.Arena)
+		}
+	}
+	return b, err
 }
 
 func (s *copySource) Close() error { return nil }
