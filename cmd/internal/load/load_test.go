@@ -112,6 +112,27 @@ func TestColumns(t *testing.T) {
 	}
 }
 
+func TestNoteAboutPossibleCodes(t *testing.T) {
+	for cells, example := range map[string]string{
+		"7|12E3": "12E3", "1.2|1.10": "1.10", "1,2|1,10": "1,10", "1.5|2.100": "2.100",
+		"10|200": "", "1.0|2.5": "", "1.5e3|1e-5|1e+20": "", "1,000|2.5": "", "1.10|0.12345678901234567891": "",
+	} {
+		s, err := newSource(t.Context(), "-", strings.NewReader("n\n"+strings.ReplaceAll(cells, "|", "\n")))
+		require.NoError(t, err)
+		defer s.close()
+		im := &importer{sources: []*source{s}}
+		im.Text.Delimiter = ';'
+		require.NoError(t, im.planFromAllRows(t.Context()))
+		if example == "" {
+			require.Empty(t, im.plan.notes, cells)
+			continue
+		}
+		require.Len(t, im.plan.notes, 1, cells)
+		require.Contains(t, im.plan.notes[0], example)
+		require.Contains(t, im.plan.notes[0], "--type 'n=text'")
+	}
+}
+
 // TestNumbersKeepTheirValue: whichever type a column of numbers gets, that type holds each exactly.
 func TestNumbersKeepTheirValue(t *testing.T) {
 	number := rapid.StringMatching(`-?(0|[1-9]\d{0,24})(\.\d{1,12})?`)

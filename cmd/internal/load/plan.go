@@ -320,6 +320,9 @@ func (p *planner) chooseNumberType(name string, seen traits, inputs []input) (st
 	case isInteger || seen.has(exceedsFloat):
 		return "numeric", nil
 	}
+	if in, ok := findInput(inputs, mayBeCode); ok {
+		p.note("column %q: values such as %s were read as numbers; if they are codes, --type '%s=text' keeps their spelling", name, in.describe(mayBeCode), name)
+	}
 	return "double precision", nil
 }
 

@@ -25,6 +25,7 @@ const (
 
 	// Traits of numbers.
 	isCode        // it would lose something as a number: 007, +4912345678, or "12" in JSON
+	mayBeCode     // it may be a code or a version that a float would change: 12E3 or 1.10
 	hasFraction   // it is no integer in any reading
 	exceedsBigint // it is an integer beyond 64 bits
 	exceedsFloat  // it has more digits than a float8 keeps
@@ -169,6 +170,9 @@ func (v *value) classifyNumber(kind record.Kind) bool {
 	v.commaBuffer, hasComma = literal.AppendNumber(v.commaBuffer[:0], s, ',')
 	v.point, v.comma = v.pointBuffer, v.commaBuffer
 	number := v.point
+	if kind != record.Number && mayBeCodeText(unsigned) {
+		v.traits |= mayBeCode
+	}
 	switch {
 	case kind == record.Number && hasPoint: // the format fixes the decimal mark
 		v.comma = v.point
@@ -201,6 +205,24 @@ func (v *value) classifyNumber(kind record.Kind) bool {
 		v.traits |= exceedsFloat
 	}
 	return true
+}
+
+// mayBeCodeText reports whether an unsigned number has the form 12E3 or 1.10. It leaves out what
+// programs usually print for a float, such as 1e+20 and 5.0, and the grouped number 1,000.
+func mayBeCodeText(s []byte) bool {
+	rest := s[literal.CountDigits(s):]
+	if len(rest) < 2 || literal.CountDigits(rest[1:]) != len(rest)-1 {
+		return false
+	}
+	switch rest[0] {
+	case 'e', 'E':
+		return true
+	case '.':
+		return len(rest) > len(".0") && rest[len(rest)-1] == '0'
+	case ',':
+		return len(rest) == len(",10") && rest[len(rest)-1] == '0'
+	}
+	return false
 }
 
 func (v *value) timeTraitOfNumber() traits {
