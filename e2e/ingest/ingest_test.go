@@ -306,3 +306,26 @@ func TestThroughSeveralNodes(t *testing.T) {
 	}
 	race(t, clients...)
 }
+
+// TestOtherUniqueConstraint: a role that cannot update may repeat a point, but must hear of one that
+// a unique constraint other than the primary key refuses.
+func TestOtherUniqueConstraint(t *testing.T) {
+	c := start(t)
+	c.exec("CREATE ROLE agent LOGIN")
+	for _, grant := range []string{"INSERT", "INSERT, SELECT", "INSERT, SELECT (host, time)"} {
+		for _, unique := range []string{"ticket", "ticket, time"} {
+			c.exec("DROP TABLE IF EXISTS m; CREATE TABLE m (time timestamptz, host text, ticket int8, PRIMARY KEY (host, time), UNIQUE (" + unique + "))")
+			c.exec("GRANT " + grant + " ON m TO agent")
+			var lines strings.Builder
+			for i := range 20 {
+				fmt.Fprintf(&lines, "m,host=h%d ticket=%di 1000\n", i, i)
+			}
+			c.post(204, "/write?u=agent", lines.String())
+			c.post(204, "/write?u=agent", lines.String()+"m,host=new ticket=20i 1000")
+			body := c.post(400, "/write?u=agent", lines.String()+"m,host=taken ticket=7i 1000\nm,host=free ticket=21i 1000")
+			require.Contains(t, body, "23505")
+			require.Contains(t, body, "stored=21 dropped=1")
+			c.expect("SELECT count(*) FROM m", "22")
+		}
+	}
+}

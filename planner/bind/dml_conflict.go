@@ -37,6 +37,11 @@ func upsertClause(t *schema.Table, cols []int) *ast.OnConflict {
 	return c
 }
 
+// AnyPrimaryKey names the primary key of any table in ON CONFLICT ON CONSTRAINT … DO NOTHING. Unlike
+// the key's own name, it needs no SELECT privilege. It reveals only whether a key exists, as the error
+// of a plain INSERT does. Line protocol and remote write use it for roles that may only insert.
+const AnyPrimaryKey = "fasti.primary_key"
+
 // arbiters finds the unique indexes that an ON CONFLICT clause names, 0 standing for
 // the primary key. What the clause names is read by access.
 func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnConflict, alias string) ([]schema.TableID, error) {
@@ -53,6 +58,9 @@ func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnCo
 				access.Reads(t.Columns[o].ID)
 			}
 			return []schema.TableID{x.ID}, nil
+		}
+		if c.Constraint == AnyPrimaryKey && c.Nothing && len(t.Key) > 0 {
+			return []schema.TableID{0}, nil
 		}
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, t.Name)
 	}

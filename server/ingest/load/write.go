@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -225,8 +226,9 @@ func (w *writer) upsertStatement(p *plan) string {
 			updates = append(updates, fmt.Sprintf("%[1]s = coalesce(excluded.%[1]s, stored.%[1]s)", name))
 		}
 	}
-	// A role that may only insert must still be able to repeat a request.
-	action := "DO NOTHING"
+	// A role that may only insert must still be able to repeat a request. The clause names the
+	// primary key, because it would otherwise also drop the rows that another unique constraint refuses.
+	action := "ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
 	const needed = schema.Select | schema.Update
 	if have, _ := privilege.Rights(w.db.View(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
 		action = "(" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
