@@ -25,6 +25,8 @@ const (
 	progressEvery = 250 * time.Millisecond
 	// requestTimeout bounds one connection attempt and query.
 	requestTimeout = 30 * time.Second
+	// rotationTimeout replaces requestTimeout for a rotation, which visits the nodes one at a time.
+	rotationTimeout = 10 * time.Minute
 	// outageLimit is how long a command that follows a job bears failures of the cluster.
 	outageLimit = time.Minute
 )
@@ -38,7 +40,7 @@ func newNodeCommand() *cobra.Command {
 		return nil
 	})
 	noWait := set.Bool("no-wait", false, "return as soon as the drain or decommission has begun")
-	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster", RunE: requireSubcommand}
+	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster, or rotate their secret", RunE: requireSubcommand}
 	addFlags(group, group.PersistentFlags(), set)
 	group.AddCommand(newCommand("list", "Show all nodes", new(flag.FlagSet), func([]string) int { return withSQLClient(url, listNodes) }))
 	for _, change := range []struct{ name, short string }{
@@ -58,6 +60,8 @@ func newNodeCommand() *cobra.Command {
 		cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
 		group.AddCommand(cmd)
 	}
+	group.AddCommand(newCommand("rotate-secret", "Replace the cluster's secret without downtime, or finish an interrupted rotation",
+		new(flag.FlagSet), func([]string) int { return withSQLClient(url, rotateSecret) }))
 	return group
 }
 
@@ -88,6 +92,16 @@ func listNodes(ctx context.Context, client *sqlClient) error {
 		_, _ = fmt.Fprintln(table, strings.Join(row, "\t"))
 	}
 	return table.Flush()
+}
+
+func rotateSecret(ctx context.Context, client *sqlClient) error {
+	client.timeout = rotationTimeout
+	rows, err := client.query(ctx, "SELECT fasti.rotate_secret()")
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(os.Stdout, rows[0][0])
+	return err
 }
 
 // changeNode calls the SQL function of a command, and follows the job that it starts.
@@ -144,8 +158,9 @@ func followJob(ctx context.Context, client *sqlClient, kind string, id uint64) e
 
 // sqlClient runs queries on a cluster, and connects again when it has lost its connection.
 type sqlClient struct {
-	config *pgconn.Config
-	conn   *pgconn.PgConn
+	config  *pgconn.Config
+	conn    *pgconn.PgConn
+	timeout time.Duration // of a query
 }
 
 func newSQLClient(url string) (*sqlClient, error) {
@@ -162,12 +177,12 @@ func newSQLClient(url string) (*sqlClient, error) {
 		return nil, err
 	}
 	config.RuntimeParams["application_name"] = node.AdminApplication
-	return &sqlClient{config: config}, nil
+	return &sqlClient{config: config, timeout: requestTimeout}, nil
 }
 
 // query returns the rows of a statement as text, with "" for NULL.
 func (c *sqlClient) query(ctx context.Context, sql string) (rows [][]string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if c.conn == nil || c.conn.IsClosed() {
 		if c.conn, err = pgconn.ConnectConfig(ctx, c.config); err != nil {

@@ -50,6 +50,9 @@ type PeersOptions struct {
 	// of others. Without a ServerName in it, the certificate of node 7 must be for the name
 	// node-7. Default: plain connections.
 	TLS *tls.Config
+	// Secure replaces TLS for a caller whose keys change. It performs the client's side of the TLS
+	// handshake on a new connection, and must negotiate the protocol h2.
+	Secure func(ctx context.Context, c net.Conn) (net.Conn, error)
 	// Address returns the rpc address of a node as host:port, "" for one that is not known.
 	// It is asked before each attempt to connect.
 	Address func(schema.NodeID) string
@@ -139,7 +142,9 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 // newConn returns a connection to a node, which is established when it is first used.
 func (p *Peers) newConn(id schema.NodeID) (*grpc.ClientConn, error) {
 	creds := insecure.NewCredentials()
-	if p.opts.TLS != nil {
+	if p.opts.Secure != nil {
+		creds = securedBy{creds, p.opts.Secure}
+	} else if p.opts.TLS != nil {
 		creds = credentials.NewTLS(p.opts.TLS)
 	}
 	return grpc.NewClient(fmt.Sprintf("passthrough:///node-%d", id),
@@ -157,6 +162,22 @@ func (p *Peers) newConn(id schema.NodeID) (*grpc.ClientConn, error) {
 		grpc.WithStaticConnWindowSize(connectionWindow),
 	)
 }
+
+// securedBy passes gRPC's connections to PeersOptions.Secure. A dialer that returned TLS connections
+// would keep gRPC from setting the socket options that detect a dead peer.
+type securedBy struct {
+	credentials.TransportCredentials
+	secure func(context.Context, net.Conn) (net.Conn, error)
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (s securedBy) ClientHandshake(ctx context.Context, _ string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	secured, err := s.secure(ctx, c)
+	return secured, credentials.TLSInfo{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, err
+}
+
+// Clone implements credentials.TransportCredentials.
+func (s securedBy) Clone() credentials.TransportCredentials { return s }
 
 func (p *Peers) dial(ctx context.Context, id schema.NodeID) (net.Conn, error) {
 	a := p.opts.Address(id)

@@ -52,6 +52,8 @@ const (
 	LevelTimeHints = 4
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
 	LevelStatistics = 5
+	// LevelSecretRotation allows rotating the cluster's secret.
+	LevelSecretRotation = 5
 
 	firstRollingLevel = 2
 )

@@ -140,6 +140,53 @@ func (s *Store) Share(ctx context.Context, p Peer) error {
 	return s.announce(ctx)
 }
 
+// ReloadTLS makes the node's member use the present contents of its certificate files, and expect
+// serverName of other members. etcd reads the trusted certificates only when it starts, so the member
+// is restarted. Its requests go to other members meanwhile, or wait. ReloadTLS returns when the member
+// serves again, so that the caller can go on to the next node without losing the majority.
+func (s *Store) ReloadTLS(ctx context.Context, serverName string) error {
+	r, err := s.restartMember(serverName)
+	if r == nil {
+		return err
+	}
+	select {
+	case <-r.server.Server.ReadyNotify():
+	case <-r.server.Server.StopNotify(): // the watchdog finds out why
+	case <-ctx.Done():
+		return fmt.Errorf("etcd: wait for the restarted member: %w", context.Cause(ctx))
+	}
+	return nil
+}
+
+// restartMember returns the running member that expects serverName, or nil if the node has none.
+func (s *Store) restartMember(serverName string) (*localMember, error) {
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	old, before := s.local.Load(), s.peer.Load()
+	switch {
+	case s.closing.Err() != nil:
+		return nil, ErrClosed
+	case before == nil || before.ServerName == serverName:
+		return old, nil
+	}
+	p := *before
+	p.ServerName = serverName
+	s.peer.Store(&p)
+	if old == nil || old.stopped() { // a member that has stopped belongs to its watchdog
+		return nil, nil
+	}
+	_ = old.close()
+	r, err := startMember(&s.opts, &p, nil)
+	if err != nil {
+		s.fatal(fmt.Errorf("restart the metadata store: %w", err))
+		return nil, err
+	}
+	s.local.Store(r)
+	s.wg.Go(func() { s.watchdog(r) })
+	s.suspectRoute()
+	return r, nil
+}
+
 // announce tells the other members the address of this node's member, if they know another one. A
 // member that was removed while its node was down is deleted instead. The caller holds s.lifecycle.
 func (s *Store) announce(ctx context.Context) error {

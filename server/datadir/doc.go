@@ -5,7 +5,7 @@
 //	LOCK     held with flock while a process uses the directory
 //	BALLAST  space in reserve for a full disk (package disk)
 //	NODE     the Identity, as JSON
-//	tls.*    the cluster's certificate and its key, made from the secret at each start
+//	tls.*    the cluster's certificate and its key, made from the secret at each start and rotation
 //	etcd/    metadata, on the nodes that store it
 //	raft/    the replication groups' logs
 //	data/    rows

@@ -15,11 +15,15 @@ import (
 // Identity is who this node is, as its directory keeps it in identityFile.
 type Identity struct {
 	// Node is 0, and nothing is stored, until the node has joined or founded a cluster.
-	Node   schema.NodeID `json:"node"`
-	Secret peer.Secret   `json:"secret"`
+	Node schema.NodeID `json:"node"`
 
 	// mu guards the fields below, which change while the node runs, and the file.
 	mu sync.Mutex
+	// Secret, Next, Switched and Retired are the fields of peer.Secrets; see Secrets.
+	Secret   peer.Secret `json:"secret"`
+	Next     peer.Secret `json:"next_secret,omitempty"`
+	Switched bool        `json:"switched,omitempty"`
+	Retired  []string    `json:"retired_secrets,omitempty"`
 	// Members are the last known members of the metadata store. A node that has never shared the
 	// store with another has none.
 	Members []etcd.Member `json:"members,omitempty"`
@@ -56,6 +60,9 @@ func ReadIdentity(dir string) (*Identity, error) {
 	i := new(Identity)
 	if err := json.Unmarshal(b, i); err != nil {
 		return nil, fmt.Errorf("data directory %s is damaged: its %s file: %w", dir, identityFile, err)
+	}
+	if !i.Secret.Valid() || (i.Next != nil || i.Switched) && !i.Next.Valid() {
+		return nil, fmt.Errorf("data directory %s is damaged: its %s file has a malformed secret", dir, identityFile)
 	}
 	return i, nil
 }

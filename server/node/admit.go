@@ -26,7 +26,7 @@ func (n *Node) handleJoining(mux *http.ServeMux) {
 // serveJoin answers a node that wants to join. Every running node of the cluster can.
 func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	if !n.started() {
-		reply(w, nil, errors.New("the node is starting"))
+		reply(w, nil, errStarting)
 		return
 	}
 	var a application
@@ -66,6 +66,12 @@ func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
 	case err != nil:
 		return nil, refuse("%v", err)
 	}
+	// The lock lets a rotation see every node that was admitted with the old secret.
+	n.secretMu.Lock()
+	defer n.secretMu.Unlock()
+	if n.self.Secrets().Next != nil {
+		return nil, errors.New("the cluster's secret is being rotated; if that was interrupted, repeat fasti node rotate-secret")
+	}
 	if lost := n.cluster.View().Node(a.Replace); lost != nil && lost.State != cluster.NodeDead {
 		if status, err := askStatus(ctx, n.port.ClientTLS(), lost.RPC); err == nil && status.Node == lost.ID {
 			return nil, refuse("node %d is up and cannot be replaced", lost.ID)
@@ -79,7 +85,7 @@ func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
 		return nil, err
 	}
 	members, err := n.meta.Members(ctx)
-	return &admission{Node: id, Members: members}, err
+	return &admission{Node: id, Members: members, Retired: n.self.Secrets().Retired}, err
 }
 
 // refuse returns an error after which the other side does not try again.

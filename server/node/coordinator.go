@@ -237,6 +237,7 @@ func (n *Node) openEngine(c *coordinator) {
 	if d := n.opts.Config.LogMinDuration; d != nil {
 		c.engine.Settings.LogStatementsFrom(*d)
 	}
+	c.engine.System.RotateSecret = n.rotateSecret
 	values := value.Default()
 	values.Zones = value.NewZones()
 	c.engine.Rollups = &rollup.Service{
@@ -254,7 +255,7 @@ func (n *Node) openSessions(c *coordinator) {
 	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
-		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secret,
+		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.Secrets().Current,
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
 		TLS: n.tls, Guard: !n.opts.Config.Insecure,
 		Logger: n.log.With(slog.String("component", "pgwire")),

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
 )
@@ -121,7 +120,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 		case err == nil:
 			var a admission
 			if err = ask(ctx, n.port.ClientTLS(), http.MethodPost, other.address, joinPath, request, &a); err == nil {
-				return n.becomeNode(a.Node, a.Members)
+				return n.becomeNode(a)
 			} else if isRefusal(err) {
 				return fmt.Errorf("the cluster does not take this node: %w", err)
 			}
@@ -136,10 +135,10 @@ func (n *Node) tryJoin(ctx context.Context) error {
 }
 
 // becomeNode stores the identity that the node keeps from now on.
-func (n *Node) becomeNode(id schema.NodeID, members []etcd.Member) error {
-	if err := n.self.Update(n.dir, func() { n.self.Node, n.self.Members = id, members }); err != nil {
+func (n *Node) becomeNode(a admission) error {
+	if err := n.self.Update(n.dir, func() { n.self.Node, n.self.Members, n.self.Retired = a.Node, a.Members, a.Retired }); err != nil {
 		return err
 	}
-	n.joining.set(id, false)
+	n.joining.set(a.Node, false)
 	return nil
 }

@@ -55,6 +55,8 @@ type application struct {
 type admission struct {
 	Node    schema.NodeID `json:"node"`
 	Members []etcd.Member `json:"members"`
+	// Retired lets the new node vouch for the secret to a node that has missed a rotation.
+	Retired []string `json:"retired,omitempty"`
 }
 
 // initResult is the answer to fasti init.

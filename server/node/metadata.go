@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/peer"
 )
 
 // openMetadata opens the metadata store, as a member or as a client, and records this boot in it.
@@ -62,7 +61,7 @@ func (n *Node) leaveCluster() error {
 func (n *Node) metaPeer() *etcd.Peer {
 	cert := n.dir.Sub(certFile)
 	p := &etcd.Peer{
-		Address: n.advertised(), Handler: &n.metaHandler, CA: cert, Cert: cert, Key: n.dir.Sub(keyFile), ServerName: peer.ServerName,
+		Address: n.advertised(), Handler: &n.metaHandler, CA: cert, Cert: cert, Key: n.dir.Sub(keyFile), ServerName: n.self.Secrets().ServerName(),
 		Dial:      n.port.DialMeta,
 		OnMembers: n.rememberMembers,
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -101,6 +102,10 @@ type Node struct {
 
 	joining joining
 
+	keyring  *peer.Keyring
+	secretMu sync.Mutex // held while the secrets change
+	rotating sync.Mutex // held while this node drives a rotation
+
 	closing context.Context // ends when Close begins
 	close   context.CancelFunc
 	ready   chan struct{} // closed when all layers are there
@@ -179,6 +184,9 @@ func (n *Node) start(ctx context.Context) error {
 	if n.self, err = n.identify(dir); err != nil {
 		return err
 	}
+	if n.keyring, err = peer.NewKeyring(n.self.Secrets()); err != nil {
+		return err
+	}
 	n.joining.init(n.self.Node)
 	n.openDoor()
 	var server *rpc.Server
@@ -192,6 +200,12 @@ func (n *Node) start(ctx context.Context) error {
 		if err := n.join(ctx); err != nil {
 			return err
 		}
+	}
+	if n.port != nil {
+		if err := n.catchUpSecret(ctx); err != nil {
+			return err
+		}
+		n.onClose(every(followSecretEvery, n.followRotation()))
 	}
 
 	if !c.Memory && n.opts.inspect == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/dejaq/fasti/server/peer"
 )
 
-// What etcd reads from files, made from the secret at each start.
+// What etcd reads from files, made from the secret at each start and rotation.
 const (
 	certFile = "tls.crt"
 	keyFile  = "tls.key"
@@ -23,20 +23,15 @@ const (
 // openPort lets other nodes in: to the metadata store and to join at once, to the replicas when
 // the server gets them.
 func (n *Node) openPort() (*rpc.Server, error) {
-	config, err := n.self.Secret.TLS()
-	if err != nil {
+	if err := n.writeCertificate(); err != nil {
 		return nil, err
 	}
-	cert, key, err := n.self.Secret.Certificate()
-	err = errors.Join(err, os.WriteFile(n.dir.Sub(certFile), cert, 0o600), os.WriteFile(n.dir.Sub(keyFile), key, 0o600))
-	if err != nil {
-		return nil, err
-	}
-	n.port = peer.Serve(n.closing, n.rpc, config, n.metaHandler.ServeClient)
+	n.port = peer.Serve(n.closing, n.rpc, n.keyring, n.metaHandler.ServeClient)
 	n.onClose(func(context.Context) error { n.port.Close(); return nil })
 
 	mux := http.NewServeMux()
 	n.handleJoining(mux)
+	n.handleRotation(mux)
 	mux.Handle("/", &n.metaHandler)
 	web := &http.Server{
 		Handler: mux, ReadHeaderTimeout: peer.HandshakeTimeout, ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelWarn),
@@ -59,7 +54,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 // openPeers finds the other nodes.
 func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
-		Cluster: n.cluster.ID(), Self: n.self.Node, TLS: n.port.ClientTLS(), Address: n.addressOf,
+		Cluster: n.cluster.ID(), Self: n.self.Node, Secure: n.port.SecureGRPC, Address: n.addressOf,
 		NodeOf:     func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
 		DialDirect: n.port.DialDirect, Logger: n.log.With(slog.String("component", "rpc")),
 	})

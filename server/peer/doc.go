@@ -1,9 +1,10 @@
 // Package peer authenticates the nodes of a cluster to each other, and serves the one port on which
 // they talk.
 //
-// The nodes share a Secret. Each derives the same self-signed certificate from it, presents that
-// certificate as client and as server, and trusts no other. A Port accepts such connections, and
-// sorts them by the protocol that they negotiate with ALPN:
+// The nodes share a Secret. Each derives the same self-signed certificate from it, and trusts only
+// that certificate and those signed with it. During a rotation a node has two Secrets, and a client
+// chooses between them with the server name of its handshake; see Keyring. A Port accepts the
+// connections of other nodes, and sorts them by the protocol that they negotiate with ALPN:
 //
 //	h2          gRPC: Raft messages and calls between nodes (kv/rpc)
 //	fasti-meta  the client API of the metadata store (meta/etcd)

@@ -27,7 +27,7 @@ const (
 type Port struct {
 	listener           net.Listener
 	closing            context.Context // ends the handshakes
-	client, server     *tls.Config
+	keyring            *Keyring
 	grpc, http, direct *inlet
 	meta               func(net.Conn) bool
 
@@ -35,14 +35,12 @@ type Port struct {
 	wg         sync.WaitGroup
 }
 
-// Serve accepts connections on l until Close, with the configuration from Secret.TLS. Handshakes
+// Serve accepts connections on l until Close, from clients that have a secret of k. Handshakes
 // fail once closing has ended. It passes the clients of the metadata store to meta, which reports
 // whether it has taken the connection over.
-func Serve(closing context.Context, l net.Listener, c *tls.Config, meta func(net.Conn) bool) *Port {
-	server := c.Clone()
-	server.ClientAuth, server.NextProtos = tls.RequireAndVerifyClientCert, []string{protocolGRPC, "http/1.1", protocolMeta, protocolDirect}
+func Serve(closing context.Context, l net.Listener, k *Keyring, meta func(net.Conn) bool) *Port {
 	p := &Port{
-		listener: l, closing: closing, client: c, server: server, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta,
+		listener: l, closing: closing, keyring: k, grpc: newInlet(l.Addr()), http: newInlet(l.Addr()), meta: meta,
 		direct: newInlet(l.Addr()), handshakes: make(chan struct{}, maxHandshakes),
 	}
 	p.wg.Go(func() { Accept(l, p.serve) })
@@ -59,7 +57,7 @@ func (p *Port) HTTP() net.Listener { return p.http }
 func (p *Port) Direct() net.Listener { return p.direct }
 
 // ClientTLS returns the configuration for connections to the ports of other nodes.
-func (p *Port) ClientTLS() *tls.Config { return p.client }
+func (p *Port) ClientTLS() *tls.Config { return p.keyring.ClientTLS() }
 
 func (p *Port) serve(c net.Conn) {
 	select {
@@ -72,9 +70,9 @@ func (p *Port) serve(c net.Conn) {
 		defer func() { <-p.handshakes }()
 		ctx, cancel := context.WithTimeout(p.closing, HandshakeTimeout)
 		defer cancel()
-		t := tls.Server(c, p.server)
-		if t.HandshakeContext(ctx) != nil || !p.dispatch(t) {
-			_ = c.Close()
+		t, err := p.keyring.handshake(ctx, c, tls.Server, &tls.Config{GetConfigForClient: p.keyring.serverTLS, MinVersion: tls.VersionTLS13})
+		if err == nil && !p.dispatch(t) {
+			_ = t.NetConn().Close()
 		}
 	})
 }
@@ -109,10 +107,27 @@ func (p *Port) DialDirect(ctx context.Context, address string) (net.Conn, error)
 	return p.dial(ctx, address, protocolDirect)
 }
 
+// SecureGRPC performs the handshake on a connection that gRPC has opened to another node.
+func (p *Port) SecureGRPC(ctx context.Context, c net.Conn) (net.Conn, error) {
+	return p.secure(ctx, c, protocolGRPC)
+}
+
 func (p *Port) dial(ctx context.Context, address, protocol string) (net.Conn, error) {
-	c := p.client.Clone()
-	c.NextProtos = []string{protocol}
-	return (&tls.Dialer{Config: c}).DialContext(ctx, "tcp", address)
+	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return p.secure(ctx, c, protocol)
+}
+
+func (p *Port) secure(ctx context.Context, c net.Conn, protocol string) (net.Conn, error) {
+	config := p.keyring.ClientTLS().Clone()
+	config.NextProtos = []string{protocol}
+	secured, err := p.keyring.handshake(ctx, c, tls.Client, config)
+	if err != nil {
+		return nil, err
+	}
+	return secured, nil
 }
 
 // inlet is a listener for connections that the Port has accepted.

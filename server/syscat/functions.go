@@ -52,6 +52,8 @@ func functionNamed(name string) code {
 		return (*call).terminateBackend
 	case "drain_node":
 		return requestNodeState(cluster.NodeDraining)
+	case "rotate_secret":
+		return (*call).rotateSecret
 	case "undrain_node":
 		return requestNodeState(cluster.NodeActive)
 	case "decommission_node":

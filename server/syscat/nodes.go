@@ -135,3 +135,15 @@ func requestNodeState(state cluster.NodeState) code {
 		return vector.StringDatum(""), err
 	}
 }
+
+// rotateSecret is rotate_secret. Like a change of a node's state, it is not undone by a rollback.
+func (c *call) rotateSecret() (vector.Datum, error) {
+	if me := c.roleNamed(c.q.Session.User); !me.ok() || !me.bool("rolsuper") {
+		return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
+	}
+	if c.RotateSecret == nil {
+		return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, "%s needs a node", c.sig.Name)
+	}
+	report, err := c.RotateSecret(c.q.Go)
+	return vector.StringDatum(report), err
+}

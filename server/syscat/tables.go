@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +24,9 @@ import (
 // Tables is the set of system tables of a node. It may be used by any number of
 // goroutines.
 type Tables struct {
+	// RotateSecret runs fasti.rotate_secret. The node sets it before the first statement.
+	RotateSecret func(context.Context) (report string, err error)
+
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
 	oracle  replica.Oracle

@@ -124,6 +124,7 @@ compact(regclass) void v
 drain_node(int4) void v
 undrain_node(int4) void v
 decommission_node(int4) void v
+rotate_secret() text v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

@@ -11,7 +11,7 @@ func (s *Signature) OfExtension() bool {
 	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
-// ManagesNodes reports whether name is that of a function that changes the state of a node.
+// ManagesNodes reports whether name is that of a function that changes the state of nodes.
 func ManagesNodes(name string) bool {
-	return name == "drain_node" || name == "undrain_node" || name == "decommission_node"
+	return name == "drain_node" || name == "undrain_node" || name == "decommission_node" || name == "rotate_secret"
 }
