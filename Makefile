@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: prometheus test-binary test-race test-e2e
+.PHONY: footprint prometheus test-binary test-race test-e2e
 help: ## list targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
@@ -174,6 +174,9 @@ bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over
 
 bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
 	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m
+
+footprint: deps ## the disk space of an empty node, and of idle nodes that hold the FLIGHTS
+	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run Footprint -footprint -v -count 1 -timeout 20m
 
 bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
 	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m

@@ -95,6 +95,7 @@
 //
 // A log is truncated only up to an index that is both applied and flushed. To allow truncation, the
 // data store is flushed when the logs grow too long or nothing has been written for a while.
+// An idle host also shortens the logs that no replica needs, and shrinks their files (reclaim.go).
 //
 // # Replication
 //

@@ -180,6 +180,7 @@ type Host struct {
 	collectable chan struct{}
 	guard       atomic.Pointer[Guard]
 	detecting   sync.Mutex    // one search for a deadlock at a time
+	quiet       atomic.Bool   // next to nothing has been written for Options.FlushIdle
 	sweepNow    chan struct{} // of capacity 1; see Sweep
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
@@ -263,6 +264,7 @@ func (h *Host) run() {
 		g.run()
 	}
 	h.wg.Go(h.runClock)
+	h.wg.Go(h.runReclaimer)
 	h.wg.Go(h.runSweeper)
 	h.wg.Go(h.runCollector)
 	h.wg.Go(h.runCacheSweeper)

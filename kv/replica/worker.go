@@ -489,9 +489,18 @@ func (g *Group) truncateLog(b *store.Batch) error {
 // stays as long as it is shorter than another snapshot.
 func (g *Group) behindOthers() uint64 {
 	to, most := g.log.Behind(g.h.opts.LogKeep), g.log.Behind(max(g.h.opts.LogKeep, g.size.Load()))
+	forAbsent := to
+	if g.h.quiet.Load() {
+		// Only the leader knows whether a replica lacks entries, so only the leader keeps them.
+		to = max(to, g.log.Behind(quietLogKeep))
+	}
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if g.leading && g.heard(id) {
+		switch {
+		case !g.leading:
+		case g.heard(id):
 			to = min(to, max(p.Match, most))
+		default:
+			to = min(to, max(p.Match, forAbsent))
 		}
 	})
 	return to

@@ -13,6 +13,7 @@ import (
 // as a crash would leave it: CrashClone(CrashCloneCfg{UnsyncedDataPercent, RNG}).
 type (
 	FS            = vfs.FS
+	File          = vfs.File
 	CrashableFS   = vfs.MemFS
 	CrashCloneCfg = vfs.CrashCloneCfg
 	// DiskUsage is the space of a disk, in bytes.

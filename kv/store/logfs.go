@@ -17,6 +17,9 @@ const (
 	logStep = 64 << 10
 	// logBuffer is how much is written at once when nobody waits for less: about an entry of a load.
 	logBuffer = 1 << 20
+	// logReserve bounds how far a log file is allocated ahead, which keeps it contiguous. Below that
+	// size its allocation doubles, so that the files of an idle store stay small.
+	logReserve = 4 << 20
 )
 
 // logFS is the file system of a store on a disk. It keeps errors of the write-ahead log and of
@@ -37,7 +40,15 @@ func (l logFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 
 // ReuseForWrite implements FS.
 func (l logFS) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return l.open(to, c, func() (vfs.File, error) { return l.FS.ReuseForWrite(from, to, c) })
+	return l.open(to, c, func() (vfs.File, error) {
+		if !l.s.shrinking.Load() {
+			return l.FS.ReuseForWrite(from, to, c)
+		}
+		if err := l.Remove(from); err != nil {
+			return nil, err
+		}
+		return l.FS.Create(to, c)
+	})
 }
 
 // OpenDir implements FS.
@@ -94,11 +105,16 @@ const walCategory = "pebble-wal"
 // synced is gone with the process.
 type logFile struct {
 	vfs.File
-	buf  []byte // aligned to blocks
-	used int    // bytes of buf
-	from int64  // where in the file buf begins: with a block
-	size int64  // of the file
+	buf      []byte // aligned to blocks
+	used     int    // bytes of buf
+	from     int64  // where in the file buf begins: with a block
+	size     int64  // of the file
+	reserved int64  // up to where blocks have been allocated
 }
+
+// Preallocate implements vfs.File and does nothing. Pebble asks for more than a whole memtable at
+// once, even for a file that stays almost empty. The method write allocates smaller steps instead.
+func (*logFile) Preallocate(_, _ int64) error { return nil }
 
 // Write implements vfs.File.
 func (f *logFile) Write(p []byte) (n int, err error) {
@@ -149,6 +165,10 @@ func (f *logFile) put() error {
 
 // write writes the first n bytes of buf, whole blocks.
 func (f *logFile) write(n int) error {
+	if end := f.from + int64(n); end > max(f.size, f.reserved) {
+		f.reserved = end + min(end, logReserve)
+		_ = f.File.Preallocate(f.from, f.reserved-f.from) // the write reports a full disk
+	}
 	_, err := f.WriteAt(f.buf[:n], f.from)
 	if errors.Is(err, syscall.EINVAL) { // blocks of this disk are larger
 		direct(f.Fd(), false)

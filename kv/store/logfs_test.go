@@ -2,12 +2,14 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -131,4 +133,48 @@ func TestLogFile(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.Rename(name+".new", name))
 	}
+}
+
+// Shrink removes recycled log files and deleted entries from the disk, and keeps all other entries.
+func TestShrink(t *testing.T) {
+	options := Options{Dir: t.TempDir(), Kind: RaftLog, MemTableSize: 8 << 20}
+	used := func() (total int64) {
+		files, err := os.ReadDir(options.Dir)
+		require.NoError(t, err)
+		for _, f := range files {
+			var stat syscall.Stat_t
+			if syscall.Stat(filepath.Join(options.Dir, f.Name()), &stat) == nil {
+				total += stat.Blocks * 512
+			}
+		}
+		return total
+	}
+	s, err := Open(options)
+	require.NoError(t, err)
+	set(t, s, true, 1)
+	require.Less(t, used(), int64(1<<20), "of an empty store")
+
+	value, random := make([]byte, 256<<10), rand.NewChaCha8([32]byte{})
+	apply := func(fill func(b *Batch) error) {
+		b := s.NewBatch()
+		require.NoError(t, errors.Join(fill(b), s.Apply(b, false), b.Close()))
+	}
+	for i := range 200 {
+		_, _ = random.Read(value)
+		apply(func(b *Batch) error { return b.Set([]byte{0xfe, byte(i)}, value, nil) })
+	}
+	apply(func(b *Batch) error { return b.DeleteRange([]byte{0xfe}, []byte{0xfe, 199}, nil) })
+	require.Greater(t, used(), int64(50<<20))
+	require.NoError(t, s.Shrink(t.Context(), int64(len(value))))
+	set(t, s, true, 2)
+	require.Eventually(t, func() bool { return used() < 2*shrinkSlack }, time.Minute, 10*time.Millisecond)
+	require.NoError(t, s.Close())
+
+	s, err = Open(options)
+	require.NoError(t, err)
+	require.True(t, has(t, s, 1) && has(t, s, 2))
+	got, closer, err := s.Get([]byte{0xfe, 199})
+	require.NoError(t, err)
+	require.Equal(t, value, got)
+	require.NoError(t, errors.Join(closer.Close(), s.Close()))
 }

@@ -59,10 +59,12 @@ type Store struct {
 	closed  atomic.Bool
 	closing chan struct{} // closed with closed
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
-	stalled  atomic.Int64
-	live     live
-	deferred deferred
-	lazy     lazySnapshots
+	stalled atomic.Int64
+	// shrinking is set while Shrink replaces the files of the write-ahead log.
+	shrinking atomic.Bool
+	live      live
+	deferred  deferred
+	lazy      lazySnapshots
 	// beside is what Beside has opened.
 	beside     interface{ Close() }
 	besideOnce sync.Once

@@ -69,6 +69,9 @@ type Config struct {
 	// changed since segments were written. Statements may use as much again. Default a quarter
 	// of the machine's memory, at most 4 GiB.
 	Cache int64
+	// Reserve is the disk space in bytes that the node sets aside to start on a full disk. By default,
+	// and for 0, it grows with the data from 64 MiB to at most 608 MiB.
+	Reserve int64
 	// TLSCert and TLSKey are PEM files of the certificate that SQL clients see. Default: when
 	// SQL or RPC is off loopback, one that the node makes and that nobody vouches for.
 	TLSCert, TLSKey string
@@ -148,6 +151,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Cache < 8<<20 {
 		complain("--cache=%d: must be at least 8MiB", c.Cache)
+	}
+	if c.Reserve < 0 {
+		complain("--reserve=%d: must not be negative", c.Reserve)
 	}
 	if c.MaxTxnBytes < 1<<20 {
 		complain("--max-txn-bytes=%d: must be at least 1MiB", c.MaxTxnBytes)

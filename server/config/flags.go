@@ -45,6 +45,10 @@ func StartFlags() *Flags {
 		c.Cache, err = ParseSize(s)
 		return err
 	})
+	set.Func("reserve", "`size` of the disk space set aside to start on a full disk (default: grows with the data, 64MiB to 608MiB)", func(s string) (err error) {
+		c.Reserve, err = ParseSize(s)
+		return err
+	})
 	set.Func("max-txn-bytes", "maximum `size` of one transaction's writes (default 1GiB)", func(s string) (err error) {
 		c.MaxTxnBytes, err = ParseSize(s)
 		return err

@@ -6,29 +6,26 @@
 //	                   free space above all, and so do commits, retention and compactions
 //	below Marks.Last   the node is asked to stop in order
 //
-// Both end by themselves when there is space again. A ballast file of Marks.Last bytes, and
-// what a start takes, is removed when the node starts without that much space, so that it can
-// recover and serve who comes to delete; it is made again when it fits above Marks.Low.
+// Both end by themselves when there is space again.
+//
+// A ballast file reserves space for a start on a full disk (ballast.go). It is removed when the node
+// starts with little free space, so that the node can recover and an operator can delete data. The
+// node then runs on less than Marks.Last if it must. The ballast is created again when it fits above
+// Marks.Low.
 package disk
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"math"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
-
-// ballastFile is the name of the ballast in the data directory.
-const ballastFile = "BALLAST"
 
 // interval is how often the free space is looked at: at 1 GB/s a quarter of what lies
 // between the marks of a large disk.
@@ -51,9 +48,12 @@ func MarksOf(total uint64) Marks {
 	return Marks{Low: low, Last: min(max(low/8, startBytes), low/2)}
 }
 
-// start is the free space that a node wants to start with, and the size of the ballast: its new
+// start is the free space that a node wants to start with, and the default ballast's limit: its new
 // log files and what it recovers must not take it below Last, or it would stop at once.
 func (m Marks) start() uint64 { return m.Last + min(m.Last, startBytes) }
+
+// lastWith returns the mark at which a node stops that has started with only so many free bytes.
+func (m Marks) lastWith(free uint64) uint64 { return min(m.Last, free-min(free/2, startBytes)) }
 
 // Options says what a Watcher watches. Dir and Stop are required.
 type Options struct {
@@ -61,6 +61,10 @@ type Options struct {
 	Dir string
 	// FS is where Dir lies. Default: the disk.
 	FS store.FS
+	// Ballast is the size of the ballast in bytes. Default: it grows with Stores.
+	Ballast int64
+	// Stores are the directories whose files a start may have to rewrite.
+	Stores []string
 	// Stop is called once, from a goroutine of the Watcher, when the node must stop in
 	// order. It must not call Close.
 	Stop func(error)
@@ -77,13 +81,14 @@ type Watcher struct {
 	opts        Options
 	free, total atomic.Uint64
 	full        atomic.Bool // free is below Marks.Low
-	ballast     bool        // there is one; of the goroutine
+	ballast     uint64      // its size; of the goroutine
+	lowered     uint64      // replaces Marks.Last after a start on a full disk, else 0; of the goroutine
 	stopped     bool        // Stop was called; of the goroutine
 	quit        chan struct{}
 	wg          sync.WaitGroup
 }
 
-// Watch looks at the disk, which must have Marks.Last bytes, and watches it until Close.
+// Watch looks at the disk, which must have room for a start, and watches it until Close.
 func Watch(o Options) (*Watcher, error) {
 	if o.FS == nil {
 		o.FS = store.DiskFS()
@@ -107,7 +112,7 @@ func Watch(o Options) (*Watcher, error) {
 			case <-w.quit:
 				return
 			}
-			w.look()
+			w.look(i%resizeEvery == 0)
 			if w.full.Load() && i%reclaimEvery == 0 {
 				w.opts.Reclaim()
 			}
@@ -122,33 +127,28 @@ func (w *Watcher) start() error {
 	if err != nil {
 		return fmt.Errorf("free space of %s: %w", w.opts.Dir, err)
 	}
-	path := filepath.Join(w.opts.Dir, ballastFile)
-	info, err := w.opts.FS.Stat(path)
+	info, err := w.opts.FS.Stat(w.ballastPath())
 	exists := err == nil
-	w.ballast = exists && occupies(info, marks.start())
+	if exists {
+		w.ballast = allocated(info)
+	}
 	if exists && w.free.Load() < marks.start() {
-		if err := w.opts.FS.Remove(path); err != nil {
+		if err := w.opts.FS.Remove(w.ballastPath()); err != nil {
 			return fmt.Errorf("remove ballast: %w", err)
 		}
-		w.ballast = false
+		w.ballast = 0
 		w.opts.Logger.Warn("the disk is full: removed the ballast file so that the node can start; delete data or enlarge the disk")
 		if marks, err = w.measure(); err != nil {
 			return err
 		}
 	}
-	if w.free.Load() < marks.Last {
-		return fmt.Errorf("the disk of %s is full: %s are free, but the node needs %s to start", w.opts.Dir, size(w.free.Load()), size(marks.Last))
+	free, needed := w.free.Load(), marks.lastWith(uint64(max(w.opts.Ballast, minBallast)))
+	if free < needed {
+		return fmt.Errorf("the disk of %s is full: %s are free, but the node needs %s to start", w.opts.Dir, size(free), size(needed))
 	}
-	w.look()
+	w.lowered = max(needed, marks.lastWith(free))
+	w.look(true)
 	return nil
-}
-
-// occupies reports whether a file has at least size bytes allocated. The ballast's length is 0,
-// because its blocks lie beyond its end, so a copy of it (cp -a, rsync, tar) reserves nothing.
-func occupies(info fs.FileInfo, size uint64) bool {
-	const blockBytes = 512 // the unit of st_blocks
-	stat, onDisk := info.Sys().(*syscall.Stat_t)
-	return !onDisk || uint64(stat.Blocks)*blockBytes >= size
 }
 
 // measure reads the free space.
@@ -162,19 +162,19 @@ func (w *Watcher) measure() (Marks, error) {
 	return MarksOf(u.TotalBytes), nil
 }
 
-// look compares the free space with the marks.
-func (w *Watcher) look() {
+// look compares the free space with the marks, and may resize the ballast.
+func (w *Watcher) look(resize bool) {
 	marks, err := w.measure()
 	if err != nil {
 		w.opts.Logger.Warn("failed to read the free disk space", slog.Any("error", err))
 		return
 	}
 	free := w.free.Load()
-	if !w.ballast && free >= marks.Low+marks.start() {
-		if err := w.makeBallast(int64(marks.start())); err != nil {
-			w.opts.Logger.Warn("failed to create the ballast file", slog.Any("error", err))
-		}
-		w.ballast = true // it is not tried again each time
+	if resize {
+		w.resizeBallast(marks)
+	}
+	if free >= marks.start() {
+		w.lowered = 0
 	}
 	if full := free < marks.Low; w.full.Swap(full) != full {
 		if full {
@@ -183,25 +183,10 @@ func (w *Watcher) look() {
 			w.opts.Logger.Info("the disk has free space again", slog.Uint64("free_bytes", free))
 		}
 	}
-	if free < marks.Last && !w.stopped {
+	if free < cmp.Or(w.lowered, marks.Last) && !w.stopped {
 		w.stopped = true
 		w.opts.Stop(fmt.Errorf("the disk of %s is full: %s are free", w.opts.Dir, size(free)))
 	}
-}
-
-// makeBallast takes space from the disk without writing it.
-func (w *Watcher) makeBallast(bytes int64) error {
-	path := filepath.Join(w.opts.Dir, ballastFile)
-	f, err := w.opts.FS.Create(path, "ballast")
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(f.Preallocate(0, bytes), f.Close()); err != nil {
-		if gone := w.opts.FS.Remove(path); !errors.Is(gone, fs.ErrNotExist) {
-			err = errors.Join(err, gone)
-		}
-	}
-	return err
 }
 
 // Hint tells who is refused what helps.

@@ -48,7 +48,7 @@ func TestWatch(t *testing.T) {
 		d := &fakeDisk{FS: store.MemFS()}
 		stopped := make(chan error, 10)
 		watch := func() (*Watcher, error) {
-			return Watch(Options{FS: d, Stop: func(err error) { stopped <- err }})
+			return Watch(Options{FS: d, Ballast: int64(marks.start()), Stop: func(err error) { stopped <- err }})
 		}
 		d.free.Store(5 << 30)
 		w, err := watch()
@@ -92,7 +92,7 @@ func TestWatch(t *testing.T) {
 		require.NoError(t, w.Room())
 		require.False(t, d.ballast(), "it would take the disk below the low mark")
 		d.free.Store(marks.Low + marks.start())
-		time.Sleep(2 * interval)
+		time.Sleep((resizeEvery + 1) * interval)
 		require.True(t, d.ballast())
 		require.NoError(t, w.Room())
 		require.Empty(t, stopped)
@@ -130,4 +130,76 @@ func TestCopiedBallast(t *testing.T) {
 	var stat syscall.Stat_t
 	require.NoError(t, syscall.Stat(path, &stat))
 	require.GreaterOrEqual(t, stat.Blocks*512, int64(8<<20))
+}
+
+// largeDisk is the real file system, reporting 100 GiB of which so many bytes are free.
+type largeDisk struct {
+	store.FS
+	free atomic.Uint64
+}
+
+func (d *largeDisk) GetDiskUsage(string) (store.DiskUsage, error) {
+	return store.DiskUsage{AvailBytes: d.free.Load(), TotalBytes: 100 << 30}, nil
+}
+
+// The ballast follows the size of the stores in both directions, also across a restart.
+func TestBallastFollowsData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, data := t.TempDir(), t.TempDir()
+		d := &largeDisk{FS: store.DiskFS()}
+		d.free.Store(50 << 30)
+		watch := func(ballast int64) *Watcher {
+			w, err := Watch(Options{Dir: dir, FS: d, Stores: []string{data}, Ballast: ballast, Stop: func(error) {}})
+			require.NoError(t, err)
+			return w
+		}
+		requireBallast := func(want int) {
+			t.Helper()
+			time.Sleep((resizeEvery + 1) * interval)
+			info, err := os.Stat(filepath.Join(dir, ballastFile))
+			require.NoError(t, err)
+			require.InDelta(t, want, allocated(info), 1<<20)
+		}
+		file := filepath.Join(data, "1.sst")
+		require.NoError(t, os.WriteFile(file, nil, 0o600))
+		w := watch(0)
+		requireBallast(64 << 20)
+		require.NoError(t, os.Truncate(file, 70<<20))
+		requireBallast(128 << 20)
+		require.NoError(t, os.Truncate(file, 10<<30))
+		requireBallast(608 << 20)
+		w.Close()
+		require.NoError(t, os.Truncate(file, 0))
+		w = watch(0)
+		requireBallast(64 << 20)
+		w.Close()
+		w = watch(8 << 20)
+		requireBallast(8 << 20)
+		w.Close()
+	})
+}
+
+// A small ballast is enough to start on a large disk, although it is far below the last mark.
+func TestStartOnSmallBallast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, stopped := &largeDisk{FS: store.MemFS()}, make(chan error, 1)
+		options := Options{FS: d, Stop: func(err error) { stopped <- err }}
+		set := func(free uint64) {
+			d.free.Store(free)
+			time.Sleep(2 * interval)
+		}
+		set(31 << 20)
+		_, err := Watch(options)
+		require.ErrorContains(t, err, "needs 32 MiB")
+
+		set(minBallast)
+		w, err := Watch(options)
+		require.NoError(t, err)
+		defer w.Close()
+		set(32 << 20)
+		require.Empty(t, stopped)
+		set(1 << 30) // the usual mark applies again
+		set(511 << 20)
+		require.Len(t, stopped, 1)
+	})
 }
