@@ -201,12 +201,6 @@ func (n *Node) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if n.port != nil {
-		if err := n.catchUpSecret(ctx); err != nil {
-			return err
-		}
-		n.onClose(every(followSecretEvery, n.followRotation()))
-	}
 
 	if !c.Memory && n.opts.inspect == nil {
 		w, err := disk.Watch(disk.Options{
@@ -218,6 +212,13 @@ func (n *Node) start(ctx context.Context) error {
 		}
 		n.health.disk.Store(w)
 		n.onClose(func(context.Context) error { w.Close(); return nil })
+	}
+
+	if n.port != nil {
+		if err := n.catchUpSecret(ctx); err != nil {
+			return err
+		}
+		n.onClose(every(followSecretEvery, n.followRotation()))
 	}
 
 	cache := store.NewCacheWithFiles(c.Cache, n.files.StoreFiles)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -139,6 +140,9 @@ func (n *Node) writeCertificate() error {
 	}
 	// etcd reads the files for each connection, so they are replaced and never seen half written.
 	for name, content := range map[string][]byte{n.dir.Sub(certFile): cert, n.dir.Sub(keyFile): key} {
+		if present, _ := os.ReadFile(name); bytes.Equal(present, content) {
+			continue // a start on a full disk gets here before the ballast is removed
+		}
 		if err := os.WriteFile(name+".tmp", content, 0o600); err != nil {
 			return err
 		}
