@@ -170,7 +170,8 @@ func (w *Watcher) look(resize bool) {
 		return
 	}
 	free := w.free.Load()
-	if resize {
+	// Space that appears on a nearly full disk may be gone a moment later, so the ballast waits.
+	if resize && !w.full.Load() {
 		w.resizeBallast(marks)
 	}
 	if free >= marks.start() {
