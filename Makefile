@@ -33,7 +33,7 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
-CHECKS = lint test test-binary test-race test-e2e test-short
+CHECKS = lint test test-console test-binary test-race test-e2e test-short
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -58,8 +58,8 @@ E2E = $(addprefix %/e2e/,bench cluster differential ingest install isolation lay
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
 
 # The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
-test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15 and Python drivers when missing
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-e2e
+test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15, Python drivers, Node.js and Chromium when missing
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-e2e $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
 	$(GOTEST) -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
 
 test-race: test-binary
@@ -104,6 +104,9 @@ console: $(WEB_MODULES) ## format the web console's sources and rebuild its bund
 lint: lint-console
 lint-console: $(WEB_MODULES) ## type-check and lint the web console, and check that its bundle is current
 	cd $(WEB) && npm run --silent lint
+
+test-console: deps test-binary ## the web console's tests, in headless Chromium
+	cd $(WEB) && npm test --silent
 
 fmt: ## format
 	$(GO) tool gofumpt -w .

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need besides Go, when it is missing: psql, PostgreSQL 15
-# as the oracle, two Python drivers, postgres_exporter, and a C compiler for the race detector (Debian or Ubuntu).
+# as the oracle, two Python drivers, postgres_exporter, Node.js and Chromium for the web console,
+# and a C compiler for the race detector (Debian or Ubuntu).
 set -euo pipefail
 want=()
 command -v psql >/dev/null || want+=(postgresql-client)

@@ -9,6 +9,12 @@ export interface Rows<Row> {
   reload: () => void;
 }
 
+const slowAnswerMs = 15_000;
+const slowAnswer: Message = {
+  message: "The node is slow to answer. Still waiting…",
+  hint: "It may be overloaded, or cut off from the majority of the cluster.",
+};
+
 interface Options {
   params?: Value[];
   /** The pause between two refreshes. Without it the statement runs once. */
@@ -28,13 +34,18 @@ export function useRows<Row>(sql: string, { params = [], refreshMs }: Options = 
 
     async function load() {
       const started = performance.now();
+      const report = (error: Message) =>
+        abort.signal.aborted ||
+        setState((old) => ({ request, rows: old.request === request ? old.rows : undefined, error }));
+      // A statement can wait for long when the cluster has lost its majority. The earlier rows must not look current meanwhile.
+      timer = window.setTimeout(() => report(slowAnswer), slowAnswerMs);
       try {
         const rows = await select<Row>(sql, params, abort.signal);
         if (!abort.signal.aborted) setState({ request, rows });
       } catch (error) {
-        if (abort.signal.aborted) return;
-        setState((old) => ({ request, rows: old.request === request ? old.rows : undefined, error: toMessage(error) }));
+        report(toMessage(error));
       }
+      clearTimeout(timer);
       // A slow statement is repeated less often, so that an open console adds little load to a busy cluster.
       const backoffMs = Math.min(5 * (performance.now() - started), 60_000);
       if (refreshMs && !abort.signal.aborted) schedule(Math.max(refreshMs, backoffMs));

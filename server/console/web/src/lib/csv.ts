@@ -2,7 +2,7 @@ import type { Result, Value } from "../api/types";
 import { isNumericType } from "./sql";
 
 // A spreadsheet skips leading spaces and control characters, and some accept the full-width signs.
-const formulaStart = /^(?:[\t\r\n]|[\s\p{C}]*[=+\-@＝＋－＠])/u;
+const formulaStart = /^(?:[\t\r\n]|[\s\p{C}"]*[=+\-@＝＋－＠])/u;
 // A spreadsheet that splits at semicolons or tabs ignores our quotes, and starts a cell in the middle of a value.
 const innerFormulaStart = /[;\t\r\n](?=[ "]*[=+\-@＝＋－＠])/g;
 const plainNumber = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;

@@ -59,7 +59,7 @@ function readStep(fields: Fields, analyzed: boolean, workers = 1): PlanStep {
     title: describe(fields["Node Type"]),
     target: [...new Set(names)].map(describe).join(" · "),
     properties: Object.entries(fields)
-      .filter(([name, value]) => !shownElsewhere.test(name))
+      .filter(([name]) => !shownElsewhere.test(name))
       .map(([name, value]) => [name, describe(value) + (/(Memory|Disk) Usage$/.test(name) ? " kB" : "")]),
     estimatedRows: asNumber(fields["Plan Rows"]),
     actualRows: asNumber(fields["Actual Rows"]),

@@ -142,7 +142,7 @@ function Summary({ nodes, groups }: { nodes: Node[]; groups: Group[] }) {
           `${groups.length - leaderless} of ${groups.length}`,
           leaderless > 0 ? "bad" : undefined,
         ],
-        ["Under-replicated groups", formatCount(short), short > 0 ? "warn" : undefined],
+        ["Under-replicated", formatCount(short), short > 0 ? "warn" : undefined],
       ]}
     />
   );

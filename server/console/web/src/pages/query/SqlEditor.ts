@@ -5,6 +5,7 @@ import {
   closeBracketsKeymap,
   closeCompletion,
   completionStatus,
+  moveCompletionSelection,
 } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { bracketMatching, syntaxHighlighting } from "@codemirror/language";
@@ -99,14 +100,18 @@ export class SqlEditor {
           bind("Mod-e", "explain"),
           bind("Shift-Mod-e", "analyze"),
           // Without an open list of completions, Tab moves the focus as usual.
-          { key: "Tab", run: acceptCompletion },
+          {
+            key: "Tab",
+            run: (view) => acceptCompletion(view) || (moveCompletionSelection(true)(view) && acceptCompletion(view)),
+          },
           ...closeBracketsKeymap,
           ...defaultKeymap,
           ...historyKeymap,
         ]),
         sqlLanguage,
         this.names.of([]),
-        autocompletion({ icons: false }),
+        // No completion is selected at first, so that Enter after a word starts a new line.
+        autocompletion({ icons: false, selectOnOpen: false, interactionDelay: 0 }),
         syntaxHighlighting(classHighlighter),
         placeholder("Write SQL here…"),
         lineNumbers(),
@@ -125,7 +130,7 @@ export class SqlEditor {
     let span: Span | null;
     if (action === "runAll") span = { from: 0, to: state.doc.length };
     else if (action === "run" && !state.selection.main.empty) span = state.selection.main;
-    else span = statementAtCursor(state, 5000);
+    else span = statementAtCursor(state);
     const sql = span ? state.sliceDoc(span.from, span.to) : "";
     return span && sql.trim() ? { sql, from: span.from } : null;
   }

@@ -60,7 +60,7 @@ function completeUnqualified(context: CompletionContext, relations: Relation[]):
   const word = context.matchBefore(/[\w.]*/);
   if (!word || word.text.includes(".") || (word.text === "" && !context.explicit)) return null;
   if (/String|Comment|Quoted|Number/.test(syntaxTree(context.state).resolveInner(context.pos, -1).name)) return null;
-  const span = statementAtCursor(context.state, 50);
+  const span = statementAtCursor(context.state);
   const text = span ? context.state.sliceDoc(span.from, span.to) : "";
   const tokens = text.match(/"(?:[^"]|"")+"|\w+/g) ?? [];
   const names = new Set(tokens.map((token) => (token.startsWith('"') ? token : quoteName(token.toLowerCase()))));

@@ -1,5 +1,5 @@
-// Finds the statements in the editor's text, with the syntax tree that CodeMirror keeps.
-import { ensureSyntaxTree, syntaxTree } from "@codemirror/language";
+// Finds the statements in the editor's text. CodeMirror's syntax tree is not used for this, because it
+// misses a comment that follows an operator, and could cut a statement off before its WHERE clause.
 import type { EditorState } from "@codemirror/state";
 
 export interface Span {
@@ -7,20 +7,67 @@ export interface Span {
   to: number;
 }
 
+// A token by PostgreSQL's rules. A token that is not closed reaches to the end of the text.
+const token = new RegExp(
+  [
+    /--[^\n\r]*/, // a line comment
+    /\/\*/, // the start of a block comment
+    /[eE]'(?:[^'\\]+|\\[\s\S]|'')*'?/, // a string with backslash escapes
+    /'[^']*'?|"[^"]*"?/, // a string or a quoted name; a doubled quote simply starts the next token
+    /(\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$)[\s\S]*?(?:\1|$)/, // a dollar-quoted string
+    /[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*/, // a word
+    /\S/,
+  ]
+    .map((part) => part.source)
+    .join("|"),
+  "g",
+);
+
+/** Returns the end of the block comment whose content starts at an offset. Block comments nest. */
+function blockCommentEnd(text: string, offset: number): number {
+  const delimiter = /\/\*|\*\//g;
+  delimiter.lastIndex = offset;
+  for (let depth = 1; depth > 0; ) {
+    const found = delimiter.exec(text);
+    if (!found) return text.length;
+    depth += found[0] === "/*" ? 1 : -1;
+  }
+  return delimiter.lastIndex;
+}
+
+/** Returns each statement from its first token to its semicolon, or to its last token if it has none. */
+function splitStatements(text: string): Span[] {
+  const statements: Span[] = [];
+  let current: Span | undefined;
+  token.lastIndex = 0;
+  for (let found = token.exec(text); found; found = token.exec(text)) {
+    if (found[0] === "/*") {
+      token.lastIndex = blockCommentEnd(text, token.lastIndex);
+    } else if (!found[0].startsWith("--") && (current || found[0] !== ";")) {
+      if (!current) {
+        current = { from: found.index, to: found.index };
+        statements.push(current);
+      }
+      current.to = token.lastIndex;
+      if (found[0] === ";") current = undefined;
+    }
+  }
+  return statements;
+}
+
 /**
- * Returns the statement at the cursor. Between two statements it returns the earlier one, because
- * the cursor is there after the user has typed a semicolon.
+ * Returns the statement at the cursor, or the first one of the selection. Between two statements it
+ * returns the earlier one, because the cursor is there after the user has typed a semicolon.
  */
-export function statementAtCursor(state: EditorState, parseMs = 0): Span | null {
-  const tree = ensureSyntaxTree(state, state.doc.length, parseMs) ?? syntaxTree(state);
-  // A partial tree could end in the middle of a statement, for example before its WHERE clause.
-  if (tree.length < state.doc.length) return null;
+export function statementAtCursor(state: EditorState): Span | null {
   const { from: cursor, empty } = state.selection.main;
-  const statements = tree.topNode.getChildren("Statement").filter((s) => state.sliceDoc(s.from, s.to) !== ";");
-  const found = empty
-    ? (statements.findLast((s) => s.from <= cursor) ?? statements[0])
-    : statements.find((s) => s.to > cursor);
-  return found ? { from: found.from, to: found.to } : null;
+  const statements = splitStatements(state.doc.toString());
+  if (!empty) return statements.find((s) => s.to > cursor) ?? null;
+  // A cursor in the indentation of a statement's first line belongs to that statement.
+  const line = state.doc.lineAt(cursor);
+  const onLine = statements.filter((s) => s.to > line.from && s.from <= line.to);
+  const candidates = onLine.length > 0 ? onLine : statements;
+  return candidates.findLast((s) => s.from <= cursor) ?? candidates[0] ?? null;
 }
 
 /** Removes a leading EXPLAIN and its options, so that the console can add its own. */

@@ -88,7 +88,7 @@ function TableDetails({ table }: { table: TableRow }) {
           ["Rows", formatCount(table.rows)],
           ["Size", formatBytes(table.bytes)],
           ["Shards", formatCount(table.shards)],
-          ["Replicas", table.replicas],
+          table.slice ? ["Slice", formatInterval(table.slice)] : ["Partitions", table.partitions],
         ]}
       />
       {table.due_column !== null && <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />}

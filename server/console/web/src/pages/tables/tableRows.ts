@@ -11,7 +11,6 @@ export interface TableRow extends TableName {
   partition_by: string | null;
   order_by: string | null;
   primary_key: string | null;
-  replicas: string;
   retention: string | null;
   due_column: string | null;
   due_by: string | null;
@@ -21,7 +20,7 @@ export interface TableRow extends TableName {
 
 export const tablesSql = `
 SELECT table_schema AS schema, table_name AS name, rows, bytes, shards, time_column, slice, partitions, partition_by,
-       order_by, primary_key, replicas, retention, due_column, due_by, due_unit, ttl_column
+       order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column
 FROM fasti.tables`;
 
 /** Spells out the clock part of an interval: "00:15:00" becomes "15 min". */

@@ -1,0 +1,159 @@
+// Tests the functions that need no browser.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EditorState } from "@codemirror/state";
+import fc from "fast-check";
+import { toCsv } from "../src/lib/csv";
+import { formatBytes, formatDuration } from "../src/lib/format";
+import { readPlan } from "../src/lib/plan";
+import { buildSeries, maxSeries } from "../src/lib/series";
+import { parseTime } from "../src/lib/time";
+import { parseReplicas } from "../src/pages/cluster/health";
+import { statementAtCursor, withoutExplain } from "../src/pages/query/statements";
+
+fc.configureGlobal({ seed: 1, numRuns: 500 });
+
+const csvOf = (value: string | null, type = "text") =>
+  toCsv({ columns: [{ name: "c", type }], rows: [[value]] }).slice('"c"\r\n'.length, -2);
+
+const planOf = (text: string) =>
+  readPlan({ columns: [{ name: "QUERY PLAN", type: "json" }], rows: [[text]], tag: "EXPLAIN", truncated: false });
+
+test("CSV keeps values, and disarms formulas", () => {
+  assert.equal(csvOf(null), "");
+  assert.equal(csvOf(""), '""');
+  assert.equal(csvOf('a,"b"\nc'), '"a,""b""\nc"');
+  assert.equal(csvOf("-1.5e+10", "float8"), "-1.5e+10");
+  assert.equal(csvOf("-Infinity", "float8"), `"'-Infinity"`);
+  for (const formula of ["=1+1", "+1", "-1", "@SUM(A1)", "  =1", "\u200b=1", "＝1", "\tx"]) {
+    assert.equal(csvOf(formula), `"'${formula}"`);
+  }
+  assert.equal(toCsv({ columns: [{ name: "=1", type: "int4" }], rows: [] }), `"'=1"\r\n`);
+});
+
+test("no cell of a CSV file starts a formula, even if it is split at semicolons or tabs", () => {
+  const text = fc.string({ unit: fc.constantFrom(...'=+-@;\t\r\n" a,') });
+  fc.assert(
+    fc.property(text, (value) => {
+      const csv = csvOf(value);
+      for (const cell of csv.split(/[;\t\r\n]/)) assert.doesNotMatch(cell, /^[ "]*[=+\-@]/);
+      assert.equal(csv.slice(1, -1).replaceAll('""', '"').replaceAll("'", ""), value);
+    }),
+  );
+});
+
+test("times are read with their zone", () => {
+  assert.equal(parseTime("1970-01-02"), 86_400);
+  assert.equal(parseTime("1970-01-01 05:30:01.25+05:30"), 1.25);
+  assert.equal(parseTime("1969-12-31 16:00:00-08"), 0);
+  for (const text of ["infinity", "0044-03-15 BC", "2024-13-01", "", null]) assert.equal(parseTime(text), null);
+  const dates = fc.date({ min: new Date("0001-01-01"), max: new Date("9999-12-31"), noInvalidDate: true });
+  fc.assert(
+    fc.property(dates, (date) => {
+      const seconds = parseTime(date.toISOString().replace("T", " ").replace("Z", "+00"));
+      assert.equal(Math.round(Number(seconds) * 1000), date.getTime());
+    }),
+  );
+});
+
+test("series are sorted by time, and tell NULL from a missing row", () => {
+  const columns = { time: 0, labels: [1], values: [2] };
+  const rows = [
+    ["1970-01-01 00:00:02", "a", null],
+    ["1970-01-01 00:00:01", "a", "1"],
+    ["1970-01-01 00:00:02", null, "2"],
+    ["1970-01-01 00:00:01", "NULL", "NaN"],
+    [null, "b", "4"],
+  ];
+  const { times, series } = buildSeries(rows, columns);
+  assert.deepEqual(times, [1, 2]);
+  assert.deepEqual(
+    series.map((line) => line.points),
+    [
+      [1, null],
+      [undefined, 2],
+      [null, undefined],
+    ],
+  );
+  const many = buildSeries(
+    Array.from({ length: 50 }, (_, i) => ["2024-01-01", `host${i}`, "1"]),
+    columns,
+  );
+  assert.deepEqual([many.series.length, many.labelCount], [maxSeries, 50]);
+});
+
+test("a step's own time counts repeated loops, but not parallel ones", () => {
+  const step = (type: string, ms: number, loops: number, ...Plans: object[]) => ({
+    "Node Type": type,
+    "Actual Total Time": ms,
+    "Actual Loops": loops,
+    Plans,
+  });
+  const tree = step("Result", 100, 1, step("Gather", 30, 1, step("Scan", 25, 4)), step("Scan", 5, 10));
+  const root = planOf(JSON.stringify([{ Plan: tree }]))?.root;
+  assert.deepEqual([root?.own, root?.inputs[0]?.own, root?.inputs[1]?.own], [20, 5, 50]);
+  assert.equal(planOf("Scan on t"), null);
+  fc.assert(fc.property(fc.jsonValue(), (Plans) => planOf(JSON.stringify([{ Plan: { Plans } }])) !== null));
+});
+
+test("a semicolon in a string, a name or a comment does not end a statement", () => {
+  const hiding = [
+    "';'",
+    "'it''s;'",
+    String.raw`'\'`,
+    String.raw`E'\';'`,
+    '"a;""b"',
+    "$$;$$",
+    "$x$ $$; $x$",
+    "/* ; /* ; */ ; */",
+    "-- ;\n",
+    "(1)",
+    "a[1]",
+    "$1",
+    "1+-- ;\n1",
+    "x$y$",
+    "2*/* ; */3",
+  ];
+  const statement = fc.array(fc.constantFrom(...hiding)).map((parts) => `SELECT ${parts.join(" ")} WHERE true;`);
+  fc.assert(
+    fc.property(statement, statement, statement, (before, want, after) => {
+      const doc = `${before}\n${want}\n${after}`;
+      for (const anchor of [before.length + 1, before.length + 1 + want.length]) {
+        const span = statementAtCursor(EditorState.create({ doc, selection: { anchor } }));
+        assert.equal(doc.slice(span?.from, span?.to), want);
+      }
+    }),
+  );
+});
+
+test("the cursor chooses the statement on its line, or else the one before it", () => {
+  for (const [text, want] of [
+    ["a;\n|  b;", "b;"],
+    ["a; |b; c", "b;"],
+    ["a;;\n|\nb", "a;"],
+    ["|-- note\n\na\n-- end", "a"],
+    ["a;\nb 'open; |", "b 'open; "],
+    ["/* ; */|;", ""],
+  ] as const) {
+    const state = EditorState.create({ doc: text.replace("|", ""), selection: { anchor: text.indexOf("|") } });
+    const span = statementAtCursor(state);
+    assert.equal(span ? state.sliceDoc(span.from, span.to) : "", want);
+  }
+});
+
+test("a leading EXPLAIN is removed with its options", () => {
+  for (const prefix of ["", "EXPLAIN ", "explain analyze verbose ", "EXPLAIN (ANALYZE, COSTS OFF)\n"]) {
+    assert.equal(withoutExplain(`${prefix}SELECT (1)`), "SELECT (1)");
+  }
+  assert.equal(withoutExplain("EXPLAIN (SELECT 1)"), "(SELECT 1)");
+});
+
+test("figures and replicas are made readable", () => {
+  assert.deepEqual([0, 999, 1536, 5 * 2 ** 30].map(formatBytes), ["0 B", "999 B", "1.5 kB", "5 GB"]);
+  assert.deepEqual([0.25, 12.34, 1500, 90_000].map(formatDuration), ["250 µs", "12.3 ms", "1.5 s", "1.5 min"]);
+  assert.deepEqual(parseReplicas("node 10: lagging, 3 behind; node 2: leader at 42; node 3: insync (learner)"), [
+    { node: "2", status: "" },
+    { node: "3", status: "(learner)" },
+    { node: "10", status: "lagging, 3 behind" },
+  ]);
+});
