@@ -64,11 +64,11 @@ func (b *binder) databaseSetting(c *bound.Change, role schema.ObjectID, database
 
 // changedSettings returns a list of settings, name=value each, after SET or RESET.
 func (b *binder) changedSettings(list []string, s *ast.SetVar) ([]string, error) {
-	if s.Default && s.Name == "" { // RESET ALL
-		return nil, nil
-	}
 	if b.Options.Accounts == nil {
 		return nil, sqlerr.NotSupported("ALTER … SET").At(s.Pos)
+	}
+	if s.Default && s.Name == "" { // RESET ALL
+		return b.reservedSettings(list), nil
 	}
 	name, text, err := b.Options.Accounts.Setting(s)
 	if err != nil {
@@ -79,4 +79,17 @@ func (b *binder) changedSettings(list []string, s *ast.SetVar) ([]string, error)
 		list = append(list, name+"="+text)
 	}
 	return list, nil
+}
+
+// reservedSettings returns the settings that the current role may not reset. RESET ALL keeps them,
+// as in PostgreSQL. Otherwise a role could turn off the logging that a superuser has set for it.
+func (b *binder) reservedSettings(list []string) (reserved []string) {
+	for _, setting := range list {
+		name, _, _ := strings.Cut(setting, "=")
+		_, _, err := b.Options.Accounts.Setting(&ast.SetVar{Name: name, Default: true})
+		if err != nil && sqlerr.Code(err) == sqlerr.InsufficientPrivilege {
+			reserved = append(reserved, setting)
+		}
+	}
+	return reserved
 }
