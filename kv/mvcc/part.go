@@ -586,7 +586,11 @@ func (p *Parts) Seek(from, to []byte) {
 	}
 	p.after = from[:len(from)-1]
 	p.it.SetBounds(keys.AppendEnd(lower[:keys.RowOffset:keys.RowOffset]), PartBound(to))
-	p.valid = p.it.SeekLT(lower) || p.it.First()
+	if p.valid = p.it.SeekLT(lower); p.valid {
+		p.skipSealedBefore()
+	} else {
+		p.valid = p.it.First()
+	}
 }
 
 // Next returns the next part, valid until the next call; nil at the end. With again it is the

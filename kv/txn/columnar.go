@@ -41,6 +41,9 @@ type columnar struct {
 	added   []source
 	changed []int // numbers in the segment of those that have changed, and their commits
 	commits []schema.Timestamp
+	// appended has the bounds at which new rows begin in the shards that have only grown, by their
+	// numbers in the segment.
+	appended map[int][]byte
 
 	// block is the segment of the block that was looked up last. spans holds span segments, of which
 	// a scan goes back and forth between those of several groups.
@@ -71,6 +74,11 @@ const maxFoundSpans = 256
 
 // cachedRows bounds what one scan adds to the cache: some 128 KiB a column.
 const cachedRows = 1 << 17
+
+// appendedMinRows is the size from which a shard that has only grown is read as its segment followed
+// by its new rows. Smaller shards use the cache of changes, which saves some seeks in each scan but
+// compares the whole shard after every commit.
+const appendedMinRows = 1 << 14
 
 // pack is a part of which rows [from, to) are read.
 type pack struct {
@@ -341,6 +349,15 @@ func (c *columnar) fromSegment(found *foundSegment, shards []schema.ShardID, dst
 	for i, sh := range shards {
 		p := c.places[i]
 		prev := len(dst) - 1
+		if bound := c.appended[p.number]; bound != nil {
+			n := int(h.Shards[p.number].Rows)
+			served, rows = served+1, rows+n
+			_, end := keys.ShardBounds(id.Group, sh)
+			dst = append(dst,
+				source{kind: fromSegment, id: id, header: h, at: p.row, end: p.row + n, shard: p},
+				source{kind: fromParts, from: bound, to: end})
+			continue
+		}
 		if p.number < 0 || c.last[i] > c.scan.at || c.last[i] != x.last(h, p.number) {
 			dst = c.unsealed(dst, id.Group, sh, sh)
 			continue
@@ -393,6 +410,7 @@ func (c *columnar) find(found *foundSegment, shards []schema.ShardID) (*changes,
 	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
 	g.LastTS(shards, c.last)
 	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
+	clear(c.appended)
 	at, row := found.passed.number, found.passed.row
 	if at > 0 && h.Shards[at-1].ID.Compare(shards[0]) >= 0 {
 		at, row = 0, 0
@@ -407,8 +425,15 @@ func (c *columnar) find(found *foundSegment, shards []schema.ShardID) (*changes,
 			continue
 		}
 		c.places = append(c.places, sealed{at, row})
+		if c.last[i] == h.Shards[at].LastTS {
+			continue
+		}
+		appended, err := c.findAppended(id, h, at)
+		if err != nil {
+			return nil, err
+		}
 		// What is newer than the segment and at or below the read timestamp.
-		if c.last[i] != h.Shards[at].LastTS && c.last[i] <= c.scan.at {
+		if !appended && c.last[i] <= c.scan.at {
 			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
 		}
 	}
@@ -416,6 +441,22 @@ func (c *columnar) find(found *foundSegment, shards []schema.ShardID) (*changes,
 		return nil, nil
 	}
 	return c.changes(id, h, c.changed, c.commits)
+}
+
+// findAppended reports whether a shard of a segment has only grown, and enters it in c.appended.
+func (c *columnar) findAppended(id segment.ID, h *segment.Header, number int) (bool, error) {
+	if c.parts == nil || h.Shards[number].Rows < appendedMinRows {
+		return false, nil
+	}
+	bound, err := c.parts.Appended(id, &h.Shards[number])
+	if bound == nil {
+		return false, err
+	}
+	if c.appended == nil {
+		c.appended = map[int][]byte{}
+	}
+	c.appended[number] = bound
+	return true, nil
 }
 
 // has reports whether a segment has columns of the table. One that was added with

@@ -133,6 +133,64 @@ func TestRelease(t *testing.T) {
 	}
 }
 
+// A large shard that has only grown since it was released is read from its segment, followed by its
+// new rows. That holds for the first scan and for older snapshots, which no cache of changes serves.
+func TestAppendToReleasedShard(t *testing.T) {
+	for name, change := range map[string]func(*schema.Table){
+		"no order": nil,
+		"order":    func(s *schema.Table) { s.OrderBy = []int{2, 0} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+			tbl := e.table(change)
+			var rows []row
+			add := func(n int) {
+				some := make([]row, n)
+				for i := range some {
+					id := int64(len(rows) + i)
+					some[i] = row{id % 2, id, fmt.Sprint("h", id*7%10), id * id}
+				}
+				e.insert(tbl, some...)
+				rows = append(rows, some...)
+			}
+			check := func(tx *Txn, want []row) {
+				t.Helper()
+				got := rowsOf(scan(t, tx, Spec{Table: tbl}))
+				slices.SortFunc(got, compareRows)
+				require.Equal(t, slices.SortedFunc(slices.Values(want), compareRows), got)
+			}
+			for len(rows) < appendedMinRows {
+				add(vector.MaxRows)
+			}
+			for range 3 {
+				require.NoError(t, e.db.Seal(bg, tbl.ID))
+			}
+			add(1)    // a version
+			add(2000) // a part
+			older, olderRows := e.begin(RepeatableRead), slices.Clone(rows)
+			check(older, olderRows)
+			add(1)
+			add(2000)
+			require.NotZero(t, e.segments(older, tbl))
+			check(older, olderRows)
+			require.NoError(t, older.Rollback(bg))
+
+			// Deleting a new row keeps the segment's rows valid. Deleting its last row does not.
+			for _, id := range []int{appendedMinRows, appendedMinRows - 1} {
+				tx := e.begin(ReadCommitted)
+				gone := slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.row != rows[id] })
+				require.Len(t, gone, 1)
+				require.NoError(t, tx.Delete(bg, tbl, locatorsOf(gone), vector.Rows{N: 1}, batchOf(rowsOf(gone))))
+				require.NoError(t, tx.Commit(bg))
+				rows = slices.Delete(rows, id, id+1)
+				tx = e.begin(ReadCommitted)
+				check(tx, rows)
+				require.NoError(t, tx.Rollback(bg))
+			}
+		})
+	}
+}
+
 // No segment goes that has rows of a living shard: not when other tables are emptied while it is
 // written, whose ids look alike, and not when it cannot be read while slices beside it are dropped.
 func TestSegmentsStay(t *testing.T) {

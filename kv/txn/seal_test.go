@@ -201,6 +201,11 @@ func TestChangesOfLargeShard(t *testing.T) {
 	require.NoError(t, tx.Commit(bg))
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	e.insert(tbl, row{1, 1, "b", 1})
+	// A shard that has only grown needs no search for changes, so a sealed row is deleted too.
+	tx = e.begin(ReadCommitted)
+	gone := scan(t, tx, Spec{Table: tbl})[:1]
+	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(gone), vector.Rows{N: 1}, batchOf(rowsOf(gone))))
+	require.NoError(t, tx.Commit(bg))
 	tx = e.begin(ReadCommitted)
 	require.Zero(t, e.segments(tx, tbl))
 	require.EqualValues(t, 1, e.segments(tx, tbl))
