@@ -30,6 +30,8 @@ func newRootCommand() *cobra.Command {
 	root.AddCommand(newNodeCommand())
 	root.AddCommand(newImportCommand())
 	root.AddCommand(newExportCommand())
+	root.AddCommand(newBackupCommand())
+	root.AddCommand(newRestoreCommand())
 	root.AddCommand(newTokenCommand())
 	root.AddCommand(newCheckCommand())
 	root.AddCommand(newVersionCommand())

@@ -40,13 +40,14 @@ var order = []string{
 	"executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/foreignkey", "server/sequence", "server/session", "server/admin",
+	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/session", "server/admin",
 	"server/ingest/point", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/node", "server/embedded",
 
-	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export", "cmd/internal/demo",
+	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
+	"cmd/internal/place", "cmd/internal/backup", "cmd/internal/demo",
 	"cmd/fasti", "cmd/broker",
 
-	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/cluster", "e2e/bench",
+	"e2e/layering", "e2e/fastitest", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/backup", "e2e/cluster", "e2e/bench",
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,
@@ -58,6 +59,7 @@ var doors = map[string]string{
 	"github.com/pingcap/tidb/pkg/parser": "sql/skel",
 	"github.com/jackc/pgproto3":          "server/pgwire",
 	"github.com/parquet-go/parquet-go":   "cmd/internal/parquetfile",
+	"github.com/minio/minio-go":          "cmd/internal/place",
 	"github.com/xdg-go/scram":            "server/auth",
 }
 

@@ -25,6 +25,8 @@ type Tx struct {
 	drafts map[schema.ObjectID]*schema.Table
 	// inDoubt is set when a Commit has failed although it may have stored the change.
 	inDoubt bool
+	// reserved is set during ApplyReserved.
+	reserved bool
 }
 
 // Point is the state of a Tx between two statements. It never changes.
@@ -98,6 +100,19 @@ func (t *Tx) Apply(ctx context.Context, change *schema.Change) (*schema.Change, 
 	return made, nil
 }
 
+// ReserveIDs returns the first of n consecutive IDs that nothing else will get.
+func (c *Catalog) ReserveIDs(ctx context.Context, n int) (schema.ObjectID, error) {
+	return c.nextIDs(ctx, n)
+}
+
+// ApplyReserved is Apply for a change whose new tables are complete and have IDs from ReserveIDs.
+func (t *Tx) ApplyReserved(ctx context.Context, change *schema.Change) error {
+	t.reserved = true
+	defer func() { t.reserved = false }()
+	_, err := t.Apply(ctx, change)
+	return err
+}
+
 func (t *Tx) apply(ctx context.Context, change *schema.Change) (*schema.Change, error) {
 	if change.At != schema.ByVersions && change.At != t.view.DefinitionsRev() {
 		return nil, ErrChanged
@@ -127,7 +142,7 @@ func (t *Tx) version(ctx context.Context, change, made *schema.Change) error {
 		old := t.view.TableByID(x.ID)
 		_, draft := t.drafts[schema.ObjectID(x.ID)]
 		switch {
-		case old == nil && (draft || change.Tables[i].ID >= schema.TableID(schema.NewID)):
+		case old == nil && (draft || t.reserved || change.Tables[i].ID >= schema.TableID(schema.NewID)):
 			x.Version = 1
 			continue
 		case old == nil:

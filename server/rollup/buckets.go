@@ -151,6 +151,12 @@ func timesOf(t *schema.Table, lo, hi int64) span {
 // in the µs by which slices count.
 func TimeAt(t *schema.Table, instant int64) int64 { return timesOf(t, instant, math.MaxInt64).from }
 
+// TimesIn returns the first and the last value of the time column of t in the instants [lo, hi).
+func TimesIn(t *schema.Table, lo, hi int64) (first, last int64) {
+	s := timesOf(t, lo, hi)
+	return s.from, s.to
+}
+
 // remainder returns v modulo a positive m, from 0 to m-1.
 func remainder(v, m int64) int64 {
 	if v %= m; v < 0 {

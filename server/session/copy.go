@@ -44,6 +44,9 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	case st.File != "":
 		return sqlerr.NotSupported("COPY with a file of the server").WithHint(`psql's \copy reads and writes files of the client.`).At(st.Pos)
 	}
+	if namesBackup(st) {
+		return s.backupStep(ctx, st, w)
+	}
 	options, err := copyio.ParseOptions(st.Options, st.From, s.Encoding())
 	if err != nil {
 		return err

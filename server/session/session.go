@@ -22,6 +22,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
@@ -134,6 +135,7 @@ type Session struct {
 	foreign       *foreignkey.Enforcer
 	internal      map[string]*statement // the server's own statements, by text and parameter types
 	random        op.Random
+	restorePlan   *backup.Restore // the plan of fasti restore, which may take several transactions
 	recorder      *stats.Recorder
 	taggedRows    int64 // that the current run of a portal has reported to the client
 	// txID is what txid_current returns in this transaction, and 0 before its first call.

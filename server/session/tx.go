@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -74,6 +75,10 @@ type transaction struct {
 	called bool
 	// drops are the slices that the commit will remove.
 	drops []pendingDrop
+	// backup is the snapshot of fasti backup, and restoring is the part of a restore that the
+	// transaction has defined.
+	backup    *backup.Snapshot
+	restoring *backup.Part
 }
 
 type savepoint struct {

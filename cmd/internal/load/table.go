@@ -31,11 +31,23 @@ var (
 // QuoteTable turns a table's name as SQL writes it, with an optional schema, into one that is safe
 // to use in a statement. As in SQL, a part without quotes is folded to lower case.
 func QuoteTable(name string) (string, error) {
+	schema, table, err := SplitTable(name)
+	switch {
+	case err != nil:
+		return "", err
+	case schema == "":
+		return pgx.Identifier{table}.Sanitize(), nil
+	}
+	return pgx.Identifier{schema, table}.Sanitize(), nil
+}
+
+// SplitTable reads a name as SQL writes it. The schema is "" if the name has none.
+func SplitTable(name string) (schema, table string, err error) {
 	m := tableName.FindStringSubmatch(name)
 	if m == nil {
-		return "", fmt.Errorf("%q is not a table name; write TABLE or SCHEMA.TABLE", name)
+		return "", "", fmt.Errorf("%q is not a table name; write TABLE or SCHEMA.TABLE", name)
 	}
-	var parts pgx.Identifier
+	parts := []string{""}
 	for _, part := range m[1:] {
 		if strings.HasPrefix(part, `"`) {
 			parts = append(parts, strings.ReplaceAll(part[1:len(part)-1], `""`, `"`))
@@ -43,7 +55,7 @@ func QuoteTable(name string) (string, error) {
 			parts = append(parts, strings.Map(lowerASCII, part))
 		}
 	}
-	return parts.Sanitize(), nil
+	return parts[len(parts)-2], parts[len(parts)-1], nil
 }
 
 func lowerASCII(r rune) rune {

@@ -1,0 +1,233 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/spf13/cobra"
+
+	"github.com/dejaq/fasti/cmd/internal/backup"
+	"github.com/dejaq/fasti/cmd/internal/load"
+	"github.com/dejaq/fasti/cmd/internal/place"
+	protocol "github.com/dejaq/fasti/server/backup"
+)
+
+// placeFlags are the flags that backup and restore share.
+type placeFlags struct {
+	location, id string
+	s3           place.S3Options
+	list, verify bool
+}
+
+func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
+	set.StringVar(&f.location, locationFlag, "", "the `directory` on this machine, or s3://BUCKET/PREFIX, that holds the backups")
+	set.StringVar(&f.id, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
+	set.BoolVar(&f.list, "list", false, "only list the backups")
+	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged")
+	set.StringVar(&f.s3.Endpoint, "s3-endpoint", "", "the `URL` of the S3 service (default: AWS_ENDPOINT_URL_S3, else AWS_ENDPOINT_URL, else Amazon's)")
+	set.StringVar(&f.s3.Region, "s3-region", "", "the bucket's `region` (default: AWS_REGION, else the service is asked)")
+}
+
+// run opens the place, and calls work unless --list or --verify is given.
+func (f *placeFlags) run(work func(place.Place) int) int {
+	if f.list && f.verify {
+		return fail(exitUsage, errors.New("use either --list or --verify"))
+	}
+	p, err := place.Open(f.location, f.s3)
+	if err != nil {
+		return fail(exitUsage, err)
+	}
+	defer p.Close()
+	switch {
+	case f.list:
+		return listBackups(p)
+	case f.verify:
+		return verifyBackup(p, f.id)
+	}
+	return work(p)
+}
+
+func newBackupCommand() *cobra.Command {
+	set := flag.NewFlagSet("fasti backup", flag.ContinueOnError)
+	dsn := dsnFlag(set)
+	var where placeFlags
+	where.define(set, "to")
+	full := set.Bool("full", false, "read and write all rows, even those that an earlier backup has")
+	cmd := newCommand("backup", "Back up a running node or cluster", set, func([]string) int {
+		switch {
+		case where.location == "":
+			return fail(exitUsage, errors.New("--to is required"))
+		case where.id != "" && !where.verify:
+			return fail(exitUsage, errors.New("--backup chooses the backup for --verify"))
+		}
+		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full) })
+	})
+	cmd.Long = `Write a consistent backup of the rows, schema, roles and sequences of a running node or cluster.
+Only what has changed since the last backup in the same place is copied. Run the command again to
+resume an interrupted backup.`
+	return cmd
+}
+
+func writeBackup(dsn string, p place.Place, full bool) int {
+	var bar phases
+	o := backup.Options{Full: full, Progress: bar.begin, Note: func(text string) {
+		bar.clear()
+		fmt.Fprintln(os.Stderr, "note:", text)
+	}}
+	var r backup.Result
+	err := withConnection(dsn, "fasti backup", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+		r, err = backup.Write(ctx, conn, p, o)
+		return err
+	})
+	bar.clear()
+	if err != nil {
+		printTransferError(err)
+		return exitFailure
+	}
+	fmt.Fprintf(os.Stdout, "wrote backup %s: %s; read %s and added %s\n", r.ID, describeBackup(r.Manifest), countRows(r.CopiedRows), formatBytes(r.Added))
+	return 0
+}
+
+func newRestoreCommand() *cobra.Command {
+	set := flag.NewFlagSet("fasti restore", flag.ContinueOnError)
+	dsn := dsnFlag(set)
+	var where placeFlags
+	where.define(set, "from")
+	var o backup.RestoreOptions
+	nameFlag := func(target *backup.Name, name, usage string) {
+		set.Func(name, usage, func(s string) (err error) {
+			target.Schema, target.Table, err = load.SplitTable(s)
+			return err
+		})
+	}
+	nameFlag(&o.Table, "table", "restore only this `table`, as SQL writes it")
+	nameFlag(&o.As, "as", "the new `name` of that table")
+	set.BoolVar(&o.Overwrite, "overwrite", false, "replace the tables, roles and other objects that exist")
+	cmd := newCommand("restore", "Restore a backup, or one table of it", set, func([]string) int {
+		switch {
+		case where.location == "":
+			return fail(exitUsage, errors.New("--from is required"))
+		case o.As.Table != "" && o.Table.Table == "":
+			return fail(exitUsage, errors.New("--as needs --table"))
+		}
+		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.id, o) })
+	})
+	cmd.Long = `Restore a backup into a running node or cluster of any size. The backup is checked first, and
+nothing that exists is replaced without --overwrite.`
+	return cmd
+}
+
+func restoreBackup(dsn string, p place.Place, id string, o backup.RestoreOptions) int {
+	var bar phases
+	o.Progress = bar.begin
+	var m *backup.Manifest
+	var done backup.Restored
+	err := withConnection(dsn, "fasti restore", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+		if m, err = backup.Choose(ctx, p, id); err == nil {
+			done, err = backup.Restore(ctx, conn, p, m, o)
+		}
+		return err
+	})
+	bar.clear()
+	for _, note := range done.Notes {
+		fmt.Fprintln(os.Stderr, "note:", note)
+	}
+	if err == nil {
+		fmt.Fprintf(os.Stdout, "restored %s with %s from backup %s\n", countTables(done.Tables), countRows(done.Rows), m.ID)
+		return 0
+	}
+	printTransferError(err)
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Hint != "" {
+		fmt.Fprintln(os.Stderr, "fasti:", refused.Hint)
+	}
+	switch {
+	case done.Unknown:
+		return fail(exitFailure, errors.New("the commit was not confirmed; check whether the tables exist"))
+	case done.Changed:
+		return fail(exitFailure, fmt.Errorf("only %s restored, and the schema %s marks that; run the command again with --overwrite",
+			countTables(done.Tables), protocol.IncompleteSchema))
+	}
+	return fail(exitFailure, errors.New("nothing was restored"))
+}
+
+func listBackups(p place.Place) int {
+	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "ID\tSTATE\tTABLES\tROWS\tSIZE\tADDED\tCLUSTER")
+	err := backup.List(context.Background(), p, func(id string, m *backup.Manifest, err error) {
+		switch {
+		case err != nil:
+			fmt.Fprintln(os.Stderr, "fasti:", err)
+			fmt.Fprintf(out, "%s\tunreadable\t\t\t\t\t\n", id)
+		case m.Complete:
+			fmt.Fprintf(out, "%s\tcomplete\t%d\t%d\t%s\t%s\t%.8s\n", id, len(m.Tables), m.Rows(), formatBytes(m.Size()), formatBytes(m.Added), m.Cluster)
+		default:
+			fmt.Fprintf(out, "%s\tincomplete\t\t\t\t\t%.8s\n", id, m.Cluster)
+		}
+	})
+	if err == nil {
+		err = out.Flush()
+	}
+	if err != nil {
+		return fail(exitFailure, err)
+	}
+	return 0
+}
+
+func verifyBackup(p place.Place, id string) int {
+	var bar phases
+	m, err := backup.Choose(context.Background(), p, id)
+	if err == nil {
+		err = backup.Verify(context.Background(), p, m, bar.begin)
+	}
+	bar.clear()
+	if err != nil {
+		return fail(exitFailure, err)
+	}
+	fmt.Fprintf(os.Stdout, "backup %s is intact: %s\n", m.ID, describeBackup(m))
+	return 0
+}
+
+func describeBackup(m *backup.Manifest) string {
+	return fmt.Sprintf("%s, %s, %s", countTables(len(m.Tables)), countRows(m.Rows()), formatBytes(m.Size()))
+}
+
+func countTables(n int) string {
+	if n == 1 {
+		return "1 table"
+	}
+	return fmt.Sprintf("%d tables", n)
+}
+
+func formatBytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+
+// phases shows the progress of a backup or a restore: as a bar on a terminal, and otherwise as a line
+// every few seconds, for the logs of scheduled jobs.
+type phases struct{ progress }
+
+const progressLineInterval = 5 * time.Second
+
+// begin is a backup.Progress.
+func (p *phases) begin(label string, total int64) func(bytes int64) {
+	if advance := p.start(label, total); advance != nil {
+		return func(bytes int64) { advance(int(bytes)) }
+	}
+	var mu sync.Mutex
+	var done int64
+	var next time.Time
+	return func(bytes int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		if done += bytes; time.Now().After(next) {
+			next = time.Now().Add(progressLineInterval)
+			fmt.Fprintf(os.Stderr, "%s: %d%% of %s\n", label, 100*done/max(total, 1), formatBytes(total))
+		}
+	}
+}

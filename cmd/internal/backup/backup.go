@@ -1,0 +1,265 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/cmd/internal/place"
+	"github.com/dejaq/fasti/meta/schema"
+	protocol "github.com/dejaq/fasti/server/backup"
+)
+
+const (
+	// maxAttempts is how many snapshots a backup takes before it gives up.
+	maxAttempts = 10
+	// checkpointInterval is the least time between two records of the progress.
+	checkpointInterval = time.Second
+	// maxBaseSearch is how many manifests are read in the search for the cluster's latest one.
+	maxBaseSearch = 50
+)
+
+// Options configure a backup.
+type Options struct {
+	// Full reads all rows and writes all files again.
+	Full     bool
+	Progress Progress
+	// Note tells the user something that is not an error.
+	Note func(string)
+}
+
+// Result describes a finished backup.
+type Result struct {
+	*Manifest
+	// CopiedRows were read from the server. The other rows were in the place already.
+	CopiedRows int64
+}
+
+// writer is the state of one backup.
+type writer struct {
+	Options
+	server
+	*uploader
+	stored storedChunks
+	// partials are the IDs of the progress records that the finished backup makes obsolete.
+	partials   []string
+	copiedRows int64
+
+	// These fields belong to the current attempt.
+	manifest *Manifest
+	// pending are the chunks whose files may still be on their way, oldest first.
+	pending        []pendingChunk
+	nextCheckpoint time.Time
+}
+
+type pendingChunk struct {
+	table  *Table
+	chunk  Chunk
+	upload *upload
+}
+
+// Write backs up the server of conn to a place.
+func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (Result, error) {
+	w := &writer{Options: o, server: server{conn}}
+	var err error
+	if w.uploader, err = newUploader(ctx, p, o.Full); err != nil {
+		return Result{}, err
+	}
+	if err := w.exec(ctx, sessionSettings); err != nil {
+		return Result{}, err
+	}
+	for attempt := 1; ; attempt++ {
+		if err = w.attempt(ctx); err == nil {
+			break
+		}
+		w.saveProgress(ctx)
+		if !isRetryable(err) || attempt == maxAttempts || w.exec(ctx, "ROLLBACK") != nil {
+			return Result{}, err
+		}
+		w.Note(fmt.Sprintf("continuing with a new snapshot after %v", err))
+		select {
+		case <-time.After(time.Duration(attempt*attempt) * 20 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+	w.manifest.Complete, w.manifest.Added = true, w.added
+	if err := writeManifest(ctx, p, completeFolder, w.manifest); err != nil {
+		return Result{}, err
+	}
+	for _, id := range w.partials {
+		if err := p.Delete(ctx, manifestName(partialFolder, id)); err != nil {
+			w.Note(fmt.Sprintf("failed to delete a record of progress: %v", err))
+		}
+	}
+	return Result{w.manifest, w.copiedRows}, nil
+}
+
+// attempt fills the manifest from one snapshot.
+func (w *writer) attempt(ctx context.Context) error {
+	w.manifest = nil
+	if err := w.exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"); err != nil {
+		return err
+	}
+	var summary protocol.Summary
+	if err := w.ask(ctx, protocol.Request{Step: protocol.StepSnapshot}, &summary); err != nil {
+		return err
+	}
+	if w.stored == nil {
+		if err := w.findStoredChunks(ctx, summary.Cluster); err != nil {
+			return err
+		}
+	}
+	at := time.UnixMilli(int64(summary.Timestamp >> schema.LogicalBits)).UTC()
+	var suffix [3]byte
+	_, _ = rand.Read(suffix[:]) // it never fails
+	m := &Manifest{ID: fmt.Sprintf("%s-%x", at.Format("20060102T150405.000Z"), suffix), Cluster: summary.Cluster, Time: at}
+
+	// All tables are listed first, because a slice that is written before it is listed gets no
+	// fingerprint. This also gives the progress its total.
+	plans, counts, total := make([][]plannedChunk, len(summary.Tables)), make([]int64, len(summary.Tables)), int64(0)
+	for i, name := range summary.Tables {
+		var listing protocol.Listing
+		if err := w.ask(ctx, protocol.Request{Step: protocol.StepSlices, Table: name.ID}, &listing); err != nil {
+			return err
+		}
+		m.Tables = append(m.Tables, Table{TableName: name, Signature: listing.Signature})
+		plans[i], counts[i] = w.stored.plan(&listing), listing.Rows
+		for _, c := range plans[i] {
+			total += c.bytes
+		}
+	}
+	w.manifest = m
+	if err := w.checkpoint(ctx); err != nil {
+		return err
+	}
+	advance := w.Progress("backing up", total)
+	for i, plan := range plans {
+		for _, c := range plan {
+			if c.isStored {
+				m.Tables[i].Chunks = append(m.Tables[i].Chunks, c.Chunk)
+			} else if err := w.copyChunk(ctx, &m.Tables[i], c, advance); err != nil {
+				return fmt.Errorf("table %s: %w", &m.Tables[i], err)
+			}
+		}
+	}
+	if err := errors.Join(w.awaitChunks(0), w.exec(ctx, "COMMIT")); err != nil {
+		return err
+	}
+	for i := range m.Tables {
+		// Restoring in the order of time fills one slice after another.
+		t := &m.Tables[i]
+		slices.SortStableFunc(t.Chunks, func(a, b Chunk) int { return cmp.Compare(a.Start, b.Start) })
+		if counts[i] >= 0 && t.Rows() != counts[i] {
+			return fmt.Errorf("table %s has %d rows, but its chunks have %d; try --full", t, counts[i], t.Rows())
+		}
+	}
+	upload := w.begin(ctx, func(int64) {})
+	_, err := upload.Write(summary.Catalog)
+	upload.flush()
+	var uploadErr error
+	m.Catalog, uploadErr = upload.wait()
+	return cmp.Or(uploadErr, err)
+}
+
+// findStoredChunks collects the chunks of the cluster's unfinished backups and of its latest one.
+func (w *writer) findStoredChunks(ctx context.Context, cluster string) error {
+	w.stored = storedChunks{}
+	for _, folder := range []string{partialFolder, completeFolder} {
+		ids, err := listIDs(ctx, w.place, folder)
+		if err != nil {
+			return err
+		}
+		for _, id := range slices.Backward(ids[max(0, len(ids)-maxBaseSearch):]) {
+			m, err := readManifest(ctx, w.place, folder, id)
+			if err != nil && folder == completeFolder { // a partial one may just have been finished
+				w.Note(err.Error())
+			}
+			if err != nil || m.Cluster != cluster {
+				continue
+			}
+			for _, t := range m.Tables {
+				for _, c := range t.Chunks {
+					if !w.Full && w.has(c.Files...) {
+						w.stored.add(t.Signature, c)
+					}
+				}
+			}
+			if m.Complete {
+				break
+			}
+			w.partials = append(w.partials, id)
+		}
+	}
+	return nil
+}
+
+// copyChunk reads the rows of a chunk. Their files are stored while the next chunks are read.
+func (w *writer) copyChunk(ctx context.Context, t *Table, c plannedChunk, advance func(int64)) error {
+	// The estimate is not the size of the text, so the progress is corrected at the chunk's end.
+	left := c.bytes
+	upload := w.begin(ctx, func(n int64) {
+		n = min(n/2, left)
+		left -= n
+		advance(n)
+	})
+	var err error
+	c.Rows, err = w.receive(ctx, protocol.Request{Step: protocol.StepRead, Table: t.ID, Range: c.Range}, upload)
+	upload.flush()
+	if err != nil {
+		_, uploadErr := upload.wait()
+		return cmp.Or(uploadErr, err)
+	}
+	advance(left)
+	w.pending = append(w.pending, pendingChunk{t, c.Chunk, upload})
+	if err := w.awaitChunks(transfers); err != nil || time.Now().Before(w.nextCheckpoint) {
+		return err
+	}
+	return w.checkpoint(ctx)
+}
+
+// awaitChunks adds pending chunks to the manifest until at most keep are left.
+func (w *writer) awaitChunks(keep int) (failed error) {
+	for ; len(w.pending) > keep; w.pending = w.pending[1:] {
+		p := w.pending[0]
+		files, err := p.upload.wait()
+		if err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		p.chunk.Files = files
+		p.table.Chunks = append(p.table.Chunks, p.chunk)
+		w.stored.add(p.table.Signature, p.chunk)
+		w.copiedRows += p.chunk.Rows
+	}
+	return failed
+}
+
+// checkpoint records the chunks that are stored so far.
+func (w *writer) checkpoint(ctx context.Context) error {
+	if !slices.Contains(w.partials, w.manifest.ID) {
+		w.partials = append(w.partials, w.manifest.ID)
+	}
+	start := time.Now()
+	err := writeManifest(ctx, w.place, partialFolder, w.manifest)
+	// A large manifest is written less often, so that this takes at most a twentieth of the time.
+	w.nextCheckpoint = time.Now().Add(max(checkpointInterval, 20*time.Since(start)))
+	return err
+}
+
+// saveProgress records what a failed attempt has stored. Its own errors are ignored, because they
+// only make the next backup copy more, and would hide the first error.
+func (w *writer) saveProgress(ctx context.Context) {
+	if w.manifest == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	_ = w.awaitChunks(0)
+	_ = w.checkpoint(ctx)
+}

@@ -1,0 +1,178 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/cmd/internal/place"
+	"github.com/dejaq/fasti/meta/schema"
+	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Name is the name of a table. Schema is "" if the user has given none.
+type Name struct{ Schema, Table string }
+
+// RestoreOptions configure a restore.
+type RestoreOptions struct {
+	// Table is the only table to restore, unless it is zero. As is its new name.
+	Table, As Name
+	Overwrite bool
+	Progress  Progress
+}
+
+// Restored describes what a restore has committed. It is also valid after an error.
+type Restored struct {
+	Tables int
+	Rows   int64
+	Notes  []string
+	// Changed says that the restore has committed something, and Unknown that it may have.
+	Changed, Unknown bool
+}
+
+// Restore restores the backup m into the server of conn.
+func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifest, o RestoreOptions) (done Restored, err error) {
+	def := protocol.Definition{AsSchema: o.As.Schema, AsName: o.As.Table, Overwrite: o.Overwrite}
+	if o.Table != (Name{}) {
+		t, err := m.find(o.Table)
+		if err != nil {
+			return done, err
+		}
+		def.Table, m = t.ID, &Manifest{Catalog: m.Catalog, Tables: []Table{*t}}
+	}
+	d, err := newDownloader(p)
+	if err != nil {
+		return done, err
+	}
+	defer d.close()
+	s := server{conn}
+	// The server plans first, so that a taken name is reported before all files have been read.
+	if err := planRestore(ctx, s, d, m, def); err != nil {
+		return done, err
+	}
+	if err := d.check(ctx, m.files(), o.Progress("checking", m.Size())); err != nil {
+		return done, err
+	}
+	advance := o.Progress("restoring", m.Size()-totalSize(m.Catalog))
+	for more := true; more && err == nil; {
+		more, err = restorePart(ctx, s, d, m, &done, advance)
+	}
+	return done, err
+}
+
+// find returns the table with a name. Without a schema, the name must be unique or be in public.
+func (m *Manifest) find(name Name) (*Table, error) {
+	var found []*Table
+	for i := range m.Tables {
+		switch t := &m.Tables[i]; {
+		case t.Name != name.Table:
+		case t.Schema == cmp.Or(name.Schema, "public"):
+			return t, nil
+		case name.Schema == "":
+			found = append(found, t)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return nil, fmt.Errorf("backup %s has no table %q", m.ID, name.Table)
+	case 1:
+		return found[0], nil
+	}
+	return nil, fmt.Errorf("backup %s has both %s and %s; name the schema", m.ID, found[0], found[1])
+}
+
+const beginRestore = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE"
+
+// limitedBuffer is a buffer for the catalog.
+type limitedBuffer struct{ data []byte }
+
+// Write implements io.Writer.
+func (b *limitedBuffer) Write(data []byte) (int, error) {
+	if len(b.data)+len(data) > protocol.MaxDefinitionBytes {
+		return 0, fmt.Errorf("the catalog exceeds %d bytes", protocol.MaxDefinitionBytes)
+	}
+	b.data = append(b.data, data...)
+	return len(data), nil
+}
+
+func planRestore(ctx context.Context, s server, d *downloader, m *Manifest, def protocol.Definition) error {
+	var catalog limitedBuffer
+	if err := d.copy(ctx, &catalog, m.Catalog, func(int64) {}); err != nil {
+		return err
+	}
+	def.Catalog = catalog.data
+	encoded, err := json.Marshal(def)
+	if err != nil {
+		return fmt.Errorf("the backup is damaged: catalog: %w", err)
+	}
+	for _, sql := range []string{sessionSettings, beginRestore} {
+		if err := s.exec(ctx, sql); err != nil {
+			return err
+		}
+	}
+	if _, err := s.send(ctx, protocol.Request{Step: protocol.StepPlan}, bytes.NewReader(encoded)); err != nil {
+		return err
+	}
+	return s.exec(ctx, "COMMIT")
+}
+
+// restorePart runs one transaction, and reports whether another must follow.
+func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done *Restored, advance func(int64)) (more bool, err error) {
+	if err := s.exec(ctx, beginRestore); err != nil {
+		return false, err
+	}
+	var part protocol.Defined
+	if err := s.ask(ctx, protocol.Request{Step: protocol.StepDefine}, &part); err != nil {
+		return false, err
+	}
+	var rows int64
+	for _, id := range part.Tables {
+		i := slices.IndexFunc(m.Tables, func(t Table) bool { return t.ID == id })
+		if i < 0 {
+			return false, fmt.Errorf("the backup is damaged: the manifest lacks the table with the ID %d", id)
+		}
+		t := &m.Tables[i]
+		loaded, err := loadTable(ctx, s, d, id, t.files(), advance)
+		if err == nil {
+			err = t.checkRows(loaded)
+		}
+		if err != nil {
+			return false, fmt.Errorf("table %s: %w", t, err)
+		}
+		rows += loaded
+	}
+	if err := s.exec(ctx, "COMMIT"); err != nil {
+		refusal, isRefused := errors.AsType[*pgconn.PgError](err)
+		done.Unknown = !isRefused || refusal.Severity != "ERROR" || refusal.Code == sqlerr.TransactionResolutionUnknown
+		return false, err
+	}
+	done.Tables, done.Rows, done.Notes, done.Changed = done.Tables+len(part.Tables), done.Rows+rows, append(done.Notes, part.Notes...), true
+	return part.More, nil
+}
+
+func loadTable(ctx context.Context, s server, d *downloader, id schema.TableID, files []File, advance func(int64)) (int64, error) {
+	if len(files) == 0 {
+		return 0, nil
+	}
+	r, w := io.Pipe()
+	copied := make(chan error, 1)
+	go func() {
+		err := d.copy(ctx, w, files, advance)
+		_ = w.CloseWithError(err)
+		copied <- err
+	}()
+	rows, err := s.send(ctx, protocol.Request{Step: protocol.StepLoad, Table: id}, r)
+	_ = r.Close()
+	if copyErr := <-copied; copyErr != nil && !errors.Is(copyErr, io.ErrClosedPipe) {
+		return 0, copyErr
+	}
+	return rows, err
+}

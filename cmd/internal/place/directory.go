@@ -1,0 +1,117 @@
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// directory is a place on the local file system. Only its owner can read the files, because they
+// contain all rows and the verifiers of passwords.
+type directory string
+
+// temporaryPrefix begins the names of files that are being written. No valid name has it.
+const temporaryPrefix = ".tmp-"
+
+func (d directory) path(name string) (string, error) {
+	return filepath.Join(string(d), filepath.FromSlash(name)), checkName(name)
+}
+
+func (d directory) Put(_ context.Context, name string, data []byte) error {
+	path, err := d.path(name)
+	if err != nil {
+		return err
+	}
+	folder := filepath.Dir(path)
+	if err := createFolder(folder); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(folder, temporaryPrefix)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return syncFolder(folder)
+}
+
+// createFolder creates a folder and its parents so that they survive a power loss.
+func createFolder(path string) error {
+	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
+		return err
+	}
+	if err := createFolder(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncFolder(filepath.Dir(path))
+}
+
+func syncFolder(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+func (d directory) Get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+	path, err := d.path(name)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // opening a named pipe would block
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if info, err = f.Stat(); err != nil { // the file may have been replaced meanwhile
+		return nil, err
+	}
+	return readAll(f, name, info.Size(), limit)
+}
+
+func (d directory) List(_ context.Context, folder string) (map[string]int64, error) {
+	entries, err := os.ReadDir(filepath.Join(string(d), folder))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && !strings.HasPrefix(e.Name(), temporaryPrefix) {
+			sizes[e.Name()] = info.Size()
+		}
+	}
+	return sizes, nil
+}
+
+func (d directory) Delete(_ context.Context, name string) error {
+	path, err := d.path(name)
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (directory) Close() {}

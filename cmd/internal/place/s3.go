@@ -1,0 +1,114 @@
+package place
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// S3Options say where the S3 service is. Empty fields are taken from the usual AWS variables.
+type S3Options struct {
+	// Endpoint is a URL such as https://s3.example.com. The default is Amazon's service.
+	Endpoint string
+	Region   string
+}
+
+type bucket struct {
+	client       *minio.Client
+	transport    *http.Transport
+	name, prefix string
+}
+
+func openS3(path string, o S3Options) (Place, error) {
+	name, prefix, _ := strings.Cut(path, "/")
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("write s3://BUCKET/PREFIX: %w", err)
+	}
+	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+		prefix += "/"
+	}
+	endpoint, err := url.Parse(cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
+		return nil, errors.New("the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
+	}
+	// The chain has no provider that asks a machine's metadata service, so that the only host that a
+	// backup contacts is the endpoint.
+	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" {
+		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
+	}
+	b := &bucket{name: name, prefix: prefix}
+	isSecure := endpoint.Scheme == "https"
+	if b.transport, err = minio.DefaultTransport(isSecure); err != nil {
+		return nil, err
+	}
+	b.client, err = minio.New(endpoint.Host, &minio.Options{
+		Creds: keys, Secure: isSecure, Transport: b.transport,
+		Region: cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+	})
+	return b, err
+}
+
+// describe adds the object's address to an error of the service.
+func (b *bucket) describe(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		err = fs.ErrNotExist
+	}
+	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, err)
+}
+
+func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	// With the MD5 the service refuses data that was damaged on its way.
+	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
+		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+	return b.describe(name, err)
+}
+
+func (b *bucket) Get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, b.describe(name, err)
+	}
+	defer func() { err = errors.Join(err, body.Close()) }()
+	return readAll(body, name, info.Size, limit)
+}
+
+func (b *bucket) List(ctx context.Context, folder string) (map[string]int64, error) {
+	sizes, prefix := map[string]int64{}, b.prefix+folder+"/"
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+		if object.Err != nil {
+			return nil, b.describe(folder, object.Err)
+		}
+		sizes[strings.TrimPrefix(object.Key, prefix)] = object.Size
+	}
+	return sizes, ctx.Err()
+}
+
+func (b *bucket) Delete(ctx context.Context, name string) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	return b.describe(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+}
+
+func (b *bucket) Close() { b.transport.CloseIdleConnections() }

@@ -1,0 +1,369 @@
+package backup
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Target is the cluster into which a backup is restored.
+type Target struct {
+	Catalog *catalog.View
+	Level   uint32
+	// User is the current role. It owns a single restored table whose owner does not exist.
+	User schema.ObjectID
+	// ReserveIDs returns the first of n unused IDs.
+	ReserveIDs func(n int) (schema.ObjectID, error)
+}
+
+// Restore is the plan of a restore.
+type Restore struct {
+	// Parts are applied in order, one in each transaction.
+	Parts []*Part
+	Notes []string
+}
+
+// Part is what one transaction restores. All IDs are those of the target, unless stated otherwise.
+type Part struct {
+	Change schema.Change
+	// Tables maps the IDs in the backup to the tables that the client has yet to load.
+	Tables    map[schema.TableID]schema.TableID
+	Sequences []SequenceState
+	Frozen    []FrozenRange
+}
+
+// planner holds the state of PlanRestore.
+type planner struct {
+	Target
+	def Definition
+	// wanted are the descriptors to restore. They are decoded copies, which the planner changes.
+	wanted []descriptor
+	// ids maps the IDs in the backup to those in the target.
+	ids map[schema.ObjectID]schema.ObjectID
+	// kept are the IDs in the backup for which the target's object stays as it is.
+	kept map[schema.ObjectID]bool
+	// dropped maps what is overwritten to the ID in the backup of its replacement.
+	dropped map[schema.ObjectID]schema.ObjectID
+	notes   []string
+}
+
+// PlanRestore returns the changes that restore a backup, or the reason why it cannot be restored.
+func PlanRestore(def Definition, target Target) (*Restore, error) {
+	c, all, err := decodeCatalog(def.Catalog)
+	if err != nil {
+		return nil, err
+	}
+	if c.Level > target.Level {
+		return nil, sqlerr.NotSupported("restoring a backup of level %d into a cluster of level %d", c.Level, target.Level).
+			WithHint("Upgrade all nodes first.")
+	}
+	p := &planner{
+		Target: target, def: def, wanted: all, ids: map[schema.ObjectID]schema.ObjectID{},
+		kept: map[schema.ObjectID]bool{}, dropped: map[schema.ObjectID]schema.ObjectID{},
+	}
+	for _, d := range all {
+		forgetStorage(d)
+	}
+	if def.Table != 0 {
+		if err := p.selectTable(); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.matchNames(); err != nil {
+		return nil, err
+	}
+	survivors, err := p.checkDrops()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.assignIDs(); err != nil {
+		return nil, err
+	}
+	stored, err := p.translate()
+	if err != nil {
+		return nil, err
+	}
+	return &Restore{Parts: p.divide(append(stored, survivors...), c), Notes: p.notes}, nil
+}
+
+func errInvalid(format string, args ...any) error {
+	return sqlerr.New(sqlerr.InvalidParameterValue, "invalid catalog in the backup: %s", fmt.Sprintf(format, args...))
+}
+
+// decodeCatalog returns the descriptors of a backup. It checks that they refer only to each other.
+func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
+	var c Catalog
+	if err := json.Unmarshal(encoded, &c); err != nil {
+		return nil, nil, errInvalid("%v", err)
+	}
+	change, err := schema.DecodeChange(c.Descriptors)
+	if err != nil {
+		return nil, nil, errInvalid("%v", err)
+	}
+	all := descriptorsOf(change.Tables, change.Objects)
+	byID := map[schema.ObjectID]descriptor{}
+	for _, d := range all {
+		if byID[d.id()].exists() || schema.TemporaryNamespace(d.namespace()) {
+			return nil, nil, errInvalid("unexpected %s", d)
+		}
+		byID[d.id()] = d
+	}
+	for _, d := range all {
+		d.needs(func(id schema.ObjectID) {
+			if !byID[id].exists() && !isFixed(id) {
+				err = errInvalid("%s needs the missing object %d", d, id)
+			}
+		})
+		if r := d.object.Rollup(); r != nil {
+			rows, state, source := byID[schema.ObjectID(r.Rows)].table, byID[schema.ObjectID(r.State)].table, byID[r.Source]
+			if rows == nil || !rows.StoresRollup() || state == nil || source.table == nil && source.object.Rollup() == nil {
+				err = errInvalid("%s lacks its tables", d)
+			}
+		}
+	}
+	return &c, all, err
+}
+
+// forgetStorage removes what a descriptor says about the way in which its rows were stored, because
+// the restore writes them again. It also makes the default owner explicit, so that it is translated.
+func forgetStorage(d descriptor) {
+	if d.object != nil {
+		if !d.is(schema.RoleObject) {
+			d.object.Owner = cmp.Or(d.object.Owner, schema.BootstrapRole)
+		}
+		return
+	}
+	t := d.table
+	t.Owner = cmp.Or(t.Owner, schema.BootstrapRole)
+	t.StorageID, t.Since, t.Changed = 0, 0, 0
+	if len(t.Dropped) > 0 {
+		t.LastColumn, t.Dropped = t.NextColumn()-1, nil
+	}
+	for i := range t.Columns {
+		t.Columns[i].Missing = nil
+	}
+	// An unfinished CREATE INDEX CONCURRENTLY may yet fail on duplicates.
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
+	for i := range t.Indexes {
+		t.Indexes[i].Since = 0
+	}
+}
+
+// existing returns what has the name of d in the target.
+func (p *planner) existing(d descriptor) descriptor {
+	switch o := d.object; {
+	case d.table != nil:
+		return lookUp(p.Catalog, p.Catalog.Relation(d.table.Namespace, d.table.Name))
+	case o.Kind.Relation():
+		return lookUp(p.Catalog, p.Catalog.Relation(o.Namespace, o.Name))
+	case o.Kind == schema.DatabaseObject && isFixed(o.ID):
+		return lookUp(p.Catalog, o.ID)
+	case o.Kind == schema.DefaultsObject:
+		// The name consists of IDs. It matches nothing while the role or the schema is new.
+		role, namespace, letter := schema.DefaultsOf(o)
+		if p.ids[role] == 0 || namespace != 0 && p.ids[namespace] == 0 {
+			return descriptor{}
+		}
+		return descriptor{object: p.Catalog.Object(o.Kind, "", schema.DefaultsName(p.ids[role], p.ids[namespace], letter))}
+	default:
+		return descriptor{object: p.Catalog.Object(o.Kind, o.Namespace, o.Name)}
+	}
+}
+
+// maxListed is how many conflicts an error lists.
+const maxListed = 10
+
+// matchNames decides for each name that is taken whether the existing object is used or dropped.
+func (p *planner) matchNames() error {
+	// Roles and schemas come first, because default privileges are named after them.
+	rank := func(d descriptor) int {
+		if d.is(schema.RoleObject) || d.is(schema.NamespaceObject) {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(p.wanted, func(a, b descriptor) int { return rank(a) - rank(b) })
+	var conflicts []string
+	for _, d := range p.wanted {
+		how := replaced
+		if d.object != nil {
+			var err error
+			if how, err = treatmentOf(d.object.Kind); err != nil {
+				return err
+			}
+		} else if d.table.RollupID() != 0 {
+			continue // it is named after the new ID of its view
+		}
+		// A single table uses the types and sequences that it shares with others, and never replaces them.
+		borrowed := p.def.Table != 0 && d.table == nil && d.partOf() != schema.ObjectID(p.def.Table)
+		old := p.existing(d)
+		switch {
+		case !old.exists():
+		case borrowed && !canBorrow(d.object, old):
+			return sqlerr.New(sqlerr.DuplicateObject, "the table needs %s, which exists with another definition", d)
+		case borrowed:
+			p.ids[d.id()], p.kept[d.id()] = old.id(), true
+		case how == shared || isSameEnum(d.object, old.object):
+			// A built-in object that nobody has changed has nothing that could be lost.
+			isPristine := isFixed(old.id()) && old.object.Version == 0
+			p.ids[d.id()], p.kept[d.id()] = old.id(), !p.def.Overwrite && !isPristine
+		case p.def.Overwrite:
+			p.dropped[old.id()] = d.id()
+		default:
+			conflicts = append(conflicts, old.String())
+		}
+	}
+	if len(conflicts) == 0 {
+		return nil
+	}
+	err := sqlerr.New(sqlerr.DuplicateObject, "%s already exists", conflicts[0]).WithHint("Use --overwrite to replace what exists, or --table with --as.")
+	if len(conflicts) > 1 {
+		err.Detail = fmt.Sprintf("%d names are taken, among them %s.", len(conflicts), strings.Join(conflicts[:min(len(conflicts), maxListed)], ", "))
+	}
+	return err
+}
+
+func isSameEnum(a, b *schema.Object) bool {
+	return a != nil && b != nil && len(a.Labels) > 0 && slices.Equal(a.Labels, b.Labels)
+}
+
+// canBorrow reports whether old can stand for o. An enum may have gained labels since the backup.
+func canBorrow(o *schema.Object, old descriptor) bool {
+	return old.is(o.Kind) && !slices.ContainsFunc(o.Labels, func(label string) bool { return !slices.Contains(old.object.Labels, label) })
+}
+
+// checkDrops adds the parts of what is overwritten to the drops, and refuses to drop what others
+// depend on. It returns the remaining tables that lose a foreign key that referred to them.
+func (p *planner) checkDrops() (survivors []descriptor, err error) {
+	if len(p.dropped) == 0 {
+		return nil, nil
+	}
+	isDropped := func(id schema.ObjectID) bool { return p.dropped[id] != 0 }
+	all := descriptorsOf(p.Catalog.Tables(), allObjects(p.Catalog))
+	for _, d := range all {
+		if isDropped(d.partOf()) && !isDropped(d.id()) {
+			p.dropped[d.id()] = p.dropped[d.partOf()]
+		}
+	}
+	for _, d := range all {
+		if isDropped(d.id()) {
+			continue
+		}
+		d.needs(func(id schema.ObjectID) {
+			if isDropped(id) && err == nil {
+				err = sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot overwrite %s because %s depends on it", lookUp(p.Catalog, id), d).
+					WithHint("Drop what depends on it first, or restore the table under another name with --as.")
+			}
+		})
+		referrerDropped := func(id schema.TableID) bool { return isDropped(schema.ObjectID(id)) }
+		if d.table != nil && slices.ContainsFunc(d.table.Referrers, referrerDropped) {
+			t := d.table.Clone()
+			t.Referrers = slices.DeleteFunc(t.Referrers, referrerDropped)
+			survivors = append(survivors, descriptor{table: t})
+		}
+	}
+	return survivors, err
+}
+
+// assignIDs gives a new ID to everything that has none in the target. The IDs keep their order,
+// because a continuous aggregate must have a higher ID than the one below it.
+func (p *planner) assignIDs() error {
+	var fresh []schema.ObjectID
+	for _, d := range p.wanted {
+		if p.ids[d.id()] == 0 {
+			fresh = append(fresh, d.id())
+		}
+		if d.table != nil {
+			for _, x := range d.table.Indexes {
+				fresh = append(fresh, schema.ObjectID(x.ID))
+			}
+		}
+	}
+	slices.Sort(fresh)
+	// The last ID is for the schema that marks a restore of several parts as incomplete.
+	first, err := p.ReserveIDs(len(fresh) + 1)
+	for i, id := range append(fresh, markerID) {
+		p.ids[id] = first + schema.ObjectID(i)
+	}
+	return err
+}
+
+// translate puts the target's IDs into the wanted descriptors, and returns those to store.
+func (p *planner) translate() (stored []descriptor, err error) {
+	for _, d := range p.wanted {
+		isKept := p.kept[d.id()]
+		d.renumber(func(id schema.ObjectID) schema.ObjectID {
+			if isFixed(id) {
+				return cmp.Or(p.ids[id], id)
+			}
+			return p.ids[id]
+		})
+		if d.table != nil {
+			// Renumber names the tables of a continuous aggregate after their view.
+			(&schema.Change{Tables: []*schema.Table{d.table}}).Renumber(nil)
+			d.table.Referrers = slices.DeleteFunc(d.table.Referrers, func(id schema.TableID) bool { return id == 0 })
+			stored = append(stored, d)
+			continue
+		}
+		if d.is(schema.DefaultsObject) {
+			d.object.Name = schema.DefaultsName(schema.DefaultsOf(d.object))
+		}
+		if old := p.Catalog.ObjectByID(d.id()); old != nil {
+			d.object = p.merge(d.object, old, isKept)
+		}
+		if d.object != nil {
+			stored = append(stored, d)
+		}
+	}
+	// Overwriting must not lock out the role that is needed to finish the restore.
+	for _, d := range stored {
+		if d.id() == p.User && d.object.Role != nil && !d.object.Role.Superuser {
+			return nil, sqlerr.New(sqlerr.ObjectInUse, "cannot overwrite the current %s, which is no superuser in the backup", d)
+		}
+	}
+	return stored, nil
+}
+
+// merge returns what to store for an object o of the backup that exists as old, or nil for nothing.
+func (p *planner) merge(o, old *schema.Object, isKept bool) *schema.Object {
+	if p.def.Table != 0 {
+		return nil
+	}
+	// Stored rows have the numbers of the existing enum.
+	o.Numbers, o.Version = old.Numbers, old.Version
+	normal := old.Clone()
+	forgetStorage(descriptor{object: normal})
+	if slices.Equal(schema.AppendObject(nil, o), schema.AppendObject(nil, normal)) {
+		return nil
+	}
+	if !isKept {
+		return o
+	}
+	p.notes = append(p.notes, fmt.Sprintf("%s exists and differs from the backup; it was kept", descriptor{object: old}))
+	// The roles that this restore creates still get their memberships and privileges.
+	isNew := func(role schema.ObjectID) bool { return role != 0 && p.Catalog.ObjectByID(role) == nil }
+	merged, changed := old.Clone(), false
+	for _, g := range o.ACL {
+		// An empty list stands for the default privileges, which a single entry would revoke.
+		if isNew(g.Grantee) && len(old.ACL) > 0 {
+			merged.ACL, changed = append(merged.ACL, g), true
+		}
+	}
+	if o.Role != nil {
+		for _, m := range o.Role.Members {
+			if isNew(m.Role) {
+				merged.Role.Members, changed = append(merged.Role.Members, m), true
+			}
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return merged
+}

@@ -1,0 +1,173 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// maxNameBytes is the length of the longest identifier.
+const maxNameBytes = 63
+
+// selectTable reduces the wanted descriptors to one table, its sequences, and what those need.
+func (p *planner) selectTable() error {
+	all, byID := p.wanted, map[schema.ObjectID]descriptor{}
+	for _, d := range all {
+		byID[d.id()] = d
+	}
+	root := byID[schema.ObjectID(p.def.Table)]
+	t := root.table
+	switch {
+	case t == nil:
+		return sqlerr.New(sqlerr.UndefinedTable, "the backup has no table with the ID %d", p.def.Table)
+	case t.Materialized != nil || t.RollupID() != 0:
+		return sqlerr.NotSupported("restoring a materialized view or a continuous aggregate without its sources")
+	}
+	// The rows of other tables are from another time, so a foreign key to them might not hold.
+	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k schema.ForeignKey) bool {
+		if k.Table != t.ID {
+			p.notes = append(p.notes, fmt.Sprintf("foreign key %q refers to %s and was left out", k.Name, byID[schema.ObjectID(k.Table)]))
+		}
+		return k.Table != t.ID
+	})
+	own := []descriptor{root}
+	for _, d := range all {
+		if d.partOf() == root.id() {
+			own = append(own, d)
+		}
+	}
+	if err := p.rename(t, own[1:]); err != nil {
+		return err
+	}
+
+	selected := map[schema.ObjectID]bool{}
+	p.wanted = nil
+	var add func(d descriptor)
+	add = func(d descriptor) {
+		// The rows of other tables are not restored, and neither are roles.
+		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.table != nil && d.table != t {
+			return
+		}
+		selected[d.id()], p.wanted = true, append(p.wanted, d)
+		if d.object != nil && d.object.Sequence != nil && d.partOf() != root.id() {
+			d.object.Sequence.OwnerTable, d.object.Sequence.OwnerColumn, d.object.Sequence.Identity = 0, 0, false
+		}
+		d.eachID(func(id schema.ObjectID) { add(byID[id]) })
+		for _, other := range all {
+			if other.is(schema.NamespaceObject) && other.object.Name == d.namespace() {
+				add(other)
+			}
+		}
+	}
+	for _, d := range own {
+		add(d)
+	}
+	p.matchRoles(all)
+	return nil
+}
+
+// matchRoles maps the roles of the backup to those of the target. It creates none, because restoring
+// a table must not bring back a login that has been dropped.
+func (p *planner) matchRoles(all []descriptor) {
+	missing := map[schema.ObjectID]string{}
+	for _, d := range all {
+		if !d.is(schema.RoleObject) {
+			continue
+		}
+		if old := p.existing(d); old.exists() {
+			p.ids[d.id()] = old.id()
+		} else {
+			p.ids[d.id()], missing[d.id()] = p.User, d.object.Name
+		}
+	}
+	for _, d := range p.wanted {
+		var owner schema.ObjectID
+		if d.table != nil {
+			owner = d.table.Owner
+		} else {
+			owner = d.object.Owner
+		}
+		note := func(role schema.ObjectID, effect string) {
+			text := fmt.Sprintf("role %q does not exist; %s", missing[role], effect)
+			if d.table != nil && !slices.Contains(p.notes, text) {
+				p.notes = append(p.notes, text)
+			}
+		}
+		if missing[owner] != "" {
+			note(owner, "the current role owns the table")
+		}
+		d.walk(func(pointer any) {
+			if acl, ok := pointer.(*[]schema.Grant); ok {
+				*acl = slices.DeleteFunc(*acl, func(g schema.Grant) bool {
+					isLost := missing[g.Grantee] != "" && g.Grantee != owner
+					if isLost {
+						note(g.Grantee, "its privileges were left out")
+					}
+					return isLost
+				})
+			}
+		})
+	}
+}
+
+// rename gives t its new name. Its indexes and sequences are renamed too, because they share the
+// namespace with those of the original table.
+func (p *planner) rename(t *schema.Table, parts []descriptor) error {
+	oldName, namespace, name := t.Name, cmp.Or(p.def.AsSchema, t.Namespace), cmp.Or(p.def.AsName, t.Name)
+	if namespace == t.Namespace && name == t.Name {
+		return nil
+	}
+	if len(name) > maxNameBytes || strings.ContainsRune(name, 0) {
+		return sqlerr.New(sqlerr.InvalidName, "the new name of the table must have at most %d bytes, and no zero byte", maxNameBytes)
+	}
+	if namespace != t.Namespace && (!p.Catalog.HoldsTables(namespace) || schema.TemporaryNamespace(namespace)) {
+		return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespace)
+	}
+	t.Namespace, t.Name = namespace, name
+	taken := map[string]bool{name: true}
+	derive := func(old string) string {
+		base := name + "_" + strings.TrimPrefix(old, oldName+"_")
+		for n, suffix := 1, ""; ; n, suffix = n+1, fmt.Sprint(n) {
+			candidate := strings.ToValidUTF8(base[:min(len(base), maxNameBytes-len(suffix))], "") + suffix
+			if !taken[candidate] && p.isFree(namespace, candidate, name) {
+				taken[candidate] = true
+				return candidate
+			}
+		}
+	}
+	if t.KeyName != "" {
+		t.KeyName = derive(t.KeyName)
+	}
+	for i := range t.Indexes {
+		t.Indexes[i].Name = derive(t.Indexes[i].Name)
+	}
+	for _, part := range parts {
+		if o := part.object; o != nil {
+			before := format.String(qualified(o.Namespace, o.Name)) + "::regclass"
+			o.Namespace, o.Name = namespace, derive(o.Name)
+			after := format.String(qualified(o.Namespace, o.Name)) + "::regclass"
+			for i := range t.Columns {
+				t.Columns[i].Default = strings.ReplaceAll(t.Columns[i].Default, before, after)
+			}
+		}
+	}
+	return nil
+}
+
+// isFree reports whether a name is unused, or is used by a part of the table that the restore replaces.
+func (p *planner) isFree(namespace, name, table string) bool {
+	holder, _ := p.Catalog.Index(namespace, name)
+	holder = cmp.Or(holder, p.Catalog.TableByKeyName(namespace, name))
+	if o := p.Catalog.Object(schema.SequenceObject, namespace, name); o != nil {
+		holder = p.Catalog.TableByID(schema.TableID(o.Sequence.OwnerTable))
+	}
+	if holder != nil {
+		return holder.Name == table
+	}
+	return p.Catalog.Relation(namespace, name) == 0
+}

@@ -1,0 +1,210 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// namesBackup reports whether a COPY is a step of the protocol that package backup describes.
+func namesBackup(st *ast.Copy) bool {
+	return st.Table != nil && slices.Equal(st.Table.Parts, []string{"pg_catalog", backup.Relation})
+}
+
+func errBackupProtocol(problem string) error {
+	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "invalid use of %s: %s", backup.Relation, problem).
+		WithHint("Use the commands fasti backup and fasti restore.")
+}
+
+// backupStep runs one step of a backup or a restore.
+func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer) error {
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	a, err := s.authority()
+	if err != nil {
+		return err
+	}
+	if !a.superuser {
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be superuser to back up or restore")
+	}
+	var r backup.Request
+	if len(st.Options) != 1 || st.Cols != nil || st.Where != nil {
+		return errBackupProtocol("a request is required")
+	}
+	if text, ok := st.Options[0].Value.(*ast.Const); !ok || json.Unmarshal([]byte(text.Raw), &r) != nil {
+		return errBackupProtocol("the request is malformed")
+	}
+	switch {
+	case st.From != (r.Step == backup.StepPlan || r.Step == backup.StepLoad):
+		return errBackupProtocol("the step has the other direction")
+	case s.tx.status != txBlock || len(s.tx.points) > 0:
+		return errBackupProtocol("it needs a transaction block without savepoints")
+	}
+	var rows int64
+	var answer any
+	switch r.Step {
+	case backup.StepSnapshot:
+		answer, err = s.takeBackupSnapshot(ctx)
+	case backup.StepSlices:
+		answer, err = s.listBackupSlices(ctx, r.Table)
+	case backup.StepRead:
+		rows, err = s.readBackupRows(ctx, r, w)
+	case backup.StepPlan:
+		err = s.planRestore(ctx, a.current.ID, w)
+	case backup.StepDefine:
+		answer, err = s.defineRestored(ctx)
+	case backup.StepLoad:
+		rows, err = s.loadRestored(ctx, r.Table, w)
+	default:
+		return sqlerr.NotSupported("the backup step %q", r.Step)
+	}
+	s.tx.ran++
+	if err == nil && answer != nil {
+		err = sendJSON(w, answer)
+	}
+	if err == nil {
+		s.completeRows(w, "COPY", rows)
+	}
+	return err
+}
+
+func sendJSON(w *pgwire.Writer, v any) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	w.CopyOut(1, false)
+	for piece := range slices.Chunk(data, 64<<10) {
+		if err := w.CopyRow(piece); err != nil {
+			return err
+		}
+	}
+	w.CopyDone()
+	return nil
+}
+
+func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, error) {
+	if s.tx.isolationName(s) != "repeatable read" || s.tx.ran > 0 || s.tx.txn != nil {
+		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
+	}
+	// The catalog has no history. It is that of the snapshot if it is the same before and after.
+	view := s.view()
+	t, err := s.data(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if s.view().DefinitionsRev() != view.DefinitionsRev() {
+		return nil, backup.ErrChanged("the catalog")
+	}
+	snapshot := &backup.Snapshot{Timestamp: t.ReadTS(), Catalog: view, Cluster: s.engine.Cluster.View()}
+	if snapshot.Frozen, err = s.engine.Rollups.Frozen(ctx, t, view); err != nil {
+		return nil, err
+	}
+	s.tx.backup = snapshot
+	return snapshot.Summarize(s.database, func(id schema.ObjectID) (int64, bool, error) {
+		last, called, err := s.sequences.State(ctx, uint32(id))
+		if err != nil && s.view().ObjectByID(id) == nil {
+			err = backup.ErrChanged("the catalog")
+		}
+		return last, called, err
+	})
+}
+
+// backupTable returns a table as it was when the backup's snapshot was taken.
+func (s *Session) backupTable(id schema.TableID) (*schema.Table, error) {
+	if s.tx.backup == nil {
+		return nil, errBackupProtocol("there is no snapshot")
+	}
+	t := s.tx.backup.Catalog.TableByID(id)
+	if t == nil || schema.TemporaryNamespace(t.Namespace) {
+		return nil, errBackupProtocol("the snapshot has no such table")
+	}
+	return t, nil
+}
+
+// planBackupQuery plans the query that build writes for the current names of a table.
+func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View) (backup.Query, error)) (*plan, []vector.Datum, error) {
+	for {
+		view := s.view()
+		q, err := build(view)
+		if err != nil {
+			return nil, nil, err
+		}
+		list, err := parse.Parse(q.Text, parse.Options{})
+		if err != nil {
+			return nil, nil, err
+		}
+		p, err := s.begin(ctx, &statement{text: q.Text, ast: list[0].AST, given: q.Types})
+		if s.view().DefinitionsRev() == view.DefinitionsRev() || ctx.Err() != nil {
+			return p, q.Params, err
+		}
+	}
+}
+
+func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*backup.Listing, error) {
+	t, err := s.backupTable(id)
+	if err != nil {
+		return nil, err
+	}
+	snapshot := s.tx.backup
+	listing := &backup.Listing{Signature: snapshot.Signature(t), Rows: -1}
+	if t.Materialized != nil && !t.Materialized.Populated {
+		return listing, nil
+	}
+	if _, expires := t.TTL(); !expires && t.RollupID() == 0 {
+		p, _, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) { return backup.CountQuery(now, t) })
+		if err == nil {
+			err = s.runOnce(ctx, p, nil, func(b *vector.Batch) { listing.Rows = vector.At(b.Cols[0], 0).I })
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	changes, err := s.tx.txn.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, 0)
+	if err != nil {
+		return nil, err
+	}
+	// The sizes only guide the division into files, so the backup can do without them.
+	sizes, _ := s.engine.Monitor.Slices(ctx, t.Storage(), snapshot.Timestamp, false)
+	listing.Slices = snapshot.Slices(t, changes, func(start int64) int64 { return sizes[start].Written })
+	return listing, s.checkStillStored(ctx, t, backup.AllTimes())
+}
+
+func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwire.Writer) (int64, error) {
+	t, err := s.backupTable(r.Table)
+	if err != nil {
+		return 0, err
+	}
+	options, err := copyio.ParseOptions(nil, false, s.Encoding())
+	if err != nil {
+		return 0, err
+	}
+	p, params, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) { return s.tx.backup.RowsQuery(now, t, r.Range) })
+	if err != nil {
+		return 0, err
+	}
+	rows, err := s.copyTo(ctx, p, params, options, w)
+	if err != nil {
+		return 0, err
+	}
+	return rows, s.checkStillStored(ctx, t, r.Range)
+}
+
+func (s *Session) checkStillStored(ctx context.Context, t *schema.Table, r backup.Range) error {
+	if err := s.catchUp(ctx); err != nil {
+		return err
+	}
+	return s.tx.backup.CheckStored(s.engine.Cluster.View(), t, r)
+}

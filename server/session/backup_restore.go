@@ -1,0 +1,191 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// checkMayRestore refuses a transaction in which tables cannot be filled without a limit.
+func (s *Session) checkMayRestore() error {
+	switch {
+	case s.tx.isReadOnly(s):
+		return sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot restore in a read-only transaction")
+	case s.tx.isolationName(s) == "repeatable read" || s.tx.catalog != nil:
+		return errBackupProtocol("a restore needs a READ COMMITTED transaction of its own")
+	}
+	return nil
+}
+
+// planRestore reads the catalog of a backup and keeps the plan for restoring it in the session.
+func (s *Session) planRestore(ctx context.Context, user schema.ObjectID, w *pgwire.Writer) error {
+	s.restorePlan = nil
+	if err := s.checkMayRestore(); err != nil {
+		return err
+	}
+	in, err := w.CopyIn(ctx, 1, false)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	for {
+		piece, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		if data = append(data, piece...); len(data) > backup.MaxDefinitionBytes {
+			return sqlerr.New(sqlerr.ProgramLimitExceeded, "the catalog of the backup exceeds %d bytes", backup.MaxDefinitionBytes)
+		}
+	}
+	var def backup.Definition
+	if json.Unmarshal(data, &def) != nil {
+		return errBackupProtocol("the definition is malformed")
+	}
+	view := s.view()
+	s.restorePlan, err = backup.PlanRestore(def, backup.Target{
+		Catalog: view, Level: s.engine.Cluster.View().Level(), User: user,
+		ReserveIDs: func(n int) (schema.ObjectID, error) { return s.engine.Catalog.ReserveIDs(ctx, n) },
+	})
+	return err
+}
+
+// defineRestored applies the next part of the restore to the transaction's catalog.
+func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
+	if err := s.checkMayRestore(); err != nil {
+		return nil, err
+	}
+	restore := s.restorePlan
+	if restore == nil || len(restore.Parts) == 0 {
+		return nil, errBackupProtocol("there is no plan")
+	}
+	part := restore.Parts[0]
+	answer := &backup.Defined{Tables: slices.Sorted(maps.Keys(part.Tables)), More: len(restore.Parts) > 1, Notes: restore.Notes}
+	restore.Parts, restore.Notes = restore.Parts[1:], nil
+
+	t, err := s.transaction()
+	if err != nil {
+		return nil, err
+	}
+	s.tx.wrote, s.tx.catalog = true, s.engine.Catalog.Begin()
+	s.lockEagerly()
+	for _, storage := range changes(&physical.Change{Change: &part.Change}, s.view()) {
+		if err := t.ChangeTable(ctx, storage); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.refresh(ctx); err != nil {
+		return nil, err
+	}
+	// The plan was made before the locks were held, and perhaps several transactions ago.
+	if err := part.CheckDrops(s.view()); err != nil {
+		return nil, err
+	}
+	if err := s.tx.catalog.ApplyReserved(ctx, &part.Change); err != nil {
+		return nil, restoreError(err)
+	}
+	s.changed()
+	if err := s.openDrafts(ctx); err != nil {
+		return nil, err
+	}
+	for _, state := range part.Sequences {
+		// A sequence may stand outside its bounds after ALTER SEQUENCE, which setval would refuse.
+		q := s.view().ObjectByID(state.ID).Sequence
+		last := min(max(state.Last, q.Min), q.Max)
+		if err := s.sequences.Set(ctx, uint32(state.ID), last, state.Called || last != state.Last); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range part.Frozen {
+		if t, err = s.data(ctx); err != nil {
+			return nil, err
+		}
+		if err := s.engine.Rollups.RestoreFrozen(ctx, t, s.view(), rollup.FrozenRange(f)); err != nil {
+			return nil, err
+		}
+	}
+	s.tx.restoring = part
+	return answer, nil
+}
+
+func restoreError(err error) error {
+	switch {
+	case errors.Is(err, catalog.ErrTableExists), errors.Is(err, catalog.ErrObjectExists):
+		return sqlerr.New(sqlerr.DuplicateObject, "%v", err)
+	case errors.Is(err, schema.ErrInvalid), errors.Is(err, catalog.ErrNoNamespace):
+		return sqlerr.New(sqlerr.InvalidParameterValue, "%v", err)
+	}
+	return err
+}
+
+// loadRestored fills a restored table with the client's rows. It computes only the entries of indexes:
+// the rows have passed their constraints already, and have the values of their generated columns.
+func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire.Writer) (int64, error) {
+	part := s.tx.restoring
+	if part == nil || part.Tables[id] == 0 {
+		return 0, errBackupProtocol("the table is not being restored")
+	}
+	table := s.view().TableByID(part.Tables[id])
+	if delete(part.Tables, id); table == nil {
+		return 0, errBackupProtocol("the table has been dropped")
+	}
+	derived, err := planner.Derived(s.view(), table)
+	if err != nil {
+		return 0, err
+	}
+	deriver, err := write.NewDeriver(table, derived)
+	if err != nil {
+		return 0, err
+	}
+	t, err := s.data(ctx)
+	if err != nil {
+		return 0, err
+	}
+	q, err := s.opContext(ctx, nil)
+	if err != nil {
+		return 0, err
+	}
+	defer q.Close()
+	options, err := copyio.ParseOptions(nil, true, s.Encoding())
+	if err != nil {
+		return 0, err
+	}
+	var columns []copyio.Column
+	for _, c := range table.Columns {
+		columns = append(columns, copyio.Column{Name: c.Name, Type: c.Type})
+	}
+	source := &copySource{}
+	if source.reader, err = copyio.NewReader(source.read, options, table.Name, columns, s.valuesNow()); err != nil {
+		return 0, err
+	}
+	defer source.reader.Close()
+	if source.in, err = w.CopyIn(ctx, len(columns), false); err != nil {
+		return 0, err
+	}
+	return t.Fill(ctx, table, func() (*vector.Batch, error) {
+		if err := q.Check(); err != nil {
+			return nil, err
+		}
+		b, err := source.reader.Next()
+		if err != nil {
+			return nil, err
+		}
+		return deriver.Derive(q, b)
+	})
+}
