@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -142,8 +143,9 @@ func forgetStorage(d descriptor) {
 	t := d.table
 	t.Owner = cmp.Or(t.Owner, schema.BootstrapRole)
 	t.StorageID, t.Since, t.Changed = 0, 0, 0
-	if len(t.Dropped) > 0 {
-		t.LastColumn, t.Dropped = t.NextColumn()-1, nil
+	for i, c := range t.Dropped {
+		// A dropped column only keeps its number now, and its own type may be gone.
+		t.Dropped[i] = schema.Column{ID: c.ID, Type: types.Of(types.Bool)}
 	}
 	for i := range t.Columns {
 		t.Columns[i].Missing = nil

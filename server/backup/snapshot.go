@@ -40,7 +40,7 @@ func errTableChanged(t *schema.Table) error { return ErrChanged(fmt.Sprintf("tab
 // allObjects returns the objects of every kind, including kinds that treatmentOf does not know.
 func allObjects(view *catalog.View) (all []*schema.Object) {
 	for kind := range math.MaxUint8 {
-		all = append(all, view.Objects(schema.ObjectKind(kind+1))...)
+		all = append(all, view.Objects(schema.ObjectKind(kind))...)
 	}
 	return all
 }

@@ -70,7 +70,6 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	default:
 		return sqlerr.NotSupported("the backup step %q", r.Step)
 	}
-	s.tx.ran++
 	if err == nil && answer != nil {
 		err = sendJSON(w, answer)
 	}
@@ -96,7 +95,7 @@ func sendJSON(w *pgwire.Writer, v any) error {
 }
 
 func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, error) {
-	if s.tx.isolationName(s) != "repeatable read" || s.tx.ran > 0 || s.tx.txn != nil {
+	if s.tx.isolationName(s) != "repeatable read" || s.tx.ran > 1 {
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.
