@@ -52,7 +52,7 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
-E2E = $(addprefix %/e2e/,bench cluster differential ingest install isolation layering logictest manual recovery rollup)
+E2E = $(addprefix %/e2e/,backup bench cluster differential ingest install isolation layering logictest manual recovery rollup)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
@@ -174,6 +174,10 @@ bench-fresh: deps ## the part of bench that times a one-host query during a load
 
 bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one
 	$(GO) test ./e2e/bench -run TestRollup -bench-report -v -count 1 -timeout 10m
+
+.PHONY: bench-backup
+bench-backup: deps ## backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS
+	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestBackupRate -bench-report -v -count 1 -timeout 30m
 
 bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
 	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m

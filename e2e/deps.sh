@@ -3,6 +3,15 @@
 # as the oracle, two Python drivers, postgres_exporter, Node.js and Chromium for the web console,
 # and a C compiler for the race detector (Debian or Ubuntu).
 set -euo pipefail
+# The S3 server of e2e/backup. Debian's rclone is too old to have "serve s3".
+tools=$(cd "$(dirname "$0")/.." && pwd)/bin/tools
+if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *--auth-key* ]]; then
+  if command -v micromamba >/dev/null; then
+    micromamba create -q -y -p "$tools" -c conda-forge rclone
+  else
+    GOBIN=$tools/bin go install github.com/rclone/rclone@v1.73.3
+  fi
+fi
 want=()
 command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)

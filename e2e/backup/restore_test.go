@@ -136,8 +136,8 @@ func TestOneTable(t *testing.T) {
 	require.Contains(t, out, `role "readers" does not exist`)
 	require.Equal(t, "4|120", psql(t, other, "INSERT INTO orders (customer) VALUES (7) RETURNING id, ticket"))
 	succeeds(t, restoreArgs(other, place, "--table", "shop.customers")...)
-	require.Equal(t, "2\n0\nfasti", psql(t, other, countTables, "SELECT count(*) FROM pg_roles WHERE rolname IN ('ada', 'readers')",
-		"SELECT tableowner FROM pg_tables WHERE tablename = 'customers'"))
+	require.Equal(t, "2\n0\nt", psql(t, other, countTables, "SELECT count(*) FROM pg_roles WHERE rolname IN ('ada', 'readers')",
+		"SELECT tableowner = current_user FROM pg_tables WHERE tablename = 'customers'"))
 }
 
 func TestDamageIsRefused(t *testing.T) {
