@@ -170,8 +170,9 @@ func (w *Watcher) look(resize bool) {
 		return
 	}
 	free := w.free.Load()
-	// Space that appears on a nearly full disk may be gone a moment later, so the ballast waits.
-	if resize && !w.full.Load() {
+	// Space that appears on a nearly full disk may be gone a moment later, so resizing waits.
+	// A missing ballast does not wait, because the writes that resume below could take its space.
+	if w.ballast == 0 || resize && !w.full.Load() {
 		w.resizeBallast(marks)
 	}
 	if free >= marks.start() {

@@ -203,3 +203,21 @@ func TestStartOnSmallBallast(t *testing.T) {
 		require.Len(t, stopped, 1)
 	})
 }
+
+// A removed ballast is back before writes resume, because they could otherwise take its space.
+func TestBallastReturnsBeforeWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &fakeDisk{FS: store.MemFS()}
+		d.free.Store(MarksOf(total).Low - 1)
+		w, err := Watch(Options{FS: d, Stop: func(error) {}})
+		require.NoError(t, err)
+		defer w.Close()
+		require.Error(t, w.Room())
+		require.False(t, d.ballast())
+
+		d.free.Store(total / 2)
+		time.Sleep(interval + interval/2)
+		require.NoError(t, w.Room())
+		require.True(t, d.ballast())
+	})
+}
