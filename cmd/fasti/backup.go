@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/load"
 	"github.com/dejaq/fasti/cmd/internal/place"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // placeFlags are the flags that backup and restore share.
@@ -145,15 +146,21 @@ func restoreBackup(dsn string, p place.Place, id string, o backup.RestoreOptions
 		return 0
 	}
 	printTransferError(err)
-	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Hint != "" {
+	refused, isRefused := errors.AsType[*pgconn.PgError](err)
+	if isRefused && refused.Hint != "" {
 		fmt.Fprintln(os.Stderr, "fasti:", refused.Hint)
+	}
+	advice := "run the command again with --overwrite"
+	if isRefused && refused.Code == sqlerr.ProgramLimitExceeded {
+		// The same command would exceed the limit again, and --overwrite only adds drops to the transaction.
+		advice = "restore into an empty cluster, or restore single tables with --table"
 	}
 	switch {
 	case done.Unknown:
 		return fail(exitFailure, errors.New("the commit was not confirmed; check whether the tables exist"))
 	case done.Changed:
-		return fail(exitFailure, fmt.Errorf("only %s restored, and the schema %s marks that; run the command again with --overwrite",
-			countTables(done.Tables), protocol.IncompleteSchema))
+		return fail(exitFailure, fmt.Errorf("only %s restored, and the schema %s marks that; %s",
+			countTables(done.Tables), protocol.IncompleteSchema, advice))
 	}
 	return fail(exitFailure, errors.New("nothing was restored"))
 }

@@ -211,6 +211,9 @@ func (p *planner) matchNames() error {
 			return sqlerr.New(sqlerr.DuplicateObject, "the table needs %s, which exists with another definition", d)
 		case borrowed:
 			p.ids[d.id()], p.kept[d.id()] = old.id(), true
+			if d.is(schema.SequenceObject) {
+				p.notes = append(p.notes, fmt.Sprintf("%s exists and keeps its position, which may be behind the restored rows", old))
+			}
 		case how == shared || isSameEnum(d.object, old.object):
 			// A built-in object that nobody has changed has nothing that could be lost.
 			isPristine := isFixed(old.id()) && old.object.Version == 0

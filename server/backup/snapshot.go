@@ -95,9 +95,13 @@ func (s *Snapshot) Summarize(database string, position func(schema.ObjectID) (la
 func (s *Snapshot) Signature(t *schema.Table) string {
 	h := sha256.New()
 	fmt.Fprintln(h, s.Cluster.ClusterID(), t.Storage(), t.Time, t.TimeUnit, t.Origin, t.Width)
+	// Resetting ttl_column or changing its unit shows expired rows again, without a commit to their slices.
+	if ttl, expires := t.TTL(); expires {
+		fmt.Fprintln(h, "ttl", ttl.Index.ID, ttl.Unit)
+	}
 	for _, c := range t.Columns {
 		fmt.Fprintln(h, c.ID, typeSignature(c.Type), c.Missing)
-		if strings.Contains(c.Type.String(), "reg") {
+		if c.Type.Def == nil && strings.HasPrefix(c.Type.String(), "reg") {
 			fmt.Fprintln(h, s.Catalog.DefinitionsRev()) // the text of a regclass is the name of any object
 		}
 	}

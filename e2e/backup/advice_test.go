@@ -1,0 +1,55 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestKeptSequenceIsReported restores a table whose rows are ahead of a sequence that it shares.
+func TestKeptSequenceIsReported(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	psql(t, node, "CREATE SEQUENCE ids START 50", "CREATE TABLE t (id int DEFAULT nextval('ids'))", "INSERT INTO t DEFAULT VALUES")
+	backUp(t, node, place)
+	psql(t, node, "DROP TABLE t", "ALTER SEQUENCE ids RESTART WITH 7")
+	require.Contains(t, succeeds(t, restoreArgs(node, place, "--table", "t")...), "sequence public.ids exists and keeps its position")
+	require.Equal(t, "7", psql(t, node, "SELECT last_value FROM ids"))
+}
+
+// TestEnumIsNoRegType checks that unrelated DDL does not make a backup read a table again.
+func TestEnumIsNoRegType(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	psql(t, node, "CREATE TYPE region AS ENUM ('eu')", "CREATE TABLE t (r region, rs region[])", "INSERT INTO t VALUES ('eu', '{eu}')")
+	backUp(t, node, place)
+	psql(t, node, "CREATE VIEW v AS SELECT 1")
+	_, read := backUp(t, node, place)
+	require.Regexp(t, `^0\b`, read)
+}
+
+// TestTooManyConnectedTables overwrites more connected tables than one transaction can change.
+// Running that restore again cannot help.
+func TestTooManyConnectedTables(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	var script strings.Builder
+	script.WriteString("BEGIN; CREATE TABLE hub (id int PRIMARY KEY);")
+	for i := range 500 {
+		fmt.Fprintf(&script, "CREATE TABLE t%d (id serial PRIMARY KEY, h int REFERENCES hub, u int UNIQUE);\n", i)
+		if i%100 == 99 {
+			script.WriteString("COMMIT; BEGIN;")
+		}
+	}
+	script.WriteString("COMMIT;")
+	path := filepath.Join(t.TempDir(), "script.sql")
+	require.NoError(t, os.WriteFile(path, []byte(script.String()), 0o600))
+	psql(t, node, `\i `+path)
+	backUp(t, node, place)
+	fails(t, "restore into an empty cluster", restoreArgs(node, place, "--overwrite")...)
+	require.Equal(t, "501", psql(t, node, countTables))
+}
