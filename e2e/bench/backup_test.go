@@ -64,6 +64,7 @@ func sizeOfFiles(t *testing.T, root string) (size int64) {
 
 // TestBackupRate compares fasti backup and fasti restore with pg_dump and pg_restore on PostgreSQL.
 // It also prints the size of a second backup after one new day, and the memory for ten times the rows.
+// The sample in testdata has only six days, so its figure for one new day says little.
 func TestBackupRate(t *testing.T) {
 	if !*reportFlag {
 		t.Skip("make bench-backup runs it")

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -178,14 +179,79 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	if source.in, err = w.CopyIn(ctx, len(columns), false); err != nil {
 		return 0, err
 	}
+	rows := newLookahead(table, source.reader)
 	return t.Fill(ctx, table, func() (*vector.Batch, error) {
 		if err := q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := source.reader.Next()
+		b, err := rows.next(ctx, t)
 		if err != nil {
 			return nil, err
 		}
 		return deriver.Derive(q, b)
+	})
+}
+
+// lookaheadRows and lookaheadBytes bound the rows that a lookahead holds.
+const (
+	lookaheadRows  = 16 * vector.MaxRows
+	lookaheadBytes = 8 << 20
+)
+
+// lookahead reads several batches ahead and creates their shards together. Creating shards costs a
+// write to etcd, and nearly every batch of a restore reaches new slices.
+type lookahead struct {
+	table    *schema.Table
+	reader   *copyio.Reader
+	rows     *vector.Builder
+	window   vector.Window
+	returned int // rows
+	atEnd    bool
+}
+
+func newLookahead(table *schema.Table, reader *copyio.Reader) *lookahead {
+	var kinds []vector.Kind
+	for _, c := range table.Columns {
+		kinds = append(kinds, vector.KindOf(c.Type))
+	}
+	return &lookahead{table: table, reader: reader, rows: vector.NewBuilder(kinds...)}
+}
+
+// next returns the next batch, or nil at the end.
+func (l *lookahead) next(ctx context.Context, t *txn.Txn) (*vector.Batch, error) {
+	if !l.table.Sliced() {
+		return l.reader.Next()
+	}
+	if l.returned >= l.rows.Len() {
+		if err := l.refill(ctx, t); err != nil || l.rows.Len() == 0 {
+			return nil, err
+		}
+	}
+	l.returned += vector.MaxRows
+	return l.batchAt(l.returned - vector.MaxRows), nil
+}
+
+func (l *lookahead) batchAt(from int) *vector.Batch {
+	return l.window.Slice(l.rows.Columns(), from, min(from+vector.MaxRows, l.rows.Len()))
+}
+
+func (l *lookahead) refill(ctx context.Context, t *txn.Txn) error {
+	l.rows.Reset()
+	l.returned = 0
+	for !l.atEnd && l.rows.Len() < lookaheadRows && l.rows.Used() < lookaheadBytes {
+		b, err := l.reader.Next()
+		if l.atEnd = b == nil; err == nil && b != nil {
+			err = l.rows.Append(b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return t.Expect(ctx, l.table, func(yield func(*vector.Batch) bool) {
+		for from := 0; from < l.rows.Len(); from += vector.MaxRows {
+			if !yield(l.batchAt(from)) {
+				return
+			}
+		}
 	})
 }
