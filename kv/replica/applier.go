@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // applyQueue holds the committed entries that a group has still to apply. It needs
@@ -200,15 +199,7 @@ func (g *Group) apply(e *pb.Entry) error {
 
 // applyMembers applies a change of members: raft learns of it in the worker.
 func (g *Group) applyMembers(e *pb.Entry) error {
-	var cc pb.ConfChangeI
-	var err error
-	if e.GetType() == pb.EntryConfChange {
-		v1 := &pb.ConfChange{}
-		err, cc = proto.Unmarshal(e.Data, v1), v1
-	} else {
-		v2 := &pb.ConfChangeV2{}
-		err, cc = proto.Unmarshal(e.Data, v2), v2
-	}
+	cc, err := decodeMemberChange(e)
 	if err != nil {
 		return fmt.Errorf("change of members: %w", err)
 	}

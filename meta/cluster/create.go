@@ -174,6 +174,12 @@ func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside sch
 	if err != nil {
 		return err
 	}
+	e.add(t, id, group)
+	return nil
+}
+
+// add adds a shard to the run, in the given group.
+func (e *runEdit) add(t *schema.Table, id schema.ShardID, group schema.GroupID) {
 	s := schema.Shard{ID: id, Group: group, State: schema.ShardPre}
 	if t.Sliced() && id.Partition != schema.NullPartition {
 		s.End = t.SliceEnd(id.Start)
@@ -190,7 +196,6 @@ func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside sch
 	ch := e.own(i)
 	at, _ := findShard(ch.shards, id)
 	ch.shards = slices.Insert(ch.shards, at, s)
-	return nil
 }
 
 // choose returns the group of a new shard. spread is nil if one node leads all groups.

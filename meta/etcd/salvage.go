@@ -1,0 +1,225 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/txn"
+	"go.etcd.io/etcd/server/v3/lease"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	etcdschema "go.etcd.io/etcd/server/v3/storage/schema"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"google.golang.org/protobuf/proto"
+)
+
+// This file reads a member's files without a majority, and creates a new store from them.
+//
+// etcd's own forced new cluster is not used, for three reasons. It discards the log entries that the
+// member does not know to be committed, although they may have been acknowledged. It cannot start
+// from a learner. And it keeps the old revisions, some of which the lost members have used already.
+
+// Salvage is the content of a stopped member, with its whole log applied.
+type Salvage struct {
+	// KVs are all keys in order, as of Revision.
+	KVs      []KV
+	Revision int64
+	// Member is the ID of the member that was read.
+	Member uint64
+	// Voters are the IDs of the voting members. It is nil if the log was changing them.
+	Voters []uint64
+
+	lastTerm, lastIndex uint64
+}
+
+// Compare orders two members by how recent their logs are, as a Raft election does.
+func (s *Salvage) Compare(o *Salvage) int {
+	return cmp.Or(cmp.Compare(s.lastTerm, o.lastTerm), cmp.Compare(s.lastIndex, o.lastIndex))
+}
+
+// ReadSalvage reads the voter or learner in dir, which must not be running. It changes nothing in
+// dir and uses no network.
+func ReadSalvage(ctx context.Context, dir string) (s *Salvage, err error) {
+	scratch, err := os.MkdirTemp("", "fasti-salvage-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		// etcd panics when it meets a corrupt database.
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%v", p)
+		}
+		if err = errors.Join(err, os.RemoveAll(scratch)); err != nil {
+			s, err = nil, fmt.Errorf("etcd: read the store in %s: %w", dir, err)
+		}
+	}()
+	logger := zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic))
+	snapshots, err := wal.ValidSnapshotEntries(logger, datadir.ToWALDir(dir))
+	if err != nil {
+		return nil, err
+	}
+	start := &walpb.Snapshot{}
+	if len(snapshots) > 0 {
+		start = snapshots[len(snapshots)-1]
+	}
+	db, err := openBackendCopy(logger, datadir.ToBackendFileName(dir), filepath.Join(scratch, "db"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	if applied, _ := etcdschema.ReadConsistentIndex(db.ReadTx()); applied >= start.GetIndex() {
+		return replay(ctx, logger, db, dir, start)
+	}
+	// The member stopped after it had received a snapshot and before it had installed it.
+	name := filepath.Join(datadir.ToSnapDir(dir), fmt.Sprintf("%016x.snap.db", start.GetIndex()))
+	received, err := openBackendCopy(logger, name, filepath.Join(scratch, "received"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, received.Close()) }()
+	return replay(ctx, logger, received, dir, start)
+}
+
+func openBackendCopy(logger *zap.Logger, from, to string) (backend.Backend, error) {
+	src, err := os.Open(from)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = src.Close() }()
+	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	_, err = io.Copy(dst, src)
+	if err = errors.Join(err, dst.Close()); err != nil {
+		return nil, err
+	}
+	c := backend.DefaultBackendConfig(logger)
+	c.Path, c.UnsafeNoFsync, c.MmapSize = to, true, quotaBytes
+	return backend.New(c), nil
+}
+
+// replay applies to db all entries of the log in dir that it lacks, and lists the result.
+func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir string, start *walpb.Snapshot) (_ *Salvage, err error) {
+	log, err := wal.OpenForRead(logger, datadir.ToWALDir(dir), start)
+	if err != nil {
+		return nil, err
+	}
+	header, _, entries, err := log.ReadAll()
+	_ = log.Close() // it was only read
+	var identity pb.Metadata
+	if err = errors.Join(err, proto.Unmarshal(header, &identity)); err != nil {
+		return nil, err
+	}
+	s := &Salvage{Member: identity.GetNodeID()}
+	s.lastIndex, s.lastTerm = etcdschema.ReadConsistentIndex(db.ReadTx())
+	members, _ := etcdschema.NewMembershipBackend(logger, db).MustReadMembersFromBackend()
+	for id, m := range members {
+		if !m.IsLearner {
+			s.Voters = append(s.Voters, uint64(id))
+		}
+	}
+
+	// Leases are replayed too: a revocation takes a revision, and transactions compare revisions.
+	leases := lease.NewLessor(logger, db, nil, lease.LessorConfig{})
+	defer leases.Stop()
+	kv := mvcc.NewStore(logger, db, leases, mvcc.StoreConfig{})
+	defer func() { err = errors.Join(err, kv.Close()) }()
+	for _, e := range entries {
+		if e.GetIndex() <= s.lastIndex {
+			continue
+		}
+		s.lastIndex, s.lastTerm = e.GetIndex(), e.GetTerm()
+		if e.GetType() != 0 { // a change of the members
+			s.Voters = nil
+			continue
+		}
+		var r pb.InternalRaftRequest
+		if err := proto.Unmarshal(e.Data, &r); err != nil {
+			return nil, fmt.Errorf("log entry %d: %w", e.GetIndex(), err)
+		}
+		// A request that fails here has failed in the same way on every member.
+		switch {
+		case r.Txn != nil:
+			_, _, _ = txn.Txn(ctx, logger, r.Txn, false, kv, leases, false)
+		case r.Put != nil:
+			_, _, _ = txn.Put(ctx, logger, leases, kv, r.Put)
+		case r.DeleteRange != nil:
+			_, _, _ = txn.DeleteRange(ctx, logger, kv, r.DeleteRange)
+		case r.LeaseGrant != nil:
+			_, _ = leases.Grant(lease.LeaseID(r.LeaseGrant.ID), r.LeaseGrant.TTL)
+		case r.LeaseRevoke != nil:
+			_ = leases.Revoke(lease.LeaseID(r.LeaseRevoke.ID))
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
+	all, _, err := txn.Range(ctx, logger, kv, &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0")}, false)
+	if err != nil {
+		return nil, err
+	}
+	s.Revision = all.Header.Revision
+	for _, found := range all.Kvs {
+		s.KVs = append(s.KVs, kvOf(found))
+	}
+	return s, nil
+}
+
+// Create makes a store with one member in o.Dir, which must be new. The store has the given keys,
+// all at revisions above after, and no manager.
+func Create(ctx context.Context, o Options, kvs []KV, after int64) error {
+	s, err := Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	// etcd never continues below the revision of its last compaction, and reads that when it starts.
+	db := s.local.Load().server.Server.Backend()
+	tx := db.BatchTx()
+	tx.LockOutsideApply()
+	mvcc.UnsafeSetScheduledCompact(tx, after)
+	mvcc.UnsafeSetFinishedCompact(tx, after)
+	tx.Unlock()
+	db.ForceCommit()
+	if err := s.Close(); err != nil {
+		return err
+	}
+	if s, err = Open(ctx, o); err != nil {
+		return err
+	}
+	return errors.Join(s.load(ctx, slices.DeleteFunc(slices.Clone(kvs), func(kv KV) bool { return kv.Key == managerKey })), s.Close())
+}
+
+// load stores keys in as many transactions as they need.
+func (s *Store) load(ctx context.Context, kvs []KV) error {
+	const batchBytes = 1 << 20
+	for len(kvs) > 0 {
+		var ops []Op
+		for size := 0; len(kvs) > 0 && len(ops) < MaxTxnOps; kvs = kvs[1:] {
+			op := Put(kvs[0].Key, kvs[0].Value)
+			if size += op.Size(); size > batchBytes && len(ops) > 0 {
+				break
+			}
+			ops = append(ops, op)
+		}
+		err := s.Retry(ctx, func(ctx context.Context) error {
+			_, err := s.Txn(ctx, Txn{Then: ops})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
