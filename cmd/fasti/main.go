@@ -34,6 +34,7 @@ func newRootCommand() *cobra.Command {
 	root.AddCommand(newRestoreCommand())
 	root.AddCommand(newTokenCommand())
 	root.AddCommand(newCheckCommand())
+	root.AddCommand(newRecoverCommand())
 	root.AddCommand(newVersionCommand())
 	return root
 }

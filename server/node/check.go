@@ -23,9 +23,9 @@ import (
 	"github.com/dejaq/fasti/server/datadir"
 )
 
-// inspector looks into a node instead of letting it serve. The node works on the data
-// directory without changing it: its stores write into memory, its metadata is a copy.
-type inspector func(context.Context, *catalog.Catalog, *txn.DB) error
+// inspector looks into a node instead of letting it serve. Unless Options.inspectInPlace is set,
+// the node does not change the data directory: its stores write into memory, its metadata is a copy.
+type inspector func(context.Context, *Node, *coordinator) error
 
 // errInspected ends the start of such a node.
 var errInspected = errors.New("node: inspected")
@@ -40,6 +40,9 @@ func Check(ctx context.Context, c config.Config, out io.Writer, logger *slog.Log
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
+	if dir.IsBeingReplaced() {
+		return 0, interruptedRecoveryError(dir)
+	}
 	k := check{config: c, out: out, logger: logger, said: time.Now()}
 	if err := k.stores(ctx); err != nil || k.findings > 0 {
 		// What stands on damaged files would only repeat it.
@@ -124,8 +127,8 @@ func (k *check) progress(done, all uint64) {
 }
 
 // tables is the inspector that verifies all tables.
-func (k *check) tables(ctx context.Context, tables *catalog.Catalog, db *txn.DB) error {
-	view := tables.View()
+func (k *check) tables(ctx context.Context, _ *Node, c *coordinator) error {
+	view, db := c.catalog.View(), c.db
 	for _, t := range view.Tables() {
 		name := t.Namespace + "." + t.Name
 		report := func(err error) { k.report(fmt.Errorf("table %s: %w", name, err)) }

@@ -117,7 +117,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		}
 	}
 	if n.opts.inspect != nil {
-		return n.opts.inspect(ctx, c.catalog, c.db)
+		return n.opts.inspect(ctx, n, c)
 	}
 	if c.alone.Load() && n.port != nil {
 		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))

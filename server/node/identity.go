@@ -27,6 +27,8 @@ func (n *Node) identify(dir *datadir.Dir) (*datadir.Identity, error) {
 	c := &n.opts.Config
 	i, err := datadir.ReadIdentity(dir.Path())
 	switch {
+	case dir.IsBeingReplaced():
+		return nil, interruptedRecoveryError(dir)
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
 		return nil, err

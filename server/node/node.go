@@ -60,6 +60,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 	// inspect, unless nil, is called instead of serving.
 	inspect inspector
+	// inspectInPlace lets inspect change the data directory.
+	inspectInPlace bool
 }
 
 // Node is a running node. Its methods may be called by any number of goroutines.
@@ -376,7 +378,7 @@ func closeListener(l net.Listener) func(context.Context) error {
 }
 
 func (n *Node) openDirectory() (*datadir.Dir, store.FS, error) {
-	if n.opts.inspect != nil {
+	if n.opts.inspect != nil && !n.opts.inspectInPlace {
 		return datadir.OpenInspected(n.opts.Config.Data)
 	}
 	if !n.opts.Config.Memory {

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/datadir"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/recovery"
+)
+
+// Recover turns the directories that are left of a cluster into a cluster of one node; see package
+// recovery. It sets o.RunNode.
+func Recover(ctx context.Context, o recovery.Options) error {
+	o.RunNode = func(ctx context.Context, dir string, repair func(context.Context, *recovery.Node) error) error {
+		c := config.Default()
+		c.Data, c.SQL, c.HTTP, c.RPC = dir, "", "", ""
+		n, err := Start(ctx, Options{
+			Config: c, Logger: o.Logger, OnFatal: o.OnFatal, inspectInPlace: true,
+			inspect: func(ctx context.Context, n *Node, c *coordinator) error {
+				if err := n.runRepair(ctx, c, repair); err != nil {
+					return err
+				}
+				return errInspected
+			},
+		})
+		if err == nil {
+			return errors.Join(errors.New("the recovered node is not alone"), n.Close(ctx))
+		}
+		return withoutInspected(err)
+	}
+	return recovery.Run(ctx, o)
+}
+
+func interruptedRecoveryError(dir *datadir.Dir) error {
+	return fmt.Errorf("the recovery of data directory %s was interrupted; run fasti recover again", dir.Path())
+}
+
+// withoutInspected removes errInspected from the errors that Start has joined. The others must not
+// be ignored, because they may mean that the repairs are not on the disk.
+func withoutInspected(err error) error {
+	joined, ok := err.(interface{ Unwrap() []error })
+	switch {
+	case !errors.Is(err, errInspected):
+		return err
+	case !ok:
+		return nil
+	}
+	var rest []error
+	for _, e := range joined.Unwrap() {
+		rest = append(rest, withoutInspected(e))
+	}
+	return errors.Join(rest...)
+}
+
+func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(context.Context, *recovery.Node) error) error {
+	sessions := pgwire.NewServer(c.engine.Open, pgwire.Options{Account: c.engine.Account, Node: uint16(n.self.Node), Logger: n.log})
+	defer sessions.Close(ctx)
+	return repair(ctx, &recovery.Node{
+		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Derive: deriveOf,
+		Connect: func(role string) (net.Conn, error) {
+			client, server, err := socketPair()
+			if err == nil {
+				sessions.ServeAuthenticated(server, role)
+			}
+			return client, err
+		},
+	})
+}

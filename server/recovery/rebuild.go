@@ -1,0 +1,170 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// verifyIndexes rebuilds the tables whose keys or indexes disagree with their rows. A unique key is
+// often stored in another group than its row, so either can survive without the other.
+func (r *repair) verifyIndexes(ctx context.Context) error {
+	view := r.node.Catalog.View()
+	for _, t := range view.Tables() {
+		if len(t.Key)+len(t.Indexes) == 0 || t.Temporary != 0 {
+			continue
+		}
+		name := describeTable(view, t)
+		r.say("verifying the indexes of %s", name)
+		derive, end, err := r.node.Derive(ctx, view, t)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		agree := true
+		_, err = r.node.DB.Check(ctx, t, derive, func(error) { agree = false })
+		end()
+		if err == nil && !agree {
+			r.say("rebuilding %s, because its indexes disagree with the surviving rows", name)
+			err = r.rebuild(ctx, t)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// rebuild copies the rows of a table into a new storage, which writes all keys and indexes again.
+func (r *repair) rebuild(ctx context.Context, old *schema.Table) error {
+	t := old.Clone()
+	// An unfinished index was never promised to be unique, so no row is set aside because of it.
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
+	change := r.node.Catalog.Begin()
+	draft, err := change.Draft(ctx, t)
+	if err != nil {
+		return err
+	}
+	derive, end, err := r.node.Derive(ctx, change.View(), t)
+	if err != nil {
+		return err
+	}
+	defer end()
+	c := &copier{repair: r, old: old, draft: draft, derive: derive}
+	if err := r.scan(ctx, old, func(b *vector.Batch) error { return c.copyRows(ctx, b) }); err != nil {
+		return err
+	}
+	if c.duplicates != nil {
+		r.say("WARNING: %d rows of %s have the same unique key as another row; they were moved to %s",
+			c.duplicateRows, describeTable(r.catalog, old), describeTable(r.catalog, c.duplicates))
+	}
+	t.StorageID, t.Since, t.Indexes, t.OrderBy, t.OrderSource = draft.ID, 0, draft.Indexes, draft.OrderBy, draft.OrderSource
+	return r.commitTable(ctx, change, t)
+}
+
+// copier writes the rows of a table into its new storage.
+type copier struct {
+	*repair
+	old, draft *schema.Table
+	derive     txn.Derive // nil if no index has an expression
+	// duplicates is the table for the rows that violate a unique key, nil until there is one. Such a
+	// row comes back when its deletion was lost and the insertion of its successor was not.
+	duplicates    *schema.Table
+	duplicateRows int
+}
+
+// copyRows inserts a batch. If a key is taken, it halves the batch until it has found the row.
+func (c *copier) copyRows(ctx context.Context, b *vector.Batch) (err error) {
+	full := b
+	if c.derive != nil {
+		if full, err = c.derive(b); err != nil {
+			return err
+		}
+	}
+	err = c.insert(ctx, c.draft, full)
+	if _, duplicate := errors.AsType[*txn.DuplicateKeyError](err); !duplicate {
+		return err
+	}
+	if b.Count() == 1 {
+		return c.setAside(ctx, b)
+	}
+	rows := slices.Clone(b.Rows().Selection())
+	for half := range slices.Chunk(rows, (len(rows)+1)/2) {
+		if err := c.copyRows(ctx, &vector.Batch{Len: b.Len, Cols: b.Cols, Sel: half}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *copier) setAside(ctx context.Context, row *vector.Batch) error {
+	if c.duplicates == nil {
+		view, like := c.node.Catalog.View(), &schema.Table{Namespace: c.old.Namespace}
+		for n := 1; like.Name == "" || view.Relation(like.Namespace, like.Name) != 0; n++ {
+			// The precision keeps the name within 63 bytes, even if every character has four.
+			if like.Name = fmt.Sprintf("%s_duplicates%d", c.old.Name, n); len(like.Name) > 63 {
+				like.Name = fmt.Sprintf("%.10s_duplicates%d", c.old.Name, n)
+			}
+		}
+		if _, err := c.query(ctx, "CREATE TABLE "+quoteTable(like)+" (LIKE "+quoteTable(c.old)+")"); err != nil {
+			return err
+		}
+		c.duplicates = c.node.Catalog.View().Table(like.Namespace, like.Name)
+	}
+	c.duplicateRows++
+	return c.insert(ctx, c.duplicates, row)
+}
+
+// insert commits one batch.
+func (r *repair) insert(ctx context.Context, t *schema.Table, b *vector.Batch) error {
+	_, err := r.node.DB.Fill(ctx, t, func() (next *vector.Batch, _ error) {
+		next, b = b, nil
+		return next, nil
+	})
+	return err
+}
+
+// scan calls f with all rows of a table. A batch is valid until f returns.
+func (r *repair) scan(ctx context.Context, t *schema.Table, f func(*vector.Batch) error) (err error) {
+	tx := r.node.DB.Begin(txn.ReadCommitted)
+	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
+	if err := tx.Statement(ctx); err != nil {
+		return err
+	}
+	spec := txn.Spec{Table: t, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	for i := range t.Columns {
+		spec.Columns = append(spec.Columns, i)
+	}
+	scan, err := tx.Scan(ctx, spec)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, scan.Close()) }()
+	reader, err := scan.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, reader.Close()) }()
+	columns := make([]vector.Vector, len(t.Columns))
+	for {
+		morsel, err := reader.Next()
+		if morsel == nil || err != nil {
+			return err
+		}
+		b := &vector.Batch{Len: morsel.Rows()}
+		for i := range columns {
+			if err := morsel.Decode(i, 0, morsel.Rows(), &columns[i]); err != nil {
+				return err
+			}
+			b.Cols = append(b.Cols, &columns[i])
+		}
+		if err := f(b); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// objectIDGap is how many object IDs are left out after the highest one that survives. Index
+// entries can have IDs that the surviving metadata does not know.
+const objectIDGap = 100_000
+
+// Node is a running node that leads all its groups, and that nobody else uses.
+type Node struct {
+	Catalog *catalog.Catalog
+	Cluster *cluster.Cluster
+	Host    *replica.Host
+	DB      *txn.DB
+	Rollups *rollup.Service
+	// Derive returns what computes the expressions of a table's indexes, and what releases that.
+	Derive func(context.Context, *catalog.View, *schema.Table) (derive txn.Derive, end func(), err error)
+	// Connect returns a connection on which a role is logged in without a password.
+	Connect func(role string) (net.Conn, error)
+}
+
+// repair makes the parts of a staged directory agree with each other. Each group and the metadata
+// may have stopped at a different moment.
+type repair struct {
+	*plan
+	node *Node
+	sql  *pgconn.PgConn // nil until the first statement
+}
+
+func (r *repair) run(ctx context.Context) error {
+	defer func() {
+		if r.sql != nil {
+			_ = r.sql.Close(context.WithoutCancel(ctx))
+		}
+	}()
+	steps := []func(context.Context) error{r.adoptOrDropShards, r.openMissingShards}
+	if !r.metadataComplete {
+		skipIDs := func(ctx context.Context) error { return r.node.Catalog.SkipIDs(ctx, r.lastStorage, objectIDGap) }
+		steps = append(steps, skipIDs, r.advanceSequences)
+	}
+	if !r.lacksNothing() {
+		steps = append(steps, r.verifyIndexes, r.verifyForeignKeys, r.invalidateRollups)
+	}
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adoptOrDropShards deals with the shards that a group has and the metadata lacks. A shard that is
+// newer than the metadata is recorded there if its table is known. All others are dropped.
+func (r *repair) adoptOrDropShards(ctx context.Context) error {
+	var adopted []schema.ShardID
+	for _, g := range r.node.Host.Groups() {
+		var dropped []schema.ShardID
+		unknownTables := map[schema.TableID]bool{}
+		for _, s := range g.Shards(0) {
+			t := r.node.Catalog.Stored(s.ID.Table)
+			known, ok := r.node.Cluster.View().Shard(s.ID)
+			switch {
+			case t == nil:
+				unknownTables[s.ID.Table] = true
+			case ok && known.Group == g.ID():
+			case ok || !r.isNewerThanMetadata(&s):
+				dropped = append(dropped, s.ID)
+			default:
+				switch err := r.node.Cluster.AdoptShard(ctx, t, s.ID, g.ID()); {
+				case errors.Is(err, cluster.ErrInvalidShard):
+					dropped = append(dropped, s.ID)
+				case err != nil:
+					return err
+				default:
+					adopted = append(adopted, s.ID)
+				}
+			}
+		}
+		if err := g.DropShards(ctx, dropped); err != nil {
+			return err
+		}
+		for id := range unknownTables {
+			if err := g.DropTable(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+	// An overflow shard needs the shards before it. Those that no group has start again empty.
+	for _, id := range adopted {
+		s, _ := r.node.Cluster.View().Shard(id)
+		for id.Sequence > 0 {
+			id.Sequence--
+			if err := r.node.Cluster.AdoptShard(ctx, r.node.Catalog.Stored(id.Table), id, s.Group); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// openMissingShards creates, without rows, the shards that the metadata has and their groups lack.
+// Otherwise writes to them would fail.
+func (r *repair) openMissingShards(ctx context.Context) error {
+	view := r.node.Cluster.View()
+	for _, t := range r.node.Catalog.View().Tables() {
+		byGroup := map[schema.GroupID][]replica.ShardOpen{}
+		for _, s := range view.AllShards(t.Storage()) {
+			open := replica.ShardOpen{ID: s.ID, MaxRows: t.MaxRows}
+			if s.ID.Index() {
+				open.MaxRows = 0
+			}
+			if s.State.Live() {
+				byGroup[s.Group] = append(byGroup[s.Group], open)
+			}
+		}
+		for id, shards := range byGroup {
+			g := r.node.Host.Group(id)
+			if g == nil {
+				return fmt.Errorf("%s has shards in group %d, which does not exist", describeTable(r.catalog, t), id)
+			}
+			if err := g.OpenShards(ctx, shards, view.Rev()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// verifyForeignKeys marks the foreign keys as NOT VALID that have lost referenced rows.
+func (r *repair) verifyForeignKeys(ctx context.Context) error {
+	for _, t := range r.node.Catalog.View().Tables() {
+		for i, key := range t.ForeignKeys {
+			if key.NotValid {
+				continue
+			}
+			_, err := r.query(ctx, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
+			if err == nil {
+				continue
+			}
+			if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
+				return err
+			}
+			changed := r.node.Catalog.Table(t.ID).Clone()
+			changed.ForeignKeys[i].NotValid = true
+			if err := r.commitTable(ctx, r.node.Catalog.Begin(), changed); err != nil {
+				return err
+			}
+			r.say("WARNING: %s has rows whose referenced rows are lost; its foreign key %s is now NOT VALID",
+				describeTable(r.catalog, t), printable(key.Name))
+		}
+	}
+	return nil
+}
+
+// commitTable stores the descriptor of a table, and removes the storage that it no longer uses.
+func (r *repair) commitTable(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
+	if err := change.Refresh(ctx); err != nil {
+		return err
+	}
+	if _, err := change.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}}); err != nil {
+		return err
+	}
+	var unused []schema.TableID
+	err := r.node.DB.Begin(txn.ReadCommitted).CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
+		unused, err = change.Commit(ctx, catalog.Rows(with))
+		return err
+	})
+	for _, id := range unused {
+		err = errors.Join(err, r.node.DB.DropTable(ctx, id))
+	}
+	return err
+}
+
+func (r *repair) invalidateRollups(ctx context.Context) error {
+	for _, o := range r.node.Catalog.View().Objects(schema.ViewObject) {
+		if o.Rollup() == nil {
+			continue
+		}
+		if err := r.node.Rollups.Invalidate(ctx, o.ID); err != nil {
+			return fmt.Errorf("continuous aggregate %s: %w", printable(o.Name), err)
+		}
+	}
+	return nil
+}
+
+// query runs one statement as a superuser, and returns its rows as text.
+func (r *repair) query(ctx context.Context, sql string) ([][][]byte, error) {
+	if r.sql == nil {
+		if err := r.connect(ctx); err != nil {
+			return nil, fmt.Errorf("open a session: %w", err)
+		}
+	}
+	result := r.sql.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
+	if result.Err != nil {
+		return nil, fmt.Errorf("%s: %w", printable(sql), result.Err)
+	}
+	return result.Rows, nil
+}
+
+func (r *repair) connect(ctx context.Context) error {
+	// The connection never leaves the process. These settings keep the environment's from applying.
+	c, err := pgconn.ParseConfig("host=127.0.0.1 port=5433 sslmode=disable target_session_attrs=any")
+	if err != nil {
+		return err
+	}
+	view := r.node.Catalog.View()
+	c.User = ""
+	for _, o := range view.Objects(schema.RoleObject) {
+		if c.User == "" && o.Role.Superuser && o.Role.Login && o.Role.ValidUntil == "" {
+			c.User = o.Name
+		}
+	}
+	if c.User == "" {
+		return errors.New("no superuser may log in")
+	}
+	c.Database = view.ObjectByID(schema.FirstDatabase).Name
+	c.RuntimeParams = map[string]string{
+		"statement_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
+		"default_transaction_isolation": "read committed", "client_encoding": "UTF8",
+	}
+	c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return r.node.Connect(c.User) }
+	r.sql, err = pgconn.ConnectConfig(ctx, c)
+	return err
+}
