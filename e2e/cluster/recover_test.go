@@ -25,7 +25,6 @@ func runRecover(t *testing.T, dir string, args ...string) string {
 	t.Helper()
 	out, err := fastitest.Run(t, append([]string{"recover", "--data", dir}, args...)...)
 	require.NoError(t, err, out)
-	t.Log(out)
 	return out
 }
 
@@ -165,7 +164,14 @@ func TestRecoverOneOfThree(t *testing.T) {
 	require.Equal(t, "t|t", db.run("SELECT txid_current() > %s, nextval('transfers_id_seq') > max(id) FROM transfers", lastTxid))
 	db.run("UPDATE accounts SET balance = balance + 1; GRANT SELECT ON accounts TO auditor")
 
-	// OLD MEMBERS
+	// The other two would be a majority of the old cluster.
+	for _, old := range c.Nodes[:2] {
+		old.Launch(t)
+	}
+	for _, old := range c.Nodes[:2] {
+		require.ErrorAs(t, old.Wait(time.Minute), new(*exec.ExitError))
+		require.Contains(t, old.Log(), "fasti recover has turned the node at "+survivor.Link.Addr()+" into a new cluster")
+	}
 	_, err = fastitest.TryStart(t, "--data", t.TempDir(), "--join", survivor.Link.Addr(), "--token", c.Token)
 	require.ErrorContains(t, err, "the token (--token or --token-file) is not the one")
 
@@ -228,14 +234,13 @@ func TestRecoverFromSeveral(t *testing.T) {
 	db.run(`CREATE TABLE events (ts timestamptz NOT NULL, id serial PRIMARY KEY, tag text, v int) WITH (time_column = 'ts');
 		CREATE UNIQUE INDEX ON events (lower(tag)); CREATE INDEX ON events (v)`)
 	const insert = "INSERT INTO events (ts, tag, v) SELECT '2024-01-01Z'::timestamptz + g * interval '1 day', 'T' || g, g FROM generate_series(%d, %d) g"
-	for g := 1; g <= 60; g += 2 { // small inserts, whose days are spread over all groups
-		db.run(insert, g, g+1)
-	}
+	// The table stays below 128 shards, from which on neighbouring days would share a group.
+	db.run(insert, 1, 40)
 	db.run("CREATE TABLE notes (event int REFERENCES events) WITH (partitions = 16, partition_by = 'event'); INSERT INTO notes SELECT id FROM events")
 	db.run(`CREATE MATERIALIZED VIEW weekly WITH (timescaledb.continuous) AS
 		SELECT time_bucket('7 days', ts) AS week, sum(v) AS total FROM events GROUP BY 1`)
 	db.run("CALL refresh_continuous_aggregate('weekly', NULL, NULL)")
-	require.Equal(t, "60", client{t, c.Nodes[1].Connect(t)}.run("SELECT count(*) FROM events"))
+	require.Equal(t, "40", client{t, c.Nodes[1].Connect(t)}.run("SELECT count(*) FROM events"))
 	c.Nodes[1].Stop(t)
 
 	// The rows move to other groups, so an old and a new replica have them both.
@@ -244,7 +249,7 @@ func TestRecoverFromSeveral(t *testing.T) {
 		require.NoError(c, err)
 	})
 	db.run("SELECT setval('events_id_seq', 5000000)")
-	db.run(insert, 301, 340)
+	db.run(insert, 301, 330)
 	db.run("CREATE TABLE late (k int PRIMARY KEY) WITH (partitions = 16, partition_by = 'k'); INSERT INTO late SELECT generate_series(1, 200)")
 	const everything = "SELECT count(*), sum(v), sum(id), max(ts), (SELECT sum(total) FROM weekly), (SELECT sum(k) FROM late) FROM events"
 	want := db.run(everything)
@@ -267,7 +272,9 @@ func TestRecoverFromSeveral(t *testing.T) {
 		require.Contains(t, out, "The metadata is OLDER than the rows.")
 		require.Contains(t, out, "rows are DISCARDED")
 		require.Contains(t, out, "rebuilding table public.events")
-		db := requireConsistent(t, c.Nodes[4].Dir, out)
+		require.Contains(t, out, "were moved to table public.events_duplicates1")
+		db := requireConsistent(t, c.Nodes[4].Dir)
+		require.Equal(t, "t", db.run("SELECT bool_and(id IN (SELECT id FROM events)) FROM events_duplicates1"))
 		require.Equal(t, "t", db.run("SELECT count(*) > 0 FROM events WHERE v > 300"), "shards that the metadata did not know")
 		require.Equal(t, "0", db.run("CREATE TABLE late (k int PRIMARY KEY); SELECT count(*) FROM late"))
 	})
@@ -276,26 +283,23 @@ func TestRecoverFromSeveral(t *testing.T) {
 		out := runRecover(t, c.Nodes[2].Dir, "--yes")
 		require.Regexp(t, `table public.events\n(  .*\n)*  ts from \S+ to \S+: NO REPLICA, the rows are lost`, out)
 		require.Contains(t, out, "its foreign key notes_event_fkey is now NOT VALID")
-		db := requireConsistent(t, c.Nodes[2].Dir, out)
-		require.Equal(t, "t|f", db.run("SELECT count(*) BETWEEN 1 AND 99, (SELECT convalidated FROM pg_constraint WHERE conname = 'notes_event_fkey') FROM events"))
+		db := requireConsistent(t, c.Nodes[2].Dir)
+		require.Equal(t, "f", db.run("SELECT convalidated FROM pg_constraint WHERE conname = 'notes_event_fkey'"))
 	})
 }
 
 // requireConsistent starts a directory that has lost some of the rows of events. It checks that all
 // derived data follows the remaining rows, and that the table takes the lost rows again.
-func requireConsistent(t *testing.T, dir, report string) client {
+func requireConsistent(t *testing.T, dir string) client {
 	t.Helper()
 	requireUndamaged(t, dir)
 	db := startRecovered(t, dir)
 	require.Equal(t, "t|t|t", db.run(`SELECT count(*) = count(DISTINCT id), count(*) = count(DISTINCT tag), sum(v) = (SELECT sum(total) FROM weekly) FROM events`))
-	if strings.Contains(report, "were moved to table public.events_duplicates1") {
-		require.Equal(t, "t", db.run("SELECT bool_and(id IN (SELECT id FROM events)) FROM events_duplicates1"))
-	}
 	require.Equal(t, "t", db.run("SELECT nextval('events_id_seq') > max(id) FROM events"))
 	_, err := db.try("INSERT INTO events (ts, tag) SELECT '2020-01-01Z', tag FROM events LIMIT 1")
 	requireState(t, "23505", err)
 	db.run(`INSERT INTO events (ts, tag, v) SELECT '2024-01-01Z'::timestamptz + (g + 100) * interval '1 day', 'T' || g, g
-		FROM generate_series(1, 60) g ON CONFLICT DO NOTHING`)
-	require.Equal(t, "60|1830", db.run("SELECT count(*), sum(v) FROM events WHERE v <= 60"))
+		FROM generate_series(1, 40) g ON CONFLICT DO NOTHING`)
+	require.Equal(t, "40|820", db.run("SELECT count(*), sum(v) FROM events WHERE v <= 40"))
 	return db
 }

@@ -10,6 +10,7 @@
 //	raft/    the replication groups' logs
 //	data/    rows
 //	spool/   temporary files of statements
+//	recover.tmp/, recover.ready/  the new content during a recovery (replace.go)
 //
 // In format 1, every node had the folder etcd. Format 2 reads all files of format 1 as they are, but
 // writes records that the releases of format 1 cannot read.

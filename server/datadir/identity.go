@@ -16,6 +16,8 @@ import (
 type Identity struct {
 	// Node is 0, and nothing is stored, until the node has joined or founded a cluster.
 	Node schema.NodeID `json:"node"`
+	// Notices tell the members of the cluster that this node was recovered from to stop.
+	Notices []peer.Notice `json:"notices,omitempty"`
 
 	// mu guards the fields below, which change while the node runs, and the file.
 	mu sync.Mutex

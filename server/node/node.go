@@ -54,7 +54,8 @@ type Options struct {
 	// Start and Close may never return after such an error. Default: panic.
 	OnFatal func(error)
 	// OnStop is called when the node should be closed in good order and not go on: its disk
-	// is full, or it has left the cluster (ErrLeftCluster). It must not call Close itself. Default: OnFatal.
+	// is full, it has left the cluster (ErrLeftCluster), or its cluster was recovered without it
+	// (ErrSuperseded). It must not call Close itself. Default: OnFatal.
 	OnStop func(error)
 	// Registerer, unless nil, has the node's metrics from Start until Close.
 	Registerer prometheus.Registerer

@@ -26,8 +26,10 @@ func (n *Node) openPort() (*rpc.Server, error) {
 	if err := n.writeCertificate(); err != nil {
 		return nil, err
 	}
+	n.keyring.SetNotices(n.self.Notices)
 	n.port = peer.Serve(n.closing, n.rpc, n.keyring, n.metaHandler.ServeClient)
 	n.onClose(func(context.Context) error { n.port.Close(); return nil })
+	n.onClose(every(supersededEvery, n.watchSuperseded()))
 
 	mux := http.NewServeMux()
 	n.handleJoining(mux)

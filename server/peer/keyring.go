@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -27,6 +28,7 @@ type Keyring struct {
 	servers  map[string]*tls.Config // by server name
 	client   *tls.Config
 	members  []string // process keys
+	notices  []Notice
 	conns    map[*trackedConn]struct{}
 }
 
@@ -129,7 +131,7 @@ func (k *Keyring) serverTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if c := k.servers[hello.ServerName]; c != nil {
 		return c, nil
 	}
-	return k.servers[ServerName], nil
+	return cmp.Or(k.noticeTLS(hello.ServerName), k.servers[ServerName]), nil
 }
 
 // AuthenticatedBy returns the fingerprint of the secret that the other side of a connection has proved.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -66,8 +67,33 @@ func (p *plan) fill(ctx context.Context, target, staged *datadir.Dir) error {
 	if err := etcd.Create(ctx, options, kvs, p.lastRevision+revisionGap); err != nil {
 		return err
 	}
+	notices, err := p.signNotices()
+	if err != nil {
+		return err
+	}
 	self := &datadir.Identity{}
-	return self.Update(staged, func() { self.Node, self.Secret = node, peer.NewSecret() })
+	return self.Update(staged, func() { self.Node, self.Secret, self.Notices = node, peer.NewSecret(), notices })
+}
+
+// signNotices returns a notice for each secret that an old member may have. There are two during a
+// rotation.
+func (p *plan) signNotices() (notices []peer.Notice, err error) {
+	var signed []peer.Secret
+	for _, s := range p.survivors {
+		notices = append(notices, s.identity.Notices...) // of an earlier recovery
+		secrets := s.identity.Secrets()
+		for _, secret := range []peer.Secret{secrets.Current, secrets.Next} {
+			if secret == nil || slices.ContainsFunc(signed, secret.Equal) {
+				continue
+			}
+			notice, err := peer.NewNotice(secret)
+			if err != nil {
+				return nil, err
+			}
+			signed, notices = append(signed, secret), append(notices, notice)
+		}
+	}
+	return notices, nil
 }
 
 func (p *plan) writeGroups(ctx context.Context, staged *datadir.Dir, groups []replica.Refounding) (err error) {

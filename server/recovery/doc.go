@@ -25,4 +25,5 @@
 //   - R3: a prepared transaction gets the same outcome in every group.
 //   - R4: afterwards every index and key agrees with the rows of its table.
 //   - R5: the new cluster has a new ID and a new secret, so no old member can connect to it.
+//     Its node keeps a peer.Notice, by which old members learn that they must stop.
 package recovery

@@ -88,7 +88,7 @@ func (p *plan) reportLosses() {
 		p.say("%d rows are DISCARDED, because their tables are newer than the metadata.", unowned)
 	}
 	if p.inDoubt > 0 {
-		p.say("%d transactions were committing, and their outcome is lost. They are rolled back.", p.inDoubt)
+		p.say("Transactions that were committing, whose outcome is lost and which are rolled back: %d.", p.inDoubt)
 	}
 	p.say("A transaction that wrote to several groups may have survived only in part.")
 	intact := 0
@@ -106,7 +106,7 @@ func (p *plan) reportLosses() {
 			p.say("  %s: %s", r.describe(t), r.verdict())
 		}
 	}
-	p.say("\n%d other tables are complete or have no known rows.", intact)
+	p.say("\nOther tables, which are complete or have no known rows: %d.", intact)
 }
 
 // timeRange is one or more shards of a table that follow each other in time.
@@ -141,11 +141,11 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 		}
 		tables[id.Table][id] = r
 	}
-	// A shard is lost unless a replica has it. Only a complete group proves that it was never opened.
+	// A shard is lost unless a replica has it. Only a complete group proves that it never had rows.
 	view := p.metadata.cluster
 	for _, table := range view.Tables() {
 		for _, s := range view.AllShards(table) {
-			if g := p.groups[s.Group]; s.State.Live() && (g == nil || g.condition != complete) {
+			if g := p.groups[s.Group]; s.State.Live() && (g == nil || g.condition != complete || s.State != schema.ShardPre) {
 				set(s.ID, lost, 0)
 			}
 		}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/datadir"
+	"github.com/dejaq/fasti/server/peer"
 )
 
 // cacheBytes is the block cache that all stores of a recovery share.
@@ -184,7 +184,7 @@ func (p *plan) checkSameCluster() error {
 	first := p.survivors[0]
 	for i, s := range p.survivors[1:] {
 		// The secret only counts without the metadata, because two clusters can be given the same one.
-		same := bytes.Equal(s.identity.Secret, first.identity.Secret)
+		same := haveSharedSecret(s.identity.Secrets(), first.identity.Secrets())
 		for _, other := range p.survivors[:i+1] {
 			if s.cluster != nil && other.cluster != nil {
 				same = s.cluster.ClusterID() == other.cluster.ClusterID()
@@ -199,6 +199,11 @@ func (p *plan) checkSameCluster() error {
 		}
 	}
 	return nil
+}
+
+// haveSharedSecret reports whether two nodes have, or had before a rotation, the same secret.
+func haveSharedSecret(a, b peer.Secrets) bool {
+	return a.Current.Equal(b.Current) || a.IsRetired(b.Current) || b.IsRetired(a.Current)
 }
 
 func (p *plan) chooseMetadata() (err error) {
