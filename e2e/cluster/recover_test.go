@@ -185,6 +185,12 @@ func TestRecoverOneOfThree(t *testing.T) {
 	require.Equal(t, "4,5,6", db.run("SELECT node_id FROM fasti.nodes ORDER BY 1"))
 	survivor.Stop(t)
 	fastitest.AwaitValue(t, last.DSN(), "SELECT sum(balance) FROM accounts", "6060")
+	// Their copies of the metadata have the same revisions, which every change of the schema compares.
+	retry(t, func(c require.TestingT) {
+		rows, err := client{t, last.Connect(t)}.try("CREATE TABLE IF NOT EXISTS later AS SELECT 7; TABLE later")
+		require.NoError(c, err)
+		require.Equal(c, "7", rows)
+	})
 }
 
 // The second node of two has no vote anywhere, but a copy of everything.

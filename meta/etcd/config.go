@@ -62,6 +62,9 @@ func config(o *Options, p *Peer, members []Member) *embed.Config {
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = "periodic", "10m"
 	// Small, so that a restart never replays more than this many entries.
 	cfg.SnapshotCount, cfg.SnapshotCatchUpEntries = 5000, 5000
+	if o.snapshotEagerly {
+		cfg.SnapshotCount = 1
+	}
 	cfg.MaxLearners = maxLearners
 	cfg.EnableGRPCGateway = false
 	cfg.Metrics = "basic"

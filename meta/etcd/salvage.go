@@ -180,9 +180,19 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 // Create makes a store with one member in o.Dir, which must be new. The store has the given keys,
 // all at revisions above after, and no manager.
 func Create(ctx context.Context, o Options, kvs []KV, after int64) error {
-	s, err := Open(ctx, o)
+	// The jump of the revision is not in the log. A member that joins later must therefore start from a
+	// snapshot of the database, because replaying the log from its start would give it other revisions.
+	// A store that is reopened after a snapshot no longer has the start of its log.
+	first := o
+	first.snapshotEagerly = true
+	s, err := Open(ctx, first)
 	if err != nil {
 		return err
+	}
+	for range 4 { // entries that change no key
+		if _, err := s.Txn(ctx, Txn{Then: []Op{Delete(managerKey)}}); err != nil && !errors.Is(err, ErrUncertain) {
+			return errors.Join(err, s.Close())
+		}
 	}
 	// etcd never continues below the revision of its last compaction, and reads that when it starts.
 	db := s.local.Load().server.Server.Backend()
@@ -194,6 +204,10 @@ func Create(ctx context.Context, o Options, kvs []KV, after int64) error {
 	db.ForceCommit()
 	if err := s.Close(); err != nil {
 		return err
+	}
+	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), datadir.ToWALDir(o.Dir))
+	if err != nil || len(snapshots) == 0 || snapshots[len(snapshots)-1].GetIndex() == 0 {
+		return errors.Join(errors.New("etcd: the new store has taken no snapshot"), err)
 	}
 	if s, err = Open(ctx, o); err != nil {
 		return err

@@ -45,6 +45,8 @@ type Options struct {
 	Peer *Peer
 
 	quota int64 // bytes; tests make it small
+	// snapshotEagerly takes a Raft snapshot after every other entry; see Create.
+	snapshotEagerly bool
 }
 
 func (o *Options) ensureDefaults() error {
