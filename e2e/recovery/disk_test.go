@@ -100,7 +100,11 @@ func TestFullDisk(t *testing.T) {
 	require.Empty(t, run("DROP TABLE fill"))
 	hog.release()
 	require.Eventually(t, writable, 30*time.Second, 100*time.Millisecond)
-	require.FileExists(t, filepath.Join(data, "BALLAST"))
+	// The start frees the old logs, so writes may have resumed before there was room for the ballast.
+	require.Eventually(t, func() bool {
+		_, err := os.Stat(filepath.Join(data, "BALLAST"))
+		return err == nil
+	}, 30*time.Second, 100*time.Millisecond)
 	require.EqualValues(t, 500, count(t, c, "SELECT count(*) FROM keep"))
 	s.Stop(t)
 }
