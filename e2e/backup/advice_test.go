@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -52,4 +54,22 @@ func TestTooManyConnectedTables(t *testing.T) {
 	backUp(t, node, place)
 	fails(t, "restore into an empty cluster", restoreArgs(node, place, "--overwrite")...)
 	require.Equal(t, "501", psql(t, node, countTables))
+}
+
+// TestIDsIncrease checks that a new backup is the latest one even if the cluster's clock has not
+// passed the time of the previous backup.
+func TestIDsIncrease(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	first, _ := backUp(t, node, place)
+	path := func(id string) string { return filepath.Join(place, "backups", id+".manifest") }
+	data, err := os.ReadFile(path(first))
+	require.NoError(t, err)
+	const future = "29990101T000000.000Z-ffffff"
+	_, body, _ := strings.Cut(strings.ReplaceAll(string(data), first, future), "\n")
+	body = regexp.MustCompile(`"time":"[^"]*"`).ReplaceAllString(body, `"time":"2999-01-01T00:00:00Z"`)
+	require.NoError(t, os.WriteFile(path(future), fmt.Appendf(nil, "fasti-backup 1 %x\n%s", sha256.Sum256([]byte(body)), body), 0o600))
+
+	second, _ := backUp(t, node, place)
+	require.Greater(t, second, future)
 }

@@ -47,6 +47,8 @@ type writer struct {
 	server
 	*uploader
 	stored storedChunks
+	// previous is the time of the cluster's latest complete backup.
+	previous time.Time
 	// partials are the IDs of the progress records that the finished backup makes obsolete.
 	partials   []string
 	copiedRows int64
@@ -116,6 +118,11 @@ func (w *writer) attempt(ctx context.Context) error {
 		}
 	}
 	at := time.UnixMilli(int64(summary.Timestamp >> schema.LogicalBits)).UTC()
+	// IDs decide which backup is the latest. While the cluster's clock is ahead of the wall clock, only
+	// its logical part advances, so two snapshots can have the same millisecond.
+	if !at.After(w.previous) {
+		at = w.previous.Add(time.Millisecond).UTC()
+	}
 	var suffix [3]byte
 	_, _ = rand.Read(suffix[:]) // it never fails
 	m := &Manifest{ID: fmt.Sprintf("%s-%x", at.Format("20060102T150405.000Z"), suffix), Cluster: summary.Cluster, Time: at}
@@ -191,6 +198,7 @@ func (w *writer) findStoredChunks(ctx context.Context, cluster string) error {
 				}
 			}
 			if m.Complete {
+				w.previous = m.Time
 				break
 			}
 			w.partials = append(w.partials, id)
