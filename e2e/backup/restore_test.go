@@ -160,7 +160,11 @@ func TestDamageIsRefused(t *testing.T) {
 			data, err := os.ReadFile(path)
 			require.NoError(t, err)
 			require.NoError(t, damage(path, append([]byte(nil), data...)))
-			fails(t, "fasti: ", "backup", "--verify", "--to", place)
+			message := "checksum"
+			if name == "missing" {
+				message = map[bool]string{true: "there is no backup", false: "is missing"}[i == 0]
+			}
+			fails(t, message, "backup", "--verify", "--to", place)
 			fails(t, "nothing was restored", restoreArgs(target, place)...)
 			require.NoError(t, os.WriteFile(path, data, 0o600))
 		}
@@ -187,8 +191,8 @@ func TestBeyondOneTransaction(t *testing.T) {
 	psql(t, source, "CREATE TABLE large AS SELECT i, repeat(md5(i::text), 8) AS pad FROM generate_series(1, 40000) i")
 	for batch := range 4 {
 		var script strings.Builder
-		for i := range 12 {
-			fmt.Fprintf(&script, "CREATE TABLE t%d_%d (a serial); COMMENT ON TABLE t%[1]d_%[2]d IS '%s';", batch, i, strings.Repeat("x", 60000))
+		for i := range 3 { // the comments of all tables exceed etcd's 8 MiB
+			fmt.Fprintf(&script, "CREATE TABLE t%d_%d (a serial); COMMENT ON TABLE t%[1]d_%[2]d IS '%s';", batch, i, strings.Repeat("x", 800000))
 		}
 		path := filepath.Join(t.TempDir(), "script.sql")
 		require.NoError(t, os.WriteFile(path, []byte(script.String()), 0o600))
@@ -198,7 +202,7 @@ func TestBeyondOneTransaction(t *testing.T) {
 	target := startNode(t, "--max-txn-bytes", "4MiB")
 	for _, extra := range [][]string{nil, {"--overwrite"}} {
 		succeeds(t, restoreArgs(target, place, extra...)...)
-		require.Equal(t, "49\n40000\n0", psql(t, target, countTables, "SELECT count(DISTINCT pad) FROM large",
+		require.Equal(t, "13\n40000\n0", psql(t, target, countTables, "SELECT count(DISTINCT pad) FROM large",
 			"SELECT count(*) FROM pg_namespace WHERE nspname = 'fasti_restore_incomplete'"))
 	}
 }
