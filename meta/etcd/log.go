@@ -58,6 +58,8 @@ func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	level := slog.LevelWarn
 	if e.Level >= zapcore.ErrorLevel {
 		level = slog.LevelError
+	} else if isAboutPeerStream(e.Message) {
+		level = slog.LevelDebug
 	}
 	c.logger.LogAttrs(context.Background(), level, "metadata store", attrs...)
 	return nil
@@ -80,6 +82,17 @@ func (h parkHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	}
 	go h.onFatal(err)
 	select {}
+}
+
+// isAboutPeerStream reports whether a message says that a connection to another member has ended.
+// etcd prints several of them whenever a member stops. The node logs once that it cannot reach it.
+func isAboutPeerStream(message string) bool {
+	switch message {
+	case "lost TCP streaming connection with remote peer", "closed TCP streaming connection with remote peer",
+		"peer became inactive (message send to peer failed)", "failed to reach the peer URL", "failed to get version":
+		return true
+	}
+	return false
 }
 
 // expected tells what every start of a store like ours prints and what says
