@@ -152,7 +152,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		if old := v.ObjectByID(o.ID); old != nil && o.Sequence != nil && old.Sequence.Epoch != o.Sequence.Epoch {
 			set(counterKey(old), etcd.Delete(counterKey(old)))
 		}
-		held := v.Object(o.Kind, o.Namespace, o.Name) != nil
+		held := v.Namesake(o) != nil
 		if o.Kind.Relation() {
 			held = v.Relation(o.Namespace, o.Name) != 0
 		}

@@ -27,7 +27,7 @@ func objectNameKey(o *schema.Object) string {
 	if o.Kind.Relation() {
 		return nameKey(o.Namespace, o.Name)
 	}
-	return objectNamePrefix + strconv.Itoa(int(o.Kind)) + "/" + url.PathEscape(o.Namespace) + "/" + url.PathEscape(o.Name)
+	return objectNamePrefix + strconv.Itoa(int(o.Kind)) + "/" + url.PathEscape(o.Namespace) + "/" + url.PathEscape(o.Name) + o.Overload()
 }
 
 // fixed are the objects that exist without a record, until one with their id is
@@ -160,7 +160,7 @@ func orderObjects(entries []objectEntry) []*schema.Object {
 		}
 	}
 	slices.SortFunc(list, func(a, b *schema.Object) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return list
 }

@@ -60,6 +60,7 @@ func (v *View) link(old *View) {
 		}
 		v.defs = append(v.defs, d)
 	}
+	v.linkFunctions()
 	for i, e := range v.byID {
 		if !v.unlinked(e.table.Columns) {
 			continue

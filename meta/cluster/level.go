@@ -36,6 +36,8 @@ const (
 	LevelReorder = 3
 	// LevelSeveralLeads lets a scan on another node ask for more than one series.
 	LevelSeveralLeads = 3
+	// LevelFunctions allows user-defined functions and procedures.
+	LevelFunctions = 5
 	// LevelPolicies allows a table to store the settings of its jobs, and a retention in months.
 	LevelPolicies = 4
 	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.

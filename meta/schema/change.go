@@ -109,6 +109,12 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 		for i := range t.ForeignKeys {
 			table(&t.ForeignKeys[i].Table)
 		}
+		for i := range t.Checks {
+			depends(t.Checks[i].Depends)
+		}
+		for i := range t.Indexes {
+			depends(t.Indexes[i].Depends)
+		}
 		for i := range t.Referrers {
 			table(&t.Referrers[i])
 		}
@@ -146,6 +152,16 @@ func (t *Table) Needs(f func(Dependency)) {
 	for _, d := range t.Depends {
 		f(d)
 	}
+	for i := range t.Checks {
+		for _, d := range t.Checks[i].Depends {
+			f(d)
+		}
+	}
+	for i := range t.Indexes {
+		for _, d := range t.Indexes[i].Depends {
+			f(d)
+		}
+	}
 	for i := range t.ForeignKeys {
 		for _, c := range t.ForeignKeys[i].Referenced {
 			f(Dependency{ID: ObjectID(t.ForeignKeys[i].Table), Column: c})
@@ -166,6 +182,7 @@ func (o *Object) Needs(f func(Dependency)) {
 	if o.View != nil {
 		needsOfColumns(o.View.Columns, f)
 	}
+	o.Function.needs(f)
 	if s := o.Sequence; s != nil {
 		f(Dependency{ID: s.OwnerTable, Column: s.OwnerColumn})
 	}

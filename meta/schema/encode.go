@@ -176,6 +176,7 @@ func appendCheck(b []byte, c *Check) []byte {
 	b = appendString(b, checkText, c.Text)
 	b = appendOrdinals(b, checkColumns, c.Columns)
 	b = appendBool(b, checkNotValid, c.NotValid)
+	b = appendDepends(b, checkDepends, c.Depends)
 	return appendString(b, checkComment, c.Comment)
 }
 
@@ -360,6 +361,8 @@ func decodeCheck(f field) (Check, error) {
 			return setIDs(&c.Columns, f)
 		case checkNotValid:
 			c.NotValid = f.num != 0
+		case checkDepends:
+			return addDependency(&c.Depends, f)
 		case checkComment:
 			return setString(&c.Comment, f)
 		}
@@ -518,6 +521,9 @@ func (t *Table) Clone() *Table {
 	for i := range c.ForeignKeys {
 		c.ForeignKeys[i] = t.ForeignKeys[i].clone()
 	}
+	for i := range c.Checks {
+		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
+	}
 	c.Key = slices.Clone(t.Key)
 	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)
@@ -525,6 +531,7 @@ func (t *Table) Clone() *Table {
 	c.Indexes = slices.Clone(t.Indexes)
 	for i := range c.Indexes {
 		c.Indexes[i] = t.Indexes[i].clone()
+		c.Indexes[i].Depends = slices.Clone(t.Indexes[i].Depends)
 	}
 	return &c
 }

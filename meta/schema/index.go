@@ -27,7 +27,9 @@ type Index struct {
 	Include []int
 	// Predicate is the SQL text of the condition of a partial index, "" for none.
 	Predicate string
-	State     IndexState
+	// Depends lists the user-defined functions that the keys and the predicate call.
+	Depends []Dependency
+	State   IndexState
 	// Since is the commit timestamp from which on the entries are complete: who reads at
 	// an older one must not use the index. It says nothing while the index is built.
 	Since   Timestamp
@@ -329,6 +331,7 @@ func appendIndex(b []byte, x *Index) []byte {
 	}
 	b = appendOrdinals(b, indexInclude, x.Include)
 	b = appendString(b, indexPredicate, x.Predicate)
+	b = appendDepends(b, indexDepends, x.Depends)
 	b = appendUint(b, indexState, uint64(x.State))
 	b = appendUint(b, indexSince, uint64(x.Since))
 	b = appendString(b, indexComment, x.Comment)
@@ -363,6 +366,8 @@ func decodeIndex(f field) (Index, error) {
 			return setOrdinals(&x.Include, f)
 		case indexPredicate:
 			return setString(&x.Predicate, f)
+		case indexDepends:
+			return addDependency(&x.Depends, f)
 		case indexState:
 			return setUint(&x.State, f)
 		case indexSince:

@@ -52,12 +52,14 @@ const (
 	// DefaultsObject is a list of default privileges: what objects of a kind get when a
 	// role, its owner, makes them, anywhere or in the namespace that it depends on.
 	DefaultsObject
+	// FunctionObject is a function or a procedure.
+	FunctionObject
 	objectKindEnd
 )
 
 // String names the kind as PostgreSQL's messages do.
 func (k ObjectKind) String() string {
-	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges"}[k]
+	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges", "function"}[k]
 }
 
 // Global reports whether objects of the kind are in no namespace.
@@ -103,6 +105,7 @@ type Object struct {
 	View     *View
 	Sequence *Sequence
 	Role     *Role
+	Function *Function
 	// Labels are the labels of an enum type in their order, Numbers what stands for
 	// each in stored values: they increase.
 	Labels  []string
@@ -226,6 +229,7 @@ func (o *Object) Clone() *Object {
 		s := *o.Sequence
 		c.Sequence = &s
 	}
+	c.Function = o.Function.clone()
 	if o.Role != nil {
 		r := *o.Role
 		r.Members, r.Settings = slices.Clone(r.Members), slices.Clone(r.Settings)
@@ -249,6 +253,8 @@ func (o *Object) Validate() error {
 	case (o.Namespace == "") != o.Kind.Global():
 		return bad("in namespace %q", o.Namespace)
 	case (o.View != nil) != (o.Kind == ViewObject), (o.Sequence != nil) != (o.Kind == SequenceObject), (o.Role != nil) != (o.Kind == RoleObject):
+		return bad("wrong body")
+	case (o.Function != nil) != (o.Kind == FunctionObject):
 		return bad("wrong body")
 	}
 	if err := o.validateLabels(); err != nil {
@@ -346,6 +352,9 @@ func AppendObject(dst []byte, o *Object) []byte {
 		}
 		if s := o.Sequence; s != nil {
 			b = appendMessage(b, objectSequence, appendSequence(nil, s))
+		}
+		if f := o.Function; f != nil {
+			b = appendMessage(b, objectFunction, appendFunction(nil, f))
 		}
 		if r := o.Role; r != nil {
 			b = appendMessage(b, objectRole, appendRole(nil, r))
@@ -473,6 +482,9 @@ func DecodeObject(src []byte) (*Object, error) {
 		case objectSequence:
 			o.Sequence = &Sequence{}
 			return f.message(o.Sequence.field)
+		case objectFunction:
+			o.Function = &Function{}
+			return f.message(o.Function.field)
 		case objectRole:
 			o.Role = &Role{}
 			return f.message(o.Role.field)

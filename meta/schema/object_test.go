@@ -24,6 +24,11 @@ func objects() []*Object {
 			Members: []Member{{Role: 10, Grantor: 11, Admin: true}}, Settings: []string{"work_mem=1"},
 		}},
 		{ID: 16394, Kind: TypeObject, Namespace: "s", Name: "e", Labels: []string{"a", ""}, Numbers: []int32{-7, 1 << 20}},
+		{ID: 16395, Kind: FunctionObject, Namespace: "s", Name: "f", Function: &Function{
+			Language: "sql", Body: "RETURN a", Standard: true, ReturnsSet: true, Strict: true, Result: types.Of(types.Int4),
+			Params:     []Param{{Name: "a", Mode: ParamInOut, Type: types.Of(types.Int4), Default: "1"}},
+			Volatility: 's', Parallel: 'u', Cost: 0.5, Rows: 1000, Settings: []string{"search_path=s"},
+		}},
 		{ID: 5, Kind: DatabaseObject, Name: "d", Settings: []Setting{{Text: "a=1"}, {Role: 16393, Text: "b="}}},
 	}
 }

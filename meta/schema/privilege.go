@@ -53,6 +53,8 @@ func (k ObjectKind) AllPrivileges() Privilege {
 		return SequencePrivileges
 	case TypeObject:
 		return TypePrivileges
+	case FunctionObject:
+		return Execute
 	case DatabaseObject:
 		return DatabasePrivileges
 	}

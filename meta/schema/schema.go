@@ -102,6 +102,8 @@ type Check struct {
 	// NotValid says that rows stored before it have not been checked.
 	NotValid bool
 	Comment  string
+	// Depends lists the user-defined functions that the condition calls.
+	Depends []Dependency
 }
 
 // Table is the descriptor of a table: immutable, shared by all who hold a

@@ -24,7 +24,7 @@ const (
 // treatmentOf fails for an unknown kind, so that a backup cannot silently leave something out.
 func treatmentOf(kind schema.ObjectKind) (treatment, error) {
 	switch kind {
-	case schema.ViewObject, schema.SequenceObject, schema.TypeObject:
+	case schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject:
 		return replaced, nil
 	case schema.NamespaceObject, schema.RoleObject, schema.DatabaseObject, schema.DefaultsObject:
 		return shared, nil

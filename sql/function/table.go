@@ -30,7 +30,12 @@ var signatures = sync.OnceValue(newTable)
 func All() []*Signature { return signatures().all }
 
 // ByID returns the signature with this ID, nil when there is none.
-func ByID(id ID) *Signature { return signatures().byID[id] }
+func ByID(id ID) *Signature {
+	if id.IsRoutine() {
+		return routineSignature(id)
+	}
+	return signatures().byID[id]
+}
 
 // MakeID returns the ID of name over args.
 func MakeID(name string, args []types.ID, variadic bool) ID {
