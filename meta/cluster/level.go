@@ -54,6 +54,10 @@ const (
 	LevelTimeHints = 4
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
 	LevelStatistics = 5
+	// LevelSerializable allows SERIALIZABLE transactions, whose reads the leaders validate at commit.
+	LevelSerializable = 5
+	// LevelSharedSnapshots allows asking coordinators for their exported snapshots and transaction IDs.
+	LevelSharedSnapshots = 5
 	// LevelSecretRotation allows rotating the cluster's secret.
 	LevelSecretRotation = 5
 
