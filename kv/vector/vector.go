@@ -42,7 +42,7 @@ func LookupKind(id types.ID) (_ Kind, ok bool) {
 		return Bool, true
 	case types.Int2, types.Int4, types.Date, types.Enum:
 		return Int32, true
-	case types.Int8, types.Timestamp, types.Timestamptz, types.Time:
+	case types.Int8, types.Timestamp, types.Timestamptz, types.Time, types.Xid8:
 		return Int64, true
 	case types.Float4, types.Float8:
 		return Float64, true
@@ -50,7 +50,9 @@ func LookupKind(id types.ID) (_ Kind, ok bool) {
 		return Word128, true
 	case types.Text, types.Varchar, types.Name, types.Unknown, types.Bytea, types.Numeric, types.Void, types.Record,
 		types.JSON, types.JSONB, types.JSONPath, types.Bpchar, types.Char, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Tid,
-		types.CounterSummary, types.GaugeSummary, types.TimeWeightSummary, types.StatsSummary1D, types.StatsSummary2D:
+		types.CounterSummary, types.GaugeSummary, types.TimeWeightSummary, types.StatsSummary1D, types.StatsSummary2D,
+		types.Trigger, types.Refcursor, types.PgSnapshot,
+		types.Int4Range, types.Int8Range, types.NumRange, types.TsRange, types.TstzRange, types.DateRange:
 		return Bytes, true
 	}
 	if id.IsOID() || id == types.Xid {

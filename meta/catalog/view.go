@@ -30,7 +30,7 @@ type View struct {
 	// objectsByID what is stored.
 	objectsByName []*schema.Object // by kind, namespace, name
 	objectsByID   []objectEntry
-	// defs are the enum types by their OIDs.
+	// defs are the user-defined types and the row types, ordered by OID.
 	defs []*types.Def
 	// definitionsKeyRev is the revision of revisionKey's last change, 0 for none.
 	definitionsKeyRev int64

@@ -50,6 +50,10 @@ const (
 	LevelSummaries = 4
 	// LevelAsofTolerance allows an ASOF join with a tolerance, in views and fragments.
 	LevelAsofTolerance = 4
+	// LevelUserTypes allows composite types, domains and columns of a row type.
+	LevelUserTypes = 5
+	// LevelRanges allows the range types.
+	LevelRanges = 5
 	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
 	LevelTimeHints = 4
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.

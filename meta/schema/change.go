@@ -183,6 +183,7 @@ func (o *Object) Needs(f func(Dependency)) {
 		needsOfColumns(o.View.Columns, f)
 	}
 	o.Function.needs(f)
+	o.needsOfUserType(f)
 	if s := o.Sequence; s != nil {
 		f(Dependency{ID: s.OwnerTable, Column: s.OwnerColumn})
 	}
@@ -203,8 +204,6 @@ func needsOfColumns(cols []Column, f func(Dependency)) {
 		for _, g := range c.ACL {
 			f(Dependency{ID: g.Grantee})
 		}
-		if c.Type.Def != nil {
-			f(Dependency{ID: ObjectID(c.Type.Def.OID)})
-		}
+		NeedsOfType(c.Type, f)
 	}
 }

@@ -76,6 +76,8 @@ const (
 	columnGrant     = 26 // message, repeated
 	columnCollation = 27 // string
 
+	columnDomain = 105 // varint: Domain.OID of the type
+
 	checkName     = 1 // string
 	checkText     = 2 // string
 	checkColumns  = 3 // packed varints
@@ -158,6 +160,9 @@ func appendColumn(b []byte, c *Column) []byte {
 	b = appendString(b, columnDefault, c.Default)
 	if c.Type.Def != nil {
 		b = appendUint(b, columnTypeOID, uint64(c.Type.Def.OID))
+	}
+	if c.Type.Domain != nil {
+		b = appendUint(b, columnDomain, uint64(c.Type.Domain.OID))
 	}
 	b = appendBool(b, columnGenerated, c.Generated)
 	b = appendUint(b, columnIdentity, uint64(c.Identity))
@@ -327,6 +332,9 @@ func decodeColumn(f field) (Column, error) {
 		case columnTypeOID:
 			c.Type.Def = &types.Def{}
 			return setUint(&c.Type.Def.OID, f)
+		case columnDomain:
+			c.Type.Domain = &types.Def{}
+			return setUint(&c.Type.Domain.OID, f)
 		case columnGenerated:
 			c.Generated = f.num != 0
 		case columnIdentity:

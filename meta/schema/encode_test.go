@@ -142,7 +142,7 @@ func TestRoundTrip(t *testing.T) {
 func drawTable(t *rapid.T) *Table {
 	var storables []types.ID
 	for _, typ := range types.All() {
-		if storable(typ.ID) {
+		if !typ.IsPseudo() {
 			storables = append(storables, typ.ID)
 		}
 	}

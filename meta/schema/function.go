@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -88,8 +89,8 @@ func (o *Object) Overload() string {
 	for _, p := range o.Function.Params {
 		if p.Mode.IsInput() {
 			text += strconv.Itoa(int(p.Type.ID))
-			if p.Type.Def != nil {
-				text += ":" + strconv.FormatUint(uint64(p.Type.Def.OID), 10)
+			if d := cmp.Or(p.Type.Domain, p.Type.Def); d != nil {
+				text += ":" + strconv.FormatUint(uint64(d.OID), 10)
 			}
 			if p.Type.IsVector() {
 				text += "v"

@@ -110,6 +110,9 @@ type Object struct {
 	// each in stored values: they increase.
 	Labels  []string
 	Numbers []int32
+	// A type that is not an enum has one of these.
+	Composite *Composite
+	Domain    *Domain
 	// Settings of a database are those of ALTER DATABASE … SET and ALTER ROLE … IN
 	// DATABASE … SET.
 	Settings []Setting
@@ -216,6 +219,7 @@ func (o *Object) Clone() *Object {
 	c := *o
 	c.ACL, c.Depends = slices.Clone(o.ACL), slices.Clone(o.Depends)
 	c.Labels, c.Numbers, c.Settings = slices.Clone(o.Labels), slices.Clone(o.Numbers), slices.Clone(o.Settings)
+	c.Composite, c.Domain = o.Composite.clone(), o.Domain.clone()
 	if o.View != nil {
 		v := *o.View
 		v.Columns, v.Options, v.Refs = slices.Clone(v.Columns), slices.Clone(v.Options), slices.Clone(v.Refs)
@@ -256,6 +260,9 @@ func (o *Object) Validate() error {
 		return bad("wrong body")
 	case (o.Function != nil) != (o.Kind == FunctionObject):
 		return bad("wrong body")
+	}
+	if err := o.validateUserType(); err != nil {
+		return bad("%v", err)
 	}
 	if err := o.validateLabels(); err != nil {
 		return bad("%v", err)
@@ -359,6 +366,7 @@ func AppendObject(dst []byte, o *Object) []byte {
 		if r := o.Role; r != nil {
 			b = appendMessage(b, objectRole, appendRole(nil, r))
 		}
+		b = appendUserType(b, o)
 		b = appendStrings(b, objectLabel, o.Labels)
 		b = appendNumbers(b, objectNumbers, o.Numbers)
 		for _, s := range o.Settings {
@@ -488,6 +496,12 @@ func DecodeObject(src []byte) (*Object, error) {
 		case objectRole:
 			o.Role = &Role{}
 			return f.message(o.Role.field)
+		case objectComposite:
+			o.Composite = &Composite{}
+			return f.message(o.Composite.field)
+		case objectDomain:
+			o.Domain = &Domain{}
+			return f.message(o.Domain.field)
 		case objectLabel:
 			return addString(&o.Labels, f)
 		case objectNumbers:

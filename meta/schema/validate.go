@@ -37,7 +37,7 @@ func (t *Table) Validate() error {
 			return bad("column name %q is empty or repeated", c.Name)
 		case c.ID == 0 || ids[c.ID]:
 			return bad("column %q: id %d is 0 or repeated", c.Name, c.ID)
-		case !storable(c.Type.ID):
+		case !c.Type.ID.Valid() || c.Type.IsPseudo():
 			return bad("column %q: type %d cannot be stored", c.Name, c.Type.ID)
 		}
 		ids[c.ID], names[c.Name] = true, true
@@ -97,9 +97,4 @@ func (t *Table) Validate() error {
 		return bad("time column %q of type %s", c.Name, c.Type)
 	}
 	return nil
-}
-
-// storable reports whether a column may have the type.
-func storable(id types.ID) bool {
-	return id.Valid() && !id.IsPseudo()
 }

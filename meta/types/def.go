@@ -6,14 +6,31 @@ import "strings"
 // table. It never changes; the catalog interns definitions, so that two types of
 // one view are equal exactly when their pointers are.
 type Def struct {
-	// OID and ArrayOID are the rows of pg_type of the type and of arrays over it.
+	// OID and ArrayOID are the rows of pg_type of the type and of arrays over it. OID is also the
+	// ID of the descriptor: of the type, or of the table or view whose rows it describes.
 	OID, ArrayOID uint32
 	// Namespace and Name are what the type is called; "" of an anonymous row.
 	Namespace, Name string
 	// Labels are those of an enumeration, in its order.
 	Labels []Label
-	// Fields are those of a row, in its order.
+	// Fields are those of a row, in its order. In the catalog, they are not nil for a row type.
 	Fields []Field
+	// Base is the type that a domain constrains, which may be another domain. The constraints are
+	// in the domain's descriptor. Base.ID is Invalid for other types.
+	Base Type
+}
+
+// Type returns the type that a definition of the catalog defines.
+func (d *Def) Type() Type {
+	switch {
+	case d.Base.ID != Invalid:
+		t := d.Base
+		t.Domain = d
+		return t
+	case d.Fields != nil:
+		return OfDef(Record, d)
+	}
+	return OfDef(Enum, d)
 }
 
 // Label is one value of an enumeration. Values are stored as Number, which
@@ -72,6 +89,8 @@ func (d *Def) quotedName() string {
 // means 1. The caller supplies quote, because this package does not know the reserved words.
 func (t Type) Qualified(quote func(string) string) string {
 	switch {
+	case t.IsDomain():
+		return quote(t.Domain.Namespace) + "." + quote(t.Domain.Name)
 	case t.ID == Bpchar && t.Mod < 0:
 		return "bpchar"
 	case t.ID == Bit && t.Mod < 0:

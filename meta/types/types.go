@@ -77,6 +77,17 @@ const (
 	TimeWeightSummary
 	StatsSummary1D
 	StatsSummary2D
+	Trigger    // the result of a trigger function
+	Anyrange   // polymorphic
+	Refcursor  // the name of a cursor, stored as text
+	Xid8       // a transaction ID of 64 bits
+	PgSnapshot // pg_snapshot
+	Int4Range
+	Int8Range
+	NumRange
+	TsRange
+	TstzRange
+	DateRange
 	idEnd
 )
 
@@ -96,12 +107,41 @@ func (id ID) Valid() bool { return id.Elem() < idEnd }
 func (id ID) HasDef() bool { return id.Elem() == Enum || id.Elem() == Record }
 
 // IsPolymorphic reports whether id stands for the types that a call gives it.
-func (id ID) IsPolymorphic() bool { return id >= Anyelement && id <= Anycompatiblenonarray }
+func (id ID) IsPolymorphic() bool {
+	return id >= Anyelement && id <= Anycompatiblenonarray || id == Anyrange
+}
+
+// IsRange reports whether id is one of the built-in range types.
+func (id ID) IsRange() bool { return id >= Int4Range && id <= DateRange }
+
+// Subtype returns the type of the bounds of a range type, and Invalid for other types.
+func (id ID) Subtype() ID {
+	if !id.IsRange() {
+		return Invalid
+	}
+	return [...]ID{Int4, Int8, Numeric, Timestamp, Timestamptz, Date}[id-Int4Range]
+}
+
+// Range returns the range type whose bounds have type id, or Invalid if there is none.
+func (id ID) Range() ID {
+	for r := Int4Range; r <= DateRange; r++ {
+		if r.Subtype() == id {
+			return r
+		}
+	}
+	return Invalid
+}
 
 // IsPseudo reports whether no column can have the type.
 func (id ID) IsPseudo() bool {
 	id = id.Elem()
-	return id == Unknown || id == Void || id == Record || id.IsPolymorphic() || id == Invalid
+	return id == Unknown || id == Void || id == Record || id == Trigger || id.IsPolymorphic() || id == Invalid
+}
+
+// IsPseudo reports whether no column can have the type. Unlike ID.IsPseudo, it tells a composite
+// type or a table's row type, which a column can have, from an anonymous record.
+func (t Type) IsPseudo() bool {
+	return t.ID.IsPseudo() && (t.ID.Elem() != Record || t.Def == nil || t.Def.OID == 0)
 }
 
 // Type is a logical type with its modifier.
@@ -116,6 +156,30 @@ type Type struct {
 	// Def is the definition of a user's type or of an array over one, nil for a
 	// built-in type.
 	Def *Def
+	// Domain is set if the type is a domain or an array over one. The other fields describe the
+	// base type, so code that only handles values can ignore it. Declared types (of columns,
+	// fields, parameters and variables) have it; the types of expressions do not. See Base.
+	Domain *Def
+}
+
+// Base returns t without its domain.
+func (t Type) Base() Type {
+	t.Domain = nil
+	return t
+}
+
+// IsDomain reports whether t itself is a domain, as opposed to an array over one.
+func (t Type) IsDomain() bool {
+	return t.Domain != nil && t.ID.IsArray() == t.Domain.Base.ID.IsArray()
+}
+
+// userDef returns the definition that gives t its name and OID, or nil for a built-in type. The
+// second result says whether t is an array over the type with that name.
+func (t Type) userDef() (d *Def, array bool) {
+	if t.Domain != nil && t.Domain.Name != "" {
+		return t.Domain, !t.IsDomain()
+	}
+	return t.Def, t.ID.IsArray()
 }
 
 // Of returns the type id without a modifier.
@@ -140,15 +204,18 @@ func (t Type) Array() Type {
 
 // Elem returns the type of the elements of an array, and t itself for others.
 func (t Type) Elem() Type {
+	if t.ID.IsArray() && t.IsDomain() {
+		return t.Domain.Base.Elem()
+	}
 	if t.ID = t.ID.Elem(); t.IsVector() {
 		t.Mod = -1
 	}
 	return t
 }
 
-// Plain returns t without its modifier.
+// Plain returns t without its modifier. A domain keeps the modifier of its base type.
 func (t Type) Plain() Type {
-	if !t.IsVector() {
+	if !t.IsVector() && t.Domain == nil {
 		t.Mod = -1
 	}
 	return t
@@ -252,6 +319,18 @@ var infos = [idEnd]info{
 	Xid:           {28, 1011, 4, "xid", "xid"},
 	Tid:           {27, 1010, 6, "tid", "tid"}, // as PostgreSQL says; ours are longer
 
+	Trigger:    {2279, 0, 4, "trigger", "trigger"},
+	Anyrange:   {3831, 0, -1, "anyrange", "anyrange"},
+	Refcursor:  {1790, 2201, -1, "refcursor", "refcursor"},
+	Xid8:       {5069, 271, 8, "xid8", "xid8"},
+	PgSnapshot: {5038, 5039, -1, "pg_snapshot", "pg_snapshot"},
+	Int4Range:  {3904, 3905, -1, "int4range", "int4range"},
+	Int8Range:  {3926, 3927, -1, "int8range", "int8range"},
+	NumRange:   {3906, 3907, -1, "numrange", "numrange"},
+	TsRange:    {3908, 3909, -1, "tsrange", "tsrange"},
+	TstzRange:  {3910, 3911, -1, "tstzrange", "tstzrange"},
+	DateRange:  {3912, 3913, -1, "daterange", "daterange"},
+
 	// PostgreSQL 15 leaves these OIDs unused, and users' objects start at 16384.
 	CounterSummary:    {16300, 16301, -1, "countersummary", "countersummary"},
 	GaugeSummary:      {16302, 16303, -1, "gaugesummary", "gaugesummary"},
@@ -272,10 +351,11 @@ func (t Type) OID() uint32 {
 		return vectors[t.ID].oid
 	}
 	i := infos[t.ID.Elem()]
-	if t.Def != nil && t.Def.OID != 0 {
-		i.oid, i.array = t.Def.OID, t.Def.ArrayOID
+	d, array := t.userDef()
+	if d != nil && d.OID != 0 {
+		i.oid, i.array = d.OID, d.ArrayOID
 	}
-	if t.ID.IsArray() {
+	if array {
 		return i.array
 	}
 	return i.oid
@@ -295,10 +375,11 @@ func (t Type) Udt() string {
 		return vectors[t.ID].name
 	}
 	n := infos[t.ID.Elem()].udt
-	if t.Def != nil && t.Def.Name != "" {
-		n = t.Def.Name
+	d, array := t.userDef()
+	if d != nil && d.Name != "" {
+		n = d.Name
 	}
-	if t.ID.IsArray() {
+	if array {
 		return "_" + n
 	}
 	return n
@@ -309,15 +390,14 @@ func (t Type) String() string {
 	if t.IsVector() {
 		return vectors[t.ID].name
 	}
-	if t.ID.IsArray() {
+	switch d, array := t.userDef(); {
+	case array:
 		return t.Elem().String() + "[]"
+	case d != nil && d.Name != "":
+		return d.quotedName()
 	}
 	n := infos[t.ID].name
 	switch t.ID {
-	case Enum, Record:
-		if t.Def != nil && t.Def.Name != "" {
-			return t.Def.quotedName()
-		}
 	case Varchar, Bpchar:
 		if l, ok := t.MaxLen(); ok {
 			return n + "(" + strconv.Itoa(l) + ")"

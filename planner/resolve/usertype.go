@@ -54,7 +54,7 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	case len(n.Mods) > 0:
 		return types.Type{}, sqlerr.New(sqlerr.SyntaxError, "type modifier is not allowed for type \"%s\"", JoinName(parts)).At(n.Pos)
 	}
-	t := types.OfDef(types.Enum, d)
+	t := d.Type()
 	if n.Dims > 0 {
 		t = t.Array()
 	}
@@ -91,9 +91,9 @@ func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
 func (r *Resolver) LookupUserType(n ast.Name, notEnum func(t types.Type) error) (*schema.Object, error) {
 	t, err := r.LookupType(ast.TypeName{Pos: n.Pos, Name: n}, nil)
 	switch {
-	case err == nil && t.ID != types.Enum:
+	case err == nil && t.ID != types.Enum && t.ID != types.Record:
 		return nil, notEnum(t)
-	case err == nil:
+	case err == nil && t.ID == types.Enum:
 		return r.View().ObjectByID(schema.ObjectID(t.Def.OID)), nil
 	}
 	if rel, e := r.LookupRelation(n); e == nil && (rel.Table != nil || rel.Object.View != nil) {
