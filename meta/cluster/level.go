@@ -56,6 +56,8 @@ const (
 	LevelRanges = 5
 	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
 	LevelTimeHints = 4
+	// LevelTriggers allows triggers and disabled foreign keys, which an earlier release would ignore.
+	LevelTriggers = 5
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
 	LevelStatistics = 5
 	// LevelSerializable allows SERIALIZABLE transactions, whose reads the leaders validate at commit.

@@ -123,11 +123,13 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 			depends(t.Columns[i].Depends)
 		}
 		depends(t.Depends)
+		renumberTriggers(t.Triggers, set)
 		t.nameRollupTable()
 	}
 	for _, o := range c.Objects {
 		set(&o.ID)
 		depends(o.Depends)
+		renumberTriggers(o.Triggers, set)
 		if r := o.Rollup(); r != nil {
 			table(&r.Rows)
 			table(&r.State)
@@ -167,6 +169,9 @@ func (t *Table) Needs(f func(Dependency)) {
 			f(Dependency{ID: ObjectID(t.ForeignKeys[i].Table), Column: c})
 		}
 	}
+	for i := range t.Triggers {
+		t.Triggers[i].Needs(f)
+	}
 	needsOfColumns(t.Columns, f)
 }
 
@@ -178,6 +183,9 @@ func (o *Object) Needs(f func(Dependency)) {
 	}
 	for _, d := range o.Depends {
 		f(d)
+	}
+	for i := range o.Triggers {
+		o.Triggers[i].Needs(f)
 	}
 	if o.View != nil {
 		needsOfColumns(o.View.Columns, f)

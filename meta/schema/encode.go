@@ -140,6 +140,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 			b = appendMessage(b, tableForeignKey, appendForeignKey(nil, &t.ForeignKeys[i]))
 		}
 		b = appendOrdinals(b, tableReferrers, t.Referrers)
+		b = appendTriggers(b, tableTrigger, t.Triggers)
 		b = appendInt(b, tableRetentionMonths, int64(t.RetentionMonths))
 		for i := range t.Policies {
 			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
@@ -290,6 +291,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			k, err := decodeForeignKey(f)
 			t.ForeignKeys = append(t.ForeignKeys, k)
 			return err
+		case tableTrigger:
+			return addTrigger(&t.Triggers, f)
 		case tableReferrers:
 			return setIDs(&t.Referrers, f)
 		case tableMicrosNamed:
@@ -532,6 +535,7 @@ func (t *Table) Clone() *Table {
 	for i := range c.Checks {
 		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
 	}
+	c.Triggers = cloneTriggers(t.Triggers)
 	c.Key = slices.Clone(t.Key)
 	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)

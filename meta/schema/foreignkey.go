@@ -29,6 +29,9 @@ type ForeignKey struct {
 	// NotValid says that rows stored before it have not been checked.
 	NotValid bool
 	Comment  string
+	// ALTER TABLE … DISABLE TRIGGER ALL sets ChecksDisabled if it names the referencing table, and
+	// ActionsDisabled if it names the referenced table. Writes to that table then ignore the key.
+	ChecksDisabled, ActionsDisabled bool
 }
 
 // Action is what becomes of rows when the row that they refer to goes, or gets another key.
@@ -63,6 +66,8 @@ const (
 	foreignNotValid   = 11 // varint, 1
 	foreignComment    = 12 // string
 	foreignID         = 13 // varint
+	foreignNoChecks   = 14 // varint, 1
+	foreignNoActions  = 15 // varint, 1
 )
 
 func appendForeignKey(b []byte, k *ForeignKey) []byte {
@@ -78,6 +83,8 @@ func appendForeignKey(b []byte, k *ForeignKey) []byte {
 	b = appendBool(b, foreignDeferred, k.Deferred)
 	b = appendBool(b, foreignNotValid, k.NotValid)
 	b = appendString(b, foreignComment, k.Comment)
+	b = appendBool(b, foreignNoChecks, k.ChecksDisabled)
+	b = appendBool(b, foreignNoActions, k.ActionsDisabled)
 	return appendUint(b, foreignID, uint64(k.ID))
 }
 
@@ -109,6 +116,10 @@ func decodeForeignKey(f field) (ForeignKey, error) {
 			k.NotValid = f.num != 0
 		case foreignComment:
 			return setString(&k.Comment, f)
+		case foreignNoChecks:
+			k.ChecksDisabled = f.num != 0
+		case foreignNoActions:
+			k.ActionsDisabled = f.num != 0
 		case foreignID:
 			return setUint(&k.ID, f)
 		}

@@ -99,6 +99,8 @@ type Object struct {
 	Comment string
 	// Dropped marks a fixed object that has been dropped: its record hides it.
 	Dropped bool
+	// Triggers are those of a view, ordered by name.
+	Triggers []Trigger
 	// Depends lists what cannot be dropped while this object exists.
 	Depends []Dependency
 	// What the kind has beyond: one of these is set, or Labels.
@@ -221,6 +223,7 @@ func (o *Object) Clone() *Object {
 	c.Labels, c.Numbers, c.Settings = slices.Clone(o.Labels), slices.Clone(o.Numbers), slices.Clone(o.Settings)
 	c.Composite, c.Domain = o.Composite.clone(), o.Domain.clone()
 	if o.View != nil {
+		c.Triggers = cloneTriggers(o.Triggers)
 		v := *o.View
 		v.Columns, v.Options, v.Refs = slices.Clone(v.Columns), slices.Clone(v.Options), slices.Clone(v.Refs)
 		v.GroupedKeys = slices.Clone(v.GroupedKeys)
@@ -262,6 +265,9 @@ func (o *Object) Validate() error {
 		return bad("wrong body")
 	}
 	if err := o.validateUserType(); err != nil {
+		return bad("%v", err)
+	}
+	if err := validateTriggers(o.Triggers); err != nil {
 		return bad("%v", err)
 	}
 	if err := o.validateLabels(); err != nil {
@@ -354,6 +360,7 @@ func AppendObject(dst []byte, o *Object) []byte {
 		b = appendString(b, objectComment, o.Comment)
 		b = appendBool(b, objectDropped, o.Dropped)
 		b = appendDepends(b, objectDepends, o.Depends)
+		b = appendTriggers(b, objectTrigger, o.Triggers)
 		if v := o.View; v != nil {
 			b = appendMessage(b, objectView, appendView(nil, v))
 		}
@@ -484,6 +491,8 @@ func DecodeObject(src []byte) (*Object, error) {
 			o.Dropped = f.num != 0
 		case objectDepends:
 			return addDependency(&o.Depends, f)
+		case objectTrigger:
+			return addTrigger(&o.Triggers, f)
 		case objectView:
 			o.View = &View{}
 			return f.message(o.View.field)

@@ -10,7 +10,7 @@ const (
 	Delete
 	Truncate
 	References
-	Trigger
+	CreateTrigger
 	Execute
 	Usage
 	Create
@@ -34,7 +34,7 @@ func (p Privilege) String() string {
 
 // What an owner has on a new object of each kind.
 const (
-	TablePrivileges     = Insert | Select | Update | Delete | Truncate | References | Trigger
+	TablePrivileges     = Insert | Select | Update | Delete | Truncate | References | CreateTrigger
 	ColumnPrivileges    = Insert | Select | Update | References
 	SequencePrivileges  = Usage | Select | Update
 	NamespacePrivileges = Usage | Create

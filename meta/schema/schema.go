@@ -165,6 +165,8 @@ type Table struct {
 	// ForeignKeys are those of this table, Referrers the tables with one that refers to it.
 	ForeignKeys []ForeignKey
 	Referrers   []TableID
+	// Triggers are ordered by name, which is the order in which they fire.
+	Triggers []Trigger
 	// Dropped are columns that stored rows still have: their ID, Type and Missing.
 	Dropped []Column
 	// LastColumn is the highest column id ever given, when that is not the one of

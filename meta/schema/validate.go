@@ -72,6 +72,9 @@ func (t *Table) Validate() error {
 	if err := t.validateIndexes(); err != nil {
 		return bad("%v", err)
 	}
+	if err := validateTriggers(t.Triggers); err != nil {
+		return bad("%v", err)
+	}
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		if len(k.Columns) == 0 || len(k.Columns) != len(k.Referenced) || slices.Contains(t.Ordinals(k.Columns), -1) ||

@@ -16,7 +16,7 @@ import (
 func privilegeNamed(name string) (schema.Privilege, bool) {
 	p, ok := map[string]schema.Privilege{
 		"insert": schema.Insert, "select": schema.Select, "update": schema.Update, "delete": schema.Delete, "truncate": schema.Truncate,
-		"references": schema.References, "trigger": schema.Trigger, "execute": schema.Execute, "usage": schema.Usage, "create": schema.Create,
+		"references": schema.References, "trigger": schema.CreateTrigger, "execute": schema.Execute, "usage": schema.Usage, "create": schema.Create,
 		"temporary": schema.CreateTemp, "temp": schema.CreateTemp, "connect": schema.Connect,
 	}[name]
 	return p, ok
