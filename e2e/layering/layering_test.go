@@ -26,7 +26,7 @@ var order = []string{
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/txn", "kv/balancer", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
-	"sql/utility", "sql/parse", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
+	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
 	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
 	"planner/ddl", "planner/estimate", "planner/rules", "planner/lower", "planner",
