@@ -16,7 +16,7 @@ func Derived(view *catalog.View, t *schema.Table) ([]expr.Expr, error) {
 	}
 	// A statement that would change the indexes has them bound.
 	stmt := &ast.Delete{Table: &ast.TableRef{Name: ast.Name{Parts: []string{t.Namespace, t.Name}}}}
-	p, err := Plan(stmt, Options{Catalog: oneTable{t}, View: view})
+	p, err := Plan(stmt, Options{Catalog: oneTable{t}, View: view.In(t.Database)})
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,8 @@ import (
 type AdvisoryKey struct {
 	N    int64 // or both numbers, the first above
 	Pair bool
+	// Database separates the locks of different databases. It is 0 for schema.FirstDatabase.
+	Database schema.ObjectID
 }
 
 // Advisory is the advisory locks of one session. They lie in the lock table of the system
@@ -87,6 +89,9 @@ func (a *Advisory) request(l advisoryLock) *replica.LockRequest {
 	name := binary.BigEndian.AppendUint64([]byte{0}, uint64(l.key.N))
 	if l.key.Pair {
 		name[0] = 1
+	}
+	if l.key.Database != 0 {
+		name = binary.BigEndian.AppendUint32(name, uint32(l.key.Database))
 	}
 	var w mvcc.WriteSet
 	w.Begin(schema.ShardID{}, 0)

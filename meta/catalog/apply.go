@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -89,7 +90,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 	}
 	for _, t := range change.Tables {
 		if old := v.TableByID(t.ID); old != nil {
-			release(nameKey(old.Namespace, old.Name))
+			release(nameKey(old.Database, old.Namespace, old.Name))
 			for _, key := range indexNames(old) {
 				release(key)
 			}
@@ -103,7 +104,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 	namespaces := map[string]bool{}
 	for _, o := range change.Objects {
 		if o.Kind == schema.NamespaceObject {
-			namespaces[o.Name] = true
+			namespaces[nameKey(o.Database, o.Name, "")] = true
 		}
 	}
 	taken := map[string]bool{}
@@ -115,6 +116,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		return true
 	}
 	for _, t := range change.Tables {
+		v := v.In(t.Database)
 		old := v.TableByID(t.ID)
 		if err := check(t); err != nil {
 			return txn, err
@@ -126,10 +128,10 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 			}
 			txn.If = append(txn.If, etcd.Cond{Key: shards, Prefix: true})
 		}
-		if !v.HoldsTables(t.Namespace) && !namespaces[t.Namespace] && t.RollupID() == 0 {
+		if !v.HoldsTables(t.Namespace) && !namespaces[nameKey(t.Database, t.Namespace, "")] && t.RollupID() == 0 {
 			return txn, fmt.Errorf("namespace %q: %w", t.Namespace, ErrNoNamespace)
 		}
-		name := nameKey(t.Namespace, t.Name)
+		name := nameKey(t.Database, t.Namespace, t.Name)
 		if !take(name, v.Relation(t.Namespace, t.Name) != 0) {
 			return txn, errExists(t)
 		}
@@ -146,7 +148,11 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		if err := o.Validate(); err != nil {
 			return txn, err
 		}
-		if !o.Kind.Global() && !v.HoldsTables(o.Namespace) && !namespaces[o.Namespace] {
+		v := v.In(o.Database)
+		if !IsShared(o) && v.Database() == nil && !slices.ContainsFunc(change.Objects, func(d *schema.Object) bool { return d.ID == o.Database }) {
+			return txn, fmt.Errorf("database %d: %w", o.DatabaseID(), ErrNoObject)
+		}
+		if !o.Kind.Global() && !v.HoldsTables(o.Namespace) && !namespaces[nameKey(o.Database, o.Namespace, "")] {
 			return txn, fmt.Errorf("namespace %q: %w", o.Namespace, ErrNoNamespace)
 		}
 		if old := v.ObjectByID(o.ID); old != nil && o.Sequence != nil && old.Sequence.Epoch != o.Sequence.Epoch {
@@ -174,7 +180,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 func (c *Catalog) drop(v *View, id schema.ObjectID, set func(string, etcd.Op), release func(string)) error {
 	if t := v.TableByID(schema.TableID(id)); t != nil {
 		set(Key(t.ID), etcd.Delete(Key(t.ID)))
-		release(nameKey(t.Namespace, t.Name))
+		release(nameKey(t.Database, t.Namespace, t.Name))
 		for _, key := range indexNames(t) {
 			release(key)
 		}

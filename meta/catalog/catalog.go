@@ -26,6 +26,7 @@ const (
 	objectPrefix     = "/o/"
 	objectNamePrefix = "/on/"
 	revisionKey      = "/ddl"
+	postgresKey      = "/postgres"
 	donePrefix       = "/done/"
 	draftOwnerPrefix = "/tdo/"
 	counterPrefix    = "/seq/"
@@ -60,8 +61,8 @@ func ShardsPrefix(id schema.TableID) string {
 	return shardPrefix + strconv.FormatUint(uint64(id), 10) + "/"
 }
 
-func nameKey(namespace, name string) string {
-	return namePrefix + url.PathEscape(namespace) + "/" + url.PathEscape(name)
+func nameKey(database schema.ObjectID, namespace, name string) string {
+	return namePrefix + keySegment(database) + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 }
 
 // Options tunes a Catalog. The zero value is ready to use.
@@ -93,7 +94,7 @@ func Open(ctx context.Context, store *etcd.Store, o Options) (*Catalog, error) {
 		o.Now = time.Now
 	}
 	m, err := etcd.NewMirror(ctx, store, etcd.Feed[*View]{
-		Prefixes: []string{tablePrefix, objectPrefix, revisionKey},
+		Prefixes: []string{tablePrefix, objectPrefix, revisionKey, postgresKey},
 		Reset:    reset,
 		Apply:    apply,
 	})
@@ -116,7 +117,7 @@ func (c *Catalog) Close() error {
 	return nil
 }
 
-// View returns the current view.
+// View returns the current view of all databases.
 func (c *Catalog) View() *View { return c.mirror.View() }
 
 // Table returns the newest descriptor of a table, nil when there is none.

@@ -9,6 +9,7 @@
 //	/tn/<namespace>/<name>         ID of a table, index, view or sequence
 //	/o/<id>                        descriptor of another object (schema.AppendObject)
 //	/on/<kind>/<namespace>/<name>  ID of an object that is not a relation
+//	/postgres                      written by the first change of a new store; see below
 //	/id/table                      the last ID assigned
 //	/td/<id>                       draft: the uncommitted descriptor of a storage or a sequence
 //	/tdo/<id>                      the draft's owner: the revision that registered its coordinator
@@ -17,12 +18,23 @@
 //	/decision/<transaction>        an unfinished commit of both DDL and rows; see package live
 //	/seq/<id>/<epoch>              a sequence's counter since its last RESTART: "last used"
 //
-// IDs are decimal, and names are path-escaped.
+// IDs are decimal, and names are path-escaped. In every database but the first, the key of a name
+// has the segment @<database>/ after its prefix.
 //
 // A few objects exist without a stored record: the schema public, the bootstrap role and the
-// database. Changing or dropping one of them stores a record under its ID, which overrides the
-// built-in definition. The schemas fasti, pg_catalog and information_schema are virtual; package
+// databases of a new cluster. Changing or dropping one of them stores a record under its ID, which
+// overrides the built-in definition. The database postgres is missing from a store that has been
+// changed and lacks /postgres.
+//
+// The schemas fasti, pg_catalog and information_schema are virtual; package
 // server/syscat computes their relations.
+//
+// # Databases
+//
+// All databases share one sequence of IDs and one View. View.In narrows a View to one database, and
+// sessions use only such views. Background work uses the view of all databases, and narrows it to a
+// table's database before it looks up a name. The contents of a dropped database are in no list,
+// but can be found by ID until PurgeDatabases has removed them.
 //
 // # Invariants
 //

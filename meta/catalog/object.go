@@ -25,9 +25,9 @@ func objectKey(id schema.ObjectID) string {
 // objectNameKey is the key that a name takes: relations share theirs with tables.
 func objectNameKey(o *schema.Object) string {
 	if o.Kind.Relation() {
-		return nameKey(o.Namespace, o.Name)
+		return nameKey(o.Database, o.Namespace, o.Name)
 	}
-	return objectNamePrefix + strconv.Itoa(int(o.Kind)) + "/" + url.PathEscape(o.Namespace) + "/" + url.PathEscape(o.Name) + o.Overload()
+	return objectNamePrefix + keySegment(o.Database) + strconv.Itoa(int(o.Kind)) + "/" + url.PathEscape(o.Namespace) + "/" + url.PathEscape(o.Name) + o.Overload()
 }
 
 // fixed are the objects that exist without a record, until one with their id is
@@ -45,7 +45,7 @@ var fixed = func() []*schema.Object {
 		}
 		return &schema.Object{ID: id, Kind: schema.RoleObject, Name: name, Role: r}
 	}
-	return []*schema.Object{
+	return append(fixedDatabases(), []*schema.Object{
 		predefined(schema.Monitor, "pg_monitor", schema.ReadAllSettings, schema.ReadAllStats, schema.StatScanTables),
 		predefined(schema.ReadAllSettings, "pg_read_all_settings"),
 		predefined(schema.ReadAllStats, "pg_read_all_stats"),
@@ -54,21 +54,21 @@ var fixed = func() []*schema.Object {
 		predefined(schema.DatabaseOwner, "pg_database_owner"),
 		predefined(schema.ReadAllData, "pg_read_all_data"),
 		predefined(schema.WriteAllData, "pg_write_all_data"),
-		{ID: schema.FirstDatabase, Kind: schema.DatabaseObject, Name: "fasti"},
+		{ID: schema.FirstDatabase, Kind: schema.DatabaseObject, Name: DefaultDatabase},
 		{ID: schema.BootstrapRole, Kind: schema.RoleObject, Name: "postgres", Role: superuser()},
 		{ID: schema.FastiRole, Kind: schema.RoleObject, Name: "fasti", Role: superuser()},
 		{ID: schema.CatalogNamespace, Kind: schema.NamespaceObject, Name: "pg_catalog", Comment: "system catalog schema"},
-		{ID: schema.PublicNamespace, Kind: schema.NamespaceObject, Name: Public, Comment: "standard public schema"},
+		PublicSchema(schema.PublicNamespace, schema.FirstDatabase),
 		{ID: schema.FastiNamespace, Kind: schema.NamespaceObject, Name: Fasti, Comment: "tables of the cluster"},
 		{ID: schema.TimescaleSchema, Kind: schema.NamespaceObject, Name: Timescale, Comment: "views of TimescaleDB"},
 		{ID: schema.InformationSchema, Kind: schema.NamespaceObject, Name: "information_schema"},
-	}
+	}...)
 }()
 
 // Object returns the object of a kind with a name, nil if there is none. namespace
 // is "" for kinds that are in none.
 func (v *View) Object(kind schema.ObjectKind, namespace, name string) *schema.Object {
-	list := v.objects()
+	list := v.named().objects()
 	i, ok := slices.BinarySearchFunc(list, name, func(o *schema.Object, name string) int {
 		return cmp.Or(cmp.Compare(o.Kind, kind), strings.Compare(o.Namespace, namespace), strings.Compare(o.Name, name))
 	})
@@ -98,7 +98,7 @@ func (v *View) ObjectByID(id schema.ObjectID) *schema.Object {
 		return e.object
 	}
 	for _, o := range fixed {
-		if o.ID == id {
+		if o.ID == id && v.showsFixed(o) {
 			return o
 		}
 	}
@@ -125,7 +125,7 @@ func (v *View) Relation(namespace, name string) schema.ObjectID {
 // objects returns the objects by kind, namespace and name.
 func (v *View) objects() []*schema.Object {
 	if v.objectsByName == nil {
-		return orderObjects(nil) // the zero view
+		return v.orderObjects() // the zero view
 	}
 	return v.objectsByName
 }
@@ -143,9 +143,10 @@ func (v *View) placeOfObject(id schema.ObjectID) (int, bool) {
 	})
 }
 
-// orderObjects returns what entries show, and the fixed objects that they do not
+// orderObjects returns the stored objects, and the fixed objects that they do not
 // hide, by kind, namespace and name.
-func orderObjects(entries []objectEntry) []*schema.Object {
+func (v *View) orderObjects() []*schema.Object {
+	entries := v.objectsByID
 	list := make([]*schema.Object, 0, len(entries)+6)
 	stored := make(map[schema.ObjectID]bool, len(entries))
 	for _, e := range entries {
@@ -155,11 +156,11 @@ func orderObjects(entries []objectEntry) []*schema.Object {
 		}
 	}
 	for _, o := range fixed {
-		if !stored[o.ID] {
+		if !stored[o.ID] && v.showsFixed(o) {
 			list = append(list, o)
 		}
 	}
-	slices.SortFunc(list, func(a, b *schema.Object) int {
+	slices.SortStableFunc(list, func(a, b *schema.Object) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
 	return list

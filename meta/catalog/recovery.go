@@ -12,7 +12,7 @@ import (
 // SalvagedView returns the catalog that a salvaged store contains.
 func SalvagedView(s *etcd.Salvage) (*View, error) {
 	return reset(slices.DeleteFunc(slices.Clone(s.KVs), func(kv etcd.KV) bool {
-		return kv.Key != revisionKey && !strings.HasPrefix(kv.Key, tablePrefix) && !strings.HasPrefix(kv.Key, objectPrefix)
+		return kv.Key != revisionKey && kv.Key != postgresKey && !strings.HasPrefix(kv.Key, tablePrefix) && !strings.HasPrefix(kv.Key, objectPrefix)
 	}), s.Revision)
 }
 

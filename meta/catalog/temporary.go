@@ -9,12 +9,13 @@ import (
 
 // MakeTemporary creates the namespace of a session's temporary objects unless it is
 // there.
-func (c *Catalog) MakeTemporary(ctx context.Context, namespace string) error {
+func (c *Catalog) MakeTemporary(ctx context.Context, database schema.ObjectID, namespace string) error {
 	_, err := c.alone(ctx, func(v *View) (*schema.Change, error) {
-		if v.HoldsTables(namespace) {
+		if v.In(database).HoldsTables(namespace) {
 			return nil, nil
 		}
-		return &schema.Change{Objects: []*schema.Object{{ID: schema.NewID, Kind: schema.NamespaceObject, Name: namespace}}}, nil
+		o := &schema.Object{ID: schema.NewID, Kind: schema.NamespaceObject, Database: schema.StoredDatabase(database), Name: namespace}
+		return &schema.Change{Objects: []*schema.Object{o}}, nil
 	})
 	return err
 }
@@ -23,9 +24,10 @@ func (c *Catalog) MakeTemporary(ctx context.Context, namespace string) error {
 // there: those for which which says so, or all, and the namespace too, if it is nil. It
 // returns the storages of the tables that are gone; their rows are the caller's business,
 // afterwards.
-func (c *Catalog) DropTemporary(ctx context.Context, namespace string, which func(schema.ObjectID) bool) ([]schema.TableID, error) {
+func (c *Catalog) DropTemporary(ctx context.Context, database schema.ObjectID, namespace string, which func(schema.ObjectID) bool) ([]schema.TableID, error) {
 	var storages []schema.TableID
 	_, err := c.alone(ctx, func(v *View) (*schema.Change, error) {
+		v = v.In(database)
 		var drop []schema.ObjectID
 		drop, storages = v.temporaries(namespace, which)
 		if o := v.Object(schema.NamespaceObject, "", namespace); o != nil && which == nil {
@@ -75,13 +77,15 @@ func (v *View) temporaries(namespace string, which func(schema.ObjectID) bool) (
 // ended judges a session as of a revision or later. The rows of the tables are the caller's
 // business, afterwards.
 func (c *Catalog) SweepTemporary(ctx context.Context, ended func(session uint64, rev int64) bool) error {
-	for _, name := range c.View().Namespaces() {
+	for _, namespace := range c.View().Objects(schema.NamespaceObject) {
+		name := namespace.Name
 		session, ok := schema.TemporarySession(name)
 		if !ok || !ended(session, c.View().Rev()) {
 			continue
 		}
 		// A restarted node reuses the numbers of sessions, so each attempt has to judge again.
 		_, err := c.alone(ctx, func(v *View) (*schema.Change, error) {
+			v = v.In(namespace.Database)
 			o := v.Object(schema.NamespaceObject, "", name)
 			if o == nil || !ended(session, v.Rev()) {
 				return nil, nil

@@ -27,6 +27,9 @@ type Tx struct {
 	inDoubt bool
 	// reserved is set during ApplyReserved.
 	reserved bool
+	// isScoped is set by BeginIn, and database is then the stored ID of the database.
+	isScoped bool
+	database schema.ObjectID
 }
 
 // Point is the state of a Tx between two statements. It never changes.
@@ -44,7 +47,12 @@ func (c *Catalog) Begin() *Tx {
 }
 
 // View returns the catalog with the change.
-func (t *Tx) View() *View { return t.view }
+func (t *Tx) View() *View {
+	if t.isScoped {
+		return t.view.In(t.database)
+	}
+	return t.view
+}
 
 // Rewind takes back what was changed since p, and reports whether that was anything.
 func (t *Tx) Rewind(p Point) bool {
@@ -121,6 +129,7 @@ func (t *Tx) apply(ctx context.Context, change *schema.Change) (*schema.Change, 
 	if err != nil {
 		return nil, err
 	}
+	t.assignDatabase(made)
 	if err := t.version(ctx, change, made); err != nil {
 		return nil, err
 	}
@@ -334,6 +343,9 @@ func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) err
 			txn.Then = append(txn.Then, etcd.DeletePrefix(countersPrefix(id)))
 		}
 	}
+	if v.isUnused() {
+		txn.Then = append(txn.Then, etcd.Put(postgresKey, nil))
+	}
 	if rows.Decision != "" {
 		txn.Then = append(txn.Then, etcd.Put(live.DecisionKey(rows.Decision), []byte(rows.Decision)))
 	}
@@ -399,6 +411,7 @@ func (t *Tx) Draft(ctx context.Context, table *schema.Table) (*schema.Table, err
 	if err != nil {
 		return nil, fmt.Errorf("catalog: draft: %w", err)
 	}
+	t.assignDatabase(made)
 	nt = made.Tables[0]
 	nt.Version = 1
 	if err := check(nt); err != nil {

@@ -130,7 +130,7 @@ func (v *View) link(old *View) {
 		t := e.table.Clone()
 		v.linkColumns(t.Columns)
 		v.byID[i].table = t
-		n, _ := v.findName(t.Namespace, t.Name)
+		n, _ := v.findTable(t)
 		v.byName[n] = t
 	}
 	for i, e := range v.objectsByID {

@@ -20,11 +20,12 @@ const (
 	Timescale = "timescaledb_information"
 )
 
-// View is the catalog at one revision of the metadata store.
+// View is the catalog at one revision of the metadata store. It shows either all databases or one;
+// see All and In.
 type View struct {
 	rev, tablesRev int64
 	// Two orders of the same tables; both are replaced, never changed.
-	byName []*schema.Table // by namespace, then name
+	byName []*schema.Table // by database, namespace and name
 	byID   []entry
 	// The same for objects: objectsByName holds what exists, fixed ones too;
 	// objectsByID what is stored.
@@ -34,6 +35,15 @@ type View struct {
 	defs []*types.Def
 	// definitionsKeyRev is the revision of revisionKey's last change, 0 for none.
 	definitionsKeyRev int64
+
+	// listed is byName without the tables of dropped databases.
+	listed []*schema.Table
+	// hasPostgres says that postgresKey exists.
+	hasPostgres bool
+	// A view of one database has its stored ID in database, and the view of all databases in all.
+	database schema.ObjectID
+	all      *View
+	scopes   *scopeCache
 }
 
 // entry is a table with the revision of its descriptor's last change.
@@ -56,7 +66,7 @@ func (v *View) DefinitionsRev() int64 { return v.definitionsKeyRev }
 // Namespaces returns the names of all namespaces in order.
 func (v *View) Namespaces() []string {
 	var names []string
-	for _, o := range v.Objects(schema.NamespaceObject) {
+	for _, o := range v.named().Objects(schema.NamespaceObject) {
 		names = append(names, o.Name)
 	}
 	return names
@@ -65,8 +75,12 @@ func (v *View) Namespaces() []string {
 // Namespace reports whether a namespace exists and whether it is virtual: its
 // relations are made by the server.
 func (v *View) Namespace(name string) (virtual, ok bool) {
-	virtual = name == Fasti || name == Timescale || name == "pg_catalog" || name == "information_schema"
+	virtual = isVirtual(name)
 	return virtual, virtual || v.Object(schema.NamespaceObject, "", name) != nil
+}
+
+func isVirtual(name string) bool {
+	return name == Fasti || name == Timescale || name == "pg_catalog" || name == "information_schema"
 }
 
 // HoldsTables reports whether a namespace exists in which tables can be created.
@@ -86,6 +100,7 @@ func (v *View) modRev(id schema.TableID) int64 {
 
 // Table returns the named table, nil if there is none.
 func (v *View) Table(namespace, name string) *schema.Table {
+	v = v.named()
 	if i, ok := v.findName(namespace, name); ok {
 		return v.byName[i]
 	}
@@ -114,10 +129,15 @@ func (v *View) Stored(id schema.TableID) *schema.Table {
 // Stores reports whether the rows of a table are stored under the id.
 func (v *View) Stores(id schema.TableID) bool { return v.Stored(id) != nil }
 
-// Tables returns all tables in order of namespace and name. The slice belongs
+// Tables returns all tables in order of database, namespace and name. The slice belongs
 // to the view and must not be changed.
-func (v *View) Tables() []*schema.Table { return v.byName }
+func (v *View) Tables() []*schema.Table { return v.listed }
 
+func (v *View) findTable(t *schema.Table) (int, bool) {
+	return slices.BinarySearchFunc(v.byName, t, compareTables)
+}
+
+// findName searches the view of one database.
 func (v *View) findName(namespace, name string) (int, bool) {
 	return slices.BinarySearchFunc(v.byName, name, func(t *schema.Table, name string) int {
 		return cmp.Or(strings.Compare(t.Namespace, namespace), strings.Compare(t.Name, name))
@@ -135,6 +155,9 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	v := &View{rev: rev, tablesRev: rev}
 	for _, kv := range kvs {
 		switch {
+		case kv.Key == postgresKey:
+			v.hasPostgres = true
+			continue
 		case kv.Key == revisionKey:
 			v.definitionsKeyRev = kv.ModRev
 			continue
@@ -155,12 +178,10 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	}
 	// The keys are in order of their digits, not of their numbers.
 	slices.SortFunc(v.byID, func(a, b entry) int { return cmp.Compare(a.table.ID, b.table.ID) })
-	slices.SortFunc(v.byName, func(a, b *schema.Table) int {
-		return cmp.Or(strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(v.byName, compareTables)
 	slices.SortFunc(v.objectsByID, func(a, b objectEntry) int { return cmp.Compare(a.object.ID, b.object.ID) })
 	v.link(&View{})
-	v.objectsByName = orderObjects(v.objectsByID)
+	v.list()
 	return v, nil
 }
 
@@ -178,6 +199,9 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 	// The old tables go first: in one step a name may pass from one to another.
 	for _, e := range events {
 		switch {
+		case e.Key == postgresKey:
+			v.hasPostgres = !e.Deleted
+			continue
 		case e.Key == revisionKey:
 			v.definitionsKeyRev = e.ModRev
 			if e.Deleted {
@@ -224,8 +248,8 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			v.objectsByID = slices.Clone(old.objectsByID)
 		}
 		v.link(old)
-		v.objectsByName = orderObjects(v.objectsByID)
 	}
+	v.list()
 	return v, nil
 }
 
@@ -236,7 +260,7 @@ func (v *View) remove(id schema.TableID) {
 	}
 	// No other table can have taken the name yet.
 	old := v.byID[i].table
-	n, _ := v.findName(old.Namespace, old.Name)
+	n, _ := v.findTable(old)
 	v.byName = slices.Delete(v.byName, n, n+1)
 	v.byID = slices.Delete(v.byID, i, i+1)
 }
@@ -244,7 +268,7 @@ func (v *View) remove(id schema.TableID) {
 func (v *View) insert(e entry) {
 	i, _ := v.findID(e.table.ID)
 	v.byID = slices.Insert(v.byID, i, e)
-	i, _ = v.findName(e.table.Namespace, e.table.Name)
+	i, _ = v.findTable(e.table)
 	v.byName = slices.Insert(v.byName, i, e.table)
 }
 
@@ -280,6 +304,9 @@ func parseID(key, prefix string) (uint32, error) {
 // with returns the view after a change, whose tables and objects have their ids.
 func (v *View) with(change *schema.Change) (*View, error) {
 	var events []etcd.Event
+	if v.isUnused() {
+		events = append(events, etcd.Event{Key: postgresKey})
+	}
 	for _, id := range change.Drop {
 		key := objectKey(id)
 		if v.TableByID(schema.TableID(id)) != nil {
@@ -303,14 +330,16 @@ func (v *View) with(change *schema.Change) (*View, error) {
 func (v *View) keeps(old *View) bool {
 	kept := true
 	need := func(d schema.Dependency) { kept = kept && (v.has(d) || !old.has(d)) }
-	in := func(namespace string) { kept = kept && (v.HoldsTables(namespace) || !old.HoldsTables(namespace)) }
-	for _, t := range v.byName {
-		in(t.Namespace)
+	in := func(database schema.ObjectID, namespace string) {
+		kept = kept && (v.In(database).HoldsTables(namespace) || !old.In(database).HoldsTables(namespace))
+	}
+	for _, t := range v.listed {
+		in(t.Database, t.Namespace)
 		t.Needs(need)
 	}
 	for _, o := range v.objectsByName {
 		if !o.Kind.Global() {
-			in(o.Namespace)
+			in(o.Database, o.Namespace)
 		}
 		o.Needs(need)
 	}

@@ -58,6 +58,8 @@ const (
 	LevelTimeHints = 4
 	// LevelTriggers allows triggers and disabled foreign keys, which an earlier release would ignore.
 	LevelTriggers = 5
+	// LevelDatabases allows more than one database. An earlier release would merge their tables.
+	LevelDatabases = 5
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
 	LevelStatistics = 5
 	// LevelSerializable allows SERIALIZABLE transactions, whose reads the leaders validate at commit.

@@ -105,6 +105,7 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 	}
 	for _, t := range c.Tables {
 		table(&t.ID)
+		set(&t.Database)
 		table(&t.StorageID)
 		for i := range t.ForeignKeys {
 			table(&t.ForeignKeys[i].Table)
@@ -128,6 +129,7 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 	}
 	for _, o := range c.Objects {
 		set(&o.ID)
+		set(&o.Database)
 		depends(o.Depends)
 		renumberTriggers(o.Triggers, set)
 		if r := o.Rollup(); r != nil {

@@ -119,6 +119,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendGrants(b, tableGrant, t.ACL)
 		b = appendString(b, tableComment, t.Comment)
 		b = appendString(b, tableKeyComment, t.KeyComment)
+		b = appendUint(b, tableDatabase, uint64(t.Database))
 		for i := range t.Checks {
 			b = appendMessage(b, tableCheck, appendCheck(nil, &t.Checks[i]))
 		}
@@ -201,6 +202,8 @@ func DecodeTable(src []byte) (*Table, error) {
 		switch num {
 		case tableID:
 			return setUint(&t.ID, f)
+		case tableDatabase:
+			return setUint(&t.Database, f)
 		case tableNamespace:
 			return setString(&t.Namespace, f)
 		case tableName:

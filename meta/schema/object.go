@@ -89,7 +89,8 @@ func (k ObjectKind) Relation() bool { return k == ViewObject || k == SequenceObj
 type Object struct {
 	ID        ObjectID
 	Kind      ObjectKind
-	Namespace string // "" for a Global kind
+	Database  ObjectID // 0 for FirstDatabase, and for a Shared kind
+	Namespace string   // "" for a Global kind
 	Name      string
 	// Version grows with every change of the descriptor.
 	Version uint32
@@ -101,6 +102,8 @@ type Object struct {
 	Dropped bool
 	// Triggers are those of a view, ordered by name.
 	Triggers []Trigger
+	// Options are those of a database.
+	Options DatabaseOptions
 	// Depends lists what cannot be dropped while this object exists.
 	Depends []Dependency
 	// What the kind has beyond: one of these is set, or Labels.
@@ -359,6 +362,7 @@ func AppendObject(dst []byte, o *Object) []byte {
 		b = appendGrants(b, objectGrant, o.ACL)
 		b = appendString(b, objectComment, o.Comment)
 		b = appendBool(b, objectDropped, o.Dropped)
+		b = appendDatabaseFields(b, o)
 		b = appendDepends(b, objectDepends, o.Depends)
 		b = appendTriggers(b, objectTrigger, o.Triggers)
 		if v := o.View; v != nil {
@@ -475,6 +479,8 @@ func DecodeObject(src []byte) (*Object, error) {
 			return setUint(&o.ID, f)
 		case objectKind:
 			return setUint(&o.Kind, f)
+		case objectDatabase, objectRefusesConnections, objectIsTemplate, objectIsLimited, objectMaxSessions:
+			return o.setDatabaseField(num, f)
 		case objectNamespace:
 			return setString(&o.Namespace, f)
 		case objectName:

@@ -11,7 +11,7 @@ import (
 // objects use between them every field of an object.
 func objects() []*Object {
 	return []*Object{
-		{ID: 16390, Kind: NamespaceObject, Name: "s", Version: 2, Owner: 16400, Comment: "mine", Dropped: true, ACL: []Grant{{Grantee: 1, Grantor: 2, Privileges: Select | Update, GrantOption: Select}}},
+		{ID: 16390, Kind: NamespaceObject, Database: 16389, Name: "s", Version: 2, Owner: 16400, Comment: "mine", Dropped: true, ACL: []Grant{{Grantee: 1, Grantor: 2, Privileges: Select | Update, GrantOption: Select}}},
 		{ID: 16391, Kind: ViewObject, Namespace: "s", Name: "v", Depends: []Dependency{{ID: 16385, Column: 3}, {ID: 16386}}, View: &View{
 			Text: "SELECT 1", Columns: []Column{{ID: 1, Name: "a", Type: types.VarcharN(3), Comment: "c"}}, Options: []string{"security_barrier=true"}, Check: "local",
 			Refs: []ViewRef{{Pos: 9, ID: 16385, Namespace: "s", Columns: []ViewColumn{{ID: 1, Name: "x"}, {ID: 3, Name: "y"}}}},
@@ -29,7 +29,7 @@ func objects() []*Object {
 			Params:     []Param{{Name: "a", Mode: ParamInOut, Type: types.Of(types.Int4), Default: "1"}},
 			Volatility: 's', Parallel: 'u', Cost: 0.5, Rows: 1000, Settings: []string{"search_path=s"},
 		}},
-		{ID: 5, Kind: DatabaseObject, Name: "d", Settings: []Setting{{Text: "a=1"}, {Role: 16393, Text: "b="}}},
+		{ID: 5, Kind: DatabaseObject, Name: "d", Options: DatabaseOptions{true, true, true, 7}, Settings: []Setting{{Text: "a=1"}, {Role: 16393, Text: "b="}}},
 	}
 }
 

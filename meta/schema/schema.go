@@ -110,7 +110,8 @@ type Check struct {
 // catalog view.
 type Table struct {
 	ID        TableID
-	Namespace string // "public"
+	Database  ObjectID // 0 for FirstDatabase
+	Namespace string   // "public"
 	Name      string
 	// Version grows with every change of the descriptor.
 	Version uint32

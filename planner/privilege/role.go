@@ -63,6 +63,10 @@ func reach(v *catalog.View, member schema.ObjectID, inherit bool) []schema.Objec
 		if o == nil || o.Kind != schema.RoleObject || inherit && !o.Role.Inherit {
 			continue
 		}
+		// The owner of the current database is the only member of pg_database_owner.
+		if d := v.Database(); d != nil && owner(d.Owner) == o.ID && !slices.Contains(list, schema.DatabaseOwner) {
+			list = append(list, schema.DatabaseOwner)
+		}
 		for _, m := range o.Role.Members {
 			if !slices.Contains(list, m.Role) {
 				list = append(list, m.Role)

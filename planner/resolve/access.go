@@ -140,7 +140,7 @@ func (r *Resolver) NewOwner(name, namespace string) (schema.ObjectID, error) {
 
 // CheckCreateSchema checks CREATE on the database.
 func (r *Resolver) CheckCreateSchema() error {
-	for _, o := range r.View().Objects(schema.DatabaseObject) {
+	if o := r.View().Database(); o != nil {
 		if have, _ := privilege.Rights(r.View(), r.User(), privilege.Object(o)); have&schema.Create == 0 {
 			return privilege.Denied("database", o.Name)
 		}
@@ -150,7 +150,7 @@ func (r *Resolver) CheckCreateSchema() error {
 
 // mayCreateTemporary checks TEMP on the database.
 func (r *Resolver) mayCreateTemporary() error {
-	for _, o := range r.View().Objects(schema.DatabaseObject) {
+	if o := r.View().Database(); o != nil {
 		if have, _ := privilege.Rights(r.View(), r.User(), privilege.Object(o)); have&schema.CreateTemp == 0 {
 			return PermissionError("permission denied to create temporary tables in database \"%s\"", o.Name)
 		}

@@ -117,6 +117,7 @@ func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, 
 	if c.rollup, err = lookUp(c.catalog, id, s.Values.Zones); err != nil {
 		return err
 	}
+	c.catalog = c.catalog.In(c.view.Database)
 	if c.now, err = c.stateNow(ctx, tx); err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.tx.wrote, s.tx.catalog = true, s.engine.Catalog.Begin()
+	s.tx.wrote, s.tx.catalog = true, s.engine.Catalog.BeginIn(s.databaseID)
 	s.lockEagerly()
 	for _, storage := range changes(&physical.Change{Change: &part.Change}, s.view()) {
 		if err := t.ChangeTable(ctx, storage); err != nil {

@@ -24,7 +24,7 @@ func (s *Session) view() *catalog.View {
 	if s.tx.catalog != nil {
 		return s.tx.catalog.View()
 	}
-	return s.engine.Catalog.View()
+	return s.engine.Catalog.View().In(s.databaseID)
 }
 
 // refresh lets the open transaction see what others have committed in the catalog.
@@ -58,7 +58,7 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 			return nil, s.translate(err)
 		}
 		if s.tx.catalog == nil {
-			s.tx.catalog = s.engine.Catalog.Begin()
+			s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
 		}
 		t, err := s.transaction()
 		if err != nil {

@@ -93,6 +93,7 @@ type Engine struct {
 type Session struct {
 	engine         *Engine
 	user, database string // user: the role that logged in
+	databaseID     schema.ObjectID
 	pid            uint32
 	rights         authority // as far as they still hold
 	// assumed are the roles that the session has been, by name: one of the same name

@@ -67,12 +67,12 @@ func (s *Session) needTemporary(stmt ast.Stmt) error {
 	ctx, cancel := s.aside(temporaryTimeout)
 	defer cancel()
 	// Process ids are reused, and an earlier session with this one may have failed to drop its tables.
-	if s.engine.Catalog.View().HoldsTables(s.temporary.namespace) {
+	if s.engine.Catalog.View().In(s.databaseID).HoldsTables(s.temporary.namespace) {
 		if err := s.dropTemporaries(ctx, nil); err != nil {
 			return err
 		}
 	}
-	if err := s.engine.Catalog.MakeTemporary(ctx, s.temporary.namespace); err != nil {
+	if err := s.engine.Catalog.MakeTemporary(ctx, s.databaseID, s.temporary.namespace); err != nil {
 		return err
 	}
 	s.temporary.made = true
@@ -125,7 +125,7 @@ func (s *Session) dropTemporary(ctx context.Context, ids []schema.ObjectID) erro
 // dropTemporaries drops temporary objects and their rows; all, and the namespace, when
 // which is nil.
 func (s *Session) dropTemporaries(ctx context.Context, which func(schema.ObjectID) bool) error {
-	tables, err := s.engine.Catalog.DropTemporary(ctx, s.temporary.namespace, which)
+	tables, err := s.engine.Catalog.DropTemporary(ctx, s.databaseID, s.temporary.namespace, which)
 	if err != nil {
 		return err
 	}

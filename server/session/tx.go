@@ -214,7 +214,7 @@ func (s *Session) take(ctx context.Context, p *plan) (bool, error) {
 	view := s.engine.Catalog.View()
 	s.tx.taken = err == nil && view.DefinitionsRev() == p.definitions
 	if s.tx.taken {
-		s.tx.shown = view
+		s.tx.shown = view.In(s.databaseID)
 	}
 	return s.tx.taken, err
 }
@@ -371,7 +371,7 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 			return "", err
 		}
 		if s.tx.catalog == nil {
-			s.tx.catalog = s.engine.Catalog.Begin()
+			s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
 		}
 		s.tx.points = append(s.tx.points, savepoint{
 			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),

@@ -46,7 +46,7 @@ func catalogSources() map[string]source {
 		"pg_default_acl": {columns: "oid defaclrole defaclnamespace defaclobjtype defaclacl", rows: (*Reader).defaultACLRows},
 		"pg_namespace":   {columns: "oid nspname nspowner nspacl", rows: (*Reader).namespaceRows},
 		"pg_database": {
-			columns: "oid datname datdba encoding datlocprovider datallowconn datconnlimit datfrozenxid datminmxid dattablespace datcollate datctype datacl",
+			columns: "oid datname datdba encoding datlocprovider datistemplate datallowconn datconnlimit datfrozenxid datminmxid dattablespace datcollate datctype datacl",
 			rows:    (*Reader).databaseRows,
 		},
 		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion extconfig extcondition", rows: (*Reader).extensionRows},

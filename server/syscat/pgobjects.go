@@ -82,7 +82,8 @@ func (r *Reader) initialACLRows(e *emitter) error {
 
 func (r *Reader) databaseRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.DatabaseObject) {
-		e.add(uint32(o.ID), o.Name, owner(o.Owner), encodingUTF8, "c", true, -1, "0", "1", oidDefaultSpace, "C", "C.UTF-8", r.acl(o.ACL))
+		e.add(uint32(o.ID), o.Name, owner(o.Owner), encodingUTF8, "c", o.Options.IsTemplate, !o.Options.RefusesConnections,
+			o.Options.ConnectionLimit(), "0", "1", oidDefaultSpace, "C", "C.UTF-8", r.acl(o.ACL))
 	}
 	return nil
 }

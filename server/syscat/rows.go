@@ -126,7 +126,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 		return nil, err
 	}
 	var rows [][]vector.Datum
-	for _, d := range r.Tables.catalog.View().Tables() {
+	for _, d := range r.Tables.catalog.View().In(r.view.DatabaseID()).Tables() {
 		if d.RollupID() != 0 {
 			continue
 		}
@@ -168,7 +168,7 @@ func (r *Reader) shardRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	}
 	var rows [][]vector.Datum
 	view := r.cluster.View()
-	for _, d := range r.Tables.catalog.View().Tables() {
+	for _, d := range r.Tables.catalog.View().In(r.view.DatabaseID()).Tables() {
 		if r.view.TableByID(d.ID) == nil || !r.maySeeShards(d) {
 			continue
 		}
