@@ -14,13 +14,13 @@ type logger struct{ s *Store }
 
 func (l logger) Infof(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Debug("pebble", "store", l.s.kind, "message", fmt.Sprintf(format, args...))
+		l.s.opts.Logger.Debug("pebble", "store", l.s.kind.String(), "message", fmt.Sprintf(format, args...))
 	}
 }
 
 func (l logger) Errorf(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Error("pebble", "store", l.s.kind, "message", fmt.Sprintf(format, args...))
+		l.s.opts.Logger.Error("pebble", "store", l.s.kind.String(), "message", fmt.Sprintf(format, args...))
 	}
 }
 
@@ -61,7 +61,7 @@ func (s *Store) listener() *pebble.EventListener {
 		// Who reads gets it as an error; what other files hold is as good as ever.
 		if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
 			s.opts.Logger.Error("found a corrupt file; stop the node and run fasti check",
-				slog.Any("store", s.kind), slog.Any("error", d))
+				slog.String("store", s.kind.String()), slog.Any("error", d))
 		}
 	}
 	l.FlushEnd = func(i pebble.FlushInfo) {
@@ -73,7 +73,7 @@ func (s *Store) listener() *pebble.EventListener {
 	l.WriteStallBegin = func(i pebble.WriteStallBeginInfo) {
 		if s.opts.Logger != nil {
 			s.opts.Logger.Warn("writes are stalled until the store has flushed or compacted",
-				slog.Any("store", s.kind), slog.String("reason", i.Reason))
+				slog.String("store", s.kind.String()), slog.String("reason", i.Reason))
 		}
 	}
 	return l
@@ -97,7 +97,7 @@ func (s *Store) slow(i pebble.DiskSlowInfo) {
 	s.stalled.Store(time.Now().UnixNano())
 	if s.opts.Logger != nil {
 		s.opts.Logger.Warn("a disk operation is stalled; check the disk",
-			slog.Any("store", s.kind), slog.String("path", i.Path),
+			slog.String("store", s.kind.String()), slog.String("path", i.Path),
 			slog.String("operation", i.OpType.String()), slog.Duration("for", i.Duration))
 	}
 	if i.Duration >= stallMost {

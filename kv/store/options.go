@@ -47,6 +47,9 @@ type Options struct {
 	// OnFlush is called after each flush that made data durable, from a goroutine
 	// of Pebble; it must return soon and must not call the store. Default: nothing.
 	OnFlush func()
+	// CheckCompactionSpace is called while a compaction writes. If it returns an error, the store
+	// abandons the compaction and tries again later (space.go). Default: no limit.
+	CheckCompactionSpace func() error
 }
 
 // formatVersion is pinned by name: the zero value would be Pebble's oldest, and
@@ -74,9 +77,9 @@ const (
 	// of a queue would cause the whole table to be rewritten. In a busy queue's index, half of what
 	// is flushed are deletions, so the share must be well above that.
 	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.9
-	// l0StopWrites is far above what compactions let grow; a load is slowed by
-	// memTables instead.
-	l0StopWrites = 1000
+	// l0StopWrites is out of reach; a load is slowed by memTables instead. Level 0 keeps growing
+	// while its compaction does not fit on the disk, and the writes that free space must not stall.
+	l0StopWrites = 1 << 20
 	// writeAhead is how many bytes a file may have written but not synced before
 	// Pebble asks the kernel to write them out, so that a sync finds little to do.
 	writeAhead = 512 << 10

@@ -65,6 +65,8 @@ type Store struct {
 	live      live
 	deferred  deferred
 	lazy      lazySnapshots
+	// compactions keeps compactions from filling the disk.
+	compactions compactionGuard
 	// beside is what Beside has opened.
 	beside     interface{ Close() }
 	besideOnce sync.Once
@@ -93,6 +95,10 @@ func Open(o Options) (*Store, error) {
 	if _, memory := vfs.Root(s.fs).(*vfs.MemFS); !memory {
 		p.FS = logFS{s.fs, s}
 		p.WithFSDefaults() // tells of operations that take long
+	}
+	if o.CheckCompactionSpace != nil {
+		// This wrapper is the outermost, because its pauses must not count as stalls of the disk.
+		p.FS = compactionFS{p.FS, s}
 	}
 	if _, ok := s.fs.(*overlay); ok {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
@@ -209,12 +215,13 @@ func (s *Store) FlushAsync() (<-chan struct{}, error) {
 	return done, nil
 }
 
-// Compact compacts [from, to) to the last level.
+// Compact compacts [from, to) to the last level. It fails with the error of
+// Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
 	if err := s.settled(); err != nil {
 		return err
 	}
-	return s.db.Compact(ctx, from, to, false)
+	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.db.Compact(ctx, from, to, false) })
 }
 
 // Clear durably removes the keys in [from, to) of one group and frees their space. Readers of

@@ -57,8 +57,18 @@ func allocated(info fs.FileInfo) uint64 {
 func (w *Watcher) resizeBallast(marks Marks) {
 	const overhead = 1 << 20 // the file system may count blocks of its own
 	wanted := w.wantedBallast(marks)
+	fits := func(bytes uint64) bool { return w.free.Load()+min(w.ballast, bytes) >= marks.Low+bytes }
+	if w.opts.Ballast > 0 && wanted > w.ballast && !fits(wanted) {
+		if !w.warned {
+			w.warned = true
+			w.opts.Logger.Warn("--reserve does not fit on the disk: the ballast file is smaller or missing until there is enough free space",
+				slog.Uint64("reserve_bytes", wanted), slog.Uint64("free_bytes", w.free.Load()), slog.Uint64("needed_bytes", marks.Low+wanted-w.ballast))
+		}
+		// A ballast that is just enough for a start is better than none.
+		wanted = max(w.ballast, min(wanted, marks.start()))
+	}
 	grows := wanted > w.ballast
-	if !grows && w.ballast <= wanted+overhead || w.free.Load()+min(w.ballast, wanted) < marks.Low+wanted {
+	if !grows && w.ballast <= wanted+overhead || !fits(wanted) {
 		return
 	}
 	var f store.File

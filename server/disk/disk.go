@@ -4,9 +4,10 @@
 //	free space         what happens
 //	below Marks.Low    statements that make data grow get 53100; all others go on, those that
 //	                   free space above all, and so do commits, retention and compactions
+//	below 1.5 × Last   compactions that write more than a little are abandoned and retried later
 //	below Marks.Last   the node is asked to stop in order
 //
-// Both end by themselves when there is space again.
+// All end by themselves when there is space again.
 //
 // A ballast file reserves space for a start on a full disk (ballast.go). It is removed when the node
 // starts with little free space, so that the node can recover and an operator can delete data. The
@@ -80,10 +81,11 @@ type Options struct {
 type Watcher struct {
 	opts        Options
 	free, total atomic.Uint64
-	full        atomic.Bool // free is below Marks.Low
-	ballast     uint64      // its size; of the goroutine
-	lowered     uint64      // replaces Marks.Last after a start on a full disk, else 0; of the goroutine
-	stopped     bool        // Stop was called; of the goroutine
+	full        atomic.Bool   // free is below Marks.Low
+	ballast     uint64        // its size; of the goroutine
+	lowered     atomic.Uint64 // replaces Marks.Last after a start on a full disk, else 0
+	warned      bool          // Options.Ballast was reported not to fit; of the goroutine
+	stopped     bool          // Stop was called; of the goroutine
 	quit        chan struct{}
 	wg          sync.WaitGroup
 }
@@ -146,7 +148,7 @@ func (w *Watcher) start() error {
 	if free < needed {
 		return fmt.Errorf("the disk of %s is full: %s are free, but the node needs %s to start", w.opts.Dir, size(free), size(needed))
 	}
-	w.lowered = max(needed, marks.lastWith(free))
+	w.lowered.Store(max(needed, marks.lastWith(free)))
 	w.look(true)
 	return nil
 }
@@ -176,7 +178,7 @@ func (w *Watcher) look(resize bool) {
 		w.resizeBallast(marks)
 	}
 	if free >= marks.start() {
-		w.lowered = 0
+		w.lowered.Store(0)
 	}
 	if full := free < marks.Low; w.full.Swap(full) != full {
 		if full {
@@ -185,10 +187,28 @@ func (w *Watcher) look(resize bool) {
 			w.opts.Logger.Info("the disk has free space again", slog.Uint64("free_bytes", free))
 		}
 	}
-	if free < cmp.Or(w.lowered, marks.Last) && !w.stopped {
+	if free < w.stopMark(marks) && !w.stopped {
 		w.stopped = true
 		w.opts.Stop(fmt.Errorf("the disk of %s is full: %s are free", w.opts.Dir, size(free)))
 	}
+}
+
+// stopMark returns the free space below which the node stops.
+func (w *Watcher) stopMark(marks Marks) uint64 { return cmp.Or(w.lowered.Load(), marks.Last) }
+
+// CheckCompactionSpace returns an error if a running compaction must be abandoned, because it would
+// soon make the node stop. The margin above that mark is for flushes and logs, which cannot wait.
+// It reads the free space itself, because a compaction can use up the margin within one interval.
+func (w *Watcher) CheckCompactionSpace() error {
+	if w == nil {
+		return nil
+	}
+	// The goroutine reports it if the free space cannot be read.
+	if u, err := w.opts.FS.GetDiskUsage(w.opts.Dir); err == nil && u.AvailBytes < w.stopMark(MarksOf(u.TotalBytes))*3/2 {
+		return sqlerr.New(sqlerr.DiskFull, "the disk has too little free space to rewrite the data").
+			WithHint("Free space with TRUNCATE or DROP TABLE, or enlarge the disk.")
+	}
+	return nil
 }
 
 // Hint tells who is refused what helps.

@@ -1,8 +1,10 @@
 package disk
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -219,5 +221,47 @@ func TestBallastReturnsBeforeWrites(t *testing.T) {
 		time.Sleep(interval + interval/2)
 		require.NoError(t, w.Room())
 		require.True(t, d.ballast())
+	})
+}
+
+// Compactions end before they take the node to the mark at which it stops, also a lowered one.
+func TestCheckCompactionSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &largeDisk{FS: store.MemFS()}
+		d.free.Store(minBallast)
+		w, err := Watch(Options{FS: d, Stop: func(error) {}})
+		require.NoError(t, err)
+		defer w.Close()
+		requireFloor := func(floor uint64) {
+			d.free.Store(floor)
+			require.NoError(t, w.CheckCompactionSpace())
+			d.free.Store(floor - 1)
+			require.Equal(t, sqlerr.DiskFull, sqlerr.Code(w.CheckCompactionSpace()))
+		}
+		requireFloor(48 << 20)
+		d.free.Store(1 << 30)
+		time.Sleep(2 * interval)
+		requireFloor(768 << 20)
+	})
+}
+
+// A reserve that does not fit is reported once, and a smaller ballast stands in until it fits.
+func TestReserveThatDoesNotFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		d := &largeDisk{FS: store.MemFS()}
+		d.free.Store(10 << 30)
+		ballastAfterRun := func() uint64 {
+			w, err := Watch(Options{FS: d, Ballast: 20 << 30, Stop: func(error) {}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			require.NoError(t, err)
+			time.Sleep(3 * resizeEvery * interval)
+			w.Close()
+			return w.ballast
+		}
+		require.EqualValues(t, 608<<20, ballastAfterRun())
+		require.Equal(t, 1, strings.Count(log.String(), "--reserve does not fit"))
+		d.free.Store(50 << 30)
+		require.EqualValues(t, 20<<30, ballastAfterRun())
+		require.Equal(t, 1, strings.Count(log.String(), "--reserve does not fit"))
 	})
 }

@@ -229,7 +229,8 @@ func (n *Node) start(ctx context.Context) error {
 	open := func(name string, kind store.Kind) (*store.Store, error) {
 		s, err := store.Open(store.Options{
 			Dir: n.storePath(dir, name), FS: fs, Kind: kind, Cache: cache,
-			Logger: n.log.With(slog.String("store", name)), OnFatal: n.opts.OnFatal, Park: n.parks(),
+			Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
+			CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace,
 		})
 		if err != nil {
 			return nil, fmt.Errorf("open %s store: %w", name, err)
