@@ -88,6 +88,16 @@ func TestRotateSecret(t *testing.T) {
 	c.Nodes[2].Restart(t)
 	require.Contains(t, c.Nodes[2].Log(), "ignoring --token")
 	fastitest.AwaitValue(t, c.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN(), "SELECT count(*) FROM fasti.nodes", "4")
+
+	// The salts of missing roles stay as they were, also on the node that has joined since.
+	first, err := peer.ParseToken(old)
+	require.NoError(t, err)
+	require.Len(t, c.Nodes, 4)
+	for _, n := range c.Nodes {
+		identity, err := datadir.ReadIdentity(n.Dir)
+		require.NoError(t, err)
+		require.EqualValues(t, first, identity.DecoyKey())
+	}
 }
 
 // sendStep sends one step of a rotation to a node, as a node does that then crashes.

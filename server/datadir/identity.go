@@ -26,6 +26,9 @@ type Identity struct {
 	Next     peer.Secret `json:"next_secret,omitempty"`
 	Switched bool        `json:"switched,omitempty"`
 	Retired  []string    `json:"retired_secrets,omitempty"`
+	// FirstSecret is the secret that the cluster was founded with, or nil if that is still Secret.
+	// It grants no access any more; see DecoyKey.
+	FirstSecret peer.Secret `json:"first_secret,omitempty"`
 	// Members are the last known members of the metadata store. A node that has never shared the
 	// store with another has none.
 	Members []etcd.Member `json:"members,omitempty"`

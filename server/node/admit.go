@@ -85,7 +85,12 @@ func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
 		return nil, err
 	}
 	members, err := n.meta.Members(ctx)
-	return &admission{Node: id, Members: members, Retired: n.self.Secrets().Retired}, err
+	secrets := n.self.Secrets()
+	admitted := &admission{Node: id, Members: members, Retired: secrets.Retired}
+	if key := n.self.DecoyKey(); !secrets.Current.Equal(key) {
+		admitted.DecoyKey = key
+	}
+	return admitted, err
 }
 
 // refuse returns an error after which the other side does not try again.

@@ -136,7 +136,10 @@ func (n *Node) tryJoin(ctx context.Context) error {
 
 // becomeNode stores the identity that the node keeps from now on.
 func (n *Node) becomeNode(a admission) error {
-	if err := n.self.Update(n.dir, func() { n.self.Node, n.self.Members, n.self.Retired = a.Node, a.Members, a.Retired }); err != nil {
+	err := n.self.Update(n.dir, func() {
+		n.self.Node, n.self.Members, n.self.Retired, n.self.FirstSecret = a.Node, a.Members, a.Retired, a.DecoyKey
+	})
+	if err != nil {
 		return err
 	}
 	n.joining.set(a.Node, false)

@@ -57,6 +57,8 @@ type admission struct {
 	Members []etcd.Member `json:"members"`
 	// Retired lets the new node vouch for the secret to a node that has missed a rotation.
 	Retired []string `json:"retired,omitempty"`
+	// DecoyKey is the cluster's datadir.Identity.DecoyKey. It is nil while that is the current secret.
+	DecoyKey []byte `json:"decoy_key,omitempty"`
 }
 
 // initResult is the answer to fasti init.

@@ -71,7 +71,7 @@ func (p *plan) fill(ctx context.Context, target, staged *datadir.Dir) error {
 	if err != nil {
 		return err
 	}
-	self := &datadir.Identity{}
+	self := &datadir.Identity{FirstSecret: p.survivors[0].identity.DecoyKey()}
 	return self.Update(staged, func() { self.Node, self.Secret, self.Notices = node, peer.NewSecret(), notices })
 }
 
