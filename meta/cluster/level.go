@@ -58,6 +58,10 @@ const (
 	LevelTimeHints = 4
 	// LevelTriggers allows triggers and disabled foreign keys, which an earlier release would ignore.
 	LevelTriggers = 5
+	// LevelInvertedIndexes allows gin indexes, which an earlier release would take for ordered ones.
+	LevelInvertedIndexes = 5
+	// LevelRowSecurity allows row level security, which an earlier release would ignore.
+	LevelRowSecurity = 5
 	// LevelDatabases allows more than one database. An earlier release would merge their tables.
 	LevelDatabases = 5
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.

@@ -125,6 +125,7 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 		}
 		depends(t.Depends)
 		renumberTriggers(t.Triggers, set)
+		t.RowSecurity.renumber(set)
 		t.nameRollupTable()
 	}
 	for _, o := range c.Objects {
@@ -174,6 +175,7 @@ func (t *Table) Needs(f func(Dependency)) {
 	for i := range t.Triggers {
 		t.Triggers[i].Needs(f)
 	}
+	t.needsOfPolicies(f)
 	needsOfColumns(t.Columns, f)
 }
 

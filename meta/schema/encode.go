@@ -142,6 +142,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		}
 		b = appendOrdinals(b, tableReferrers, t.Referrers)
 		b = appendTriggers(b, tableTrigger, t.Triggers)
+		b = appendRowSecurity(b, &t.RowSecurity)
 		b = appendInt(b, tableRetentionMonths, int64(t.RetentionMonths))
 		for i := range t.Policies {
 			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
@@ -294,6 +295,12 @@ func DecodeTable(src []byte) (*Table, error) {
 			k, err := decodeForeignKey(f)
 			t.ForeignKeys = append(t.ForeignKeys, k)
 			return err
+		case tableRowSecurity:
+			t.RowSecurity.Enabled = f.num != 0
+		case tableForceRowSecurity:
+			t.RowSecurity.Forced = f.num != 0
+		case tableRowPolicy:
+			return t.RowSecurity.addPolicy(f)
 		case tableTrigger:
 			return addTrigger(&t.Triggers, f)
 		case tableReferrers:
@@ -538,7 +545,7 @@ func (t *Table) Clone() *Table {
 	for i := range c.Checks {
 		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
 	}
-	c.Triggers = cloneTriggers(t.Triggers)
+	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
 	c.Key = slices.Clone(t.Key)
 	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)

@@ -38,6 +38,11 @@ type Index struct {
 	ConstraintComment string
 	// Hash records that the index was declared USING hash. It is stored like any other index.
 	Hash bool
+	// Inverted marks an index USING gin. It has an entry for each element of an array, and for each
+	// key and value of a jsonb document, instead of one entry for each row.
+	Inverted bool
+	// Options are the storage parameters of an inverted index, as "name=value". They have no effect.
+	Options []string
 	// Purpose names the table option that owns the index, and Unit is that option's Deadline.Unit.
 	Purpose IndexPurpose
 	Unit    int64
@@ -57,9 +62,14 @@ type IndexKey struct {
 	Type             types.Type
 	Desc, NullsFirst bool
 	// Class and Collation are the operator class and the collation that the definition names, or
-	// "". They only show in the system catalogs and do not change the order of the entries.
+	// "". They only show in the system catalogs and do not change the order of the entries. The
+	// exception is PathClass.
 	Class, Collation string
 }
+
+// PathClass is the operator class of an inverted index that has one entry for each value of a
+// jsonb document together with the keys that lead to it.
+const PathClass = "jsonb_path_ops"
 
 // IndexState is where an index stands in its life.
 type IndexState uint8
@@ -99,7 +109,7 @@ func (t *Table) TimelessIndex() string {
 // OrderBy, where they are searched for. Tables with a primary key are those of rows that come and
 // go one by one, of which an index finds the next sooner than a look at their slice.
 func (t *Table) Implies(x *Index) bool {
-	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" || x.Purpose != UserIndex {
+	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" || x.Purpose != UserIndex || x.Inverted {
 		return false
 	}
 	cols := x.Columns()
@@ -240,7 +250,7 @@ func (t *Table) Places(x *Index) (keys []int, predicate int) {
 // clone returns a copy that shares nothing with x.
 func (x *Index) clone() Index {
 	c := *x
-	c.Keys, c.Include = slices.Clone(x.Keys), slices.Clone(x.Include)
+	c.Keys, c.Include, c.Options = slices.Clone(x.Keys), slices.Clone(x.Include), slices.Clone(x.Options)
 	return c
 }
 
@@ -260,6 +270,8 @@ func (t *Table) validateIndexes() error {
 			return bad("%d keys", len(x.Keys))
 		case x.State > IndexImplied:
 			return bad("state %d", x.State)
+		case x.Inverted && x.Unique:
+			return bad("an inverted index that is unique")
 		case x.Constraint && !x.Unique:
 			return bad("a constraint that is not unique")
 		}
@@ -283,21 +295,23 @@ func (t *Table) validateIndexes() error {
 
 // An index is a message inside its table's record; see encode.go.
 const (
-	indexID               = 1  // varint
-	indexName             = 2  // string
-	indexUnique           = 3  // varint, 1
-	indexNullsNotDistinct = 4  // varint, 1
-	indexConstraint       = 5  // varint, 1
-	indexKey              = 6  // message, repeated, in order
-	indexInclude          = 7  // packed varints: ordinals
-	indexPredicate        = 8  // string
-	indexState            = 9  // varint
-	indexSince            = 10 // varint
-	indexComment          = 11 // string
-	indexConstraintNote   = 12 // string: Index.ConstraintComment
-	indexHash             = 13 // varint, 1
-	indexPurpose          = 14 // varint
-	indexUnit             = 15 // zigzag
+	indexID               = 1   // varint
+	indexName             = 2   // string
+	indexUnique           = 3   // varint, 1
+	indexNullsNotDistinct = 4   // varint, 1
+	indexConstraint       = 5   // varint, 1
+	indexKey              = 6   // message, repeated, in order
+	indexInclude          = 7   // packed varints: ordinals
+	indexPredicate        = 8   // string
+	indexState            = 9   // varint
+	indexSince            = 10  // varint
+	indexComment          = 11  // string
+	indexConstraintNote   = 12  // string: Index.ConstraintComment
+	indexHash             = 13  // varint, 1
+	indexPurpose          = 14  // varint
+	indexUnit             = 15  // zigzag
+	indexInverted         = 115 // varint, 1
+	indexOption           = 116 // string, repeated
 
 	keyColumn     = 1 // varint: IndexKey.Column + 1
 	keyExpr       = 2 // string
@@ -337,6 +351,8 @@ func appendIndex(b []byte, x *Index) []byte {
 	b = appendString(b, indexComment, x.Comment)
 	b = appendString(b, indexConstraintNote, x.ConstraintComment)
 	b = appendFlag(b, indexHash, x.Hash)
+	b = appendFlag(b, indexInverted, x.Inverted)
+	b = appendStrings(b, indexOption, x.Options)
 	b = appendUint(b, indexPurpose, uint64(x.Purpose))
 	return appendInt(b, indexUnit, x.Unit)
 }
@@ -378,6 +394,10 @@ func decodeIndex(f field) (Index, error) {
 			return setString(&x.ConstraintComment, f)
 		case indexHash:
 			x.Hash = f.num != 0
+		case indexInverted:
+			x.Inverted = f.num != 0
+		case indexOption:
+			return addString(&x.Options, f)
 		case indexPurpose:
 			return setUint(&x.Purpose, f)
 		case indexUnit:

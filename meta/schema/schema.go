@@ -168,6 +168,8 @@ type Table struct {
 	Referrers   []TableID
 	// Triggers are ordered by name, which is the order in which they fire.
 	Triggers []Trigger
+	// RowSecurity has the policies of CREATE POLICY, which are unrelated to Policies.
+	RowSecurity RowSecurity
 	// Dropped are columns that stored rows still have: their ID, Type and Missing.
 	Dropped []Column
 	// LastColumn is the highest column id ever given, when that is not the one of
