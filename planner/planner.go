@@ -16,6 +16,8 @@ import (
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/rules"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -44,6 +46,8 @@ type Options struct {
 	// Params are the types given for $1, $2, … (the Parse message's OIDs); the
 	// zero Type and Unknown ask for the type from the context. May be short.
 	Params []types.Type
+	// Variables resolves the names of a function that runs the statement. Params must be empty then.
+	Variables *routine.Binding
 	// Values are the settings by which literals are read: a plan is valid for
 	// them only as PostgreSQL's prepared statements are, that is literals stay
 	// as they were read. Default: value.Default().
@@ -89,6 +93,11 @@ type Prepared struct {
 	// Calls reports that it calls functions that change tables, such as create_hypertable. The
 	// session plans each of those calls with PlanCall.
 	Calls bool
+	// Routines reports that it calls user-defined functions or fires triggers.
+	Routines bool
+	// Procedure is set for a CALL of a user-defined procedure. Plan then returns one row with the
+	// input arguments, and Fields are the output parameters.
+	Procedure *bound.Procedure
 	// Temporary is the temporary object that the statement makes, nil for none.
 	Temporary *bound.MadeTemporary
 	// Validate lists the foreign keys that stored rows must fulfil when the statement has run.
@@ -146,6 +155,7 @@ func PlanCall(c *ddl.Call, o Options) (*Prepared, error) {
 // prepare turns a bound statement into a plan.
 func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 	p := &Prepared{
+		Routines: st.Routines, Procedure: st.Procedure,
 		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources, Populate: st.Populate,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
@@ -157,6 +167,9 @@ func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 		if p.Fields == nil {
 			p.Fields = []physical.Field{} // SELECT without columns still gives rows
 		}
+	}
+	if st.Procedure != nil {
+		p.Fields = st.Procedure.Outputs
 	}
 	if st.Root != nil {
 		root, err := optimize(st, o)
@@ -181,6 +194,11 @@ func Type(name ast.TypeName, o Options) (types.Type, error) {
 	return resolve.New(surroundings(o)).LookupType(name, nil)
 }
 
+// AssignmentCast returns the expression that converts $1 for an assignment in a function.
+func AssignmentCast(from, to types.Type, o Options) (expr.Expr, error) {
+	return bind.New(surroundings(o)).AssignmentCast(expr.Param{N: 1, T: from}, to)
+}
+
 // bindStatement passes stmt to the package that binds its kind of statement.
 func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 	b := bind.New(surroundings(o))
@@ -203,7 +221,7 @@ func surroundings(o Options) resolve.Options {
 		Upgrading: o.Upgrading, Level: o.Level,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
-		Check: o.Check, Setting: o.Setting,
+		Check: o.Check, Setting: o.Setting, Variables: o.Variables,
 	}
 }
 

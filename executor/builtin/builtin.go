@@ -36,10 +36,18 @@ var setEntries = sync.OnceValue(func() kernel.SetTable {
 })
 
 // LookupSet returns the function that makes the kernel of a set-returning signature, or nil.
-func LookupSet(id function.ID) func(kernel.SetSite) (kernel.SetFunc, error) { return setEntries()[id] }
+func LookupSet(id function.ID) func(kernel.SetSite) (kernel.SetFunc, error) {
+	if id.IsRoutine() {
+		return system.RoutineSetEntry
+	}
+	return setEntries()[id]
+}
 
 // Lookup returns the entry of a scalar function, an operator or a cast.
 func Lookup(id function.ID) (kernel.Entry, bool) {
+	if id.IsRoutine() {
+		return system.RoutineEntry(), true
+	}
 	e, ok := entries()[id]
 	return e, ok
 }

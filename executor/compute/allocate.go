@@ -9,7 +9,7 @@ import (
 // finish gives every value a register and returns the program.
 func (c *compiler) finish() (*Program, error) {
 	p := &Program{columns: len(c.in), effects: c.effects, apart: c.apart(), outs: make([]int, len(c.outs)), outv: make([]*vector.Vector, len(c.outs))}
-	p.single = c.draws && c.recalls
+	p.single = c.draws && c.recalls || c.writes
 	fixed := c.regs
 	c.allocate()
 	p.regs = make([]register, c.regs)

@@ -75,8 +75,8 @@ func (p *Program) Text() int { return p.env.Text.Held }
 // the input's do, and no column of the input is two results.
 func (p *Program) Apart() bool { return p.apart && !p.mapped }
 
-// release gives back what the program was charged, when it does not run again.
-func (p *Program) release() { p.env.Release() }
+// Release gives back what the program was charged, when it does not run again.
+func (p *Program) Release() { p.env.Release() }
 
 // wrote notes the text that a step has left in a register of its own.
 func (e *runner) wrote(r *register, before int) error {
@@ -97,7 +97,7 @@ func (p *Program) Feed(b *vector.Batch) { p.fed = b }
 // count, or on as many as make an acceptable amount of text. part is b, or has its
 // columns and a selection; nil when no rows are left. Both results are valid until the
 // next call. A program with side effects takes all rows at once, or one by one where
-// currval has to see the nextval of its row.
+// currval has to see the nextval of its row, or a function what was done with the rows before.
 func (p *Program) Next(q *op.Context) (part *vector.Batch, cols []*vector.Vector, err error) {
 	b := p.fed
 	if b == nil {

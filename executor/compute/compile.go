@@ -138,7 +138,7 @@ func Eval(q *op.Context, e expr.Expr) (vector.Datum, error) {
 		return vector.Datum{}, err
 	}
 	out, err := p.Run(q, &vector.Batch{Len: 1})
-	defer p.release()
+	defer p.Release()
 	if err != nil {
 		return vector.Datum{}, err
 	}
@@ -187,6 +187,7 @@ type compiler struct {
 	effects bool // some call does more than give a value
 	draws   bool // some call moves a sequence
 	recalls bool // some call asks where one stands
+	writes  bool // some call is of a volatile user-defined function
 	operand *val // of the nearest function.Let, nil outside
 	ids     int  // given so far
 	defs    map[*types.Def]int
@@ -477,6 +478,10 @@ func (c *compiler) applyAs(sig *function.Signature, entry kernel.Entry, t types.
 	st.kernel, st.strict, st.rowwise, st.alias = entry.Kernel, sig.Strict, entry.Rows, entry.Alias
 	st.perRow = sig.Volatility == function.Volatile
 	c.effects = c.effects || st.perRow && !sig.Total
+	if sig.Routine != 0 {
+		// Its errors have a context instead of a position, and even a stable one may send notices.
+		st.pos, c.effects, c.writes = 0, true, c.writes || st.perRow
+	}
 	c.draws = c.draws || sig.Name == "fasti_nextval" || sig.Name == "fasti_setval"
 	c.recalls = c.recalls || sig.Name == "fasti_currval" || sig.Name == "fasti_lastval"
 	st.perValue = entry.PerValue && len(args) > 0

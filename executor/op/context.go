@@ -55,6 +55,9 @@ type Context struct {
 	Notice func(*sqlerr.Error)
 	// Rows counts the rows that are read and changed; nil if nobody asks.
 	Rows *RowCounts
+	// CallsRoutines says that the statement may call user-defined functions, which can read and
+	// write tables between any two rows. Workers is 1 then.
+	CallsRoutines bool
 
 	checks atomic.Int64 // calls of Check left before CancelAt cancels, below 0 when it has; 0 without
 }
@@ -166,7 +169,7 @@ func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
 		Go: ctx, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
 		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
-		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows,
+		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines,
 	}
 }
 

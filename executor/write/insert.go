@@ -53,7 +53,7 @@ func (i *Insert) insert(b *vector.Batch) (*vector.Batch, error) {
 		return nil, err
 	}
 	i.q.Rows.AddChanges(op.TableChanges{Table: i.table.ID, Inserted: b.Count()})
-	if !i.gathers || i.affected == 0 {
+	if !i.gathers || i.affected == 0 || i.q.CallsRoutines { // a function must see the rows so far
 		return b, i.store.Insert(i.q.Go, i.table, rows)
 	}
 	if i.gathered == nil {

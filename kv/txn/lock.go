@@ -453,6 +453,7 @@ func (t *Txn) Restart() error {
 		}
 	}
 	t.recount()
+	t.nesting.cut(t.nesting.firstChange)
 	return t.broken
 }
 

@@ -63,6 +63,9 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 			return t.fail(err)
 		}
 	}
+	if err := t.nesting.noteChanges(locators, rows.Selection(), true); err != nil {
+		return err
+	}
 	own, err := w.ownKeys()
 	if err != nil {
 		return err
@@ -173,6 +176,9 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
 			return t.fail(err)
 		}
+	}
+	if err := t.nesting.noteChanges(locators, rows, false); err != nil {
+		return err
 	}
 	err = w.update(ctx, locators, b, old, rows)
 	if !locked && errors.Is(err, ErrDuplicateKey) {

@@ -89,6 +89,14 @@ func (l *list) written(id schema.TableID, codec *mvcc.Codec) (*written, error) {
 		}
 		l.sorted[id] = s
 	}
+	// An inner statement may have sorted writes that this statement must not see.
+	ahead := s.end().after(l.seen)
+	if ahead {
+		s = &sortedWrites{runs: s.runs}
+		for s.end().after(l.seen) {
+			s.runs = s.runs[:len(s.runs)-1]
+		}
+	}
 	w := &written{list: l, codec: codec, runs: s.runs}
 	for at := s.end(); l.seen.after(at); at = (position{piece: at.piece + 1}) {
 		p := part{piece: l.pieces[at.piece], chunk: at.piece, from: at.offset}
@@ -110,7 +118,7 @@ func (l *list) written(id schema.TableID, codec *mvcc.Codec) (*written, error) {
 			w.parts = append(w.parts, p)
 		}
 	}
-	if s.walks++; s.walks < l.txn.db.opts.sortWalks {
+	if s.walks++; ahead || s.walks < l.txn.db.opts.sortWalks {
 		return w, nil
 	}
 	return w, s.take(w)

@@ -91,6 +91,8 @@ type Txn struct {
 	// in no descriptor when it is over.
 	indexes []tableIndex
 
+	nesting nesting
+
 	lists  []*list // in order of their first use
 	tables map[schema.TableID]*table
 	bytes  int64 // written, in all lists
@@ -136,6 +138,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 	for _, l := range t.lists {
 		l.seen = l.end()
 	}
+	t.nesting.beginStatement()
 	for _, w := range t.tables {
 		clear(w.arbiters)
 	}
@@ -569,12 +572,14 @@ func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
 type Mark struct {
 	ends  []position // by list
 	level uint32
+	// changes is the length of nesting.log.
+	changes int
 }
 
 // Savepoint returns the present point of the transaction.
 func (t *Txn) Savepoint() Mark {
 	t.level++
-	m := Mark{ends: make([]position, len(t.lists)), level: t.level}
+	m := Mark{ends: make([]position, len(t.lists)), level: t.level, changes: len(t.nesting.log)}
 	for i, l := range t.lists {
 		if l.held > t.db.opts.StageBytes { // too much lies in memory: sealing stages it
 			_ = t.fail(l.seal())
@@ -602,6 +607,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 		}
 	}
 	t.recount()
+	t.nesting.cut(m.changes)
 	t.unlock(m.level)
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })
 	for id, w := range t.tables {

@@ -62,6 +62,8 @@ type Binder struct {
 	locks   string
 	// changesTables says that the statement calls a function such as create_hypertable.
 	changesTables bool
+	// callsRoutines says that the plan calls user-defined functions.
+	callsRoutines bool
 	// viewing is set while the text of a view is bound.
 	viewing *viewing
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
@@ -127,6 +129,7 @@ func (b *Binder) Finish(s *bound.Statement) error {
 			s.Sources = b.resultSources(s)
 		}
 	}
+	s.Routines = s.Routines || b.callsRoutines
 	if err := b.checkParams(s.Root); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 		if sc.clause == inDefault {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot use column reference in DEFAULT expression").At(e.Pos)
 		}
-		x, err := b.column(e, sc)
+		x, err := b.columnOrVariable(e, sc)
 		b.naming.name(e, x)
 		return x, err
 	case *ast.Param:

@@ -13,6 +13,9 @@ const maxParams = 65535
 
 // param binds $n: of the type known so far, else Unknown.
 func (b *Binder) param(e *ast.Param) (expr.Expr, error) {
+	if b.Options.Variables.Owns(e) {
+		return b.positionalVariable(e)
+	}
 	if e.N < 1 || e.N > maxParams {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", e.N).At(e.Pos)
 	}

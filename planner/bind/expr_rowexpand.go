@@ -12,6 +12,11 @@ import (
 
 // expand binds *, t.* or (x).* in a list of expressions (manual 8.16.5).
 func (b *Binder) expand(e *ast.Star, sc *scope) ([]target, error) {
+	if row, ok, err := b.rowVariable(e, sc); err != nil {
+		return nil, err
+	} else if ok {
+		return b.expandVariable(e, row)
+	}
 	var out []target
 	if e.Of == nil {
 		cols, owner, err := b.star(e, sc)
@@ -79,6 +84,11 @@ func hasStar(row []ast.Expr) bool {
 func (b *Binder) wholeRowOf(e *ast.Star, sc *scope) (expr.Expr, error) {
 	if e.Of != nil || len(e.Qualifier) == 0 {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Pos)
+	}
+	if row, ok, err := b.rowVariable(e, sc); err != nil {
+		return nil, err
+	} else if ok {
+		return b.variable(row), nil
 	}
 	it, s, err := b.starItem(e, sc)
 	if err != nil {

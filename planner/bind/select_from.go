@@ -138,6 +138,9 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 			return b.cteRef(c, t, sc)
 		}
 	}
+	if r := b.transitionTable(t); r != nil {
+		return b.transitionRef(r, t, sc)
+	}
 	if err := b.CheckSchemaUsage(t.Name); err != nil {
 		return nil, nil, resolve.WithPosition(err, t.Name.Pos)
 	}

@@ -36,6 +36,10 @@ type Statement struct {
 	Writes bool
 	// Calls reports that Root calls functions that change tables.
 	Calls bool
+	// Routines reports that the statement calls user-defined functions or fires triggers.
+	Routines bool
+	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
+	Procedure *Procedure
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.
 	Locks string
 	// Copy is set for COPY. FROM: Out are the columns of the rows to feed in.
@@ -53,6 +57,16 @@ type Statement struct {
 	Notices []*sqlerr.Error
 	// NextID is the first column id that is free.
 	NextID int
+}
+
+// Procedure is the procedure that a CALL runs.
+type Procedure struct {
+	ID schema.ObjectID
+	// Args are the types of the input arguments, and Outputs the columns of the result.
+	Args    []types.Type
+	Outputs []physical.Field
+	// Slots has, for each output, the variable that was its argument, or -1.
+	Slots []int
 }
 
 // Copy says which columns a COPY moves.

@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -38,6 +39,8 @@ type Options struct {
 	// Params are the types given for $1, $2, …; an Invalid or Unknown one is
 	// taken from the context.
 	Params []types.Type
+	// Variables resolves the names of a function that runs the statement. It is nil for a client's.
+	Variables *routine.Binding
 	// Values are the settings that decide what literals mean. Default:
 	// value.Default().
 	Values *value.Settings

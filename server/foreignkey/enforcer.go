@@ -92,6 +92,19 @@ func (d Deferred) clone() Deferred {
 // BeginStatement forgets the keys of an earlier statement or attempt that failed.
 func (f *Enforcer) BeginStatement() { f.now = nil }
 
+// Suspended holds the keys of a statement while a function runs another one inside it.
+type Suspended struct{ now []*keySet }
+
+// Suspend sets the keys of the running statement aside, because they are checked only at its end.
+func (f *Enforcer) Suspend() Suspended {
+	s := Suspended{f.now}
+	f.now = nil
+	return s
+}
+
+// Resume returns to a suspended statement.
+func (f *Enforcer) Resume(s Suspended) { f.now = s.now }
+
 // HasChanges reports whether the running statement has left work for Enforce.
 func (f *Enforcer) HasChanges() bool { return len(f.now) > 0 }
 

@@ -108,6 +108,9 @@ func (w *Writer) Empty() { w.c.out.message(&pgproto3.EmptyQueryResponse{}) }
 // Notice sends a notice or warning.
 func (w *Writer) Notice(e *sqlerr.Error) { w.c.out.notice(e) }
 
+// Flush sends the replies so far. The connection remembers a failure, and ends after the statement.
+func (w *Writer) Flush() { _ = w.c.out.flush() }
+
 // Status sends a ParameterStatus.
 func (w *Writer) Status(name, value string) { w.c.out.status(name, value) }
 

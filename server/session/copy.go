@@ -87,7 +87,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 		err = txn.ErrConflict
 	}
 	if err == nil {
-		err = s.foreign.Enforce(ctx)
+		err = s.endStatement(ctx)
 	}
 	if err != nil {
 		return err
@@ -179,7 +179,7 @@ func (s *Session) commitPiece(ctx context.Context) error {
 	if s.outdated() { // its rows cannot come again
 		return txn.ErrConflict
 	}
-	if err := s.foreign.Enforce(ctx); err != nil {
+	if err := s.endStatement(ctx); err != nil {
 		return err
 	}
 	return s.commit(ctx)

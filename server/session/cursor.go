@@ -38,6 +38,8 @@ type cursor struct {
 	// begun: it is not before the first row any more; atEnd: it is behind the last.
 	row          int64
 	begun, atEnd bool
+	// running is set during a call of root.Next, which may call functions.
+	running bool
 }
 
 // held is the result of a statement that has come to its end before its client has
@@ -108,6 +110,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 		q.System = refreshFunctions{functions{s.system(), s}}
 	}
 	s.allowCalls(p, q)
+	s.allowRoutines(p, q)
 	c := &cursor{plan: p, q: q, statement: s.tx.statements}
 	if c.operators, err = s.build(p, t, input, profile); err != nil {
 		c.close()
@@ -217,7 +220,10 @@ func (c *cursor) next() (err error) {
 	case c.root == nil: // at its end, and past has all rows
 		return nil
 	}
-	if c.batch, err = c.root.Next(); c.past != nil && c.batch != nil && err == nil {
+	c.running = true
+	c.batch, err = c.root.Next()
+	c.running = false
+	if c.past != nil && c.batch != nil && err == nil {
 		c.batch, err = c.past.add(c.batch)
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 type declared struct {
 	binary, scroll bool
 	hold           bool // WITH HOLD
+	number         int  // among the cursors that the session has declared
 	survives       bool // its transaction has committed: all rows are in cursor.past
 }
 
@@ -37,6 +38,9 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 	if len(s.portals) >= portalsMax {
 		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
 	}
+	if err := p.takeVariables(p.statement, plan); err != nil {
+		return err
+	}
 	c, err := s.openDeclared(ctx, plan, p, st)
 	switch {
 	case s.outdated(): // a table is not any more what was planned, or a row that it locks
@@ -47,15 +51,17 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 	case err != nil:
 		return err
 	}
+	s.nest.cursors++
 	s.portals[st.Name] = &portal{
 		name: st.Name, statement: p.statement, cursor: c, at: s.engine.Clock(),
-		declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold},
+		declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold, number: s.nest.cursors},
 	}
 	return nil
 }
 
 // openDeclared starts the plan of a cursor. One that locks rows takes them all at once: when one of them has changed it
-// has to begin again, which it cannot after a FETCH.
+// has to begin again, which it cannot after a FETCH. So does one that calls functions or that a
+// function opens, because FETCH does not bring back the cursor's snapshot.
 func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *ast.Declare) (*cursor, error) {
 	c, err := s.openLasting(ctx, plan.Prepared, p.params)
 	if err != nil {
@@ -65,7 +71,7 @@ func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *a
 	if st.Scroll || st.Hold {
 		c.past = &past{memory: c.q.Memory.Child("cursor")}
 	}
-	if plan.Locks != "" {
+	if plan.Locks != "" || plan.Routines || s.nest.frame != nil {
 		if err := c.keepAll(ctx); err != nil {
 			c.close()
 			return nil, err
@@ -366,7 +372,7 @@ func (s *Session) keepHeld(ctx context.Context) error {
 // nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
 func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 	for _, p := range s.portals {
-		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
+		if c := p.cursor; c != nil && c.root != nil && c.held == nil && !c.running && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
 			before := s.notifications.Mark()
 			if err := c.keepAll(ctx); err != nil {
 				p.close()

@@ -34,7 +34,16 @@ func (s *Session) translate(err error) error {
 	var damaged *txn.DamagedError
 	var deadlock *replica.DeadlockError
 	var past *txn.PastError
+	var modified *txn.SelfModifiedError
 	switch {
+	case errors.As(err, &modified):
+		const triggeredDataChangeViolation = "27000"
+		verb := "updated"
+		if modified.Deleting {
+			verb = "deleted"
+		}
+		e = sqlerr.New(triggeredDataChangeViolation, "tuple to be %s was already modified by an operation triggered by the current command", verb).
+			WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
 	case errors.As(err, &end):
 		e = sqlerr.New(sqlerr.SequenceLimitExceeded, "%v", end)
 	case errors.Is(err, txn.ErrUnknown):

@@ -24,6 +24,9 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 		return err
 	}
 	inner := &statement{text: p.statement.text, ast: st.Stmt, given: p.statement.given}
+	if p.statement.hasVariables {
+		inner.use(p.statement.variables)
+	}
 	if e, ok := st.Stmt.(*ast.Execute); ok {
 		if inner, err = s.statement(e.Name); err != nil {
 			return err
@@ -51,12 +54,15 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 		s.tx.alone = false // its commit comes behind the printing of its plan
 		err = s.retry(ctx, p, w, func() (err error) {
 			if plan, err = s.planExplained(ctx, inner, true, &o); err == nil {
+				err = p.takeVariables(inner, plan)
+			}
+			if err == nil {
 				profile, err = s.analyze(ctx, plan, p, &o)
 			}
 			return err
 		})
-	} else {
-		plan, err = s.planExplained(ctx, inner, false, &o)
+	} else if plan, err = s.planExplained(ctx, inner, false, &o); err == nil {
+		err = p.takeVariables(inner, plan)
 	}
 	if err != nil {
 		return err
@@ -163,7 +169,7 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
-	if err := s.foreign.Enforce(ctx); err != nil {
+	if err := s.endStatement(ctx); err != nil {
 		return nil, err
 	}
 	o.execution, o.memory, o.files = time.Since(began), c.q.Memory.Peak(), c.q.Spool.Written()

@@ -51,7 +51,11 @@ func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
 
 func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {
 	s := k.s
+	// A restart of this statement undoes only the functions that it has called itself.
+	outer := s.nest.statement.undo
+	defer func() { s.nest.statement.undo = outer }()
 	for {
+		s.nest.statement.undo = nil
 		each(nil)
 		view := s.view()
 		sql := statement()
@@ -77,6 +81,7 @@ func (k keySession) Run(ctx context.Context, statement func() foreignkey.Stateme
 		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
 			return err
 		}
+		s.undoCalls()
 	}
 }
 
@@ -103,7 +108,14 @@ func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, e
 	// The server's own statements see expired rows too. Another transaction may be about to commit
 	// an extension of such a row, which must not then refer to a key that is gone.
 	q.Expiry = time.Time{}
-	root, err := executor.Build(p.Plan, s.env(executor.Over(t), nil))
+	env := s.env(executor.Over(t), nil)
+	if p.Routines {
+		outer := s.nest.statement.plan
+		defer func() { s.nest.statement.plan = outer }()
+		s.allowRoutines(p.Prepared, q)
+		env.Pushdown = nil
+	}
+	root, err := executor.Build(p.Plan, env)
 	if err != nil {
 		return err
 	}

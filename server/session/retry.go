@@ -58,6 +58,9 @@ type retryLoop struct {
 // retry calls run, which executes the statement of a portal, and calls it again after a conflict
 // that can be resolved without the client. It returns the error of the last run.
 func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run func() error) error {
+	if s.nest.frame != nil {
+		return s.retryNested(ctx, true, func() (bool, error) { return false, run() })
+	}
 	loop := retryLoop{s: s, portal: p, w: w, autocommit: s.tx.alone}
 	s.tx.again, s.tx.unconfigured = loop.autocommit, nil
 	s.advisory.Begin()
@@ -70,6 +73,7 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 			s.tx.called = false
 			state = runStatement
 		case runStatement:
+			s.nest.statement = statementState{}
 			err = run()
 			state = loop.next(err)
 		case avoidNewIndexes:
@@ -113,6 +117,7 @@ func (l *retryLoop) next(err error) retryState {
 func (l *retryLoop) undoStatement(ctx context.Context) error {
 	s := l.s
 	l.discardResult()
+	s.undoCalls()
 	s.notifications.RollbackTo(s.tx.notified)
 	if before := s.tx.unconfigured; before != nil {
 		s.restore(*before) // the statement has called set_config
@@ -163,6 +168,10 @@ func (s *Session) outdated() bool { return s.tx.txn != nil && s.tx.txn.Outdated(
 
 // retryable reports whether running the statement in a new transaction can help.
 func (s *Session) retryable(err error) bool {
+	var e *sqlerr.Error
+	if errors.As(err, &e) && e.Cause == nil && e.Context != "" {
+		return false // a function has raised it, and would do so again
+	}
 	code := sqlerr.Code(s.translate(err))
 	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected || errors.Is(err, txn.ErrLost)
 }

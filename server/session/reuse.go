@@ -31,13 +31,16 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 	o := operators{txn: executor.Over(t)}
 	env := s.env(o.txn, input)
 	env.Profile = profile
+	if p.Routines {
+		env.Pushdown = nil // its goroutines would use the transaction while a function does
+	}
 	var err error
 	o.root, err = executor.Build(p.Plan, env)
 	return o, err
 }
 
 func (s *Session) env(t *executor.Bound, input op.Operator) *executor.Env {
-	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.system().Scan, Keys: s.foreign.Watch, Input: input}
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: s.tx.catalog, Virtual: s.virtualTables(), Keys: s.foreign.Watch, Input: input}
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := s.engine; s.vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

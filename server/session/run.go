@@ -125,6 +125,8 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	ctx, done := s.withStatementTimeout(ctx)
 	defer done()
 	defer s.sendNotices(w)
+	s.nest.portal, s.nest.writer, s.nest.statement = p, w, statementState{}
+	defer func() { s.nest.portal, s.nest.writer, s.nest.statement = nil, nil, statementState{} }()
 	err := s.because(ctx, s.dispatch(ctx, p, limit, last, w))
 	s.endExecution(p, measured, began, err)
 	if p.done {
@@ -198,9 +200,12 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	for _, n := range plan.Notices {
 		s.notice(n)
 	}
+	if plan.Procedure != nil {
+		return s.callStatement(ctx, p, plan, last, w)
+	}
 	columns := columnsOf(plan)
 	if limit > 0 && columns != nil {
-		if plan.Writes { // its commit comes behind its rows, too late to hear of conflicts
+		if plan.Writes || plan.Routines { // its commit comes behind its rows, too late to hear of conflicts
 			s.tx.alone, s.tx.again = false, false
 		}
 		p.cursor, err = s.openLasting(ctx, plan.Prepared, p.params)
@@ -216,7 +221,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			return err
 		}
 	}
-	if columns != nil && (plan.Writes || plan.Locks != "") {
+	if columns != nil && (plan.Writes || plan.Locks != "" || plan.Routines && limit > 0) {
 		// It runs to its end now, whatever the client takes of its rows, and may have to
 		// begin again until then.
 		if err := p.cursor.hold(ctx); err != nil {
@@ -226,7 +231,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			return txn.ErrConflict
 		}
 		if s.foreign.HasChanges() {
-			if err := errors.Join(p.cursor.end(), s.foreign.Enforce(ctx)); err != nil {
+			if err := errors.Join(p.cursor.end(), s.endStatement(ctx)); err != nil {
 				return err
 			}
 		}
@@ -251,7 +256,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
-	if err := s.foreign.Enforce(ctx); err != nil {
+	if err := s.endStatement(ctx); err != nil {
 		return err
 	}
 	for _, k := range plan.Validate {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -105,7 +106,9 @@ type Session struct {
 	configuring sync.Mutex
 	// epoch grows with every change of a setting; plans of an older epoch are
 	// made anew.
-	epoch  uint64
+	epoch uint64
+	// epochs counts those changes. The end of a function with SET clauses returns to an older epoch.
+	epochs uint64
 	values *value.Settings // of vars, nil when a setting has changed
 	dated  *value.Settings // what valuesNow has made of them last
 	// told has the reported settings as the client knows them; untold says that
@@ -115,6 +118,7 @@ type Session struct {
 
 	notices []*sqlerr.Error // not sent yet
 	tx      transaction
+	nest    nesting
 	// several: the statements of a query string run, of which there are several;
 	// they make what PostgreSQL calls an implicit transaction block.
 	several bool
@@ -272,7 +276,8 @@ func (s *Session) valuesNow() *value.Settings {
 // changed must follow every change of a setting.
 func (s *Session) changed() {
 	s.values, s.dated = nil, nil
-	s.epoch++
+	s.epochs++
+	s.epoch = s.epochs
 	s.untold = true
 	s.backend.SetApplication(s.vars.Values().ApplicationName)
 }
@@ -285,10 +290,16 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	if err != nil {
 		return nil, err
 	}
+	memory, clock := s.engine.Memory, s.nest.clock
+	if s.nest.frame != nil { // all statements of a function share the limit of the client's statement
+		memory = s.nest.memory
+	} else {
+		clock = s.statementTime()
+	}
 	q := op.NewContext(ctx, op.Options{
-		BatchRows: limits.BatchRows, Workers: s.engine.Workers, Memory: s.engine.Memory, MemoryLimit: limits.MaxQueryMemory,
+		BatchRows: cmp.Or(s.nest.batchRows, limits.BatchRows), Workers: s.engine.Workers, Memory: memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: s.engine.Spool.Space(limits.TempFileLimit), Values: values,
-		Now: s.tx.now(), Clock: s.statementTime(), Expiry: s.expiryTime(), Params: params, Notice: s.notice,
+		Now: s.tx.now(), Clock: clock, Expiry: s.expiryTime(), Params: params, Notice: s.notice,
 		Session: op.Session{
 			User: rights.current.Name, SessionUser: rights.session.Name, Database: s.database, Version: s.version(), SearchPath: s.path(),
 			Client: s.backend.Client, Server: s.server, BackendPID: int32(s.pid), Query: s.backend.State().Query, Random: &s.random, Setting: s.settingNow, Sequences: s.sequences,
@@ -296,7 +307,10 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		System: functions{s.system(), s},
 	})
 	q.Rows = &s.recorder.Rows
-	s.holds(q.Memory)
+	s.nest.batchRows = 0
+	if s.nest.frame == nil {
+		s.holds(q.Memory)
+	}
 	return q, nil
 }
 
@@ -355,8 +369,13 @@ func (s *Session) tell(w *pgwire.Writer) {
 // wants applies client_min_messages.
 func (s *Session) wants(n *sqlerr.Error) bool {
 	severity := settings.Notice
-	if n.Severity == "WARNING" {
+	switch n.Severity {
+	case "WARNING":
 		severity = settings.Warning
+	case "INFO":
+		return true
+	case "LOG", "DEBUG":
+		return s.wantsQuiet(n.Severity)
 	}
 	return severity >= s.vars.Values().ClientMinMessages
 }

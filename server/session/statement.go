@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -38,6 +39,9 @@ type statement struct {
 	call      *ddl.Call       // instead of ast: a function call that runs as a statement
 	inner     bool            // the server's own: it needs no privileges, and names everything in full
 	described stats.Statement
+	// variables are those of the function that runs the statement, if hasVariables is set.
+	variables    variables
+	hasVariables bool
 }
 
 // plan is what the planner made of a statement, and when.
@@ -47,6 +51,12 @@ type plan struct {
 	definitions int64  // what it shows was last changed at
 	epoch       uint64 // of the session's settings
 	ran         bool   // once at least, to its end
+	// The rest serves statements inside functions. binding supplies the parameters, and simple is
+	// set if the plan only computes expressions, once it has been examined.
+	binding  *routine.Binding
+	simple   *expressions
+	examined bool
+	columns  []types.Field // see resultFields
 }
 
 // portal is a statement bound to values.
@@ -91,6 +101,10 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 	if st.inner {
 		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
 	}
+	if v := st.variables; st.hasVariables {
+		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.scope, v.values, v.relations)
+		defer o.Variables.Done()
+	}
 	prepared, err := planner.Plan(stmt, o)
 	if err != nil {
 		return nil, err
@@ -105,7 +119,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	st.given = prepared.Params
-	st.plan = &plan{Prepared: prepared, catalog: view.Rev(), definitions: view.DefinitionsRev(), epoch: s.epoch}
+	st.plan = &plan{Prepared: prepared, binding: o.Variables, catalog: view.Rev(), definitions: view.DefinitionsRev(), epoch: s.epoch}
 	if s.tx.behind {
 		st.plan.catalog = -1 // nobody else's
 	}
@@ -505,7 +519,8 @@ func (s *Session) CloseStatement(name string) { delete(s.statements, name) }
 
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
-	if p, ok := s.portals[name]; ok {
+	// A function must not close the portal whose plan has called it.
+	if p, ok := s.portals[name]; ok && (s.nest.frame == nil || p.cursor == nil || !p.cursor.running) {
 		p.close()
 		s.recordSuspended(p)
 		delete(s.portals, name)

@@ -91,6 +91,8 @@ type savepoint struct {
 	drops   []pendingDrop
 	// statement is the number of the one that made it, in its transaction.
 	statement int
+	// cursors is how many cursors the session had declared.
+	cursors int
 	// readOnly is the mode to return to when the savepoint is released or rolled back to.
 	readOnly bool
 }
@@ -373,11 +375,9 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 		if s.tx.catalog == nil {
 			s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
 		}
-		s.tx.points = append(s.tx.points, savepoint{
-			name: st.Name, mark: t.Savepoint(), catalog: s.tx.catalog.Point, saved: s.vars.Save(),
-			keys: s.foreign.Save(), notify: s.notifications.Mark(), statement: s.tx.statements, readOnly: s.tx.readOnly,
-			drops: slices.Clone(s.tx.drops),
-		})
+		p := s.newSavepoint()
+		p.name, p.mark = st.Name, t.Savepoint()
+		s.tx.points = append(s.tx.points, p)
 		return "SAVEPOINT", nil
 	case *ast.Release:
 		i, err := s.point(st.Name, "RELEASE SAVEPOINT")
@@ -519,15 +519,46 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	}
 	s.tx.points = s.tx.points[:i+1]
 	s.tx.points[i].mark = s.tx.txn.Savepoint()
-	if s.tx.catalog.Rewind(p.catalog) {
-		s.changed()
+	s.undoSince(&p)
+	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
+	return nil
+}
+
+// newSavepoint returns the present state of the transaction, except for the mark in its rows. It
+// serves SAVEPOINT, exception handlers, and the restart of a statement that calls functions.
+func (s *Session) newSavepoint() savepoint {
+	p := savepoint{
+		saved: s.vars.Save(), keys: s.foreign.Save(), notify: s.notifications.Mark(), statement: s.tx.statements,
+		readOnly: s.tx.readOnly, drops: slices.Clone(s.tx.drops), cursors: s.nest.cursors,
+	}
+	if s.tx.catalog != nil {
+		p.catalog = s.tx.catalog.Point
+	}
+	return p
+}
+
+// undoSince returns to a savepoint in everything but rows and locks. It reports whether that has
+// changed the catalog.
+func (s *Session) undoSince(p *savepoint) (catalogChanged bool) {
+	if s.tx.catalog != nil {
+		point := p.catalog
+		if point == (catalog.Point{}) { // the transaction had not changed the catalog yet
+			point = s.engine.Catalog.BeginIn(s.databaseID).Point
+		}
+		if catalogChanged = s.tx.catalog.Rewind(point); catalogChanged {
+			s.changed()
+		}
+	}
+	for name, portal := range s.portals {
+		if portal.declared != nil && portal.declared.number > p.cursors {
+			s.ClosePortal(name)
+		}
 	}
 	s.restore(p.saved)
 	s.foreign.Restore(p.keys)
 	s.tx.drops = slices.Clone(p.drops)
 	s.notifications.RollbackTo(p.notify)
-	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
-	return nil
+	return catalogChanged
 }
 
 func warning(code, text string) *sqlerr.Error {

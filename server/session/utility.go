@@ -28,6 +28,8 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	switch st := p.statement.ast.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
 		tag, err = s.control(ctx, st)
+	case *ast.Do:
+		tag, err = "DO", s.doStatement(ctx, p, st, last, w)
 	case *ast.SetVar:
 		tag, err = s.set(p, st)
 	case *ast.Show:
@@ -201,6 +203,10 @@ func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 
 // sendText sends rows of text columns and completes with tag.
 func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag string) error {
+	if s.nest.frame != nil {
+		s.nest.textRows, p.tag = rows, tag
+		return nil
+	}
 	columns, err := s.columns(p.statement)
 	if err != nil {
 		return err

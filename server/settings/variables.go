@@ -191,6 +191,19 @@ func (v *Variables) Restore(s Snapshot) bool {
 	return v.values.Swap(s.values) != s.values
 }
 
+// RestoreLocal takes back what SET LOCAL has done to one parameter since a saved state. As at the
+// end of a function with a SET clause, a value that a plain SET has stored since then stays.
+func (v *Variables) RestoreLocal(s Snapshot, name string) {
+	key := strings.ToLower(name)
+	v.unshare()
+	if text, ok := s.local[key]; ok && v.session[key] == s.session[key] {
+		v.local[key] = text
+	} else {
+		delete(v.local, key)
+	}
+	v.rebuild()
+}
+
 func (v *Variables) unshare() {
 	if v.shared {
 		v.session, v.local, v.shared = maps.Clone(v.session), maps.Clone(v.local), false

@@ -120,6 +120,11 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.Refresh:
 		return append(dst, s.Source...)
+	case *ast.Do:
+		if dst = append(dst, "DO "+String(s.Body)...); s.Language != "" {
+			dst = AppendIdent(append(dst, " LANGUAGE "...), s.Language)
+		}
+		return dst
 	case *ast.Call:
 		return printer{}.appendExpr(append(dst, "CALL "...), s.Func)
 	case *ast.CreateSequence:

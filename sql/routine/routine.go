@@ -3,6 +3,7 @@ package routine
 import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -120,6 +121,8 @@ type Statement struct {
 	// Text is one statement, or several that are separated by semicolons. For Runtime.Eval it is
 	// an expression, which may be followed by the other clauses of a SELECT, such as FROM.
 	Text string
+	// Tree, if set, is the statement already parsed.
+	Tree ast.Stmt
 	// Scope may be nil if the statement sees no variables.
 	Scope Scope
 	// Cache belongs to the runtime.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // objects are the kinds of objects behind CREATE, ALTER and DROP, the longer
@@ -56,7 +57,7 @@ func (p *parser) unsupported() ast.Stmt {
 	case "CLUSTER":
 		p.skip()
 	case "DO":
-		p.do()
+		return p.do(pos)
 	default:
 		p.some()
 	}
@@ -206,14 +207,24 @@ func (p *parser) routine() {
 }
 
 // do reads the items of DO.
-func (p *parser) do() {
+func (p *parser) do(pos int) ast.Stmt {
+	s, hasBody := &ast.Do{Pos: pos}, false
 	for first := true; first || !p.atEnd(); first = false {
+		repeated := hasBody
 		if p.AcceptWord(lex.KwLanguage) {
-			p.nonReserved()
+			repeated = s.Language != ""
+			s.Language = p.nonReserved()
 		} else {
-			p.str()
+			s.Body, hasBody = p.str(), true
+		}
+		if repeated {
+			p.later(sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options"))
 		}
 	}
+	if !hasBody {
+		p.later(sqlerr.New(sqlerr.SyntaxError, "no inline code specified"))
+	}
+	return s
 }
 
 // some skips the rest of the statement, which must not be empty.

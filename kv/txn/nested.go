@@ -1,0 +1,159 @@
+package txn
+
+import (
+	"maps"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A function can run statements in the middle of the statement that calls it. Each inner statement
+// takes its own snapshot and sees everything that the transaction has written so far. The outer
+// statement then continues with its old snapshot, and does not see the inner statements' writes.
+
+// Suspended is the state of a statement that waits for an inner one.
+type Suspended struct {
+	readTS, present schema.Timestamp
+	moment, changes uint64
+	barriers        map[schema.GroupID]struct{}
+	seen            []position // by list
+	arbiters        map[schema.TableID]map[schema.TableID]bool
+	firstChange     int
+	changesRows     bool
+}
+
+// nesting is what a transaction keeps about its suspended statements.
+type nesting struct {
+	// depth counts the suspended statements, and writers those that may yet update or delete rows.
+	depth, writers int
+	// While writers > 0, log records the rows that are updated or deleted. newest maps a locator to
+	// the length of the log after its last entry. The current statement began at log[firstChange].
+	log         []rowChange
+	newest      map[string]int
+	firstChange int
+}
+
+// rowChange is an entry of nesting.log. previous is the value of nesting.newest that it replaced.
+type rowChange struct {
+	locator  string
+	previous int
+}
+
+// SelfModifiedError says that a statement was about to update or delete a row which one of its
+// inner statements had already updated or deleted. Going on would silently undo that change.
+type SelfModifiedError struct{ Deleting bool }
+
+func (e *SelfModifiedError) Error() string { return "txn: row was changed by an inner statement" }
+
+// Suspend sets the current statement aside, so that Statement can begin an inner one. changesRows
+// says that the current statement may go on to update or delete rows. Its scans may stay open.
+// The statement must not be Outdated.
+func (t *Txn) Suspend(changesRows bool) Suspended {
+	s := Suspended{
+		readTS: t.readTS, present: t.present, moment: t.moment, changes: t.changes, barriers: t.barriers,
+		seen: make([]position, len(t.lists)), firstChange: t.nesting.firstChange, changesRows: changesRows,
+	}
+	if t.isolation == ReadCommitted {
+		t.barriers = nil // Statement would clear the map
+	}
+	for i, l := range t.lists {
+		s.seen[i] = l.seen
+	}
+	for id, w := range t.tables {
+		if len(w.arbiters) > 0 {
+			if s.arbiters == nil {
+				s.arbiters = map[schema.TableID]map[schema.TableID]bool{}
+			}
+			s.arbiters[id] = maps.Clone(w.arbiters)
+		}
+	}
+	t.nesting.depth++
+	if changesRows {
+		t.nesting.writers++
+	}
+	return s
+}
+
+// Resume continues the statement that was suspended last. It keeps the view of the cluster, because
+// a newer view serves an older snapshot too.
+func (t *Txn) Resume(s *Suspended) {
+	t.nesting.depth--
+	if s.changesRows {
+		t.nesting.writers--
+	}
+	t.nesting.firstChange = s.firstChange
+	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
+		t.readTS, t.present, t.moment, t.changes, t.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
+	}
+	for i, l := range t.lists {
+		if l.seen = (position{}); i < len(s.seen) {
+			l.seen = s.seen[i]
+		}
+	}
+	for id, w := range t.tables {
+		if clear(w.arbiters); w.arbiters != nil {
+			maps.Copy(w.arbiters, s.arbiters[id])
+		}
+	}
+}
+
+// ForgetDescriptors follows a Restart that has also undone changes of tables' definitions.
+func (t *Txn) ForgetDescriptors() {
+	for _, w := range t.tables {
+		w.undone = true
+	}
+}
+
+// beginStatement starts the part of the log that belongs to a new statement.
+func (n *nesting) beginStatement() {
+	if n.writers == 0 {
+		n.log, n.newest = nil, nil
+	}
+	n.firstChange = len(n.log)
+}
+
+// cut forgets the changes after the first length ones, which have been undone.
+func (n *nesting) cut(length int) {
+	for len(n.log) > length {
+		last := n.log[len(n.log)-1]
+		n.newest[last.locator], n.log = last.previous, n.log[:len(n.log)-1]
+	}
+	n.firstChange = min(n.firstChange, len(n.log))
+}
+
+// noteChanges precedes an update or delete of rows. It fails if an inner statement has changed one
+// of them, and records them if an outer statement may want to change them later.
+func (n *nesting) noteChanges(locators *vector.Vector, rows []uint16, deleting bool) error {
+	if n.writers == 0 && len(n.log) == 0 {
+		return nil
+	}
+	for _, row := range rows {
+		locator := locators.Bytes(int(row))
+		previous := n.newest[string(locator)]
+		if previous > n.firstChange {
+			return &SelfModifiedError{Deleting: deleting}
+		}
+		if n.writers > 0 {
+			if n.newest == nil {
+				n.newest = map[string]int{}
+			}
+			change := rowChange{string(locator), previous}
+			n.log = append(n.log, change)
+			n.newest[change.locator] = len(n.log)
+		}
+	}
+	return nil
+}
+
+// Nest is Begin for an inner statement. The returned function gives Undo back to the outer one.
+func (a *Advisory) Nest() (resume func()) {
+	a.mu.Lock()
+	outer := a.before
+	a.mu.Unlock()
+	a.Begin()
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.before = outer
+	}
+}

@@ -1,0 +1,329 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// This file runs a statement inside another one, on behalf of a function. The outer statement is
+// suspended meanwhile. The inner one has its own snapshot, foreign key checks and restarts, so a
+// write conflict repeats only the inner statement.
+
+// nesting is the session's state for functions and the statements that they run.
+type nesting struct {
+	// statement belongs to the innermost running statement.
+	statement statementState
+	// frame is the innermost call of a function, or nil.
+	frame *frame
+	// memory and clock are those of the client's statement while frame is set.
+	memory *op.Account
+	clock  time.Time
+	// batchRows, if positive, is the batch size of the next plan that starts.
+	batchRows int
+	// portal and writer are those of the client's statement, and nil between statements.
+	portal *portal
+	writer *pgwire.Writer
+	// flushed is when notices were last sent in the middle of a statement.
+	flushed time.Time
+	// textRows receives the result of SHOW or EXPLAIN inside a function.
+	textRows [][]string
+	// cursors counts the cursors that have been declared, and unnamed the names made for them.
+	cursors, unnamed int
+	cache            routineCache
+}
+
+// statementState is what each running statement has for itself.
+type statementState struct {
+	// plan is set while the operators of a statement that may run other statements are at work.
+	plan *planner.Prepared
+	// undo is the state before the statement first called a function, or nil. A restart returns
+	// to it.
+	undo  *savepoint
+	outer *statementState
+}
+
+// allowRoutines prepares for running p, which may call user-defined functions or fire triggers.
+// They run statements in the session's transaction, so p must run on the session's goroutine.
+func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
+	if p.Routines {
+		s.nest.statement.plan, q.Workers, q.CallsRoutines = p, 1, true
+		s.lockEagerly()
+	}
+}
+
+// endStatement does the work that follows the last row of any statement.
+func (s *Session) endStatement(ctx context.Context) error {
+	s.nest.statement.plan = nil
+	return s.foreign.Enforce(ctx)
+}
+
+// undoCalls takes back what the functions of a restarting statement have done besides writing rows.
+func (s *Session) undoCalls() {
+	if p := s.nest.statement.undo; p != nil {
+		if s.undoSince(p) {
+			s.tx.txn.ForgetDescriptors()
+		}
+	}
+}
+
+// nested suspends the running statement, calls run, and resumes the statement.
+func (s *Session) nested(run func() error) error {
+	if s.outdated() {
+		return txn.ErrConflict // the outer statement will restart and call the function again
+	}
+	s.tx.alone = false
+	s.tx.ran++
+	t, err := s.transaction()
+	if err != nil {
+		return err
+	}
+	outer, tx := s.nest.statement, &s.tx
+	caller, callerWrites, called, notified, unconfigured := tx.caller, tx.callerWrites, tx.called, tx.notified, tx.unconfigured
+	expiry := tx.expiry
+	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
+	keys, resumeAdvisory := s.foreign.Suspend(), s.advisory.Nest()
+	s.nest.statement = statementState{outer: &outer}
+	tx.taken, tx.shown, tx.callerWrites = false, nil, nil
+	defer func() {
+		s.nest.statement = outer
+		tx.caller, tx.callerWrites, tx.called, tx.notified, tx.unconfigured = caller, callerWrites, called, notified, unconfigured
+		tx.taken, tx.shown = false, nil
+		if !expiry.IsZero() {
+			tx.expiry = expiry
+		}
+		resumeAdvisory()
+		s.foreign.Resume(keys)
+		t.Resume(&suspended)
+	}()
+	return run()
+}
+
+// retryNested is retry for a statement inside a function. run reports whether it has passed on
+// rows, after which it cannot be repeated. fresh says that the statement takes its own snapshot.
+func (s *Session) retryNested(ctx context.Context, fresh bool, run func() (delivered bool, err error)) error {
+	before, notices := s.newSavepoint(), len(s.notices)
+	s.nest.statement.undo = &before
+	for {
+		s.tx.called = false
+		delivered, err := run()
+		switch {
+		case delivered:
+			return err
+		case errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0:
+			s.tx.behind = true
+		case !s.outdated():
+			return err
+		}
+		s.recorder.CountRetry()
+		s.notices = s.notices[:min(notices, len(s.notices))]
+		if !fresh {
+			continue // it has written nothing, and Restart would undo the writes of its caller
+		}
+		if err := errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err != nil {
+			return err
+		}
+		s.undoCalls()
+	}
+}
+
+// nestedRun is one execution of a planned statement inside a function.
+type nestedRun struct {
+	statement *statement
+	// prepare is called before each attempt plans the statement, and args afterwards.
+	prepare func()
+	args    func(*plan) ([]vector.Datum, error)
+	// fresh says that the statement takes a new snapshot instead of using its caller's.
+	fresh bool
+	// limit, if positive, is the most rows that are wanted.
+	limit int64
+	// stream, if set, takes the rows of a query as they come, and returns whether it wants more.
+	// Otherwise the rows are collected in rows if keep is set, and charged to memory.
+	stream func(*plan, *vector.Batch) (bool, error)
+	keep   bool
+	memory *op.Account
+
+	plan  *plan
+	rows  *vector.Builder
+	count int64
+}
+
+// runNested runs a planned statement inside the running one.
+func (s *Session) runNested(ctx context.Context, r *nestedRun) error {
+	return s.nested(func() error {
+		return s.retryNested(ctx, r.fresh, func() (bool, error) {
+			err := s.attemptNested(ctx, r)
+			return r.streams() && r.count > 0, err
+		})
+	})
+}
+
+// streams reports whether rows are passed on while the statement runs. A statement that writes or
+// locks rows may have to restart until its last row.
+func (r *nestedRun) streams() bool {
+	return r.stream != nil && r.plan != nil && !r.plan.Writes && r.plan.Locks == "" && r.plan.Procedure == nil
+}
+
+// attemptNested is attempt for a statement inside a function.
+func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
+	r.plan, r.rows, r.count = nil, nil, 0
+	s.foreign.BeginStatement()
+	r.prepare()
+	if r.fresh {
+		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
+	} else {
+		r.plan, err = s.ready(ctx, r.statement)
+		s.tx.taken = s.tx.txn.ReadTS() != 0
+	}
+	if err != nil {
+		return err
+	}
+	plan := r.plan
+	if err := s.mayRunNested(plan); err != nil {
+		return err
+	}
+	for _, n := range plan.Notices {
+		s.notice(n)
+	}
+	params, err := r.args(plan)
+	if err != nil {
+		return err
+	}
+	if r.limit > 0 && !plan.Writes && (plan.Locks != "" || plan.Routines) {
+		s.nest.batchRows = int(min(r.limit, vector.MaxRows)) // no row beyond the limit is locked or computed
+	}
+	c, err := s.open(ctx, plan.Prepared, params, nil)
+	s.nest.batchRows = 0
+	if err != nil {
+		return err
+	}
+	s.nest.statement.plan = plan.Prepared
+	if err := s.drainNested(c, r); err != nil {
+		return err
+	}
+	if plan.DDL {
+		s.changed()
+		s.madeTemporary(plan.Temporary)
+	}
+	if err := s.endStatement(ctx); err != nil {
+		return err
+	}
+	for _, k := range plan.Validate {
+		if err := s.foreign.Validate(ctx, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayRunNested refuses a plan that the transaction or the suspended statements do not allow.
+func (s *Session) mayRunNested(p *plan) error {
+	if err := s.writable(p); err != nil || !p.DDL {
+		return err
+	}
+	if p.Populate != nil {
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE MATERIALIZED VIEW ... WITH DATA cannot be executed from a function")
+	}
+	// A suspended statement was planned for the old definition of its tables.
+	storages := changes(p.Plan, s.view())
+	disturbsReaders := slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE", "CREATE INDEX", "DROP INDEX"}, p.Tag)
+	for outer := s.nest.statement.outer; outer != nil; outer = outer.outer {
+		if outer.plan == nil {
+			continue
+		}
+		for _, a := range outer.plan.Access {
+			t := s.view().TableByID(schema.TableID(a.Relation))
+			if t != nil && (disturbsReaders || writesRows(a)) && slices.Contains(storages, t.Storage()) {
+				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", p.Tag, t.Name)
+			}
+		}
+	}
+	return s.foreign.CheckNotPending(p.Plan, p.Tag)
+}
+
+// drainNested takes the rows of a cursor, and closes it.
+func (s *Session) drainNested(c *cursor, r *nestedRun) error {
+	defer c.close()
+	for more := true; more; {
+		b, err := c.root.Next()
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			break
+		}
+		if more, err = r.take(b); err != nil {
+			return err
+		}
+	}
+	if n := executor.RowsAffected(c.root); n > 0 {
+		r.count = n
+	}
+	if s.outdated() {
+		return txn.ErrConflict
+	}
+	o, idle := c.operators, little(c.q)
+	if err := c.end(); err != nil {
+		return err
+	}
+	if idle {
+		s.reuse(r.plan, o)
+	}
+	return nil
+}
+
+// take passes on or keeps the rows of a batch, and reports whether the statement has to go on.
+func (r *nestedRun) take(b *vector.Batch) (more bool, err error) {
+	all := int64(b.Count())
+	wanted := all
+	if r.limit > 0 {
+		wanted = max(0, min(all, r.limit-r.count))
+	}
+	if r.count += wanted; r.plan.Writes {
+		r.count += all - wanted
+	}
+	more = r.plan.Writes || r.limit <= 0 || r.count < r.limit
+	if wanted == 0 || !r.keep {
+		return more, nil
+	}
+	if wanted < all {
+		b = &vector.Batch{Len: b.Len, Sel: b.Rows().Selection()[:wanted], Cols: b.Cols}
+	}
+	if r.streams() {
+		goOn, err := r.stream(r.plan, b)
+		return more && goOn, err
+	}
+	if r.rows == nil {
+		kinds := make([]vector.Kind, len(b.Cols))
+		for i, v := range b.Cols {
+			kinds[i] = v.Kind
+		}
+		r.rows = vector.NewBuilder(kinds...)
+	}
+	if err := r.rows.Append(b); err != nil {
+		return false, err
+	}
+	return more, r.memory.Set(r.rows.Bytes())
+}
+
+// resultFields returns the columns of a plan's rows, or nil if it returns none.
+func (p *plan) resultFields() []types.Field {
+	if p.columns == nil && p.Fields != nil {
+		p.columns = make([]types.Field, len(p.Fields))
+		for i, f := range p.Fields {
+			p.columns[i] = types.Field{Name: f.Name, Type: f.Type}
+		}
+	}
+	return p.columns
+}

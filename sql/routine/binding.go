@@ -1,0 +1,173 @@
+package routine
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Binding connects one plan of a statement with the variables that it reads. The binder turns each
+// variable, and each field of a row variable, into a parameter. So an index can serve a condition
+// such as id = NEW.id.
+type Binding struct {
+	scope Scope
+	// vars, relations and names are set until Done.
+	vars      []Value
+	relations []Relation
+	names     map[any]struct{}
+
+	params []Ref
+	// assumed has the types of the variables on which the plan depends.
+	assumed []Ref
+}
+
+// Ref names a variable or, if Field is not negative, one of its fields.
+type Ref struct {
+	Slot, Field int
+	Type        types.Type
+}
+
+// NewBinding prepares for planning stmt with the given variables. scope may be nil.
+func NewBinding(stmt ast.Stmt, scope Scope, vars []Value, relations []Relation) *Binding {
+	if scope == nil {
+		scope = Positional(0)
+	}
+	b := &Binding{scope: scope, vars: vars, relations: relations, names: map[any]struct{}{}}
+	ast.Walk(stmt, func(n any) bool {
+		switch n.(type) {
+		case *ast.ColumnRef, *ast.Param, *ast.Star, *ast.TableRef:
+			b.names[n] = struct{}{}
+		}
+		return true
+	})
+	return b
+}
+
+// Owns reports whether a node was written in the statement itself. The binder also binds the texts
+// of views, defaults and constraints, whose names never mean variables. b may be nil.
+func (b *Binding) Owns(node any) bool {
+	if b == nil {
+		return false
+	}
+	_, ok := b.names[node]
+	return ok
+}
+
+// Done ends the planning.
+func (b *Binding) Done() { b.vars, b.relations, b.names = nil, nil, nil }
+
+// Conflict returns the scope's rule for names that are also columns.
+func (b *Binding) Conflict() Conflict { return b.scope.Conflict() }
+
+// Relation returns the transition table of that name, or nil.
+func (b *Binding) Relation(name string) *Relation {
+	if i := slices.IndexFunc(b.relations, func(r Relation) bool { return r.Name == name }); i >= 0 {
+		return &b.relations[i]
+	}
+	return nil
+}
+
+// Positional resolves $n.
+func (b *Binding) Positional(n int) (Ref, bool) {
+	slot, ok := b.scope.Positional(n)
+	if !ok {
+		return Ref{}, false
+	}
+	return b.whole(slot), true
+}
+
+// Lookup resolves x, label.x, row.field or label.row.field. If the name begins with a row variable
+// that lacks the field, ok is false and missing is the error to report unless a column has the name.
+func (b *Binding) Lookup(parts []string) (ref Ref, ok bool, missing *sqlerr.Error) {
+	switch len(parts) {
+	case 1:
+		if slot, ok := b.scope.Variable("", parts[0]); ok {
+			return b.whole(slot), true, nil
+		}
+	case 2:
+		if slot, ok := b.scope.Variable("", parts[0]); ok && b.whole(slot).Type.ID == types.Record {
+			if ref, ok, missing = b.field(slot, parts[0], parts[1]); ok {
+				return ref, true, nil
+			}
+		}
+		if slot, ok := b.scope.Variable(parts[0], parts[1]); ok {
+			return b.whole(slot), true, nil
+		}
+	case 3:
+		if slot, ok := b.scope.Variable(parts[0], parts[1]); ok && b.whole(slot).Type.ID == types.Record {
+			return b.field(slot, parts[1], parts[2])
+		}
+	}
+	return Ref{}, false, missing
+}
+
+// whole returns the reference to a variable, and notes that the plan depends on its type.
+func (b *Binding) whole(slot int) Ref {
+	ref := Ref{Slot: slot, Field: -1, Type: b.vars[slot].Type}
+	if !slices.Contains(b.assumed, ref) {
+		b.assumed = append(b.assumed, ref)
+	}
+	return ref
+}
+
+func (b *Binding) field(slot int, row, name string) (Ref, bool, *sqlerr.Error) {
+	def := b.vars[slot].Type.Def
+	if def == nil && b.vars[slot].Datum.Null {
+		return Ref{}, false, ErrUnassigned(row)
+	}
+	if def != nil {
+		if i := slices.IndexFunc(def.Fields, func(f types.Field) bool { return f.Name == name }); i >= 0 {
+			return Ref{Slot: slot, Field: i, Type: def.Fields[i].Type}, true, nil
+		}
+	}
+	return Ref{}, false, sqlerr.New(sqlerr.UndefinedColumn, "record \"%s\" has no field \"%s\"", row, name)
+}
+
+// ErrUnassigned is the error for reading a field of a record variable that has no row yet.
+func ErrUnassigned(name string) *sqlerr.Error {
+	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "record \"%s\" is not assigned yet", name).
+		WithDetail("The tuple structure of a not-yet-assigned record is indeterminate.")
+}
+
+// Param returns the number of the parameter that carries ref, counted from 1.
+func (b *Binding) Param(ref Ref) int {
+	i := slices.Index(b.params, ref)
+	if i < 0 {
+		i, b.params = len(b.params), append(b.params, ref)
+	}
+	return i + 1
+}
+
+// Fits reports whether the variables still have the types for which the statement was planned.
+func (b *Binding) Fits(vars []Value) bool {
+	for _, ref := range b.assumed {
+		if ref.Slot >= len(vars) || !SameType(ref.Type, vars[ref.Slot].Type) {
+			return false
+		}
+	}
+	return true
+}
+
+// AppendArgs appends the values of the plan's parameters to dst.
+func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, error) {
+	decoded := -1 // the slot whose fields are in fields
+	var fields []vector.Datum
+	for _, ref := range b.params {
+		if ref.Field < 0 {
+			dst = append(dst, vars[ref.Slot].Datum)
+			continue
+		}
+		if decoded != ref.Slot {
+			var err error
+			if _, fields, err = Fields(vars[ref.Slot]); err != nil {
+				return nil, err
+			}
+			decoded = ref.Slot
+		}
+		dst = append(dst, fields[ref.Field])
+	}
+	return dst, nil
+}
