@@ -49,7 +49,7 @@ func (b *binder) grant(s *ast.Grant) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
 	g := &grants{binder: b, Grant: s, change: c, st: c.Statement(map[bool]string{false: "GRANT", true: "REVOKE"}[s.Revoke])}
 	switch s.Kind {
-	case "TABLE", "TABLES", "SEQUENCE", "SEQUENCES", "SCHEMA", "DATABASE", "TYPE", "DOMAIN", "FUNCTION", "PROCEDURE", "ROUTINE", "FUNCTIONS", "LANGUAGE":
+	case "TABLE", "TABLES", "SEQUENCE", "SEQUENCES", "SCHEMA", "DATABASE", "TYPE", "DOMAIN", "FUNCTION", "PROCEDURE", "ROUTINE", "FUNCTIONS", "PROCEDURES", "ROUTINES", "LANGUAGE":
 	default:
 		return nil, sqlerr.NotSupported("%s ON %s", g.st.Tag, s.Kind).At(s.Pos)
 	}
@@ -92,6 +92,7 @@ func (g *grants) split() error {
 		"TABLE": {Kind: "table"}, "TABLES": {Kind: "table"}, "SEQUENCE": {Kind: "sequence"}, "SEQUENCES": {Kind: "sequence"},
 		"SCHEMA": {Kind: "schema"}, "SCHEMAS": {Kind: "schema"}, "TYPES": {Kind: "type"}, "FUNCTIONS": {Kind: "function"}, "DATABASE": {Kind: "database"}, "TYPE": {Kind: "type"}, "DOMAIN": {Kind: "type"},
 		"FUNCTION": {Kind: "function"}, "PROCEDURE": {Kind: "function"}, "ROUTINE": {Kind: "function"}, "LANGUAGE": {Kind: "language"},
+		"PROCEDURES": {Kind: "function"}, "ROUTINES": {Kind: "function"},
 	}[g.Kind]
 	possible := of.All()
 	if g.Kind == "TABLE" {
@@ -133,7 +134,7 @@ func (g *grants) split() error {
 
 // objects applies the statement to each object that it names.
 func (g *grants) objects() error {
-	for _, n := range g.Names {
+	for i, n := range g.Names {
 		name := n.Parts[len(n.Parts)-1]
 		switch g.Kind {
 		case "TABLE", "SEQUENCE":
@@ -145,17 +146,13 @@ func (g *grants) objects() error {
 				return err
 			}
 			continue
-		case "TABLES", "SEQUENCES", "FUNCTIONS":
+		case "TABLES", "SEQUENCES", "FUNCTIONS", "PROCEDURES", "ROUTINES":
 			if err := g.inSchema(name); err != nil {
 				return err
 			}
 			continue
 		case "FUNCTION", "PROCEDURE", "ROUTINE":
-			name, err := g.builtinFunction(name)
-			if err == nil {
-				err = g.onBuiltin("function", name)
-			}
-			if err != nil {
+			if err := g.onFunctionRef(g.Functions[i], name); err != nil {
 				return resolve.WithoutPosition(err)
 			}
 			continue
@@ -207,12 +204,8 @@ func (g *grants) inSchema(name string) error {
 	if _, err := g.LookupNamespace(name, -1); err != nil {
 		return resolve.WithoutPosition(err)
 	}
-	if g.Kind == "FUNCTIONS" {
-		// Only pg_catalog has some.
-		if name == "pg_catalog" {
-			return g.onBuiltin("function", "all")
-		}
-		return nil
+	if g.Kind != "TABLES" && g.Kind != "SEQUENCES" {
+		return g.onFunctionsIn(name)
 	}
 	var list []resolve.Relation
 	if g.Kind == "TABLES" {

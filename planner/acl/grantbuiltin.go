@@ -28,9 +28,6 @@ func (g *grants) onBuiltin(kind, name string) error {
 // builtinFunction finds a function as GRANT names it, with or without its arguments.
 func (g *grants) builtinFunction(text string) (name string, err error) {
 	name, _, args := strings.Cut(text, "(")
-	if g.Kind == "PROCEDURE" {
-		return "", sqlerr.New(sqlerr.UndefinedFunction, "could not find a procedure named \"%s\"", name)
-	}
 	reg := types.Regproc
 	if args {
 		reg = types.Regprocedure
@@ -42,7 +39,7 @@ func (g *grants) builtinFunction(text string) (name string, err error) {
 // builtinLanguage finds a language.
 func builtinLanguage(name string) error {
 	switch name {
-	case "sql":
+	case "sql", "plpgsql":
 		return nil
 	case "c", "internal":
 		return sqlerr.New(sqlerr.WrongObjectType, "language \"%s\" is not trusted", name).

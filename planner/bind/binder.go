@@ -66,6 +66,15 @@ type Binder struct {
 	callsRoutines bool
 	// viewing is set while the text of a view is bound.
 	viewing *viewing
+	// body is set while a text of a user-defined function is bound.
+	body *routineBody
+	// inlined caches the bodies of scalar functions; inlinedQueries counts against maxInlinedQueries.
+	inlined        map[string]inlinedExpr
+	inlinedQueries int
+	// defining is the function that the statement creates or replaces, or nil.
+	defining *schema.Object
+	// reached, unless nil, collects the user-defined functions that are resolved.
+	reached *[]UsedFunction
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
 	// rollupBounds are the first and last time for which the query of a continuous aggregate is being

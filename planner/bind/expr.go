@@ -38,10 +38,16 @@ func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 		if sc.clause == inDefault {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot use column reference in DEFAULT expression").At(e.Pos)
 		}
+		if b.body != nil {
+			return b.bodyColumn(e, sc)
+		}
 		x, err := b.columnOrVariable(e, sc)
 		b.naming.name(e, x)
 		return x, err
 	case *ast.Param:
+		if b.body != nil {
+			return b.bodyParam(e)
+		}
 		return b.param(e)
 	case *ast.Binary:
 		return b.binary(e, sc)

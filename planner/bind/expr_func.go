@@ -17,8 +17,8 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// functionName returns the unqualified name of a called function. All functions are in pg_catalog
-// and public, except the _pg_ helpers of information_schema and fasti.compact.
+// functionName returns the unqualified name of a called function. The built-in functions are in
+// pg_catalog and public, except the _pg_ helpers of information_schema and fasti.compact.
 func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	n := e.Name
 	name := n.Parts[len(n.Parts)-1]
@@ -69,6 +69,11 @@ func qualifiedName(err error, n ast.Name) error {
 
 // function binds a call of any kind.
 func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	if c, err := b.resolveRoutine(e, sc, false); err != nil {
+		return nil, err
+	} else if c != nil {
+		return b.routineValue(c, e, sc)
+	}
 	name, err := b.functionName(e, sc)
 	if err != nil {
 		return nil, err
@@ -190,20 +195,28 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 	if sig.Kind == function.Window {
 		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "window function %s requires an OVER clause", name).At(e.Pos)
 	}
+	if err := refuseAggregateSyntax(name, e); err != nil {
+		return nil, nil, err
+	}
+	b.changesTables = b.changesTables || sig.ChangesTables
+	args, err = b.order(sig, args, order, e.Pos)
+	return sig, args, err
+}
+
+// refuseAggregateSyntax checks the call of a function that is not an aggregate.
+func refuseAggregateSyntax(name string, e *ast.FuncCall) error {
 	for _, s := range []struct {
 		word string
 		is   bool
 	}{{"DISTINCT", e.Distinct}, {"ORDER BY", len(e.OrderBy) > 0}, {"FILTER", e.Filter != nil}} {
 		if s.is {
-			return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s specified, but %s is not an aggregate function", s.word, name).At(e.Pos)
+			return sqlerr.New(sqlerr.WrongObjectType, "%s specified, but %s is not an aggregate function", s.word, name).At(e.Pos)
 		}
 	}
 	if e.Star {
-		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", name, name).At(e.Pos)
+		return sqlerr.New(sqlerr.WrongObjectType, "%s(*) specified, but %s is not an aggregate function", name, name).At(e.Pos)
 	}
-	b.changesTables = b.changesTables || sig.ChangesTables
-	args, err = b.order(sig, args, order, e.Pos)
-	return sig, args, err
+	return nil
 }
 
 // signature finds the signature of a call.

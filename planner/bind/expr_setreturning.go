@@ -40,30 +40,43 @@ func (b *Binder) setValue(sig *function.Signature, args []expr.Expr, e *ast.Func
 // setColumns registers a set-returning call with the clause being bound and
 // returns the columns of its rows. Equal calls are one.
 func (b *Binder) setColumns(sig *function.Signature, args []expr.Expr, e *ast.FuncCall, sc *scope) ([]logical.Col, error) {
-	hint := "You might be able to move the set-returning function into a LATERAL FROM item."
-	switch {
-	case sc.clause == inFilter:
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s", inFilter.noSets()).At(e.Pos)
-	case sc.inAggregate:
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "aggregate function calls cannot contain set-returning function calls").WithHint("%s", hint).At(e.Pos)
-	case sc.inWindowCall:
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "window function calls cannot contain set-returning function calls").WithHint("%s", hint).At(e.Pos)
-	case sc.noSets != "":
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "set-returning functions are not allowed in %s", sc.noSets).WithHint("%s", hint).At(e.Pos)
-	case sc.sets == nil:
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s", sc.clause.noSets()).At(e.Pos)
+	if err := sc.checkSetAllowed(e.Pos); err != nil {
+		return nil, err
 	}
 	call, err := b.setCall(sig, args, nil, e.Pos)
 	if err != nil {
 		return nil, err
 	}
+	return sc.addSetCall(call), nil
+}
+
+// checkSetAllowed checks that a set-returning call may stand in the expression being bound.
+func (sc *scope) checkSetAllowed(pos int) error {
+	hint := "You might be able to move the set-returning function into a LATERAL FROM item."
+	switch {
+	case sc.clause == inFilter:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%s", inFilter.noSets()).At(pos)
+	case sc.inAggregate:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "aggregate function calls cannot contain set-returning function calls").WithHint("%s", hint).At(pos)
+	case sc.inWindowCall:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "window function calls cannot contain set-returning function calls").WithHint("%s", hint).At(pos)
+	case sc.noSets != "":
+		return sqlerr.New(sqlerr.FeatureNotSupported, "set-returning functions are not allowed in %s", sc.noSets).WithHint("%s", hint).At(pos)
+	case sc.sets == nil:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%s", sc.clause.noSets()).At(pos)
+	}
+	return nil
+}
+
+// addSetCall registers a call unless an equal one exists, and returns the columns of its rows.
+func (sc *scope) addSetCall(call logical.SetCall) []logical.Col {
 	for _, have := range sc.sets.calls {
 		if sameSet(have, call, sc.level) {
-			return have.Out, nil
+			return have.Out
 		}
 	}
 	sc.sets.calls = append(sc.sets.calls, call)
-	return call.Out, nil
+	return call.Out
 }
 
 func sameSet(a, c logical.SetCall, level int) bool {
@@ -232,7 +245,7 @@ func projectSets(n logical.Node, calls []logical.SetCall) logical.Node {
 // columns; ok is false when it is none.
 func (b *Binder) rowsOf(x ast.Expr, sc *scope) (cols []logical.Col, ok bool, err error) {
 	f, ok := x.(*ast.FuncCall)
-	if !ok {
+	if !ok || len(b.routinesNamed(f)) > 0 {
 		return nil, false, nil
 	}
 	name, err := b.functionName(f, sc)

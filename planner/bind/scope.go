@@ -159,6 +159,7 @@ const (
 	inLatest
 	inIndex
 	inPredicate
+	inCallArgs
 	inTransform // USING of ALTER COLUMN TYPE
 	inWhen      // of MERGE
 )
@@ -170,7 +171,7 @@ func (c clause) words() string {
 		"SELECT", "WHERE", "JOIN/ON", "GROUP BY", "HAVING", "ORDER BY", "LIMIT", "OFFSET", "VALUES",
 		"RETURNING", "UPDATE", "DEFAULT", "function in FROM", "DISTINCT ON", "WHERE", "FILTER",
 		"window definitions", "window ROWS", "window RANGE", "window GROUPS",
-		"check constraints", "column generation expressions", "LATEST ON", "index expressions", "index predicates", "transform expressions", "MERGE WHEN conditions",
+		"check constraints", "column generation expressions", "LATEST ON", "index expressions", "index predicates", "CALL arguments", "transform expressions", "MERGE WHEN conditions",
 	}[c]
 }
 

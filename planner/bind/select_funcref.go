@@ -27,21 +27,35 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 	fsc.scalars = &subs
 	set := &logical.ProjectSet{}
 	name := ""
+	var inlined logical.Node
 	funcs, scalar := severalArrays(t), false
 	for _, f := range funcs {
-		fname, err := b.functionName(f, fsc)
-		if err != nil {
-			return nil, nil, err
-		}
+		fname := f.Name.Parts[len(f.Name.Parts)-1]
 		if name == "" {
 			name = fname
 		}
+		c, err := b.resolveRoutine(f, fsc, false)
+		if err != nil {
+			return nil, nil, err
+		}
 		var call logical.SetCall
-		if call, scalar, err = b.rangeFunction(fname, f, t, fsc); err != nil {
+		if c != nil {
+			call, err = b.rangeRoutine(c, f, t, fsc)
+			scalar = c.result.ID != types.Record
+		} else if _, err = b.functionName(f, fsc); err == nil {
+			call, scalar, err = b.rangeFunction(fname, f, t, fsc)
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 		if scalar && len(funcs) == 1 && t.Alias.Name != "" && call.Out[0].Name == fname {
 			call.Out[0].Name = t.Alias.Name
+		}
+		if c != nil && len(funcs) == 1 && !t.Ordinality {
+			inlined = b.inlineQuery(c, call.Out, sc)
+		}
+		if call.Func.IsRoutine() && inlined == nil {
+			b.noteRoutineCall()
 		}
 		set.Calls = append(set.Calls, call)
 	}
@@ -62,6 +76,9 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)
+	if inlined != nil {
+		return inlined, []*item{it}, nil
+	}
 	if c := set.Calls[0]; len(set.Calls) == 1 && c.Func == "" && !t.Ordinality && len(logical.Free(set)) == 0 {
 		return &logical.Project{Input: set.Input, Exprs: c.Args, Out: c.Out}, []*item{it}, nil
 	}

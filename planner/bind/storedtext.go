@@ -18,6 +18,14 @@ type naming struct {
 	columns   map[*ast.ColumnRef]int           // ids of columns
 	sequences map[*ast.FuncCall]*schema.Object // of nextval and its relatives
 	types     map[*ast.TypeName]*types.Def
+	functions map[*ast.FuncCall]*schema.Object // user-defined ones
+}
+
+func newNaming() *naming {
+	return &naming{
+		columns: map[*ast.ColumnRef]int{}, sequences: map[*ast.FuncCall]*schema.Object{},
+		types: map[*ast.TypeName]*types.Def{}, functions: map[*ast.FuncCall]*schema.Object{},
+	}
 }
 
 // StoredExpr is the text of an expression that a table stores, with what it names.
@@ -33,7 +41,7 @@ func (b *Binder) ParseStored(t *schema.Table, text string) (*StoredExpr, error) 
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "expression of relation \"%s\": %v", t.Name, err)
 	}
-	s := &StoredExpr{Tree: tree, row: b.rowItem(t, ""), naming: naming{map[*ast.ColumnRef]int{}, map[*ast.FuncCall]*schema.Object{}, map[*ast.TypeName]*types.Def{}}}
+	s := &StoredExpr{Tree: tree, row: b.rowItem(t, ""), naming: *newNaming()}
 	inDefault := b.inDefault
 	b.inDefault, b.naming = true, &s.naming
 	_, err = b.bind(tree, &scope{items: []*item{s.row}, entries: []*item{s.row}, clause: inCheck})
@@ -67,6 +75,9 @@ func (b *Binder) TextToStore(t *schema.Table, tree ast.Expr) (string, error) {
 	}
 	for call, o := range s.sequences {
 		nameSequence(call, o)
+	}
+	for call, o := range s.functions {
+		call.Name.Parts = []string{o.Namespace, o.Name}
 	}
 	return format.Expr(s.Tree), nil
 }
@@ -110,13 +121,18 @@ func (s *StoredExpr) RenameColumn(i int, name string) string {
 	return format.Expr(s.Tree)
 }
 
-// RenameObjects gives the types and sequences of the text the names that they have in to, and
+// RenameObjects gives the types, sequences and functions of the text the names that they have in to, and
 // reports whether it has any of those.
 func (s *StoredExpr) RenameObjects(to map[schema.ObjectID]*schema.Object) (found bool) {
 	for call, o := range s.sequences {
 		if n := to[o.ID]; n != nil {
 			nameSequence(call, n)
 			found = true
+		}
+	}
+	for call, o := range s.functions {
+		if n := to[o.ID]; n != nil {
+			call.Name.Parts, found = []string{n.Namespace, n.Name}, true
 		}
 	}
 	for ref, d := range s.types {

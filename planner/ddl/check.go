@@ -13,7 +13,11 @@ import (
 
 // addCheck adds a CHECK constraint to t and returns its bound condition.
 func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) {
-	e, err := b.NewCheck(k.Expr, t)
+	var e expr.Expr
+	used, err := b.UsedFunctions(func() (err error) {
+		e, err = b.NewCheck(k.Expr, t)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -21,8 +25,14 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 	if err != nil {
 		return nil, err
 	}
-	c := schema.Check{Name: k.Name, Text: text}
-	for _, i := range expr.Columns(e) {
+	c := schema.Check{Name: k.Name, Text: text, Depends: directCalls(used)}
+	columns := expr.Columns(e)
+	if len(used) > 0 { // an inlined function may ignore an argument, which the text still names
+		if columns, err = b.namedColumns(t, text); err != nil {
+			return nil, err
+		}
+	}
+	for _, i := range columns {
 		c.Columns = append(c.Columns, t.Columns[i].ID)
 	}
 	if c.Name == "" {
@@ -39,6 +49,17 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 	}
 	t.Checks = append(t.Checks, c)
 	return e, nil
+}
+
+// namedColumns returns the ordinals of the columns that a stored text of t names.
+func (b *binder) namedColumns(t *schema.Table, text string) (ordinals []int, err error) {
+	s, err := b.ParseStored(t, text)
+	for i := range t.Columns {
+		if err == nil && s.NamesColumn(i) {
+			ordinals = append(ordinals, i)
+		}
+	}
+	return ordinals, err
 }
 
 // HasConstraint reports whether a constraint of t has that name.
@@ -61,7 +82,8 @@ func freeName(name string, taken func(string) bool) string {
 
 // setGenerated makes column i of t GENERATED ALWAYS AS (tree) STORED.
 func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
-	e, err := b.NewGeneratedColumn(tree, t, i)
+	mutable := sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
+	e, err := b.bindDerived(&t.Columns[i].Depends, mutable, func() (expr.Expr, error) { return b.NewGeneratedColumn(tree, t, i) })
 	if err != nil {
 		return err
 	}
@@ -72,7 +94,7 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 		}
 	}
 	if expr.VolatilityOf(e) != function.Immutable {
-		return sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
+		return mutable
 	}
 	t.Columns[i].Generated = true
 	t.Columns[i].Default, err = b.TextToStore(t, tree)

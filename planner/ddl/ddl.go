@@ -38,6 +38,14 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		st, err = b.refresh(s)
 	case *ast.CreateType:
 		st, err = b.createType(s)
+	case *ast.CreateFunction:
+		st, err = b.createFunction(s)
+	case *ast.AlterFunction:
+		st, err = b.alterFunction(s)
+	case *ast.DropFunction:
+		st, err = b.dropFunction(s)
+	case *ast.CommentFunction:
+		st, err = b.commentFunction(s)
 	case *ast.CreateSchema:
 		st, err = b.createSchema(s)
 	case *ast.Alter:

@@ -66,6 +66,8 @@ type dropper struct {
 	blocked []dependent
 	// columns are those of a type that goes: CASCADE would have to drop them.
 	columns []string
+	// generated is a generated column that calls a function that goes, or "".
+	generated string
 }
 
 type dependent struct{ what, on string }
@@ -115,7 +117,7 @@ func (d *dropper) members(ns *schema.Object) {
 			d.add(o.ID, d.b.DescribeObject(o)) // without a word
 		}
 	}
-	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject} {
+	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject} {
 		for _, o := range d.View.Objects(kind) {
 			if o.Namespace != ns.Name {
 				continue
@@ -161,6 +163,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 			return true
 		})
 	}
+	d.dependentFunctions(id)
 	for _, o := range bind.StoredQueries(d.View) {
 		if needs(o.Depends) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), on)
@@ -177,6 +180,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 		if n := d.Tables[t.ID]; n != nil {
 			t = n // as the change leaves it
 		}
+		d.dependentExpressions(t, id)
 		for i := range t.Columns {
 			if !needs(t.Columns[i].Depends) && (t.Columns[i].Sequence != id || id == 0) {
 				continue
@@ -185,6 +189,9 @@ func (d *dropper) dependents(id schema.ObjectID) {
 				fmt.Sprintf("default value for column %s of %s", format.Ident(t.Columns[i].Name), d.b.DescribeTable(t)), on,
 			})
 			c := &d.Table(t).Columns[i]
+			if c.Generated {
+				d.generated = c.Name
+			}
 			c.Default, c.Depends, c.Sequence = "", nil, 0
 		}
 		if needs(t.Depends) {
@@ -212,6 +219,9 @@ func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Sta
 	}
 	if len(d.columns) > 0 {
 		return nil, sqlerr.NotSupported("%s CASCADE of the type of column \"%s\"", tag, d.columns[0])
+	}
+	if d.generated != "" {
+		return nil, sqlerr.NotSupported("%s CASCADE to generated column \"%s\"", tag, d.generated)
 	}
 	st := d.Statement(tag)
 	for _, text := range skipped {

@@ -25,7 +25,7 @@ import (
 // change while the row does not.
 func immutable(e expr.Expr, what string) error {
 	if expr.VolatilityOf(e) != function.Immutable {
-		return sqlerr.New(sqlerr.InvalidObjectDefinition, "functions in index %s must be marked IMMUTABLE", what)
+		return mutableIndex(what)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 	for _, k := range s.Keys {
 		ref, ok := k.Expr.(*ast.ColumnRef)
 		if !ok || len(ref.Parts) != 1 {
-			e, err := b.NewIndexKey(k.Expr, t)
+			e, err := b.bindDerived(&x.Depends, mutableIndex("expression"), func() (expr.Expr, error) { return b.NewIndexKey(k.Expr, t) })
 			if err != nil {
 				return x, nil, nil, err
 			}
@@ -152,7 +152,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 				return x, nil, nil, err
 			}
 			key := schema.IndexKey{Column: -1, Desc: k.Desc, NullsFirst: k.NullsFirst}
-			if c, ok := e.(expr.Column); ok {
+			if c, ok := e.(expr.Column); ok && len(x.Depends) == 0 {
 				key.Column = c.Index // (a), which is a
 				if collate, ok := k.Expr.(*ast.Collate); ok {
 					key.Collation = collate.Collation.Parts[len(collate.Collation.Parts)-1]
@@ -195,7 +195,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		return x, nil, nil, sqlerr.New(sqlerr.TooManyColumns, "cannot use more than %d columns in an index", schema.MaxIndexKeys)
 	}
 	if s.Where != nil {
-		e, err := b.NewIndexPredicate(s.Where, t)
+		e, err := b.bindDerived(&x.Depends, mutableIndex("predicate"), func() (expr.Expr, error) { return b.NewIndexPredicate(s.Where, t) })
 		if err != nil {
 			return x, nil, nil, err
 		}

@@ -88,7 +88,7 @@ func (b *binder) alterSchema(s *ast.Alter) (*bound.Statement, error) {
 			c.Table(t).Namespace = a.To
 		}
 	}
-	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject} {
+	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject} {
 		for _, x := range c.View.Objects(kind) {
 			if x.Namespace == o.Name {
 				c.Object(x).Namespace = a.To

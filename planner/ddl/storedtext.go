@@ -69,8 +69,8 @@ func (b *binder) renameTableColumn(t *schema.Table, a *ast.AlterAction) error {
 	})
 }
 
-// followRenames puts the names and namespaces that c gives to types and sequences into the
-// expressions of all tables.
+// followRenames puts the names and namespaces that c gives to types, sequences and functions
+// into the expressions of all tables.
 func (b *binder) followRenames(c *bound.Change) error {
 	renamed := map[schema.ObjectID]*schema.Object{}
 	var were []string
@@ -87,7 +87,7 @@ func (b *binder) followRenames(c *bound.Change) error {
 		changed := false
 		one := func(text *string) error {
 			plain := unquoted(*text)
-			if !strings.Contains(plain, "::") || !slices.ContainsFunc(were, func(name string) bool { return strings.Contains(plain, name) }) {
+			if !strings.ContainsAny(plain, ":(") || !slices.ContainsFunc(were, func(name string) bool { return strings.Contains(plain, name) }) {
 				return nil // it names none of them
 			}
 			s, err := b.ParseStored(n, *text)

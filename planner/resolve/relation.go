@@ -143,6 +143,9 @@ func (r *Resolver) DescribeObject(o *schema.Object) string {
 	if t := r.View().TableByID(schema.TableID(o.ID)); t != nil { // a materialized view
 		return r.DescribeTable(t)
 	}
+	if o.Function != nil {
+		return r.describeFunction(o)
+	}
 	if o.Kind.Global() {
 		return o.Kind.String() + " " + format.Ident(o.Name)
 	}

@@ -178,6 +178,8 @@ type Grant struct {
 	// "TYPES", "SCHEMAS" or "FUNCTIONS".
 	Kind  string
 	Names []Name
+	// Functions has an entry for each of Names, which is its source text, if those are functions.
+	Functions []FunctionRef
 	// Grantees are roles: "public" is everybody.
 	Grantees  []string
 	Option    bool   // WITH GRANT OPTION, WITH ADMIN OPTION; of REVOKE: … OPTION FOR

@@ -108,6 +108,14 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return AppendIdent(append(dst, "CLOSE "...), s.Name)
 	case *ast.Vacuum:
 		return append(dst, s.Source...)
+	case *ast.CreateFunction:
+		return append(dst, s.Source...)
+	case *ast.AlterFunction:
+		return append(dst, s.Source...)
+	case *ast.DropFunction:
+		return append(dst, s.Source...)
+	case *ast.CommentFunction:
+		return append(dst, s.Source...)
 	case *ast.CreateSchema:
 		return append(dst, s.Source...)
 	case *ast.Drop:

@@ -114,6 +114,8 @@ const (
 	ProgramLimitExceeded         = "54000"
 	StatementTooComplex          = "54001"
 	TooManyColumns               = "54011"
+	InvalidFunctionDefinition    = "42P13"
+	DuplicateFunction            = "42723"
 	TooManyArguments             = "54023"
 	ObjectNotInPrerequisiteState = "55000"
 	CantChangeRuntimeParam       = "55P02"

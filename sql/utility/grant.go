@@ -10,7 +10,7 @@ import (
 // grantable are the objects behind ON; a plain name is a table.
 var grantable = [...]string{
 	"all tables in schema=TABLES", "all sequences in schema=SEQUENCES", "all functions in schema=FUNCTIONS",
-	"all procedures in schema=FUNCTIONS", "all routines in schema=FUNCTIONS",
+	"all procedures in schema=PROCEDURES", "all routines in schema=ROUTINES",
 	"table", "sequence", "schema", "database", "type", "domain", "function", "procedure", "routine", "language",
 	"large object", "tablespace", "parameter", "foreign data wrapper", "foreign server",
 }
@@ -84,10 +84,7 @@ func (p *parser) grantTarget(s *ast.Grant) {
 			s.Names = append(s.Names, p.name())
 		case "FUNCTION", "PROCEDURE", "ROUTINE":
 			pos := p.Pos()
-			p.name()
-			if p.Is(lex.LParen) {
-				p.brackets()
-			}
+			s.Functions = append(s.Functions, p.functionRef())
 			s.Names = append(s.Names, ast.Name{Pos: pos, Parts: []string{p.source(pos)}})
 		case "LARGE OBJECT":
 			p.number()

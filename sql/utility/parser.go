@@ -65,6 +65,9 @@ func (p *parser) statement() ast.Stmt {
 			return p.dropTable(pos)
 		}
 	}
+	if stmt := p.functionStatement(); stmt != nil {
+		return stmt
+	}
 	switch p.Tok().Word {
 	case lex.KwGrant, lex.KwRevoke:
 		return p.grant()

@@ -123,8 +123,6 @@ func (p *parser) object(pos int, command string) ast.Stmt {
 	switch {
 	case command == "CREATE" && (kind == "VIEW" || kind == "MATERIALIZED VIEW"):
 		p.view(kind)
-	case command == "CREATE" && (kind == "FUNCTION" || kind == "PROCEDURE"):
-		p.routine()
 	default:
 		p.some()
 	}
@@ -177,33 +175,6 @@ func (p *parser) view(kind string) {
 	}
 	p.AcceptWord(lex.KwNo)
 	p.ExpectWord(lex.KwData)
-}
-
-// routine skips the rest of CREATE FUNCTION; a body BEGIN ATOMIC … END has
-// semicolons of its own.
-func (p *parser) routine() {
-	p.name()
-	for !p.atEnd() {
-		if !p.IsWord(lex.KwBegin) || p.Ahead(1).Word != lex.KwAtomic {
-			p.item()
-			continue
-		}
-		for depth := 0; ; {
-			switch p.Tok().Word {
-			case lex.KwBegin, lex.KwCase:
-				depth++
-			case lex.KwEnd:
-				depth--
-			}
-			if p.Is(lex.EOF) || p.Is(lex.Bad) {
-				p.Fail()
-			}
-			p.Next()
-			if depth == 0 {
-				break
-			}
-		}
-	}
 }
 
 // do reads the items of DO.
