@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/inet"
 	"github.com/dejaq/fasti/executor/builtin/json"
 	"github.com/dejaq/fasti/executor/builtin/numeric"
+	"github.com/dejaq/fasti/executor/builtin/ranges"
 	"github.com/dejaq/fasti/executor/builtin/series"
 	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/builtin/text"
@@ -22,7 +23,7 @@ import (
 var entries = sync.OnceValue(func() kernel.Table {
 	all := kernel.Merge(
 		compare.Entries(), numeric.Entries(), datetime.Entries(), text.Entries(), array.Entries(), json.Entries(),
-		inet.Entries(), system.Entries(), cast.Entries(), toolkit.Entries(),
+		inet.Entries(), system.Entries(), cast.Entries(), toolkit.Entries(), ranges.Entries(),
 	)
 	// These casts are derived from the others, and those of arrays from those of their elements.
 	cast.AddDefaults(all)

@@ -10,17 +10,17 @@ import (
 )
 
 // Normalizes reports whether values of t, of kind Bytes, may be equal without being
-// the same bytes: numerics of another scale, jsonb with such, char(n) with other
+// the same bytes: numerics of another scale, jsonb and ranges with such, char(n) with other
 // blanks at the end, arrays and records.
 func Normalizes(t types.Type) bool {
-	return t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.Bpchar || keys.IsNested(t)
+	return t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.NumRange || t.ID == types.Bpchar || keys.IsNested(t)
 }
 
 // AppendNormal appends bytes that are equal, and ordered, as values of t are; t is a
 // type that normalizes. When p has ended the work, what was appended means nothing.
 func AppendNormal(dst []byte, t types.Type, value []byte, p json.Progress) []byte {
 	switch {
-	case t.ID == types.JSONB, keys.IsNested(t):
+	case t.ID == types.JSONB, t.ID == types.NumRange, keys.IsNested(t):
 		return json.AppendKey(dst, t, value, p)
 	case t.ID == types.Bpchar:
 		return append(dst, bytes.TrimRight(value, " ")...)

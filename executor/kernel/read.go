@@ -45,7 +45,7 @@ func AppendText(dst []byte, t types.Type, v *vector.Vector, i int, s *value.Sett
 		return value.AppendTid(dst, v.Bytes(i))
 	default: // the other types are handled below
 	}
-	if v.Kind == vector.Bytes && t.ID != types.Inet && t.ID != types.Cidr && t.ID != types.Char && !t.ID.IsSummary() && !IsNested(t.ID) {
+	if v.Kind == vector.Bytes && t.ID != types.Inet && t.ID != types.Cidr && t.ID != types.Char && !t.ID.IsSummary() && !t.ID.IsRange() && !IsNested(t.ID) {
 		return append(dst, v.Bytes(i)...)
 	}
 	var d vector.Datum

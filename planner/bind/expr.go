@@ -244,6 +244,11 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
+	if sig.UsesRanges() {
+		if err := b.RequireLevel(cluster.LevelRanges, "a range"); err != nil {
+			return nil, result, err
+		}
+	}
 	if sig.UsesSummaries() {
 		if err := b.RequireLevel(cluster.LevelSummaries, "function "+sig.Name); err != nil {
 			return nil, result, err

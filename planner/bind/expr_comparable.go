@@ -38,7 +38,7 @@ func CheckKeyType(t types.Type) error {
 	case !comparable(t) && !t.ID.IsArray():
 		return sqlerr.New(sqlerr.UndefinedObject, "data type %s has no default operator class for access method \"btree\"", t.Plain()).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
-	case !comparable(t), t.ID.Elem() == types.JSONB:
+	case !comparable(t), t.ID.Elem() == types.JSONB, t.ID.Elem() == types.NumRange:
 		return sqlerr.NotSupported("primary key or index over a column of type %s", t)
 	}
 	return nil

@@ -273,6 +273,8 @@ func operatorClass(class *ast.Name, method string, t types.Type) error {
 		own = "array"
 	case id == types.Enum:
 		own = "enum"
+	case id.IsRange():
+		own = "range"
 	case id == types.Text, id == types.Varchar:
 		own = "text text_pattern varchar varchar_pattern"
 	case id == types.Bpchar:
@@ -309,7 +311,8 @@ func indexable(t types.Type) error {
 	switch t.ID.Elem() {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date, types.Time, types.Timetz,
 		types.Timestamp, types.Timestamptz, types.Interval, types.UUID, types.Text, types.Varchar, types.Bpchar, types.Char, types.Name,
-		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.OID, types.Enum:
+		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Int4Range, types.Int8Range, types.TsRange, types.TstzRange, types.DateRange,
+		types.OID, types.Enum:
 		return nil
 	}
 	if err := bind.CheckKeyType(t); err != nil {

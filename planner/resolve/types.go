@@ -98,6 +98,11 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 	case "void":
 		return types.Void, true
 	}
+	for id := types.Int4Range; id.IsRange(); id++ {
+		if name == types.Of(id).Udt() {
+			return id, true
+		}
+	}
 	for _, t := range types.Summaries() {
 		if name == t.Udt() {
 			return t.ID, true
@@ -111,7 +116,7 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 func unsupportedType(name string) bool {
 	const list = " serial serial4 bigserial serial8 smallserial serial2 xml" +
 		" money macaddr macaddr8 point line lseg box path polygon circle tsvector tsquery" +
-		" int4range int8range numrange tsrange tstzrange daterange " +
+		" int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange " +
 		" xid8 cid pg_lsn record hstore citext geometry geography "
 	return name != "" && !strings.Contains(name, " ") && strings.Contains(list, " "+name+" ")
 }

@@ -16,6 +16,9 @@ import (
 // view, stored is the type that it meant when the view was created; otherwise stored is nil.
 func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	t, err := r.lookupType(n, stored)
+	if err == nil && t.ID.Elem().IsRange() {
+		err = r.RequireLevel(cluster.LevelRanges, "type "+t.String())
+	}
 	if err == nil && t.ID.Elem().IsSummary() {
 		err = r.RequireLevel(cluster.LevelSummaries, "type "+t.String())
 	}

@@ -105,6 +105,9 @@ func positive(e expr.Expr) expr.Expr {
 	case expr.Not:
 		return negative(e.X)
 	case expr.Call:
+		if comparisons, ok := rangeAsComparisons(e); ok {
+			return comparisons
+		}
 		return columnLeft(e)
 	}
 	return e

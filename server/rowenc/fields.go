@@ -67,7 +67,7 @@ const (
 // codeOf returns the code of a type in a format.
 func codeOf(t types.Type, format int16) (code, error) {
 	switch {
-	case t.ID.IsArray() || t.ID == types.Record || t.ID == types.Enum:
+	case t.ID.IsArray() || t.ID == types.Record || t.ID == types.Enum || t.ID.IsRange():
 		if format == Binary {
 			return binaryDatum, nil
 		}

@@ -107,6 +107,12 @@ json
 jsonb
 jsonpath
 enum s
+int4range s
+int8range s
+numrange s
+tsrange s
+tstzrange s
+daterange s
 `
 
 func (t *table) addCasts() {

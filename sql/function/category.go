@@ -57,6 +57,9 @@ func categoryOf(t types.ID) (c category, preferred bool) {
 	case types.Varbit:
 		return 'V', true
 	}
+	if t.IsRange() {
+		return 'R', false
+	}
 	if t.IsSummary() {
 		return 'U', false
 	}

@@ -22,6 +22,7 @@ func consistent(args []types.ID, in []types.Type) bool {
 // generic is what the polymorphic parameters of one call stand for.
 type generic struct {
 	elem, array types.Type // of the anyelement family; Invalid while unknown
+	span        types.Type // what anyrange stands for, which belongs to that family
 	unknown     bool       // an argument of it has no type
 	nonarray    bool
 	enum        bool
@@ -58,6 +59,17 @@ func (g *generic) match(a types.ID, t types.Type) error {
 		case g.array != t:
 			return sqlerr.New(sqlerr.DatatypeMismatch, `arguments declared "anyarray" are not all alike`).WithDetail("%s versus %s", g.array, t)
 		}
+	case types.Anyrange:
+		switch {
+		case untyped:
+			g.unknown = true
+		case !t.ID.IsRange():
+			return sqlerr.New(sqlerr.DatatypeMismatch, "argument declared %s is not a range type but type %s", "anyrange", t)
+		case g.span.ID == types.Invalid:
+			g.span = t
+		case g.span != t:
+			return sqlerr.New(sqlerr.DatatypeMismatch, `arguments declared "anyrange" are not all alike`).WithDetail("%s versus %s", g.span, t)
+		}
 	case types.Anycompatible, types.Anycompatiblenonarray:
 		g.anyCompatible = true
 		g.compatibleSimple = g.compatibleSimple || a == types.Anycompatiblenonarray
@@ -86,6 +98,14 @@ func (g *generic) settle() error {
 	case g.elem != g.array.Elem():
 		return sqlerr.New(sqlerr.DatatypeMismatch, "argument declared %s is not consistent with argument declared %s", "anyarray", "anyelement").
 			WithDetail("%s versus %s", g.array, g.elem)
+	}
+	switch subtype := g.span.ID.Subtype(); {
+	case g.span.ID == types.Invalid:
+	case g.elem.ID == types.Invalid:
+		g.elem = types.Of(subtype)
+	case g.elem.ID != subtype:
+		return sqlerr.New(sqlerr.DatatypeMismatch, "argument declared %s is not consistent with argument declared %s", "anyrange", "anyelement").
+			WithDetail("%s versus %s", g.span, g.elem)
 	}
 	if g.elem.ID != types.Invalid {
 		if g.nonarray && g.elem.ID.IsArray() {
@@ -122,6 +142,8 @@ func (g *generic) of(a types.ID) types.Type {
 		if g.elem.ID != types.Invalid && !g.elem.ID.IsArray() {
 			return g.elem.Array()
 		}
+	case types.Anyrange:
+		return g.span
 	case types.Anycompatible, types.Anycompatiblenonarray:
 		return g.compatible
 	case types.Anycompatiblearray:
@@ -212,6 +234,9 @@ func (s *Signature) Instantiate(in []types.Type) (want []types.Type, result type
 	for i := range want {
 		if a := s.Arg(i); a.IsPolymorphic() {
 			want[i] = g.of(a)
+			if want[i].ID == types.Invalid && a == types.Anyrange {
+				return nil, types.Type{}, sqlerr.New(sqlerr.DatatypeMismatch, "could not determine polymorphic type anyrange because input has type unknown")
+			}
 			if want[i].ID == types.Invalid && a == types.Anycompatiblearray {
 				return nil, types.Type{}, noArray(g.compatible)
 			}
@@ -245,8 +270,8 @@ func Operator(name string, l, r types.ID) *Signature {
 	if s := t.byID[MakeID(name, []types.ID{l, r}, false)]; s != nil {
 		return s
 	}
-	for _, g := range []types.ID{types.Anyarray, types.Anyenum} {
-		if l == r && (g == types.Anyarray && l.IsArray() || g == types.Anyenum && l == types.Enum) {
+	for _, g := range []types.ID{types.Anyarray, types.Anyenum, types.Anyrange} {
+		if l == r && (g == types.Anyarray && l.IsArray() || g == types.Anyenum && l == types.Enum || g == types.Anyrange && l.IsRange()) {
 			return t.byID[MakeID(name, []types.ID{g, g}, false)]
 		}
 	}

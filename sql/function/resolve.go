@@ -208,7 +208,9 @@ func (t *table) function(name string, in []types.Type, variadic, param bool) (*S
 
 // hasStrangers reports whether PostgreSQL has functions of the name over types that Fasti lacks, and that
 // an untyped argument fits as well as the others: macaddr, tsvector and multiranges.
-func hasStrangers(name string) bool { return name == "trunc" || name == "unnest" }
+func hasStrangers(name string) bool {
+	return slices.Contains([]string{"trunc", "unnest", "isempty", "lower_inc", "upper_inc", "lower_inf", "upper_inf"}, name)
+}
 
 // castCall resolves f(x) where f is a type's name as a cast of x: an untyped
 // literal, or what a cast without function or through text can do.

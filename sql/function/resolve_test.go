@@ -16,7 +16,7 @@ import (
 // candidates over types that we lack (xid, macaddr, jsonb), or casts that are functions
 // and so take what an implicit cast makes fit.
 var foreign = map[string]bool{
-	"- unknown _text": true,
+	"- unknown _text": true, "&< unknown unknown": true, "&> unknown unknown": true, "-|- unknown unknown": true, "range_merge(unknown)": true,
 	"age(unknown)":    true, "trunc(unknown)": true, "&& unknown unknown": true, "?| unknown unknown": true,
 	"- unknown text": true, "- unknown varchar": true, "- unknown name": true, "- unknown bpchar": true, "- unknown char": true,
 }
@@ -129,7 +129,9 @@ func compare(t *testing.T, calls []string, answers map[string]string) {
 			want = sqlerr.UndefinedFunction
 		}
 		op, _, _ := strings.Cut(c, " ")
-		if got := resolveText(c); got != want && !foreign[c] && !foreignOperators[op] && !strings.Contains(c, "(any") && want != sqlerr.InvalidParameterValue {
+		// PostgreSQL has resolved such a call, but it fails on its NULL arguments before the type is known.
+		refusesNull := want == sqlerr.InvalidParameterValue || want == sqlerr.DataException
+		if got := resolveText(c); got != want && !foreign[c] && !foreignOperators[op] && !strings.Contains(c, "(any") && !refusesNull {
 			t.Errorf("%s: %s, want %s", c, got, want)
 		}
 	}

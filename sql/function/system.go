@@ -45,7 +45,7 @@ func unsupported() map[string]bool {
 grouping range_agg xmlagg
 to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
 ts_headline ts_rank setweight pg_stat_reset
-int4range int8range numrange daterange tsrange tstzrange int4multirange datemultirange tstzmultirange
+multirange int4multirange int8multirange nummultirange datemultirange tsmultirange tstzmultirange range_intersect_agg
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval
 pg_current_xact_id

@@ -103,6 +103,7 @@ func newTable() *table {
 	t.addLines(SetReturning, jsonSets)
 	t.addTimescale()
 	t.addSummaries()
+	t.addRanges()
 	t.addNames(namedArguments)
 	t.addNames(jsonNames)
 	t.addNames(arrayNames)

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ranges"
 )
 
 // Tags of the order-preserving form. A scalar at the top counts as an array of
@@ -50,11 +51,14 @@ func (k *keyer) append(dst []byte, t types.Type, value []byte) []byte {
 	if t.ID == types.JSONB {
 		return k.root(dst, value)
 	}
+	if t.ID == types.NumRange {
+		return keys.AppendBytes(dst, ranges.Key(t.ID, value))
+	}
 	return keys.AppendNested(dst, t, value, func(dst []byte, t types.Type, d vector.Datum) []byte {
 		switch {
 		case k.ends():
 			return dst
-		case t.ID == types.JSONB || keys.IsNested(t):
+		case t.ID == types.JSONB || t.ID == types.NumRange || keys.IsNested(t):
 			return k.append(dst, t, []byte(d.S))
 		}
 		return keys.Append(dst, t, d)

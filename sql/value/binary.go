@@ -25,6 +25,8 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 	switch {
 	case t.ID.IsArray():
 		return parseArrayBinary(t, b)
+	case t.ID.IsRange():
+		return parseRangeBinary(t.ID, b)
 	case t.ID.IsSummary():
 		return parseSummaryBinary(t, b)
 	case t.ID == types.Enum:
@@ -151,6 +153,9 @@ func parseTimestampBinary(t types.Type, b []byte) (vector.Datum, error) {
 func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 	if t.ID.IsArray() {
 		return appendArrayBinary(dst, t, d.S)
+	}
+	if t.ID.IsRange() {
+		return appendRangeBinary(dst, t.ID, d.S)
 	}
 	switch t.ID {
 	case types.Enum:

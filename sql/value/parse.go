@@ -97,6 +97,9 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 		place, err := ParseTid(text)
 		return vector.StringDatum(place), err
 	}
+	if t.ID.IsRange() {
+		return parseRange(t.ID, text, s)
+	}
 	if t.ID.IsSummary() {
 		return parseSummary(t, text, s)
 	}
@@ -163,6 +166,9 @@ func Append(dst []byte, t types.Type, d vector.Datum, s *Settings) []byte {
 		return DecodeInet(d.S).AppendText(dst, t.ID == types.Cidr)
 	case types.Tid:
 		return AppendTid(dst, d.S)
+	}
+	if t.ID.IsRange() {
+		return appendRange(dst, t.ID, d.S, s)
 	}
 	if t.ID.IsSummary() {
 		return AppendBytea(dst, d.S, false)

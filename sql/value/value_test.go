@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ranges"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -147,6 +148,18 @@ func drawValue(t *rapid.T, id types.ID) vector.Datum {
 		return vector.StringDatum(string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")))
 	case types.Tid:
 		return vector.StringDatum(string(rapid.SliceOfN(rapid.Byte(), 1, 40).Draw(t, "place")))
+	}
+	if id.IsRange() {
+		var bounds [2]ranges.Bound
+		for i := range bounds {
+			e, err := ranges.ElementOf(id, drawValue(t, id.Subtype()))
+			require.NoError(t, err)
+			bounds[i] = ranges.Bound{Value: e, Finite: rapid.Bool().Draw(t, "finite"), Inclusive: rapid.Bool().Draw(t, "inclusive")}
+		}
+		if d, err := rangeDatum(id, bounds[0], bounds[1]); err == nil {
+			return d
+		}
+		return emptyRange(id)
 	}
 	switch id {
 	case types.Char:

@@ -76,7 +76,7 @@ func datumOrder(t types.Type) func(a, b vector.Datum) int {
 
 // appendDatumKey appends what is the same for equal values of t, none of them NULL.
 func appendDatumKey(dst []byte, t types.Type, d vector.Datum) []byte {
-	if t.ID == types.JSONB || keys.IsNested(t) {
+	if t.ID == types.JSONB || t.ID == types.NumRange || keys.IsNested(t) {
 		return json.AppendKey(dst, t, []byte(d.S), nil)
 	}
 	return keys.Append(dst, t, d)

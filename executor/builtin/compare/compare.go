@@ -638,7 +638,7 @@ func orderOf(t types.Type) func(a *vector.Vector, i int, b *vector.Vector, j int
 			return bytes.Compare(TrimPadding(a.Bytes(i)), TrimPadding(b.Bytes(j)))
 		}
 	}
-	if t.ID == types.JSONB || keys.IsNested(t) {
+	if t.ID == types.JSONB || t.ID == types.NumRange || keys.IsNested(t) {
 		var x, y []byte
 		return func(a *vector.Vector, i int, b *vector.Vector, j int) int {
 			if bytes.Equal(a.Bytes(i), b.Bytes(j)) {
