@@ -53,7 +53,7 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 			if int(r) >= row {
 				break
 			}
-			if holds := v.IsNull(int(r)) && !c.checks[k].View || !v.IsNull(int(r)) && v.Bool(int(r)); !holds {
+			if holds := v.IsNull(int(r)) && !c.checks[k].View && !c.checks[k].Policy || !v.IsNull(int(r)) && v.Bool(int(r)); !holds {
 				row, check = int(r), k
 				break
 			}
@@ -63,6 +63,12 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 		return nil
 	}
 	t, name := c.table, c.checks[check].Name
+	if c.checks[check].Policy {
+		if name != "" {
+			name = "\"" + name + "\" "
+		}
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "new row violates row-level security policy %sfor table \"%s\"", name, t.Name)
+	}
 	e := sqlerr.New(sqlerr.WithCheckOptionViolation, "new row violates check option for view \"%s\"", name)
 	if !c.checks[check].View {
 		e = sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, name)

@@ -50,7 +50,11 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 			a.Read = resolve.ColumnIDs(t, cols)
 		}
 		sc := b.scan(t, virtual, t.Name, false)
-		st := &bound.Statement{Root: sc, Tag: "COPY", Rows: true, Copy: &bound.Copy{Table: t}}
+		visible, err := b.visibleRows(sc, nil)
+		if err != nil {
+			return nil, err
+		}
+		st := &bound.Statement{Root: visible, Tag: "COPY", Rows: true, Copy: &bound.Copy{Table: t}}
 		for _, i := range cols {
 			st.Out = append(st.Out, sc.Out[i])
 		}
@@ -65,6 +69,9 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	}
 	cols, err := copyColumns(t, s.Cols)
 	if err != nil {
+		return nil, err
+	}
+	if err := b.checkCopyFrom(t); err != nil {
 		return nil, err
 	}
 	b.RequireTable(t, false, schema.Insert).Inserted = resolve.ColumnIDs(t, cols)

@@ -115,7 +115,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	}
 	var checks []physical.Check // of the proposed row; that of an UPSERT has defaults which may never be stored
 	if onConflict != nil && !s.Upsert {
-		if checks, err = b.TableChecks(t); err != nil {
+		if checks, err = b.securedChecks(t, v); err != nil {
 			return nil, err
 		}
 	}

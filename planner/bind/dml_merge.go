@@ -292,6 +292,6 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if u.Derived, err = m.IndexExprs(m.target.table); err != nil {
 		return nil, err
 	}
-	u.Checks, err = m.TableChecks(m.target.table)
+	u.Checks, err = m.securedChecks(m.target.table, nil)
 	return u, err
 }

@@ -58,7 +58,10 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 	}
 	sc.items = append(sc.items, seen)
 	sc.entries = append(sc.entries, seen)
-	if c.node, err = b.chosen(v, c.scan, c.item); err != nil {
+	if c.node, err = b.visibleRows(c.scan, v); err != nil {
+		return nil, err
+	}
+	if c.node, err = b.chosen(v, c.node, c.item); err != nil {
 		return nil, err
 	}
 	if len(more) > 0 {

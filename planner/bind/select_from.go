@@ -207,7 +207,8 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)
-	return s, []*item{it}, nil
+	visible, err := b.visibleRows(s, nil)
+	return visible, []*item{it}, err
 }
 
 // resultItem is the item of a query in FROM.

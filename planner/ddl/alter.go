@@ -330,9 +330,10 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		st.Notice("%s has no effect", a.Kind)
 	case "SET UNLOGGED":
 		st.Notice("UNLOGGED has no effect")
-	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD",
-		"DISABLE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
+	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD":
 		// Every table is so.
+	case "ENABLE ROW LEVEL SECURITY", "DISABLE ROW LEVEL SECURITY", "FORCE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
+		return b.setRowSecurity(t, a.Kind)
 	case "SET", "RESET":
 		return b.setOptions(st, b.altered, a.Options, a.Kind == "RESET")
 	default:

@@ -86,6 +86,9 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, 
 	if err := b.RecordView(o, s.Query); err != nil {
 		return nil, err
 	}
+	if err := b.checkNoRowSecurity(o); err != nil {
+		return nil, err
+	}
 	def, err := b.AnalyzeRollup(o, s.Query)
 	if err != nil {
 		return nil, err

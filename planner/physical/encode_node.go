@@ -488,6 +488,7 @@ func (c *coder) checks(v *[]Check) {
 	list(c, v, func(k *Check) {
 		c.string(&k.Name)
 		c.bool(&k.View)
+		c.bool(&k.Policy)
 		c.expr(&k.Cond)
 	})
 }

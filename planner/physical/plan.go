@@ -425,7 +425,10 @@ type (
 	Check struct {
 		Name string
 		View bool // Name is a view's with a CHECK OPTION, which NULL breaks too
-		Cond expr.Expr
+		// Policy marks a condition of row level security, which NULL breaks too. Name is that of a
+		// restrictive policy, or "" for the permissive ones.
+		Policy bool
+		Cond   expr.Expr
 	}
 	// CreateTable creates a table.
 	CreateTable struct {

@@ -59,11 +59,12 @@ func (s *Session) authority() (*authority, error) {
 	return &s.rights, nil
 }
 
-// mayRead reports whether the current role may select columns of t.
+// mayRead reports whether the current role may select columns of t, in all rows.
 func (s *Session) mayRead(t *schema.Table, columns []schema.ColumnID) bool {
 	a, err := s.authority()
 	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Need: schema.Select, Read: columns}
-	return err == nil && privilege.Check(a.view, a.current.ID, []*privilege.Access{need}) == nil
+	return err == nil && privilege.Check(a.view, a.current.ID, []*privilege.Access{need}) == nil &&
+		!privilege.RowSecurityApplies(a.view, a.current.ID, t)
 }
 
 // known returns the role of that name which the session has been, nil when it has been

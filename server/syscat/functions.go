@@ -114,7 +114,9 @@ func functionNamed(name string) code {
 		return (*call).indexProperty
 	case "pg_get_replica_identity_index":
 		return (*call).replicaIdentity
-	case "row_security_active", "pg_jit_available", "pg_is_wal_replay_paused",
+	case "row_security_active":
+		return (*call).rowSecurityActive
+	case "pg_jit_available", "pg_is_wal_replay_paused",
 		"pg_reload_conf", "pg_rotate_logfile": // the last two: nothing has been done
 		return always(vector.BoolDatum(false))
 	case "pg_my_temp_schema":

@@ -18,7 +18,7 @@ func catalogSources() map[string]source {
 	return map[string]source{
 		"pg_class": {
 			columns: "oid relname relnamespace reltype relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts " +
-				"relchecks relhasrules relhastriggers relispopulated relreplident relminmxid relacl reloptions",
+				"relchecks relhasrules relhastriggers relispopulated relreplident relminmxid relacl reloptions relrowsecurity relforcerowsecurity",
 			rows: (*Reader).classRows,
 		},
 		"pg_attribute": {
@@ -116,6 +116,7 @@ func owner(id schema.ObjectID) uint32 {
 
 // classRow is what a row of pg_class says that differs between relations.
 type classRow struct {
+	security                           schema.RowSecurity
 	oid, namespace, rowType, owner, am uint32
 	file                               uint32 // relfilenode; 0: oid
 	name, kind, persistence            string
@@ -159,7 +160,7 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		options = c.options
 	}
 	e.add(c.oid, c.name, c.namespace, c.rowType, c.owner, c.am, file, tuples, c.indexed, c.persistence, c.kind, c.columns,
-		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options)
+		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options, c.security.Enabled, c.security.Forced)
 }
 
 func (r *Reader) classRows(e *emitter) error {
@@ -176,7 +177,7 @@ func (r *Reader) classRows(e *emitter) error {
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  ddl.TableOptions(t), stats: r.samples.Of(t),
+			options:  ddl.TableOptions(t), stats: r.samples.Of(t), security: t.RowSecurity,
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil

@@ -393,12 +393,12 @@ func (r *Reader) allowed(a *privilege.Access) bool {
 
 // maySeeShards reports whether the current role may list the shards of a table. Their ranges and
 // row counts reveal the values of the time column, so the role must be allowed to select that
-// column (any column if there is none), or be a member of pg_read_all_stats.
+// column (any column if there is none) in all rows, or be a member of pg_read_all_stats.
 func (r *Reader) maySeeShards(t *schema.Table) bool {
 	read := &privilege.Access{Relation: schema.ObjectID(t.ID), Need: schema.Select}
 	if t.Sliced() {
 		read.Reads(t.Columns[t.Time].ID)
 	}
 	role := r.view.Object(schema.RoleObject, "", r.user)
-	return r.allowed(read) || role != nil && privilege.Inherits(r.view, role.ID, schema.ReadAllStats)
+	return r.allowed(read) && !r.rowSecurityApplies(t) || role != nil && privilege.Inherits(r.view, role.ID, schema.ReadAllStats)
 }

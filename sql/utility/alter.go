@@ -133,6 +133,7 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 	ok = p.AcceptWord(lex.KwSet, lex.KwLogged) || p.AcceptWord(lex.KwSet, lex.KwUnlogged) ||
 		p.AcceptWord(lex.KwSet, lex.KwWithout, lex.KwOids) || p.AcceptWord(lex.KwSet, lex.KwWithout, lex.KwCluster) ||
 		p.AcceptWord(lex.KwDisable, lex.KwRow, lex.KwLevel, lex.KwSecurity) ||
+		p.AcceptWord(lex.KwEnable, lex.KwRow, lex.KwLevel, lex.KwSecurity) || p.AcceptWord(lex.KwForce, lex.KwRow, lex.KwLevel, lex.KwSecurity) ||
 		p.AcceptWord(lex.KwNo, lex.KwForce, lex.KwRow, lex.KwLevel, lex.KwSecurity)
 	var words []string
 	for _, t := range p.Toks[from:p.I] {
