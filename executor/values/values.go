@@ -1,6 +1,8 @@
 package values
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -52,7 +54,11 @@ func (v *Values) Next() (*vector.Batch, error) {
 		return nil, err
 	}
 	v.out.Reset()
-	for _, exprs := range v.rows[v.next : v.next+n] {
+	for k, exprs := range v.rows[v.next : v.next+n] {
+		if k > 0 && v.q.CallsRoutines && slices.ContainsFunc(exprs, callsRoutine) {
+			n = k // the function must see what the statement has done with the rows before
+			break
+		}
 		for i, e := range exprs {
 			d, err := eval(v.q, e)
 			if err != nil {
@@ -66,6 +72,16 @@ func (v *Values) Next() (*vector.Batch, error) {
 	}
 	v.next += n
 	return v.out.Batch(), nil
+}
+
+// callsRoutine reports whether e calls a user-defined function.
+func callsRoutine(e expr.Expr) (found bool) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		call, ok := x.(expr.Call)
+		found = found || ok && call.Func.IsRoutine()
+		return !found
+	})
+	return found
 }
 
 // eval spares what most values are, constants and parameters, a program.

@@ -156,8 +156,11 @@ func (c *Call) answer(change *bound.Change, row ...vector.Datum) *bound.Statemen
 	return change.Statement(c.Sig.Name + "()")
 }
 
-// callProcedure binds CALL as a query that calls the procedure and sends no row.
+// callProcedure binds CALL. A built-in procedure becomes a query that calls it and sends no row.
 func (b *binder) callProcedure(s *ast.Call) (*bound.Statement, error) {
+	if st, err := b.CallStatement(s); st != nil || err != nil {
+		return st, err
+	}
 	st, err := b.SelectStatement(&ast.Select{Targets: []ast.Target{{Expr: s.Func}}})
 	if err != nil {
 		return nil, err

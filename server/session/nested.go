@@ -1,6 +1,7 @@
 package session
 
 import (
+	"strings"
 	"context"
 	"errors"
 	"slices"
@@ -238,6 +239,7 @@ func (s *Session) mayRunNested(p *plan) error {
 	// A suspended statement was planned for the old definition of its tables.
 	storages := changes(p.Plan, s.view())
 	disturbsReaders := slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE", "CREATE INDEX", "DROP INDEX"}, p.Tag)
+	command := strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1)
 	for outer := s.nest.statement.outer; outer != nil; outer = outer.outer {
 		if outer.plan == nil {
 			continue
@@ -245,7 +247,7 @@ func (s *Session) mayRunNested(p *plan) error {
 		for _, a := range outer.plan.Access {
 			t := s.view().TableByID(schema.TableID(a.Relation))
 			if t != nil && (disturbsReaders || writesRows(a)) && slices.Contains(storages, t.Storage()) {
-				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", p.Tag, t.Name)
+				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", command, t.Name)
 			}
 		}
 	}

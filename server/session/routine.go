@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/settings"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/routine"
@@ -160,13 +159,9 @@ func (c *callee) arguments(inputs []vector.Datum) ([]vector.Datum, error) {
 
 func (c *callee) compile(rt routine.Runtime) (routine.Program, error) {
 	if c.definition.Language == "sql" {
-		parsed, err := parse.Parse(c.definition.Body, parse.Options{})
+		body, err := parse.FunctionBody(c.definition.Body, c.definition.Standard)
 		if err != nil {
 			return nil, err
-		}
-		var body []ast.Stmt
-		for _, st := range parsed {
-			body = append(body, st.AST)
 		}
 		return sqlfunc.Compile(&c.function, body), nil
 	}
