@@ -210,6 +210,7 @@ func planned(stmt ast.Stmt) bool {
 		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
+		*ast.CreateFunction, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:
 		return true
 	}
