@@ -140,7 +140,7 @@ mutants: ## the simulation catches each broken rule within SEEDS clusters
 	$(GO) test ./kv/sim -run TestMutants -count 1 -v -timeout 24h -mutants $(SEEDS)
 
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
-	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
+	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added and removed while clients work: nothing lost, no stale read
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h

@@ -19,9 +19,16 @@ import (
 // forbids, by examine; the write skew that it allows is found.
 //
 // For longer: make storm
-func TestSnapshotIsolation(t *testing.T) { inAllPlaces(t, testSnapshotIsolation) }
+func TestSnapshotIsolation(t *testing.T) {
+	inAllPlaces(t, func(t *testing.T, s place) { testLists(t, s, pgx.RepeatableRead) })
+}
 
-func testSnapshotIsolation(t *testing.T, s place) {
+// TestSerializable is TestSnapshotIsolation under SERIALIZABLE. Its history must have no cycle at all.
+func TestSerializable(t *testing.T) {
+	inAllPlaces(t, func(t *testing.T, s place) { testLists(t, s, pgx.Serializable) })
+}
+
+func testLists(t *testing.T, s place, level pgx.TxIsoLevel) {
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE list (k int PRIMARY KEY, v int8[]) WITH (partitions = 8)")
 	require.NoError(t, err)
@@ -65,7 +72,7 @@ func testSnapshotIsolation(t *testing.T, s place) {
 			return unlessRefused(err)
 		}
 		b.fate = refused
-		tx, err := c.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+		tx, err := c.BeginTx(ctx, pgx.TxOptions{IsoLevel: level})
 		if err != nil {
 			return err
 		}
@@ -82,11 +89,11 @@ func testSnapshotIsolation(t *testing.T, s place) {
 		return unlessRefused(err)
 	}
 
-	// Two that each read what the other writes: both may commit.
+	// Two that each read what the other writes: both may commit, unless they are serializable.
 	x, y := block{}, block{}
-	one, err := c.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	one, err := c.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: level})
 	require.NoError(t, err)
-	two, err := s.Connect(t).BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	two, err := s.Connect(t).BeginTx(t.Context(), pgx.TxOptions{IsoLevel: level})
 	require.NoError(t, err)
 	for _, key := range []int{-1, -2} {
 		require.NoError(t, run(t.Context(), one, &x, op{key: key}))
@@ -95,7 +102,11 @@ func testSnapshotIsolation(t *testing.T, s place) {
 	require.NoError(t, run(t.Context(), one, &x, op{key: -1, append: -1}))
 	require.NoError(t, run(t.Context(), two, &y, op{key: -2, append: -2}))
 	require.NoError(t, one.Commit(t.Context()))
-	require.NoError(t, two.Commit(t.Context()))
+	if err := two.Commit(t.Context()); level == pgx.Serializable {
+		y.fate = outcome(err) // examine finds the cycle if it has committed
+	} else {
+		require.NoError(t, err)
+	}
 	note(&x)
 	note(&y)
 
@@ -114,7 +125,11 @@ func testSnapshotIsolation(t *testing.T, s place) {
 
 	found, skew := examine(blocks)
 	require.Empty(t, found)
-	require.Contains(t, skew, "write skew")
+	if level == pgx.Serializable {
+		require.Empty(t, skew)
+	} else {
+		require.Contains(t, skew, "write skew")
+	}
 	fates := map[fate]int{}
 	for _, b := range blocks {
 		fates[b.fate]++

@@ -90,8 +90,14 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 			s.Index, s.Ranges, s.Hints = n.Index, ranges, hintsOf(q, n)
 		}
 	}
+	// A scan with key bounds reads no segments, so it gets them only if it could not read those anyway.
+	seeks := n.Order.By == physical.KeyOrder || slices.Contains(n.Columns, physical.LocatorColumn)
+	keyLo, keyHi := &s.FilterLo, &s.FilterHi
+	if seeks {
+		keyLo, keyHi = &s.KeyLo, &s.KeyHi
+	}
 	for _, b := range n.KeyBounds {
-		if n.Order.By != physical.KeyOrder && !slices.Contains(n.Columns, physical.LocatorColumn) || len(s.Key) < len(n.Key) {
+		if !seeks && s.KeyIn != nil || len(s.Key) < len(n.Key) {
 			break
 		}
 		if s.KeyIn != nil {
@@ -108,11 +114,11 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 			return s, exact, false
 		}
 		end := &txn.IndexBound{Value: d, Strict: b.Op == physical.Less && !infinite(b.Value, d) || b.Op == physical.Greater}
-		if b.Op >= physical.Equal && s.KeyLo == nil {
-			s.KeyLo = end
+		if b.Op >= physical.Equal && *keyLo == nil {
+			*keyLo = end
 		}
-		if b.Op <= physical.Equal && s.KeyHi == nil {
-			s.KeyHi = end
+		if b.Op <= physical.Equal && *keyHi == nil {
+			*keyHi = end
 		}
 	}
 	s.Order = txn.Order{

@@ -44,6 +44,8 @@ type Spec struct {
 	Order txn.Order
 	// KeyLo and KeyHi restrict the key column behind Key.
 	KeyLo, KeyHi *txn.IndexBound
+	// FilterLo and FilterHi are bounds of that column which only the plan's filter applies.
+	FilterLo, FilterHi *txn.IndexBound
 	// Hints let a scan through Index leave rows out.
 	Hints txn.EntryHints
 }

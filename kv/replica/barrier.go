@@ -20,7 +20,7 @@ import (
 // proof is in docs/commit-protocol.md). It never waits for a transaction that nobody has
 // decided.
 func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
-	return g.barrier(ctx, ts, nil)
+	return g.barrier(ctx, ts, nil, nil)
 }
 
 // Settled reports whether ReadBarrier would return at once: nothing is being committed, and no other
@@ -36,11 +36,12 @@ func (g *Group) Settled(ts schema.Timestamp) bool {
 // KeyBarrier is ReadBarrier for the versions of one key, which key names as a write of it
 // would. It does not wait for transactions that write others.
 func (g *Group) KeyBarrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write) error {
-	return g.barrier(ctx, ts, key)
+	return g.barrier(ctx, ts, key, nil)
 }
 
-// barrier waits for the transactions that write a key, or for all if that is nil.
-func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write) error {
+// barrier waits for the transactions that write a key, or those that may write what a validator has
+// read. If both are nil it waits for all.
+func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write, validated *Reads) error {
 	if g.Settled(ts) {
 		return nil
 	}
@@ -54,10 +55,10 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	if err := l.confirm(ctx); err != nil {
 		return err
 	}
-	matters := func(*rowlock.Owner) bool { return true }
+	matters := func(txn TxnID, o *rowlock.Owner) bool { return validated == nil || l.mayWrite(txn, o, validated) }
 	if key != nil {
 		h := l.locks.Hash(key)
-		matters = func(o *rowlock.Owner) bool { return o == nil || o.Writes(key.Shard, h) }
+		matters = func(_ TxnID, o *rowlock.Owner) bool { return o == nil || o.Writes(key.Shard, h) }
 	}
 	g.m.mu.Lock()
 	if !l.alive() {
@@ -66,7 +67,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	}
 	var wait []*deciding
 	for d := range l.deciding {
-		if !d.queued && matters(d.locks) {
+		if !d.queued && matters(d.txn, d.locks) {
 			wait = append(wait, d)
 		}
 	}
@@ -78,7 +79,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	g.m.mu.Lock()
 	var preps []*prep
 	for txn, p := range g.m.preps {
-		if matters(l.prepared[txn]) {
+		if matters(txn, l.prepared[txn]) {
 			preps = append(preps, p)
 		}
 	}
@@ -91,7 +92,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	all.SetLimit(pushes)
 	for _, p := range preps {
 		all.Go(func() error {
-			_, err := l.push(ctx, p, ts)
+			_, err := l.push(ctx, p, ts, validated != nil)
 			return err
 		})
 	}

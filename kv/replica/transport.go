@@ -33,6 +33,7 @@ type Transport interface {
 // node its leader is.
 type Participant interface {
 	Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error)
+	StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error)
 	Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error)
 	Resolve(ctx context.Context, txn TxnID, o Outcome) error
 }

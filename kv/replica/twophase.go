@@ -3,7 +3,10 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -96,6 +99,9 @@ type DecideRequest struct {
 	// Doubted says that the request aborts a commit whose answer was lost, so that a delayed copy
 	// cannot succeed later. It returns ErrExpired if the record of that commit may have been dropped.
 	Doubted bool
+	// Validate, if not nil, is called with the commit timestamp while readers at later timestamps
+	// wait. If it fails, nothing is decided, and the request returns ErrAborted.
+	Validate func(ctx context.Context, commit schema.Timestamp) error
 }
 
 // DecideWith is Decide with all its arguments.
@@ -174,10 +180,24 @@ func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideReque
 	l.notify()
 	l.g.m.mu.Unlock()
 	if guard := l.g.h.guard.Load(); guard != nil && r.Commit {
-		return (*guard).Check(ctx, rev, r.Txn, p.tables, r.Held)
+		if err := (*guard).Check(ctx, rev, r.Txn, p.tables, r.Held); err != nil {
+			return err
+		}
+	}
+	if r.Validate == nil || !r.Commit {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
+	defer cancel()
+	if err := r.Validate(ctx, ts); err != nil {
+		// Keep only the text: the caller must not take another group's failure for this one's.
+		return fmt.Errorf("%w: %s", ErrAborted, err.Error())
 	}
 	return nil
 }
+
+// validateTimeout bounds DecideRequest.Validate, and so the time for which it keeps readers waiting.
+const validateTimeout = 5 * time.Second
 
 // Resolve turns the prepared writes of a transaction into versions at o.TS, or
 // drops them, and drops staged chunks and reservations. It does nothing for a
@@ -256,6 +276,12 @@ func (g *Group) Forget(txn TxnID) {
 // elsewhere: where it is below the floor and there is neither a record nor a PREP, it was
 // aborted, since the record of a commit stays until all groups have carried it out.
 func (g *Group) Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error) {
+	return g.StatusAt(ctx, txn, attempt, mvcc.MaxTimestamp)
+}
+
+// StatusAt is Status, except that a transaction which is being decided with a timestamp above at
+// counts as pending.
+func (g *Group) StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error) {
 	l, err := g.current(ctx)
 	if err != nil {
 		return StatusUnknown, 0, err
@@ -267,7 +293,7 @@ func (g *Group) Status(ctx context.Context, txn TxnID, attempt schema.Timestamp)
 		g.m.mu.Lock()
 		busy := false
 		for d := range l.deciding {
-			busy = busy || d.txn == txn
+			busy = busy || d.txn == txn && d.ts <= at // ts is 0 until the oracle has answered
 		}
 		o, known := g.m.record(txn)
 		prepared := g.m.preps[txn] != nil
@@ -307,13 +333,20 @@ func (l *leader) waitFor(ctx context.Context, ch <-chan struct{}) error {
 }
 
 // push asks the anchor of a PREP for its fate. A transaction that is decided, as
-// far as it matters at ts, is resolved here; pending says that it is not.
-func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp) (pending bool, err error) {
+// far as it matters at ts, is resolved here; pending says that it is not. A validator uses
+// StatusAt, which nodes of earlier releases do not have.
+func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validating bool) (pending bool, err error) {
 	anchor := l.g.h.participant(p.anchor)
 	if anchor == nil {
 		return false, errors.New("replica: anchor on another node")
 	}
-	st, c, err := anchor.Status(ctx, p.txn, p.attemptTS)
+	var st Status
+	var c schema.Timestamp
+	if validating {
+		st, c, err = anchor.StatusAt(ctx, p.txn, p.attemptTS, ts)
+	} else {
+		st, c, err = anchor.Status(ctx, p.txn, p.attemptTS)
+	}
 	switch {
 	case err != nil:
 		return false, err

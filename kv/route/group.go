@@ -90,7 +90,13 @@ func (g *Group) DecideWith(ctx context.Context, r replica.DecideRequest) (o repl
 			return o, err
 		}
 	}
-	err = g.Call(ctx, once(methodDecide),
+	method := methodDecide
+	if r.Validate != nil {
+		method = methodDecideValidated
+		g.router.deciding.Store(r.Txn, &r)
+		defer g.router.deciding.Delete(r.Txn)
+	}
+	err = g.Call(ctx, once(method),
 		func(w *wire.Writer) { writeDecide(w, &r) },
 		func(r *wire.Reader) { o = readOutcome(r) })
 	return o, err

@@ -41,6 +41,8 @@ type Router struct {
 	network wire.Network // reaches this node too
 	groups  sync.Map     // schema.GroupID → *Group
 	remove  []func()     // of the handlers in opts.Mux
+	// deciding maps a replica.TxnID to its *replica.DecideRequest while the anchor may call back.
+	deciding sync.Map
 }
 
 // New returns a router that serves the groups of this node to others until Close.

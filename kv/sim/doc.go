@@ -16,7 +16,7 @@
 // through package route. Packages live, catalog and cluster keep their data in etcd.Memory, because
 // a real etcd cannot run in simulated time.
 //
-// The clients of such a cluster use any node. They cover statements with and without locks, both
+// The clients of such a cluster use any node. They cover statements with and without locks, all
 // isolation levels, savepoints, staged writes and segments. Three in five of these worlds collect old
 // versions, so the final check knows fewer commit timestamps. In two of five, the rows also move into
 // segments whenever the clients pause.
@@ -65,6 +65,8 @@
 //   - S6: a row that a transaction has locked without writing it does not change before that
 //     transaction commits.
 //   - S7: no transaction of a living coordinator finds that the versions it needs were collected.
+//   - S8: a row that a serializable transaction has read, or found missing, does not change before
+//     that transaction commits its writes (I15).
 //
 // # Scenarios and mutants
 //

@@ -50,8 +50,10 @@ type transaction struct {
 	writes []key
 	// locks has the rows that it locked without writing them, and the timestamps at which it read them.
 	locks map[key]schema.Timestamp
-	fate  fate
-	ts    schema.Timestamp // of the commit, if the client was told
+	// serializable means that its reads must still hold at its commit.
+	serializable bool
+	fate         fate
+	ts           schema.Timestamp // of the commit, if the client was told
 }
 
 // read is what a transaction found in a key at a timestamp: numbers, four bytes each.
@@ -391,6 +393,7 @@ func (w *world) check() {
 		}
 		if ts != 0 {
 			w.checkLocks(x, ts, versions)
+			w.checkSerializable(x, ts, versions)
 		}
 	}
 	require.Empty(t, landed[math.MaxUint32], "a write that was rolled back to a savepoint is there (S3)")
@@ -403,6 +406,20 @@ func (w *world) checkLocks(x *transaction, commit schema.Timestamp, versions map
 		for _, v := range versions[k] {
 			require.False(w.t, from < v.ts && v.ts < commit,
 				"transaction %d locked %v at %d and committed at %d, but the row changed at %d (S6)", x.n, k, from, commit, v.ts)
+		}
+	}
+}
+
+// checkSerializable checks that nothing which a serializable transaction has read changed before
+// its commit. It then had the same effect as if it had run alone at its commit timestamp.
+func (w *world) checkSerializable(x *transaction, commit schema.Timestamp, versions map[key][]version) {
+	if !x.serializable {
+		return
+	}
+	for k, got := range x.reads {
+		for _, v := range versions[k] {
+			require.False(w.t, got.at < v.ts && v.ts < commit,
+				"transaction %d read %v at %d and committed at %d, but the row changed at %d (S8)", x.n, k, got.at, commit, v.ts)
 		}
 	}
 }

@@ -102,6 +102,15 @@ var allMutants = []struct {
 	{"locks on unwritten rows are not confirmed after the commit timestamp", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "if len(held) == 0 {", "if len(held) == 0 || true {"},
 	}},
+	{"the reads of a serializable transaction are not validated", [2]string{}, []edit{
+		{"kv/txn/commit.go", "request.Validate = reads.validate", "_ = reads.validate"},
+	}},
+	{"a validator ignores transactions that are committing below it", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/replica/validate.go", "if u.id.Table != reads.Table {", "if u.id.Table != reads.Table || true {"},
+	}},
+	{"a validator waits for transactions that are committing above it", [2]string{"kv/sim", "TestScenarios"}, []edit{
+		{"kv/replica/twophase.go", "d.txn == txn && d.ts <= at", "d.txn == txn && (d.ts <= at || true)"},
+	}},
 	{"a leader accepts the locks of an earlier term", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/replica/admit.go", "r.LockTerm != l.term {", "r.LockTerm != l.term && false {"},
 	}},

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,7 +32,7 @@ func TestScenarios(t *testing.T) {
 			})
 		}
 		for _, scenario := range []func(cast){
-			cast.snapshotIsKept, cast.lockIsKept, cast.lateStage, cast.lateUnlock,
+			cast.snapshotIsKept, cast.lockIsKept, cast.lateStage, cast.lateUnlock, cast.changedRead, cast.crossedValidators,
 			cast.newLeaderInOtherGroup, cast.newLeaderInSameGroup, cast.death, cast.deathBehindStaleLeader,
 		} {
 			scenario(w.newCast())
@@ -100,6 +102,44 @@ func (c cast) snapshotIsKept() {
 		require.NoError(c.t, r.statement(c.locked, readOne), "the snapshot was given up (S7)")
 		return r.rollBack(nil)
 	})
+}
+
+// A serializable transaction does not commit after a row that it has read was changed (S8).
+func (c cast) changedRead() {
+	f := c.transactAt(c.home, txn.Serializable, false, func(r *runner) (fate, error) {
+		require.NoError(c.t, r.statement(c.locked, readOne))
+		require.NoError(c.t, r.statement(c.written, write))
+		require.Equal(c.t, committed, c.rival())
+		return end(r.x.Commit(r.ctx))
+	})
+	require.Equal(c.t, refused, f, "committed after its read was changed (S8)")
+}
+
+// Two serializable transactions each read the row that the other writes, and commit at the same
+// time. The one with the lower timestamp commits, and the other has to notice that (S8).
+func (c cast) crossedValidators() {
+	var written, done sync.WaitGroup
+	var fates [2]fate
+	written.Add(2)
+	for i, rows := range [2][2]byte{{c.locked, c.written}, {c.written, c.locked}} {
+		done.Go(func() {
+			fates[i] = c.transactAt(c.home, txn.Serializable, false, func(r *runner) (fate, error) {
+				err := errors.Join(r.statement(rows[0], readOne), r.statement(rows[1], write))
+				written.Done()
+				if err != nil {
+					return r.rollBack(err)
+				}
+				written.Wait()
+				f, err := end(r.x.Commit(r.ctx))
+				if err != nil && !errors.Is(err, txn.ErrReadChanged) {
+					c.t.Errorf("the validators have waited for each other: %v", err)
+				}
+				return f, err
+			})
+		})
+	}
+	done.Wait()
+	require.ElementsMatch(c.t, []fate{committed, refused}, fates[:], "write skew (S8)")
 }
 
 // The sweeper leaves the locks of an open transaction alone, however long it takes.

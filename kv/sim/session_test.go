@@ -37,7 +37,7 @@ func (w *world) session(rng *rand.Rand, stop <-chan struct{}) {
 
 // transact runs a transaction through any node, and notes its fate.
 func (w *world) transact(rng *rand.Rand, run func(*runner) (fate, error)) {
-	isolation := []txn.Isolation{txn.ReadCommitted, txn.RepeatableRead}[rng.IntN(2)]
+	isolation := []txn.Isolation{txn.ReadCommitted, txn.RepeatableRead, txn.Serializable}[rng.IntN(3)]
 	early, heard := rng.IntN(2) == 0, rng.IntN(20) > 0
 	w.transactAt(w.nodes[rng.IntN(len(w.nodes))], isolation, early, func(r *runner) (fate, error) {
 		f, err := run(r)
@@ -62,6 +62,7 @@ func (w *world) transactAt(n *node, isolation txn.Isolation, early bool, run fun
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
 	x := c.db.Begin(isolation)
+	t.serializable = isolation == txn.Serializable
 	x.Locking = txn.Locking{Early: early, Timeout: 500 * time.Millisecond}
 	f, err := run(&runner{ctx: ctx, x: x, node: n, table: w.meta.table, t: t})
 	if errors.Is(err, replica.ErrTooOld) && !b.dead.Load() && !w.meta.isDead(w.t, c.Coordinator) {

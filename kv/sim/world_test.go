@@ -468,6 +468,14 @@ func (r *remote) Status(ctx context.Context, txn replica.TxnID, attempt schema.T
 	return st, ts, err
 }
 
+func (r *remote) StatusAt(ctx context.Context, txn replica.TxnID, attempt, at schema.Timestamp) (st replica.Status, ts schema.Timestamp, err error) {
+	err = r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) (err error) {
+		st, ts, err = g.StatusAt(ctx, txn, attempt, at)
+		return err
+	})
+	return st, ts, err
+}
+
 func (r *remote) Decide(ctx context.Context, txn replica.TxnID, attempt schema.Timestamp, commit bool) (o replica.Outcome, err error) {
 	err = r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) (err error) {
 		o, err = g.Decide(ctx, txn, attempt, commit)

@@ -74,8 +74,15 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx)
 		return err
 	}
+	// A transaction without writes is serialized at its snapshot, and CommitWith has validated already.
+	var reads *validator
+	if len(parts) > 0 && publish == nil {
+		if reads = t.newValidator(); reads != nil && reads.readsOnlyWrittenRows(parts) {
+			reads = nil
+		}
+	}
 	// The only participant checks its own locks when it commits.
-	onePhase := len(parts) == 1 && publish == nil &&
+	onePhase := len(parts) == 1 && publish == nil && reads == nil &&
 		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.group.ID() })
 	switch {
 	case len(parts) == 0 && publish != nil:
@@ -95,8 +102,9 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	case onePhase:
 		err = t.commitOne(ctx, parts[0])
 	default:
-		err = t.commitTwo(ctx, parts, held, publish)
+		err = t.commitTwo(ctx, parts, held, reads, publish)
 	}
+	err = t.explainDuplicate(ctx, err)
 	if errors.Is(err, ErrUnknown) {
 		t.endUnknown(publish != nil)
 	} else {
@@ -125,6 +133,7 @@ const lingerFor = 2 * time.Minute
 // With DDL that is when this coordinator has died.
 func (t *Txn) endUnknown(withDDL bool) {
 	t.indexes = nil // a table may have them
+	t.committedAt = schema.Timestamp(time.Now().Add(lingerFor).UnixMilli()) << schema.LogicalBits
 	if !t.db.shared() || !withDDL && t.settleLater == nil {
 		t.end()
 		return
@@ -213,15 +222,17 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 	attempt, err := t.attempt(ctx)
 	if err == nil {
 		r := replica.CommitRequest{Write: t.write(p, attempt)}
-		_, err = p.list.group.Commit(ctx, r)
+		t.committedAt, err = p.list.group.Commit(ctx, r)
 		if errors.Is(err, replica.ErrUnknown) {
-			_, err = t.learn(p.list.group, attempt, func(limited context.Context) (replica.Outcome, error) {
+			var o replica.Outcome
+			o, err = t.learn(p.list.group, attempt, func(limited context.Context) (replica.Outcome, error) {
 				if ctx.Err() != nil { // the request may have been waiting for a lock, and must not do so again
 					return replica.Outcome{}, context.Cause(ctx)
 				}
 				ts, err := p.list.group.Commit(limited, r)
 				return replica.Outcome{Committed: true, TS: ts}, err
 			})
+			t.committedAt = o.TS
 		} else if err == nil { // which has released the locks there
 			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.group && l.term != 0 })
 			if !t.db.shared() { // otherwise a copy of the request may still be on its way
@@ -253,7 +264,8 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 
 // commitTwo commits a transaction of several groups: all promise, then the anchor
 // decides, then all carry it out, which nobody waits for. With publish, that decides.
-func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, publish func(ctx context.Context, with With) error) error {
+// reads, unless nil, is validated at the commit timestamp.
+func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *validator, publish func(ctx context.Context, with With) error) error {
 	ids := make([]schema.GroupID, len(parts))
 	groups := make([]*route.Group, len(parts))
 	for i, p := range parts {
@@ -285,9 +297,11 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	// From here on a cancelled statement does not stop the commit.
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
-	decide := func(ctx context.Context) (replica.Outcome, error) {
-		return anchor.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held})
+	request := replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held}
+	if reads != nil {
+		request.Validate = reads.validate
 	}
+	decide := func(ctx context.Context) (replica.Outcome, error) { return anchor.DecideWith(ctx, request) }
 	o, err := decide(ctx)
 	if errors.Is(err, replica.ErrUnknown) {
 		o, err = t.learn(anchor, attempt, decide)
@@ -297,11 +311,12 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		return err // the groups' sweepers carry out what was decided
 	case err != nil:
 		t.db.abort(t.id, anchor, append(groups, others...))
-		return t.commitError(err)
+		return t.commitError(reads.explain(err))
 	case !o.Committed:
 		t.db.abort(t.id, anchor, append(groups, others...))
 		return ErrConflict
 	}
+	t.committedAt = o.TS
 	t.db.resolver.add(resolution{t.id, o, anchor, groups, others})
 	return nil
 }

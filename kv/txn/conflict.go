@@ -127,6 +127,10 @@ func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []u
 				d = vector.StringDatum(string(locators[i]))
 			}
 		}
+		// The caller goes on to insert a key that is free, and the commit checks that write.
+		if w.t.reads != nil && !d.Null {
+			w.t.noteRow(w.tbl, []byte(d.S))
+		}
 		if err := dst.AppendDatums([]vector.Datum{d}); err != nil {
 			return err
 		}

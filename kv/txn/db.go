@@ -219,6 +219,8 @@ type DB struct {
 	sealer      *seal.Sealer
 	changes     *changeCache
 
+	exports   exports
+	xids      xids
 	readers   readers
 	collector collector
 }
@@ -319,11 +321,17 @@ func sameShape(a, b *schema.Table) bool {
 // stamp reserves n timestamps. It returns the first, and a view of the cluster that is new enough
 // for it.
 func (db *DB) stamp(ctx context.Context, n int) (schema.Timestamp, *cluster.View, error) {
+	ts, _, v, err := db.stampWithRev(ctx, n)
+	return ts, v, err
+}
+
+// stampWithRev is stamp, and also returns the metadata revision that came with the timestamp.
+func (db *DB) stampWithRev(ctx context.Context, n int) (schema.Timestamp, int64, *cluster.View, error) {
 	ts, rev, err := db.opts.Oracle.Now(ctx, n)
 	if err != nil {
-		return 0, nil, groupError(err)
+		return 0, 0, nil, groupError(err)
 	}
 	db.noteRev(rev)
 	v, err := db.awaitViews(ctx, rev)
-	return ts, v, err
+	return ts, rev, v, err
 }

@@ -190,6 +190,13 @@
 // whichever shards, groups and segments hold them. Rows whose time is NULL form their own window at
 // the start or the end.
 //
+// # Serializable transactions, shared snapshots and XIDs
+//
+// A Serializable transaction records its reads (readset.go), and Commit validates them at the commit
+// timestamp (validate.go). Every method that tells its caller something about rows must record that,
+// unless the rows come from an earlier scan. export.go lets other transactions read a transaction's
+// snapshot. xid.go has the transaction IDs that SQL shows.
+//
 // # Changes since a timestamp
 //
 // ChangedSince returns the time ranges in which a table may differ from an earlier snapshot, without

@@ -150,6 +150,10 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *lis
 // b is as for Insert, old has the rows as they are, as for Delete. Errors are those of
 // Insert.
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
+	return t.explainDuplicate(ctx, t.updateBatch(ctx, tbl, locators, b, old))
+}
+
+func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
 	if t.bytes >= smallUpdates {
 		if err := t.checkRoom(); err != nil {
 			return t.fail(err)

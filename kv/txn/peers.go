@@ -53,6 +53,8 @@ type peerState struct {
 	answered atomic.Pointer[time.Time]
 	// freshTerms maps a group to the term in which this leader has taken a timestamp; see verify.
 	freshTerms sync.Map
+	// coordinators is the last result of noteCoordinators.
+	coordinators atomic.Pointer[live.View]
 
 	mu sync.Mutex
 	// open has the transactions and sessions that may hold something at a group's leader. The value
@@ -91,8 +93,11 @@ func (db *DB) startPeers() {
 		db.router.Handle(siteRead(methodProbe), db.serveProbe),
 		db.router.Handle(siteRead(methodFetch), db.serveFetch),
 		db.router.Handle(siteRead(methodChanges), db.serveChanges),
+		db.router.Handle(siteRead(methodValidateReads), db.serveValidateReads),
 		mux.HandleStream(methodScan, db.serveScan),
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
+		mux.Handle(methodLease, db.serveLease),
+		mux.Handle(methodRunning, db.serveRunning),
 		manager.ServeWaits(mux, db.waitEdges),
 		liveness.ServeEnded(mux, db.self(), db.isOpen, func() int64 {
 			_, changed := o.Catalog()

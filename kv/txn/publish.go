@@ -39,7 +39,11 @@ type With struct {
 // means that the change was not made, but for etcd.ErrClosed and etcd.ErrUnavailable, which
 // become ErrUnknown.
 func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, with With) error) error {
-	if err := t.protectLockedRows(ctx); err != nil {
+	err := t.protectLockedRows(ctx)
+	if err == nil {
+		err = t.protectReads(ctx)
+	}
+	if err != nil {
 		_ = t.Rollback(ctx)
 		return err
 	}
@@ -103,6 +107,7 @@ func (t *Txn) publish(ctx context.Context, publish func(ctx context.Context, wit
 	r.outcome, err = t.decide(ctx, publish, with, r.anchor)
 	switch {
 	case err == nil:
+		t.committedAt = r.outcome.TS
 		t.db.resolver.add(r)
 	case !errors.Is(err, ErrUnknown):
 		t.db.abort(t.id, r.anchor, append(r.groups, r.others...))

@@ -61,6 +61,9 @@ type Spec struct {
 	// KeyLo and KeyHi restrict the key column behind those that Key fixes. No segments are
 	// read then.
 	KeyLo, KeyHi *IndexBound
+	// FilterLo and FilterHi are bounds of the same column that the caller applies itself. They only
+	// narrow what a serializable transaction records, and are not sent to sites.
+	FilterLo, FilterHi *IndexBound
 	// Hints let a scan through Index leave rows out. They are not sent to sites.
 	Hints EntryHints
 }
@@ -115,6 +118,9 @@ func (t *Txn) Scan(ctx context.Context, s Spec) (sc *Scan, err error) {
 	}
 	if err != nil {
 		return nil, t.scanError(s.Table, err)
+	}
+	if err := t.noteScan(&s); err != nil {
+		return nil, errors.Join(err, sc.Close())
 	}
 	return sc, nil
 }

@@ -66,6 +66,7 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 		return ChangeSet{}, errors.New("txn: only the coordinator can ask for changes")
 	}
 	q := changeQuery{t.readPoint(tbl.Storage()), boundsOf(tbl, lo, hi), min(since, t.readTS)}
+	t.noteTimes(tbl, q.bounds)
 	set, err := t.committedChanges(ctx, &q)
 	if err := cmp.Or(t.checkTable(tbl), err); err != nil {
 		return ChangeSet{}, t.scanError(tbl, err)
@@ -92,6 +93,7 @@ func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64)
 		return nil, t.scanError(tbl, err)
 	}
 	bounds := boundsOf(tbl, lo, hi)
+	t.noteTimes(tbl, bounds)
 	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
 		r, last := bounds.clip(timesOf(&s)), len(ranges)-1
 		switch {

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -27,16 +28,23 @@ const (
 	ReadCommitted Isolation = iota
 	// RepeatableRead: every statement sees what was committed when the first began.
 	RepeatableRead
+	// Serializable is RepeatableRead, and a transaction with writes commits only if nothing that it
+	// has read was changed in the meantime. It needs cluster.LevelSerializable.
+	Serializable
 )
 
 // Txn is one transaction. It belongs to one goroutine, but for the Readers of its
 // scans.
 type Txn struct {
 	Locking
-	db        *DB
-	id        replica.TxnID
-	isolation Isolation
-	done      bool
+	db *DB
+	id replica.TxnID
+	// isolation is ReadCommitted or RepeatableRead. A serializable transaction has the latter, and
+	// also reads, which is nil otherwise. readsSince is its snapshot, even during Newest.
+	isolation  Isolation
+	reads      *readSet
+	readsSince schema.Timestamp
+	done       bool
 	// guarded: who runs the transaction holds the lock of the table that it writes, or
 	// nobody else knows the table.
 	guarded bool
@@ -75,6 +83,16 @@ type Txn struct {
 	registered bool
 	// hold is the timestamp from which on the transaction may need versions: of readers.
 	hold schema.Timestamp
+	// exported means that DB.exports has snapshots of the transaction. endLease gives up a snapshot
+	// that it has imported from another node.
+	exported bool
+	endLease context.CancelFunc
+	// coordinators lists the nodes that RunningXIDs has to ask for the current snapshot.
+	coordinators *live.View
+	// xid is what Carry was given. committedAt is the commit timestamp, or an upper bound of it if
+	// the outcome is unknown.
+	xid         *XID
+	committedAt schema.Timestamp
 
 	// locked has the groups with locks of the transaction, level the number of its
 	// savepoints, which the locks remember. inserted counts the keys that are locked for
@@ -105,9 +123,18 @@ type Txn struct {
 // Begin starts a transaction. It costs nothing until the first Statement. The caller
 // ends it with Commit or Rollback.
 func (db *DB) Begin(i Isolation) *Txn {
-	t := &Txn{db: db, id: db.ids.Next(), isolation: i}
+	t := &Txn{db: db, id: db.ids.Next()}
 	t.locks.Txn = t.id
+	t.SetIsolation(i)
 	return t
+}
+
+// SetIsolation changes the level of a transaction that has not read or written rows yet.
+func (t *Txn) SetIsolation(i Isolation) {
+	t.isolation, t.reads, t.readsSince = i, nil, t.readTS
+	if i == Serializable {
+		t.isolation, t.reads = RepeatableRead, newReadSet()
+	}
 }
 
 // ID returns the transaction's id.
@@ -163,6 +190,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		return err
 	}
 	t.readTS, t.present, t.view, t.moment = ts, ts, view, moment
+	t.readsSince = cmp.Or(t.readsSince, ts)
 	clear(t.barriers)
 	return nil
 }
@@ -183,13 +211,15 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 		spare = statementIDs
 	}
 	db.readers.enter(t)
-	ts, view, err := db.stamp(ctx, 1+spare)
+	coordinators := db.peers.coordinators.Load()
+	ts, rev, view, err := db.stampWithRev(ctx, 1+spare)
 	if err != nil {
 		return 0, nil, err
 	}
 	db.readers.read(t, ts)
 	if spare > 0 {
 		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare
+		t.coordinators = db.noteCoordinators(coordinators, rev)
 		// Waiting for the views may have released table locks. The catalog has their changes, and
 		// the caller compares its plan with the catalog after this.
 		t.changes = db.tables.Changed.Now()
@@ -661,6 +691,10 @@ func (t *Txn) abandon(ctx context.Context) error {
 // end gives up what the transaction holds on this node.
 func (t *Txn) end() {
 	t.done = true
+	if t.xid != nil {
+		t.xid.end(t.committedAt)
+	}
+	t.endSharing()
 	t.db.readers.leave(t)
 	if t.cancel != nil {
 		t.cancel()

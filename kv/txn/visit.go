@@ -200,6 +200,9 @@ func (t *Txn) AtSites(ctx context.Context, s Spec, open func(ctx context.Context
 		err = errors.New("txn: the scan cannot be divided among nodes")
 	}
 	if err == nil {
+		err = t.noteScan(&s)
+	}
+	if err == nil {
 		err = t.atSites(ctx, &p.point, p.groups, false, open)
 	}
 	return t.scanError(s.Table, err)

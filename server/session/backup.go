@@ -95,7 +95,7 @@ func sendJSON(w *pgwire.Writer, v any) error {
 }
 
 func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, error) {
-	if s.tx.isolationName(s) != "repeatable read" || s.tx.ran > 1 {
+	if !s.tx.keepsSnapshot(s) || s.tx.ran > 1 {
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.

@@ -27,7 +27,7 @@ func (s *Session) checkMayRestore() error {
 	switch {
 	case s.tx.isReadOnly(s):
 		return sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot restore in a read-only transaction")
-	case s.tx.isolationName(s) == "repeatable read" || s.tx.catalog != nil:
+	case s.tx.keepsSnapshot(s) || s.tx.catalog != nil:
 		return errBackupProtocol("a restore needs a READ COMMITTED transaction of its own")
 	}
 	return nil

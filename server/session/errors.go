@@ -59,6 +59,9 @@ func (s *Session) translate(err error) error {
 		e = sqlerr.New(sqlerr.OutOfMemory, "out of shared memory").WithDetail("Transactions have locked too many rows.")
 	case errors.As(err, &deadlock):
 		e = sqlerr.New(sqlerr.DeadlockDetected, "deadlock detected").WithDetail("%s", circle(deadlock))
+	case errors.Is(err, txn.ErrReadChanged):
+		e = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to read/write dependencies among transactions").
+			WithDetail("Another transaction has changed data that this transaction has read.").WithHint("The transaction might succeed if retried.")
 	case errors.Is(err, txn.ErrConflict), errors.Is(err, txn.ErrTableGone), errors.Is(err, txn.ErrIndexNewer),
 		errors.Is(err, replica.ErrSchemaChanged), errors.Is(err, catalog.ErrChanged), errors.Is(err, store.ErrReplaced):
 		e = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update")

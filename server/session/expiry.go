@@ -14,7 +14,7 @@ import (
 // advanceExpiry follows each new statement snapshot. Rows expire between snapshots and never
 // within one, so a REPEATABLE READ transaction keeps the instant of its first statement.
 func (s *Session) advanceExpiry() {
-	if s.tx.expiry.IsZero() || s.tx.isolationName(s) != "repeatable read" {
+	if s.tx.expiry.IsZero() || !s.tx.keepsSnapshot(s) {
 		s.tx.expiry = s.engine.Clock()
 	}
 }

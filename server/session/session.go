@@ -396,6 +396,8 @@ func (s *Session) setting(name string) (string, bool) {
 	case "is_superuser":
 		a, err := s.authority()
 		return settings.OnOff(err == nil && a.superuser), true
+	case "transaction_deferrable":
+		return settings.OnOff(s.tx.isDeferrable(s)), true
 	case "transaction_read_only":
 		return settings.OnOff(s.tx.isReadOnly(s)), true
 	}

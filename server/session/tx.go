@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/backup"
@@ -61,9 +62,10 @@ type transaction struct {
 	behind bool
 	// isolation and readOnly start as the session's defaults. A later change of the defaults
 	// concerns only later transactions.
-	isolation string
-	readOnly  bool
-	saved     settings.Snapshot // settings at its beginning
+	isolation  string
+	readOnly   bool
+	deferrable bool
+	saved      settings.Snapshot // settings at its beginning
 	// unconfigured are the settings before the statement called set_config, nil while it has not.
 	unconfigured *settings.Snapshot
 	points       []savepoint
@@ -107,6 +109,12 @@ func (t *transaction) isolationName(s *Session) string {
 	return s.vars.Values().DefaultIsolation
 }
 
+// keepsSnapshot reports whether all statements of the transaction read the same snapshot.
+func (t *transaction) keepsSnapshot(s *Session) bool {
+	name := t.isolationName(s)
+	return name == "repeatable read" || name == "serializable"
+}
+
 // now is what now() gives.
 func (t *transaction) now() time.Time {
 	if !t.asOf.IsZero() {
@@ -132,6 +140,13 @@ func (t *transaction) isReadOnly(s *Session) bool {
 		return t.readOnly
 	}
 	return s.vars.Values().DefaultReadOnly
+}
+
+func (t *transaction) isDeferrable(s *Session) bool {
+	if t.status != txNone {
+		return t.deferrable
+	}
+	return s.vars.Values().DefaultDeferrable
 }
 
 // TxStatus is the byte of ReadyForQuery.
@@ -166,18 +181,32 @@ func (s *Session) enter() {
 		s.txID.Store(0)
 		s.tx = transaction{
 			status: txImplicit, start: s.engine.Clock(), saved: s.vars.Save(),
-			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s),
+			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s), deferrable: s.tx.isDeferrable(s),
 		}
 	}
+}
+
+// isolation returns the current isolation level in the storage layer's terms.
+func (s *Session) isolation() (txn.Isolation, error) {
+	switch s.tx.isolationName(s) {
+	case "repeatable read":
+		return txn.RepeatableRead, nil
+	case "serializable":
+		if s.engine.Cluster.View().Level() < cluster.LevelSerializable {
+			return 0, sqlerr.NotSupported("isolation level SERIALIZABLE before all nodes have been upgraded")
+		}
+		return txn.Serializable, nil
+	}
+	return txn.ReadCommitted, nil
 }
 
 // transaction returns the transaction of the storage layer, which locks as the current
 // statement has to.
 func (s *Session) transaction() (*txn.Txn, error) {
 	if s.tx.txn == nil {
-		iso := txn.ReadCommitted
-		if s.tx.isolationName(s) == "repeatable read" {
-			iso = txn.RepeatableRead
+		iso, err := s.isolation()
+		if err != nil {
+			return nil, err
 		}
 		s.tx.txn = s.engine.DB.Begin(iso)
 	}
@@ -428,6 +457,7 @@ func (s *Session) chain(chain bool, t transaction) {
 	if chain {
 		s.enter()
 		s.tx.status, s.tx.isolation, s.tx.readOnly = txBlock, t.isolation, t.readOnly
+		s.tx.deferrable = t.deferrable
 	}
 }
 
@@ -448,6 +478,13 @@ func (s *Session) modes(ctx context.Context, m ast.TxModes) error {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction")
 		}
 		s.tx.isolation = iso
+		if s.tx.txn != nil && s.tx.ran == 0 && s.tx.asOf.IsZero() { // LOCK TABLE has begun it
+			level, err := s.isolation()
+			if err != nil {
+				return err
+			}
+			s.tx.txn.SetIsolation(level)
+		}
 	}
 	if m.ReadOnly != nil {
 		switch allowsWrites := !*m.ReadOnly && s.tx.isReadOnly(s); {
@@ -457,6 +494,13 @@ func (s *Session) modes(ctx context.Context, m ast.TxModes) error {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "transaction read-write mode must be set before any query")
 		}
 		s.tx.readOnly = *m.ReadOnly
+	}
+	if m.Deferrable != nil {
+		// The mode has no effect, because a read-only transaction never has to wait or fail.
+		if s.tx.ran > 0 || len(s.tx.points) > 0 {
+			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION [NOT] DEFERRABLE must be called before any query")
+		}
+		s.tx.deferrable = *m.Deferrable
 	}
 	if m.AsOf == nil {
 		return nil
@@ -478,6 +522,11 @@ func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) er
 	defer s.changed()
 	if st.Modes.Isolation != "" {
 		if err := s.vars.Set(settings.Session, "default_transaction_isolation", st.Modes.Isolation); err != nil {
+			return err
+		}
+	}
+	if st.Modes.Deferrable != nil {
+		if err := s.vars.Set(settings.Session, "default_transaction_deferrable", settings.OnOff(*st.Modes.Deferrable)); err != nil {
 			return err
 		}
 	}

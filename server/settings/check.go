@@ -302,10 +302,8 @@ func encoding(text string) (string, error) {
 // Isolation checks the name of an isolation level and returns it in lower case.
 func Isolation(text string) (string, error) {
 	switch t := strings.ToLower(text); t {
-	case "read uncommitted", "read committed", "repeatable read":
+	case "read uncommitted", "read committed", "repeatable read", "serializable":
 		return t, nil // READ UNCOMMITTED keeps its name and behaves as READ COMMITTED
-	case "serializable":
-		return "", sqlerr.NotSupported("isolation level SERIALIZABLE")
 	}
 	return "", Invalid("default_transaction_isolation", text).
 		WithHint("Available values: serializable, repeatable read, read committed, read uncommitted.")

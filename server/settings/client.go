@@ -22,7 +22,7 @@ func clientSettings() []Definition {
 		either("check_function_bodies", "on", "Check routine bodies during CREATE FUNCTION and CREATE PROCEDURE."),
 		one("default_table_access_method", "heap", "Sets the default table access method for new tables."),
 		one("default_tablespace", "", "Sets the default tablespace to create tables and indexes in."),
-		one("default_transaction_deferrable", "off", "Sets the default deferrable status of new transactions."),
+		either("default_transaction_deferrable", "off", "Sets the default deferrable status of new transactions."),
 		either("escape_string_warning", "on", "Warn about backslash escapes in ordinary string literals."),
 		either("jit", "off", "Allow JIT compilation."),
 		shown("lc_messages", "C.UTF-8", "Sets the language in which messages are displayed."),
@@ -40,7 +40,7 @@ func clientSettings() []Definition {
 		},
 		either("synchronize_seqscans", "on", "Enable synchronized sequential scans."),
 		shown("track_counts", "on", "Collects statistics on database activity."),
-		one("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
+		either("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
 		shown("wal_level", "replica", "Sets the level of information written to the WAL."),
 		{
 			Name: "xmloption", Default: "content", check: enum("xmloption", "content", "document"),

@@ -32,7 +32,7 @@ func TestSettings(t *testing.T) {
 		{"default_transaction_read_only", "n", "off"},
 		{"default_transaction_read_only", "", `22023 parameter "default_transaction_read_only" requires a Boolean value`},
 		{"default_transaction_isolation", "READ UNCOMMITTED", "read uncommitted"},
-		{"default_transaction_isolation", "serializable", "0A000 isolation level SERIALIZABLE is not supported"},
+		{"default_transaction_isolation", "SERIALIZABLE", "serializable"},
 		{"client_encoding", "Unicode", "UTF8"},
 		{"client_encoding", "UTF-8", "UTF8"},
 		{"client_encoding", "iso-8859-1", "LATIN1"},

@@ -25,8 +25,9 @@ type Values struct {
 	ClientMinMessages Severity
 
 	// DefaultIsolation is the isolation level of new transactions, in lower case.
-	DefaultIsolation string
-	DefaultReadOnly  bool
+	DefaultIsolation  string
+	DefaultReadOnly   bool
+	DefaultDeferrable bool
 	// ReplicaRole says that session_replication_role is replica, which turns foreign keys off.
 	ReplicaRole    bool
 	CopyFromAtomic bool
@@ -89,6 +90,7 @@ func (v *Variables) rebuild() {
 		Format:                   v.format(),
 		ClientEncoding:           checked(charset.Lookup(v.text("client_encoding"))),
 		DefaultIsolation:         v.text("default_transaction_isolation"),
+		DefaultDeferrable:        v.text("default_transaction_deferrable") == "on",
 		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
 		ReplicaRole:              v.text("session_replication_role") == "replica",
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",

@@ -1,0 +1,229 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// An XID is the number by which SQL knows a transaction, as pg_current_xact_id returns it. It is a
+// timestamp, and only a transaction that asks for one gets it. Each coordinator lists the XIDs of its
+// own transactions. A statement at timestamp R asks all coordinators for the XIDs up to R that had
+// not committed at R. Every other XID up to R has aborted, or the statement sees its writes.
+
+const (
+	methodRunning = "coordinator.running"
+	// maxCommittedXIDs bounds the committed XIDs that a node remembers for older snapshots.
+	maxCommittedXIDs = 1 << 18
+	// runningTimeout is how long a silent coordinator is asked. It is declared dead before that.
+	runningTimeout = 2 * live.LeaseTTL
+)
+
+// XID is an assigned transaction ID. Its owner passes it to Txn.Carry, or calls Release.
+type XID struct {
+	db *DB
+	// assigned is closed when the oracle has answered. id stays 0 if it has failed.
+	assigned chan struct{}
+	id       schema.Timestamp
+}
+
+// xids lists the XIDs of one coordinator.
+type xids struct {
+	mu      sync.Mutex
+	running map[*XID]struct{}
+	// committed has the transactions that committed above the horizon. It is pruned at the length pruneAt.
+	committed []committedXID
+	pruneAt   int
+	// forgotten is the newest commit timestamp that has been dropped from committed.
+	forgotten schema.Timestamp
+}
+
+type committedXID struct{ id, at schema.Timestamp }
+
+// NewXID assigns a transaction ID, which is above all that were assigned before on any node.
+func (db *DB) NewXID(ctx context.Context) (*XID, error) {
+	// The XID is listed before it has its number, so that no later snapshot can miss it.
+	x, l := &XID{db: db, assigned: make(chan struct{})}, &db.xids
+	l.mu.Lock()
+	if l.running == nil {
+		l.running = map[*XID]struct{}{}
+	}
+	l.running[x] = struct{}{}
+	l.mu.Unlock()
+	defer close(x.assigned)
+	id, err := db.Now(ctx)
+	if err != nil {
+		x.Release()
+		return nil, err
+	}
+	x.id = id
+	return x, nil
+}
+
+// ID returns the number.
+func (x *XID) ID() uint64 { return uint64(x.id) }
+
+// Release ends the XID of a transaction that commits no rows.
+func (x *XID) Release() { x.end(0) }
+
+// Carry makes the transaction end an XID when it ends itself.
+func (t *Txn) Carry(x *XID) {
+	if t.done {
+		x.Release()
+		return
+	}
+	t.xid = x
+}
+
+// end notes that the transaction has committed its rows at a timestamp, or none if that is 0.
+func (x *XID) end(committed schema.Timestamp) {
+	l := &x.db.xids
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.running, x)
+	if committed == 0 {
+		return
+	}
+	l.committed = append(l.committed, committedXID{x.id, committed})
+	if len(l.committed) < l.pruneAt {
+		return
+	}
+	// If an old snapshot holds the horizon back, the list drops its older half all the same.
+	horizon, excess := x.db.horizon(), len(l.committed)-maxCommittedXIDs/2
+	l.committed = slices.DeleteFunc(l.committed, func(c committedXID) bool {
+		excess--
+		drop := c.at <= horizon || excess >= 0
+		if drop {
+			l.forgotten = max(l.forgotten, c.at)
+		}
+		return drop
+	})
+	l.pruneAt = max(64, 2*len(l.committed))
+}
+
+// runningHere returns the XIDs of this coordinator that are at most at and had not committed at it.
+func (db *DB) runningHere(ctx context.Context, at schema.Timestamp) (ids []schema.Timestamp, err error) {
+	l := &db.xids
+	l.mu.Lock()
+	running, forgotten := slices.Collect(maps.Keys(l.running)), l.forgotten
+	for _, c := range l.committed {
+		if c.id <= at && at < c.at {
+			ids = append(ids, c.id)
+		}
+	}
+	l.mu.Unlock()
+	if at < forgotten {
+		return nil, replica.ErrTooOld
+	}
+	for _, x := range running {
+		select {
+		case <-x.assigned:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+		if x.id != 0 && x.id <= at {
+			ids = append(ids, x.id)
+		}
+	}
+	return ids, nil
+}
+
+// RunningXIDs describes the current statement's snapshot in terms of XIDs. The statement sees the
+// writes of every committed transaction whose XID is below next and not in running, which is sorted.
+// A transaction that is just committing may be listed although the statement sees it.
+//
+// It returns ErrLost if a coordinator has died since the snapshot, because only that coordinator
+// knew when its transactions committed. The workers of a statement may call it concurrently. In a
+// cluster it needs cluster.LevelSharedSnapshots.
+func (t *Txn) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
+	db, at := t.db, t.present
+	nodes := []live.Coordinator{db.self()}
+	if db.shared() {
+		for _, v := range []*live.View{t.coordinators, db.opts.Peers.Registry.View()} {
+			if v != nil {
+				nodes = append(nodes, slices.DeleteFunc(slices.Clone(v.Coordinators()), func(c live.Coordinator) bool { return slices.Contains(nodes, c) })...)
+			}
+		}
+	}
+	lists := make([][]schema.Timestamp, len(nodes))
+	err = inParallel(ctx, len(nodes), func(ctx context.Context, i int) (err error) {
+		if i == 0 {
+			lists[i], err = db.runningHere(ctx, at)
+		} else {
+			lists[i], err = db.askRunning(ctx, nodes[i], at)
+		}
+		return err
+	})
+	running = slices.Concat(lists...)
+	slices.Sort(running)
+	return running, at + 1, err
+}
+
+// noteCoordinators returns a view of the registry that lacks only coordinators which cannot commit
+// above a timestamp that came with rev, and those which began later. earlier is such a view from
+// before the timestamp.
+func (db *DB) noteCoordinators(earlier *live.View, rev int64) *live.View {
+	v := db.opts.Peers.Registry.View()
+	if v.ChangedRev() > rev {
+		return earlier // v may show a death that the timestamp precedes
+	}
+	if v != earlier {
+		db.peers.coordinators.Store(v)
+	}
+	return v
+}
+
+// askRunning is runningHere at another coordinator.
+func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Timestamp) ([]schema.Timestamp, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, runningTimeout, fmt.Errorf("%w: node %d does not answer", ErrNoGroup, c.Node))
+	defer cancel()
+	var w wire.Writer
+	w.Uint(c.Epoch)
+	w.Uint(uint64(at))
+	for !db.opts.Peers.Registry.View().Dead(c) {
+		attempt, cancel := context.WithTimeout(ctx, route.RetryFor)
+		response, err := db.Network().Call(attempt, c.Node, methodRunning, w.B)
+		cancel()
+		if err == nil {
+			r := wire.NewReader(response)
+			return wire.ReadList(r, func() schema.Timestamp { return route.ReadTimestamp(r) }), r.Done()
+		}
+		if err = Errors().Decode(err); errors.Is(err, replica.ErrTooOld) {
+			return nil, err
+		}
+		select {
+		case <-time.After(learnPause):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return nil, fmt.Errorf("%w: node %d has stopped since the snapshot was taken", ErrLost, c.Node)
+}
+
+func (db *DB) serveRunning(ctx context.Context, request []byte) ([]byte, error) {
+	r := wire.NewReader(request)
+	epoch, at := r.Uint(), route.ReadTimestamp(r)
+	if err := r.Done(); err != nil {
+		return nil, err
+	}
+	if epoch != db.opts.Epoch {
+		return nil, Errors().Encode(ErrClosed)
+	}
+	ids, err := db.runningHere(ctx, at)
+	if err != nil {
+		return nil, Errors().Encode(err)
+	}
+	var w wire.Writer
+	wire.WriteList(&w, ids, func(id schema.Timestamp) { w.Uint(uint64(id)) })
+	return w.B, nil
+}
