@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/executor/project"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/sort"
+	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/executor/values"
 	"github.com/dejaq/fasti/executor/window"
 	"github.com/dejaq/fasti/executor/write"
@@ -267,7 +268,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		w, err := write.NewInsert(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
-		return b.writer(n.Table, w, err)
+		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.Conflict:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -278,7 +279,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		b.writes(n.Table, c)
-		return c, nil
+		return c, c.Fire(b.env.Triggers)
 	case *physical.Upsert:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -286,30 +287,30 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		if n.Merge {
 			w, err := write.NewMerge(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks)
-			return b.writer(n.Table, w, err)
+			return b.writer(n.Table, n.Triggers, w, err)
 		}
 		w, err := write.NewUpsert(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
-		return b.writer(n.Table, w, err)
+		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.Update:
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
 		}
-		w, err := write.NewUpdate(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning, joins(n.Input))
+		w, err := write.NewUpdate(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning, joins(n.Input) && !n.Triggers.IsInstead())
 		if err == nil {
 			w.UseStored(n.Old)
 		}
-		return b.writer(n.Table, w, err)
+		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.Delete:
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
 		}
-		w, err := write.NewDelete(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Returning, joins(n.Input))
+		w, err := write.NewDelete(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Returning, joins(n.Input) && !n.Triggers.IsInstead())
 		if err == nil {
 			w.UseStored(n.Old)
 		}
-		return b.writer(n.Table, w, err)
+		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.CreateTable:
 		return ddl.CreateTable(b.env.Catalog, n), nil
 	case *physical.CreateTableAs:
@@ -322,9 +323,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		return ddl.NewCreateAs(b.env.Catalog, b.env.DB, in, n), nil
 	case *physical.Truncate:
-		return ddl.Truncate(b.env.Catalog, n), nil
+		return b.truncating(ddl.Truncate(b.env.Catalog, n), n.Triggers)
 	case *physical.Change:
-		return ddl.Change(b.env.Catalog, b.env.DB, b.env.build, n), nil
+		return b.truncating(ddl.Change(b.env.Catalog, b.env.DB, b.env.build, n), n.Triggers)
 	case *physical.CreateIndex:
 		return ddl.CreateIndex(b.env.Catalog, b.env.DB, n), nil
 	}
@@ -438,15 +439,36 @@ func made[O op.Operator](o O, err error) (op.Operator, error) {
 	return o, nil
 }
 
-// writer has the foreign keys of a table, and those that refer to it, hear of what a writer does.
-func (b *builder) writer(t *schema.Table, w interface {
+// writer is an operator that changes rows.
+type writer interface {
 	op.Operator
 	write.Sharer
 	Watch(k write.Keys)
-}, err error,
-) (op.Operator, error) {
+	Fire(queue *trigger.Queue, plan *physical.Triggers) error
+}
+
+// truncating adds the triggers of the tables that an operator empties.
+func (b *builder) truncating(o op.Operator, tables []physical.TableTriggers) (op.Operator, error) {
+	sets := make([]*trigger.Set, len(tables))
+	for i, t := range tables {
+		var err error
+		if sets[i], err = trigger.NewSet(b.env.Triggers, t.Table, t.Triggers); err != nil {
+			return nil, err
+		}
+	}
+	return trigger.AroundTruncate(o, sets), nil
+}
+
+// writer connects a write operator with the foreign keys and triggers of its table.
+func (b *builder) writer(t *schema.Table, triggers *physical.Triggers, w writer, err error) (op.Operator, error) {
 	if err != nil {
 		return nil, err
+	}
+	if err := w.Fire(b.env.Triggers, triggers); err != nil {
+		return nil, err
+	}
+	if triggers.IsInstead() {
+		return w, nil
 	}
 	b.writes(t, w).writers++
 	if b.env.Keys != nil && len(t.ForeignKeys)+len(t.Referrers) > 0 {

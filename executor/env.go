@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
+	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/executor/values"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
@@ -27,6 +28,8 @@ type Env struct {
 	Virtual values.Provider
 	// Keys gives who is to hear of changes of a table that has foreign keys, or to which some refer.
 	Keys func(*schema.Table) write.Keys
+	// Triggers takes the events of triggers. If it is nil, no trigger fires.
+	Triggers *trigger.Queue
 	// Input is what physical.Input stands for.
 	Input op.Operator
 	// Profile collects what the operators of each node do; nil for nobody.

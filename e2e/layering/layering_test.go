@@ -36,7 +36,7 @@ var order = []string{
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
-	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/write", "executor/ddl",
+	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -36,6 +37,11 @@ type Conflict struct {
 	place    []uint32        // row of old, by row of the batch
 	gathered vector.Window
 	locked   int // rows, since Open
+
+	triggers *trigger.Set  // nil without triggers
+	pending  *vector.Batch // of the input, while BEFORE triggers take its rows one at a time
+	left     []uint16      // the rows of pending that have not been taken
+	oneRow   vector.Window
 }
 
 // lockedMax bounds the rows that are locked although they may not be changed: a load goes on without, and leaves
@@ -123,7 +129,43 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 // Open opens the input.
 func (c *Conflict) Open(q *op.Context) error {
 	c.q, c.account, c.locked = q, q.Memory.Child("keys of ON CONFLICT"), 0
+	if c.left = nil; c.triggers != nil {
+		if err := c.triggers.Open(q); err != nil {
+			return err
+		}
+	}
 	return c.input.Open(q)
+}
+
+// Fire makes the Conflict fire the BEFORE INSERT row triggers, which may change a row's keys. It
+// comes before Open.
+func (c *Conflict) Fire(queue *trigger.Queue) (err error) {
+	if c.node.Triggers != nil {
+		c.triggers, err = trigger.NewSet(queue, c.node.Table, c.node.Triggers)
+	}
+	return err
+}
+
+// proposed returns the next rows of the input as the triggers leave them, which may be none.
+func (c *Conflict) proposed() (*vector.Batch, error) {
+	if len(c.left) == 0 {
+		b, err := c.input.Next()
+		if b == nil || err != nil || c.triggers == nil || b.Count() == 0 {
+			return b, err
+		}
+		if c.pending = b; c.triggers.FiresBeforeRow(schema.OnInsert) {
+			c.left = b.Rows().Selection()
+		}
+	}
+	b := c.pending
+	if len(c.left) > 0 {
+		b, c.left = c.oneRow.Gather(b.Cols, []uint32{uint32(c.left[0])}), c.left[1:]
+	}
+	cols, ok, err := c.triggers.BeforeRows(schema.OnInsert, nil, b.Cols, b.Rows())
+	if !ok {
+		return &vector.Batch{}, err
+	}
+	return &vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}, nil
 }
 
 // Next returns the next rows that are not dropped.
@@ -132,7 +174,7 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 		if err := c.q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := c.input.Next()
+		b, err := c.proposed()
 		if b == nil || err != nil {
 			return nil, err
 		}

@@ -34,7 +34,7 @@ func NewInsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 		return nil, err
 	}
 	i := &Insert{writer: w, gathers: len(t.Key) == 0 && !slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Unique })}
-	i.apply, i.finish = i.insert, i.flush
+	i.apply, i.finish, i.events = i.insert, i.flush, schema.OnInsert
 	return i, nil
 }
 
@@ -42,10 +42,14 @@ func NewInsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 func (i *Insert) Reusable() bool { return i.gathered == nil && i.reusable() }
 
 func (i *Insert) insert(b *vector.Batch) (*vector.Batch, error) {
+	b, err := i.beforeRows(schema.OnInsert, b, 0, nil)
+	if err != nil || i.storesNothing(b) {
+		return b, err
+	}
 	if err := i.rules.verify(i.q, b.Cols, b.Rows()); err != nil {
 		return nil, err
 	}
-	if err := i.changed(nil, b.Cols, b.Rows()); err != nil {
+	if err := i.changed(schema.OnInsert, nil, b.Cols[:len(i.table.Columns)], b.Rows()); err != nil {
 		return nil, err
 	}
 	rows, err := i.storable(b, nil)

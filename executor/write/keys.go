@@ -3,6 +3,7 @@ package write
 import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Keys hears how the rows of a table change, for foreign keys: whoever runs the statement looks
@@ -26,8 +27,13 @@ func (w *writer) Watch(k Keys) {
 	w.old.also(w.table, k.Columns())
 }
 
-// changed tells of changes, if somebody wants to know.
-func (w *writer) changed(old *vector.Batch, now []*vector.Vector, rows vector.Rows) error {
+// changed reports rows that are about to change to triggers and foreign keys.
+func (w *writer) changed(kind schema.TriggerEvent, old *vector.Batch, now []*vector.Vector, rows vector.Rows) error {
+	if w.triggers != nil {
+		if err := w.triggers.AfterRows(kind, w.oldForTriggers(old), now, rows); err != nil {
+			return err
+		}
+	}
 	if w.keys == nil {
 		return nil
 	}

@@ -27,7 +27,7 @@ func NewMerge(input op.Operator, in []types.Type, store Store, t *schema.Table, 
 	u.twice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
 		WithHint("Ensure that not more than one source row matches any one target row.")
 	m := &Merge{Upsert: u}
-	u.apply = m.merge
+	u.apply, u.events = m.merge, u.events|schema.OnDelete
 	return m, nil
 }
 
@@ -50,7 +50,12 @@ func (m *Merge) merge(b *vector.Batch) (*vector.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := m.changed(old, nil, rows); err != nil {
+		if m.triggers.FiresBeforeRow(schema.OnDelete) { // b has one row then
+			if b, err = m.beforeRows(schema.OnDelete, b, 0, old); err != nil || b.Count() == 0 {
+				return b, err
+			}
+		}
+		if err := m.changed(schema.OnDelete, old, nil, rows); err != nil {
 			return nil, err
 		}
 		m.q.Rows.AddChanges(op.TableChanges{Table: m.table.ID, Deleted: len(m.gone)})
@@ -62,6 +67,9 @@ func (m *Merge) merge(b *vector.Batch) (*vector.Batch, error) {
 		return b, nil
 	}
 	m.rest = vector.Batch{Len: b.Len, Sel: m.kept, Cols: b.Cols}
-	_, err := m.upsert(&m.rest)
+	stored, err := m.upsert(&m.rest)
+	if len(m.gone) == 0 {
+		return stored, err // a trigger may have skipped the row
+	}
 	return b, err
 }

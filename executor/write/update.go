@@ -27,7 +27,7 @@ func NewUpdate(input op.Operator, in []types.Type, store Store, t *schema.Table,
 		return nil, err
 	}
 	u := &Update{writer: w, once: newOnce(joined)}
-	u.apply = u.update
+	u.apply, u.events = u.update, schema.OnUpdate
 	return u, nil
 }
 
@@ -39,16 +39,19 @@ func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil || b.Count() == 0 {
 		return b, err
 	}
+	old, err := u.old.of(&u.writer, b)
+	if err != nil {
+		return nil, err
+	}
+	if b, err = u.beforeRows(schema.OnUpdate, b, 1, old); err != nil || u.storesNothing(b) {
+		return b, err
+	}
 	cols := b.Cols[1 : 1+len(u.table.Columns)]
 	if err := u.rules.verify(u.q, cols, b.Rows()); err != nil {
 		return nil, err
 	}
 	u.rows = vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}
-	old, err := u.old.of(&u.writer, b)
-	if err != nil {
-		return nil, err
-	}
-	if err := u.changed(old, cols, b.Rows()); err != nil {
+	if err := u.changed(schema.OnUpdate, old, cols, b.Rows()); err != nil {
 		return nil, err
 	}
 	rows, err := u.storable(&u.rows, old)
@@ -73,7 +76,7 @@ func NewDelete(input op.Operator, in []types.Type, store Store, t *schema.Table,
 		return nil, err
 	}
 	d := &Delete{writer: w, once: newOnce(joined)}
-	d.apply = d.delete
+	d.apply, d.events = d.delete, schema.OnDelete
 	return d, nil
 }
 
@@ -89,7 +92,10 @@ func (d *Delete) delete(b *vector.Batch) (*vector.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.changed(old, nil, b.Rows()); err != nil {
+	if b, err = d.beforeRows(schema.OnDelete, b, 0, old); err != nil || d.storesNothing(b) {
+		return b, err
+	}
+	if err := d.changed(schema.OnDelete, old, nil, b.Rows()); err != nil {
 		return nil, err
 	}
 	d.q.Rows.AddChanges(op.TableChanges{Table: d.table.ID, Deleted: b.Count()})

@@ -28,15 +28,11 @@ func NewUpsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 		return nil, err
 	}
 	u := &Upsert{writer: w, seen: newLocators(), twice: secondTime(), ids: make([]uint32, vector.MaxRows)}
-	u.apply = u.upsert
+	u.apply, u.events = u.upsert, schema.OnInsert|schema.OnUpdate
 	return u, nil
 }
 
 func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
-	cols := b.Cols[1 : 1+len(u.table.Columns)]
-	if err := u.rules.verify(u.q, cols, b.Rows()); err != nil {
-		return nil, err
-	}
 	u.fresh, u.have = u.fresh[:0], u.have[:0]
 	for _, r := range b.Rows().Selection() {
 		if b.Cols[0].IsNull(int(r)) {
@@ -45,9 +41,26 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 			u.have = append(u.have, r)
 		}
 	}
+	var old *vector.Batch
+	var err error
+	kind, have := schema.OnInsert, vector.Rows{N: b.Len, Sel: u.have}
+	if len(u.have) > 0 {
+		kind = schema.OnUpdate
+		if old, err = u.old.read(&u.writer, b.Cols[0], have); err != nil {
+			return nil, err
+		}
+	}
+	// If a BEFORE trigger fires, b has one row. Otherwise this only computes generated columns.
+	if b, err = u.beforeRows(kind, b, 1, old); err != nil || b.Count() == 0 {
+		return b, err
+	}
+	cols := b.Cols[1 : 1+len(u.table.Columns)]
+	if err := u.rules.verify(u.q, cols, b.Rows()); err != nil {
+		return nil, err
+	}
 	if len(u.fresh) > 0 {
 		u.rows = vector.Batch{Len: b.Len, Sel: u.fresh, Cols: cols}
-		if err := u.changed(nil, cols, u.rows.Rows()); err != nil {
+		if err := u.changed(schema.OnInsert, nil, cols, u.rows.Rows()); err != nil {
 			return nil, err
 		}
 		rows, err := u.storable(&u.rows, nil)
@@ -62,15 +75,11 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 	if len(u.have) == 0 {
 		return b, nil
 	}
-	if err := u.once(b.Cols[0], vector.Rows{N: b.Len, Sel: u.have}); err != nil {
+	if err := u.once(b.Cols[0], have); err != nil {
 		return nil, err
 	}
 	u.rows = vector.Batch{Len: b.Len, Sel: u.have, Cols: cols}
-	old, err := u.old.read(&u.writer, b.Cols[0], u.rows.Rows())
-	if err != nil {
-		return nil, err
-	}
-	if err := u.changed(old, cols, u.rows.Rows()); err != nil {
+	if err := u.changed(schema.OnUpdate, old, cols, u.rows.Rows()); err != nil {
 		return nil, err
 	}
 	rows, err := u.storable(&u.rows, old)

@@ -62,6 +62,7 @@ type writer struct {
 	expired  *expiredRows // nil unless an expired row can hold a unique key
 	// after derives for rows to be stored, before for stored ones.
 	after, before *Deriver
+	firing
 }
 
 func newWriter(input op.Operator, in []types.Type, store Store, t *schema.Table, derived []expr.Expr, checks []physical.Check, returning []expr.Expr) (writer, error) {
@@ -99,6 +100,11 @@ func (w *writer) Open(q *op.Context) error {
 	if w.keys != nil {
 		w.keys.Begin()
 	}
+	if w.triggers != nil {
+		if err := w.triggers.Open(q); err != nil {
+			return err
+		}
+	}
 	return w.input.Open(q)
 }
 
@@ -119,6 +125,15 @@ func (w *writer) Next() (*vector.Batch, error) {
 }
 
 func (w *writer) run() error {
+	write := w.write
+	if w.triggers != nil {
+		if err := w.triggers.BeforeStatement(); err != nil {
+			return err
+		}
+		if w.goesRowByRow() {
+			write = w.writeEach
+		}
+	}
 	for {
 		if err := w.q.Check(); err != nil {
 			return err
@@ -128,33 +143,42 @@ func (w *writer) run() error {
 			return err
 		}
 		if b == nil {
-			if w.finish == nil {
-				return nil
-			}
-			if err = w.finish(); err != nil {
-				err = w.q.Explain(Error(err, w.q.Values))
-			}
-			return err
+			break
 		}
-		if b, err = w.apply(b); err != nil {
-			return w.q.Explain(Error(err, w.q.Values))
-		}
-		w.affected += int64(b.Count())
-		if w.returning == nil || b.Count() == 0 {
-			continue
-		}
-		cols, err := w.returning.Run(w.q, b)
-		if err != nil {
-			return err
-		}
-		used := w.keptBytes()
-		if err := w.kept.Append(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}); err != nil {
-			return err
-		}
-		if err := w.account.Set(w.account.Used() + w.keptBytes() - used); err != nil {
+		if err := write(b); err != nil {
 			return err
 		}
 	}
+	if w.finish != nil {
+		if err := w.finish(); err != nil {
+			return w.q.Explain(Error(err, w.q.Values))
+		}
+	}
+	if w.triggers == nil {
+		return nil
+	}
+	return w.triggers.AfterStatement()
+}
+
+// write changes the rows of b, counts them, and keeps their results.
+func (w *writer) write(b *vector.Batch) error {
+	b, err := w.apply(b)
+	if err != nil {
+		return w.q.Explain(Error(err, w.q.Values))
+	}
+	w.affected += int64(b.Count())
+	if w.returning == nil || b.Count() == 0 {
+		return nil
+	}
+	cols, err := w.returning.Run(w.q, b)
+	if err != nil {
+		return err
+	}
+	used := w.keptBytes()
+	if err := w.kept.Append(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}); err != nil {
+		return err
+	}
+	return w.account.Set(w.account.Used() + w.keptBytes() - used)
 }
 
 // keptBytes returns the memory of the results, without the surplus of a recycled Builder.
@@ -175,7 +199,7 @@ func (w *writer) storable(b, old *vector.Batch) (*vector.Batch, error) {
 
 // reusable is Reusable of the operators that keep no rows.
 func (w *writer) reusable() bool {
-	return (w.returning == nil || w.returning.Text() <= op.ReusedBytes) && w.affected <= op.ReusedRows && w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
+	return w.triggers.Reusable() && (w.returning == nil || w.returning.Text() <= op.ReusedBytes) && w.affected <= op.ReusedRows && w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
 }
 
 // RowsAffected returns the number of rows changed.

@@ -54,6 +54,8 @@ type Binder struct {
 	depends *[]schema.Dependency
 	// naming, unless nil, collects what the text of a stored expression names.
 	naming *naming
+	// inTriggerCondition makes stored expressions see the rows OLD and NEW.
+	inTriggerCondition bool
 	// overriding is the OVERRIDING clause of the INSERT being bound.
 	overriding string
 	// locking is that of the FROM clause being bound, nil without any; locks is the first

@@ -74,7 +74,7 @@ func (b *Binder) generatedExpr(tree ast.Expr, t *schema.Table, i int, row *item)
 // generate computes the generated columns of a row, of which p gives the others by
 // the ids of row.
 func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logical.Node, error) {
-	if !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Generated }) {
+	if generatesLate(t) || !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Generated }) {
 		return p, nil
 	}
 	own := map[int]int{} // ordinals of generated columns by their ids

@@ -285,6 +285,12 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	if u.Input, err = b.generate(p, t, row); err != nil {
 		return nil, err
 	}
+	if u.Triggers, err = b.Triggers(t, schema.OnInsert|schema.OnUpdate, access.Updated); err != nil {
+		return nil, err
+	}
+	if u.Triggers != nil {
+		conflict.Triggers, u.Triggers.AfterConflict = u.Triggers, true
+	}
 	u.Derived = conflict.Derived
 	u.Checks, err = b.rowChecks(t, v)
 	return u, err

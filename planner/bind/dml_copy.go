@@ -103,8 +103,12 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	triggers, err := b.Triggers(t, schema.OnInsert, nil)
+	if err != nil {
+		return nil, err
+	}
 	return &bound.Statement{
-		Root: &logical.Insert{Input: node, Table: t, Row: ids, Checks: checks, Derived: derived}, Out: in.Out,
+		Root: &logical.Insert{Input: node, Table: t, Triggers: triggers, Row: ids, Checks: checks, Derived: derived}, Out: in.Out,
 		Tag: "COPY", Writes: true, Copy: &bound.Copy{From: true, Table: t},
 	}, nil
 }

@@ -119,11 +119,18 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
+	triggers, err := b.Triggers(t, schema.OnInsert, nil)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case onConflict == nil:
 	case onConflict.Nothing:
 		if node, err = b.onConflictNothing(node, t, ids, arbiters, checks); err != nil {
 			return nil, err
+		}
+		if conflict, ok := node.(*logical.Conflict); ok && triggers != nil {
+			conflict.Triggers, triggers.AfterConflict = triggers, true
 		}
 	default:
 		u, err := b.onConflictUpdate(node, t, v, access, onConflict, arbiters, checks, proposed, row, removed, sc)
@@ -133,7 +140,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 		u.Returning, u.Out = r.exprs, r.out
 		return b.written("INSERT", u, r), nil
 	}
-	ins := &logical.Insert{Input: node, Table: t, Row: ids, Returning: r.exprs, Out: r.out}
+	ins := &logical.Insert{Input: node, Table: t, Row: ids, Triggers: triggers, Returning: r.exprs, Out: r.out}
 	if ins.Derived, err = b.IndexExprs(t); err != nil {
 		return nil, err
 	}

@@ -292,6 +292,9 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if u.Derived, err = m.IndexExprs(m.target.table); err != nil {
 		return nil, err
 	}
+	if u.Triggers, err = m.Triggers(m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
+		return nil, err
+	}
 	u.Checks, err = m.securedChecks(m.target.table, nil)
 	return u, err
 }

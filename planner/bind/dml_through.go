@@ -267,7 +267,15 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 		t, err := b.LookupWritableTable(n)
 		return t, nil, err
 	}
+	if hasInsteadTrigger(o, verb) {
+		return ViewAsTable(o), nil, nil
+	}
 	v, no := throughView(b.View(), o)
+	for w := v; w != nil; w = w.below {
+		if hasInsteadTrigger(w.view, verb) {
+			return nil, nil, sqlerr.NotSupported("writing through view \"%s\" to a view with an INSTEAD OF trigger", o.Name)
+		}
+	}
 	if v != nil && verb != "delete from" && !v.writesSome() {
 		v, no = nil, refusal{o, "Views that have no updatable columns are not automatically updatable."}
 	}
@@ -290,6 +298,9 @@ func (v *through) writesSome() bool {
 // usesTarget notes what a statement does with its table, and with the views v above it, each
 // on behalf of the owner of the one before.
 func (b *Binder) usesTarget(t *schema.Table, v *through, need schema.Privilege) *privilege.Access {
+	if isView(t) {
+		return b.RequireObject(b.View().ObjectByID(schema.ObjectID(t.ID)), need)
+	}
 	old := b.ViewOwner
 	defer func() { b.ViewOwner = old }()
 	for ; v != nil; v = v.below {

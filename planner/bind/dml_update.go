@@ -24,6 +24,8 @@ type changed struct {
 	access  *privilege.Access
 	scope   *scope
 	locator logical.Col
+	// old has the IDs of the columns of a view with INSTEAD OF triggers, and is nil for a table.
+	old []int
 }
 
 // rowsToChange binds the table, the other tables, WHERE and Cockroach's ORDER
@@ -39,6 +41,9 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 	}
 	if ref.Index != "" {
 		return nil, sqlerr.NotSupported("index hint").At(ref.Pos)
+	}
+	if isView(t) {
+		return b.viewRowsToChange(need, t, ref, more, sc)
 	}
 	alias := ref.Alias.Name
 	if alias == "" || v != nil {
@@ -64,7 +69,12 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 	if c.node, err = b.chosen(v, c.node, c.item); err != nil {
 		return nil, err
 	}
-	if len(more) > 0 {
+	return b.joinOthers(c, more)
+}
+
+// joinOthers joins the rows to change with the tables of FROM or USING.
+func (b *Binder) joinOthers(c *changed, more []ast.TableExpr) (*changed, error) {
+	if sc := c.scope; len(more) > 0 {
 		// The other tables do not see the target.
 		fsc := &scope{parent: sc.parent, entries: sc.entries, ctes: sc.ctes}
 		n, err := b.from(more, fsc)
@@ -87,7 +97,7 @@ func (b *Binder) restrict(c *changed, where ast.Expr, tail *ast.Tail, joined boo
 	if c.node, err = b.filter(c.node, where, c.scope.in(inWhere), nil); err != nil {
 		return err
 	}
-	if joined {
+	if joined && c.old == nil {
 		c.node = &logical.DistinctOn{Input: c.node, Keys: []expr.Expr{c.locator.Ref()}}
 	}
 	if len(tail.OrderBy) > 0 {
@@ -164,7 +174,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc := &scope{items: []*item{seen}, entries: []*item{seen}, ctes: sc.ctes}
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
-	u := &logical.Update{Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
+	u := &logical.Update{Table: c.table, Old: c.old, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	r, err := b.returning(s.Returning, c.table, rsc, xmax(notRemoved()))
 	if err != nil {
 		return nil, err
@@ -184,7 +194,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		used.AddExpr(e)
 	}
 	for _, col := range p.Input.Cols() {
-		if used.Has(col.ID) && col.ID != c.locator.ID {
+		if (used.Has(col.ID) || slices.Contains(c.old, col.ID)) && col.ID != c.locator.ID {
 			p.Exprs, p.Out = append(p.Exprs, col.Ref()), append(p.Out, col)
 		}
 	}
@@ -195,6 +205,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		return nil, err
 	}
 	if u.Checks, err = b.rowChecks(c.table, c.view); err != nil {
+		return nil, err
+	}
+	if u.Triggers, err = b.Triggers(c.table, schema.OnUpdate, c.access.Updated); err != nil {
 		return nil, err
 	}
 	return b.written("UPDATE", u, r), nil
@@ -317,7 +330,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
-	d := &logical.Delete{Input: c.node, Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
+	d := &logical.Delete{Input: c.node, Old: c.old, Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
 	}
@@ -326,6 +339,9 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 		return nil, err
 	}
 	d.Returning, d.Out = r.exprs, r.out
+	if d.Triggers, err = b.Triggers(c.table, schema.OnDelete, nil); err != nil {
+		return nil, err
+	}
 	return b.written("DELETE", d, r), nil
 }
 

@@ -44,7 +44,11 @@ func (b *Binder) ParseStored(t *schema.Table, text string) (*StoredExpr, error) 
 	s := &StoredExpr{Tree: tree, row: b.rowItem(t, ""), naming: *newNaming()}
 	inDefault := b.inDefault
 	b.inDefault, b.naming = true, &s.naming
-	_, err = b.bind(tree, &scope{items: []*item{s.row}, entries: []*item{s.row}, clause: inCheck})
+	rows := []*item{s.row}
+	if b.inTriggerCondition {
+		rows = b.triggerRows(t)
+	}
+	_, err = b.bind(tree, &scope{items: rows, entries: rows, clause: inCheck})
 	b.inDefault, b.naming = inDefault, nil
 	return s, err
 }

@@ -267,6 +267,8 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		case t.IndexNamed(a.Name) != nil && t.IndexNamed(a.Name).Constraint:
 			t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.Name == a.Name })
 			return b.dropKeyed(c, st, t, what, a.Name, a.Cascade)
+		case HasConstraint(t, a.Name) && a.Name != t.KeyName: // a constraint trigger
+			t.Triggers = slices.DeleteFunc(t.Triggers, func(g schema.Trigger) bool { return g.Name == a.Name })
 		case HasConstraint(t, a.Name):
 			if err := b.layOut(b.altered, func() { dropKey(t) }, func() error { return nil }); err != nil {
 				return err
@@ -302,14 +304,8 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			t.Checks[i].NotValid = false
 			return b.checkRows(b.altered, t.Checks[i])
 		}
-	case "ENABLE TRIGGER", "DISABLE TRIGGER":
-		// Foreign keys have the only ones, which USER leaves out.
-		if a.Kind == "DISABLE TRIGGER" && a.To == "ALL" && len(t.ForeignKeys)+len(t.Referrers) > 0 {
-			return sqlerr.NotSupported("DISABLE TRIGGER ALL of a table with foreign keys").At(a.Pos)
-		}
-		if a.Name != "" {
-			return sqlerr.New(sqlerr.UndefinedObject, "trigger \"%s\" for table \"%s\" does not exist", a.Name, t.Name)
-		}
+	case "ENABLE TRIGGER", "DISABLE TRIGGER", "ENABLE REPLICA TRIGGER", "ENABLE ALWAYS TRIGGER":
+		return b.enableTriggers(c, t, a)
 	case "TUNE COLUMN":
 		if _, err := column(); err != nil {
 			return err

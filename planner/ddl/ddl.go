@@ -34,6 +34,10 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		st, err = b.createView(s)
 	case *ast.CreateMaterializedView:
 		st, err = b.createMaterializedView(s)
+	case *ast.CreateTrigger:
+		st, err = b.createTrigger(s)
+	case *ast.AlterTrigger:
+		st, err = b.alterTrigger(s)
 	case *ast.Refresh:
 		st, err = b.refresh(s)
 	case *ast.CreateType:

@@ -204,6 +204,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 // is dropped and CASCADE was not said. skipped are the notices of IF EXISTS.
 func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Statement, error) {
 	d.close()
+	d.dependentTriggers()
 	if len(d.blocked) > 0 && !cascade {
 		what := d.targets[0] + " because other objects depend on it"
 		if len(d.targets) > 1 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -59,6 +60,9 @@ func (b *binder) renameTableColumn(t *schema.Table, a *ast.AlterAction) error {
 	if err := renameColumn(t.Columns, t.Name, a.Name, a.To); err != nil {
 		return err
 	}
+	if err := bind.RenameTriggerColumn(t, a.Name, a.To); err != nil {
+		return err
+	}
 	i := old.Column(a.Name)
 	return texts(t, func(text *string) error {
 		s, err := b.ParseStored(old, *text)
@@ -105,6 +109,11 @@ func (b *binder) followRenames(c *bound.Change) error {
 		}
 		if err := texts(n, one); err != nil {
 			return err
+		}
+		for i := range n.Triggers {
+			if err := b.AsTriggerCondition(func() error { return one(&n.Triggers[i].When) }); err != nil {
+				return err
+			}
 		}
 		if changed {
 			*c.Table(t) = *n

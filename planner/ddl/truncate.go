@@ -31,9 +31,18 @@ func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, t := range tr.Tables {
+		triggers, err := b.Triggers(t, schema.OnTruncate, nil)
+		if err != nil {
+			return nil, err
+		}
+		if triggers != nil {
+			tr.Triggers = append(tr.Triggers, physical.TableTriggers{Table: t, Triggers: triggers})
+		}
+	}
 	st := &bound.Statement{Plan: tr, Tag: "TRUNCATE TABLE", Writes: true}
 	if s.Restart {
-		if st, err = b.truncateRestart(tr.Tables); err != nil {
+		if st, err = b.truncateRestart(tr); err != nil {
 			return nil, err
 		}
 	}
@@ -65,9 +74,10 @@ func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along [
 
 // truncateRestart binds TRUNCATE … RESTART IDENTITY: the tables are rewritten without
 // rows, and the sequences that they own begin again in the same change.
-func (b *binder) truncateRestart(tables []*schema.Table) (*bound.Statement, error) {
+func (b *binder) truncateRestart(tr *physical.Truncate) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
-	for i, t := range tables {
+	c.Plan.Triggers = tr.Triggers
+	for i, t := range tr.Tables {
 		n := c.Table(t)
 		w, err := b.rewrite(&alterRows{old: t, table: n})
 		if err != nil {

@@ -178,6 +178,7 @@ type (
 		Checks    []physical.Check
 		Returning []expr.Expr
 		Out       []Col
+		Triggers  *physical.Triggers
 	}
 	// Conflict finds the rows that rows to be inserted collide with; see
 	// physical.Conflict. Row as in Insert. Without Update it gives the input's
@@ -194,6 +195,7 @@ type (
 		Locator  Col
 		Old      []Col
 		Ordinals []int
+		Triggers *physical.Triggers
 	}
 	// Upsert stores new rows where Locator is NULL and new versions of the rows that
 	// it names elsewhere; Row as in Insert. Of MERGE it removes the rows on which Gone,
@@ -208,6 +210,7 @@ type (
 		Checks    []physical.Check
 		Returning []expr.Expr
 		Out       []Col
+		Triggers  *physical.Triggers
 	}
 	// Update stores new versions of the rows that Locator names; Row as in
 	// Insert. Returning may use other columns of the input too.
@@ -225,6 +228,7 @@ type (
 		Checks    []physical.Check
 		Returning []expr.Expr
 		Out       []Col
+		Triggers  *physical.Triggers
 	}
 	// Delete removes the rows that Locator names.
 	Delete struct {
@@ -236,6 +240,7 @@ type (
 		Locator   int
 		Returning []expr.Expr
 		Out       []Col
+		Triggers  *physical.Triggers
 	}
 )
 

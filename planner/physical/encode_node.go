@@ -325,6 +325,7 @@ func (c *coder) node(v *Node) {
 	case *Gather:
 		c.node(&n.Input)
 	case *Insert:
+		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
@@ -332,6 +333,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
 	case *Conflict:
+		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
@@ -345,6 +347,7 @@ func (c *coder) node(v *Node) {
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
 	case *Upsert:
+		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
 		c.bool(&n.Merge)
@@ -353,6 +356,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
 	case *Update:
+		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.ints(&n.Old)
 		c.table(&n.Table)
@@ -368,6 +372,7 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.Columns)
 		c.fields(&n.Out)
 	case *Delete:
+		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.ints(&n.Old)
 		c.table(&n.Table)
@@ -383,6 +388,7 @@ func (c *coder) node(v *Node) {
 		c.bool(&n.IfNotExists)
 		c.bool(&n.NoData)
 	case *Truncate:
+		c.tableTriggers(&n.Triggers)
 		c.tableList(&n.Tables)
 	case *ProjectSet:
 		c.node(&n.Input)
@@ -445,6 +451,7 @@ func (c *coder) node(v *Node) {
 	case *GapFill:
 		c.gapFill(n)
 	case *Change:
+		c.tableTriggers(&n.Triggers)
 		c.change(&n.Change)
 		list(c, &n.Checks, func(k *RowCheck) {
 			c.node(&k.Input)

@@ -289,6 +289,10 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = []RowCheck{{&Input{Out: []Field{}}, RowError{"c", "m", "s", "t", "a", "k", "h"}}}
 			case *[]Rewrite:
 				*x = []Rewrite{{0, &Input{Out: []Field{}}, []expr.Expr{one}, []NewRowCheck{{one, RowError{"c", "m", "s", "t", "a", "k", "h"}}}}}
+			case **Triggers:
+				*x = &Triggers{[]Trigger{{1, schema.OnUpdate, one}}, []expr.Expr{one}, true, true}
+			case *[]TableTriggers:
+				*x = []TableTriggers{{testTables()[0], &Triggers{List: []Trigger{{2, schema.OnTruncate, nil}}}}}
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:

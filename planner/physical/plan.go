@@ -363,6 +363,7 @@ type (
 		Checks    []Check
 		Returning []expr.Expr
 		Out       []Field
+		Triggers  *Triggers
 	}
 	// Conflict is the first half of INSERT … ON CONFLICT. The input's columns begin
 	// with all columns of the table. A row collides with the row that is equal in one
@@ -379,9 +380,10 @@ type (
 		Update   bool
 		// Lock is how the rows in the way are locked before they are read, NoKeyUpdate at least: 0 where
 		// all of them are going to be changed, which locks them.
-		Lock LockStrength
-		Old  []int
-		Out  []Field
+		Lock     LockStrength
+		Old      []int
+		Out      []Field
+		Triggers *Triggers
 	}
 	// Upsert is the second half of ON CONFLICT DO UPDATE: it inserts the rows whose
 	// locator is NULL and stores new versions of the others. Columns and Returning as
@@ -395,6 +397,7 @@ type (
 		Checks    []Check
 		Returning []expr.Expr
 		Out       []Field
+		Triggers  *Triggers
 	}
 	// Update stores new versions. The input's columns are: the locator, all
 	// columns of the table with their new values, then what Returning needs
@@ -409,6 +412,7 @@ type (
 		Checks    []Check
 		Returning []expr.Expr
 		Out       []Field
+		Triggers  *Triggers
 	}
 	// Delete removes rows. The input's columns are the locator, then what
 	// Returning needs.
@@ -419,6 +423,7 @@ type (
 		Derived   []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Returning []expr.Expr
 		Out       []Field
+		Triggers  *Triggers
 	}
 	// Check is a CHECK constraint that rows to be stored must not break. The columns
 	// of Cond are those of the table, by ordinal.
@@ -444,7 +449,10 @@ type (
 		NoData      bool
 	}
 	// Truncate removes all rows of tables.
-	Truncate struct{ Tables []*schema.Table }
+	Truncate struct {
+		Tables   []*schema.Table
+		Triggers []TableTriggers
+	}
 	// Change changes the catalog in one step.
 	Change struct {
 		Change *schema.Change
@@ -455,8 +463,9 @@ type (
 		Rewrites []Rewrite
 		// Answer is the row that the statement gives when all is done, without columns: that of
 		// a function that changes a table. nil for most.
-		Answer []expr.Expr
-		Out    []Field
+		Answer   []expr.Expr
+		Out      []Field
+		Triggers []TableTriggers // of TRUNCATE … RESTART IDENTITY
 	}
 	// Rewrite writes the rows of table number Table of a change anew. Input reads them as
 	// they are and gives them as they will be: the columns of the table, in its order.

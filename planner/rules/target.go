@@ -15,6 +15,9 @@ import (
 func ReadTargetOnce(root logical.Node) logical.Node {
 	switch n := root.(type) {
 	case *logical.Update:
+		if n.Triggers.IsInstead() {
+			return root
+		}
 		c := *n
 		var assigned []int
 		for ordinal, id := range n.Row {
@@ -22,18 +25,21 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 				assigned = append(assigned, ordinal)
 			}
 		}
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil)
 		return &c
 	case *logical.Delete:
+		if n.Triggers.IsInstead() {
+			return root
+		}
 		c := *n
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil, n.OldTime)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil, n.OldTime, n.Triggers != nil)
 		return &c
 	}
 	return root
 }
 
-// readOnce returns the rewritten input of a write, and the write's Old.
-func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int, withTime bool) (_ logical.Node, old []int) {
+// readOnce returns the rewritten input of a write, and the write's Old. Triggers need the whole row.
+func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int, withTime, wholeRow bool) (_ logical.Node, old []int) {
 	target, _ := sourceOf(input, locator)
 	if target == nil {
 		return input, nil
@@ -52,7 +58,7 @@ func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []i
 	var stored []logical.Col
 	old = make([]int, len(target.Table.Columns))
 	for i, ordinal := range target.Ordinals {
-		if slices.Contains(indexed, ordinal) {
+		if wholeRow && ordinal >= 0 || slices.Contains(indexed, ordinal) {
 			old[ordinal], stored = target.Out[i].ID, append(stored, target.Out[i])
 		}
 	}

@@ -186,7 +186,7 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 				return err
 			}
 		}
-		err := f.inner(ctx, set, keys, set.action, func(*vector.Batch) {})
+		err := f.overKeys(ctx, set, keys, set.action, true, func(*vector.Batch) {})
 		if err != nil || f.session.Txn().Snapshot() == 0 {
 			return err
 		}

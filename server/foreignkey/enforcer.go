@@ -52,6 +52,8 @@ type Statement struct {
 	Text   string
 	Types  []types.Type
 	Params []vector.Datum
+	// FiresTriggers is set for referential actions. The removal of expired rows fires none.
+	FiresTriggers bool
 }
 
 // Enforcer enforces the foreign keys for the transactions of one session.
@@ -274,6 +276,9 @@ func (f *Enforcer) SetConstraints(ctx context.Context, st *ast.SetConstraints) e
 				continue
 			}
 			found = true
+			if g := schema.TriggerNamed(t.Triggers, name); g != nil && g.Deferrable {
+				deferrable = true
+			}
 			for i := range t.ForeignKeys {
 				if k := &t.ForeignKeys[i]; k.Name == name && k.Deferrable {
 					deferrable = true

@@ -91,6 +91,11 @@ func (f *Enforcer) eachChunk(set *keySet, t *schema.Table, visit func(keys []int
 
 // inner runs a statement of the server's own over some keys of a set.
 func (f *Enforcer) inner(ctx context.Context, set *keySet, keys []int, text func(k *schema.ForeignKey, from, to *schema.Table) string, each func(*vector.Batch)) error {
+	return f.overKeys(ctx, set, keys, text, false, each)
+}
+
+// overKeys is inner for a statement that may have to fire triggers.
+func (f *Enforcer) overKeys(ctx context.Context, set *keySet, keys []int, text func(k *schema.ForeignKey, from, to *schema.Table) string, firesTriggers bool, each func(*vector.Batch)) error {
 	var given []types.Type
 	var params []vector.Datum
 	var b nested.Builder
@@ -109,7 +114,7 @@ func (f *Enforcer) inner(ctx context.Context, set *keySet, keys []int, text func
 		if k == nil {
 			return Statement{}
 		}
-		return Statement{Text: text(k, from, to), Types: given, Params: params}
+		return Statement{Text: text(k, from, to), Types: given, Params: params, FiresTriggers: firesTriggers}
 	}, each)
 }
 

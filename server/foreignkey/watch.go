@@ -36,14 +36,15 @@ const (
 func (f *Enforcer) Watch(t *schema.Table) write.Keys {
 	w := &watcher{enforcer: f, table: t}
 	for i := range t.ForeignKeys {
-		k := &t.ForeignKeys[i]
-		w.add(keyWatch{bound.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
+		if k := &t.ForeignKeys[i]; !k.ChecksDisabled {
+			w.add(keyWatch{bound.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
+		}
 	}
 	view := f.session.View()
 	for _, id := range t.Referrers {
 		from := view.TableByID(id)
 		for i := 0; from != nil && i < len(from.ForeignKeys); i++ {
-			if k := &from.ForeignKeys[i]; k.Table == t.ID {
+			if k := &from.ForeignKeys[i]; k.Table == t.ID && !k.ActionsDisabled {
 				w.add(keyWatch{bound.ForeignKey{Table: id, ID: k.ID}, k, false, t.Ordinals(k.Referenced)})
 			}
 		}

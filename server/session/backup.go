@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
@@ -165,7 +166,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*bac
 	if _, expires := t.TTL(); !expires && t.RollupID() == 0 {
 		p, _, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) { return backup.CountQuery(now, t) })
 		if err == nil {
-			err = s.runOnce(ctx, p, nil, func(b *vector.Batch) { listing.Rows = vector.At(b.Cols[0], 0).I })
+			err = s.runOnce(ctx, p, foreignkey.Statement{}, func(b *vector.Batch) { listing.Rows = vector.At(b.Cols[0], 0).I })
 		}
 		if err != nil {
 			return nil, err

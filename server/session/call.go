@@ -100,7 +100,7 @@ func (s *Session) runCall(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) 
 	if err := s.checkNotWrittenByCaller(c, changes(plan.Plan, s.view())...); err != nil {
 		return nil, err
 	}
-	if err := s.foreign.CheckNotPending(plan.Plan, plan.Tag); err != nil {
+	if err := s.checkNotPending(plan.Plan, plan.Tag); err != nil {
 		return nil, err
 	}
 	for _, n := range plan.Notices {

@@ -71,7 +71,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 		return err
 	}
 	s.tx.ran++
-	s.foreign.BeginStatement()
+	s.beginStatement()
 	var rows, committed int64
 	defer func() {
 		if err != nil && committed > 0 {
@@ -189,7 +189,7 @@ func (s *Session) commitPiece(ctx context.Context) error {
 func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*plan, error) {
 	s.enter()
 	s.tx.statements, s.tx.ran, s.tx.alone = 1, 1, true
-	s.foreign.BeginStatement()
+	s.beginStatement()
 	p, err := s.settled(ctx, st, last)
 	if err != nil {
 		return nil, err

@@ -150,7 +150,7 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 	}
 	profile := executor.NewProfile()
 	began := time.Now()
-	s.foreign.BeginStatement()
+	s.beginStatement()
 	c, err := s.start(ctx, plan.Prepared, p.params, nil, profile)
 	if err != nil {
 		return nil, err

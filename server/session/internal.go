@@ -54,7 +54,9 @@ func (k keySession) Run(ctx context.Context, statement func() foreignkey.Stateme
 	// A restart of this statement undoes only the functions that it has called itself.
 	outer := s.nest.statement.undo
 	defer func() { s.nest.statement.undo = outer }()
+	events := s.triggers.Mark()
 	for {
+		s.triggers.Undo(events)
 		s.nest.statement.undo = nil
 		each(nil)
 		view := s.view()
@@ -71,7 +73,7 @@ func (k keySession) Run(ctx context.Context, statement func() foreignkey.Stateme
 			continue // something may have another name
 		}
 		if err == nil {
-			err = s.runOnce(ctx, plan, sql.Params, each)
+			err = s.runOnce(ctx, plan, sql, each)
 		}
 		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind {
 			s.tx.behind = true
@@ -88,7 +90,7 @@ func (k keySession) Run(ctx context.Context, statement func() foreignkey.Stateme
 // lockEagerly makes the transaction lock rows as it writes them, even in autocommit.
 func (s *Session) lockEagerly() { s.tx.alone, s.tx.txn.Early = false, true }
 
-func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, each func(*vector.Batch)) error {
+func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement, each func(*vector.Batch)) error {
 	if err := s.mayUseSequences(p); err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, e
 		return err
 	}
 	s.lockEagerly()
-	q, err := s.opContext(ctx, params)
+	q, err := s.opContext(ctx, sql.Params)
 	if err != nil {
 		return err
 	}
@@ -109,6 +111,9 @@ func (s *Session) runOnce(ctx context.Context, p *plan, params []vector.Datum, e
 	// an extension of such a row, which must not then refer to a key that is gone.
 	q.Expiry = time.Time{}
 	env := s.env(executor.Over(t), nil)
+	if !sql.FiresTriggers {
+		env.Triggers = nil
+	}
 	if p.Routines {
 		outer := s.nest.statement.plan
 		defer func() { s.nest.statement.plan = outer }()

@@ -67,7 +67,10 @@ func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
 // endStatement does the work that follows the last row of any statement.
 func (s *Session) endStatement(ctx context.Context) error {
 	s.nest.statement.plan = nil
-	return s.foreign.Enforce(ctx)
+	if err := s.foreign.Enforce(ctx); err != nil {
+		return err
+	}
+	return s.triggers.Fire(ctx)
 }
 
 // undoCalls takes back what the functions of a restarting statement have done besides writing rows.
@@ -95,6 +98,7 @@ func (s *Session) nested(run func() error) error {
 	expiry := tx.expiry
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := s.foreign.Suspend(), s.advisory.Nest()
+	s.triggers.Suspend()
 	s.nest.statement = statementState{outer: &outer}
 	tx.taken, tx.shown, tx.callerWrites = false, nil, nil
 	defer func() {
@@ -106,6 +110,7 @@ func (s *Session) nested(run func() error) error {
 		}
 		resumeAdvisory()
 		s.foreign.Resume(keys)
+		s.triggers.Resume()
 		t.Resume(&suspended)
 	}()
 	return run()
@@ -179,7 +184,7 @@ func (r *nestedRun) streams() bool {
 // attemptNested is attempt for a statement inside a function.
 func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 	r.plan, r.rows, r.count = nil, nil, 0
-	s.foreign.BeginStatement()
+	s.beginStatement()
 	r.prepare()
 	if r.fresh {
 		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
@@ -251,7 +256,7 @@ func (s *Session) mayRunNested(p *plan) error {
 			}
 		}
 	}
-	return s.foreign.CheckNotPending(p.Plan, p.Tag)
+	return s.checkNotPending(p.Plan, p.Tag)
 }
 
 // drainNested takes the rows of a cursor, and closes it.

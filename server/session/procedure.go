@@ -23,7 +23,7 @@ func (s *Session) mayCommit() bool { return s.tx.status == txImplicit && !s.seve
 // doStatement runs a DO that the client has sent.
 func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool, w *pgwire.Writer) error {
 	return s.retry(ctx, p, w, func() error {
-		s.foreign.BeginStatement()
+		s.beginStatement()
 		if err := s.runBlock(ctx, st, s.mayCommit()); err != nil {
 			return err
 		}

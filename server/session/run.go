@@ -184,7 +184,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if err := s.alone(p.statement.ast); err != nil {
 		return err
 	}
-	s.foreign.BeginStatement()
+	s.beginStatement()
 	plan, err := s.beginWithoutExpired(ctx, p.statement)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return err
 	}
 	if plan.DDL {
-		if err := s.foreign.CheckNotPending(plan.Plan, plan.Tag); err != nil {
+		if err := s.checkNotPending(plan.Plan, plan.Tag); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		if s.outdated() {
 			return txn.ErrConflict
 		}
-		if s.foreign.HasChanges() {
+		if s.foreign.HasChanges() || s.triggers.HasEvents() {
 			if err := errors.Join(p.cursor.end(), s.endStatement(ctx)); err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
@@ -138,6 +139,7 @@ type Session struct {
 	temporary     temporary
 	advisory      *txn.Advisory
 	foreign       *foreignkey.Enforcer
+	triggers      *trigger.Queue
 	internal      map[string]*statement // the server's own statements, by text and parameter types
 	random        op.Random
 	restorePlan   *backup.Restore // the plan of fasti restore, which may take several transactions
@@ -160,6 +162,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
 	s.notifications = e.openNotifications(st)
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
+	s.triggers = trigger.NewQueue(triggerSession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
 	switch {

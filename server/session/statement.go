@@ -209,6 +209,7 @@ func planned(stmt ast.Stmt) bool {
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
 		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned,
+		*ast.CreateTrigger, *ast.AlterTrigger,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
 		*ast.CreateFunction, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:

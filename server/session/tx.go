@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -89,6 +90,7 @@ type savepoint struct {
 	catalog catalog.Point
 	saved   settings.Snapshot
 	keys    foreignkey.Deferred
+	events  trigger.Deferred
 	notify  notify.Mark
 	drops   []pendingDrop
 	// statement is the number of the one that made it, in its transaction.
@@ -270,8 +272,11 @@ func (s *Session) Sync(ctx context.Context, failed bool, w *pgwire.Writer) error
 
 // commit commits what is open; after an error it is rolled back.
 func (s *Session) commit(ctx context.Context) error {
+	err := s.triggers.FireDeferred(ctx, true) // first, because their functions may change s.tx
 	t := s.tx
-	err := s.foreign.CheckAtCommit(ctx)
+	if err == nil {
+		err = s.foreign.CheckAtCommit(ctx)
+	}
 	if err == nil {
 		err = s.keepHeld(ctx)
 	}
@@ -281,6 +286,7 @@ func (s *Session) commit(ctx context.Context) error {
 	}
 	s.closePortals()
 	s.foreign.EndTransaction()
+	s.triggers.EndTransaction()
 	if len(t.drops) > 0 {
 		t.txn.KeepTables(s.locksForDrops())
 		defer t.txn.ReleaseTables()
@@ -333,6 +339,7 @@ func (s *Session) discardTransaction() {
 	}
 	s.closePortals()
 	s.foreign.EndTransaction()
+	s.triggers.EndTransaction()
 	s.notifications.RollbackTo(notify.Mark{})
 	s.release()
 	s.restore(s.tx.saved)
@@ -577,7 +584,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 // serves SAVEPOINT, exception handlers, and the restart of a statement that calls functions.
 func (s *Session) newSavepoint() savepoint {
 	p := savepoint{
-		saved: s.vars.Save(), keys: s.foreign.Save(), notify: s.notifications.Mark(), statement: s.tx.statements,
+		saved: s.vars.Save(), keys: s.foreign.Save(), events: s.triggers.Save(), notify: s.notifications.Mark(), statement: s.tx.statements,
 		readOnly: s.tx.readOnly, drops: slices.Clone(s.tx.drops), cursors: s.nest.cursors,
 	}
 	if s.tx.catalog != nil {
@@ -605,6 +612,7 @@ func (s *Session) undoSince(p *savepoint) (catalogChanged bool) {
 	}
 	s.restore(p.saved)
 	s.foreign.Restore(p.keys)
+	s.triggers.Restore(p.events)
 	s.tx.drops = slices.Clone(p.drops)
 	s.notifications.RollbackTo(p.notify)
 	return catalogChanged

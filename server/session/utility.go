@@ -40,7 +40,7 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		tag, err = s.extension(st)
 	case *ast.SetConstraints:
 		s.wantBlock("SET CONSTRAINTS")
-		tag, err = "SET CONSTRAINTS", s.foreign.SetConstraints(ctx, st)
+		tag, err = "SET CONSTRAINTS", s.setConstraints(ctx, st)
 	case *ast.LockTable:
 		tag, err = "LOCK TABLE", s.lock(ctx, st)
 	case *ast.Prepare:

@@ -54,6 +54,8 @@ func (r *Reader) constraintText(w row, pretty bool) string {
 				b.WriteString(" INCLUDE (" + quoteAll(r.columnNames(table, keys[index.integer("indnkeyatts"):])) + ")")
 			}
 		}
+	case 't':
+		b.WriteString("TRIGGER")
 	case 'c':
 		b.WriteString("CHECK (" + laidOut(r.shown(w.text("conbin")), pretty) + ")")
 		if w.bool("connoinherit") {

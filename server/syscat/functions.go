@@ -24,6 +24,8 @@ func functionNamed(name string) code {
 		return (*call).constraintDefinition
 	case "pg_get_indexdef":
 		return (*call).indexDefinition
+	case "pg_get_triggerdef":
+		return (*call).triggerDefinition
 	case "pg_get_viewdef":
 		return (*call).viewDefinition
 	case "pg_get_serial_sequence":
@@ -126,7 +128,7 @@ func functionNamed(name string) code {
 			return vector.BoolDatum(schema.TemporaryNamespace(c.namespaceName(c.oid(0))) && c.oid(0) != c.temporaryOID()), nil
 		}
 	case "pg_trigger_depth":
-		return always(vector.IntDatum(0))
+		return func(c *call) (vector.Datum, error) { return vector.IntDatum(int64(c.session.TriggerDepth())), nil }
 	case "pg_stat_statements_reset":
 		return (*call).resetStatements
 	case "pg_lsn":
@@ -185,7 +187,7 @@ func functionNamed(name string) code {
 	case strings.HasPrefix(name, "pg_stat_get_"):
 		return statistic(name)
 	}
-	// What Fasti has none of: rules, triggers, partitions, statistics objects,
+	// What Fasti has none of: rules, partitions, statistics objects,
 	// write-ahead log positions.
 	return always(vector.NullDatum)
 }

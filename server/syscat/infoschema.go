@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
 )
 
 // informationSources are the views of information_schema. They show what the
@@ -29,9 +30,11 @@ func informationSources() map[string]source {
 				"is_trigger_deletable is_trigger_insertable_into",
 			rows: (*Reader).viewsRows,
 		},
-		"view_table_usage":  {rows: (*Reader).viewTableRows},
-		"view_column_usage": {rows: (*Reader).viewColumnRows},
-		"table_constraints": {rows: (*Reader).tableConstraintRows},
+		"triggers":                 {rows: (*Reader).informationTriggerRows},
+		"triggered_update_columns": {rows: (*Reader).triggeredUpdateColumnRows},
+		"view_table_usage":         {rows: (*Reader).viewTableRows},
+		"view_column_usage":        {rows: (*Reader).viewColumnRows},
+		"table_constraints":        {rows: (*Reader).tableConstraintRows},
 		"key_column_usage": {
 			columns: "constraint_catalog constraint_schema constraint_name table_catalog table_schema table_name column_name ordinal_position " +
 				"position_in_unique_constraint",
@@ -281,8 +284,13 @@ func (r *Reader) viewsRows(e *emitter) error {
 				check = strings.ToUpper(c)
 			}
 		}
+		var instead schema.TriggerEvent
+		if o := r.view.ObjectByID(schema.ObjectID(w.oid("oid"))); o != nil {
+			instead = bind.InsteadEvents(o)
+		}
 		e.add(r.database(), namespace, w.text("relname"), textOrNil(r.viewText(w.oid("oid"), false)), check,
-			events&(eventUpdate|eventDelete) == eventUpdate|eventDelete, events&eventInsert != 0, false, false, false)
+			events&(eventUpdate|eventDelete) == eventUpdate|eventDelete, events&eventInsert != 0,
+			instead&schema.OnUpdate != 0, instead&schema.OnDelete != 0, instead&schema.OnInsert != 0)
 	})
 	return nil
 }

@@ -26,6 +26,10 @@ func catalogSources() map[string]source {
 				"attnotnull atthasdef attidentity attgenerated attisdropped attislocal attcollation attacl",
 			rows: (*Reader).attributeRows,
 		},
+		"pg_trigger": {
+			columns: "oid tgrelid tgname tgfoid tgtype tgenabled tgconstraint tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual tgoldtable tgnewtable",
+			rows:    (*Reader).triggerRows,
+		},
 		"pg_attrdef": {columns: "oid adrelid adnum adbin", rows: (*Reader).defaultRows},
 		"pg_constraint": {
 			columns: "oid conname connamespace contype convalidated conrelid conindid confupdtype confdeltype confmatchtype conislocal connoinherit conkey conbin " +
@@ -176,7 +180,7 @@ func (r *Reader) classRows(e *emitter) error {
 		c := classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
-			triggers: len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
+			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
 			options:  ddl.TableOptions(t), stats: r.samples.Of(t), security: t.RowSecurity,
 		}
 		if m := t.Materialized; m != nil {
@@ -199,7 +203,7 @@ func (r *Reader) classRows(e *emitter) error {
 		id, options := uint32(o.ID), r.viewOptions(o)
 		r.addClass(e, classRow{
 			oid: id, name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: derived(id, partRowType, 0), owner: owner(o.Owner),
-			kind: "v", persistence: persistence(o.Namespace), columns: len(o.View.Columns), rules: true, acl: o.ACL, options: options,
+			kind: "v", triggers: len(o.Triggers) > 0, persistence: persistence(o.Namespace), columns: len(o.View.Columns), rules: true, acl: o.ACL, options: options,
 		})
 	}
 	for _, o := range r.view.Objects(schema.SequenceObject) {
@@ -344,6 +348,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 			r.foreignKeyRow(e, t, &t.ForeignKeys[i])
 		}
 	}
+	r.addTriggerConstraints(e)
 	return nil
 }
 

@@ -148,6 +148,9 @@ func (r *Reader) descriptionRows(e *emitter) error {
 			e.add(oid, class, column, text)
 		}
 	}
+	r.eachTrigger(func(t *schema.Table, g *schema.Trigger) {
+		add(triggerOID(t, g), r.catalogOID("pg_trigger"), 0, g.Comment)
+	})
 	for _, t := range r.userTables() {
 		id := tableOID(t)
 		add(id, relations, 0, t.Comment)
@@ -223,6 +226,7 @@ func (r *Reader) ruleRows(e *emitter) error {
 func (r *Reader) dependRows(e *emitter) error {
 	relations, constraints, namespaces := r.catalogOID("pg_class"), r.catalogOID("pg_constraint"), r.catalogOID("pg_namespace")
 	defaults, rules, kinds := r.catalogOID("pg_attrdef"), r.catalogOID("pg_rewrite"), r.catalogOID("pg_type")
+	r.addTriggerDependencies(e)
 	for _, own := range []schema.ObjectID{schema.FastiNamespace, schema.TimescaleSchema} {
 		e.add(namespaces, uint32(own), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}

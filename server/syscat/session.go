@@ -25,6 +25,8 @@ type Session interface {
 	// AssignedTransactionID returns 0 in that case.
 	TransactionID(ctx context.Context) (uint64, error)
 	AssignedTransactionID() uint64
+	// TriggerDepth returns how many trigger functions are running.
+	TriggerDepth() int
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
 	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.

@@ -103,7 +103,8 @@ type Alter struct {
 //	"RENAME"           To
 //	"RENAME COLUMN", "RENAME CONSTRAINT"  Name, To
 //	"OWNER", "SET SCHEMA"  To
-//	"TRIGGER"          Name, "" for ALL and USER: ENABLE or DISABLE
+//	"ENABLE TRIGGER", "DISABLE TRIGGER"  Name; or To "ALL"; or neither for USER
+//	"ENABLE REPLICA TRIGGER", "ENABLE ALWAYS TRIGGER"  Name
 //	"TUNE COLUMN"      Name, To "STATISTICS", "STORAGE" or "COMPRESSION"; or To "SET" or "RESET" and Options
 //	"CLUSTER ON", "REPLICA IDENTITY"  Name of the index, if any
 //	"SET ACCESS METHOD" to heap

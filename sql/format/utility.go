@@ -126,6 +126,10 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.CreateMaterializedView:
 		return append(dst, s.Source...)
+	case *ast.CreateTrigger:
+		return append(dst, s.Source...)
+	case *ast.AlterTrigger:
+		return append(dst, s.Source...)
 	case *ast.Refresh:
 		return append(dst, s.Source...)
 	case *ast.Do:

@@ -86,6 +86,12 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 		p.ExpectWord(lex.KwTo)
 		a.Kind, a.To = "OWNER", p.roleName()
 		return a, true
+	case p.AcceptWord(lex.KwEnable, lex.KwReplica, lex.KwTrigger):
+		a.Kind, a.Name = "ENABLE REPLICA TRIGGER", p.ColID()
+		return a, true
+	case p.AcceptWord(lex.KwEnable, lex.KwAlways, lex.KwTrigger):
+		a.Kind, a.Name = "ENABLE ALWAYS TRIGGER", p.ColID()
+		return a, true
 	case (p.IsWord(lex.KwEnable) || p.IsWord(lex.KwDisable)) && p.WordAhead(1, lex.KwTrigger):
 		a.Kind = "ENABLE TRIGGER"
 		if p.IsWord(lex.KwDisable) {

@@ -27,6 +27,9 @@ func Statement(c *lex.Cursor, r *translate.Reader) (stmt ast.Stmt, res translate
 
 func (p *parser) statement() ast.Stmt {
 	pos := p.Pos()
+	if stmt := p.triggerStatement(); stmt != nil {
+		return stmt
+	}
 	switch p.Tok().Word {
 	case lex.KwBegin, lex.KwStart, lex.KwCommit, lex.KwEnd, lex.KwRollback, lex.KwAbort, lex.KwSavepoint, lex.KwRelease:
 		return p.transaction()

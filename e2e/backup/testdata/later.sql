@@ -1,2 +1,6 @@
 -- Statements that run after everything.sql. Add one for each new kind of object or property.
 COMMENT ON VIEW spending IS 'by customer';
+CREATE TABLE audited (id int PRIMARY KEY, version int);
+CREATE FUNCTION count_version() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.version := coalesce(OLD.version, 0) + 1; RETURN NEW; END $$;
+CREATE TRIGGER count_version BEFORE INSERT OR UPDATE OF id ON audited FOR EACH ROW WHEN (NEW.id > 0) EXECUTE FUNCTION count_version('a');
+INSERT INTO audited VALUES (1);

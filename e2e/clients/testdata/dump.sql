@@ -46,3 +46,15 @@ CREATE MATERIALIZED VIEW a_total AS SELECT sum(readings), 'ok'::temper AS temper
 CREATE MATERIALIZED VIEW unfilled AS SELECT id FROM people WITH NO DATA;
 COMMENT ON MATERIALIZED VIEW a_total IS 'all readings';
 GRANT SELECT ON a_total TO reader;
+
+-- Triggers are restored after the rows, so they do not fire again.
+CREATE TABLE audited (id int PRIMARY KEY, version int);
+CREATE FUNCTION count_version() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.version := coalesce(NEW.version, 0) + 1; RETURN NEW; END $$;
+CREATE TRIGGER count_version BEFORE INSERT OR UPDATE OF id ON audited FOR EACH ROW WHEN (NEW.id > 0) EXECUTE FUNCTION count_version('it''s', 2);
+CREATE TRIGGER changed AFTER UPDATE ON audited REFERENCING OLD TABLE o FOR EACH ROW WHEN (OLD.* IS DISTINCT FROM NEW.*) EXECUTE FUNCTION count_version();
+CREATE CONSTRAINT TRIGGER late AFTER INSERT ON audited INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION count_version();
+ALTER TABLE audited DISABLE TRIGGER changed, ENABLE ALWAYS TRIGGER late;
+COMMENT ON TRIGGER changed ON audited IS 'unused';
+CREATE VIEW audited_ids AS SELECT id FROM audited;
+CREATE TRIGGER instead INSTEAD OF DELETE ON audited_ids FOR EACH ROW EXECUTE FUNCTION count_version();
+INSERT INTO audited VALUES (1);

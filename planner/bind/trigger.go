@@ -1,0 +1,260 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// ViewAsTable describes a view as a table, for code that needs only its columns and triggers.
+func ViewAsTable(o *schema.Object) *schema.Table {
+	return &schema.Table{
+		ID: schema.TableID(o.ID), Namespace: o.Namespace, Name: o.Name, Owner: o.Owner,
+		Columns: o.View.Columns, Triggers: o.Triggers, Time: -1, Partitions: 1,
+	}
+}
+
+// triggerRows returns the rows OLD and NEW that a WHEN condition sees.
+func (b *Binder) triggerRows(t *schema.Table) []*item {
+	return []*item{b.rowItem(t, "old"), b.rowItem(t, "new")}
+}
+
+// triggerCondition binds a WHEN condition over the ordinals of OLD, followed by those of NEW.
+func (b *Binder) triggerCondition(t *schema.Table, tree ast.Expr) (expr.Expr, error) {
+	old := b.inDefault
+	b.inDefault = true // no parameters
+	defer func() { b.inDefault = old }()
+	rows := b.triggerRows(t)
+	e, err := b.condition(tree, &scope{items: rows, entries: rows, clause: inCheck}, "WHEN")
+	if err != nil {
+		return nil, err
+	}
+	return overRow(clean(e, 0), &item{cols: slices.Concat(rows[0].cols, rows[1].cols)}), nil
+}
+
+// SetTriggerCondition checks the WHEN condition of a new trigger on t, and stores it in g.
+func (b *Binder) SetTriggerCondition(t *schema.Table, g *schema.Trigger, tree ast.Expr) error {
+	if refuseSubqueries(tree, inCheck) != nil {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in trigger WHEN condition")
+	}
+	b.depends = &g.Depends
+	e, err := b.triggerCondition(t, tree)
+	b.depends = nil
+	if err != nil {
+		return err
+	}
+	g.Depends = slices.DeleteFunc(g.Depends, func(d schema.Dependency) bool { return d.ID == schema.ObjectID(t.ID) })
+	for _, place := range expr.Columns(e) {
+		isNew, problem := place >= len(t.Columns), ""
+		switch {
+		case !g.ForEachRow:
+			problem = "statement trigger's WHEN condition cannot reference column values"
+		case !isNew && g.Events&schema.OnInsert != 0:
+			problem = "INSERT trigger's WHEN condition cannot reference OLD values"
+		case isNew && g.Events&schema.OnDelete != 0:
+			problem = "DELETE trigger's WHEN condition cannot reference NEW values"
+		case isNew && g.Timing == schema.Before && t.Columns[place-len(t.Columns)].Generated:
+			problem = "BEFORE trigger's WHEN condition cannot reference NEW generated columns"
+		default:
+			continue
+		}
+		return sqlerr.New(sqlerr.InvalidObjectDefinition, "%s", problem)
+	}
+	// A whole row, as in OLD.* IS DISTINCT FROM NEW.*, depends on no particular column.
+	eachTriggerColumn(tree, func(name *string) {
+		if i := t.Column(*name); i >= 0 && !slices.Contains(g.WhenColumns, t.Columns[i].ID) {
+			g.WhenColumns = append(g.WhenColumns, t.Columns[i].ID)
+		}
+	})
+	return b.AsTriggerCondition(func() (err error) {
+		g.When, err = b.TextToStore(t, tree)
+		return err
+	})
+}
+
+// AsTriggerCondition calls f, within which ParseStored and TextToStore read WHEN conditions.
+func (b *Binder) AsTriggerCondition(f func() error) error {
+	b.inTriggerCondition = true
+	defer func() { b.inTriggerCondition = false }()
+	return f()
+}
+
+// eachTriggerColumn calls f with the column name of each OLD.column and NEW.column in a condition.
+func eachTriggerColumn(tree ast.Expr, f func(name *string)) {
+	ast.Walk(tree, func(n any) bool {
+		if ref, ok := n.(*ast.ColumnRef); ok && len(ref.Parts) == 2 {
+			f(&ref.Parts[1])
+		}
+		return true
+	})
+}
+
+// RenameTriggerColumn renames a column in the WHEN conditions of t.
+func RenameTriggerColumn(t *schema.Table, from, to string) error {
+	for i := range t.Triggers {
+		g := &t.Triggers[i]
+		if len(g.WhenColumns) == 0 {
+			continue
+		}
+		tree, err := parseCondition(t, g)
+		if err != nil {
+			return err
+		}
+		eachTriggerColumn(tree, func(name *string) {
+			if *name == from {
+				*name = to
+			}
+		})
+		g.When = format.Expr(tree)
+	}
+	return nil
+}
+
+func parseCondition(t *schema.Table, g *schema.Trigger) (ast.Expr, error) {
+	tree, err := parse.Expr(g.When)
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.InternalError, "trigger \"%s\" of relation \"%s\": %v", g.Name, t.Name, err)
+	}
+	return tree, nil
+}
+
+// generatesLate reports whether the executor computes the generated columns of t, because a BEFORE
+// trigger may change the columns that they are computed from.
+func generatesLate(t *schema.Table) bool {
+	return hasBeforeRowTrigger(t, schema.OnInsert|schema.OnUpdate)
+}
+
+func hasBeforeRowTrigger(t *schema.Table, events schema.TriggerEvent) bool {
+	return slices.ContainsFunc(t.Triggers, func(g schema.Trigger) bool {
+		return g.Timing == schema.Before && g.ForEachRow && g.Firing != schema.FiresNever && g.Events&events != 0
+	})
+}
+
+// Triggers returns the triggers of t that a statement with the given events can fire, or nil if
+// the statement can ignore triggers. updated are the columns that it assigns.
+func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated []schema.ColumnID) (*physical.Triggers, error) {
+	if len(t.Triggers) == 0 {
+		return nil, nil
+	}
+	// The writer of the table needs no privileges for what its definition names.
+	access := b.Access
+	defer func() { b.Access = access }()
+	plan := &physical.Triggers{Instead: isView(t)}
+	updated = slices.Clone(updated)
+	for i, c := range t.Columns {
+		if !c.Generated || events&(schema.OnInsert|schema.OnUpdate) == 0 {
+			continue
+		}
+		tree, err := parse.Expr(c.Default)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", c.Name, t.Name, err)
+		}
+		e, err := b.GeneratedColumn(tree, t, i)
+		if err != nil {
+			return nil, err
+		}
+		if generatesLate(t) {
+			plan.Generated = append(plan.Generated, e)
+		}
+		// For UPDATE OF, the column counts as assigned if the statement or a trigger may change it.
+		isAssigned := func(from int) bool { return slices.Contains(updated, t.Columns[from].ID) }
+		if hasBeforeRowTrigger(t, schema.OnUpdate) || slices.ContainsFunc(expr.Columns(e), isAssigned) {
+			updated = append(updated, c.ID)
+		}
+	}
+	for i := range t.Triggers {
+		g := &t.Triggers[i]
+		fired := physical.Trigger{Index: i, Events: g.Events & events}
+		if len(g.UpdateOf) > 0 && !slices.ContainsFunc(g.UpdateOf, func(id schema.ColumnID) bool { return slices.Contains(updated, id) }) {
+			fired.Events &^= schema.OnUpdate
+		}
+		if fired.Events == 0 || g.Firing == schema.FiresNever {
+			continue
+		}
+		if g.When != "" {
+			tree, err := parseCondition(t, g)
+			if err == nil {
+				fired.When, err = b.triggerCondition(t, tree)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		plan.List = append(plan.List, fired)
+		b.noteRoutineCall()
+	}
+	if len(plan.List)+len(plan.Generated) == 0 {
+		return nil, nil
+	}
+	return plan, nil
+}
+
+// eventsOf returns the events of a MERGE that needs the given privileges on its target.
+func eventsOf(need schema.Privilege) (events schema.TriggerEvent) {
+	for p, event := range map[schema.Privilege]schema.TriggerEvent{
+		schema.Insert: schema.OnInsert, schema.Update: schema.OnUpdate, schema.Delete: schema.OnDelete,
+	} {
+		if need&p != 0 {
+			events |= event
+		}
+	}
+	return events
+}
+
+// hasInsteadTrigger reports whether triggers carry out a statement on a view. verb is as for target.
+func hasInsteadTrigger(o *schema.Object, verb string) bool {
+	event := map[string]schema.TriggerEvent{"insert into": schema.OnInsert, "update": schema.OnUpdate, "delete from": schema.OnDelete}[verb]
+	return InsteadEvents(o)&event != 0
+}
+
+// InsteadEvents returns the events for which a view has INSTEAD OF triggers.
+func InsteadEvents(o *schema.Object) (events schema.TriggerEvent) {
+	for i := range o.Triggers {
+		if o.Triggers[i].Timing == schema.InsteadOf {
+			events |= o.Triggers[i].Events
+		}
+	}
+	return events
+}
+
+// isView reports whether the target of a write is a result of ViewAsTable.
+func isView(t *schema.Table) bool {
+	return slices.ContainsFunc(t.Triggers, func(g schema.Trigger) bool { return g.Timing == schema.InsteadOf })
+}
+
+// viewRowsToChange is rowsToChange for a view with INSTEAD OF triggers, which is read as in a query.
+func (b *Binder) viewRowsToChange(need schema.Privilege, t *schema.Table, ref *ast.TableRef, more []ast.TableExpr, sc *scope) (*changed, error) {
+	qualified := *ref // so that no WITH query hides the view
+	qualified.Name.Parts = []string{t.Namespace, t.Name}
+	first := len(b.Access)
+	rows, err := b.from([]ast.TableExpr{&qualified}, sc)
+	if err != nil {
+		return nil, err
+	}
+	c := &changed{table: t, scope: sc, item: sc.items[0], locator: b.col("locator", types.Of(types.Tid)), old: []int{}}
+	// The statement needs SELECT only for the columns that it reads.
+	b.Access = slices.Concat(b.Access[:first], slices.DeleteFunc(b.Access[first:], func(a *privilege.Access) bool {
+		return a.Relation == schema.ObjectID(t.ID)
+	}))
+	c.access = b.usesTarget(t, nil, need)
+	p := &logical.Project{Input: rows, Exprs: []expr.Expr{expr.Const{Value: vector.NullDatum, T: c.locator.T}}, Out: []logical.Col{c.locator}}
+	for i := range c.item.cols {
+		col := &c.item.cols[i]
+		out := b.col(col.name, col.t)
+		p.Exprs, p.Out = append(p.Exprs, col.col().Ref()), append(p.Out, out)
+		col.id, c.old = out.ID, append(c.old, out.ID)
+	}
+	c.item.of(c.access, t.Columns)
+	c.node = p
+	return b.joinOthers(c, more)
+}
