@@ -105,6 +105,21 @@ lint: lint-console
 lint-console: $(WEB_MODULES) ## type-check and lint the web console, and check that its bundle is current
 	cd $(WEB) && npm run --silent lint
 
+# The frameworks that e2e/clients runs. The console's linter checks their test programs too.
+CLIENTS = e2e/clients/testdata
+CLIENT_MODULES = $(CLIENTS)/node/node_modules/.package-lock.json
+.PHONY: lint-clients bench-river
+
+$(CLIENT_MODULES): $(CLIENTS)/node/package-lock.json
+	@command -v npm >/dev/null || bash e2e/deps.sh
+	cd $(CLIENTS)/node && npm ci --ignore-scripts
+
+deps: $(CLIENT_MODULES)
+lint: lint-clients
+lint-clients: deps
+	cd $(CLIENTS)/node && $(CURDIR)/$(WEB)/node_modules/.bin/biome ci --colors=off --error-on-warnings
+	/usr/bin/python3 -m pyflakes $(CLIENTS)/django
+
 test-console: deps test-binary ## the web console's tests, in headless Chromium
 	cd $(WEB) && npm test --silent
 
@@ -178,6 +193,9 @@ bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over
 .PHONY: bench-backup
 bench-backup: deps ## backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestBackupRate -bench-report -v -count 1 -timeout 30m
+
+bench-river: deps ## the job queue River inserts and works 100,000 jobs, beside PostgreSQL 15
+	FASTI_BUILD=release $(GO) test ./e2e/bench -run TestRiverRate -bench-report -v -count 1 -timeout 30m
 
 bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
 	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need besides Go, when it is missing: psql, PostgreSQL 15
-# as the oracle, two Python drivers, postgres_exporter, Node.js and Chromium for the web console,
+# as the oracle, Python drivers and Django, postgres_exporter, Node.js and Chromium for the web console,
 # and a C compiler for the race detector (Debian or Ubuntu).
 set -euo pipefail
 # The S3 server of e2e/backup. Debian's rclone is too old to have "serve s3".
@@ -17,6 +17,7 @@ command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)
 /usr/bin/python3 -c 'import asyncpg' 2>/dev/null || want+=(python3-asyncpg)
 /usr/bin/python3 -c 'import psycopg' 2>/dev/null || want+=(python3-psycopg)
+/usr/bin/python3 -c 'import django, psycopg2, pyflakes' 2>/dev/null || want+=(python3-django python3-psycopg2 python3-pyflakes)
 command -v npm >/dev/null || want+=(nodejs npm)
 command -v "${CHROMIUM:-chromium}" >/dev/null || want+=(chromium)
 command -v gcc >/dev/null || want+=(gcc libc6-dev)

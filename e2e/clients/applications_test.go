@@ -1,0 +1,55 @@
+package clients
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// startForApplication starts Fasti and returns its connection string. With -record it starts
+// PostgreSQL instead, to confirm what a test expects.
+func startForApplication(t *testing.T) string {
+	if *record {
+		return fastitest.StartPostgres(t)
+	}
+	return fastitest.Start(t, "--memory").DSN()
+}
+
+// TestApplications runs programs that take an unchanged framework through its installation, its work
+// and its clean-up. Each program checks its own results.
+func TestApplications(t *testing.T) {
+	for _, app := range []struct {
+		name, dir string
+		command   []string
+		success   string
+	}{
+		{"graphile-worker", "node", []string{"node", "graphile-worker.js"}, "^ok\n$"},
+		{"sequelize", "node", []string{"node", "sequelize.js"}, "^ok\n$"},
+		{"postgres.js", "node", []string{"node", "postgres.js"}, "^ok\n$"},
+		// Debian's packages are for this interpreter, not for another one on the PATH.
+		{"django", "django", []string{"/usr/bin/python3", "-B", "-m", "django", "test", "--noinput", "--settings", "settings"}, `Ran 6 tests .*\s+OK\n`},
+	} {
+		t.Run(app.name, func(t *testing.T) {
+			server, err := pgconn.ParseConfig(startForApplication(t))
+			require.NoError(t, err)
+			// A program that misses a job or a notification would wait for ever.
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+			defer cancel()
+			cmd := exec.CommandContext(ctx, app.command[0], app.command[1:]...)
+			cmd.Dir = "testdata/" + app.dir
+			cmd.Env = append(os.Environ(),
+				"PGHOST="+server.Host, "PGPORT="+strconv.Itoa(int(server.Port)), "PGUSER="+server.User, "PGDATABASE="+server.Database)
+			out, err := cmd.CombinedOutput()
+			require.NoError(t, err, "%s\n(make deps installs the frameworks)", out)
+			require.Regexp(t, app.success, string(out))
+		})
+	}
+}
