@@ -82,13 +82,13 @@ func TestRowAndTransactionCounters(t *testing.T) {
 		BEGIN; UPDATE parent SET v = 2; ROLLBACK;`)
 	require.Equal(t, "23505", code(t, s.Connect(t), "INSERT INTO parent VALUES (3)"))
 	require.Equal(t, "7|2|7|4|4\nchild|2|0|2\nparent|5|4|2", answers(t, s, `
-		SELECT xact_commit, xact_rollback, tup_inserted, tup_updated, tup_deleted FROM pg_stat_database;
+		SELECT xact_commit, xact_rollback, tup_inserted, tup_updated, tup_deleted FROM pg_stat_database WHERE datname = 'fasti';
 		SELECT relname, n_tup_ins, n_tup_upd, n_tup_del FROM pg_stat_user_tables ORDER BY 1`))
 
 	// The scan reads three rows, and each of the first two queries returns one.
-	require.Equal(t, "1\n3|2", answers(t, s, `SELECT tup_returned AS read, tup_fetched AS sent FROM pg_stat_database \gset
+	require.Equal(t, "1\n3|2", answers(t, s, `SELECT tup_returned AS read, tup_fetched AS sent FROM pg_stat_database WHERE datname = 'fasti' \gset
 		SELECT count(*) FROM parent WHERE id % 2 = 0;
-		SELECT tup_returned - :read, tup_fetched - :sent FROM pg_stat_database`))
+		SELECT tup_returned - :read, tup_fetched - :sent FROM pg_stat_database WHERE datname = 'fasti'`))
 
 	response, err := http.Post("http://"+s.HTTP+"/write", "text/plain", strings.NewReader("cpu,host=a v=1 1000\ncpu,host=b v=2 1000\n"))
 	require.NoError(t, err)

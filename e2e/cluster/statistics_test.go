@@ -18,11 +18,11 @@ func TestStatisticsOfAllNodes(t *testing.T) {
 	const inserts = "SELECT query, calls, rows FROM pg_stat_statements WHERE query ^@ 'INSERT'"
 	for _, n := range nodes {
 		n.await("INSERT INTO t VALUES ($1), ($2)|2|4", inserts)
-		n.await("4|4", "SELECT n_tup_ins, tup_inserted FROM pg_stat_user_tables, pg_stat_database")
+		n.await("4|4", "SELECT n_tup_ins, tup_inserted FROM pg_stat_user_tables, pg_stat_database WHERE datname = 'fasti'")
 	}
 	// The first node scans the rows for the gateway.
 	require.Equal(t, "19", nodes[1].run("SELECT sum(id) FROM t"))
-	nodes[1].await("t", "SELECT tup_returned >= 4 FROM pg_stat_database")
+	nodes[1].await("t", "SELECT tup_returned >= 4 FROM pg_stat_database WHERE datname = 'fasti'")
 
 	nodes[1].run("SELECT pg_stat_statements_reset()")
 	require.Empty(t, nodes[0].run(inserts))

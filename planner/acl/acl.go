@@ -23,7 +23,13 @@ func Bind(r *resolve.Resolver, stmt ast.Stmt) (st *bound.Statement, ok bool, err
 		st, err = b.grant(s)
 	case *ast.DefaultPrivileges:
 		st, err = b.defaultPrivileges(s)
+	case *ast.CreateDatabase:
+		st, err = b.createDatabase(s)
 	case *ast.Drop:
+		if s.Kind == "DATABASE" {
+			st, err = b.dropDatabase(s)
+			break
+		}
 		if s.Kind != "ROLE" {
 			return nil, false, nil
 		}

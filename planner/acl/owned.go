@@ -81,7 +81,7 @@ func (b *binder) dependentOnRole(id schema.ObjectID) []string {
 			lines = append(lines, "privileges for "+h.what)
 		}
 	}
-	return lines
+	return append(lines, b.dependentInOtherDatabases(id)...)
 }
 
 // ownedRoles resolves the roles of DROP OWNED or REASSIGN OWNED and checks that the current role
@@ -153,7 +153,7 @@ func RevokeOwned(r *resolve.Resolver, c *bound.Change, s *ast.Owned) (owned []Ow
 		o := b.View().ObjectByID(h.id)
 		switch {
 		case slices.Contains(roles, h.owner) && h.column == 0 && o != nil && o.Kind == schema.DatabaseObject:
-			return nil, sqlerr.NotSupported("DROP OWNED of a database's owner")
+			// As in PostgreSQL, DROP OWNED drops no databases.
 		case slices.Contains(roles, h.owner) && h.column == 0:
 			owned = append(owned, OwnedObject{h.id, h.what})
 		case slices.ContainsFunc(roles, func(r schema.ObjectID) bool { return names(h.acl, r) }):

@@ -50,6 +50,10 @@ func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
 	case !b.CanCreateRoles():
 		return nil, resolve.PermissionError("permission denied to create role")
 	}
+	if s.IfNotExists && b.View().Object(schema.RoleObject, "", s.Name) != nil {
+		st.Notice("role \"%s\" already exists, skipping", s.Name)
+		return st, nil
+	}
 	if err := b.newRoleName(s.Name); err != nil {
 		return nil, err
 	}

@@ -29,12 +29,6 @@ func (b *binder) roleSetting(c *bound.Change, o *schema.Object, x ast.RoleOption
 	return err
 }
 
-// alterDatabase binds ALTER DATABASE … SET and RESET.
-func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
-	c := bound.NewChange(b.View())
-	return c.Statement("ALTER DATABASE"), b.databaseSetting(c, 0, s.Name.Parts[0], s.Actions[0].Setting)
-}
-
 // databaseSetting applies SET or RESET to what sessions of a role, 0 for all, begin with
 // in a database.
 func (b *binder) databaseSetting(c *bound.Change, role schema.ObjectID, database string, s *ast.SetVar) error {

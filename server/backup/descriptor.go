@@ -71,6 +71,25 @@ func (d descriptor) namespace() string {
 	return d.object.Namespace
 }
 
+// database returns the ID of the database that d is in, or 0 if all databases share d.
+func (d descriptor) database() schema.ObjectID {
+	switch {
+	case d.table != nil:
+		return d.table.DatabaseID()
+	case catalog.IsShared(d.object):
+		return 0
+	}
+	return d.object.DatabaseID()
+}
+
+func (d descriptor) moveTo(database schema.ObjectID) {
+	if d.table != nil {
+		d.table.Database = schema.StoredDatabase(database)
+	} else {
+		d.object.Database = schema.StoredDatabase(database)
+	}
+}
+
 // partOf returns the table or view together with which d is dropped, or 0.
 func (d descriptor) partOf() schema.ObjectID {
 	switch {

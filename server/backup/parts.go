@@ -140,7 +140,7 @@ func (p *planner) divide(stored []descriptor, c *Catalog) []*Part {
 // A complete restore also drops the schema that an earlier attempt has left.
 func (p *planner) markIncomplete(parts []*Part) {
 	first, last := &parts[0].Change, &parts[len(parts)-1].Change
-	marker := p.Catalog.Object(schema.NamespaceObject, "", IncompleteSchema)
+	marker := p.home.Object(schema.NamespaceObject, "", IncompleteSchema)
 	inMarker := func(d descriptor) bool { return d.namespace() == IncompleteSchema }
 	isMarker := func(o *schema.Object) bool { return o.Kind == schema.NamespaceObject && o.Name == IncompleteSchema }
 	switch {
@@ -150,7 +150,7 @@ func (p *planner) markIncomplete(parts []*Part) {
 		return
 	case marker == nil:
 		marker = &schema.Object{
-			ID: p.ids[markerID], Kind: schema.NamespaceObject, Name: IncompleteSchema,
+			ID: p.ids[markerID], Database: schema.StoredDatabase(p.home.DatabaseID()), Kind: schema.NamespaceObject, Name: IncompleteSchema,
 			Comment: "fasti restore has not finished, so tables are missing",
 		}
 		first.Objects = append(first.Objects, marker)

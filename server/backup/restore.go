@@ -15,6 +15,7 @@ import (
 
 // Target is the cluster into which a backup is restored.
 type Target struct {
+	// Catalog is the view of the session's database, which receives a single restored table.
 	Catalog *catalog.View
 	Level   uint32
 	// User is the current role. It owns a single restored table whose owner does not exist.
@@ -43,6 +44,8 @@ type Part struct {
 type planner struct {
 	Target
 	def Definition
+	// home is the view of the session's database. For a whole backup, Catalog shows all databases.
+	home *catalog.View
 	// wanted are the descriptors to restore. They are decoded copies, which the planner changes.
 	wanted []descriptor
 	// ids maps the IDs in the backup to those in the target.
@@ -65,16 +68,16 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 			WithHint("Upgrade all nodes first.")
 	}
 	p := &planner{
-		Target: target, def: def, wanted: all, ids: map[schema.ObjectID]schema.ObjectID{},
+		Target: target, home: target.Catalog, def: def, wanted: all, ids: map[schema.ObjectID]schema.ObjectID{},
 		kept: map[schema.ObjectID]bool{}, dropped: map[schema.ObjectID]schema.ObjectID{},
 	}
 	for _, d := range all {
 		forgetStorage(d)
 	}
-	if def.Table != 0 {
-		if err := p.selectTable(); err != nil {
-			return nil, err
-		}
+	if def.Table == 0 {
+		p.Catalog = p.home.All()
+	} else if err := p.selectTable(); err != nil {
+		return nil, err
 	}
 	if err := p.matchNames(); err != nil {
 		return nil, err
@@ -107,6 +110,12 @@ func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 	if err != nil {
 		return nil, nil, errInvalid("%v", err)
 	}
+	for i, o := range change.Objects {
+		// Earlier releases left out the owner and the privileges of the unchanged schema public.
+		if o.ID == schema.PublicNamespace && o.Version == 0 {
+			change.Objects[i] = catalog.PublicSchema(o.ID, schema.FirstDatabase)
+		}
+	}
 	all := descriptorsOf(change.Tables, change.Objects)
 	byID := map[schema.ObjectID]descriptor{}
 	for _, d := range all {
@@ -121,6 +130,9 @@ func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 				err = errInvalid("%s needs the missing object %d", d, id)
 			}
 		})
+		if id := d.database(); id != 0 && !byID[id].is(schema.DatabaseObject) {
+			err = errInvalid("%s is in the missing database %d", d, id)
+		}
 		if r := d.object.Rollup(); r != nil {
 			rows, state, source := byID[schema.ObjectID(r.Rows)].table, byID[schema.ObjectID(r.State)].table, byID[r.Source]
 			if rows == nil || !rows.StoresRollup() || state == nil || source.table == nil && source.object.Rollup() == nil {
@@ -159,22 +171,24 @@ func forgetStorage(d descriptor) {
 
 // existing returns what has the name of d in the target.
 func (p *planner) existing(d descriptor) descriptor {
+	if d.database() != 0 && p.ids[d.database()] == 0 {
+		return descriptor{} // its database is new
+	}
+	view := p.Catalog.In(p.ids[d.database()])
 	switch o := d.object; {
 	case d.table != nil:
-		return lookUp(p.Catalog, p.Catalog.Relation(d.table.Namespace, d.table.Name))
+		return lookUp(view, view.Relation(d.table.Namespace, d.table.Name))
 	case o.Kind.Relation():
-		return lookUp(p.Catalog, p.Catalog.Relation(o.Namespace, o.Name))
-	case o.Kind == schema.DatabaseObject && isFixed(o.ID):
-		return lookUp(p.Catalog, o.ID)
+		return lookUp(view, view.Relation(o.Namespace, o.Name))
 	case o.Kind == schema.DefaultsObject:
 		// The name consists of IDs. It matches nothing while the role or the schema is new.
 		role, namespace, letter := schema.DefaultsOf(o)
 		if p.ids[role] == 0 || namespace != 0 && p.ids[namespace] == 0 {
 			return descriptor{}
 		}
-		return descriptor{object: p.Catalog.Object(o.Kind, "", schema.DefaultsName(p.ids[role], p.ids[namespace], letter))}
+		return descriptor{object: view.Object(o.Kind, "", schema.DefaultsName(p.ids[role], p.ids[namespace], letter))}
 	default:
-		return descriptor{object: p.Catalog.Object(o.Kind, o.Namespace, o.Name)}
+		return descriptor{object: view.Object(o.Kind, o.Namespace, o.Name)}
 	}
 }
 
@@ -183,12 +197,16 @@ const maxListed = 10
 
 // matchNames decides for each name that is taken whether the existing object is used or dropped.
 func (p *planner) matchNames() error {
-	// Roles and schemas come first, because default privileges are named after them.
+	// Databases come first, because they contain the other names. Roles and schemas follow, because
+	// default privileges are named after them.
 	rank := func(d descriptor) int {
-		if d.is(schema.RoleObject) || d.is(schema.NamespaceObject) {
+		switch {
+		case d.is(schema.DatabaseObject):
 			return 0
+		case d.is(schema.RoleObject), d.is(schema.NamespaceObject):
+			return 1
 		}
-		return 1
+		return 2
 	}
 	slices.SortStableFunc(p.wanted, func(a, b descriptor) int { return rank(a) - rank(b) })
 	var conflicts []string
@@ -302,13 +320,14 @@ func (p *planner) assignIDs() error {
 // translate puts the target's IDs into the wanted descriptors, and returns those to store.
 func (p *planner) translate() (stored []descriptor, err error) {
 	for _, d := range p.wanted {
-		isKept := p.kept[d.id()]
+		isKept, database := p.kept[d.id()], p.ids[d.database()]
 		d.renumber(func(id schema.ObjectID) schema.ObjectID {
 			if isFixed(id) {
 				return cmp.Or(p.ids[id], id)
 			}
 			return p.ids[id]
 		})
+		d.moveTo(database)
 		if d.table != nil {
 			// Renumber names the tables of a continuous aggregate after their view.
 			(&schema.Change{Tables: []*schema.Table{d.table}}).Renumber(nil)

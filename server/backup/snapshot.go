@@ -45,17 +45,34 @@ func allObjects(view *catalog.View) (all []*schema.Object) {
 	return all
 }
 
+// unusedDatabases returns which of postgres and the templates are as in a new cluster. A backup
+// leaves them out, so that earlier releases can restore it during an upgrade.
+func unusedDatabases(view *catalog.View) map[schema.ObjectID]bool {
+	unused := map[schema.ObjectID]bool{schema.PostgresDatabase: true, schema.Template0Database: true, schema.Template1Database: true}
+	for _, d := range descriptorsOf(view.Tables(), allObjects(view)) {
+		if d.table != nil || d.object.Version > 0 {
+			delete(unused, d.id())
+			delete(unused, d.database())
+		}
+	}
+	return unused
+}
+
 // Summarize returns the answer to StepSnapshot. position returns the state of a sequence. Sequences
 // are not transactional, so they may be ahead of the snapshot, but they are never behind it.
-func (s *Snapshot) Summarize(database string, position func(schema.ObjectID) (last int64, called bool, err error)) (*Summary, error) {
+func (s *Snapshot) Summarize(position func(schema.ObjectID) (last int64, called bool, err error)) (*Summary, error) {
 	summary := &Summary{Cluster: s.Cluster.ClusterID(), Timestamp: s.Timestamp}
 	c := Catalog{Level: s.Cluster.Level()}
 	var all schema.Change
+	unused := unusedDatabases(s.Catalog)
 	for _, o := range allObjects(s.Catalog) {
 		if _, err := treatmentOf(o.Kind); err != nil {
 			return nil, err
 		}
 		if schema.TemporaryNamespace(o.Namespace) || o.Kind == schema.NamespaceObject && schema.TemporaryNamespace(o.Name) {
+			continue
+		}
+		if unused[o.ID] || unused[o.Database] {
 			continue
 		}
 		all.Objects = append(all.Objects, o)
@@ -76,6 +93,7 @@ func (s *Snapshot) Summarize(database string, position func(schema.ObjectID) (la
 			return nil, errTableChanged(t)
 		}
 		all.Tables = append(all.Tables, t)
+		database := s.Catalog.ObjectByID(t.DatabaseID()).Name
 		if view := s.Catalog.ObjectByID(t.RollupID()); t.StoresRollup() {
 			summary.Tables = append(summary.Tables, TableName{t.ID, database, view.Namespace, view.Name})
 		} else if t.RollupID() == 0 {

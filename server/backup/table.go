@@ -28,6 +28,7 @@ func (p *planner) selectTable() error {
 	case t.Materialized != nil || t.RollupID() != 0:
 		return sqlerr.NotSupported("restoring a materialized view or a continuous aggregate without its sources")
 	}
+	p.ids[root.database()] = p.home.DatabaseID()
 	// The rows of other tables are from another time, so a foreign key to them might not hold.
 	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k schema.ForeignKey) bool {
 		if k.Table != t.ID {
@@ -49,8 +50,8 @@ func (p *planner) selectTable() error {
 	p.wanted = nil
 	var add func(d descriptor)
 	add = func(d descriptor) {
-		// The rows of other tables are not restored, and neither are roles.
-		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.table != nil && d.table != t {
+		// The rows of other tables are not restored, and neither are roles and databases.
+		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.is(schema.DatabaseObject) || d.table != nil && d.table != t {
 			return
 		}
 		selected[d.id()], p.wanted = true, append(p.wanted, d)
@@ -59,7 +60,7 @@ func (p *planner) selectTable() error {
 		}
 		d.eachID(func(id schema.ObjectID) { add(byID[id]) })
 		for _, other := range all {
-			if other.is(schema.NamespaceObject) && other.object.Name == d.namespace() {
+			if other.is(schema.NamespaceObject) && other.database() == d.database() && other.object.Name == d.namespace() {
 				add(other)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -54,7 +55,7 @@ func connect(ctx context.Context, db Database, user string, settings map[string]
 	c := &connection{db: db, conn: conn, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.frontend.SetMaxBodyLen(maxMessageBytes)
 	c.stopWatching = context.AfterFunc(ctx, func() { _ = conn.Close() })
-	parameters := map[string]string{"user": user, "application_name": "fasti console", "client_encoding": "UTF8"}
+	parameters := map[string]string{"user": user, "database": catalog.DefaultDatabase, "application_name": "fasti console", "client_encoding": "UTF8"}
 	maps.Copy(parameters, settings)
 	c.frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters})
 	response := newResponse(0)

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -49,7 +50,7 @@ func dueIndexOf(t *schema.Table) (dueIndex, bool) {
 	}
 	x := dueIndex{
 		storage: t.Storage(), id: d.Index.ID, clock: schema.Deadline{Unit: d.Unit}, timeType: t.Columns[d.Column].Type,
-		channel: truncate(t.Name+"_due", maxChannel), // as LISTEN truncates the identifier
+		channel: notify.ChannelPrefix(t.Database) + truncate(t.Name+"_due", maxChannel), // as LISTEN truncates the identifier
 	}
 	if d.By >= 0 {
 		x.hasBy, x.byType = true, t.Columns[d.By].Type

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Activity lists the sessions of this node. It is safe for concurrent use, and its size is bounded
@@ -23,7 +24,8 @@ func NewActivity() *Activity { return &Activity{backends: map[uint32]*Backend{}}
 type Identity struct {
 	PID            uint32
 	User, Database string
-	Client         netip.AddrPort // zero for a Unix socket
+	DatabaseID     schema.ObjectID // 0 from nodes of earlier releases
+	Client         netip.AddrPort  // zero for a Unix socket
 	Start          time.Time
 }
 
@@ -115,7 +117,7 @@ func (a *Activity) list(f filter) (list []*Backend) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, b := range a.backends {
-		if (f.PID == 0 || b.PID == f.PID) && (f.User == "" || b.User == f.User) {
+		if (f.PID == 0 || b.PID == f.PID) && (f.User == "" || b.User == f.User) && (f.Database == 0 || b.DatabaseID == f.Database) {
 			list = append(list, b)
 		}
 	}
@@ -124,6 +126,7 @@ func (a *Activity) list(f filter) (list []*Backend) {
 
 // filter selects sessions. The zero value selects all.
 type filter struct {
-	PID  uint32
-	User string
+	PID      uint32
+	User     string
+	Database schema.ObjectID
 }

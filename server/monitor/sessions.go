@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // maxQueryText is how many bytes of a statement's text are shown. Without a limit, a few large
@@ -27,6 +29,12 @@ func (m *Monitor) CountSessions(ctx context.Context, user string) (n int) {
 		n += len(list)
 	}
 	return n
+}
+
+// SessionsIn returns the sessions of all answering nodes that are connected to a database.
+func (m *Monitor) SessionsIn(ctx context.Context, database schema.ObjectID) (all []Session, silent []*NodeError) {
+	lists, silent := m.sessions.askAll(ctx, viewTimeout, filter{Database: database})
+	return slices.Concat(lists...), silent
 }
 
 // Find returns the session with a process id, or nil if there is none. It returns a *NodeError if

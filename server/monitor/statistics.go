@@ -16,8 +16,8 @@ var ErrUpgrading = errors.New("monitor: the cluster has not been upgraded yet")
 
 // Counters is what the nodes have counted since each of them started.
 type Counters struct {
-	Totals stats.Totals
-	Tables map[schema.TableID]stats.TableTotals
+	Databases map[schema.ObjectID]stats.Totals
+	Tables    map[schema.TableID]stats.TableTotals
 }
 
 func (m *Monitor) isUpgrading() bool { return m.opts.Cluster.View().Level() < cluster.LevelStatistics }
@@ -30,9 +30,12 @@ func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeErr
 		return sum, nil
 	}
 	all, silent := m.counters.askAll(ctx, viewTimeout, struct{}{})
+	sum.Databases = map[schema.ObjectID]stats.Totals{}
 	sum.Tables = map[schema.TableID]stats.TableTotals{}
 	for i := range all {
-		sum.Totals.Add(&all[i].Totals)
+		for id, t := range all[i].Databases {
+			stats.AddTo(sum.Databases, id, &t)
+		}
 		for id, t := range all[i].Tables {
 			sum.Tables[id] = sum.Tables[id].Plus(t)
 		}
@@ -41,7 +44,7 @@ func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeErr
 }
 
 func (m *Monitor) localCounters(context.Context, struct{}) (Counters, error) {
-	return Counters{m.opts.Stats.Totals(), m.opts.Stats.Tables()}, nil
+	return Counters{m.opts.Stats.Databases(), m.opts.Stats.Tables()}, nil
 }
 
 // Statements merges the statement statistics of all nodes that answer, ordered by key. ResetAt is
@@ -68,7 +71,7 @@ func (m *Monitor) Statements(ctx context.Context) (merged stats.Statements, sile
 		}
 	}
 	slices.SortFunc(merged.Entries, func(a, b stats.Entry) int {
-		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Fingerprint, b.Fingerprint))
+		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Database, b.Database), cmp.Compare(a.Fingerprint, b.Fingerprint))
 	})
 	return merged, silent, nil
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/ingest"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -30,7 +29,7 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 // ingestDatabase is a coordinator as package ingest sees it.
 type ingestDatabase struct{ c *coordinator }
 
-func (d ingestDatabase) View() *catalog.View               { return d.c.catalog.View().In(schema.FirstDatabase) }
+func (d ingestDatabase) View() *catalog.View               { return d.c.catalog.View() }
 func (d ingestDatabase) CatchUp(ctx context.Context) error { return d.c.engine.CatchUp(ctx) }
 
 func (d ingestDatabase) Authenticate(ctx context.Context, c pgwire.Credentials) (bool, error) {

@@ -52,6 +52,9 @@ func (j *janitor) pass(ctx context.Context) error {
 	if err := errors.Join(c.db.FinishDecisions(ctx), c.catalog.SweepDrafts(ctx), n.sweepTemporary(ctx, c, 0)); err != nil {
 		return err
 	}
+	if _, err := c.catalog.PurgeDatabases(ctx); err != nil {
+		return err
+	}
 	abandoned, err := c.catalog.Abandoned(ctx, n.cluster.View().Tables())
 	if err != nil {
 		return err

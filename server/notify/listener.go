@@ -25,6 +25,8 @@ type batch struct {
 // Client is the connection of a listening session. Its functions are called with the hub's lock
 // held, so they must not block.
 type Client struct {
+	// ChannelPrefix identifies the client's database; see the function of that name.
+	ChannelPrefix string
 	// Wake is called when a notification has arrived for Session.Deliver.
 	Wake func()
 	// Disconnect ends the connection, because it may have missed a notification for the given reason.

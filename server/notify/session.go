@@ -59,14 +59,29 @@ func (s *Session) Close() {
 }
 
 // Channels returns the channels that the session listens on. The caller must not change the slice.
-func (s *Session) Channels() []string { return s.channels }
+func (s *Session) Channels() []string {
+	if s.client.ChannelPrefix == "" {
+		return s.channels
+	}
+	names := make([]string, len(s.channels))
+	for i, channel := range s.channels {
+		names[i] = channel[len(s.client.ChannelPrefix):]
+	}
+	return names
+}
+
+// IsListening reports whether the session listens on a channel.
+func (s *Session) IsListening() bool { return len(s.channels) > 0 }
 
 // Deliver calls send for each notification that is waiting now, oldest first, until send fails.
 func (s *Session) Deliver(send func(Notification) error) error {
 	if s.listener == nil {
 		return nil
 	}
-	return s.listener.drain(send)
+	return s.listener.drain(func(n Notification) error {
+		n.Channel = n.Channel[len(s.client.ChannelPrefix):]
+		return send(n)
+	})
 }
 
 // Listen subscribes to a channel when the transaction commits.
@@ -85,6 +100,9 @@ func (s *Session) addChange(c change) error {
 	defer s.mu.Unlock()
 	if !c.listen && len(s.channels) == 0 && len(s.changes) == 0 {
 		return nil // connection pools do this on every release
+	}
+	if c.channel != "" { // "" stands for all channels
+		c.channel = s.client.ChannelPrefix + c.channel
 	}
 	if err := s.reserve(entryBytes + len(c.channel)); err != nil {
 		return err
@@ -109,6 +127,7 @@ func (s *Session) Notify(channel, payload string) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	channel = s.client.ChannelPrefix + channel
 	n := Notification{Channel: channel, Payload: payload, PID: s.pid}
 	if _, ok := s.sent[n]; ok {
 		return nil

@@ -104,17 +104,17 @@ func (c *copier) copyRows(ctx context.Context, b *vector.Batch) (err error) {
 
 func (c *copier) setAside(ctx context.Context, row *vector.Batch) error {
 	if c.duplicates == nil {
-		view, like := c.node.Catalog.View(), &schema.Table{Namespace: c.old.Namespace}
+		view, like := c.node.Catalog.View().In(c.old.Database), &schema.Table{Namespace: c.old.Namespace}
 		for n := 1; like.Name == "" || view.Relation(like.Namespace, like.Name) != 0; n++ {
 			// The precision keeps the name within 63 bytes, even if every character has four.
 			if like.Name = fmt.Sprintf("%s_duplicates%d", c.old.Name, n); len(like.Name) > 63 {
 				like.Name = fmt.Sprintf("%.10s_duplicates%d", c.old.Name, n)
 			}
 		}
-		if _, err := c.query(ctx, "CREATE TABLE "+quoteTable(like)+" (LIKE "+quoteTable(c.old)+")"); err != nil {
+		if _, err := c.query(ctx, c.old, "CREATE TABLE "+quoteTable(like)+" (LIKE "+quoteTable(c.old)+")"); err != nil {
 			return err
 		}
-		c.duplicates = c.node.Catalog.View().Table(like.Namespace, like.Name)
+		c.duplicates = c.node.Catalog.View().In(c.old.Database).Table(like.Namespace, like.Name)
 	}
 	c.duplicateRows++
 	return c.insert(ctx, c.duplicates, row)

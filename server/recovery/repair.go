@@ -39,8 +39,9 @@ type Node struct {
 // may have stopped at a different moment.
 type repair struct {
 	*plan
-	node *Node
-	sql  *pgconn.PgConn // nil until the first statement
+	node        *Node
+	sql         *pgconn.PgConn  // nil until the first statement
+	sqlDatabase schema.ObjectID // that sql is connected to
 }
 
 func (r *repair) run(ctx context.Context) error {
@@ -149,7 +150,7 @@ func (r *repair) verifyForeignKeys(ctx context.Context) error {
 			if key.NotValid {
 				continue
 			}
-			_, err := r.query(ctx, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
+			_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
 			if err == nil {
 				continue
 			}
@@ -199,10 +200,10 @@ func (r *repair) invalidateRollups(ctx context.Context) error {
 	return nil
 }
 
-// query runs one statement as a superuser, and returns its rows as text.
-func (r *repair) query(ctx context.Context, sql string) ([][][]byte, error) {
-	if r.sql == nil {
-		if err := r.connect(ctx); err != nil {
+// query runs one statement as a superuser in the database of t, and returns its rows as text.
+func (r *repair) query(ctx context.Context, t *schema.Table, sql string) ([][][]byte, error) {
+	if r.sql == nil || r.sqlDatabase != t.DatabaseID() {
+		if err := r.connect(ctx, r.node.Catalog.Object(t.DatabaseID())); err != nil {
 			return nil, fmt.Errorf("open a session: %w", err)
 		}
 	}
@@ -213,7 +214,24 @@ func (r *repair) query(ctx context.Context, sql string) ([][][]byte, error) {
 	return result.Rows, nil
 }
 
-func (r *repair) connect(ctx context.Context) error {
+// connect replaces r.sql with a session in a database.
+func (r *repair) connect(ctx context.Context, database *schema.Object) (err error) {
+	if r.sql != nil {
+		_ = r.sql.Close(ctx)
+	}
+	if database.Options.RefusesConnections {
+		// The option is checked only at the login, and no client can reach this node yet.
+		store := func(o *schema.Object) error {
+			_, err := r.node.Catalog.Apply(ctx, &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{o}})
+			return err
+		}
+		opened := database.Clone()
+		opened.Options.RefusesConnections = false
+		if err := store(opened); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, store(database)) }()
+	}
 	// The connection never leaves the process. These settings keep the environment's from applying.
 	c, err := pgconn.ParseConfig("host=127.0.0.1 port=5433 sslmode=disable target_session_attrs=any")
 	if err != nil {
@@ -229,7 +247,7 @@ func (r *repair) connect(ctx context.Context) error {
 	if c.User == "" {
 		return errors.New("no superuser may log in")
 	}
-	c.Database = view.ObjectByID(schema.FirstDatabase).Name
+	c.Database, r.sqlDatabase = database.Name, database.ID
 	c.RuntimeParams = map[string]string{
 		"statement_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
 		"default_transaction_isolation": "read committed", "client_encoding": "UTF8",

@@ -235,14 +235,17 @@ func formatTime(t *schema.Table, us int64) string {
 
 // describeTable names a table as its users know it.
 func describeTable(view *catalog.View, t *schema.Table) string {
-	o := view.ObjectByID(t.RollupID())
+	o, where := view.ObjectByID(t.RollupID()), ""
+	if database := view.ObjectByID(t.DatabaseID()); database != nil && database.Name != catalog.DefaultDatabase {
+		where = " in database " + printable(database.Name)
+	}
 	switch {
 	case o == nil:
-		return "table " + printable(t.Namespace+"."+t.Name)
+		return "table " + printable(t.Namespace+"."+t.Name) + where
 	case t.StoresRollup():
-		return "continuous aggregate " + printable(o.Namespace+"."+o.Name) + " (computed again, except where its source was dropped)"
+		return "continuous aggregate " + printable(o.Namespace+"."+o.Name) + where + " (computed again, except where its source was dropped)"
 	}
-	return "state of continuous aggregate " + printable(o.Namespace+"."+o.Name) + " (says where its source was dropped)"
+	return "state of continuous aggregate " + printable(o.Namespace+"."+o.Name) + where + " (says where its source was dropped)"
 }
 
 // printable quotes a name that has control characters, which a terminal would interpret.

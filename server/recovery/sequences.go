@@ -51,7 +51,7 @@ func (r *repair) furthestValues(ctx context.Context, view *catalog.View, o *sche
 			if !uses || o.Sequence.Cycle || !slices.Contains([]types.ID{types.Int2, types.Int4, types.Int8}, c.Type.ID) {
 				continue
 			}
-			rows, err := r.query(ctx, fmt.Sprintf("SELECT pg_catalog.%s(%s) FROM %s WHERE %[2]s BETWEEN '%[4]d'::int8 AND '%[5]d'::int8",
+			rows, err := r.query(ctx, t, fmt.Sprintf("SELECT pg_catalog.%s(%s) FROM %s WHERE %[2]s BETWEEN '%[4]d'::int8 AND '%[5]d'::int8",
 				aggregate, lex.QuoteIdent(c.Name), quoteTable(t), o.Sequence.Min, o.Sequence.Max))
 			if err != nil {
 				return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/function"
@@ -64,6 +65,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		case 2:
 			key = txn.AdvisoryKey{N: args[0].I<<32 | int64(uint32(args[1].I)), Pair: true}
 		}
+		key.Database = schema.StoredDatabase(f.s.databaseID)
 		a := f.s.advisory
 		switch {
 		case sig.Name == "pg_advisory_unlock_all":

@@ -100,7 +100,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, erro
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.
-	view := s.view()
+	view := s.view().All()
 	t, err := s.data(ctx)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,8 @@ func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, erro
 		return nil, err
 	}
 	s.tx.backup = snapshot
-	return snapshot.Summarize(s.database, func(id schema.ObjectID) (int64, bool, error) {
+	return snapshot.Summarize(func(id schema.ObjectID) (int64, bool, error) {
+		defer s.visitDatabase(view.ObjectByID(id).Database)()
 		last, called, err := s.sequences.State(ctx, uint32(id))
 		if err != nil && s.view().ObjectByID(id) == nil {
 			err = backup.ErrChanged("the catalog")
@@ -158,6 +159,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*bac
 	if err != nil {
 		return nil, err
 	}
+	defer s.visitDatabase(t.Database)()
 	snapshot := s.tx.backup
 	listing := &backup.Listing{Signature: snapshot.Signature(t), Rows: -1}
 	if t.Materialized != nil && !t.Materialized.Populated {
@@ -187,6 +189,7 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	if err != nil {
 		return 0, err
 	}
+	defer s.visitDatabase(t.Database)()
 	options, err := copyio.ParseOptions(nil, false, s.Encoding())
 	if err != nil {
 		return 0, err

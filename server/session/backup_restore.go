@@ -84,9 +84,9 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.tx.wrote, s.tx.catalog = true, s.engine.Catalog.BeginIn(s.databaseID)
+	s.tx.wrote, s.tx.catalog = true, s.engine.Catalog.Begin() // the descriptors name their databases
 	s.lockEagerly()
-	for _, storage := range changes(&physical.Change{Change: &part.Change}, s.view()) {
+	for _, storage := range changes(&physical.Change{Change: &part.Change}, s.view().All()) {
 		if err := t.ChangeTable(ctx, storage); err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		return nil, err
 	}
 	// The plan was made before the locks were held, and perhaps several transactions ago.
-	if err := part.CheckDrops(s.view()); err != nil {
+	if err := part.CheckDrops(s.view().All()); err != nil {
 		return nil, err
 	}
 	if err := s.tx.catalog.ApplyReserved(ctx, &part.Change); err != nil {
@@ -107,9 +107,12 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	}
 	for _, state := range part.Sequences {
 		// A sequence may stand outside its bounds after ALTER SEQUENCE, which setval would refuse.
-		q := s.view().ObjectByID(state.ID).Sequence
-		last := min(max(state.Last, q.Min), q.Max)
-		if err := s.sequences.Set(ctx, uint32(state.ID), last, state.Called || last != state.Last); err != nil {
+		o := s.view().All().ObjectByID(state.ID)
+		last := min(max(state.Last, o.Sequence.Min), o.Sequence.Max)
+		leave := s.visitDatabase(o.Database)
+		err := s.sequences.Set(ctx, uint32(state.ID), last, state.Called || last != state.Last)
+		leave()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -117,7 +120,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		if t, err = s.data(ctx); err != nil {
 			return nil, err
 		}
-		if err := s.engine.Rollups.RestoreFrozen(ctx, t, s.view(), rollup.FrozenRange(f)); err != nil {
+		if err := s.engine.Rollups.RestoreFrozen(ctx, t, s.view().All(), rollup.FrozenRange(f)); err != nil {
 			return nil, err
 		}
 	}
@@ -142,10 +145,11 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	if part == nil || part.Tables[id] == 0 {
 		return 0, errBackupProtocol("the table is not being restored")
 	}
-	table := s.view().TableByID(part.Tables[id])
+	table := s.view().All().TableByID(part.Tables[id])
 	if delete(part.Tables, id); table == nil {
 		return 0, errBackupProtocol("the table has been dropped")
 	}
+	defer s.visitDatabase(table.Database)()
 	derived, err := planner.Derived(s.view(), table)
 	if err != nil {
 		return 0, err

@@ -22,7 +22,7 @@ const endTimeout = time.Minute
 // has changed.
 func (s *Session) view() *catalog.View {
 	if s.tx.catalog != nil {
-		return s.tx.catalog.View()
+		return s.tx.catalog.View().In(s.databaseID)
 	}
 	return s.engine.Catalog.View().In(s.databaseID)
 }
@@ -148,6 +148,7 @@ func (s *Session) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) err
 		return err
 	}
 	s.remove(gone)
+	s.purgeDroppedDatabase()
 	return nil
 }
 
@@ -194,6 +195,12 @@ func (s *Session) alone(stmt ast.Stmt) error {
 	case *ast.CreateIndex:
 		if stmt.Concurrently {
 			what = "CREATE INDEX CONCURRENTLY"
+		}
+	case *ast.CreateDatabase:
+		what = "CREATE DATABASE"
+	case *ast.Drop:
+		if stmt.Kind == "DATABASE" {
+			what = "DROP DATABASE"
 		}
 	case *ast.DropIndex:
 		if stmt.Concurrently {

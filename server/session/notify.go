@@ -10,13 +10,14 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
 )
 
-func (e *Engine) openNotifications(st pgwire.Startup) *notify.Session {
+func (e *Engine) openNotifications(st pgwire.Startup, database schema.ObjectID) *notify.Session {
 	return e.Notifications.NewSession(st.PID, e.Epoch, notify.Client{
-		Wake: st.Wake,
+		Wake: st.Wake, ChannelPrefix: notify.ChannelPrefix(database),
 		Disconnect: func(reason string) {
 			st.Terminate("terminating connection because it may have missed a notification", reason)
 		},
@@ -24,7 +25,7 @@ func (e *Engine) openNotifications(st pgwire.Startup) *notify.Session {
 }
 
 // Listening reports whether the session listens on a channel.
-func (s *Session) Listening() bool { return len(s.notifications.Channels()) > 0 }
+func (s *Session) Listening() bool { return s.notifications.IsListening() }
 
 // Deliver sends the notifications that are waiting.
 func (s *Session) Deliver(w *pgwire.Writer) {

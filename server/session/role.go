@@ -37,6 +37,9 @@ func (s *Session) authority() (*authority, error) {
 	if s.rights.view == view && s.rights.epoch == s.epoch {
 		return &s.rights, nil
 	}
+	if view.Database() == nil {
+		return nil, errNoDatabase(s.database)
+	}
 	a := authority{view: view, epoch: s.epoch}
 	find := func(name string) (*schema.Object, error) {
 		if o := s.known(view, name); o != nil {
@@ -225,27 +228,19 @@ func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error)
 	case o.Role.Limit >= 0 && !o.Role.Superuser && e.Monitor.CountSessions(ctx, user) >= o.Role.Limit:
 		return nil, sqlerr.New(sqlerr.TooManyConnections, "too many connections for role \"%s\"", user)
 	}
-	if database := view.Object(schema.DatabaseObject, "", DefaultDatabase); database != nil {
-		if have, _ := privilege.Rights(view, o.ID, privilege.Object(database)); have&schema.Connect == 0 {
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for database \"%s\"", DefaultDatabase).
-				WithDetail("User does not have CONNECT privilege.")
-		}
-	}
 	return o, nil
 }
 
 // settingsOf returns the settings, name=value each, with which sessions of a role begin;
 // the last of a name counts, as in process_settings of PostgreSQL.
-func (e *Engine) settingsOf(role *schema.Object) []string {
+func settingsOf(database, role *schema.Object) []string {
 	var all, own []string
-	if database := e.Catalog.View().Object(schema.DatabaseObject, "", DefaultDatabase); database != nil {
-		for _, s := range database.Settings {
-			switch s.Role {
-			case 0:
-				all = append(all, s.Text)
-			case role.ID:
-				own = append(own, s.Text)
-			}
+	for _, s := range database.Settings {
+		switch s.Role {
+		case 0:
+			all = append(all, s.Text)
+		case role.ID:
+			own = append(own, s.Text)
 		}
 	}
 	return slices.Concat(all, role.Role.Settings, own)

@@ -193,6 +193,9 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return err
 	}
 	if plan.DDL {
+		if err := s.vacateDatabase(ctx, p.statement.ast); err != nil {
+			return err
+		}
 		if err := s.checkNotPending(plan.Plan, plan.Tag); err != nil {
 			return err
 		}

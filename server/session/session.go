@@ -52,7 +52,7 @@ const (
 )
 
 // DefaultDatabase is the database of a new cluster.
-const DefaultDatabase = "fasti"
+const DefaultDatabase = catalog.DefaultDatabase
 
 // Engine is what all sessions of a node share.
 type Engine struct {
@@ -143,8 +143,10 @@ type Session struct {
 	internal      map[string]*statement // the server's own statements, by text and parameter types
 	random        op.Random
 	restorePlan   *backup.Restore // the plan of fasti restore, which may take several transactions
-	recorder      *stats.Recorder
-	taggedRows    int64 // that the current run of a portal has reported to the client
+	// droppedDatabase is the database of the last DROP DATABASE, until its contents are removed.
+	droppedDatabase *schema.Object
+	recorder        *stats.Recorder
+	taggedRows      int64 // that the current run of a portal has reported to the client
 	// txID is what txid_current returns in this transaction, and 0 before its first call.
 	txID atomic.Uint64
 }
@@ -154,30 +156,31 @@ var _ pgwire.Handler = (*Session)(nil)
 // Open makes the session of a connection; status tells the client a setting.
 func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
 	s := &Session{
-		engine: e, user: st.User, database: st.Database, pid: st.PID,
+		engine: e, user: st.User, pid: st.PID,
 		vars:       e.Settings.NewVariables(),
 		statements: map[string]*statement{},
 		portals:    map[string]*portal{},
 	}
 	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
-	s.notifications = e.openNotifications(st)
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
 	s.triggers = trigger.NewQueue(triggerSession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
-	switch {
-	case st.Database == DefaultDatabase:
-	case st.Database == st.User: // what psql asks for when told nothing
-		s.database = DefaultDatabase
-	default:
-		return nil, sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", st.Database)
-	}
-	role, err := e.admit(ctx, st.User)
+	database, err := e.findDatabase(st.Database, st.User)
 	if err != nil {
 		return nil, err
 	}
+	role, err := e.admit(ctx, st.User)
+	if err == nil {
+		err = e.checkMayConnect(ctx, database, role)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.database, s.databaseID = database.Name, database.ID
+	s.notifications = e.openNotifications(st, database.ID)
 	s.assumed = map[string]schema.ObjectID{role.Name: role.ID}
-	if err := s.applyStartupSettings(role, st.Parameters); err != nil {
+	if err := s.applyStartupSettings(database, role, st.Parameters); err != nil {
 		return nil, err
 	}
 	s.told = s.reported()
@@ -190,19 +193,19 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		status(name, s.told[name])
 	}
 	s.backend = &monitor.Backend{
-		Identity:  monitor.Identity{PID: s.pid, User: s.user, Database: s.database, Client: st.Client, Start: e.Clock()},
+		Identity:  monitor.Identity{PID: s.pid, User: s.user, Database: s.database, DatabaseID: s.databaseID, Client: st.Client, Start: e.Clock()},
 		Interrupt: st.Interrupt, Advisory: s.advisory,
 	}
 	s.server = st.Server
 	s.backend.SetApplication(s.vars.Values().ApplicationName)
 	e.Activity.Add(s.backend)
-	s.recorder = e.Stats.NewRecorder()
+	s.recorder = e.Stats.NewRecorder(s.databaseID)
 	return s, nil
 }
 
 // applyStartupSettings sets the role's default parameters, and then those that the client sent.
-func (s *Session) applyStartupSettings(role *schema.Object, parameters map[string]string) error {
-	for _, setting := range append([]string{"session_authorization=" + s.user}, s.engine.settingsOf(role)...) {
+func (s *Session) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
+	for _, setting := range append([]string{"session_authorization=" + s.user}, settingsOf(database, role)...) {
 		name, text, _ := strings.Cut(setting, "=")
 		if err := s.vars.Set(settings.Startup, name, text); err != nil {
 			return err
@@ -247,6 +250,7 @@ func (s *Session) Close() {
 	s.notifications.Close()
 	s.closeTemporary()
 	s.recorder.Close()
+	s.engine.Stats.ForgetDatabases(func(id schema.ObjectID) bool { return s.engine.Catalog.Object(id) != nil })
 	s.engine.Activity.Remove(s.backend)
 }
 

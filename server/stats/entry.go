@@ -11,6 +11,7 @@ import (
 type Key struct {
 	Role        schema.ObjectID
 	Fingerprint uint64
+	Database    schema.ObjectID
 }
 
 // Entry sums up the successful executions of one statement by one role.

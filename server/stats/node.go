@@ -31,6 +31,8 @@ type Node struct {
 	mu        sync.Mutex
 	recorders map[*Recorder]struct{}
 	ended     Totals // of the sessions that have ended
+	// databases divides ended by database. ForgetDatabases bounds it.
+	databases map[schema.ObjectID]Totals
 	tables    map[schema.TableID]TableTotals
 	pruneAt   int // bounds len(tables): twice the tables that existed at the last pruning
 	entries   map[Key]*rankedEntry
@@ -50,7 +52,7 @@ type rankedEntry struct {
 func New(tableExists func(schema.TableID) bool) *Node {
 	return &Node{
 		tableExists: tableExists, recorders: map[*Recorder]struct{}{}, tables: map[schema.TableID]TableTotals{},
-		pruneAt: minTablesToPrune, entries: map[Key]*rankedEntry{}, resetAt: time.Now(),
+		databases: map[schema.ObjectID]Totals{}, pruneAt: minTablesToPrune, entries: map[Key]*rankedEntry{}, resetAt: time.Now(),
 	}
 }
 
@@ -66,6 +68,37 @@ func (n *Node) Totals() Totals {
 		r.mu.Unlock()
 	}
 	return sum
+}
+
+// Databases returns Totals for each database. The rows that this node has read for other nodes count
+// for schema.FirstDatabase, because a fragment does not name its database.
+func (n *Node) Databases() map[schema.ObjectID]Totals {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	sums := map[schema.ObjectID]Totals{schema.FirstDatabase: {RowsRead: uint64(n.Fragments.Read())}}
+	for id, t := range n.databases {
+		AddTo(sums, id, &t)
+	}
+	for r := range n.recorders {
+		r.mu.Lock()
+		AddTo(sums, r.database, &r.totals)
+		r.mu.Unlock()
+	}
+	return sums
+}
+
+// ForgetDatabases removes the counts of the databases that have been dropped.
+func (n *Node) ForgetDatabases(exists func(schema.ObjectID) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.databases, func(id schema.ObjectID, _ Totals) bool { return !exists(id) })
+}
+
+// AddTo adds t to the totals of a database.
+func AddTo(sums map[schema.ObjectID]Totals, database schema.ObjectID, t *Totals) {
+	sum := sums[database]
+	sum.Add(t)
+	sums[database] = sum
 }
 
 // Tables returns the changed rows of each table that has any.
@@ -102,7 +135,8 @@ func (n *Node) ResetStatements(match Key) {
 	defer n.mu.Unlock()
 	n.collectAll()
 	maps.DeleteFunc(n.entries, func(k Key, _ *rankedEntry) bool {
-		return (match.Role == 0 || match.Role == k.Role) && (match.Fingerprint == 0 || match.Fingerprint == k.Fingerprint)
+		return (match.Role == 0 || match.Role == k.Role) && (match.Fingerprint == 0 || match.Fingerprint == k.Fingerprint) &&
+			(match.Database == 0 || match.Database == k.Database)
 	})
 	if match == (Key{}) {
 		n.evictions, n.resetAt = 0, time.Now()

@@ -19,7 +19,8 @@ type Recorder struct {
 	// Rows is where the session's operators count. Record empties it.
 	Rows op.RowCounts
 
-	node *Node
+	node     *Node
+	database schema.ObjectID
 
 	mu      sync.Mutex // guards the fields below against readers of the node
 	totals  Totals
@@ -28,8 +29,8 @@ type Recorder struct {
 }
 
 // NewRecorder counts a new session and returns its recorder, which must be closed.
-func (n *Node) NewRecorder() *Recorder {
-	r := &Recorder{node: n, totals: Totals{Sessions: 1}, entries: map[Key]*Entry{}, tables: map[schema.TableID]TableTotals{}}
+func (n *Node) NewRecorder(database schema.ObjectID) *Recorder {
+	r := &Recorder{node: n, database: database, totals: Totals{Sessions: 1}, entries: map[Key]*Entry{}, tables: map[schema.TableID]TableTotals{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.recorders[r] = struct{}{}
@@ -43,6 +44,7 @@ func (r *Recorder) Close() {
 	defer n.mu.Unlock()
 	n.collect(r)
 	n.ended.Add(&r.totals)
+	AddTo(n.databases, r.database, &r.totals)
 	delete(n.recorders, r)
 }
 
@@ -112,7 +114,7 @@ func (r *Recorder) addToEntry(s *Statement, x Execution) {
 	if s.Fingerprint == 0 {
 		return
 	}
-	key := Key{x.Role, s.Fingerprint}
+	key := Key{x.Role, s.Fingerprint, r.database}
 	e := r.entries[key]
 	if e == nil {
 		e = &Entry{Key: key, Text: s.Normalized()}

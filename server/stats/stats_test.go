@@ -19,7 +19,7 @@ func newNode() *Node { return New(func(id schema.TableID) bool { return id == 1 
 func TestEntrySumsUpExecutions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := newNode()
-		recorders := []*Recorder{n.NewRecorder(), n.NewRecorder()}
+		recorders := []*Recorder{n.NewRecorder(0), n.NewRecorder(0)}
 		durations := rapid.SliceOfN(rapid.Int64Range(0, int64(time.Hour)), 1, 50).Draw(t, "durations")
 		want := Entry{Key: Key{7, 1}, Text: "SELECT $1", Min: math.MaxInt64}
 		for _, ns := range durations {
@@ -51,7 +51,7 @@ func TestTotalsOfConcurrentSessions(t *testing.T) {
 	var all sync.WaitGroup
 	for range sessions {
 		all.Go(func() {
-			r := n.NewRecorder()
+			r := n.NewRecorder(0)
 			defer r.Close()
 			for i := range each {
 				r.Rows.AddRead(3)
@@ -77,7 +77,7 @@ func TestTotalsOfConcurrentSessions(t *testing.T) {
 
 func TestMemoryIsBounded(t *testing.T) {
 	n := newNode()
-	r := n.NewRecorder()
+	r := n.NewRecorder(0)
 	for range 10 {
 		r.Record(&Statement{Fingerprint: 1, Source: "frequent"}, Execution{})
 	}
@@ -106,12 +106,12 @@ func recordOne(r *Recorder, s *Statement) {
 }
 
 func TestRecordDoesNotAllocate(t *testing.T) {
-	r, s := newNode().NewRecorder(), &Statement{Fingerprint: 1, Source: "UPDATE t SET a = 1"}
+	r, s := newNode().NewRecorder(0), &Statement{Fingerprint: 1, Source: "UPDATE t SET a = 1"}
 	require.Zero(t, testing.AllocsPerRun(100, func() { recordOne(r, s) }))
 }
 
 func BenchmarkRecord(b *testing.B) {
-	r, s := newNode().NewRecorder(), &Statement{Fingerprint: 1, Source: "UPDATE t SET a = 1"}
+	r, s := newNode().NewRecorder(0), &Statement{Fingerprint: 1, Source: "UPDATE t SET a = 1"}
 	for b.Loop() {
 		recordOne(r, s)
 	}

@@ -44,18 +44,17 @@ func (r *Reader) counters() monitor.Counters {
 }
 
 func (r *Reader) databaseStatisticRows(e *emitter) error {
-	sessions, t := r.sessions(), r.counters().Totals
-	var active time.Duration
-	for i := range t.Kinds {
-		active += t.Kinds[i].Time
+	totals, sessions := r.counters().Databases, map[string]int{}
+	for _, s := range r.sessions() {
+		sessions[s.Database]++
 	}
 	r.each("pg_database", func(w row) {
-		// Sessions can connect to only one database. The others are templates.
-		if w.text("datname") != r.q.Session.Database {
-			e.add(w.oid("oid"), w.text("datname"), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
-			return
+		t := totals[schema.ObjectID(w.oid("oid"))]
+		var active time.Duration
+		for i := range t.Kinds {
+			active += t.Kinds[i].Time
 		}
-		e.add(w.oid("oid"), w.text("datname"), len(sessions), t.Commits, t.Rollbacks, t.RowsRead, t.RowsReturned,
+		e.add(w.oid("oid"), w.text("datname"), sessions[w.text("datname")], t.Commits, t.Rollbacks, t.RowsRead, t.RowsReturned,
 			t.RowsInserted, t.RowsUpdated, t.RowsDeleted, 0, t.Deadlocks, milliseconds(float64(active)), t.Sessions)
 	})
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/monitor"
 )
 
@@ -23,16 +24,17 @@ func (r *Reader) lockRows(e *emitter) error {
 	seen := map[monitor.Lock]bool{}
 	for _, l := range locks {
 		var relation, transaction, class, object, parts, pid any
-		database := any(r.databaseOID(r.q.Session.Database))
+		database := any(uint32(r.view.DatabaseID()))
 		switch l.Kind {
 		case monitor.RelationLock:
 			// A table that is being rewritten has two storages. A table that another transaction is
 			// creating is not in the catalog, and its storage has the table's future OID.
 			if t := cmp.Or(r.view.Stored(l.Storage), r.Tables.catalog.Stored(l.Storage)); t != nil {
-				l.Storage = t.ID
+				l.Storage, database = t.ID, uint32(t.DatabaseID())
 			}
 			relation = uint32(l.Storage)
 		case monitor.AdvisoryLock:
+			database = uint32(cmp.Or(l.Key.Database, schema.FirstDatabase))
 			class, object, parts = uint32(l.Key.N>>32), uint32(l.Key.N), 1
 			if l.Key.Pair {
 				parts = 2

@@ -146,14 +146,20 @@ func (r *Reader) hypertableSize(oid uint32) (vector.Datum, error) {
 }
 
 func (c *call) databaseSize() (vector.Datum, error) {
+	var database *schema.Object
 	if c.textual(0) {
-		if len(c.findText("pg_database", "datname", c.text(0))) == 0 {
+		if database = c.view.DatabaseNamed(c.text(0)); database == nil {
 			return vector.NullDatum, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", c.text(0))
 		}
-	} else if !c.byOID("pg_database", c.oid(0)).ok() {
+	} else if database = c.view.ObjectByID(schema.ObjectID(c.oid(0))); database == nil || database.Kind != schema.DatabaseObject {
 		return vector.NullDatum, nil
 	}
-	return c.bytes(0)
+	usage, err := c.monitor.Usage(c.q.Go, monitor.Query{Disk: true})
+	var size int64
+	for _, t := range c.view.In(database.ID).Tables() {
+		size += usage.Tables[t.Storage()].Size()
+	}
+	return vector.IntDatum(size), err
 }
 
 func (c *call) tablespaceSize() (vector.Datum, error) {

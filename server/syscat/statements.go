@@ -54,14 +54,13 @@ func (r *Reader) statementStatisticRows(e *emitter) error {
 		watcher = schema.ObjectID(w.oid("oid"))
 	}
 	seesAll := watcher != 0 && privilege.Inherits(r.view, watcher, schema.ReadAllStats)
-	database := r.databaseOID(r.q.Session.Database)
 	for _, s := range all.Entries {
 		var id, text any = nil, hiddenQuery
 		if seesAll || s.Role == watcher {
 			id, text = int64(s.Fingerprint), s.Text
 		}
 		row := []any{
-			uint32(s.Role), database, true, id, text, 0, 0, 0, 0, 0, 0,
+			uint32(s.Role), uint32(s.Database), true, id, text, 0, 0, 0, 0, 0, 0,
 			s.Calls, milliseconds(float64(s.Total)), milliseconds(float64(s.Min)), milliseconds(float64(s.Max)),
 			milliseconds(s.Mean()), milliseconds(s.StandardDeviation()), s.Rows,
 		}
@@ -89,10 +88,7 @@ func (c *call) resetStatements() (vector.Datum, error) {
 		return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
 	}
 	void := vector.StringDatum("")
-	if database := c.oid(1); database != 0 && database != c.databaseOID(c.q.Session.Database) {
-		return void, nil
-	}
-	silent, err := c.monitor.ResetStatements(c.q.Go, stats.Key{Role: schema.ObjectID(c.oid(0)), Fingerprint: uint64(c.number(2))})
+	silent, err := c.monitor.ResetStatements(c.q.Go, stats.Key{Role: schema.ObjectID(c.oid(0)), Database: schema.ObjectID(c.oid(1)), Fingerprint: uint64(c.number(2))})
 	if err != nil {
 		return vector.NullDatum, errStatementsUpgrading()
 	}

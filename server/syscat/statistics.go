@@ -101,6 +101,11 @@ func (r *Reader) buildRows(e *emitter) error {
 			return err
 		}
 		database := r.q.Session.Database
+		if t := r.view.All().TableByID(b.Table); t != nil {
+			if o := r.view.ObjectByID(t.DatabaseID()); o != nil {
+				database = o.Name
+			}
+		}
 		e.add(pid, r.databaseOID(database), database, uint32(b.Table), index, command, phase, max(rows, b.Rows), b.Rows)
 	}
 	return nil

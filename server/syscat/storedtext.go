@@ -75,7 +75,7 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 			name = c.Next().Text
 		}
 		done = c.PrevEnd()
-		if d := r.view.TypeDefByID(ref.ID); d != nil {
+		if d := r.view.TypeDefByID(ref.ID); d != nil && ref.Columns == nil { // a reference to a relation has columns
 			b.WriteString(r.displayName(classType, r.byOID("pg_type", d.OID)))
 			continue
 		}

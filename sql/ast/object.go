@@ -18,6 +18,7 @@ type Drop struct {
 	Names    []Name
 	IfExists bool
 	Cascade  bool
+	Force    bool // of a database
 	Source   string
 }
 
@@ -138,12 +139,13 @@ type AlterAction struct {
 
 // CreateRole is CREATE ROLE, USER or GROUP; with Alter, ALTER ROLE.
 type CreateRole struct {
-	Pos     int
-	Kind    string // "ROLE", "USER" or "GROUP", as written
-	Alter   bool
-	Name    string // "" for ALTER ROLE ALL
-	Options []RoleOption
-	Source  string
+	Pos         int
+	Kind        string // "ROLE", "USER" or "GROUP", as written
+	Alter       bool
+	IfNotExists bool   // Cockroach's
+	Name        string // "" for ALTER ROLE ALL
+	Options     []RoleOption
+	Source      string
 }
 
 // RoleOption is one option of a role. Kind is

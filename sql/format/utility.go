@@ -116,6 +116,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.CommentFunction:
 		return append(dst, s.Source...)
+	case *ast.CreateDatabase:
+		return append(dst, s.Source...)
 	case *ast.CreateSchema:
 		return append(dst, s.Source...)
 	case *ast.Drop:

@@ -88,6 +88,7 @@ const (
 	DuplicateAlias               = "42712"
 	DuplicateObject              = "42710"
 	DuplicateSchema              = "42P06"
+	DuplicateDatabase            = "42P04"
 	ReservedName                 = "42939"
 	DependentObjectsStillExist   = "2BP01"
 	InvalidObjectDefinition      = "42P17"

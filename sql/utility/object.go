@@ -263,13 +263,5 @@ func (p *parser) alterObject(pos int) ast.Stmt {
 		s.Source = p.source(pos)
 		return s
 	}
-	if p.AcceptWord(lex.KwDatabase) {
-		s := &ast.Alter{Pos: pos, Kind: "DATABASE", Name: ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}}}
-		if p.IsWord(lex.KwReset) || p.IsWord(lex.KwSet) && !p.WordAhead(1, lex.KwTablespace) {
-			s.Actions = []ast.AlterAction{{Pos: p.Pos(), Kind: "SETTING", Setting: p.setting(p.Pos())}}
-			s.Source = p.source(pos)
-			return s
-		}
-	}
 	return nil
 }

@@ -30,6 +30,9 @@ func (p *parser) statement() ast.Stmt {
 	if stmt := p.triggerStatement(); stmt != nil {
 		return stmt
 	}
+	if (p.IsWord(lex.KwCreate) || p.IsWord(lex.KwAlter) || p.IsWord(lex.KwDrop)) && p.WordAhead(1, lex.KwDatabase) {
+		return p.databaseStatement(pos)
+	}
 	switch p.Tok().Word {
 	case lex.KwBegin, lex.KwStart, lex.KwCommit, lex.KwEnd, lex.KwRollback, lex.KwAbort, lex.KwSavepoint, lex.KwRelease:
 		return p.transaction()

@@ -40,6 +40,7 @@ func (p *parser) role() ast.Stmt {
 		return s
 	}
 	s := &ast.CreateRole{Pos: pos, Kind: kind, Alter: verb == "alter"}
+	s.IfNotExists = !s.Alter && p.r.Shape.Cockroach && p.WordAhead(1, lex.KwNot) && p.ifNotExists()
 	if s.Alter && kind != "GROUP" && p.IsWord(lex.KwAll) {
 		p.Next()
 	} else {

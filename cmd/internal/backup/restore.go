@@ -42,7 +42,11 @@ type Restored struct {
 func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifest, o RestoreOptions) (done Restored, err error) {
 	def := protocol.Definition{AsSchema: o.As.Schema, AsName: o.As.Table, Overwrite: o.Overwrite}
 	if o.Table != (Name{}) {
-		t, err := m.find(o.Table)
+		current := conn.ExecParams(ctx, "SELECT pg_catalog.current_database()", nil, nil, nil, nil).Read()
+		if current.Err != nil {
+			return done, current.Err
+		}
+		t, err := m.find(string(current.Rows[0][0]), o.Table)
 		if err != nil {
 			return done, err
 		}
@@ -68,12 +72,16 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 	return done, err
 }
 
-// find returns the table with a name. Without a schema, the name must be unique or be in public.
-func (m *Manifest) find(name Name) (*Table, error) {
+// find returns the table with a name. Without a schema, the name must be unique or be in public. It
+// searches the given database, unless all tables of the backup are in a single other one.
+func (m *Manifest) find(database string, name Name) (*Table, error) {
+	if len(m.Tables) > 0 && !slices.ContainsFunc(m.Tables, func(t Table) bool { return t.Database != m.Tables[0].Database }) {
+		database = m.Tables[0].Database
+	}
 	var found []*Table
 	for i := range m.Tables {
 		switch t := &m.Tables[i]; {
-		case t.Name != name.Table:
+		case t.Name != name.Table, t.Database != database:
 		case t.Schema == cmp.Or(name.Schema, "public"):
 			return t, nil
 		case name.Schema == "":
@@ -82,7 +90,7 @@ func (m *Manifest) find(name Name) (*Table, error) {
 	}
 	switch len(found) {
 	case 0:
-		return nil, fmt.Errorf("backup %s has no table %q", m.ID, name.Table)
+		return nil, fmt.Errorf("backup %s has no table %q in database %q", m.ID, name.Table, database)
 	case 1:
 		return found[0], nil
 	}

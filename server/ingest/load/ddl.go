@@ -54,7 +54,7 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 
 // needDDL matches plans with the current catalog, and returns those that need a table or a column.
 func (l *loader) needDDL(plans []*plan) (pending []*plan) {
-	view := l.db.View()
+	view := l.view()
 	room := MaxTables - len(view.Tables())
 	for _, p := range plans {
 		target := view.Table(l.namespace, p.Name)

@@ -51,6 +51,7 @@ type loader struct {
 	db        Database
 	session   *session
 	batch     *point.Batch
+	database  *schema.Object
 	namespace string
 	role      schema.ObjectID
 	user      string
@@ -63,14 +64,18 @@ type loader struct {
 }
 
 // Write stores a batch as the role user, whom the caller has authenticated. The tables are in the
-// schema namespace if that exists, and otherwise in the role's current schema.
+// default database's schema namespace if that exists, or else in the database of that name. Without
+// such a schema they are in the role's current schema.
 //
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
 func Write(ctx context.Context, db Database, user, namespace string, batch *point.Batch) (Result, error) {
 	l := &loader{db: db, user: user, batch: batch, namespace: namespace}
-	var err error
-	if l.session, err = openSession(ctx, db, user); err == nil {
+	err := l.chooseDatabase(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if l.session, err = openSession(ctx, db, user, l.database.Name); err == nil {
 		defer l.session.close()
 		err = l.load(ctx)
 	}
@@ -80,11 +85,33 @@ func Write(ctx context.Context, db Database, user, namespace string, batch *poin
 	return l.result, err
 }
 
+// chooseDatabase sets l.database. A schema takes precedence over a database, so that creating a
+// database does not redirect the senders that have been naming the schema.
+func (l *loader) chooseDatabase(ctx context.Context) error {
+	if l.namespace != "" {
+		if err := l.db.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
+	view := l.db.View()
+	l.database = view.DatabaseNamed(catalog.DefaultDatabase)
+	if named := view.DatabaseNamed(l.namespace); named != nil && (l.database == nil || !l.view().HoldsTables(l.namespace)) {
+		l.database, l.namespace = named, ""
+	}
+	if l.database == nil {
+		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", catalog.DefaultDatabase)
+	}
+	return nil
+}
+
+// view returns the node's current copy of the database's catalog.
+func (l *loader) view() *catalog.View { return l.db.View().In(l.database.ID) }
+
 func (l *loader) load(ctx context.Context) error {
 	if err := l.session.exec("SELECT current_user, pg_catalog.current_schema()"); err != nil {
 		return err
 	}
-	view := l.db.View()
+	view := l.view()
 	if role := view.Object(schema.RoleObject, "", l.session.row[0]); role != nil {
 		l.role = role.ID
 	}

@@ -28,7 +28,7 @@ type session struct {
 }
 
 // openSession logs in. When ctx ends, the connection is closed, which cancels its statement.
-func openSession(ctx context.Context, db Database, user string) (*session, error) {
+func openSession(ctx context.Context, db Database, user, database string) (*session, error) {
 	conn, err := db.Connect(user)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func openSession(ctx context.Context, db Database, user string) (*session, error
 	s.stopWatching = context.AfterFunc(ctx, func() { _ = conn.Close() })
 	// These settings override the role's defaults, on which the statements must not depend.
 	s.frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{
-		"user": user, "application_name": "fasti ingest", "client_encoding": "UTF8", "client_min_messages": "error",
+		"user": user, "database": database, "application_name": "fasti ingest", "client_encoding": "UTF8", "client_min_messages": "error",
 		"default_transaction_isolation": "read committed", "copy_from_atomic": "on", "lock_timeout": "10s",
 	}})
 	if err := await[*pgproto3.ReadyForQuery](s); err != nil {

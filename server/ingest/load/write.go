@@ -65,7 +65,7 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 	for range min(len(transactions), maxWriters) - 1 {
 		group.Go(func() error {
 			// If the role or the node has no connection to spare, the first session does the work.
-			if s, err := openSession(ctx, l.db, l.user); err == nil {
+			if s, err := openSession(ctx, l.db, l.user, l.database.Name); err == nil {
 				defer s.close()
 				return work(&writer{loader: l, session: s})
 			}
@@ -153,7 +153,7 @@ func (w *writer) writeHalves(ctx context.Context, first, second []rowRange, mayE
 // isCurrent reports whether a plan's table still has the columns that it was planned with. Columns
 // that were added since do not matter.
 func (w *writer) isCurrent(p *plan) bool {
-	now, then := w.db.View().Table(w.namespace, p.Name), p.target
+	now, then := w.view().Table(w.namespace, p.Name), p.target
 	return now == then || now != nil && now.ID == then.ID && len(now.Columns) >= len(then.Columns) &&
 		slices.EqualFunc(now.Columns[:len(then.Columns)], then.Columns, func(a, b schema.Column) bool {
 			return a.Name == b.Name && a.Type.ID == b.Type.ID
@@ -230,7 +230,7 @@ func (w *writer) upsertStatement(p *plan) string {
 	// primary key, because it would otherwise also drop the rows that another unique constraint refuses.
 	action := "ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
 	const needed = schema.Select | schema.Update
-	if have, _ := privilege.Rights(w.db.View(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
+	if have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
 		action = "(" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 	}
 	return fmt.Sprintf("INSERT INTO %s AS stored (%s) SELECT * FROM unnest(%s) ON CONFLICT %s",
