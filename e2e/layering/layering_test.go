@@ -37,7 +37,7 @@ var order = []string{
 	"executor/builtin", "executor/compute", "executor/hash", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
-	"executor/sqlfunc", "executor/exchange", "executor/fragment", "executor",
+	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/session", "server/admin",

@@ -91,6 +91,9 @@ func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 	case *ast.Cast:
 		return b.castOf(e, sc)
 	case *ast.FuncCall:
+		if isSubscriptAssignment(e) {
+			return b.assignSubscript(e, sc)
+		}
 		return b.function(e, sc)
 	case *ast.AtTimeZone:
 		args, err := b.bindAll([]ast.Expr{e.Zone, e.X}, sc)

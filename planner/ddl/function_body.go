@@ -130,7 +130,7 @@ func checkPLpgSQL(o *schema.Object) error {
 		sig.Params = append(sig.Params, plsyntax.Param{Name: p.Name, In: p.Mode.IsInput(), Out: p.Mode.IsOutput()})
 	}
 	_, err := plsyntax.Parse(f.Body, sig)
-	return err
+	return plsyntax.WithLine(err, sig.Name, f.Body)
 }
 
 // sameStatements reports whether two functions have the same body, apart from its layout.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/plpgsql"
 	"github.com/dejaq/fasti/executor/sqlfunc"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -165,7 +166,7 @@ func (c *callee) compile(rt routine.Runtime) (routine.Program, error) {
 		}
 		return sqlfunc.Compile(&c.function, body), nil
 	}
-	return compileProcedural(rt, &c.function)
+	return plpgsql.Compile(rt, &c.function)
 }
 
 var _ system.RoutineCaller = functions{}

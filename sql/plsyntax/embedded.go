@@ -65,7 +65,7 @@ func (p *parser) expression(ends ...string) *SQL {
 func (p *parser) expressionFrom(first int) *SQL {
 	text, offset := p.textFrom(first, "expression")
 	s := p.newSQL(selectPrefix+text, offset-len(selectPrefix))
-	s.Source, s.Role = text, Expression
+	s.Role = Expression
 	// A word that SQL reserves, such as "user", never refers to a variable.
 	if names, end := p.peekName(first); end == p.I && (p.Toks[first].IsColID() || p.Toks[first].Kind == lex.Param) {
 		s.Names = names
@@ -104,7 +104,7 @@ func (p *parser) newSQL(text string, offset int) *SQL {
 	_, err := parse.Parse(text, parse.Options{Check: p.Check})
 	p.raiseEmbedded(err, offset)
 	p.program.SQLCount++
-	return &SQL{Index: p.program.SQLCount - 1, Text: text, Source: text, Scope: p.scope}
+	return &SQL{Index: p.program.SQLCount - 1, Text: text, Scope: p.scope}
 }
 
 // raiseEmbedded reports an error of the SQL parser at its position in the body. Unsupported SQL is
@@ -190,38 +190,5 @@ func (p *parser) perform() *Perform {
 	s := &Perform{Head: p.head("PERFORM")}
 	text, offset := p.textFrom(p.skipTo("statement", ";"), "SQL statement")
 	s.Query = p.newSQL("SELECT"+text[len("PERFORM"):], offset+1)
-	return s
-}
-
-// call reads CALL or DO. It notes which arguments are variables, because only they can receive the
-// procedure's output.
-func (p *parser) call() *Call {
-	s := &Call{Head: p.head(strings.ToUpper(p.Tok().Text))}
-	first := p.I
-	s.Query = p.query(";")
-	depth := 0
-	for i := first; i < p.I; i++ {
-		kind := p.Toks[i].Kind
-		switch kind {
-		case lex.LParen, lex.LBracket:
-			depth++
-		case lex.RParen, lex.RBracket:
-			depth--
-		default:
-		}
-		if depth != 1 || kind != lex.LParen && kind != lex.Comma || p.Toks[i+1].Kind == lex.RParen {
-			continue
-		}
-		var arg CallArg
-		value := i + 1
-		if next := p.Toks[value+1].Kind; next == lex.Arrow || next == lex.ColonEquals {
-			arg.Name = p.Toks[value].Text
-			value += 2
-		}
-		if t, end := p.peekTarget(value); p.Toks[end].Kind == lex.Comma || p.Toks[end].Kind == lex.RParen {
-			arg.Target = t
-		}
-		s.Args = append(s.Args, arg)
-	}
 	return s
 }

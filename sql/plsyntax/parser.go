@@ -123,7 +123,7 @@ func (p *parser) options() {
 				p.program.Conflict = ConflictError
 			}
 		case "print_strict_params":
-			p.program.PrintStrictParams = p.expect("on", "off") == "on"
+			p.expect("on", "off") // accepted, but errors never list the parameters
 		default:
 			p.expect("dump")
 		}
@@ -305,4 +305,17 @@ func (p *parser) endLabel(label string) {
 	case end != label:
 		p.Raisef(sqlerr.SyntaxError, pos, "end label \"%s\" differs from block's label \"%s\"", end, label)
 	}
+}
+
+// WithLine replaces the position in an error of Parse by a context that names the line. A client
+// would otherwise apply the position to the statement that it has sent.
+func WithLine(err error, name, body string) error {
+	e, ok := errors.AsType[*sqlerr.Error](err)
+	if !ok || e.Pos == 0 {
+		return err
+	}
+	line := 1 + strings.Count(body[:min(e.Pos-1, len(body))], "\n")
+	located := *e
+	located.Pos = 0
+	return located.WithContext("compilation of PL/pgSQL function \"%s\" near line %d", name, line)
 }

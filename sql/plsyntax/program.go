@@ -31,8 +31,6 @@ type Program struct {
 	SQLCount int
 	// Conflict is the choice of #variable_conflict.
 	Conflict Conflict
-	// PrintStrictParams is the choice of #print_strict_params.
-	PrintStrictParams bool
 }
 
 // Conflict says what a name means if it matches both a variable and a column.
@@ -110,11 +108,9 @@ type SQL struct {
 	// Index numbers the SQL of a Program from 0.
 	Index int
 	// Text is a whole statement. An expression is preceded by "SELECT ".
-	Text string
-	// Source is how an error's context quotes the SQL.
-	Source string
-	Role   Role
-	Scope  *Scope
+	Text  string
+	Role  Role
+	Scope *Scope
 	// Names is set if the expression is nothing but a name, which may be qualified.
 	Names []string
 }
@@ -126,7 +122,6 @@ type Role uint8
 const (
 	Statement Role = iota
 	Expression
-	Assignment
 )
 
 // Target is a variable, or a part of one, that receives a value.
@@ -318,16 +313,6 @@ type Perform struct {
 type Call struct {
 	Head
 	Query *SQL
-	// Args describes the arguments, which may receive the procedure's output.
-	Args []CallArg
-}
-
-// CallArg is an argument of CALL.
-type CallArg struct {
-	// Name is set for "name => value".
-	Name string
-	// Target is nil unless the argument is a variable.
-	Target *Target
 }
 
 // Diagnostics is GET DIAGNOSTICS.

@@ -93,7 +93,7 @@ func (p *parser) statement() Stmt {
 	case "perform":
 		return p.perform()
 	case "call", "do":
-		return p.call()
+		return &Call{Head: p.head(strings.ToUpper(p.Tok().Text)), Query: p.query(";")}
 	case "get":
 		return p.diagnostics()
 	case "open":
@@ -154,7 +154,6 @@ func (p *parser) loopBody(label string) []Stmt {
 
 func (p *parser) assignment() *Assign {
 	s := &Assign{Head: p.head("assignment")}
-	first := p.I
 	s.Target = p.target()
 	for !p.acceptAssign() {
 		var step Step
@@ -168,8 +167,6 @@ func (p *parser) assignment() *Assign {
 		}
 	}
 	s.Value = p.expression(";")
-	s.Value.Source, _ = p.textFrom(first, "expression")
-	s.Value.Role = Assignment
 	return s
 }
 
@@ -219,8 +216,8 @@ func (p *parser) caseStatement() *If {
 	for p.expect("when"); ; {
 		cond := p.expression("then")
 		if s.Subject != nil {
-			cond.Source = lex.QuoteIdent(s.SubjectVar.Name) + " IN (" + cond.Source + ")"
-			cond.Text, cond.Names = selectPrefix+cond.Source, nil
+			cond.Text = selectPrefix + lex.QuoteIdent(s.SubjectVar.Name) + " IN (" + cond.Text[len(selectPrefix):] + ")"
+			cond.Names = nil
 		}
 		s.Branches = append(s.Branches, p.branch(cond))
 		if p.accept("when") == "" {

@@ -129,6 +129,10 @@ type Statement struct {
 	Cache any
 }
 
+// AssignSubscript names a form of expression that interpreters use for assignments. The call
+// fasti_assign_subscript(x[i], v) returns a copy of x in which the subscripted part is v.
+const AssignSubscript = "fasti_assign_subscript"
+
 // Result describes a statement that has run. For several statements it describes the last.
 type Result struct {
 	// Tag is the command tag without counts, such as "SELECT" or "INSERT".
