@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/dejaq/fasti/executor/builtin"
+	"github.com/dejaq/fasti/executor/builtin/array"
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -367,6 +368,10 @@ func (c *compiler) call(e expr.Call, s *scope) (*val, error) {
 		return c.let(e, s)
 	case e.Func == function.Operand && c.operand != nil:
 		return c.operand, nil
+	case e.Func == function.AnyElement:
+		// The kernel evaluates the condition, once for each element.
+		entry = array.AnyElement(e.Args[0])
+		e.Args = []expr.Expr{expr.Const{Value: vector.BoolDatum(true), T: expr.Bool}, e.Args[1], e.Args[2]}
 	}
 	var as []types.Type // nil for the types of args
 	args := make([]*val, len(e.Args))

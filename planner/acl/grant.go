@@ -190,6 +190,9 @@ func (g *grants) objects() error {
 				}
 				return sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", resolve.JoinName(n.Parts))
 			}
+			if g.Kind == "DOMAIN" && o.Domain == nil {
+				return sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a domain", name)
+			}
 		}
 		acl := func() *[]schema.Grant { return &g.change.Object(o).ACL }
 		if err := g.apply(privilege.Object(o), g.whole, g.all, "", acl); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
@@ -29,8 +30,12 @@ type Binder struct {
 	collated *[]collated
 	// collations has, by id, the explicit collations of the columns of tables and subqueries.
 	collations map[int]string
-	entered    int // calls of enter
-	cteRefs    int
+	// domains has, by id, the declared types of the columns that have a domain.
+	domains map[int]types.Type
+	// domainChecks has the bound CHECK constraints of domains.
+	domainChecks map[schema.ObjectID][]physical.Check
+	entered      int // calls of enter
+	cteRefs      int
 	// copiedNodes and nestedViews count against maxCopiedNodes and maxNestedViews.
 	copiedNodes, nestedViews int
 	// ctes are the WITH queries that may be computed once, each behind those that it
@@ -190,7 +195,9 @@ func (b *Binder) id() int {
 
 // col returns a fresh column.
 func (b *Binder) col(name string, t types.Type) logical.Col {
-	return logical.Col{ID: b.id(), Name: name, T: t}
+	c := logical.Col{ID: b.id(), Name: name, T: t.Base()}
+	b.declare(c.ID, t)
+	return c
 }
 
 // checkNodes is how many nodes of the tree are bound between two calls of Options.Check.

@@ -80,7 +80,9 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	for _, i := range cols {
 		c := b.col(t.Columns[i].Name, t.Columns[i].Type)
 		in.Out = append(in.Out, c)
-		source[i] = c.Ref()
+		if source[i], err = b.CheckDomains(c.Ref(), t.Columns[i].Type); err != nil {
+			return nil, err
+		}
 	}
 	node, ids, err := b.tableRow(in, t, source, b.rowItem(t, ""))
 	if err != nil {

@@ -152,7 +152,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 
 // rowItem is what RETURNING sees of t: fresh ids, which tableRow defines.
 func (b *Binder) rowItem(t *schema.Table, alias string) *item {
-	it := &item{name: t.Name, namespace: t.Namespace, relSeen: true, colsSeen: true}
+	it := &item{name: t.Name, namespace: t.Namespace, relation: schema.ObjectID(t.ID), relSeen: true, colsSeen: true}
 	if alias != "" {
 		it.name, it.namespace, it.table = alias, "", t.Name
 	}
@@ -184,10 +184,10 @@ func insertColumns(t *schema.Table, v *through, list []ast.Name, parts []ast.Exp
 		if i < 0 {
 			return nil, nil, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", n.Parts[0], t.Name).At(n.Pos)
 		}
-		if len(n.Parts) > 1 {
-			return nil, nil, fieldAssignment(t, i, n)
+		if err := checkFieldPath(t.Columns[i], n); err != nil {
+			return nil, nil, err
 		}
-		whole := parts == nil || parts[k] == nil
+		whole := len(n.Parts) == 1 && (parts == nil || parts[k] == nil)
 		if before, twice := seen[i]; twice && (before || whole) {
 			return nil, nil, sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" specified more than once", n.Parts[0]).At(n.Pos)
 		}
@@ -195,12 +195,6 @@ func insertColumns(t *schema.Table, v *through, list []ast.Name, parts []ast.Exp
 		cols, pos = append(cols, i), append(pos, n.Pos)
 	}
 	return cols, pos, nil
-}
-
-// fieldAssignment refuses col.field as a target: no type has fields.
-func fieldAssignment(t *schema.Table, i int, n ast.Name) error {
-	return sqlerr.New(sqlerr.DatatypeMismatch, "cannot assign to field \"%s\" of column \"%s\" because its type %s is not a composite type",
-		n.Parts[1], n.Parts[0], t.Columns[i].Type.Plain()).At(n.Pos)
 }
 
 // checkWidth compares the number of values with the number of columns, and refuses columns
@@ -255,7 +249,9 @@ func (b *Binder) insertValues(t *schema.Table, view *through, v *ast.Values, col
 		vsc.scalars = &subs[i]
 		for k, e := range r {
 			c := t.Columns[cols[k]]
-			if _, ok := e.(*ast.Default); ok && partOf(s, k) != nil {
+			if _, ok := e.(*ast.Default); ok && partOf(s, k) != nil && partOf(s, k).Target == nil {
+				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set a subfield to DEFAULT").At(pos[k])
+			} else if ok && partOf(s, k) != nil {
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set an array element to DEFAULT").At(pos[k])
 			} else if ok || b.overriding == "USER" && c.Identity != schema.NoIdentity {
 				rows[i][k], err = b.defaultOf(t, cols[k])
@@ -290,6 +286,9 @@ func (b *Binder) insertValues(t *schema.Table, view *through, v *ast.Values, col
 			continue
 		}
 		source[cols[k]] = out[k].Ref()
+	}
+	if err := b.checkAssembled(t, s, cols[:width], source); err != nil {
+		return nil, err
 	}
 	if len(sets.calls) > 0 {
 		n, err := attach(oneRow(), subs[0], sc, nil)
@@ -337,27 +336,18 @@ func (b *Binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, 
 			return nil, 0, err
 		}
 	}
-	return r.node, len(r.cols), nil
-}
-
-// partType is the type of what is assigned to a part of a column: an element's, or for a
-// slice and for jsonb the column's.
-func partType(t types.Type, part *ast.Subscript) types.Type {
-	if t.ID.IsArray() && !bracketsOf(part).slice {
-		return t.Elem()
-	}
-	return t
+	return r.node, len(r.cols), b.checkAssembled(t, s, cols[:len(r.cols)], source)
 }
 
 // insertPart returns the value of column i when c is assigned to a part of it; before is
 // what other parts have given, nil for nothing.
-func (b *Binder) insertPart(t *schema.Table, i int, part *ast.Subscript, c logical.Col, before expr.Expr) (expr.Expr, error) {
+func (b *Binder) insertPart(t *schema.Table, i int, part *ast.Assignment, c logical.Col, before expr.Expr) (expr.Expr, error) {
 	if before == nil {
 		before = expr.Const{Value: vector.NullDatum, T: t.Columns[i].Type}
 	}
 	c.Name = "?value?"
-	a := ast.Assignment{Pos: part.Pos, Target: part, Value: &ast.ColumnRef{Node: ast.Node{Pos: part.Pos}, Parts: []string{c.Name}}}
-	return b.setElement(a, t, i, before, &scope{items: []*item{resultItem("", []logical.Col{c})}})
+	part.Value = &ast.ColumnRef{Node: ast.Node{Pos: part.Pos}, Parts: []string{c.Name}}
+	return b.setPart(*part, t, i, before, &scope{items: []*item{resultItem("", []logical.Col{c})}})
 }
 
 // tableRow projects n to all columns of t: source, and where that is nil the
@@ -390,8 +380,11 @@ func (b *Binder) defaultOf(t *schema.Table, i int) (expr.Expr, error) {
 		}
 		return b.AssignTo(SequenceDefault(c), t, i, -1)
 	}
-	if c.Default == "" || c.Generated {
+	if c.Generated {
 		return expr.Const{Value: vector.NullDatum, T: c.Type}, nil
+	}
+	if c.Default == "" {
+		return b.TypeDefault(t, i)
 	}
 	if e, ok := b.defaults[defaultKey{t, i}]; ok {
 		return e, nil
@@ -431,12 +424,4 @@ func (b *Binder) AssignTo(e expr.Expr, t *schema.Table, i, pos int) (expr.Expr, 
 			WithHint("You will need to rewrite or cast the expression.").At(pos)
 	}
 	return r, err
-}
-
-// partOf returns the part of the i-th column that an INSERT sets, nil for the whole.
-func partOf(s *ast.Insert, i int) *ast.Subscript {
-	if s.Parts == nil || s.Parts[i] == nil {
-		return nil
-	}
-	return s.Parts[i].(*ast.Subscript)
 }

@@ -16,7 +16,7 @@ import (
 // new value, made from before, which is what it had or another item of the clause gave.
 func (b *Binder) setElement(a ast.Assignment, t *schema.Table, i int, before expr.Expr, sc *scope) (expr.Expr, error) {
 	r := bracketsOf(a.Target.(*ast.Subscript))
-	typ := t.Columns[i].Type
+	typ := t.Columns[i].Type.Base() // the caller checks the domain of the result
 	if typ.ID != types.JSONB && !typ.ID.IsArray() {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", typ.Plain()).At(a.Pos)
 	}

@@ -222,22 +222,35 @@ func (b *Binder) assignment(a ast.Assignment, t *schema.Table, sc *scope, values
 		if i < 0 {
 			return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", n.Parts[0], t.Name).At(n.Pos)
 		}
-		if len(n.Parts) > 1 {
-			return fieldAssignment(t, i, n) // PostgreSQL takes t.c for field c of column t
+		if err := checkFieldPath(t.Columns[i], n); err != nil {
+			return err
 		}
 		cols = append(cols, i)
 	}
-	if a.Target != nil {
+	toField := slices.ContainsFunc(a.Cols, func(n ast.Name) bool { return len(n.Parts) > 1 })
+	if toField && a.Multiple {
+		row, ok := a.Value.(*ast.Row)
+		if !ok || len(row.Elems) != len(cols) {
+			return sqlerr.NotSupported("assignment to a field among several columns, other than from a row of as many values").At(a.Pos)
+		}
+		for k, x := range row.Elems {
+			if err := b.assignment(ast.Assignment{Pos: a.Cols[k].Pos, Cols: a.Cols[k : k+1], Value: x}, t, sc, values, places); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if a.Target != nil || toField {
 		i := cols[0]
 		before := values[i]
 		switch {
 		case before == nil:
 			c := sc.items[0].own(i) // the table that is changed comes first
 			before = expr.Column{Index: c.id, T: t.Columns[i].Type}
-		case !isSetElement(before):
+		case !isSetPart(before, t.Columns[i].Type):
 			return multipleAssignments(t, i)
 		}
-		e, err := b.setElement(a, t, i, before, sc)
+		e, err := b.setPart(a, t, i, before, sc)
 		values[i], places[i] = e, a.Pos
 		return err
 	}
@@ -267,7 +280,7 @@ func (b *Binder) assignment(a ast.Assignment, t *schema.Table, sc *scope, values
 		return set(i, e, loc(x))
 	}
 	if len(cols) == 1 {
-		if row, ok := a.Value.(*ast.Row); ok && len(row.Elems) == 1 {
+		if row, ok := a.Value.(*ast.Row); ok && len(row.Elems) == 1 && (a.Multiple || t.Columns[cols[0]].Type.ID != types.Record) {
 			return one(cols[0], row.Elems[0])
 		}
 		return one(cols[0], a.Value)

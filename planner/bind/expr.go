@@ -233,9 +233,18 @@ func (b *Binder) apply(sig *function.Signature, args []expr.Expr, pos int) (expr
 		}
 		return b.cast(args[0], types.Of(sig.Result), pos)
 	}
+	if sig.Name == "pg_typeof" && b.declared(args[0]).Domain != nil {
+		// The executor knows no domains. CASE evaluates the argument for its errors.
+		oid := expr.Const{Value: vector.IntDatum(int64(int32(b.declared(args[0]).OID()))), T: types.Of(types.Regtype)}
+		evaluated := expr.When{Cond: expr.IsNull{X: args[0]}, Then: oid}
+		return expr.Case{Whens: []expr.When{evaluated}, Else: oid, T: oid.T}, nil
+	}
 	args, t, err := b.arguments(sig, args, pos)
 	if err != nil {
 		return nil, err
+	}
+	if populatesRow(sig) {
+		return b.CheckDomains(expr.Call{Func: sig.ID, Args: args, T: t}, t)
 	}
 	return expr.Call{Func: sig.ID, Args: args, T: t}, nil
 }
@@ -712,14 +721,11 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 func (b *Binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {
 	t, err := b.typeOf(e.Type)
 	if err != nil {
-		if x, ok := b.nullRow(e); ok {
-			return x, nil
-		}
 		return nil, err
 	}
 	b.naming.typed(&e.Type, t)
 	if arr, ok := e.X.(*ast.Array); ok && t.ID.IsArray() {
-		return b.array(arr, &t, sc)
+		return b.castArray(arr, t, sc)
 	}
 	x, err := b.bind(e.X, sc)
 	if err != nil {

@@ -74,6 +74,15 @@ func (b *Binder) array(e *ast.Array, want *types.Type, sc *scope) (expr.Expr, er
 	return makeArray(elems, t), nil
 }
 
+// castArray binds ARRAY[…]::t, where t may be a domain over an array or an array of a domain.
+func (b *Binder) castArray(e *ast.Array, t types.Type, sc *scope) (expr.Expr, error) {
+	x, err := b.array(e, new(t.Base()), sc)
+	if err != nil {
+		return nil, err
+	}
+	return b.cast(x, t, e.Pos)
+}
+
 // makeArray returns the array of elements of its type; constants give one.
 func makeArray(elems []expr.Expr, t types.Type) expr.Expr {
 	var to nested.Builder
@@ -212,7 +221,7 @@ func (b *Binder) subscript(e *ast.Subscript, sc *scope) (expr.Expr, error) {
 	if name {
 		return expr.Call{Func: "fasti_element(name,int4...)", Args: append([]expr.Expr{x}, bounds...), T: types.Of(types.Char)}, nil
 	}
-	return expr.Call{Func: "fasti_element(any,int4...)", Args: append([]expr.Expr{x}, bounds...), T: t.Elem()}, nil
+	return expr.Call{Func: "fasti_element(any,int4...)", Args: append([]expr.Expr{x}, bounds...), T: b.declared(x).Elem()}, nil
 }
 
 // overArray binds x op ANY|ALL (array), make_scalar_array_op of parse_oper.c. Of
@@ -329,7 +338,7 @@ func (b *Binder) record(name string, names []string, args []expr.Expr) expr.Expr
 		b.records[key.String()] = d
 		b.countNestedFields(d)
 	}
-	return expr.Call{Func: "fasti_row(any...)", Args: args, T: types.OfDef(types.Record, d)}
+	return expr.Call{Func: rowConstructor, Args: args, T: types.OfDef(types.Record, d)}
 }
 
 // wholeRow is a reference to all columns of an item as one record, or to the value
@@ -350,7 +359,10 @@ func (b *Binder) wholeRow(s *scope, it *item, pos int) expr.Expr {
 	if it.table != "" {
 		name = it.table
 	}
-	row := b.record(name, names, args)
+	row, ok := b.relationRow(it, names, args)
+	if !ok {
+		row = b.record(name, names, args)
+	}
 	if it.current != nil {
 		b.noteCreationFields(row.Type().Def, it)
 	}
@@ -380,7 +392,7 @@ func (b *Binder) field(e *ast.Field, sc *scope) (expr.Expr, error) {
 		if i := b.fieldIndex(t.Def, e.Name); i >= 0 {
 			return fieldOf(x, i), nil
 		}
-		if _, row := x.(expr.Call); row {
+		if c, ok := x.(expr.Call); ok && c.Func == rowConstructor {
 			if name, ok := e.X.(*ast.ColumnRef); ok { // a table's name
 				return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %s.%s does not exist", name.Parts[0], e.Name).At(name.Pos)
 			}

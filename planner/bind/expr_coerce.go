@@ -19,6 +19,17 @@ import (
 // Coerce makes e a value of type to, modifier included. ok is false when no cast
 // of the context leads there; the caller words the error.
 func (b *Binder) Coerce(e expr.Expr, to types.Type, ctx function.CastContext, pos int) (r expr.Expr, ok bool, err error) {
+	if r, ok, err = b.coerceBase(e, to.Base(), ctx, pos); err != nil || !ok {
+		return r, ok, err
+	}
+	// The fields of a row have been checked already, unless the row is read from text.
+	from := e.Type()
+	r, err = b.checkDomains(r, to, from.ID.Elem() != types.Record)
+	return r, true, err
+}
+
+// coerceBase is Coerce to a type that is not a domain.
+func (b *Binder) coerceBase(e expr.Expr, to types.Type, ctx function.CastContext, pos int) (r expr.Expr, ok bool, err error) {
 	from := e.Type()
 	if from.ID == types.Unknown {
 		as := to.Plain()
@@ -33,7 +44,10 @@ func (b *Binder) Coerce(e expr.Expr, to types.Type, ctx function.CastContext, po
 		return r, true, err
 	}
 	if from.ID == to.ID && from.Def != to.Def && to.Def != nil {
-		return nil, false, nil // another enumeration
+		if to.ID == types.Record {
+			return b.coerceRow(e, to, ctx, pos)
+		}
+		return nil, false, nil // another enumeration, or an array of other rows
 	}
 	if from.ID != to.ID {
 		if sameBytes(from.ID, to.ID) && ctx != function.Explicit && to.Mod < 0 {
@@ -110,7 +124,7 @@ func fits(d vector.Datum, to types.Type) bool {
 
 // known gives an untyped literal or parameter the type t.
 func (b *Binder) known(e expr.Expr, t types.Type, pos int) (expr.Expr, error) {
-	if t.ID == types.Unknown {
+	if t = t.Base(); t.ID == types.Unknown {
 		t.ID = types.Text
 	}
 	switch e := e.(type) {
@@ -135,7 +149,7 @@ func (b *Binder) known(e expr.Expr, t types.Type, pos int) (expr.Expr, error) {
 // SettleLiteral makes a literal of a text that is stored say what it means now: with its type, and as it reads
 // under all settings and at any time. PostgreSQL stores the value, and prints it so.
 func (b *Binder) SettleLiteral(c *ast.Const, t types.Type) {
-	if t.ID != types.Interval { // whose fields say what its numbers mean
+	if t = t.Base(); t.ID != types.Interval { // whose fields say what its numbers mean
 		t = t.Plain()
 	}
 	c.As = t.Plain().Qualified(format.Ident)
@@ -278,7 +292,13 @@ func (b *Binder) cast(e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
 	if err == nil && !ok {
 		err = sqlerr.New(sqlerr.CannotCoerce, "cannot cast type %s to %s", e.Type().Plain(), to.Plain()).At(pos)
 	}
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	if to.Domain == nil {
+		return withoutDomain(r), nil
+	}
+	return withDomain(r, to), nil
 }
 
 // boolean makes e a condition; what names the construct, as "WHERE".

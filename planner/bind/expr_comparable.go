@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -10,6 +12,9 @@ import (
 // but json, whose texts may differ and mean the same, jsonpath and the toolkit's summaries.
 func comparable(t types.Type) bool {
 	id := t.ID.Elem()
+	if isNamedRow(t.Elem()) {
+		return !slices.ContainsFunc(t.Def.Fields, func(f types.Field) bool { return !comparable(f.Type) })
+	}
 	return id != types.JSON && id != types.JSONPath && !id.IsSummary()
 }
 
@@ -38,7 +43,7 @@ func CheckKeyType(t types.Type) error {
 	case !comparable(t) && !t.ID.IsArray():
 		return sqlerr.New(sqlerr.UndefinedObject, "data type %s has no default operator class for access method \"btree\"", t.Plain()).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
-	case !comparable(t), t.ID.Elem() == types.JSONB, t.ID.Elem() == types.NumRange:
+	case !comparable(t), t.ID.Elem() == types.JSONB, t.ID.Elem() == types.Record, t.ID.Elem() == types.NumRange:
 		return sqlerr.NotSupported("primary key or index over a column of type %s", t)
 	}
 	return nil

@@ -38,7 +38,7 @@ func (b *Binder) param(e *ast.Param) (expr.Expr, error) {
 	}
 	use.last = e.Pos
 	b.paramPos[e.N] = use
-	return expr.Param{N: e.N, T: *t}, nil
+	return b.CheckDomains(expr.Param{N: e.N, T: t.Base()}, *t)
 }
 
 // paramUse is where a parameter was written first and last so far.

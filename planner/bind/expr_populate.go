@@ -1,21 +1,28 @@
 package bind
 
 import (
-	"github.com/dejaq/fasti/kv/vector"
+	"strings"
+
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
+// populatesRow reports whether sig is json_populate_record or one of its relatives.
+func populatesRow(sig *function.Signature) bool {
+	switch sig.Name {
+	case "json_populate_record", "jsonb_populate_record", "json_populate_recordset", "jsonb_populate_recordset":
+		return true
+	}
+	return false
+}
+
 // rowArgument refuses a call of json_populate_record and its like whose first
 // argument, of type t, is no row, or a row without known columns.
 func rowArgument(sig *function.Signature, t types.Type) error {
-	switch sig.Name {
-	case "json_populate_record", "jsonb_populate_record", "json_populate_recordset", "jsonb_populate_recordset":
-	default:
+	if !populatesRow(sig) {
 		return nil
 	}
 	if t.ID != types.Record {
@@ -45,21 +52,26 @@ func (b *Binder) rowColumns(t types.Type, pos int) ([]logical.Col, error) {
 	return cols, nil
 }
 
-// nullRow binds NULL::table, NULL of the type of a table's rows; ok is false when
-// e is nothing like it.
-func (b *Binder) nullRow(e *ast.Cast) (x expr.Expr, ok bool) {
-	c, isConst := e.X.(*ast.Const)
-	if !isConst || c.Kind != ast.Null || e.Type.Dims > 0 || e.Type.SetOf || len(e.Type.Mods) > 0 || b.viewing != nil {
-		return nil, false
+// checkPopulated checks the domains of the columns that json_populate_recordset, json_to_record and
+// their relatives read from JSON in FROM.
+func (b *Binder) checkPopulated(set *logical.ProjectSet) (logical.Node, error) {
+	var conds []expr.Expr
+	for _, call := range set.Calls {
+		if call.Func.IsRoutine() || !strings.HasPrefix(string(call.Func), "json") {
+			continue
+		}
+		for _, c := range call.Out {
+			tests, err := b.domainTests(c.Ref(), b.DeclaredType(c), true)
+			if err != nil {
+				return nil, err
+			}
+			for _, test := range tests {
+				conds = append(conds, expr.IsTruth{X: test, Want: true, Not: true})
+			}
+		}
 	}
-	tab, virtual, err := b.LookupTable(e.Type.Name)
-	if err != nil || virtual {
-		return nil, false
+	if len(conds) == 0 {
+		return set, nil
 	}
-	var names []string
-	var fields []expr.Expr
-	for _, c := range tab.Columns {
-		names, fields = append(names, c.Name), append(fields, expr.Const{Value: vector.NullDatum, T: c.Type})
-	}
-	return expr.Const{Value: vector.NullDatum, T: b.record(tab.Name, names, fields).Type()}, true
+	return &logical.Filter{Input: set, Conds: conds}, nil
 }

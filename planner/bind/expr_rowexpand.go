@@ -42,7 +42,7 @@ func (b *Binder) expand(e *ast.Star, sc *scope) ([]target, error) {
 	if t.Def == nil {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "record type has not been registered")
 	}
-	if c, ok := x.(expr.Call); !ok || c.Func != "fasti_row(any...)" { // each field repeats x
+	if c, ok := x.(expr.Call); !ok || c.Func != rowConstructor { // each field repeats x
 		b.countCopies(x, len(t.Def.Fields)-1)
 	}
 	for _, f := range b.visibleFields(t.Def) {
@@ -99,7 +99,7 @@ func (b *Binder) wholeRowOf(e *ast.Star, sc *scope) (expr.Expr, error) {
 
 // fieldOf is field i of x, which is of a record type with a Def.
 func fieldOf(x expr.Expr, i int) expr.Expr {
-	if c, ok := x.(expr.Call); ok && c.Func == "fasti_row(any...)" {
+	if c, ok := x.(expr.Call); ok && c.Func == rowConstructor {
 		return c.Args[i]
 	}
 	n := expr.Const{Value: vector.IntDatum(int64(i)), T: types.Of(types.Int4)}

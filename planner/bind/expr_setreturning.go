@@ -24,12 +24,13 @@ func (b *Binder) setValue(sig *function.Signature, args []expr.Expr, e *ast.Func
 	if err != nil {
 		return nil, err
 	}
-	if sig.Result.IsPolymorphic() && args[0].Type().ID == types.Record {
-		return nil, sqlerr.NotSupported("composite result of function %s", sig.Name).At(e.Pos)
-	}
 	names, values := make([]string, len(cols)), make([]expr.Expr, len(cols))
 	for i, c := range cols {
 		names[i], values[i] = c.Name, b.reference(sc, itemCol{name: c.Name, id: c.ID, t: c.T}, -1)
+	}
+	if populatesRow(sig) { // its columns are the fields of the row
+		t := args[0].Type()
+		return b.CheckDomains(expr.Call{Func: rowConstructor, Args: values, T: t}, t)
 	}
 	if len(cols) > 1 {
 		return b.record("", names, values), nil

@@ -8,7 +8,7 @@ import (
 
 // current returns t with the definition that the statement's view has of it.
 func (b *Binder) current(t types.Type) types.Type {
-	if t.Def != nil {
+	if userDef(t) != nil {
 		if now, ok := b.View().TypeByOID(t.OID()); ok {
 			return now
 		}
@@ -16,7 +16,7 @@ func (b *Binder) current(t types.Type) types.Type {
 	return t
 }
 
-// typeOf resolves a type name in an expression. It also notes an enum type for the view or the
+// typeOf resolves a type name in an expression. It also notes a user-defined type for the view or the
 // default that is being defined.
 func (b *Binder) typeOf(n ast.TypeName) (types.Type, error) {
 	var stored *types.Def
@@ -24,11 +24,11 @@ func (b *Binder) typeOf(n ast.TypeName) (types.Type, error) {
 		stored = b.View().TypeDefByID(ref.ID)
 	}
 	t, err := b.LookupType(n, stored)
-	if err != nil || t.Def == nil {
+	if err != nil || userDef(t) == nil {
 		return t, err
 	}
-	id := schema.ObjectID(t.Def.OID)
-	b.viewing.note(n.Pos, id, t.Def.Namespace, nil)
+	id := schema.ObjectID(userDef(t).OID)
+	b.viewing.note(n.Pos, id, userDef(t).Namespace, nil)
 	if b.depends != nil {
 		*b.depends = append(*b.depends, schema.Dependency{ID: id})
 	}

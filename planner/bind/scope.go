@@ -80,9 +80,10 @@ type scope struct {
 
 // item is one thing in FROM, as ParseNamespaceItem of PostgreSQL.
 type item struct {
-	name      string // alias or table name; "" for an unnamed join
-	namespace string // of a table without alias
-	table     string // the table's own name when an alias hides it
+	name      string          // alias or table name; "" for an unnamed join
+	namespace string          // of a table without alias
+	table     string          // the table's own name when an alias hides it
+	relation  schema.ObjectID // the table or view whose row type the whole row has, or 0
 	cols      []itemCol
 	system    []itemCol // system columns, which * does not show and others hide
 	relSeen   bool      // name.col finds it

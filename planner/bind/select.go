@@ -246,9 +246,9 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		}
 		if c, ok := t.e.(expr.Column); ok && (sc.parent == nil || own.Has(c.Index)) && t.collation == "" && !given.Has(c.Index) {
 			given.Add(c.Index)
-			cols[i] = logical.Col{ID: c.Index, Name: t.name, T: c.T}
+			cols[i] = logical.Col{ID: c.Index, Name: t.name, T: c.Type()}
 		} else {
-			if cols[i] = b.col(t.name, t.e.Type()); ok && t.collation == "" {
+			if cols[i] = b.col(t.name, b.declared(t.e)); ok && t.collation == "" {
 				t.collation = b.collations[c.Index]
 			}
 		}

@@ -111,7 +111,7 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 
 // itemOf returns the item of a scan.
 func itemOf(s *logical.Scan) *item {
-	it := &item{name: s.Table.Name, namespace: s.Table.Namespace, relSeen: true, colsSeen: true, stored: true}
+	it := &item{name: s.Table.Name, namespace: s.Table.Namespace, relSeen: true, colsSeen: true, stored: true, relation: schema.ObjectID(s.Table.ID)}
 	it.cols = make([]itemCol, 0, len(s.Table.Columns))
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {

@@ -82,7 +82,8 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 	if c := set.Calls[0]; len(set.Calls) == 1 && c.Func == "" && !t.Ordinality && len(logical.Free(set)) == 0 {
 		return &logical.Project{Input: set.Input, Exprs: c.Args, Out: c.Out}, []*item{it}, nil
 	}
-	return set, []*item{it}, nil
+	node, err := b.checkPopulated(set)
+	return node, []*item{it}, err
 }
 
 // severalArrays makes of unnest(a, b) two calls, as PostgreSQL does in FROM.

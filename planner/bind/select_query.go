@@ -96,7 +96,7 @@ func (b *Binder) textUnknowns(r *result) error {
 
 // retype gives the untyped output i of r the type t.
 func (b *Binder) retype(r *result, i int, t types.Type, pos int) error {
-	id := r.cols[i].ID
+	id, t := r.cols[i].ID, t.Base()
 	if err := b.retypeIn(r.node, id, t.Plain(), pos); err != nil {
 		return err
 	}

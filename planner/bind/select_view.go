@@ -103,12 +103,12 @@ func (b *Binder) RecordView(o *schema.Object, q ast.Query) error {
 		}
 	}
 	for _, ref := range v.Refs {
-		if b.View().ObjectByID(ref.ID) != nil {
+		if b.View().ObjectByID(ref.ID) != nil || ref.Columns == nil { // without columns: a row type
 			o.Depends = append(o.Depends, schema.Dependency{ID: ref.ID})
 		}
 	}
 	for i := range v.Columns {
-		if def := v.Columns[i].Type.Def; def != nil {
+		if def := userDef(v.Columns[i].Type); def != nil && def.OID != 0 {
 			o.Depends = append(o.Depends, schema.Dependency{ID: schema.ObjectID(def.OID)})
 		}
 	}
@@ -290,7 +290,7 @@ func (b *Binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 	if err != nil {
 		return nil, nil, resolve.WithoutPosition(err)
 	}
-	it := &item{name: o.Name, namespace: o.Namespace, relSeen: true, colsSeen: true}
+	it := &item{name: o.Name, namespace: o.Namespace, relation: o.ID, relSeen: true, colsSeen: true}
 	for i, c := range o.View.Columns {
 		it.cols = append(it.cols, itemCol{name: c.Name, id: r.cols[i].ID, t: r.cols[i].T})
 		b.noteSource(r.cols[i].ID, bound.Source{Relation: uint32(o.ID), Column: int16(i + 1)})

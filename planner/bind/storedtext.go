@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -115,6 +116,18 @@ func (s *StoredExpr) NamesColumn(i int) bool {
 	return false
 }
 
+// Objects returns the types and sequences that the text names, ordered by ID.
+func (s *StoredExpr) Objects() (list []schema.Dependency) {
+	for _, d := range s.types {
+		list = append(list, schema.Dependency{ID: schema.ObjectID(d.OID)})
+	}
+	for _, o := range s.sequences {
+		list = append(list, schema.Dependency{ID: o.ID})
+	}
+	slices.SortFunc(list, func(a, b schema.Dependency) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(list)
+}
+
 // RenameColumn returns the text with another name for column i.
 func (s *StoredExpr) RenameColumn(i int, name string) string {
 	for ref, id := range s.columns {
@@ -157,7 +170,7 @@ func (n *naming) name(ref *ast.ColumnRef, e expr.Expr) {
 
 // typed notes a type name that was bound to t.
 func (n *naming) typed(name *ast.TypeName, t types.Type) {
-	if t.Def != nil && t.Def.Name != "" && n != nil {
-		n.types[name] = t.Def
+	if d := userDef(t); d != nil && d.Name != "" && n != nil {
+		n.types[name] = d
 	}
 }

@@ -168,6 +168,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", a.To)
 		}
 		t.Name = a.To
+		return b.followRenames(c)
 	case "RENAME COLUMN":
 		return b.renameTableColumn(t, a)
 	case "RENAME CONSTRAINT":
@@ -502,6 +503,11 @@ func (b *binder) addedValue(r *alterRows, i int, d ast.ColumnDef) (err error) {
 		if e, err = b.DefaultExpr(d.Default, r.table, i); err != nil {
 			return bind.AsDefaultError(err)
 		}
+	case col.Type.IsDomain():
+		// Each row is checked, so that an empty table accepts a default that the domain refuses.
+		e, err = b.TypeDefault(r.table, i)
+		_, constant := e.(expr.Const)
+		r.anew = r.anew || !constant
 	default:
 		return nil
 	}
@@ -567,7 +573,7 @@ func (b *binder) alter(s *ast.Alter) (*bound.Statement, error) {
 		return b.alterSchema(s)
 	case "TABLE", "VIEW", materializedView, "SEQUENCE":
 		return b.alterRelation(s)
-	case "TYPE":
+	case "TYPE", "DOMAIN":
 		return b.alterType(s)
 	}
 	return nil, sqlerr.NotSupported("ALTER %s", s.Kind)

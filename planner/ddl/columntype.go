@@ -231,9 +231,10 @@ func (b *binder) retypeKeys(t *schema.Table) error {
 // readsSame reports whether stored values of one type, and entries of indexes over
 // them, are those of the other, if no value is too long.
 func readsSame(from, to types.Type) bool {
-	if !schema.StoredAlike(from, to) || from.Def != to.Def {
-		return false
+	if !schema.StoredAlike(from, to) || from.Def != to.Def || to.Domain != nil && to.Domain != from.Domain {
+		return false // for another domain, the rewrite checks the values
 	}
+	from, to = from.Base(), to.Base()
 	_, scale, limited := from.PrecisionScale()
 	_, newScale, willBe := to.PrecisionScale()
 	switch from.ID {

@@ -49,13 +49,19 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 		return st, b.commentColumn(c, s, text)
 	case "CONSTRAINT":
 		return st, b.commentConstraint(c, s, text)
-	case "TYPE":
+	case "TYPE", "DOMAIN":
 		o := b.FindObject(s.Name, schema.TypeObject)
 		if o == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
 		}
 		if err := b.CheckOwner("type", o.Name, o.Owner); err != nil {
 			return nil, err
+		}
+		switch {
+		case s.Kind == "DOMAIN" && o.Domain == nil:
+			return nil, notDomain("\"" + o.Name + "\"")
+		case s.Constraint != "":
+			return st, b.commentOnDomainConstraint(c, o, s.Constraint, text)
 		}
 		c.Object(o).Comment = text
 		return st, nil
@@ -88,7 +94,11 @@ func (b *binder) commentColumn(c *bound.Change, s *ast.Comment, text string) err
 		return sqlerr.New(sqlerr.SyntaxError, "column name must be qualified")
 	}
 	name := parts[len(parts)-1]
-	r, err := b.LookupRelation(ast.Name{Pos: s.Name.Pos, Parts: parts[:len(parts)-1]})
+	relation := ast.Name{Pos: s.Name.Pos, Parts: parts[:len(parts)-1]}
+	r, err := b.LookupRelation(relation)
+	if o := b.FindObject(relation, schema.TypeObject); err != nil && o != nil && o.Composite != nil {
+		r, err = resolve.Relation{Object: o}, nil
+	}
 	if err != nil {
 		return resolve.WithoutPosition(err)
 	}
@@ -101,8 +111,8 @@ func (b *binder) commentColumn(c *bound.Change, s *ast.Comment, text string) err
 	var cols []schema.Column
 	if r.Table != nil {
 		cols = c.Table(r.Table).Columns
-	} else if r.Object.View != nil {
-		cols = c.Object(r.Object).View.Columns
+	} else if r.Object.Sequence == nil {
+		cols = c.Object(r.Object).TypedColumns()
 	} else {
 		return sqlerr.New(sqlerr.WrongObjectType, "cannot set comment on relation \"%s\"", r.Name()).
 			WithDetail("This operation is not supported for sequences.")

@@ -1,8 +1,9 @@
 package ddl
 
 import (
+	"cmp"
+
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
@@ -33,7 +34,7 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "too many column names were specified")
 	}
 	for i, o := range st.Out {
-		c := schema.Column{ID: schema.ColumnID(i + 1), Name: o.Name, Type: o.T, Collation: b.ColumnCollation(o.ID)}
+		c := schema.Column{ID: schema.ColumnID(i + 1), Name: o.Name, Type: b.DeclaredType(o), Collation: b.ColumnCollation(o.ID)}
 		if i < len(s.AsCols) {
 			c.Name = s.AsCols[i]
 		}
@@ -43,13 +44,13 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 		t.Columns = append(t.Columns, c)
 	}
 	for _, c := range t.Columns {
-		if err := b.CheckTypeUsage(c.Type); err != nil {
+		if err := cmp.Or(b.CheckTypeUsage(c.Type), b.checkColumnType(t, c.Type)); err != nil {
 			return nil, err
 		}
 		switch {
 		case resolve.IsSystemColumn(c.Name):
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", c.Name)
-		case c.Type.ID.IsPseudo() || c.Type.ID == types.Unknown:
+		case c.Type.IsPseudo():
 			return nil, sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", c.Name, c.Type)
 		}
 	}
@@ -99,7 +100,9 @@ func (b *binder) newTable(s *ast.CreateTable) (t *schema.Table, exists *bound.St
 		b.temporary(st, t.Namespace, t.Name, s.OnCommit, true)
 		return nil, st, nil
 	}
-	if b.View().Object(schema.TypeObject, t.Namespace, t.Name) != nil {
+	if o := b.View().Object(schema.TypeObject, t.Namespace, t.Name); o != nil && o.Composite != nil {
+		return nil, nil, relationTaken(t.Name)
+	} else if o != nil {
 		return nil, nil, sqlerr.New(sqlerr.DuplicateObject, "type \"%s\" already exists", t.Name).
 			WithHint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.")
 	}

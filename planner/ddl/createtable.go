@@ -214,7 +214,7 @@ func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
 		return bind.AsDefaultError(err)
 	}
 	t.Columns[i].Depends = depends
-	if k, ok := e.(expr.Const); ok && k.Value.Null {
+	if k, ok := e.(expr.Const); ok && k.Value.Null && t.Columns[i].Type.Domain == nil { // NULL overrides a domain's default
 		t.Columns[i].Default = "" // as PostgreSQL does: no default is NULL
 		return nil
 	}
@@ -267,9 +267,11 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 	} else if err = b.CheckTypeUsage(c.Type); err != nil {
 		return c, err
 	}
-	switch c.Type.ID {
-	case types.Unknown, types.Void:
+	if c.Type.IsPseudo() {
 		return c, sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", d.Name, c.Type)
+	}
+	if err := b.checkColumnType(t, c.Type); err != nil {
+		return c, err
 	}
 	if resolve.IsSystemColumn(d.Name) {
 		return c, sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", d.Name)

@@ -75,6 +75,9 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 	default:
 		return nil, false, nil
 	}
+	if err == nil && st != nil {
+		err = b.checkRowTypes(st)
+	}
 	return st, true, err
 }
 

@@ -64,8 +64,8 @@ type dropper struct {
 	// blocked are the dependents that stop DROP … RESTRICT, and what CASCADE takes
 	// along: their description and what they depend on.
 	blocked []dependent
-	// columns are those of a type that goes: CASCADE would have to drop them.
-	columns []string
+	// columns are the columns of tables whose type is dropped.
+	columns []schema.Dependency
 	// generated is a generated column that calls a function that goes, or "".
 	generated string
 }
@@ -143,9 +143,10 @@ func (d *dropper) blockedBy(id schema.ObjectID, what, on string) {
 // dependents takes along what depends on one object.
 func (d *dropper) dependents(id schema.ObjectID) {
 	on := d.gone[id]
-	if strings.HasPrefix(on, "type ") {
+	if d.View.TypeDefByID(id) != nil {
 		d.typedColumns(id)
 	}
+	d.typeDependents(id)
 	needs := func(list []schema.Dependency) bool {
 		return slices.ContainsFunc(list, func(x schema.Dependency) bool { return x.ID == id })
 	}
@@ -218,8 +219,8 @@ func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Sta
 			WithDetail("%s", strings.Join(lines, "\n")).
 			WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 	}
-	if len(d.columns) > 0 {
-		return nil, sqlerr.NotSupported("%s CASCADE of the type of column \"%s\"", tag, d.columns[0])
+	if err := d.dropTypedColumns(tag); err != nil {
+		return nil, err
 	}
 	if d.generated != "" {
 		return nil, sqlerr.NotSupported("%s CASCADE to generated column \"%s\"", tag, d.generated)
@@ -244,6 +245,10 @@ func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Sta
 		}
 	}
 	d.Plan.Change.Drop = append(d.Plan.Change.Drop, d.order...)
+	d.Plan.Change.Objects = slices.DeleteFunc(d.Plan.Change.Objects, func(o *schema.Object) bool {
+		_, ok := d.gone[o.ID]
+		return ok
+	})
 	d.Plan.Change.Tables = slices.DeleteFunc(d.Plan.Change.Tables, func(t *schema.Table) bool {
 		_, ok := d.gone[schema.ObjectID(t.ID)]
 		return ok
@@ -307,8 +312,8 @@ func (b *binder) dropTarget(kind string, n ast.Name) (*schema.Object, error) {
 		}
 		return o, nil
 	}
-	if kind == "TYPE" {
-		return b.dropType(n)
+	if kind == "TYPE" || kind == "DOMAIN" {
+		return b.dropType(kind, n)
 	}
 	if len(n.Parts) > 1 {
 		ns := n.Parts[len(n.Parts)-2]

@@ -1,10 +1,12 @@
 package ddl
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -19,7 +21,7 @@ import (
 // maxLabel is the longest label of an enumeration, in bytes.
 const maxLabel = 63
 
-// createType binds CREATE TYPE … AS ENUM.
+// createType binds CREATE TYPE and CREATE DOMAIN.
 func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
 	ns, name, err := b.CreationName(s.Name)
 	if err != nil {
@@ -42,10 +44,19 @@ func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
 		}
 	}
 	o := &schema.Object{Kind: schema.TypeObject, Namespace: ns, Name: name, Owner: b.User(), ACL: acl.Default(b.Resolver, "TYPES", b.User(), ns)}
-	o.SetLabels(s.Labels)
+	tag := "CREATE TYPE"
+	switch {
+	case s.Domain != nil:
+		tag = "CREATE DOMAIN"
+		err = cmp.Or(b.RequireLevel(cluster.LevelUserTypes, tag), b.defineDomain(o, s.Domain))
+	case s.Attributes != nil:
+		err = cmp.Or(b.RequireLevel(cluster.LevelUserTypes, "a composite type"), b.defineComposite(o, s.Attributes))
+	default:
+		o.SetLabels(s.Labels)
+	}
 	c := bound.NewChange(b.View())
 	c.AddObject(o)
-	return c.Statement("CREATE TYPE"), nil
+	return c.Statement(tag), err
 }
 
 // freeTypeName checks that no type, and no row type of a relation, has the name.
@@ -64,13 +75,16 @@ func checkLabel(label string) error {
 	return nil
 }
 
-// alterType binds ALTER TYPE of an enumeration.
+// alterType binds ALTER TYPE and ALTER DOMAIN.
 func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 	a := &s.Actions[0]
 	labels := a.Kind == "ADD VALUE" || a.Kind == "RENAME VALUE"
 	o, err := b.LookupUserType(s.Name, func(t types.Type) error {
 		if labels {
 			return sqlerr.New(sqlerr.WrongObjectType, "%s is not an enum", t)
+		}
+		if s.Kind == "DOMAIN" {
+			return notDomain(t.String())
 		}
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of type %s", t)
 	})
@@ -86,14 +100,27 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 	if err := b.CheckOwner("type", o.Name, o.Owner); err != nil {
 		return nil, err
 	}
+	attributes := strings.HasSuffix(a.Kind, " ATTRIBUTE")
+	switch name := b.DisplayName(o.Namespace, o.Name); {
+	case s.Kind == "DOMAIN" && o.Domain == nil:
+		return nil, notDomain(name)
+	case labels && (o.Domain != nil || o.Composite != nil):
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an enum", name)
+	case attributes && o.Composite == nil:
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
+	}
 	if a.Kind == "SET SCHEMA" {
 		if err := b.CheckSchemaPrivilege(a.To, schema.Create); err != nil {
 			return nil, err
 		}
 	}
 	c := bound.NewChange(b.View())
-	st := c.Statement("ALTER TYPE")
+	st := c.Statement("ALTER " + s.Kind)
+	if attributes {
+		return st, b.alterAttributes(st, c.Object(o), s.Actions)
+	}
 	switch a.Kind {
+	case "RENAME", "SET SCHEMA":
 	case "ADD VALUE":
 		return st, addLabel(c, st, o, a)
 	case "RENAME VALUE":
@@ -104,6 +131,8 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 			return nil, err
 		}
 		return st, nil
+	default:
+		return st, b.alterDomain(c, st, c.Object(o), a)
 	}
 	ns, name := o.Namespace, o.Name
 	if a.Kind == "RENAME" {
@@ -123,6 +152,10 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 	n := c.Object(o)
 	n.Namespace, n.Name = ns, name
 	return st, b.followRenames(c)
+}
+
+func notDomain(name string) error {
+	return sqlerr.New(sqlerr.WrongObjectType, "%s is not a domain", name)
 }
 
 // addLabel is ADD VALUE.
@@ -181,7 +214,7 @@ func unnamed(c *bound.Change, o *schema.Object, label string) error {
 		uses := false
 		for i := range t.Columns {
 			col := &t.Columns[i]
-			mine := columnOf(col, o.ID)
+			mine := containsType(col.Type, o.ID)
 			uses = uses || mine
 			if (mine || slices.ContainsFunc(col.Depends, is)) && hasLabel(col.Default, label) {
 				return sqlerr.NotSupported("%s \"%s\", which the default of column \"%s\" of table \"%s\" names", what, o.Name, col.Name, t.Name)
@@ -197,19 +230,31 @@ func unnamed(c *bound.Change, o *schema.Object, label string) error {
 			return err
 		}
 	}
+	related := func(d schema.Dependency) bool {
+		def := c.View.TypeDefByID(d.ID)
+		return def != nil && containsType(def.Type(), o.ID)
+	}
+	for _, d := range c.View.Objects(schema.TypeObject) {
+		if d.Domain == nil || !containsType(d.Domain.Value.Type, o.ID) && !slices.ContainsFunc(slices.Concat(d.Depends, d.Domain.Value.Depends), related) {
+			continue
+		}
+		if hasLabel(d.Domain.Value.Default, label) || slices.ContainsFunc(d.Domain.Checks, func(k schema.Check) bool { return hasLabel(k.Text, label) }) {
+			return sqlerr.NotSupported("%s \"%s\", which domain \"%s\" may name", what, o.Name, d.Name)
+		}
+	}
 	for _, w := range bind.StoredQueries(c.View) {
-		if slices.ContainsFunc(w.Depends, is) && hasLabel(w.View.Text, label) {
+		if slices.ContainsFunc(w.Depends, related) && hasLabel(w.View.Text, label) {
 			return sqlerr.NotSupported("%s \"%s\", which view \"%s\" may name", what, o.Name, w.Name)
 		}
 	}
 	return nil
 }
 
-// hasLabel reports whether a literal of a stored text is the label, or may be an array with it.
+// hasLabel reports whether a literal of a stored text is the label, or may be an array or a row with it.
 func hasLabel(text, label string) bool {
 	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
 		s := c.Tok().Text
-		if c.Is(lex.String) && (s == label || strings.Contains(s, "{") && strings.Contains(unquoted(s), unquoted(label))) {
+		if c.Is(lex.String) && (s == label || strings.ContainsAny(s, "{(") && strings.Contains(unquoted(s), unquoted(label))) {
 			return true
 		}
 	}
@@ -218,13 +263,18 @@ func hasLabel(text, label string) bool {
 
 // columnOf reports whether a column is of the type with the id, or an array of it.
 func columnOf(c *schema.Column, id schema.ObjectID) bool {
-	return c.Type.Def != nil && schema.ObjectID(c.Type.Def.OID) == id
+	d := cmp.Or(c.Type.Domain, c.Type.Def)
+	return d != nil && schema.ObjectID(d.OID) == id
 }
 
-// dropType finds the type that DROP TYPE names.
-func (b *binder) dropType(n ast.Name) (*schema.Object, error) {
+// dropType finds the type that DROP TYPE or DROP DOMAIN names.
+func (b *binder) dropType(kind string, n ast.Name) (*schema.Object, error) {
+	wrongKind := sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a domain", resolve.JoinName(n.Parts))
 	o, err := b.LookupUserType(n, func(t types.Type) error {
-		if t.Def != nil {
+		if kind == "DOMAIN" {
+			return wrongKind
+		}
+		if t.Def != nil || t.Domain != nil {
 			return sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because type %s requires it", t, t.Elem()).
 				WithHint("You can drop type %s instead.", t.Elem())
 		}
@@ -234,6 +284,9 @@ func (b *binder) dropType(n ast.Name) (*schema.Object, error) {
 		what := row.Kind() + " " + row.Name()
 		return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop type %s because %s requires it", row.Name(), what).
 			WithHint("You can drop %s instead.", what)
+	}
+	if err == nil && kind == "DOMAIN" && o.Domain == nil {
+		return nil, wrongKind
 	}
 	return o, err
 }
@@ -247,8 +300,13 @@ func (d *dropper) typedColumns(id schema.ObjectID) {
 		for i := range t.Columns {
 			c := &t.Columns[i]
 			if columnOf(c, id) {
-				d.columns = append(d.columns, c.Name)
+				d.columns = append(d.columns, schema.Dependency{ID: schema.ObjectID(t.ID), Column: c.ID})
 				d.blocked = append(d.blocked, dependent{"column " + c.Name + " of " + d.b.DescribeTable(t), "type " + c.Type.String()})
+				for _, o := range bind.StoredQueries(d.View) {
+					if slices.Contains(o.Depends, d.columns[len(d.columns)-1]) {
+						d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+c.Name+" of "+d.b.DescribeTable(t))
+					}
+				}
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func (b *binder) renameTableColumn(t *schema.Table, a *ast.AlterAction) error {
 }
 
 // followRenames puts the names and namespaces that c gives to types, sequences and functions
-// into the expressions of all tables.
+// into the expressions of all tables and domains.
 func (b *binder) followRenames(c *bound.Change) error {
 	renamed := map[schema.ObjectID]*schema.Object{}
 	var were []string
@@ -83,12 +83,16 @@ func (b *binder) followRenames(c *bound.Change) error {
 			renamed[id], were = n, append(were, unquoted(o.Name))
 		}
 	}
+	for id, n := range c.Tables { // the name of a table is also that of its row type
+		if t := c.View.TableByID(id); t != nil && (t.Namespace != n.Namespace || t.Name != n.Name) {
+			renamed[schema.ObjectID(id)], were = &schema.Object{Namespace: n.Namespace, Name: n.Name}, append(were, unquoted(t.Name))
+		}
+	}
 	access, owner := b.Access, b.ViewOwner // nothing of these expressions runs: they need no privileges
 	b.ViewOwner = schema.BootstrapRole
 	defer func() { b.Access, b.ViewOwner = access, owner }()
-	for _, t := range c.View.Tables() {
-		n := cmp.Or(c.Tables[t.ID], t).Clone()
-		changed := false
+	// follow changes the texts of n, which must be a copy.
+	follow := func(n *schema.Table) (changed bool, err error) {
 		one := func(text *string) error {
 			plain := unquoted(*text)
 			if !strings.ContainsAny(plain, ":(") || !slices.ContainsFunc(were, func(name string) bool { return strings.Contains(plain, name) }) {
@@ -103,20 +107,36 @@ func (b *binder) followRenames(c *bound.Change) error {
 		for i := range n.Columns {
 			if c := &n.Columns[i]; !c.Generated {
 				if err := one(&c.Default); err != nil {
-					return err
+					return false, err
 				}
 			}
 		}
-		if err := texts(n, one); err != nil {
-			return err
-		}
 		for i := range n.Triggers {
 			if err := b.AsTriggerCondition(func() error { return one(&n.Triggers[i].When) }); err != nil {
-				return err
+				return false, err
 			}
 		}
-		if changed {
+		err = texts(n, one)
+		return changed, err
+	}
+	for _, t := range c.View.Tables() {
+		n := cmp.Or(c.Tables[t.ID], t).Clone()
+		if changed, err := follow(n); err != nil {
+			return err
+		} else if changed {
 			*c.Table(t) = *n
+		}
+	}
+	for _, o := range c.View.Objects(schema.TypeObject) {
+		if o.Domain == nil {
+			continue
+		}
+		n := bind.DomainTable(o)
+		if changed, err := follow(n); err != nil {
+			return err
+		} else if changed {
+			d := c.Object(o).Domain
+			d.Value.Default, d.Checks = n.Columns[0].Default, n.Checks
 		}
 	}
 	return nil

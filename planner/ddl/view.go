@@ -124,7 +124,7 @@ func (b *binder) viewColumns(v *schema.View, cols []logical.Col, names []string)
 		if named := c.T.Def != nil && c.T.Def.Name != ""; c.T.ID.IsPseudo() && !named {
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", name, c.T)
 		}
-		v.Columns = append(v.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: name, Type: c.T, Collation: b.ColumnCollation(c.ID)})
+		v.Columns = append(v.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: name, Type: b.DeclaredType(c), Collation: b.ColumnCollation(c.ID)})
 	}
 	return nil
 }

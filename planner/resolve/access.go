@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -77,11 +78,12 @@ func (r *Resolver) CheckSchemaPrivilege(name string, p schema.Privilege) error {
 
 // CheckTypeUsage checks USAGE on the type of a column.
 func (r *Resolver) CheckTypeUsage(t types.Type) error {
-	if t.Def == nil {
+	d := cmp.Or(t.Domain, t.Def)
+	if d == nil {
 		return nil
 	}
-	o := r.View().ObjectByID(schema.ObjectID(t.Def.OID))
-	if o == nil {
+	o := r.View().ObjectByID(schema.ObjectID(d.OID))
+	if o == nil || o.Kind != schema.TypeObject {
 		return nil
 	}
 	if have, _ := privilege.Rights(r.View(), r.User(), privilege.Object(o)); have&schema.Usage == 0 {

@@ -85,6 +85,8 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 		return types.Regcollation, true
 	case "xid":
 		return types.Xid, true
+	case "refcursor":
+		return types.Refcursor, true
 	case "tid":
 		return types.Tid, true
 	case "unknown":

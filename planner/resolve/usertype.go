@@ -12,7 +12,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// LookupType resolves a type name to a built-in type or an enum type. For a name in the text of a
+// LookupType resolves a type name to a built-in, user-defined or row type. For a name in the text of a
 // view, stored is the type that it meant when the view was created; otherwise stored is nil.
 func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	t, err := r.lookupType(n, stored)
@@ -42,12 +42,12 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 			n.Dims++
 		}
 	}
-	d = cmp.Or(stored, d)
+	d = cmp.Or(stored, r.temporaryRowType(n.Name), d)
 	switch {
 	case d == nil && err != nil:
 		return types.Type{}, err
 	case d == nil && r.isRowType(n.Name):
-		return types.Type{}, sqlerr.NotSupported("row type of relation \"%s\"", name).At(n.Pos)
+		return types.Type{}, sqlerr.NotSupported("row type of system relation \"%s\"", name).At(n.Pos)
 	case d == nil && len(parts) > 1 && parts[len(parts)-2] != "public":
 		return types.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", JoinName(parts)).At(n.Pos)
 	case d == nil:
@@ -58,10 +58,26 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 		return types.Type{}, sqlerr.New(sqlerr.SyntaxError, "type modifier is not allowed for type \"%s\"", JoinName(parts)).At(n.Pos)
 	}
 	t := d.Type()
+	if n.Dims > 0 && t.ID.IsArray() {
+		return types.Type{}, sqlerr.NotSupported("array of domain %s, whose base type is an array", t).At(n.Pos)
+	}
 	if n.Dims > 0 {
 		t = t.Array()
 	}
 	return t, nil
+}
+
+// temporaryRowType returns the row type of the temporary table or view that n names, or nil.
+func (r *Resolver) temporaryRowType(n ast.Name) *types.Def {
+	rel, err := r.LookupRelation(n)
+	switch {
+	case err != nil || rel.Virtual:
+	case rel.Table != nil && schema.TemporaryNamespace(rel.Table.Namespace):
+		return r.View().TypeDefByID(schema.ObjectID(rel.Table.ID))
+	case rel.Object != nil && schema.TemporaryNamespace(rel.Object.Namespace):
+		return r.View().TypeDefByID(rel.Object.ID)
+	}
+	return nil
 }
 
 // isRowType reports whether n names a table or a view.
@@ -89,15 +105,18 @@ func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
 	return nil, nil
 }
 
-// LookupUserType finds the type that ALTER or DROP names. notEnum is the error for a
-// type that is not an enumeration.
-func (r *Resolver) LookupUserType(n ast.Name, notEnum func(t types.Type) error) (*schema.Object, error) {
+// LookupUserType finds the enum, composite type or domain that ALTER or DROP names. other returns
+// the error for a built-in type or an array type.
+func (r *Resolver) LookupUserType(n ast.Name, other func(t types.Type) error) (*schema.Object, error) {
 	t, err := r.LookupType(ast.TypeName{Pos: n.Pos, Name: n}, nil)
-	switch {
-	case err == nil && t.ID != types.Enum && t.ID != types.Record:
-		return nil, notEnum(t)
-	case err == nil && t.ID == types.Enum:
-		return r.View().ObjectByID(schema.ObjectID(t.Def.OID)), nil
+	if err == nil {
+		d := cmp.Or(t.Domain, t.Def)
+		if d == nil || t != d.Type() {
+			return nil, other(t)
+		}
+		if o := r.View().ObjectByID(schema.ObjectID(d.OID)); o != nil && o.Kind == schema.TypeObject {
+			return o, nil
+		}
 	}
 	if rel, e := r.LookupRelation(n); e == nil && (rel.Table != nil || rel.Object.View != nil) {
 		return nil, RowTypeError{rel}

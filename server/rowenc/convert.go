@@ -56,8 +56,8 @@ func (convert Conversion) record(dst []byte, t types.Type, v []byte) (_ []byte, 
 			return dst, errBinary()
 		}
 		fieldType, _ := types.ByOID(binary.BigEndian.Uint32(v))
-		if t.Def != nil && i < len(t.Def.Fields) && t.Def.Fields[i].Type.ID.HasDef() {
-			fieldType = t.Def.Fields[i].Type // an enum's OID is not built in
+		if t.Def != nil && i < len(t.Def.Fields) && fieldType.ID == types.Invalid {
+			fieldType = t.Def.Fields[i].Type // the OID of a user-defined type is not built in
 		}
 		dst, v, err = convert.field(append(dst, v[:4]...), fieldType, Binary, v[4:])
 	}

@@ -57,7 +57,11 @@ func (r *Reader) constraintText(w row, pretty bool) string {
 	case 't':
 		b.WriteString("TRIGGER")
 	case 'c':
-		b.WriteString("CHECK (" + laidOut(r.shown(w.text("conbin")), pretty) + ")")
+		cond := laidOut(r.shown(w.text("conbin")), pretty)
+		if w.oid("contypid") != 0 {
+			cond = withValueKeyword(cond)
+		}
+		b.WriteString("CHECK (" + cond + ")")
 		if w.bool("connoinherit") {
 			b.WriteString(" NO INHERIT")
 		}

@@ -244,7 +244,7 @@ func (r *Reader) columnsRows(e *emitter) error {
 			}
 			values := []any{
 				db, namespace, w.text("relname"), a.text("attname"), a.integer("attnum"), def,
-				!a.bool("attnotnull"), r.dataType(base),
+				!a.bool("attnotnull") && !t.bool("typnotnull"), r.dataType(base),
 			}
 			values = append(values, lengths(base.oid("oid"), mod)...)
 			values = append(values, collation...)
@@ -447,6 +447,9 @@ func (r *Reader) checkRows(e *emitter) error {
 	db := r.database()
 	r.eachConstraint("c", func(c, _ row) {
 		e.add(db, r.namespaceName(c.oid("connamespace")), c.text("conname"), strings.TrimSuffix(strings.TrimPrefix(r.constraintText(c, false), "CHECK ("), ")"))
+	})
+	r.eachDomainCheck(func(o *schema.Object, _ uint32, k *schema.Check) {
+		e.add(db, o.Namespace, k.Name, "("+withValueKeyword(laidOut(r.shown(k.Text), false))+")")
 	})
 	r.eachNotNull(func(w, a row, name string) {
 		e.add(db, r.namespaceName(w.oid("relnamespace")), name, a.text("attname")+" IS NOT NULL")

@@ -27,14 +27,14 @@ const (
 type part uint32
 
 const (
-	partRowType    part = iota
-	partArray           // the array type of the row type, of a type
-	partDefault         // of a column, by its id
-	partConstraint      // the primary key; behind it the constraints on checks
-	partKeyIndex        // the index of the primary key
-	partUnique          // the constraint of an index
-	partRule            // the rule of a view
-	partLabel           // of an enum type, by its place
+	_              part = iota // unused: a row type has the OID of its relation
+	partArray                  // the array type of the row type, of a type
+	partDefault                // of a column, by its id
+	partConstraint             // the primary key; behind it the constraints on checks
+	partKeyIndex               // the index of the primary key
+	partUnique                 // the constraint of an index
+	partRule                   // the rule of a view
+	partLabel                  // of an enum type, by its place
 )
 
 // derived returns the OID of what has no record, and so no id, of its own: it

@@ -33,7 +33,7 @@ func catalogSources() map[string]source {
 		"pg_attrdef": {columns: "oid adrelid adnum adbin", rows: (*Reader).defaultRows},
 		"pg_constraint": {
 			columns: "oid conname connamespace contype convalidated conrelid conindid confupdtype confdeltype confmatchtype conislocal connoinherit conkey conbin " +
-				"condeferrable condeferred confrelid confkey conpfeqop conppeqop conffeqop confdelsetcols",
+				"condeferrable condeferred confrelid confkey conpfeqop conppeqop conffeqop confdelsetcols contypid",
 			rows: (*Reader).constraintRows,
 		},
 		"pg_index": {
@@ -43,7 +43,8 @@ func catalogSources() map[string]source {
 		},
 		"pg_type": {
 			columns: "oid typname typnamespace typowner typlen typbyval typtype typcategory typisdefined typdelim typrelid typsubscript typelem " +
-				"typarray typinput typoutput typreceive typsend typanalyze typalign typstorage typtypmod typacl",
+				"typarray typinput typoutput typreceive typsend typanalyze typalign typstorage typtypmod typacl " +
+				"typnotnull typbasetype typndims typcollation typdefaultbin typdefault",
 			rows: (*Reader).typeRows,
 		},
 		"pg_enum":        {columns: "oid enumtypid enumsortorder enumlabel", rows: (*Reader).enumRows},
@@ -94,14 +95,19 @@ func (r *Reader) typeFacts(t types.Type) typeFacts {
 	if !w.ok() {
 		return typeFacts{length: -1, align: "i", storage: "x"}
 	}
-	f := typeFacts{
-		length: w.integer("typlen"), byValue: w.bool("typbyval"), align: w.text("typalign"), storage: w.text("typstorage"),
-		collation: w.oid("typcollation"),
-	}
-	if t.ID.IsArray() {
+	f := factsOf(w)
+	if t.ID.IsArray() && !t.IsDomain() {
 		f.dims = 1
 	}
 	return f
+}
+
+// factsOf reads a row of pg_type.
+func factsOf(w row) typeFacts {
+	return typeFacts{
+		length: w.integer("typlen"), byValue: w.bool("typbyval"), align: w.text("typalign"), storage: w.text("typstorage"),
+		collation: w.oid("typcollation"),
+	}
 }
 
 // userTables returns the tables that the catalogs list. The tables in which continuous aggregates
@@ -152,7 +158,7 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		if c.stats != nil && !c.empty {
 			tuples = int64(c.stats.Rows)
 		}
-	case "v":
+	case "v", "c":
 		file = 0
 	case "i":
 		tuples = 0
@@ -171,14 +177,14 @@ func (r *Reader) classRows(e *emitter) error {
 	for _, t := range r.ownRelations() {
 		id := tableOID(t)
 		r.addClass(e, classRow{
-			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: oidBootstrapRole,
+			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: oidBootstrapRole,
 			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(),
 		})
 	}
 	for _, t := range r.userTables() {
 		id := tableOID(t)
 		c := classRow{
-			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: derived(id, partRowType, 0), owner: owner(t.Owner), am: oidHeap,
+			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
 			options:  ddl.TableOptions(t), stats: r.samples.Of(t), security: t.RowSecurity,
@@ -202,8 +208,14 @@ func (r *Reader) classRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.ViewObject) {
 		id, options := uint32(o.ID), r.viewOptions(o)
 		r.addClass(e, classRow{
-			oid: id, name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: derived(id, partRowType, 0), owner: owner(o.Owner),
+			oid: id, name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: id, owner: owner(o.Owner),
 			kind: "v", triggers: len(o.Triggers) > 0, persistence: persistence(o.Namespace), columns: len(o.View.Columns), rules: true, acl: o.ACL, options: options,
+		})
+	}
+	for _, o := range r.compositeTypes() {
+		r.addClass(e, classRow{
+			oid: uint32(o.ID), name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: uint32(o.ID), owner: owner(o.Owner),
+			kind: "c", persistence: "p", columns: len(o.Composite.Columns),
 		})
 	}
 	for _, o := range r.view.Objects(schema.SequenceObject) {
@@ -218,7 +230,7 @@ func (r *Reader) classRows(e *emitter) error {
 func (r *Reader) attributeRows(e *emitter) error {
 	add := func(relation uint32, c column) {
 		f := r.typeFacts(c.typ)
-		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, c.typ.Mod, f.byValue, f.align, f.storage,
+		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, typeModifier(c.typ), f.byValue, f.align, f.storage,
 			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, r.collation(c.collation, c.typ), r.acl(c.acl))
 	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
@@ -264,6 +276,11 @@ func (r *Reader) attributeRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.ViewObject) {
 		for i, c := range o.View.Columns {
 			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation})
+		}
+	}
+	for _, o := range r.compositeTypes() {
+		for _, c := range o.Composite.Columns {
+			add(uint32(o.ID), column{number: int(c.ID), name: c.Name, typ: c.Type, collation: c.Collation})
 		}
 	}
 	for _, o := range r.view.Objects(schema.SequenceObject) {
@@ -322,7 +339,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 		ns := r.namespaceOID(t.Namespace)
 		if len(t.Key) > 0 {
 			e.add(derived(tableOID(t), partConstraint, 0), t.KeyName, ns, "p", true, tableOID(t), derived(tableOID(t), partKeyIndex, 0),
-				" ", " ", " ", true, true, ids(t, t.Key), nil, false, false, 0, nil, nil, nil, nil, nil)
+				" ", " ", " ", true, true, ids(t, t.Key), nil, false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
 		for i, c := range t.Checks {
 			var columns []int
@@ -330,7 +347,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 				columns = append(columns, int(id))
 			}
 			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, "c", !c.NotValid, tableOID(t), 0, " ", " ", " ", true, false, columns, c.Text,
-				false, false, 0, nil, nil, nil, nil, nil)
+				false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
@@ -342,13 +359,17 @@ func (r *Reader) constraintRows(e *emitter) error {
 				keys = append(keys, k.Column)
 			}
 			e.add(derived(uint32(x.ID), partUnique, 0), x.Name, ns, "u", true, tableOID(t), uint32(x.ID), " ", " ", " ", true, true, ids(t, keys), nil,
-				false, false, 0, nil, nil, nil, nil, nil)
+				false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
 		for i := range t.ForeignKeys {
 			r.foreignKeyRow(e, t, &t.ForeignKeys[i])
 		}
 	}
 	r.addTriggerConstraints(e)
+	r.eachDomainCheck(func(o *schema.Object, oid uint32, k *schema.Check) {
+		e.add(oid, k.Name, r.namespaceOID(o.Namespace), "c", !k.NotValid, 0, 0, " ", " ", " ", true, false, nil, k.Text,
+			false, false, 0, nil, nil, nil, nil, nil, uint32(o.ID))
+	})
 	return nil
 }
 
@@ -372,7 +393,7 @@ func (r *Reader) foreignKeyRow(e *emitter, t *schema.Table, k *schema.ForeignKey
 	}
 	e.add(foreignKeyOID(t, k), k.Name, r.namespaceOID(t.Namespace), "f", !k.NotValid, tableOID(t), referencedIndex(to, k.Referenced),
 		action(k.OnUpdate), action(k.OnDelete), match, true, true, numbersOf(k.Columns), nil,
-		k.Deferrable, k.Deferred, tableOID(to), numbersOf(k.Referenced), same, same, same, sets)
+		k.Deferrable, k.Deferred, tableOID(to), numbersOf(k.Referenced), same, same, same, sets, 0)
 }
 
 func numbersOf(ids []schema.ColumnID) []int {
@@ -491,7 +512,7 @@ func keyCollationName(t *schema.Table, k *schema.IndexKey) string {
 // operandOID is the OID of the type for which PostgreSQL has the operators of t.
 func operandOID(t types.Type) uint32 {
 	const oidText, oidInet, oidAnyArray, oidAnyEnum = 25, 869, 2277, 3500
-	switch oid := t.OID(); {
+	switch oid := t.Base().OID(); {
 	case t.ID.IsArray():
 		return oidAnyArray
 	case t.Udt() == "varchar":
@@ -530,22 +551,16 @@ func (r *Reader) typeRows(e *emitter) error {
 	for _, t := range types.Summaries() {
 		array := t.Array().OID()
 		e.add(t.OID(), t.Udt(), oidPgCatalog, owner(0), -1, false, "b", "U", true, ",", 0, 0, 0, array,
-			byteaIn, byteaOut, byteaRecv, byteaSend, 0, "i", "x", -1, nil)
-		r.arrayType(e, array, t.OID(), t.Array().Udt(), oidPgCatalog, owner(0), "i")
+			byteaIn, byteaOut, byteaRecv, byteaSend, 0, "i", "x", -1, nil, false, 0, 0, 0, nil, nil)
+		r.arrayType(e, array, t.OID(), t.Array().Udt(), oidPgCatalog, owner(0), "i", 0)
 	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
-		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner))
+		r.rowType(e, tableOID(t), t.Name, r.namespaceOID(t.Namespace), owner(t.Owner), nil)
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
-		r.rowType(e, uint32(o.ID), o.Name, r.namespaceOID(o.Namespace), owner(o.Owner))
+		r.rowType(e, uint32(o.ID), o.Name, r.namespaceOID(o.Namespace), owner(o.Owner), nil)
 	}
-	for _, o := range r.view.Objects(schema.TypeObject) {
-		id, ns := uint32(o.ID), r.namespaceOID(o.Namespace)
-		array := o.ID.ArrayOID()
-		e.add(id, o.Name, ns, owner(o.Owner), 4, true, "e", "E", true, ",", 0, 0, 0, array,
-			oidEnumIn, oidEnumOut, oidEnumRecv, oidEnumSend, 0, "i", "p", -1, r.acl(o.ACL))
-		r.arrayType(e, array, id, "_"+o.Name, ns, owner(o.Owner), "i")
-	}
+	r.userTypeRows(e)
 	return nil
 }
 
@@ -559,14 +574,14 @@ func (r *Reader) enumRows(e *emitter) error {
 }
 
 // rowType adds the type of a relation's rows and its array type.
-func (r *Reader) rowType(e *emitter, relation uint32, name string, namespace, owner uint32) {
-	row, array := derived(relation, partRowType, 0), derived(relation, partArray, 0)
+func (r *Reader) rowType(e *emitter, relation uint32, name string, namespace, owner uint32, acl []schema.Grant) {
+	row, array := relation, derived(relation, partArray, 0)
 	e.add(row, name, namespace, owner, -1, false, "c", "C", true, ",", relation, 0, 0, array,
-		oidRecordIn, oidRecordOut, oidRecordRecv, oidRecordSend, 0, "d", "x", -1, nil)
-	r.arrayType(e, array, row, "_"+name, namespace, owner, "d")
+		oidRecordIn, oidRecordOut, oidRecordRecv, oidRecordSend, 0, "d", "x", -1, r.acl(acl), false, 0, 0, 0, nil, nil)
+	r.arrayType(e, array, row, "_"+name, namespace, owner, "d", 0)
 }
 
-func (r *Reader) arrayType(e *emitter, array, element uint32, name string, namespace, owner uint32, align string) {
+func (r *Reader) arrayType(e *emitter, array, element uint32, name string, namespace, owner uint32, align string, collation uint32) {
 	e.add(array, name, namespace, owner, -1, false, "b", "A", true, ",", 0, oidArraySubscript, element, 0,
-		oidArrayIn, oidArrayOut, oidArrayRecv, oidArraySend, oidArrayAnalyze, align, "x", -1, nil)
+		oidArrayIn, oidArrayOut, oidArrayRecv, oidArraySend, oidArrayAnalyze, align, "x", -1, nil, false, 0, 0, collation, nil, nil)
 }

@@ -180,7 +180,11 @@ func (r *Reader) descriptionRows(e *emitter) error {
 	}
 	for _, o := range r.view.Objects(schema.TypeObject) {
 		add(uint32(o.ID), r.catalogOID("pg_type"), 0, o.Comment)
+		for _, c := range o.TypedColumns() {
+			add(uint32(o.ID), relations, int(c.ID), c.Comment)
+		}
 	}
+	r.eachDomainCheck(func(_ *schema.Object, oid uint32, k *schema.Check) { add(oid, constraints, 0, k.Comment) })
 	for _, o := range r.view.Objects(schema.NamespaceObject) {
 		if o.ID != schema.CatalogNamespace && o.ID != schema.InformationSchema {
 			add(uint32(o.ID), r.catalogOID("pg_namespace"), 0, o.Comment)
@@ -236,7 +240,7 @@ func (r *Reader) dependRows(e *emitter) error {
 	for _, t := range r.userTables() {
 		id := tableOID(t)
 		e.add(relations, id, 0, namespaces, r.namespaceOID(t.Namespace), 0, "n")
-		e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
+		e.add(kinds, id, 0, relations, id, 0, "i")
 		for _, c := range t.Columns {
 			if defaultText(r, &c) != "" {
 				d := derived(id, partDefault, int(c.ID))
@@ -250,9 +254,7 @@ func (r *Reader) dependRows(e *emitter) error {
 					}
 				}
 			}
-			if c.Type.Def != nil {
-				e.add(relations, id, int(c.ID), kinds, c.Type.Elem().OID(), 0, "n")
-			}
+			r.addTypeDependency(e, relations, id, int(c.ID), c.Type)
 		}
 		if len(t.Key) > 0 {
 			con := derived(id, partConstraint, 0)
@@ -299,7 +301,7 @@ func (r *Reader) dependRows(e *emitter) error {
 		id, rule := uint32(o.ID), derived(uint32(o.ID), partRule, 0)
 		if r.view.ObjectByID(o.ID) != nil { // a materialized view has these two as a table
 			e.add(relations, id, 0, namespaces, r.namespaceOID(o.Namespace), 0, "n")
-			e.add(kinds, derived(id, partRowType, 0), 0, relations, id, 0, "i")
+			e.add(kinds, id, 0, relations, id, 0, "i")
 		}
 		e.add(rules, rule, 0, relations, id, 0, "i")
 		for _, table := range o.View.GroupedKeys { // pg_dump must restore the key before the view
@@ -308,6 +310,8 @@ func (r *Reader) dependRows(e *emitter) error {
 		for _, d := range o.Depends {
 			if r.view.TableByID(schema.TableID(d.ID)) != nil || r.view.ObjectByID(d.ID) != nil && r.view.ObjectByID(d.ID).Kind.Relation() {
 				e.add(rules, rule, 0, relations, uint32(d.ID), int(d.Column), "n")
+			} else if r.view.TypeDefByID(d.ID) != nil {
+				e.add(rules, rule, 0, kinds, uint32(d.ID), 0, "n")
 			}
 		}
 	}
@@ -321,8 +325,6 @@ func (r *Reader) dependRows(e *emitter) error {
 			e.add(relations, uint32(o.ID), 0, relations, uint32(s.OwnerTable), int(s.OwnerColumn), kind)
 		}
 	}
-	for _, o := range r.view.Objects(schema.TypeObject) {
-		e.add(kinds, uint32(o.ID), 0, namespaces, r.namespaceOID(o.Namespace), 0, "n")
-	}
+	r.userTypeDependRows(e)
 	return nil
 }

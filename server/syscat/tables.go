@@ -85,6 +85,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.register(pgCatalog, statisticSources())
 	t.register(pgCatalog, counterSources())
 	t.register(informationSchema, informationSources())
+	t.register(informationSchema, userTypeSources())
 	return t
 }
 

@@ -28,7 +28,7 @@ type Comment struct {
 	Kind string // "TABLE", "COLUMN", "CONSTRAINT", "SCHEMA", …
 	// Name is the object; of a COLUMN its last part is the column.
 	Name       Name
-	Constraint string // of CONSTRAINT: Name is its table
+	Constraint string // of CONSTRAINT, where Name is its table, or of DOMAIN
 	Text       *string
 	Source     string
 }
@@ -70,11 +70,15 @@ type SequenceOption struct {
 	Name  Name
 }
 
-// CreateType is CREATE TYPE … AS ENUM.
+// CreateType is CREATE TYPE … AS ENUM, CREATE TYPE … AS (…) or CREATE DOMAIN.
 type CreateType struct {
 	Pos    int
 	Name   Name
 	Labels []string
+	// Attributes is not nil for a composite type.
+	Attributes []ColumnDef
+	// Domain has the base type, the default and the constraints of a domain.
+	Domain *ColumnDef
 	Source string
 }
 
@@ -114,7 +118,9 @@ type Alter struct {
 //	"ENABLE ROW LEVEL SECURITY", "DISABLE ROW LEVEL SECURITY", "FORCE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY"
 //	"SEQUENCE"         Sequence
 //	"ADD VALUE"        Name, IfExists for IF NOT EXISTS; Text "BEFORE" or "AFTER" and To, or neither
-//	"RENAME VALUE"     Name, To
+//	"RENAME VALUE", "RENAME ATTRIBUTE"  Name, To
+//	"ADD ATTRIBUTE", "ALTER ATTRIBUTE"  Name, Column
+//	"DROP ATTRIBUTE"   Name, IfExists
 //	"SETTING"          Setting, of a database
 //	"UNSUPPORTED"      To names it
 type AlterAction struct {

@@ -10,6 +10,7 @@ import (
 // immutable plain data; equal trees mean the same.
 type Expr interface {
 	// Type returns the type of the value.
+	// It is never a domain, even where the field T notes one for the binder.
 	Type() types.Type
 	exprNode()
 }
@@ -98,10 +99,10 @@ type When struct{ Cond, Then Expr }
 // Bool is the type of predicates.
 var Bool = types.Of(types.Bool)
 
-func (e Column) Type() types.Type   { return e.T }
-func (e Const) Type() types.Type    { return e.T }
-func (e Param) Type() types.Type    { return e.T }
-func (e Call) Type() types.Type     { return e.T }
+func (e Column) Type() types.Type   { return e.T.Base() }
+func (e Const) Type() types.Type    { return e.T.Base() }
+func (e Param) Type() types.Type    { return e.T.Base() }
+func (e Call) Type() types.Type     { return e.T.Base() }
 func (e And) Type() types.Type      { return Bool }
 func (e Or) Type() types.Type       { return Bool }
 func (e Not) Type() types.Type      { return Bool }
@@ -109,9 +110,9 @@ func (e IsNull) Type() types.Type   { return Bool }
 func (e IsTruth) Type() types.Type  { return Bool }
 func (e Distinct) Type() types.Type { return Bool }
 func (e In) Type() types.Type       { return Bool }
-func (e Case) Type() types.Type     { return e.T }
-func (e Coalesce) Type() types.Type { return e.T }
-func (e Extreme) Type() types.Type  { return e.T }
+func (e Case) Type() types.Type     { return e.T.Base() }
+func (e Coalesce) Type() types.Type { return e.T.Base() }
+func (e Extreme) Type() types.Type  { return e.T.Base() }
 
 func (Column) exprNode()   {}
 func (Const) exprNode()    {}

@@ -84,6 +84,7 @@ jsonb float8 e
 // IntervalStyle), or the renaming of a label: PostgreSQL calls some of these immutable, but folding them
 // when a statement is compiled would freeze the setting.
 const ioTypes = `
+refcursor
 countersummary
 gaugesummary
 timeweightsummary
@@ -161,6 +162,9 @@ func (t *table) addCasts() {
 		s := t.parseLine("cast(record) " + str + " s")
 		s.Context = Assignment
 		t.addCast(s)
+		s = t.parseLine("cast(" + str + ") record s")
+		s.Context = Explicit
+		t.addCast(s)
 	}
 	// An explicit cast cuts a value to the length of char(n), bit(n) or varbit(n), while an
 	// assignment refuses it. These come before the array casts, which are derived from them.
@@ -211,11 +215,9 @@ func (t *table) addArrayCasts() {
 			t.addCast(&Signature{
 				Name: "cast", Args: []types.ID{elem.Array()}, Result: str, Strict: true, Volatility: volatility, Context: Assignment,
 			})
-			if elem != types.Record {
-				t.addCast(&Signature{
-					Name: "cast", Args: []types.ID{str}, Result: elem.Array(), Strict: true, Volatility: volatility, Context: Explicit,
-				})
-			}
+			t.addCast(&Signature{
+				Name: "cast", Args: []types.ID{str}, Result: elem.Array(), Strict: true, Volatility: volatility, Context: Explicit,
+			})
 		}
 	}
 }

@@ -31,6 +31,9 @@ fasti_setval(oid,int8) int8 v
 fasti_setval(oid,int8,bool) int8 v
 fasti_let(any,any) any n t
 fasti_operand(any) any n t
+fasti_as_domain(any) any n t
+fasti_violates_domain(bool,text,text,text,text) bool n
+fasti_any_element(bool,any,text) bool
 fasti_unexpired(any,int8) bool s n t
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
@@ -62,6 +65,19 @@ candlestick_agg with_bounds extrapolated_delta extrapolated_rate
 const (
 	Let     ID = "fasti_let(any,any)"
 	Operand ID = "fasti_operand(any)"
+)
+
+// The functions with which the binder enforces domains.
+const (
+	// AsDomain returns its argument. The type of the call notes the domain.
+	AsDomain ID = "fasti_as_domain(any)"
+	// ViolatesDomain raises an error if its first argument is false, and returns false otherwise.
+	// The other arguments are the domain's namespace, its name, its name for the message, and the
+	// constraint's name, which is empty for NOT NULL.
+	ViolatesDomain ID = "fasti_violates_domain(bool,text,text,text,text)"
+	// AnyElement reports whether its first argument is true for any element of the second, an array.
+	// Operand stands for the element. The third argument must differ between different conditions.
+	AnyElement ID = "fasti_any_element(bool,any,text)"
 )
 
 // Unexpired reports whether a row with the given value in its table's ttl_column is still visible to

@@ -53,6 +53,8 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	case s.Replace || s.Recursive:
 	case !s.Temp && !unlogged && p.AcceptWord(lex.KwType):
 		return p.createType(pos)
+	case !s.Temp && !unlogged && p.AcceptWord(lex.KwDomain):
+		return p.createDomain(pos)
 	case s.Temp && p.IsWord(lex.KwMaterialized):
 		p.Fail()
 	case p.AcceptWord(lex.KwMaterialized, lex.KwView):
@@ -149,7 +151,7 @@ func (p *parser) roleName() string {
 }
 
 // droppable are the objects that DROP takes here.
-var droppable = [...]string{"schema", "view", "materialized view", "sequence", "type"}
+var droppable = [...]string{"schema", "view", "materialized view", "sequence", "domain", "type"}
 
 func (p *parser) dropObject(pos int) ast.Stmt {
 	p.Next()
@@ -187,7 +189,7 @@ func (p *parser) dropBehavior() bool {
 
 // commentable are the objects that COMMENT ON takes here.
 var commentable = [...]string{
-	"column", "constraint", "database", "index", "materialized view", "role", "schema", "sequence", "table", "type", "view",
+	"column", "constraint", "database", "domain", "index", "materialized view", "role", "schema", "sequence", "table", "type", "view",
 }
 
 func (p *parser) comment(pos int) ast.Stmt {
@@ -204,8 +206,9 @@ func (p *parser) comment(pos int) ast.Stmt {
 	case "CONSTRAINT":
 		s.Constraint = p.ColID()
 		p.ExpectWord(lex.KwOn)
-		if p.IsWord(lex.KwDomain) {
-			return nil
+		if p.IsWord(lex.KwDomain) && !p.WordAhead(1, lex.KwIs) {
+			p.Next()
+			s.Kind = "DOMAIN"
 		}
 		s.Name = p.name()
 	case "SCHEMA", "DATABASE":
@@ -245,6 +248,8 @@ func (p *parser) alterObject(pos int) ast.Stmt {
 		return p.alterRelation(pos, "SEQUENCE")
 	case p.AcceptWord(lex.KwType):
 		return p.alterType(pos)
+	case p.AcceptWord(lex.KwDomain):
+		return p.alterDomain(pos)
 	}
 	if p.AcceptWord(lex.KwSchema) {
 		s := &ast.Alter{Pos: pos, Kind: "SCHEMA", Name: ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}}}

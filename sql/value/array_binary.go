@@ -31,7 +31,7 @@ func parseArrayBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return vector.NullDatum, TooManyDims(int(ndim))
 	case flags > 1:
 		return vector.NullDatum, binaryFormat("invalid array flags")
-	case oid != elem.OID():
+	case oid != elem.OID() && oid != elem.Base().OID(): // a result column has the base type of a domain
 		name := "???"
 		if have, ok := types.ByOID(oid); ok {
 			name = have.String()

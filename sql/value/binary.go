@@ -29,6 +29,10 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return parseRangeBinary(t.ID, b)
 	case t.ID.IsSummary():
 		return parseSummaryBinary(t, b)
+	case t.ID == types.Record:
+		return parseRecordBinary(t, b)
+	case t.ID == types.Refcursor:
+		return ParseBinary(types.Of(types.Text), b)
 	case t.ID == types.Enum:
 		if err := CheckText(b); err != nil {
 			return vector.NullDatum, err

@@ -20,7 +20,7 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 	case types.Enum:
 		return parseEnum(t, text)
 	case types.Record:
-		return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, "input of anonymous composite types is not implemented")
+		return parseRecord(t, text, s)
 	case types.Bool:
 		b, err := ParseBool(text)
 		return vector.BoolDatum(b), err
@@ -76,7 +76,7 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 		return parseJSONB(text, s)
 	case types.JSONPath:
 		return parseJSONPath(text, s)
-	case types.Text, types.Unknown, types.Void:
+	case types.Text, types.Unknown, types.Void, types.Refcursor:
 		return vector.StringDatum(text), nil
 	case types.Bpchar:
 		text, err := BpcharTypmod(t, text, false)

@@ -4,7 +4,9 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/compare"
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
@@ -67,6 +69,9 @@ func Entries() kernel.Table {
 		"*>(record,record)":                     kernel.Bound(bindCompareRecords(compare.GT, true)),
 		"*>=(record,record)":                    kernel.Bound(bindCompareRecords(compare.GE, true)),
 		function.Let:                            kernel.Identity, // see compiler.let
+		function.AsDomain:                       kernel.Identity,
+		function.ViolatesDomain:                 kernel.Row(violatesDomain),
+		function.AnyElement:                     AnyElement(expr.Const{Value: vector.BoolDatum(true), T: expr.Bool}), // see compiler.call
 		function.Operand:                        kernel.Identity,
 		"fasti_row(any...)":                     kernel.Bound(bindMakeRecord),
 		"fasti_field(any,int4)":                 kernel.Row(recordField),
