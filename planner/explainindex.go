@@ -33,6 +33,9 @@ func (x *explainer) indexScan(n *physical.Scan, index *schema.Index, on string) 
 	if len(n.IndexConds) > 0 {
 		b.add("Index Cond", "%s", x.indexCond(n, index))
 	}
+	if index.Inverted {
+		b.add("Recheck Cond", "%s", x.indexCond(n, index))
+	}
 	return b
 }
 

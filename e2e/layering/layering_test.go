@@ -25,7 +25,7 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/txnid", "kv/rowlock", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/txn", "kv/balancer", "kv/sim",
 
-	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
+	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
 	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",

@@ -24,6 +24,9 @@ const maxRanges = 1 << 12
 // match.
 func rangesOf(q *op.Context, n *physical.Scan) (ranges []txn.IndexRange, ok bool) {
 	x := n.Table.Index(n.Index)
+	if x.Inverted {
+		return termRanges(q, n, x)
+	}
 	ranges = []txn.IndexRange{{}}
 	conds := n.IndexConds
 	for len(conds) > 0 {

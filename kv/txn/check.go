@@ -198,9 +198,11 @@ func (c *checker) entriesOf(i uint16, at *located, f func(id schema.TableID)) {
 		if !e.todo[i] || x.State != schema.IndexReady {
 			continue
 		}
-		c.key = w.appendStoredEntry(c.key[:0], k, i, at, c.ids(i, at))
-		c.value = append(c.value[:0], w.entries.value...)
-		f(x.ID)
+		_ = w.eachStoredEntry(&c.key, k, i, at, c.ids(i, at), func() error { // which returns only this function's errors
+			c.value = append(c.value[:0], w.entries.value...)
+			f(x.ID)
+			return nil
+		})
 	}
 }
 

@@ -77,6 +77,9 @@ type Options struct {
 	// index builds and large updates in that group return it, and no segments are written there.
 	// Deletes and commits go on. Default: there is always room.
 	Room func(schema.GroupID) error
+	// Terms appends the terms of a value that is not NULL in a key of an inverted index. It is
+	// needed only if a table has such an index. The formats of the values belong to the SQL layer.
+	Terms func(dst []int64, t *schema.Table, x *schema.Index, key int, value []byte) []int64
 	// lookupRows is how many rows are read within a batch in the time that one takes to be
 	// looked up by its key. Default 50; tests look up all.
 	lookupRows int64

@@ -69,6 +69,14 @@
 // The transaction that writes a row also writes its index entries, and unique entries are checked
 // like primary keys. An index therefore agrees with its table at every timestamp.
 //
+// # Inverted indexes
+//
+// An inverted (gin) index has one entry for each distinct term of a row: the index ID, the term as a
+// bigint, and the row key. The entries are stored in the row's shard. Options.Terms computes the terms.
+// An update in place writes only the terms that it adds or removes, and does not even compute them
+// if the indexed values keep their bytes. A scan intersects and unites the entries of its terms, shard
+// by shard, in the order of the row keys (inverted_scan.go).
+//
 // # Building an index concurrently
 //
 // CREATE INDEX CONCURRENTLY first adds an empty index in the state schema.IndexBuilding. Readers
@@ -224,7 +232,7 @@
 //     of the table or fails with ErrTableGone. Only slices older than the table's retention can
 //     disappear during a scan (Expire).
 //   - X7: at every timestamp from schema.Index.Since on, an index has one entry for each row of its
-//     table and no other entries.
+//     table, or for each term of each row if it is inverted, and no other entries.
 //
 // # Concurrency
 //

@@ -40,6 +40,9 @@ type index struct {
 	timed bool
 	keys  []indexKey
 	pred  int // column of the batch with the predicate, -1 for none
+	// sources are the columns of the batch from which an inverted index takes its terms. Its keys
+	// are then those of its entries: just the term.
+	sources []int
 }
 
 type indexKey struct {
@@ -68,6 +71,12 @@ func newIndexes(s *layout.Layout) []index {
 				columns = append(columns, c)
 			}
 			x.keys = append(x.keys, indexKey{c, t.KeyType(x.Index, k), keys.Order{Desc: key.Desc, NullsFirst: key.NullsFirst}})
+		}
+		if x.Inverted {
+			for _, k := range x.keys {
+				x.sources = append(x.sources, k.column)
+			}
+			x.keys = []indexKey{termKey()}
 		}
 		if x.Predicate != "" {
 			x.pred = derived
@@ -200,6 +209,12 @@ type entries struct {
 	starts [][]uint32   // by index and row: where the key begins in buf
 	key    []byte
 	value  []byte
+
+	// loaded are the columns of the batch being written. Inverted indexes compute a row's terms from
+	// them only when they write its entries. The other fields are their scratch space.
+	loaded          []*vector.Vector
+	terms, oldTerms []int64
+	rowKey          []byte
 }
 
 func (w *table) initEntries() {
@@ -211,9 +226,16 @@ func (w *table) initEntries() {
 
 // loadEntries computes the keys of all rows of a batch of n rows.
 func (w *table) loadEntries(cols []*vector.Vector, n int, rows []uint16) {
+	w.entries.loaded = cols
 	for i := range w.entries.list {
 		x, e := &w.entries.list[i], &w.entries.state[i]
 		e.reset(n)
+		if x.Inverted {
+			for _, r := range rows {
+				e.todo[r], e.judged[r] = x.holds(cols, int(r)), false
+			}
+			continue
+		}
 		e.buf = slices.Grow(e.buf, len(rows)*(4+9*len(x.keys))) // exact for keys of eight bytes
 		starts := slices.Grow(w.entries.starts[i][:0], n)[:n]
 		for _, r := range rows {
@@ -384,6 +406,12 @@ func (w *table) putEntries(l *list, shard schema.ShardID, rows []uint16, ids []u
 			if !e.todo[r] {
 				continue
 			}
+			if x := &w.entries.list[i]; x.Inverted {
+				if err := w.putTerms(x, l, shard, int(r), ids); err != nil {
+					return err
+				}
+				continue
+			}
 			to, in := l, shard
 			if h := e.home[r]; h != nil {
 				to, in = h.home, h.first()
@@ -475,6 +503,12 @@ func (w *table) dropEntry(ctx context.Context, own *keySet, x *index, r *located
 func (w *table) dropEntries(ctx context.Context, own *keySet, r *located, old []*vector.Vector, i int) error {
 	for k := range w.entries.list {
 		x := &w.entries.list[k]
+		if x.Inverted {
+			if err := w.dropTerms(x, r, old, i); err != nil {
+				return err
+			}
+			continue
+		}
 		if !x.holds(old, i) {
 			continue
 		}
@@ -493,6 +527,13 @@ func (w *table) dropEntries(ctx context.Context, own *keySet, r *located, old []
 func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old []*vector.Vector, i int) error {
 	for k := range w.entries.list {
 		x, e := &w.entries.list[k], &w.entries.state[k]
+		if x.Inverted {
+			e.todo[i] = false
+			if err := w.changeTerms(x, r, old, i); err != nil {
+				return err
+			}
+			continue
+		}
 		if !x.holds(old, i) {
 			continue
 		}

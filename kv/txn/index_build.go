@@ -203,7 +203,7 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 	if b.concurrent {
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
-	for done := 0; own || done < most; {
+	for done := 0; own || done < most && w.t.bytes < min(fillBytes, w.t.db.opts.MaxTxnBytes/8); {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}

@@ -64,8 +64,7 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 		for _, r := range rows {
 			if err == nil && w.entries.state[0].todo[r] {
 				if at, err = w.locate(locators.Bytes(int(r)), &at); err == nil {
-					key = w.appendStoredEntry(key[:0], 0, r, &at, ids)
-					err = f(r)
+					err = w.eachStoredEntry(&key, 0, r, &at, ids, func() error { return f(r) })
 				}
 			}
 		}
@@ -87,7 +86,8 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 	if err == nil {
 		err = eachEntry(func(r uint16) error {
 			_, value, ok, err := seek.newest(key)
-			if !ok || !bytes.Equal(value, w.entries.value) {
+			listed := len(missing) > 0 && missing[len(missing)-1] == r // an inverted index has several entries for a row
+			if !listed && (!ok || !bytes.Equal(value, w.entries.value)) {
 				missing = append(missing, r)
 			}
 			return err

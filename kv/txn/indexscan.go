@@ -17,6 +17,9 @@ import (
 // IndexRange is a range of an index: its leading keys are Equal, values of their types
 // or NULL, and the next one lies between Lo and Hi, if it has them; it is then, and
 // with NotNull, not NULL.
+//
+// For an inverted index, Equal lists one or more terms, as integers. The range has the rows that have
+// all of them. Such ranges may overlap, and the scan still returns each row once.
 type IndexRange struct {
 	Equal   []vector.Datum
 	Lo, Hi  *IndexBound
@@ -95,7 +98,10 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 	tbl := sc.spec.Table
 	sp := layout.Of(tbl)
 	sc.kept = len(rows)
-	sc.index = &indexScan{index: x, cover: cover(tbl, x.Index, sc.spec.Columns), ctx: ctx, txn: t.id}
+	sc.index = &indexScan{index: x, ctx: ctx, txn: t.id}
+	if !x.Inverted {
+		sc.index.cover = cover(tbl, x.Index, sc.spec.Columns)
+	}
 	if err := t.readFrom(ctx, sc, rows); err != nil {
 		return false, err
 	}
@@ -126,6 +132,9 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 // merged at once.
 func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *layout.Layout) {
 	ranges, o := sc.spec.Ranges, sc.spec.Order
+	if x.Inverted { // one unit for each shard, in which a termReader looks up all ranges
+		ranges = ranges[:1]
+	}
 	cut := func(homes []schema.Shard) {
 		for k := range ranges {
 			x.cut(sc, &ranges[k], homes, sp)
@@ -159,6 +168,9 @@ func (x *index) cutAll(sc *Scan, homes []schema.Shard, sp *layout.Layout) {
 
 // cut makes a unit of each shard that may have entries of a range.
 func (x *index) cut(sc *Scan, r *IndexRange, homes []schema.Shard, sp *layout.Layout) {
+	if x.Inverted { // every row of the range has an entry of the first term
+		r = &IndexRange{Equal: r.Equal[:1]}
+	}
 	prefix := binary.BigEndian.AppendUint32(nil, uint32(x.ID))
 	skip := keys.RowOffset + len(prefix)
 	for i, d := range r.Equal {
@@ -219,6 +231,7 @@ type indexReader struct {
 	entries *mvcc.Scanner
 	cover   []covered    // the scan's
 	filter  *entryFilter // nil for none
+	terms   *termReader  // nil unless the index is inverted
 	// Locators of the entries read last: rows are fetched in the order of their keys.
 	arena    []byte
 	locators [][]byte
@@ -263,6 +276,9 @@ func (r *Reader) addRow(locator []byte) error {
 func (r *Reader) nextEntry() (key, value []byte, ok bool, err error) {
 	if r.merge != nil {
 		return r.merge.next()
+	}
+	if r.index.terms != nil {
+		return r.index.terms.next()
 	}
 	return r.index.filter.next(r.index.entries, false)
 }

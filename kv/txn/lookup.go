@@ -68,6 +68,9 @@ const (
 // worthEntries reports whether reading the entries in the units of a scan, and the rows that they
 // name, costs less than reading all rows of its shards: a join or a list may ask for nearly all.
 func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err error) {
+	if sc.index.index.Inverted {
+		return t.worthTerms(sc, shards)
+	}
 	x, units, cost := sc.index.index, int64(len(sc.units)), 2*t.db.opts.lookupRows // of an entry and its row
 	if sc.index.cover != nil {
 		cost /= coveredShare

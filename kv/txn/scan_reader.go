@@ -65,6 +65,9 @@ func (s *Scan) Open() (*Reader, error) {
 		}
 		entries.StepOver(s.db.opts.Host.Gaps())
 		r.index = &indexReader{entries: entries, cover: s.index.cover, filter: newEntryFilter(s)}
+		if s.index.index.Inverted {
+			r.index.terms = &termReader{scan: s}
+		}
 		entries.FilterTails(r.index.filter.tailFilter())
 		if r.index.cover != nil {
 			r.m.entries = newEntryRows(s)
@@ -221,6 +224,10 @@ func (r *Reader) seek(n int) (err error) {
 	if r.keys = u.keys; r.keys != nil {
 		return nil
 	}
+	if r.index != nil && r.index.terms != nil {
+		r.index.terms.begin(u)
+		return nil
+	}
 	own := r.scan.own
 	if r.index != nil {
 		own = r.scan.index.own
@@ -261,7 +268,7 @@ func (r *Reader) Close() error {
 	}
 	err := r.rows.Close()
 	if r.index != nil {
-		err = errors.Join(r.index.entries.Close(), err)
+		err = errors.Join(r.index.entries.Close(), r.index.terms.close(), err)
 	}
 	if r.columnar != nil {
 		err, r.columnar = errors.Join(err, r.columnar.close()), nil

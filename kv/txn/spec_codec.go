@@ -71,7 +71,12 @@ func readSpec(r *wire.Reader) (s Spec) {
 	if s.KeyIn != nil || s.KeyLo != nil || s.KeyHi != nil {
 		used++
 	}
-	if x := s.Table.Index(s.Index); x != nil {
+	if x := s.Table.Index(s.Index); x != nil && x.Inverted {
+		malformed := func(span IndexRange) bool { return len(span.Equal) == 0 || len(span.Equal) > maxRangeTerms }
+		if s.Order.By != NoOrder || len(s.Ranges) == 0 || slices.ContainsFunc(s.Ranges, malformed) {
+			r.Fail("invalid search of an inverted index")
+		}
+	} else if x != nil {
 		if s.Order.By == IndexOrder {
 			ordered = len(x.Keys)
 		}

@@ -185,8 +185,8 @@ func (b *binder) rebind(t *schema.Table, i int) error {
 	}
 	for k := range t.Indexes {
 		x := &t.Indexes[k]
-		if slices.Contains(x.Columns(), i) {
-			if err := indexable(t.Columns[i].Type); err != nil {
+		if key := slices.Index(x.Columns(), i); key >= 0 {
+			if err := checkKeyOfIndex(x, key, t.Columns[i].Type); err != nil {
 				return err
 			}
 		}
@@ -216,7 +216,7 @@ func (b *binder) retypeKeys(t *schema.Table) error {
 				continue
 			}
 			x.Keys[k].Type = derived[0].Type()
-			if err := indexable(x.Keys[k].Type); err != nil {
+			if err := checkKeyOfIndex(x, k, x.Keys[k].Type); err != nil {
 				return err
 			}
 			derived = derived[1:]

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -108,7 +109,12 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 		return nil, err
 	}
 	st := &bound.Statement{Tag: "CREATE INDEX", Writes: true}
-	if err := indexOptions(st, s.Method, s.Options); err != nil {
+	if x.Inverted {
+		x.Options, err = invertedOptions(s.Options)
+	} else {
+		err = indexOptions(st, s.Method, s.Options)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if x.Name == "" {
@@ -138,6 +144,11 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 // name is made of if s has none.
 func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, derived []expr.Expr, names []string, err error) {
 	x = schema.Index{Name: s.Name, Unique: s.Unique, NullsNotDistinct: s.NullsNotDistinct, State: schema.IndexReady, Hash: s.Method == "hash"}
+	if x.Inverted = s.Method == "gin"; x.Inverted {
+		if err := cmp.Or(checkInvertedClauses(s), b.RequireLevel(cluster.LevelInvertedIndexes, "a gin index")); err != nil {
+			return x, nil, nil, err
+		}
+	}
 	for _, k := range s.Keys {
 		ref, ok := k.Expr.(*ast.ColumnRef)
 		if !ok || len(ref.Parts) != 1 {
@@ -148,7 +159,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			if err := immutable(e, "expression"); err != nil {
 				return x, nil, nil, err
 			}
-			if err := indexable(e.Type()); err != nil {
+			if err := indexable(e.Type()); err != nil && !x.Inverted {
 				return x, nil, nil, err
 			}
 			key := schema.IndexKey{Column: -1, Desc: k.Desc, NullsFirst: k.NullsFirst}
@@ -169,19 +180,14 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			continue
 		}
 		o, err := indexColumn(t, ref.Parts[0])
-		if err != nil {
+		if err != nil && (!x.Inverted || t.Column(ref.Parts[0]) < 0) {
 			return x, nil, nil, err
 		}
 		names = append(names, ref.Parts[0])
 		x.Keys = append(x.Keys, schema.IndexKey{Column: o, Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
-	for i, k := range s.Keys {
-		if err := operatorClass(k.Class, s.Method, t.KeyType(&x, i)); err != nil {
-			return x, nil, nil, err
-		}
-		if k.Class != nil {
-			x.Keys[i].Class = k.Class.Parts[len(k.Class.Parts)-1]
-		}
+	if err := setOperatorClasses(t, &x, s); err != nil {
+		return x, nil, nil, err
 	}
 	for _, n := range s.Include {
 		o := t.Column(n.Parts[0])
@@ -210,10 +216,26 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 	return x, derived, names, nil
 }
 
-// indexMethod accepts what an ordered index can stand for.
+// setOperatorClasses checks the operator classes that s names, and stores them in the new index x.
+func setOperatorClasses(t *schema.Table, x *schema.Index, s *ast.CreateIndex) error {
+	if x.Inverted {
+		return checkInvertedKeys(t, x, s)
+	}
+	for i, k := range s.Keys {
+		if err := operatorClass(k.Class, s.Method, t.KeyType(x, i)); err != nil {
+			return err
+		}
+		if k.Class != nil {
+			x.Keys[i].Class = k.Class.Parts[len(k.Class.Parts)-1]
+		}
+	}
+	return nil
+}
+
+// indexMethod accepts gin, and what an ordered index can stand for.
 func indexMethod(s *ast.CreateIndex) error {
 	switch s.Method {
-	case "", "btree":
+	case "", "btree", "gin":
 		return nil
 	case "hash":
 		switch {
@@ -229,7 +251,7 @@ func indexMethod(s *ast.CreateIndex) error {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"hash\" does not support NULLS FIRST/LAST options")
 		}
 		return nil
-	case "gin", "gist", "spgist", "brin":
+	case "gist", "spgist", "brin":
 		return sqlerr.NotSupported("access method \"%s\"", s.Method)
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "access method \"%s\" does not exist", s.Method)

@@ -110,7 +110,7 @@ func lookUp(s *physical.Scan, column int, cond physical.KeyCond) bool {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if x.State == schema.IndexReady && x.Keys[0].Column == column {
+		if x.State == schema.IndexReady && !x.Inverted && x.Keys[0].Column == column {
 			if _, predicate := t.Places(x); predicate < 0 {
 				s.Index, s.IndexConds = x.ID, []physical.KeyCond{cond}
 				return true

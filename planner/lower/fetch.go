@@ -108,7 +108,7 @@ func hasColumns(n *logical.Scan, x *schema.Index) bool {
 // entryConds returns the EntryConds of a scan whose index and IndexConds have been chosen.
 func entryConds(n *logical.Scan, s *physical.Scan) (all []physical.KeyCond) {
 	x := n.Table.Index(s.Index)
-	if x == nil {
+	if x == nil || x.Inverted {
 		return nil
 	}
 	var ordinals []int

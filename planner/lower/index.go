@@ -52,11 +52,15 @@ func chooseIndex(n *logical.Scan, s *physical.Scan) (part float64) {
 		if x.State != schema.IndexReady {
 			continue
 		}
-		keys, ok := indexKeys(n, x)
-		if !ok {
+		var conds []physical.KeyCond
+		share := termShare
+		if x.Inverted {
+			conds = invertedConds(n, x)
+		} else if keys, ok := indexKeys(n, x); ok {
+			conds, share = indexConds(n, x, keys)
+		} else {
 			continue
 		}
-		conds, share := indexConds(n, x, keys)
 		if n.Table.RepeatsOrder(x) && !findsSingleRows(n, x, conds) {
 			continue
 		}
@@ -119,34 +123,45 @@ func indexConds(n *logical.Scan, x *schema.Index, keys []indexKey) (all []physic
 	return all, share
 }
 
-// indexKeys returns the leading keys of an index that a scan's conditions may speak of;
-// ok is false when the index does not have all rows that the conditions let through.
+// indexKeys returns the leading keys of an ordered index that a scan's conditions may speak of;
+// ok is false when the index is inverted, or does not have all rows that the conditions let through.
 func indexKeys(n *logical.Scan, x *schema.Index) (all []indexKey, ok bool) {
 	places, predicate := n.Table.Places(x)
-	derived := func(place int) int { return place - len(n.Table.Columns) }
-	if predicate >= 0 && (derived(predicate) >= len(n.Derived) || !logical.Implies(n.Filter, n.Derived[derived(predicate)])) {
+	if x.Inverted || !hasWantedRows(n, predicate) {
 		return nil, false
 	}
-	for i, k := range x.Keys {
-		if k.Column < 0 {
-			if derived(places[i]) >= len(n.Derived) {
-				break
-			}
-			e := n.Derived[derived(places[i])]
-			if c, ok := e.(expr.Call); ok && c.Func == "cast(varchar,text)" {
-				e = c.Args[0] // conditions do without, see logical.Uncast
-			}
-			all = append(all, indexKey{e, k.Type})
-			continue
-		}
-		id := columnID(n, k.Column)
-		if id == 0 {
+	for i, place := range places {
+		key, ok := keyExpr(n, x, i, place)
+		if !ok {
 			break
 		}
-		t := n.Table.Columns[k.Column].Type
-		all = append(all, indexKey{expr.Column{Index: id, T: t}, t})
+		all = append(all, key)
 	}
 	return all, true
+}
+
+// hasWantedRows reports whether a scan's conditions imply the predicate of an index, which is given
+// by its place (schema.Table.Places).
+func hasWantedRows(n *logical.Scan, predicate int) bool {
+	derived := predicate - len(n.Table.Columns)
+	return predicate < 0 || derived < len(n.Derived) && logical.Implies(n.Filter, n.Derived[derived])
+}
+
+// keyExpr returns key i of an index, which has that place; ok is false if the scan does not know it.
+func keyExpr(n *logical.Scan, x *schema.Index, i, place int) (key indexKey, ok bool) {
+	if k := &x.Keys[i]; k.Column >= 0 {
+		id, t := columnID(n, k.Column), n.Table.Columns[k.Column].Type
+		return indexKey{expr.Column{Index: id, T: t}, t}, id != 0
+	}
+	derived := place - len(n.Table.Columns)
+	if derived >= len(n.Derived) {
+		return key, false
+	}
+	e := n.Derived[derived]
+	if c, ok := e.(expr.Call); ok && c.Func == "cast(varchar,text)" {
+		e = c.Args[0] // conditions do without, see logical.Uncast
+	}
+	return indexKey{e, x.Keys[i].Type}, true
 }
 
 // indexKey is a key of an index as conditions speak of it.

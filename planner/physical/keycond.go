@@ -12,7 +12,8 @@ type KeyOp uint8
 
 // The conditions on a key. KeyIn takes any number of values, NULLs among them are no
 // matches; KeyAny one array; KeyLike one pattern of LIKE, whose literal beginning
-// counts.
+// counts. KeyContains and the following are for inverted indexes, and take their operator's
+// right operand.
 const (
 	KeyLess KeyOp = iota
 	KeyAtMost
@@ -24,11 +25,16 @@ const (
 	KeyNull
 	KeyNotNull
 	KeyLike
+	KeyContains
+	KeyOverlaps
+	KeyHasKey
+	KeyHasAnyKey
+	KeyHasAllKeys
 	keyOpEnd
 )
 
 func (o KeyOp) String() string {
-	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE"}[o]
+	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "@>", "&&", "?", "?|", "?&"}[o]
 }
 
 // Fixes reports whether the condition leaves single values of the key, so that the

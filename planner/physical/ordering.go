@@ -44,7 +44,7 @@ const (
 // it reads no rows.
 func (n *Scan) IndexOnly() bool {
 	x := n.Table.Index(n.Index)
-	return x != nil && !slices.ContainsFunc(n.Columns, func(o int) bool {
+	return x != nil && !x.Inverted && !slices.ContainsFunc(n.Columns, func(o int) bool {
 		_, _, ok := keys.Entry(n.Table, x, o)
 		return !ok && o != LocatorColumn
 	})

@@ -180,7 +180,7 @@ func indexed(n logical.Node, set logical.Set, next int) (order []physical.SortKe
 		}
 		for i := range n.Table.Indexes {
 			x := &n.Table.Indexes[i]
-			if x.State == schema.IndexReady && x.Predicate == "" && (len(set) == 0 || !n.Table.Sliced()) {
+			if x.State == schema.IndexReady && !x.Inverted && x.Predicate == "" && (len(set) == 0 || !n.Table.Sliced()) {
 				if order, ok := leads(n, x.Keys, set, next); ok {
 					return order, true
 				}

@@ -228,7 +228,7 @@ func lookupRowCost(scan, whole *logical.Scan) float64 {
 		return 1
 	}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.State == schema.IndexReady && x.Predicate == "" && isKey(x.Keys[0].Column) {
+		if x := &t.Indexes[i]; x.State == schema.IndexReady && !x.Inverted && x.Predicate == "" && isKey(x.Keys[0].Column) {
 			return indexRowCost
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/inverted"
 	"github.com/dejaq/fasti/sql/skel"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -191,7 +192,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	}
 	c.db, err = txn.New(txn.Options{
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
-		Data:  n.data,
+		Data: n.data, Terms: inverted.AppendTerms,
 		Table: tables.Stored, Tables: func() []*schema.Table { return tables.View().Tables() }, Settle: tables.Settle,
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),

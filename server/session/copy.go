@@ -227,7 +227,13 @@ type copySource struct {
 // measure for that, because short rows grow when they are stored, and indexes repeat their values.
 func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
 	// The last batch can exceed maxSize by twice maxSize. The rest is a margin for the estimate.
-	s.maxSize = int(maxTxnBytes) / 5 / (1 + len(t.Indexes))
+	copies := 1 + len(t.Indexes)
+	for i := range t.Indexes {
+		if t.Indexes[i].Inverted {
+			copies += 8 // an element of four bytes becomes an entry of more than thirty
+		}
+	}
+	s.maxSize = int(maxTxnBytes) / 5 / copies
 	s.rowSize = 48 + 16*len(t.Columns)
 	s.reader.LimitBatches(s.maxSize/s.rowSize, s.maxSize)
 }

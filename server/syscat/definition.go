@@ -197,6 +197,17 @@ func (r *Reader) indexText(w row, column int, pretty bool) string {
 	if w.bool("indnullsnotdistinct") {
 		b.WriteString(" NULLS NOT DISTINCT")
 	}
+	if !index.null("reloptions") {
+		var stored []string
+		for _, option := range index.list("reloptions") {
+			name, value, _ := strings.Cut(option, "=")
+			if quote(value) != value { // the values are booleans and numbers, which hold no quotation marks
+				value = "'" + value + "'"
+			}
+			stored = append(stored, name+"="+value)
+		}
+		b.WriteString(" WITH (" + strings.Join(stored, ", ") + ")")
+	}
 	if !w.null("indpred") {
 		b.WriteString(" WHERE " + laidOut(r.shown(w.text("indpred")), pretty))
 	}

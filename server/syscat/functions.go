@@ -398,17 +398,18 @@ func (c *call) sequenceLastValue() (vector.Datum, error) {
 }
 
 // indexProperty is pg_index_has_property and, with the number of a column, that of
-// columns. Every index is a B-tree; a property that is not known is NULL.
+// columns. Every index that is not inverted is a B-tree; a property that is not known is NULL.
 func (c *call) indexProperty() (vector.Datum, error) {
 	rows := c.find("pg_index", "indexrelid", c.oid(0))
 	if len(rows) == 0 {
 		return vector.NullDatum, nil
 	}
 	property := strings.ToLower(c.text(len(c.args) - 1))
+	ordered := c.byOID("pg_class", c.oid(0)).oid("relam") != oidGin
 	if len(c.args) == 2 {
 		switch property {
 		case "clusterable", "index_scan", "bitmap_scan", "backward_scan":
-			return vector.BoolDatum(true), nil
+			return vector.BoolDatum(ordered || property == "bitmap_scan"), nil
 		}
 		return vector.NullDatum, nil
 	}
@@ -426,7 +427,7 @@ func (c *call) indexProperty() (vector.Datum, error) {
 	if !ok {
 		return vector.NullDatum, nil
 	}
-	return vector.BoolDatum(has), nil
+	return vector.BoolDatum(has && ordered), nil
 }
 
 // replicaIdentity is pg_get_replica_identity_index: the index of the primary key.

@@ -8,9 +8,10 @@ const firstUserOID = 16384
 // OIDs of built-in rows that others name.
 const (
 	oidBootstrapRole = 10
-	oidHeap          = 2   // pg_am
-	oidBtree         = 403 // pg_am
-	oidHash          = 405 // pg_am
+	oidHeap          = 2    // pg_am
+	oidBtree         = 403  // pg_am
+	oidHash          = 405  // pg_am
+	oidGin           = 2742 // pg_am
 	oidDefaultSpace  = 1663
 	oidByDefault     = 100  // pg_collation
 	oidDefaultParser = 3722 // pg_ts_parser

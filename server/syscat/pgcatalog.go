@@ -201,7 +201,7 @@ func (r *Reader) classRows(e *emitter) error {
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
 			index.oid, index.name, index.columns = uint32(x.ID), x.Name, len(x.Keys)+len(x.Include)
-			index.am = accessMethod(x)
+			index.am, index.options = accessMethod(x), x.Options
 			r.addClass(e, index)
 		}
 	}
@@ -467,6 +467,9 @@ func textOrNil(s string) any {
 
 // accessMethod returns the OID of the method that an index was declared with.
 func accessMethod(x *schema.Index) uint32 {
+	if x.Inverted {
+		return oidGin
+	}
 	if x.Hash {
 		return oidHash
 	}

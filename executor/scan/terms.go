@@ -1,0 +1,53 @@
+package scan
+
+import (
+	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/inverted"
+)
+
+// termRanges is rangesOf for an inverted index. Each range lists terms that a row must all have.
+func termRanges(q *op.Context, n *physical.Scan, x *schema.Index) (ranges []txn.IndexRange, ok bool) {
+	search := inverted.All()
+	for _, c := range n.IndexConds {
+		d, err := compute.Eval(q, c.Values[0])
+		if err != nil {
+			continue // the filter reports the error if a row gets that far
+		}
+		if d.Null {
+			return nil, false
+		}
+		search = search.And(searchOf(inverted.KeyOf(n.Table, x, c.Key), c.Op, []byte(d.S)))
+	}
+	if search.IsAll() {
+		return nil, true
+	}
+	ranges = make([]txn.IndexRange, len(search))
+	for i, terms := range search {
+		for _, term := range terms {
+			ranges[i].Equal = append(ranges[i].Equal, vector.IntDatum(term))
+		}
+	}
+	return ranges, len(ranges) > 0
+}
+
+func searchOf(key inverted.Key, operator physical.KeyOp, value []byte) inverted.Search {
+	switch operator {
+	case physical.KeyContains:
+		return key.Contains(value)
+	case physical.KeyOverlaps:
+		return key.Overlaps(value)
+	case physical.KeyHasKey:
+		return key.HasKey(value)
+	case physical.KeyHasAnyKey:
+		return key.HasAnyKey(value)
+	case physical.KeyHasAllKeys:
+		return key.HasAllKeys(value)
+	default:
+		return inverted.All()
+	}
+}
