@@ -73,7 +73,7 @@ func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(sc
 // checkUnwritten returns ErrWritten if the times [from, before) of a table may have changed after since.
 func (db *DB) checkUnwritten(ctx context.Context, tbl *schema.Table, from, before int64, since schema.Timestamp) error {
 	reader := db.Begin(ReadCommitted)
-	defer reader.Rollback(ctx)
+	defer func() { _ = reader.Rollback(ctx) }() // it has written nothing
 	if err := reader.Statement(ctx); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"net/url"
+	"sync"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -26,10 +27,11 @@ const (
 	quotaBytes = 2 << 30
 )
 
+// shrinkLogFiles must be called before a member starts.
 // etcd preallocates two files of its write-ahead log, of 64 MB each by default, which is far more
 // than the metadata needs. The size has no option other than this variable. Files of any size can
 // be read, and a longer record simply extends its file.
-func init() { wal.SegmentSizeBytes = 4 << 20 }
+var shrinkLogFiles = sync.OnceFunc(func() { wal.SegmentSizeBytes = 4 << 20 })
 
 // config returns the configuration of a member without listeners: other nodes reach it through
 // p.Handler. p is nil for a store that is alone. members is only given to a member that joins.

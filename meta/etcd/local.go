@@ -66,6 +66,7 @@ func (r *localMember) close() (err error) {
 // startMember starts the server, and does not wait for it to answer. If it is new and joins a
 // store that exists, members lists the store's members, including the new one.
 func startMember(o *Options, p *Peer, members []Member) (*localMember, error) {
+	shrinkLogFiles()
 	server, err := embed.StartEtcd(config(o, p, members))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: start in %s: %w", o.Dir, err)

@@ -35,12 +35,11 @@ func TestWalkReachesEveryField(t *testing.T) {
 			return
 		}
 		seen[typ] = true
-		switch kind := typ.Kind(); {
-		case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array:
+		switch kind := typ.Kind(); kind {
+		case reflect.Pointer, reflect.Slice, reflect.Array:
 			check(typ.Elem(), path)
-		case kind == reflect.Struct:
-			for i := range typ.NumField() {
-				f := typ.Field(i)
+		case reflect.Struct:
+			for f := range typ.Fields() {
 				require.True(t, f.IsExported(), "%s.%s", path, f.Name)
 				check(f.Type, path+"."+f.Name)
 			}

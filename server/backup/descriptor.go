@@ -145,9 +145,9 @@ func walkValue(v reflect.Value, visit func(pointer any)) {
 			walkValue(v.Index(i), visit)
 		}
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanInterface() {
-				walkValue(v.Field(i), visit)
+		for _, field := range v.Fields() {
+			if field.CanInterface() {
+				walkValue(field, visit)
 			}
 		}
 	}

@@ -118,7 +118,7 @@ func (s *Snapshot) Signature(t *schema.Table) string {
 		fmt.Fprintln(h, "ttl", ttl.Index.ID, ttl.Unit)
 	}
 	for _, c := range t.Columns {
-		fmt.Fprintln(h, c.ID, typeSignature(c.Type), c.Missing)
+		fmt.Fprintf(h, "%d %s %v\n", c.ID, typeSignature(c.Type), c.Missing)
 		if c.Type.Def == nil && strings.HasPrefix(c.Type.String(), "reg") {
 			fmt.Fprintln(h, s.Catalog.DefinitionsRev()) // the text of a regclass is the name of any object
 		}
@@ -128,14 +128,14 @@ func (s *Snapshot) Signature(t *schema.Table) string {
 
 // typeSignature includes the labels of an enum, because renaming one changes the text of the rows.
 func typeSignature(t types.Type) string {
-	text := fmt.Sprint(uint64(t.ID), t.Mod)
+	parts := []string{fmt.Sprint(uint64(t.ID), t.Mod)}
 	if t.Def != nil {
-		text += fmt.Sprintf(" %d %#v", t.Def.OID, t.Def.Labels)
+		parts = append(parts, fmt.Sprintf("%d %#v", t.Def.OID, t.Def.Labels))
 		for _, f := range t.Def.Fields {
-			text += " (" + typeSignature(f.Type) + ")"
+			parts = append(parts, "("+typeSignature(f.Type)+")")
 		}
 	}
-	return text
+	return strings.Join(parts, " ")
 }
 
 // shardsIn returns the shards that held the rows of a range when the snapshot was taken.
@@ -297,11 +297,11 @@ func (s *Snapshot) RowsQuery(now *catalog.View, t *schema.Table, r Range) (Query
 	}
 	condition := between(rollup.TimesIn(t, r.Start, r.End))
 	if t.StoresRollup() {
-		condition += " AND (false"
+		frozen := []string{"false"}
 		for _, times := range s.frozenIn(t, r) {
-			condition += " OR " + between(times[0], times[1])
+			frozen = append(frozen, between(times[0], times[1]))
 		}
-		condition += ")"
+		condition += " AND (" + strings.Join(frozen, " OR ") + ")"
 	}
 	q.Text += " WHERE " + condition
 	return q, nil

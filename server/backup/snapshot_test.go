@@ -15,7 +15,8 @@ func TestSignatureCoversExpiry(t *testing.T) {
 	expiring := func(unit int64) *schema.Table {
 		return &schema.Table{Indexes: []schema.Index{{Purpose: schema.TTLIndex, Unit: unit, Keys: make([]schema.IndexKey, 1)}}}
 	}
-	require.Equal(t, snapshot.Signature(expiring(1e6)), snapshot.Signature(expiring(1e6)))
+	seconds := snapshot.Signature(expiring(1e6))
+	require.Equal(t, seconds, snapshot.Signature(expiring(1e6)))
 	require.NotEqual(t, snapshot.Signature(expiring(1e6)), snapshot.Signature(expiring(1e9)))
 	require.NotEqual(t, snapshot.Signature(expiring(1e6)), snapshot.Signature(&schema.Table{}))
 }

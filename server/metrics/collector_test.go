@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -26,11 +27,11 @@ func gather(t *testing.T, c *Collector) map[string]float64 {
 	values := map[string]float64{}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
-			name := f.GetName()
+			name := []string{f.GetName()}
 			for _, l := range m.GetLabel() {
-				name += " " + l.GetValue()
+				name = append(name, l.GetValue())
 			}
-			values[name] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
+			values[strings.Join(name, " ")] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
 		}
 	}
 	return values
@@ -79,6 +80,6 @@ func TestQueuesAreBounded(t *testing.T) {
 	}, NewCounters().dueDelay)
 	values := gather(t, c)
 	require.Len(t, values, maxQueues+2) // with the histogram and fasti_probe_failed
-	require.EqualValues(t, 299, values[`fasti_queue_lateness_seconds public q"299`])
+	require.InDelta(t, 299, values[`fasti_queue_lateness_seconds public q"299`], 0)
 	require.Contains(t, values, `fasti_queue_lateness_seconds public q"200`)
 }

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// MaxEntries is the most statements that a node keeps, and MaxText the most bytes of each text.
+	// MaxEntries is the most statements that a node keeps.
 	MaxEntries = 5000
-	MaxText    = 4096
+	// MaxText is the most bytes that it keeps of each text.
+	MaxText = 4096
 	// evictAtOnce entries are removed together, so that the entries are rarely sorted.
 	evictAtOnce = MaxEntries / 20
 	// minTablesToPrune is the number of counted tables from which dropped ones are forgotten.
