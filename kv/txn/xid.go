@@ -138,18 +138,33 @@ func (db *DB) runningHere(ctx context.Context, at schema.Timestamp) (ids []schem
 	return ids, nil
 }
 
-// RunningXIDs describes the current statement's snapshot in terms of XIDs. The statement sees the
+// StatementSnapshot identifies the snapshot of a statement. A cursor keeps it while later statements run.
+type StatementSnapshot struct {
+	db           *DB
+	at           schema.Timestamp
+	coordinators *live.View
+}
+
+// StatementSnapshot returns the current statement's snapshot, or the zero value before the first.
+func (t *Txn) StatementSnapshot() StatementSnapshot {
+	if t.present == 0 {
+		return StatementSnapshot{}
+	}
+	return StatementSnapshot{t.db, t.present, t.coordinators}
+}
+
+// RunningXIDs describes the snapshot in terms of XIDs. The statement sees the
 // writes of every committed transaction whose XID is below next and not in running, which is sorted.
 // A transaction that is just committing may be listed although the statement sees it.
 //
 // It returns ErrLost if a coordinator has died since the snapshot, because only that coordinator
-// knew when its transactions committed. The workers of a statement may call it concurrently. In a
-// cluster it needs cluster.LevelSharedSnapshots.
-func (t *Txn) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
-	db, at := t.db, t.present
+// knew when its transactions committed. In a cluster it needs
+// cluster.LevelSharedSnapshots.
+func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
+	db, at := s.db, s.at
 	nodes := []live.Coordinator{db.self()}
 	if db.shared() {
-		for _, v := range []*live.View{t.coordinators, db.opts.Peers.Registry.View()} {
+		for _, v := range []*live.View{s.coordinators, db.opts.Peers.Registry.View()} {
 			if v != nil {
 				nodes = append(nodes, slices.DeleteFunc(slices.Clone(v.Coordinators()), func(c live.Coordinator) bool { return slices.Contains(nodes, c) })...)
 			}

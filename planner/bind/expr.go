@@ -261,6 +261,11 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 			return nil, result, err
 		}
 	}
+	if result.ID == types.Xid8 || result.ID == types.PgSnapshot {
+		if err := b.RequireLevel(cluster.LevelSharedSnapshots, "function "+sig.Name); err != nil {
+			return nil, result, err
+		}
+	}
 	if sig.UsesSummaries() {
 		if err := b.RequireLevel(cluster.LevelSummaries, "function "+sig.Name); err != nil {
 			return nil, result, err

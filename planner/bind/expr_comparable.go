@@ -15,7 +15,7 @@ func comparable(t types.Type) bool {
 	if isNamedRow(t.Elem()) {
 		return !slices.ContainsFunc(t.Def.Fields, func(f types.Field) bool { return !comparable(f.Type) })
 	}
-	return id != types.JSON && id != types.JSONPath && !id.IsSummary()
+	return id != types.JSON && id != types.JSONPath && id != types.PgSnapshot && !id.IsSummary()
 }
 
 // groupable is the 42883 of grouping by, or removing duplicates of, a type

@@ -87,6 +87,10 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 		return types.Xid, true
 	case "refcursor":
 		return types.Refcursor, true
+	case "xid8":
+		return types.Xid8, true
+	case "pg_snapshot":
+		return types.PgSnapshot, true
 	case "tid":
 		return types.Tid, true
 	case "unknown":
@@ -119,7 +123,7 @@ func unsupportedType(name string) bool {
 	const list = " serial serial4 bigserial serial8 smallserial serial2 xml" +
 		" money macaddr macaddr8 point line lseg box path polygon circle tsvector tsquery" +
 		" int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange " +
-		" xid8 cid pg_lsn record hstore citext geometry geography "
+		" cid pg_lsn record hstore citext geometry geography "
 	return name != "" && !strings.Contains(name, " ") && strings.Contains(list, " "+name+" ")
 }
 

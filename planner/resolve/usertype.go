@@ -19,6 +19,9 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	if err == nil && t.ID.Elem().IsRange() {
 		err = r.RequireLevel(cluster.LevelRanges, "type "+t.String())
 	}
+	if id := t.ID.Elem(); err == nil && (id == types.Xid8 || id == types.PgSnapshot) {
+		err = r.RequireLevel(cluster.LevelSharedSnapshots, "type "+t.String())
+	}
 	if err == nil && t.ID.Elem().IsSummary() {
 		err = r.RequireLevel(cluster.LevelSummaries, "type "+t.String())
 	}

@@ -72,7 +72,9 @@ func codeOf(t types.Type, format int16) (code, error) {
 			return binaryDatum, nil
 		}
 		return textDatum, nil
-	case t.ID.IsSummary() && format == Text:
+	case (t.ID == types.Xid8 || t.ID == types.PgSnapshot) && format == Binary:
+		return binaryDatum, nil
+	case t.ID == types.Xid8, t.ID.IsSummary() && format == Text:
 		return textDatum, nil
 	case t.ID == types.Bytea && format == Text:
 		return textBytea, nil
@@ -394,7 +396,7 @@ func appendJSON(dst []byte, c code, v []byte) []byte {
 // datum returns a value that is written through sql/value; it aliases the batch.
 func (c *column) datum(i int) vector.Datum {
 	switch c.typ.ID {
-	case types.Enum, types.Date, types.Timestamp, types.Timestamptz:
+	case types.Enum, types.Date, types.Timestamp, types.Timestamptz, types.Xid8:
 		return vector.IntDatum(c.integer(i))
 	}
 	s := c.spans[i]

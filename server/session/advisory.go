@@ -32,6 +32,9 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
 		return f.s.listeningChannels
 	}
+	if id == "pg_snapshot_xip(pg_snapshot)" {
+		return runningIDs
+	}
 	if id == function.RollupRanges || id == function.RollupNulls {
 		return f.rollupFunctions().Set(id)
 	}

@@ -38,6 +38,7 @@ func (s *Session) commitAndNotify(ctx context.Context, t *txn.Txn, c *catalog.Tx
 	// Until commitRows is called, a failure leaves the rows and the catalog to the rollback.
 	commit := func() error {
 		s.tx.txn, s.tx.catalog = nil, nil
+		s.handOverXID(t)
 		return s.commitRows(ctx, t, c)
 	}
 	if !s.notifications.Pending() {

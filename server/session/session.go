@@ -10,7 +10,6 @@ import (
 	"sort"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -147,8 +146,7 @@ type Session struct {
 	droppedDatabase *schema.Object
 	recorder        *stats.Recorder
 	taggedRows      int64 // that the current run of a portal has reported to the client
-	// txID is what txid_current returns in this transaction, and 0 before its first call.
-	txID atomic.Uint64
+	xids            xidState
 }
 
 var _ pgwire.Handler = (*Session)(nil)

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"sort"
 	"strings"
 	"time"
@@ -18,7 +17,11 @@ func (s *Session) system() *syscat.Reader {
 	if s.tx.catalog == nil && s.tx.shown != nil {
 		view = s.tx.shown
 	}
-	return s.engine.System.Reader(view, s)
+	reader := s.engine.System.Reader(view, s)
+	if s.tx.txn != nil {
+		reader.Statement = s.tx.txn.StatementSnapshot()
+	}
+	return reader
 }
 
 var _ syscat.Session = (*Session)(nil)
@@ -73,22 +76,6 @@ func (s *Session) settingNow(name string) (string, bool) {
 	defer s.configuring.Unlock()
 	return s.setting(name)
 }
-
-// TransactionID is syscat.Session's. The ID is a timestamp from the oracle, so it is unique in the
-// cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
-func (s *Session) TransactionID(ctx context.Context) (uint64, error) {
-	if s.txID.Load() == 0 {
-		ts, err := s.engine.DB.Now(ctx)
-		if err != nil {
-			return 0, err
-		}
-		s.txID.CompareAndSwap(0, uint64(ts)) // another goroutine of the statement may have been faster
-	}
-	return s.txID.Load(), nil
-}
-
-// AssignedTransactionID is syscat.Session's.
-func (s *Session) AssignedTransactionID() uint64 { return s.txID.Load() }
 
 // Statements is syscat.Session's: the named prepared statements.
 func (s *Session) Statements() []syscat.Statement {

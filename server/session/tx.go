@@ -180,7 +180,6 @@ func (s *Session) Patience() (time.Duration, error) {
 // enter opens an implicit transaction when there is none.
 func (s *Session) enter() {
 	if s.tx.status == txNone {
-		s.txID.Store(0)
 		s.tx = transaction{
 			status: txImplicit, start: s.engine.Clock(), saved: s.vars.Save(),
 			isolation: s.tx.isolationName(s), readOnly: s.tx.isReadOnly(s), deferrable: s.tx.isDeferrable(s),
@@ -357,6 +356,7 @@ func (s *Session) restore(l settings.Snapshot) {
 // a context of its own.
 func (s *Session) release() {
 	t, c := s.tx.txn, s.tx.catalog
+	s.handOverXID(nil)
 	s.tx.txn, s.tx.catalog, s.tx.taken, s.tx.behind = nil, nil, false, false
 	if t != nil {
 		ctx, cancel := s.aside(10 * time.Second)
@@ -521,6 +521,9 @@ func (s *Session) modes(ctx context.Context, m ast.TxModes) error {
 func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) error {
 	if !st.Session {
 		s.wantBlock("SET TRANSACTION")
+		if st.Snapshot != nil {
+			return s.importSnapshot(ctx, *st.Snapshot)
+		}
 		return s.modes(ctx, st.Modes)
 	}
 	if st.Modes.AsOf != nil {

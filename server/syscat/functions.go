@@ -15,6 +15,9 @@ import (
 
 // functionNamed returns the code of a function, nil when there is none.
 func functionNamed(name string) code {
+	if f := transactionFunction(name); f != nil {
+		return f
+	}
 	switch name {
 	case "format_type":
 		return (*call).formatType
@@ -137,10 +140,6 @@ func functionNamed(name string) code {
 		return (*call).subtractLSNs
 	case "pg_stat_clear_snapshot":
 		return always(vector.StringDatum(""))
-	case "txid_current", "pg_current_xact_id":
-		return (*call).transactionID
-	case "txid_status":
-		return (*call).transactionStatus
 	case "age", "mxid_age":
 		// Numbers of transactions do not wrap around in Fasti, so that nothing has to be
 		// frozen: what asks for the age of the oldest one is told that there is no hurry.

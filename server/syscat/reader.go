@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -15,10 +16,12 @@ import (
 type Reader struct {
 	*Tables
 	*snapshot
-	session Session
-	q       *op.Context
-	search  []string // the search path
-	user    string   // the current role; "" may look anywhere
+	// Statement is the snapshot that pg_current_snapshot describes.
+	Statement txn.StatementSnapshot
+	session   Session
+	q         *op.Context
+	search    []string // the search path
+	user      string   // the current role; "" may look anywhere
 }
 
 // snapshot is what follows from one catalog view: the rows of the catalogs, made

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -27,6 +28,10 @@ type Session interface {
 	AssignedTransactionID() uint64
 	// TriggerDepth returns how many trigger functions are running.
 	TriggerDepth() int
+	// DescribeSnapshot returns the snapshot of a statement as a pg_snapshot.
+	DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error)
+	// ExportSnapshot returns a name under which other transactions can import the current snapshot.
+	ExportSnapshot() (string, error)
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
 	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.

@@ -1,14 +1,12 @@
 package syscat
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/monitor"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // statisticSources are the relations of figures that change all the time, and of
@@ -187,29 +185,6 @@ func statistic(name string) code {
 		return always(vector.NullDatum)
 	}
 	return always(vector.IntDatum(0))
-}
-
-// transactionID is txid_current. It assigns the transaction's ID on the first call.
-func (c *call) transactionID() (vector.Datum, error) {
-	id, err := c.session.TransactionID(c.q.Go)
-	if err != nil {
-		return vector.NullDatum, err
-	}
-	return c.result(strconv.FormatUint(id, 10))
-}
-
-// transactionStatus is txid_status. Outcomes are not stored by transaction ID, so it returns NULL
-// for other transactions, as PostgreSQL does for very old ones.
-func (c *call) transactionStatus() (vector.Datum, error) {
-	id := uint64(c.number(0))
-	if own := c.session.AssignedTransactionID(); own != 0 && id == own {
-		return vector.StringDatum("in progress"), nil
-	}
-	now, _, err := c.oracle.Now(c.q.Go, 1)
-	if err == nil && id > uint64(now) {
-		err = sqlerr.New(sqlerr.InvalidParameterValue, "transaction ID %d is in the future", id)
-	}
-	return vector.NullDatum, err
 }
 
 // xid is the xmax of a row that the transaction has changed. It only has to differ from 0, which

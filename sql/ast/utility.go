@@ -57,6 +57,8 @@ type SetTransaction struct {
 	Pos     int
 	Session bool
 	Modes   TxModes
+	// Snapshot is the name in SET TRANSACTION SNAPSHOT, which has no Modes.
+	Snapshot *string
 }
 
 // Show is SHOW name; "all" for SHOW ALL.

@@ -38,6 +38,7 @@ min(time) time
 min(timetz) timetz
 min(inet) inet
 min(tid) tid
+min(xid8) xid8
 max(int2) int2
 max(int4) int4
 max(int8) int8
@@ -55,6 +56,7 @@ max(time) time
 max(timetz) timetz
 max(inet) inet
 max(tid) tid
+max(xid8) xid8
 bool_and(bool) bool
 bool_or(bool) bool
 every(bool) bool

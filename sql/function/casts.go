@@ -30,6 +30,7 @@ int8 float4 i t
 int8 float8 i t
 int8 numeric i t
 int8 oid i
+xid8 xid e t
 float4 int2 a
 float4 int4 a
 float4 int8 a

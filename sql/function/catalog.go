@@ -268,6 +268,18 @@ txid_current() int8 s
 fasti_xid() xid s
 txid_current_if_assigned() int8 s
 txid_status(int8) text v
+txid_current_snapshot() pg_snapshot s
+txid_snapshot_xmin(pg_snapshot) int8
+txid_snapshot_xmax(pg_snapshot) int8
+txid_visible_in_snapshot(int8,pg_snapshot) bool
+pg_current_xact_id() xid8 s
+pg_current_xact_id_if_assigned() xid8 s
+pg_xact_status(xid8) text v
+pg_current_snapshot() pg_snapshot s
+pg_snapshot_xmin(pg_snapshot) xid8
+pg_snapshot_xmax(pg_snapshot) xid8
+pg_visible_in_snapshot(xid8,pg_snapshot) bool
+pg_export_snapshot() text v
 `
 
 // Catalog returns the signatures that op.System computes.
@@ -284,6 +296,7 @@ pg_timezone_names() name:text,abbrev:text,utc_offset:interval,is_dst:bool s
 pg_timezone_abbrevs() abbrev:text,utc_offset:interval,is_dst:bool s
 pg_available_extensions() name:name,default_version:text,comment:text s
 pg_listening_channels() text s
+pg_snapshot_xip(pg_snapshot) xid8
 pg_config() name:text,setting:text s
 fasti_sequence(oid) last_value:int8,log_cnt:int8,is_called:bool v
 fasti_rollup_ranges(oid,int8,int8) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s

@@ -16,7 +16,7 @@ var comparisonOperators = []string{"=", "<>", "<", "<=", ">", ">="}
 func (t *table) addScalars() {
 	var b strings.Builder
 	for _, op := range comparisonOperators {
-		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid"} {
+		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid", "xid8"} {
 			b.WriteString(op + "(" + ty + "," + ty + ") bool t\n")
 		}
 	}
@@ -198,6 +198,8 @@ bit
 varbit
 char
 xid
+xid8
+pg_snapshot
 tid
 `
 

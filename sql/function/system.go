@@ -51,7 +51,6 @@ ts_headline ts_rank setweight pg_stat_reset
 multirange int4multirange int8multirange nummultirange datemultirange tsmultirange tstzmultirange range_intersect_agg
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval
-pg_current_xact_id
 candlestick_agg with_bounds extrapolated_delta extrapolated_rate
 `) {
 		out[name] = true

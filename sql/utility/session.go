@@ -42,8 +42,7 @@ func (p *parser) set() ast.Stmt {
 	case p.IsWord(lex.KwTransaction):
 		p.Next()
 		if p.AcceptWord(lex.KwSnapshot) {
-			p.str()
-			return &ast.Unsupported{Pos: pos, What: "SET TRANSACTION SNAPSHOT"}
+			return &ast.SetTransaction{Pos: pos, Snapshot: new(p.str())}
 		}
 		return &ast.SetTransaction{Pos: pos, Modes: p.modes(true)}
 	case p.IsWord(lex.KwTime) && p.WordAhead(1, lex.KwZone):

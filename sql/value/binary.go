@@ -106,6 +106,10 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return parseTimetzBinary(t, b)
 	case types.Inet, types.Cidr:
 		return parseInetBinary(t.ID, b)
+	case types.Xid8:
+		return Xid8Datum(binary.BigEndian.Uint64(b)), nil
+	case types.PgSnapshot:
+		return parseSnapshotBinary(b)
 	case types.Tid:
 		return vector.StringDatum(string(b)), nil
 	case types.Bit, types.Varbit:
@@ -189,6 +193,10 @@ func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 	case types.UUID:
 		dst = binary.BigEndian.AppendUint64(dst, d.W[0])
 		return binary.BigEndian.AppendUint64(dst, d.W[1])
+	case types.Xid8:
+		return binary.BigEndian.AppendUint64(dst, Xid8Of(d))
+	case types.PgSnapshot:
+		return appendSnapshotBinary(dst, d.S)
 	case types.Timetz:
 		return AppendTimetzBinary(dst, d.W)
 	case types.Char:

@@ -1,6 +1,8 @@
 package value
 
 import (
+	"strconv"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -27,6 +29,11 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 	case types.Int2, types.Int4, types.Int8:
 		v, err := ParseInt(t, text)
 		return vector.IntDatum(v), err
+	case types.Xid8:
+		return Xid8Datum(parseXid8(text)), nil
+	case types.PgSnapshot:
+		snapshot, err := ParseSnapshot(text)
+		return snapshot.Datum(), err
 	case types.Xid:
 		return vector.IntDatum(int64(int32(ParseXid(text)))), nil
 	case types.OID:
@@ -123,6 +130,8 @@ func Append(dst []byte, t types.Type, d vector.Datum, s *Settings) []byte {
 		return AppendBool(dst, d.I != 0)
 	case types.Int2, types.Int4, types.Int8:
 		return appendInt(dst, d.I)
+	case types.Xid8:
+		return strconv.AppendUint(dst, Xid8Of(d), 10)
 	case types.OID, types.Xid:
 		return appendInt(dst, int64(uint32(d.I)))
 	case types.Float4:

@@ -27,7 +27,10 @@ func ParseTid(text string) (string, error) {
 
 // ParseXid reads an xid as PostgreSQL's xidin, which is C's strtoul: the number that the text
 // begins with, 0 if none, decimal, octal behind 0 or hexadecimal behind 0x.
-func ParseXid(text string) uint32 {
+func ParseXid(text string) uint32 { return uint32(parseXid8(text)) }
+
+// parseXid8 is ParseXid for 64 bits.
+func parseXid8(text string) uint64 {
 	s := strings.TrimLeft(text, blanks)
 	neg := strings.HasPrefix(s, "-")
 	if neg || strings.HasPrefix(s, "+") {
@@ -53,12 +56,12 @@ func ParseXid(text string) uint32 {
 		over, low := bits.Mul64(v, base)
 		sum, carry := bits.Add64(low, uint64(d), 0)
 		if over != 0 || carry != 0 {
-			return math.MaxUint32
+			return math.MaxUint64
 		}
 		v = sum
 	}
 	if neg {
 		v = -v
 	}
-	return uint32(v)
+	return v
 }

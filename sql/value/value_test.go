@@ -114,7 +114,10 @@ func drawValue(t *rapid.T, id types.ID) vector.Datum {
 	case types.Int4, types.OID, types.Xid, types.Regclass, types.Regproc, types.Regprocedure, types.Regoper, types.Regoperator,
 		types.Regnamespace, types.Regrole, types.Regconfig, types.Regdictionary, types.Regcollation:
 		return vector.IntDatum(int64(rapid.Int32().Draw(t, "i")))
-	case types.Int8:
+	case types.PgSnapshot:
+		xmin := rapid.Uint64Range(1, math.MaxUint64-9).Draw(t, "xmin")
+		return Snapshot{xmin, xmin + 9, []uint64{xmin, xmin + 3}[:rapid.IntRange(0, 2).Draw(t, "running")]}.Datum()
+	case types.Int8, types.Xid8:
 		return vector.IntDatum(rapid.Int64().Draw(t, "i"))
 	case types.Float8:
 		return vector.FloatDatum(math.Float64frombits(rapid.Uint64().Draw(t, "f")))

@@ -252,6 +252,7 @@ func numberCasts() kernel.Table {
 	cast(types.Numeric, types.Int8, kernel.Row(ToInt(types.Int8, math.MinInt64, math.MaxInt64)).WithScaled(scaledToInt(math.MinInt64, math.MaxInt64)))
 	cast(types.Numeric, types.Float4, kernel.Row(ToFloat(types.Float4)))
 	cast(types.Numeric, types.Float8, kernel.Row(ToFloat(types.Float8)).WithScaled(scaledToFloat))
+	cast(types.Xid8, types.Xid, kernel.Row(xid8ToXid))
 	cast(types.OID, types.Int4, kernel.Identity)
 	cast(types.OID, types.Int8, kernel.Bulk(oidToInt64))
 	for _, reg := range types.All() {
