@@ -294,7 +294,7 @@ func (b *binder) dependentInOtherDatabases(role schema.ObjectID) (lines []string
 				count++
 			}
 		}
-		if count == 1 {
+		if count += len(other.policiesForRole(role)); count == 1 {
 			lines = append(lines, "1 object in database "+database.Name)
 		} else if count > 1 {
 			lines = append(lines, fmt.Sprintf("%d objects in database %s", count, database.Name))

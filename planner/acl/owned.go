@@ -81,7 +81,7 @@ func (b *binder) dependentOnRole(id schema.ObjectID) []string {
 			lines = append(lines, "privileges for "+h.what)
 		}
 	}
-	return append(lines, b.dependentInOtherDatabases(id)...)
+	return slices.Concat(lines, b.policiesForRole(id), b.dependentInOtherDatabases(id))
 }
 
 // ownedRoles resolves the roles of DROP OWNED or REASSIGN OWNED and checks that the current role
@@ -163,5 +163,6 @@ func RevokeOwned(r *resolve.Resolver, c *bound.Change, s *ast.Owned) (owned []Ow
 			h.set(h.owner, left)
 		}
 	}
+	b.removeFromPolicies(c, roles)
 	return owned, nil
 }

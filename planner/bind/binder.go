@@ -71,6 +71,10 @@ type Binder struct {
 	changesTables bool
 	// callsRoutines says that the plan calls user-defined functions.
 	callsRoutines bool
+	// definesQuery is set while the query of a new view or policy is checked, which reads no rows.
+	definesQuery bool
+	// activePolicies are the tables whose policies with subqueries are being bound.
+	activePolicies []schema.TableID
 	// viewing is set while the text of a view is bound.
 	viewing *viewing
 	// body is set while a text of a user-defined function is bound.

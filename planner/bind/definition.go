@@ -99,8 +99,8 @@ func (b *Binder) NewDefault(tree ast.Expr, t *schema.Table, i int) (e expr.Expr,
 
 // ViewOutputs binds the query of a new view and returns its columns.
 func (b *Binder) ViewOutputs(q ast.Query) ([]logical.Col, error) {
-	b.inDefault = true // no parameters
-	defer func() { b.inDefault = false }()
+	b.inDefault, b.definesQuery = true, true // no parameters
+	defer func() { b.inDefault, b.definesQuery = false, false }()
 	r, err := b.query(q, nil)
 	if err == nil {
 		err = b.textUnknowns(&r)

@@ -220,7 +220,15 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	proposed.name, proposed.namespace = excluded.name, excluded.namespace
 	sc := &scope{items: []*item{seen, proposed}, entries: []*item{seen, proposed}, ctes: ctes.ctes}
 	isNew := expr.IsNull{X: conflict.Locator.Ref()}
-	var node logical.Node = conflict
+	security, err := b.rowSecurityOf(t, v)
+	if err != nil {
+		return nil, err
+	}
+	collides := expr.IsNull{X: conflict.Locator.Ref(), Not: true}
+	node, err := security.checkStoredRows(conflict, old, "new row", rowClass{collides, security.storedRowTests(schema.Update | schema.Select)})
+	if err != nil {
+		return nil, err
+	}
 
 	var subs []attachment
 	ssc := sc.in(inSet)
@@ -292,7 +300,11 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 		conflict.Triggers, u.Triggers.AfterConflict = u.Triggers, true
 	}
 	u.Derived = conflict.Derived
-	u.Checks, err = b.rowChecks(t, v)
+	if u.Checks, err = b.rowChecks(t, v); err != nil {
+		return nil, err
+	}
+	u.Input, err = security.checkNewRows(u.Input, u.Row, &u.Checks,
+		rowClass{isNew, security.newRowTests(schema.Insert | schema.Select)}, rowClass{collides, security.newRowTests(schema.Update | schema.Select)})
 	return u, err
 }
 

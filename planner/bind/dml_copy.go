@@ -50,7 +50,7 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 			a.Read = resolve.ColumnIDs(t, cols)
 		}
 		sc := b.scan(t, virtual, t.Name, false)
-		visible, err := b.visibleRows(sc, nil)
+		visible, err := b.visibleRows(sc, schema.Select)
 		if err != nil {
 			return nil, err
 		}

@@ -113,11 +113,21 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
+	security, err := b.rowSecurityOf(t, v)
+	if err != nil {
+		return nil, err
+	}
+	var policyChecks []physical.Check
+	tests := security.newRowTests(schema.Insert | access.Need&schema.Select)
+	if node, err = security.checkNewRows(node, ids, &policyChecks, rowClass{tests: tests}); err != nil {
+		return nil, err
+	}
 	var checks []physical.Check // of the proposed row; that of an UPSERT has defaults which may never be stored
 	if onConflict != nil && !s.Upsert {
-		if checks, err = b.securedChecks(t, v); err != nil {
+		if checks, err = b.TableChecks(t); err != nil {
 			return nil, err
 		}
+		checks = slices.Concat(policyChecks, checks)
 	}
 	triggers, err := b.Triggers(t, schema.OnInsert, nil)
 	if err != nil {
@@ -147,6 +157,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	if ins.Checks, err = b.rowChecks(t, v); err != nil {
 		return nil, err
 	}
+	ins.Checks = slices.Concat(policyChecks, ins.Checks)
 	return b.written("INSERT", ins, r), nil
 }
 

@@ -46,6 +46,9 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if m.target, err = b.rowsToChange(0, s.Table, nil, sc); err != nil {
 		return nil, err
 	}
+	if err := m.target.reveal(schema.Select); err != nil {
+		return nil, err
+	}
 	if err := m.join(s); err != nil {
 		return nil, err
 	}
@@ -61,7 +64,14 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
+	newRows, err := m.checkTargetRows(when, s.Whens)
+	if err != nil {
+		return nil, err
+	}
 	u, err := m.write(when)
+	if err == nil {
+		u.Input, err = m.target.security.checkNewRows(u.Input, u.Row, &u.Checks, newRows...)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -269,6 +279,9 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	}
 	p := &logical.Project{Input: n, Exprs: []expr.Expr{m.target.locator.Ref(), removed}, Out: []logical.Col{m.target.locator, gone}}
 	u := &logical.Upsert{Table: m.target.table, Locator: m.target.locator.ID, Gone: gone.ID}
+	if m.target.security != nil { // the policies for a new row depend on its WHEN
+		p.Exprs, p.Out = append(p.Exprs, when.Ref()), append(p.Out, when)
+	}
 	row := m.rowItem(m.target.table, "")
 	for c, col := range m.target.table.Columns {
 		v := expr.Case{Else: expr.Column{Index: m.target.item.cols[c].id, T: col.Type}, T: col.Type}
@@ -295,6 +308,6 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if u.Triggers, err = m.Triggers(m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
 		return nil, err
 	}
-	u.Checks, err = m.securedChecks(m.target.table, nil)
+	u.Checks, err = m.TableChecks(m.target.table)
 	return u, err
 }

@@ -406,7 +406,7 @@ func (b *Binder) chosen(v *through, n logical.Node, row *item) (logical.Node, er
 // rowChecks binds what a new row of t must fulfil: the CHECK constraints, then the conditions
 // of the views with a CHECK OPTION, those below first.
 func (b *Binder) rowChecks(t *schema.Table, v *through) ([]physical.Check, error) {
-	checks, err := b.securedChecks(t, v)
+	checks, err := b.TableChecks(t)
 	if err != nil {
 		return nil, err
 	}

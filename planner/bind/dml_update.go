@@ -24,6 +24,9 @@ type changed struct {
 	access  *privilege.Access
 	scope   *scope
 	locator logical.Col
+	// security is nil unless policies restrict the statement. barrier is then the node above scan.
+	security *rowSecurity
+	barrier  *logical.Limit
 	// old has the IDs of the columns of a view with INSTEAD OF triggers, and is nil for a table.
 	old []int
 }
@@ -63,8 +66,12 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 	}
 	sc.items = append(sc.items, seen)
 	sc.entries = append(sc.entries, seen)
-	if c.node, err = b.visibleRows(c.scan, v); err != nil {
+	if c.security, err = b.rowSecurityOf(t, v); err != nil {
 		return nil, err
+	}
+	if c.node = c.scan; c.security != nil {
+		c.barrier = barrierOver(c.scan)
+		c.node = c.barrier
 	}
 	if c.node, err = b.chosen(v, c.node, c.item); err != nil {
 		return nil, err
@@ -180,6 +187,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		return nil, err
 	}
 	u.Returning, u.Out = r.exprs, r.out
+	if err := c.reveal(schema.Update); err != nil {
+		return nil, err
+	}
 	if c.node, err = attach(c.node, subs, sc, nil); err != nil {
 		return nil, err
 	}
@@ -208,6 +218,10 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		return nil, err
 	}
 	if u.Triggers, err = b.Triggers(c.table, schema.OnUpdate, c.access.Updated); err != nil {
+		return nil, err
+	}
+	tests := c.security.newRowTests(schema.Update | c.access.Need&schema.Select)
+	if u.Input, err = c.security.checkNewRows(u.Input, u.Row, &u.Checks, rowClass{tests: tests}); err != nil {
 		return nil, err
 	}
 	return b.written("UPDATE", u, r), nil
@@ -352,6 +366,9 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 		return nil, err
 	}
 	d.Returning, d.Out = r.exprs, r.out
+	if err := c.reveal(schema.Delete); err != nil {
+		return nil, err
+	}
 	if d.Triggers, err = b.Triggers(c.table, schema.OnDelete, nil); err != nil {
 		return nil, err
 	}

@@ -2,20 +2,25 @@ package bind
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // rowSecurity is the row level security of one reference to a table. A nil *rowSecurity stands for a
-// reference that is not restricted. The decision is part of the plan, which is safe because a session
-// plans again whenever its role, its settings or the catalog change.
+// reference that is not restricted. The policies become part of the plan, which is safe because a
+// session plans again whenever its role, its settings or the catalog change.
 type rowSecurity struct {
+	b     *Binder
 	table *schema.Table
 	// role is the current role, or the owner of the view that names the table.
 	role schema.ObjectID
@@ -24,8 +29,8 @@ type rowSecurity struct {
 // rowSecurityOf returns the row level security for a reference to t through the updatable views v,
 // which may be nil.
 func (b *Binder) rowSecurityOf(t *schema.Table, v *through) (*rowSecurity, error) {
-	// The query of a view is only analyzed when the view is created, so nothing is read yet.
-	if !t.RowSecurity.Enabled || b.viewing.records() {
+	// The query of a new view or policy is only analyzed, so nothing is read yet.
+	if !t.RowSecurity.Enabled || b.viewing.records() || b.definesQuery {
 		return nil, nil
 	}
 	role := cmp.Or(b.ViewOwner, b.User())
@@ -45,40 +50,218 @@ func (b *Binder) rowSecurityOf(t *schema.Table, v *through) (*rowSecurity, error
 			return nil, err
 		}
 	}
-	return &rowSecurity{table: t, role: role}, nil
+	return &rowSecurity{b, t, role}, nil
 }
 
-// denied is the condition of a table without a policy.
-func denied() expr.Expr { return expr.Const{Value: vector.BoolDatum(false), T: expr.Bool} }
+// policyTest is a test that a row must pass: one of its conditions must be true.
+type policyTest struct {
+	// name is that of a restrictive policy, or "" for the test of all permissive ones.
+	name       string
+	conditions []*schema.RowCondition
+}
 
-// visibleRows returns the rows of a scan that row level security lets the statement see.
-func (b *Binder) visibleRows(s *logical.Scan, v *through) (logical.Node, error) {
-	security, err := b.rowSecurityOf(s.Table, v)
-	if security == nil {
-		return s, err
+// storedRowTests returns the tests of stored rows for each of a set of commands.
+func (s *rowSecurity) storedRowTests(commands schema.Privilege) []policyTest {
+	return s.tests(commands, false)
+}
+
+// newRowTests returns the tests of new rows. Those of Select make sure that a statement which reads
+// the table cannot store a row that it could not see.
+func (s *rowSecurity) newRowTests(commands schema.Privilege) []policyTest {
+	return s.tests(commands, true)
+}
+
+func (s *rowSecurity) tests(commands schema.Privilege, newRows bool) (all []policyTest) {
+	if s == nil {
+		return nil
 	}
-	// No condition passes a Limit on its way down to a scan, so none can fail on a hidden row.
-	return &logical.Limit{Input: &logical.Filter{Input: s, Conds: []expr.Expr{denied()}}}, nil
+	for _, command := range []schema.Privilege{schema.Insert, schema.Update, schema.Delete, schema.Select} {
+		if commands&command == 0 {
+			continue
+		}
+		tests := []policyTest{{}} // without a permissive policy, the first test fails for every row
+		for i := range s.table.RowSecurity.Policies {
+			p := &s.table.RowSecurity.Policies[i]
+			c := &p.Using
+			if newRows && command != schema.Select && p.Check.Text != "" {
+				c = &p.Check
+			}
+			switch {
+			case c.Text == "" || p.Command != 0 && p.Command != command || !slices.ContainsFunc(p.Roles, s.hasRole):
+			case p.Restrictive:
+				tests = append(tests, policyTest{p.Name, []*schema.RowCondition{c}})
+			default:
+				tests[0].conditions = append(tests[0].conditions, c)
+			}
+		}
+		for _, t := range tests {
+			if !slices.ContainsFunc(all, t.equal) { // a policy FOR ALL serves several commands
+				all = append(all, t)
+			}
+		}
+	}
+	return all
 }
 
-// securedChecks returns what a new row of t must fulfil: row level security, then the CHECK constraints.
-func (b *Binder) securedChecks(t *schema.Table, v *through) ([]physical.Check, error) {
-	security, err := b.rowSecurityOf(t, v)
+func (t policyTest) equal(other policyTest) bool { return slices.Equal(t.conditions, other.conditions) }
+
+func (s *rowSecurity) hasRole(role schema.ObjectID) bool {
+	return role == 0 || privilege.Inherits(s.b.View(), s.role, role)
+}
+
+// inside calls f with the tree of a condition, and a scope in which it names the columns of row.
+func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr, *scope) error) error {
+	b := s.b
+	query, ref, err := ParsePolicyCondition(c.Text)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	checks, err := b.TableChecks(t)
-	if security != nil {
-		checks = append([]physical.Check{{Policy: true, Cond: denied()}}, checks...)
+	if hasQuery(query.Where) {
+		if slices.Contains(b.activePolicies, s.table.ID) {
+			return sqlerr.New(sqlerr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", s.table.Name)
+		}
+		b.activePolicies = append(b.activePolicies, s.table.ID)
+		defer func() { b.activePolicies = b.activePolicies[:len(b.activePolicies)-1] }()
 	}
-	return checks, err
+	if err := b.countView(); err != nil {
+		return err
+	}
+
+	// Like the text of a view, a condition sees nothing of the statement around it. Its subqueries
+	// have the privileges of the restricted role, but it needs none for the columns of row.
+	for _, restore := range []func(){saved(&b.viewing), saved(&b.ViewOwner), saved(&b.literals), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
+		defer restore()
+	}
+	b.viewing, b.ViewOwner, b.literals, b.locking, b.body, b.Options.Variables = &viewing{refs: c.Refs}, s.role, nil, nil, nil, nil
+	it := row.readable(nil, s.table)
+	it.table = ""
+	it.show(b.viewing.find(ref.Pos), ref, s.table.Columns)
+	return resolve.WithoutPosition(f(query.Where, &scope{items: []*item{it}, entries: []*item{it}, clause: inWhere}))
 }
 
-// checkCopyFrom refuses COPY FROM into a table whose policies apply, as PostgreSQL does.
-func (b *Binder) checkCopyFrom(t *schema.Table) error {
-	security, err := b.rowSecurityOf(t, nil)
-	if security != nil {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")
+// hasQuery reports whether an expression contains a subquery.
+func hasQuery(e ast.Expr) (found bool) {
+	ast.Walk(e, func(n any) bool {
+		_, isQuery := n.(ast.Query)
+		found = found || isQuery
+		return !found
+	})
+	return found
+}
+
+// ParsePolicyCondition parses the Text of a schema.RowCondition. It also returns the reference to the
+// policy's table.
+func ParsePolicyCondition(text string) (*ast.Select, *ast.TableRef, error) {
+	if list, err := parse.Parse(text, parse.Options{Skeletons: viewSkeletons}); err == nil && len(list) == 1 {
+		if query, ok := list[0].AST.(*ast.Select); ok && len(query.From) == 1 && query.Where != nil {
+			if ref, ok := query.From[0].(*ast.TableRef); ok {
+				return query, ref, nil
+			}
+		}
 	}
-	return err
+	return nil, nil, sqlerr.New(sqlerr.InternalError, "invalid condition of a policy: %s", text)
+}
+
+func boolean(v bool) expr.Expr { return expr.Const{Value: vector.BoolDatum(v), T: expr.Bool} }
+
+// bindTest binds a test of row as one expression, and adds its subqueries to subs. They are evaluated
+// only for the rows for which when is true, unless when is nil.
+func (s *rowSecurity) bindTest(t policyTest, row *item, when expr.Expr, subs *[]attachment) (expr.Expr, error) {
+	var either []expr.Expr
+	for _, c := range t.conditions {
+		err := s.inside(c, row, func(tree ast.Expr, sc *scope) error {
+			if sc.scalars = subs; when != nil {
+				sc = sc.where(when)
+			}
+			e, err := s.b.condition(tree, sc, "POLICY")
+			if err == nil {
+				either = append(either, clean(e, 0))
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	switch len(either) {
+	case 0:
+		return boolean(false), nil
+	case 1:
+		return either[0], nil
+	}
+	return expr.Or{Args: either}, nil
+}
+
+// barrierOver returns a barrier above a scan, which hides all rows until reveal is called.
+func barrierOver(scan *logical.Scan) *logical.Limit {
+	return &logical.Limit{Input: &logical.Filter{Input: scan, Conds: []expr.Expr{boolean(false)}}, Barrier: true}
+}
+
+// reveal makes the barrier above a scan return the rows that the policies allow for all of a set of
+// commands.
+func (s *rowSecurity) reveal(barrier *logical.Limit, scan *logical.Scan, commands schema.Privilege) (err error) {
+	if s == nil {
+		return nil
+	}
+	n, row := logical.Node(scan), itemOf(scan)
+	for _, t := range s.storedRowTests(commands) {
+		if len(t.conditions) == 1 { // bound like WHERE, so that IN and EXISTS become semi joins
+			err = s.inside(t.conditions[0], row, func(tree ast.Expr, sc *scope) (err error) {
+				n, err = s.b.filter(n, tree, sc, nil)
+				return err
+			})
+		} else {
+			var subs []attachment
+			var cond expr.Expr
+			if cond, err = s.bindTest(t, row, nil, &subs); err == nil {
+				n, err = attach(n, subs, &scope{}, nil)
+				n = &logical.Filter{Input: n, Conds: []expr.Expr{cond}}
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	// The columns of the policies' subqueries stay below the barrier.
+	if len(n.Cols()) > len(scan.Out) {
+		p := &logical.Project{Input: n, Out: scan.Out}
+		for _, c := range scan.Out {
+			p.Exprs = append(p.Exprs, c.Ref())
+		}
+		n = p
+	}
+	barrier.Input = n
+	return nil
+}
+
+// visibleRows returns the rows of a scan that row level security allows for all of a set of commands.
+func (b *Binder) visibleRows(scan *logical.Scan, commands schema.Privilege) (logical.Node, error) {
+	security, err := b.rowSecurityOf(scan.Table, nil)
+	if security == nil {
+		return scan, err
+	}
+	barrier := barrierOver(scan)
+	return barrier, security.reveal(barrier, scan, commands)
+}
+
+// RecordPolicyCondition checks a condition of a new policy of t, and returns it in its stored form.
+func (b *Binder) RecordPolicyCondition(t *schema.Table, tree ast.Expr) (schema.RowCondition, error) {
+	// Nothing runs now. The roles that the policy restricts will need the privileges.
+	for _, restore := range []func(){saved(&b.Access), saved(&b.definesQuery), saved(&b.inDefault)} {
+		defer restore()
+	}
+	b.definesQuery, b.inDefault = true, true
+	row := itemOf(b.scan(t, false, t.Name, false))
+	if _, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inWhere, scalars: new([]attachment)}, "POLICY"); err != nil {
+		return schema.RowCondition{}, resolve.WithoutPosition(err)
+	}
+	b.inDefault = false
+	query, _, err := ParsePolicyCondition("SELECT FROM " + format.Ident(t.Namespace) + "." + format.Ident(t.Name) + " WHERE " + format.Expr(tree))
+	if err != nil {
+		return schema.RowCondition{}, err
+	}
+	o := &schema.Object{View: &schema.View{}}
+	err = b.RecordView(o, query)
+	return schema.RowCondition{Text: o.View.Text, Refs: o.View.Refs, Depends: o.Depends}, resolve.WithoutPosition(err)
 }

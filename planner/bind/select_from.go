@@ -207,7 +207,7 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)
-	visible, err := b.visibleRows(s, nil)
+	visible, err := b.visibleRows(s, need)
 	return visible, []*item{it}, err
 }
 

@@ -128,6 +128,9 @@ func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
 	if err := b.checkNoTriggerNames(t, col); err != nil {
 		return err
 	}
+	if err := b.checkNoPolicyReads(t, col); err != nil {
+		return err
+	}
 	generated, err := b.generatedFrom(t, i)
 	if err == nil && len(generated) > 0 {
 		err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a generated column").

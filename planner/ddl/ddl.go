@@ -66,6 +66,8 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		st, err = b.dropIndex(s)
 	case *ast.RenameIndex:
 		st, err = b.renameIndex(s)
+	case *ast.RowPolicy:
+		st, err = b.rowPolicy(s)
 	case *ast.Reindex:
 		st, err = b.reindex(s)
 	case *ast.Call:

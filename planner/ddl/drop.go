@@ -206,6 +206,9 @@ func (d *dropper) dependents(id schema.ObjectID) {
 func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Statement, error) {
 	d.close()
 	d.dependentTriggers()
+	for _, id := range d.order {
+		d.dropRowPolicies(schema.Dependency{ID: id}, d.gone[id])
+	}
 	if len(d.blocked) > 0 && !cascade {
 		what := d.targets[0] + " because other objects depend on it"
 		if len(d.targets) > 1 {

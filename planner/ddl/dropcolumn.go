@@ -45,6 +45,7 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	for _, g := range gone {
 		d.dropTriggers(resolve.Relation{Table: t}, "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t),
 			func(trigger *schema.Trigger) bool { return namesColumn(trigger, t.Columns[g].ID) })
+		d.dropRowPolicies(schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}, "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))
 		for _, o := range bind.StoredQueries(c.View) {
 			if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}) {
 				d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))

@@ -148,6 +148,9 @@ type (
 		Input         Node
 		Count, Offset expr.Expr
 		Ties          []expr.Expr
+		// Barrier marks a Limit without Count and Offset above the policies of row level security.
+		// Only conditions that cannot reveal a hidden row may be pushed through it.
+		Barrier bool
 	}
 	// Lock gives the rows of Input that it could lock, in their order.
 	Lock struct {

@@ -35,6 +35,10 @@ func push(n logical.Node, conds []expr.Expr) logical.Node {
 			c.Input = push(n.Input, conds)
 			return &c
 		}
+	case *logical.Limit:
+		if n.Barrier {
+			return pushBarrier(n, conds)
+		}
 	case *logical.Lock:
 		// What is not wanted above need not be locked.
 		below, above := split(conds, func(expr.Expr) bool { return true })

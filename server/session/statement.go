@@ -208,7 +208,7 @@ func planned(stmt ast.Stmt) bool {
 		return stmt.Execute == nil
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
 		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
-		*ast.CreateDatabase, *ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned,
+		*ast.CreateDatabase, *ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned, *ast.RowPolicy,
 		*ast.CreateTrigger, *ast.AlterTrigger,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
 		*ast.CreateFunction, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,

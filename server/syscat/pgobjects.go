@@ -158,6 +158,9 @@ func (r *Reader) descriptionRows(e *emitter) error {
 			add(id, relations, int(c.ID), c.Comment)
 		}
 		add(derived(id, partConstraint, 0), constraints, 0, t.KeyComment)
+		for _, p := range t.RowSecurity.Policies {
+			add(rowPolicyOID(t, &p), r.catalogOID("pg_policy"), 0, p.Comment)
+		}
 		for i, c := range t.Checks {
 			add(derived(id, partConstraint, i+1), constraints, 0, c.Comment)
 		}

@@ -52,8 +52,12 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 	if o == nil || o.View == nil {
 		return ""
 	}
-	text := o.View.Text
-	refs := slices.Clone(o.View.Refs)
+	return withNames(r.withCurrentNames(o.View.Text, o.View.Refs), o.View.Columns, pretty) + ";"
+}
+
+// withCurrentNames returns a stored query with the present names of the objects that refs lists.
+func (r *Reader) withCurrentNames(text string, refs []schema.ViewRef) string {
+	refs = slices.Clone(refs)
 	slices.SortFunc(refs, func(a, b schema.ViewRef) int { return a.Pos - b.Pos })
 	// The planner may read a subquery twice, as that of IN in a select list.
 	refs = slices.CompactFunc(refs, func(a, b schema.ViewRef) bool { return a.Pos == b.Pos })
@@ -103,7 +107,7 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 			b.WriteString(" AS " + format.Ident(alias))
 		}
 	}
-	return withNames(b.String()+text[done:], o.View.Columns, pretty) + ";"
+	return b.String() + text[done:]
 }
 
 // seen returns the name and the columns of a relation that a view reads, and the columns

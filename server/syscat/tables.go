@@ -80,6 +80,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.addFrozenRows()
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
+	t.register(pgCatalog, rowPolicySources())
 	t.register(pgCatalog, extensionSources())
 	t.register(pgCatalog, sessionSources())
 	t.register(pgCatalog, statisticSources())

@@ -155,6 +155,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.Owned:
 		return append(dst, s.Source...)
+	case *ast.RowPolicy:
+		return append(dst, s.Source...)
 	case *ast.CreateIndex:
 		return append(dst, s.Source...)
 	case *ast.DropIndex:

@@ -35,6 +35,7 @@ fasti_as_domain(any) any n t
 fasti_violates_domain(bool,text,text,text,text) bool n
 fasti_any_element(bool,any,text) bool
 fasti_unexpired(any,int8) bool s n t
+fasti_policy_violation(text) bool v
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
 `
@@ -78,6 +79,9 @@ const (
 	// Operand stands for the element. The third argument must differ between different conditions.
 	AnyElement ID = "fasti_any_element(bool,any,text)"
 )
+
+// PolicyViolation fails with 42501 (insufficient_privilege) and its argument as the message.
+const PolicyViolation ID = "fasti_policy_violation(text)"
 
 // Unexpired reports whether a row with the given value in its table's ttl_column is still visible to
 // the statement. The second argument is the column's schema.Deadline.Unit.

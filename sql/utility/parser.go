@@ -27,6 +27,9 @@ func Statement(c *lex.Cursor, r *translate.Reader) (stmt ast.Stmt, res translate
 
 func (p *parser) statement() ast.Stmt {
 	pos := p.Pos()
+	if stmt := p.policyStatement(); stmt != nil {
+		return stmt
+	}
 	if stmt := p.triggerStatement(); stmt != nil {
 		return stmt
 	}

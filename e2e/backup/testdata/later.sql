@@ -4,3 +4,8 @@ CREATE TABLE audited (id int PRIMARY KEY, version int);
 CREATE FUNCTION count_version() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.version := coalesce(OLD.version, 0) + 1; RETURN NEW; END $$;
 CREATE TRIGGER count_version BEFORE INSERT OR UPDATE OF id ON audited FOR EACH ROW WHEN (NEW.id > 0) EXECUTE FUNCTION count_version('a');
 INSERT INTO audited VALUES (1);
+CREATE TABLE tagged (id int, tags text[]);
+INSERT INTO tagged VALUES (1, '{x,y}');
+CREATE INDEX ON tagged USING gin (tags);
+ALTER TABLE tagged ENABLE ROW LEVEL SECURITY;
+CREATE POLICY few ON tagged USING (id < (SELECT count(*) FROM spending));

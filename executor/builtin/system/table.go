@@ -1,6 +1,9 @@
 package system
 
-import "github.com/dejaq/fasti/executor/kernel"
+import (
+	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/sql/function"
+)
 
 // Entries returns the functions that ask the session, its sequences or the catalog.
 func Entries() kernel.Table { return kernel.Merge(systemEntries(), catalogEntries(), managerEntries()) }
@@ -8,6 +11,7 @@ func Entries() kernel.Table { return kernel.Merge(systemEntries(), catalogEntrie
 func systemEntries() kernel.Table {
 	return kernel.Table{
 		"random()":                      kernel.Bulk(random),
+		function.PolicyViolation:        kernel.Row(kernelPolicyViolation),
 		"setseed(float8)":               kernel.Row(setseed),
 		"gen_random_uuid()":             kernel.Bulk(randomUUID),
 		"uuid_generate_v4()":            kernel.Bulk(randomUUID),
