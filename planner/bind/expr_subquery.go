@@ -160,6 +160,8 @@ func (c clause) checkSubqueryAllowed(pos int) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in DEFAULT expression").At(pos)
 	case inCopyWhere:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in COPY FROM WHERE condition").At(pos)
+	case inCallArgs:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in CALL argument").At(pos)
 	case inCheck:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in check constraint").At(pos)
 	case inGenerated:

@@ -21,6 +21,14 @@
 // conflict then fails or reruns the whole transaction. drop_chunks removes its slices only after
 // the commit (chunks_drop.go).
 //
+// # Functions
+//
+// A user-defined function runs statements inside the statement that calls it. routine.go finds,
+// compiles and invokes functions, and procedure.go has CALL, DO and their transaction control. Each
+// call is a frame, which implements routine.Runtime for the function's interpreter (runtime.go, and
+// runtime_eval.go for expressions and casts). nested.go suspends the calling statement while an
+// inner one runs, and restarts the inner one on its own after a write conflict.
+//
 // # Cursors
 //
 // A cursor (cursor.go) is a running plan. DECLARE makes a portal with a cursor, which FETCH reads

@@ -89,6 +89,9 @@ func (s *Session) nested(run func() error) error {
 	}
 	s.tx.alone = false
 	s.tx.ran++
+	if t := s.tx.txn; t != nil { // a SET clause may have changed lock_timeout
+		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
+	}
 	t, err := s.transaction()
 	if err != nil {
 		return err
@@ -126,6 +129,8 @@ func (s *Session) retryNested(ctx context.Context, fresh bool, run func() (deliv
 		delivered, err := run()
 		switch {
 		case delivered:
+			// The outer statement must not restart for this error, because it may have ended already.
+			s.tx.behind = s.tx.behind || errors.Is(err, txn.ErrIndexNewer) && s.tx.txn.Snapshot() != 0
 			return err
 		case errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0:
 			s.tx.behind = true

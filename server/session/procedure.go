@@ -24,6 +24,14 @@ func (s *Session) mayCommit() bool { return s.tx.status == txImplicit && !s.seve
 func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool, w *pgwire.Writer) error {
 	return s.retry(ctx, p, w, func() error {
 		s.beginStatement()
+		// As for any statement, the snapshot brings the catalog up to date and marks where a
+		// restart would return to.
+		if _, err := s.data(ctx); err != nil {
+			return err
+		}
+		if err := s.refresh(ctx); err != nil {
+			return err
+		}
 		if err := s.runBlock(ctx, st, s.mayCommit()); err != nil {
 			return err
 		}

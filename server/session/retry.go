@@ -100,11 +100,12 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 func (l *retryLoop) next(err error) retryState {
 	s, state := l.s, finished
 	switch {
+	case l.portal.committed: // a second run would repeat what is committed
 	case errors.Is(err, txn.ErrIndexNewer) && !s.tx.called && !s.tx.behind && s.tx.txn.Snapshot() != 0:
 		state = avoidNewIndexes
 	case s.outdated() && !s.tx.called:
 		state = restartStatement
-	case err != nil && l.autocommit && !l.portal.committed && l.transactionRestarts < maxTransactionRestarts && s.retryable(err):
+	case err != nil && l.autocommit && l.transactionRestarts < maxTransactionRestarts && s.retryable(err):
 		state = restartTransaction
 	}
 	if state != finished && !l.w.Rewind(l.mark) {

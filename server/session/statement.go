@@ -522,7 +522,7 @@ func (s *Session) CloseStatement(name string) { delete(s.statements, name) }
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
 	// A function must not close the portal whose plan has called it.
-	if p, ok := s.portals[name]; ok && (s.nest.frame == nil || p.cursor == nil || !p.cursor.running) {
+	if p, ok := s.portals[name]; ok && (s.nest.frame == nil || p.cursor == nil || !p.cursor.running && p != s.nest.portal) {
 		p.close()
 		s.recordSuspended(p)
 		delete(s.portals, name)
