@@ -110,6 +110,8 @@ func TestTemplatesAndRenaming(t *testing.T) {
 	admin.run("CREATE USER IF NOT EXISTS fasti", "CREATE DATABASE IF NOT EXISTS a", "CREATE DATABASE IF NOT EXISTS a", "ALTER DATABASE a RENAME TO b")
 	connect(t, s, "fasti", "b").run("CREATE TABLE s.t (a int)")
 	admin.fails("0A000", "CREATE DATABASE c TEMPLATE b")
+	admin.run("CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'DROP DATABASE b'")
+	admin.fails("25001", "SELECT f()")
 	admin.fails("0A000", "CREATE DATABASE c ENCODING 'LATIN1'")
 
 	// The built-in databases can be dropped and created again.

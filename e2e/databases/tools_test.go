@@ -41,7 +41,7 @@ func TestDumpAll(t *testing.T) {
 	from := startFilled(t)
 	want := contents(t, from)
 	require.Contains(t, want, "1\tshop\n")
-	for _, args := range [][]string{nil} {
+	for _, args := range [][]string{nil, {"--clean", "--if-exists"}} {
 		to := fastitest.Start(t, "--memory")
 		dump, _ := tool(t, from, "", "pg_dumpall", args...)
 		_, complaints := tool(t, to, dump, "psql", "-Xq", "postgres")

@@ -23,6 +23,12 @@ func Bind(r *resolve.Resolver, stmt ast.Stmt) (st *bound.Statement, ok bool, err
 		st, err = b.grant(s)
 	case *ast.DefaultPrivileges:
 		st, err = b.defaultPrivileges(s)
+	case *ast.Update:
+		alter := asAlterDatabase(s)
+		if alter == nil || !b.IsSuperuser() {
+			return nil, false, nil
+		}
+		st, err = b.alterDatabase(alter)
 	case *ast.CreateDatabase:
 		st, err = b.createDatabase(s)
 	case *ast.Drop:

@@ -280,6 +280,27 @@ func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
 	return st, nil
 }
 
+// asAlterDatabase returns the equivalent of the only write to a system catalog that Fasti accepts, or
+// nil if s is another statement. pg_dumpall --clean sends it before it drops a template:
+//
+//	UPDATE pg_catalog.pg_database SET datistemplate = false WHERE datname = 'template1'
+func asAlterDatabase(s *ast.Update) *ast.Alter {
+	where, ok := s.Where.(*ast.Binary)
+	if !ok || where.Op != "=" || len(s.Set) != 1 || !slices.Equal(s.Table.Name.Parts, []string{"pg_catalog", "pg_database"}) ||
+		s.With != nil || len(s.From)+len(s.Returning) > 0 {
+		return nil
+	}
+	value, isConstant := s.Set[0].Value.(*ast.Const)
+	column, isColumn := where.L.(*ast.ColumnRef)
+	name, isName := where.R.(*ast.Const)
+	if !isConstant || value.Kind != ast.False || !slices.Equal(s.Set[0].Cols[0].Parts, []string{"datistemplate"}) ||
+		!isColumn || !slices.Equal(column.Parts, []string{"datname"}) || !isName || name.Kind != ast.String {
+		return nil
+	}
+	options := []ast.Option{{Name: "is_template", Value: &ast.Const{Kind: ast.String, Raw: "false"}}}
+	return &ast.Alter{Kind: "DATABASE", Name: ast.Name{Parts: []string{name.Raw}}, Actions: []ast.AlterAction{{Kind: "SET", Options: options}}}
+}
+
 // dependentInOtherDatabases counts, for each other database, the objects that a role owns or has
 // privileges on. It does not name them, because the current role may have no access to that database.
 func (b *binder) dependentInOtherDatabases(role schema.ObjectID) (lines []string) {

@@ -1,6 +1,6 @@
 // Package acl binds the statements about roles and privileges: CREATE, ALTER and DROP ROLE, GRANT,
-// REVOKE, ALTER DEFAULT PRIVILEGES, REASSIGN OWNED, and the settings that ALTER ROLE and ALTER
-// DATABASE store. Each becomes a catalog change.
+// REVOKE, ALTER DEFAULT PRIVILEGES, REASSIGN OWNED, and CREATE, ALTER and DROP DATABASE.
+// Each becomes a catalog change.
 //
 // These statements contain no expressions, so the package needs only name lookup from
 // planner/resolve. It decides how access control lists change; planner/privilege decides what a

@@ -76,6 +76,17 @@ func (s *Session) visitDatabase(id schema.ObjectID) (leave func()) {
 	}
 }
 
+// checkNestable refuses to let a function create or drop a database.
+func checkNestable(stmt ast.Stmt) error {
+	if _, ok := stmt.(*ast.CreateDatabase); ok {
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE DATABASE cannot be executed from a function")
+	}
+	if drop, ok := stmt.(*ast.Drop); ok && drop.Kind == "DATABASE" {
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "DROP DATABASE cannot be executed from a function")
+	}
+	return nil
+}
+
 // vacateDatabase returns when the database that a planned statement drops or renames has no
 // sessions. It does nothing for other statements.
 func (s *Session) vacateDatabase(ctx context.Context, stmt ast.Stmt) error {

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -235,7 +236,7 @@ func (f *frame) runOne(st *statement, vars variables, limit int64, each routine.
 	if !planned(st.ast) {
 		return f.runUtility(st, vars, each)
 	}
-	if err := f.s.alone(st.ast); err != nil {
+	if err := cmp.Or(checkNestable(st.ast), f.s.alone(st.ast)); err != nil {
 		return routine.Result{}, err
 	}
 	st.use(vars)
