@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -110,10 +111,13 @@ func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 	if err != nil {
 		return nil, nil, errInvalid("%v", err)
 	}
-	for i, o := range change.Objects {
-		// Earlier releases left out the owner and the privileges of the unchanged schema public.
-		if o.ID == schema.PublicNamespace && o.Version == 0 {
-			change.Objects[i] = catalog.PublicSchema(o.ID, schema.FirstDatabase)
+	for _, o := range change.Objects {
+		// Earlier releases left out the owner of the schema public, and its privileges until a GRANT.
+		if o.ID == schema.PublicNamespace && o.Owner == 0 {
+			initial := catalog.PublicSchema(o.ID, schema.FirstDatabase)
+			if o.Owner, o.ACL = initial.Owner, privilege.Reowned(o.ACL, 0, initial.Owner); o.ACL == nil {
+				o.ACL = initial.ACL
+			}
 		}
 	}
 	all := descriptorsOf(change.Tables, change.Objects)
