@@ -61,6 +61,8 @@ func testReadConflicts(t *testing.T, dsn func() string) {
 		"INSERT INTO m SELECT h, '2024-01-01+00'::timestamptz + g * interval '1 hour', g FROM generate_series(0, 47) g, unnest('{a,b}'::text[]) h",
 		"CREATE TABLE events (ts timestamptz, v int); INSERT INTO events SELECT ts, v FROM m",
 		"CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts) AS day, sum(v) FROM events GROUP BY 1",
+		"CREATE TABLE docs (id int PRIMARY KEY, tags int[], v int); CREATE INDEX ON docs USING gin (tags)",
+		"INSERT INTO docs SELECT g, ARRAY[g, -g], 0 FROM generate_series(1, 1000) g",
 		"CREATE TABLE emptied (n int PRIMARY KEY); INSERT INTO emptied VALUES (1)",
 	} {
 		require.NotContains(t, writer("%s", sql), "ERROR")
@@ -90,6 +92,9 @@ func testReadConflicts(t *testing.T, dsn func() string) {
 		{"SELECT sum(v) FROM kv WHERE tag = 50", "UPDATE kv SET tag = 50 WHERE k = 600", true},
 		{"SELECT sum(v) FROM kv WHERE tag = 50", "UPDATE kv SET tag = 0 WHERE k = 600", true},
 		{"SELECT sum(v) FROM kv WHERE tag = 50", "DROP INDEX kv_tag; INSERT INTO kv VALUES (4000, NULL, 50)", true},
+		{"SELECT v FROM docs WHERE tags @> '{5,-5}'", "UPDATE docs SET v = 1 WHERE id = 6", false},
+		{"SELECT v FROM docs WHERE tags @> '{5,-5}'", "UPDATE docs SET v = 1 WHERE id = 5", true},
+		{"SELECT v FROM docs WHERE tags && '{5,7}'", "INSERT INTO docs VALUES (0, '{7}')", true},
 		// So many keys are merged into ranges.
 		{manyKeys, "INSERT INTO kv VALUES (30000)", true},
 		{manyKeys, "UPDATE kv SET v = v + 1 WHERE k = 1", false},
