@@ -144,7 +144,12 @@ func (r *Reader) triggerAction(g *schema.Trigger) string {
 	for i, arg := range g.Args {
 		args[i] = format.String(arg)
 	}
-	return "EXECUTE FUNCTION " + r.displayName(classProc, r.byOID("pg_proc", uint32(g.Function))) + "(" + strings.Join(args, ", ") + ")"
+	function := r.view.ObjectByID(g.Function)
+	name := format.Ident(function.Name)
+	if visible, _ := r.visible(classProc, uint32(g.Function)); !visible {
+		name = format.Ident(function.Namespace) + "." + name
+	}
+	return "EXECUTE FUNCTION " + name + "(" + strings.Join(args, ", ") + ")"
 }
 
 // eachVisibleTrigger is eachTrigger for the relations that the user may do more with than read.
