@@ -150,7 +150,7 @@ func hasWantedRows(n *logical.Scan, predicate int) bool {
 // keyExpr returns key i of an index, which has that place; ok is false if the scan does not know it.
 func keyExpr(n *logical.Scan, x *schema.Index, i, place int) (key indexKey, ok bool) {
 	if k := &x.Keys[i]; k.Column >= 0 {
-		id, t := columnID(n, k.Column), n.Table.Columns[k.Column].Type
+		id, t := columnID(n, k.Column), n.Table.Columns[k.Column].Type.Base()
 		return indexKey{expr.Column{Index: id, T: t}, t}, id != 0
 	}
 	derived := place - len(n.Table.Columns)

@@ -476,7 +476,7 @@ func lowerLock(n *logical.Lock, need logical.Set) rel {
 func lowerInsert(n *logical.Insert) physical.Node {
 	cols, need := make([]logical.Col, len(n.Row)), logical.Set{}
 	for i, id := range n.Row {
-		cols[i] = logical.Col{ID: id, Name: n.Table.Columns[i].Name, T: n.Table.Columns[i].Type}
+		cols[i] = logical.Col{ID: id, Name: n.Table.Columns[i].Name, T: n.Table.Columns[i].Type.Base()}
 		need.Add(id)
 	}
 	in := exact(gather(lower(n.Input, need), need), cols)
@@ -488,7 +488,7 @@ func lowerInsert(n *logical.Insert) physical.Node {
 func rowCols(t *schema.Table, row []int) []logical.Col {
 	cols := make([]logical.Col, len(row))
 	for i, id := range row {
-		cols[i] = logical.Col{ID: id, Name: t.Columns[i].Name, T: t.Columns[i].Type}
+		cols[i] = logical.Col{ID: id, Name: t.Columns[i].Name, T: t.Columns[i].Type.Base()}
 	}
 	return cols
 }
@@ -520,7 +520,7 @@ func lowerUpsert(n *logical.Upsert) physical.Node {
 func lowerUpdate(n *logical.Update) physical.Node {
 	cols := []logical.Col{{ID: n.Locator, Name: "locator", T: types.Of(types.Tid)}}
 	for i, id := range n.Row {
-		cols = append(cols, logical.Col{ID: id, Name: n.Table.Columns[i].Name, T: n.Table.Columns[i].Type})
+		cols = append(cols, logical.Col{ID: id, Name: n.Table.Columns[i].Name, T: n.Table.Columns[i].Type.Base()})
 	}
 	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
@@ -544,7 +544,7 @@ func withStored(cols []logical.Col, t *schema.Table, ids []int) (_ []logical.Col
 			continue
 		}
 		positions = append(positions, len(cols))
-		cols = append(cols, logical.Col{ID: id, Name: t.Columns[ordinal].Name, T: t.Columns[ordinal].Type})
+		cols = append(cols, logical.Col{ID: id, Name: t.Columns[ordinal].Name, T: t.Columns[ordinal].Type.Base()})
 	}
 	return cols, positions
 }

@@ -312,7 +312,7 @@ func (o *keyOrder) addKey(n *logical.Scan) {
 
 // keyColumn returns the column of a scan with an ordinal; its id is 0 if the scan has none.
 func keyColumn(n *logical.Scan, ordinal int) expr.Column {
-	return expr.Column{Index: columnID(n, ordinal), T: n.Table.Columns[ordinal].Type}
+	return expr.Column{Index: columnID(n, ordinal), T: n.Table.Columns[ordinal].Type.Base()}
 }
 
 func (o *keyOrder) find(e expr.Expr) *orderKey {

@@ -9,3 +9,7 @@ INSERT INTO tagged VALUES (1, '{x,y}');
 CREATE INDEX ON tagged USING gin (tags);
 ALTER TABLE tagged ENABLE ROW LEVEL SECURITY;
 CREATE POLICY few ON tagged USING (id < (SELECT count(*) FROM spending));
+CREATE DOMAIN quantity AS int DEFAULT 1 CHECK (VALUE > 0);
+CREATE TYPE line_item AS (n quantity, mood shop.mood);
+CREATE TABLE baskets (n quantity, items line_item[], audit audited);
+INSERT INTO baskets (items, audit) VALUES ('{"(2,glad)"}', (1, 1));
