@@ -61,7 +61,11 @@ func (b *Binder) routinesNamed(e *ast.FuncCall) (list []*schema.Object) {
 		return nil
 	}
 	name := e.Name.Parts[len(e.Name.Parts)-1]
-	for _, ns := range b.FunctionNamespaces(e.Name) {
+	spaces := b.FunctionNamespaces(e.Name)
+	for i, ns := range spaces {
+		if slices.Index(spaces, ns) < i {
+			continue // the path names the schema twice
+		}
 		for _, o := range b.View().Functions(ns, name) {
 			list = append(list, b.asDefined(o))
 		}

@@ -167,8 +167,9 @@ func (b *Binder) inlineScalar(c *routineCall, sc *scope) expr.Expr {
 	values, size := map[int]expr.Expr{}, expr.Size(in.body)
 	for i, p := range in.params {
 		uses, arg := countUses(in.body, p.ID), c.args[i]
-		// An argument with effects must run exactly once, and an expensive one at most once.
-		if uses != 1 && expr.VolatilityOf(arg) == function.Volatile || uses > 1 && callsRoutine(arg) {
+		// An argument with effects, or an expensive one, must not be repeated. As in PostgreSQL, an
+		// argument that the body ignores is not evaluated.
+		if uses > 1 && (expr.VolatilityOf(arg) == function.Volatile || callsRoutine(arg)) {
 			return nil
 		}
 		if uses > 1 {
@@ -199,10 +200,10 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 		body.args = append(body.args, in.params[len(in.params)-1].Ref())
 	}
 	defer b.enterBody(body)()
-	// This clause allows no aggregates, windows or sets. The clause of an index spares its readers
-	// the check of EXECUTE.
+	// This clause allows no aggregates, windows or sets. The clause of a stored value stays, because
+	// it changes how calls are resolved and checked.
 	inner := &scope{clause: inTransform}
-	if sc.clause == inIndex || sc.clause == inPredicate {
+	if sc.clause.isDerived() {
 		inner.clause = sc.clause
 	}
 	x, err := b.bind(tree, inner)
@@ -215,7 +216,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 		declared = c.result
 	}
 	x, ok, err := b.Coerce(x, declared, function.Assignment, -1)
-	if !ok || err != nil || b.changesTables {
+	if !ok || err != nil || changesTables(&logical.Project{Input: oneRow(), Exprs: []expr.Expr{x}}) {
 		return in
 	}
 	// A SET clause is not in force when the inlined body runs, so only an immutable body may lose it.

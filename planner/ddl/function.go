@@ -83,7 +83,7 @@ func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error)
 	}
 	b.Access = nil // nothing of the function runs now
 	if old != nil {
-		return st, b.keepIndexesCorrect(c, old, o)
+		return st, b.checkKeepsStoredValues(old, o)
 	}
 	return st, nil
 }
@@ -383,7 +383,7 @@ func (b *binder) ownedFunction(kind string, ref ast.FunctionRef) (*schema.Object
 	if err != nil {
 		return nil, err
 	}
-	return o, b.CheckOwner(strings.ToLower(kind), o.Name, o.Owner)
+	return o, b.CheckOwner(strings.ToLower(kind), resolve.JoinName(ref.Name.Parts), o.Owner)
 }
 
 // alterFunction binds ALTER FUNCTION, PROCEDURE and ROUTINE.
@@ -410,7 +410,7 @@ func (b *binder) alterFunction(s *ast.AlterFunction) (*bound.Statement, error) {
 		if err := b.setFunctionOptions(o.Function, s.Options); err != nil {
 			return nil, err
 		}
-		return st, b.keepIndexesCorrect(c, old, o)
+		return st, b.checkKeepsStoredValues(old, o)
 	}
 	if err := b.CheckSchemaPrivilege(o.Namespace, schema.Create); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -38,18 +39,21 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 		d := schema.Dependency{ID: f.ID}
 		if f.Indirect {
 			d.Column = indirectCall
-		} else if f.Function.Volatility != 'i' {
-			return nil, mutable
 		}
 		if !slices.Contains(*depends, d) {
 			*depends = append(*depends, d)
 		}
 	}
-	// Index entries are also computed outside sessions, where no function can be called.
+	// As in PostgreSQL, an inlined function is judged by its body. No other function can be used,
+	// because index entries are also computed outside sessions.
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(expr.Call); ok && c.Func.IsRoutine() && err == nil {
-			err = sqlerr.NotSupported("function %s in an index or generated column", function.ByID(c.Func).Name).
+			sig := function.ByID(c.Func)
+			err = sqlerr.NotSupported("function %s in an index or generated column", sig.Name).
 				WithHint("Only an SQL function whose body is one immutable expression can be used there.")
+			if b.View().ObjectByID(schema.ObjectID(sig.Routine)).Function.Volatility != 'i' {
+				err = mutable
+			}
 		}
 		return err == nil
 	})
@@ -94,9 +98,9 @@ func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user stri
 	return nil
 }
 
-// keepIndexesCorrect refuses a new definition that could change the values that an index or a
+// checkKeepsStoredValues refuses a new definition that could change the values that an index or a
 // generated column has stored. PostgreSQL accepts it, and the index then returns wrong rows.
-func (b *binder) keepIndexesCorrect(_ *bound.Change, old, o *schema.Object) error {
+func (b *binder) checkKeepsStoredValues(old, o *schema.Object) error {
 	was, f := old.Function, o.Function
 	sameDefault := func(x, y schema.Param) bool { return x.Default == y.Default || x.Default == "" }
 	if sameStatements(was, f) && was.Language == f.Language && was.Strict == f.Strict && was.Volatility == f.Volatility &&
@@ -160,7 +164,7 @@ func (b *binder) dropFunction(s *ast.DropFunction) (*bound.Statement, error) {
 			skipped = append(skipped, skippedFunction(s.Kind, ref, err))
 			continue
 		}
-		if err := b.CheckDrop(strings.ToLower(s.Kind), o.Name, o.Namespace, o.Owner); err != nil {
+		if err := b.CheckDrop(strings.ToLower(s.Kind), resolve.JoinName(ref.Name.Parts), o.Namespace, o.Owner); err != nil {
 			return nil, err
 		}
 		d.target(o.ID, b.DescribeObject(o))

@@ -42,6 +42,8 @@ func WantsTemporary(stmt ast.Stmt, first bool) bool {
 		return wants(s.Temp, s.Name)
 	case *ast.CreateView:
 		return wants(s.Temp, s.Name)
+	case *ast.CreateFunction:
+		return wants(false, s.Name)
 	case *ast.CreateSequence:
 		return wants(s.Temp, s.Name)
 	case ast.Query:

@@ -184,6 +184,8 @@ func (p *planner) existing(d descriptor) descriptor {
 		return lookUp(view, view.Relation(d.table.Namespace, d.table.Name))
 	case o.Kind.Relation():
 		return lookUp(view, view.Relation(o.Namespace, o.Name))
+	case o.Kind == schema.FunctionObject:
+		return descriptor{object: p.existingFunction(view, o)}
 	case o.Kind == schema.DefaultsObject:
 		// The name consists of IDs. It matches nothing while the role or the schema is new.
 		role, namespace, letter := schema.DefaultsOf(o)

@@ -43,6 +43,10 @@ func functionNamed(name string) code {
 		return (*call).functionResult
 	case "pg_get_functiondef":
 		return (*call).functionDefinition
+	case "pg_get_function_sqlbody":
+		return (*call).standardBody
+	case "pg_get_function_arg_default":
+		return (*call).argumentDefault
 	case "obj_description":
 		return (*call).objectDescription
 	case "shobj_description":

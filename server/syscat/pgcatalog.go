@@ -55,6 +55,8 @@ func catalogSources() map[string]source {
 			rows:    (*Reader).databaseRows,
 		},
 		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion extconfig extcondition", rows: (*Reader).extensionRows},
+		"pg_proc":       {columns: procedureColumns, rows: (*Reader).procedureRows},
+		"pg_language":   {columns: "oid lanname lanowner lanispl lanpltrusted", rows: (*Reader).languageRows},
 		"pg_init_privs": {columns: "objoid classoid objsubid privtype initprivs", rows: (*Reader).initialACLRows},
 		"pg_authid": {
 			columns: "oid rolname rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolbypassrls rolconnlimit rolpassword rolvaliduntil",

@@ -140,6 +140,7 @@ func (r *Reader) catalogOID(table string) uint32 {
 
 func (r *Reader) descriptionRows(e *emitter) error {
 	relations, constraints := r.catalogOID("pg_class"), r.catalogOID("pg_constraint")
+	r.routineDescriptions(e)
 	for _, x := range extensions() {
 		e.add(x.oid, r.catalogOID("pg_extension"), 0, x.comment)
 	}
@@ -234,6 +235,7 @@ func (r *Reader) dependRows(e *emitter) error {
 	relations, constraints, namespaces := r.catalogOID("pg_class"), r.catalogOID("pg_constraint"), r.catalogOID("pg_namespace")
 	defaults, rules, kinds := r.catalogOID("pg_attrdef"), r.catalogOID("pg_rewrite"), r.catalogOID("pg_type")
 	r.addTriggerDependencies(e)
+	r.routineDependencies(e)
 	for _, own := range []schema.ObjectID{schema.FastiNamespace, schema.TimescaleSchema} {
 		e.add(namespaces, uint32(own), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")
 	}

@@ -121,6 +121,10 @@ func (r *Reader) roleNamed(name string) row {
 
 // objectNamed finds an object by its name as SQL writes it.
 func (c *call) objectNamed(kind privileged, text string) (row, error) {
+	if kind.class == classProc && strings.Contains(text, "(") { // the argument types select the overload
+		oid, err := c.signatureOID("regprocedure", text)
+		return c.byOID("pg_proc", oid), err
+	}
 	parts := []string{text}
 	if kind.class.namespace != "" {
 		name, _, _ := strings.Cut(text, "(")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -35,16 +36,18 @@ func parameters(w row) []parameter {
 	return list
 }
 
-// defaults cuts the list of a function's defaults; they are plain literals and
-// casts.
+// defaults splits a list of expressions at its commas.
 func defaults(text string) []string {
 	var list []string
-	depth, quoted, from := 0, false, 0
+	depth, quote, from := 0, byte(0), 0
 	for i := range len(text) {
 		switch c := text[i]; {
-		case c == '\'':
-			quoted = !quoted
-		case quoted:
+		case quote != 0:
+			if c == quote {
+				quote = 0
+			}
+		case c == '\'' || c == '"':
+			quote = c
 		case c == '(' || c == '[':
 			depth++
 		case c == ')' || c == ']':
@@ -60,8 +63,8 @@ func defaults(text string) []string {
 	return append(list, strings.TrimSpace(text[from:]))
 }
 
-// functionArguments is pg_get_function_arguments, or without defaults and result
-// columns pg_get_function_identity_arguments; see print_function_arguments.
+// functionArguments is pg_get_function_arguments, or without defaults
+// pg_get_function_identity_arguments; see print_function_arguments.
 func (c *call) functionArguments(all bool) (vector.Datum, error) {
 	w := c.byOID("pg_proc", c.oid(0))
 	if !w.ok() {
@@ -91,7 +94,10 @@ func (r *Reader) argumentText(w row, all bool) string {
 		if isInput {
 			input++
 		}
-		if p.mode == 't' || !all && !isInput {
+		if p.mode == 'i' && w.char("prokind") == 'p' {
+			mode = "IN "
+		}
+		if p.mode == 't' {
 			continue
 		}
 		if printed == direct {
@@ -108,7 +114,7 @@ func (r *Reader) argumentText(w row, all bool) string {
 		}
 		b.WriteString(r.typeName(p.typ, nil))
 		if n := input - (inputs - len(values)) - 1; all && isInput && n >= 0 && n < len(values) {
-			b.WriteString(" DEFAULT " + values[n])
+			b.WriteString(" DEFAULT " + r.shown(values[n]))
 		}
 		printed++
 		if direct >= 0 && printed == len(list) && p.mode == 'v' && printed == direct {
@@ -162,8 +168,12 @@ func (c *call) functionDefinition() (vector.Datum, error) {
 		return vector.NullDatum, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is an aggregate function", w.text("proname"))
 	}
 	var b strings.Builder
-	b.WriteString("CREATE OR REPLACE FUNCTION " + quote(c.namespaceName(w.oid("pronamespace"))) + "." + quote(w.text("proname")) +
-		"(" + c.argumentText(w, true) + ")\n RETURNS " + c.resultText(w) + "\n LANGUAGE " +
+	kind, returns := "FUNCTION", " RETURNS "+c.resultText(w)+"\n"
+	if w.char("prokind") == 'p' {
+		kind, returns = "PROCEDURE", ""
+	}
+	b.WriteString("CREATE OR REPLACE " + kind + " " + quote(c.namespaceName(w.oid("pronamespace"))) + "." + quote(w.text("proname")) +
+		"(" + c.argumentText(w, true) + ")\n" + returns + " LANGUAGE " +
 		quote(c.byOID("pg_language", w.oid("prolang")).text("lanname")) + "\n")
 	begin := b.Len()
 	if w.char("prokind") == 'w' {
@@ -197,9 +207,17 @@ func (c *call) functionDefinition() (vector.Datum, error) {
 	if b.Len() > begin {
 		b.WriteByte('\n')
 	}
+	if o := c.view.ObjectByID(schema.ObjectID(c.oid(0))); o != nil && o.Function != nil {
+		for _, setting := range o.Function.Settings {
+			b.WriteString(settingClause(setting))
+		}
+		if o.Function.Standard {
+			return vector.StringDatum(b.String() + c.shown(o.Function.Body) + "\n"), nil
+		}
+	}
 	source := w.text("prosrc")
-	tag := "$function$"
-	for strings.Contains(source, tag) {
+	tag := "$" + strings.ToLower(kind) + "$"
+	for strings.Contains(source, tag[:len(tag)-1]) {
 		tag = tag[:len(tag)-1] + "x$"
 	}
 	b.WriteString("AS " + tag + source + tag + "\n")

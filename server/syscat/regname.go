@@ -216,10 +216,16 @@ func (r *Reader) signatureOID(reg, text string) (uint32, error) {
 		namespace = parts[len(parts)-2]
 	}
 	class := regClass(reg)
-	for _, w := range r.named(class, namespace, parts[len(parts)-1]) {
-		have := strings.Join(w.sides(), " ")
-		if have == strings.Join(oids, " ") {
-			return w.oid("oid"), nil
+	// A function with other argument types in an earlier schema does not hide the one that is wanted.
+	spaces := []string{namespace}
+	if namespace == "" {
+		spaces = r.path()
+	}
+	for _, ns := range spaces {
+		for _, w := range r.named(class, ns, parts[len(parts)-1]) {
+			if strings.Join(w.sides(), " ") == strings.Join(oids, " ") {
+				return w.oid("oid"), nil
+			}
 		}
 	}
 	if reg == "regoperator" {

@@ -16,6 +16,7 @@ import (
 // shown returns the text of a stored expression as the session would write it: types and
 // sequences, which are stored with their namespace, without it where they are visible.
 func (r *Reader) shown(text string) string {
+	text = r.shownCalls(text)
 	if !strings.Contains(text, "::") {
 		return text
 	}
@@ -79,6 +80,10 @@ func (r *Reader) withCurrentNames(text string, refs []schema.ViewRef) string {
 			name = c.Next().Text
 		}
 		done = c.PrevEnd()
+		if f := r.view.ObjectByID(ref.ID); f != nil && f.Function != nil {
+			b.WriteString(r.displayName(classProc, r.byOID("pg_proc", uint32(f.ID))))
+			continue
+		}
 		if d := r.view.TypeDefByID(ref.ID); d != nil && ref.Columns == nil { // a reference to a relation has columns
 			b.WriteString(r.displayName(classType, r.byOID("pg_type", d.OID)))
 			continue

@@ -13,3 +13,8 @@ CREATE DOMAIN quantity AS int DEFAULT 1 CHECK (VALUE > 0);
 CREATE TYPE line_item AS (n quantity, mood shop.mood);
 CREATE TABLE baskets (n quantity, items line_item[], audit audited);
 INSERT INTO baskets (items, audit) VALUES ('{"(2,glad)"}', (1, 1));
+CREATE FUNCTION halved(n int, parts int = 2) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT n / parts';
+CREATE FUNCTION halved(s text) RETURNS text LANGUAGE sql RETURN left(s, halved(length(s)));
+CREATE TABLE halves (n int CHECK (halved(n) > 0));
+CREATE UNIQUE INDEX ON halves (halved(n));
+INSERT INTO halves VALUES (2), (4);

@@ -65,3 +65,15 @@ ALTER TABLE tagged ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
 CREATE POLICY known ON tagged USING (id IN (SELECT id FROM people)) WITH CHECK (doc ? 'a');
 CREATE POLICY small ON tagged AS RESTRICTIVE FOR DELETE USING (id < 5);
 COMMENT ON POLICY small ON tagged IS 'keeps the rest';
+
+-- Functions are restored before what calls them, and after the types and tables that they need.
+CREATE FUNCTION is_ok(t temper, lenient bool = false) RETURNS bool LANGUAGE sql IMMUTABLE AS $$ SELECT t = 'ok' OR lenient $$;
+CREATE FUNCTION is_ok(n int) RETURNS bool LANGUAGE sql IMMUTABLE STRICT RETURN n > 0;
+CREATE FUNCTION all_pets(OUT total bigint, OUT newest int) BEGIN ATOMIC SELECT count(*), 1 FROM pets; END;
+CREATE PROCEDURE greet(INOUT who text) LANGUAGE plpgsql SECURITY DEFINER SET search_path = app, public AS $$ BEGIN who := 'hi ' || who; END $$;
+CREATE TABLE checked (n int CHECK (is_ok(n)), t temper, ok bool DEFAULT is_ok(1));
+CREATE INDEX ON checked (n) WHERE is_ok(t);
+CREATE VIEW v7 AS SELECT is_ok(t, lenient => true), total FROM checked, all_pets();
+COMMENT ON FUNCTION is_ok(int) IS 'positive';
+REVOKE EXECUTE ON PROCEDURE greet FROM PUBLIC;
+GRANT EXECUTE ON PROCEDURE greet TO reader;
