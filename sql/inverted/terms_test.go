@@ -16,7 +16,8 @@ import (
 func TestTermsNeverChange(t *testing.T) {
 	document, err := json.Parse(nil, []byte(`{"a": [1.50, "x", true, false, null]}`), nil)
 	require.NoError(t, err)
-	require.Equal(t, []int64{}, Key{Position: 1, Type: types.Of(types.JSONB)}.appendTerms(nil, document))
+	stored := []int64{-3296949531004146888, -196999632881685033, -2061916427055062272, -7347499933931183479, -8520578842547041482, 2824914021524078339}
+	require.Equal(t, stored, Key{Position: 1, Type: types.Of(types.JSONB)}.appendTerms(nil, document))
 }
 
 // A search finds every document for which its operator is true.
