@@ -53,6 +53,11 @@ func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.St
 	}
 	owner := cmp.Or(t.Owner, schema.BootstrapRole)
 	b.viewing, b.ViewOwner, b.Refreshing = &viewing{refs: refs}, owner, t.ID
+	// The body of an inlined function has no ViewOwner, so its policies follow the current role.
+	b.Options.SessionUser = cmp.Or(b.Options.SessionUser, b.Options.User)
+	if role := b.View().ObjectByID(owner); role != nil {
+		b.Options.User = role.Name
+	}
 	st, err := b.SelectStatement(query)
 	if err != nil {
 		return nil, err
