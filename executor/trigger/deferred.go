@@ -62,6 +62,9 @@ func (q *Queue) isDeferred(table schema.TableID, g *schema.Trigger) bool {
 }
 
 func (q *Queue) postpone(e deferredEvent) error {
+	if err := q.session.CheckMayDefer(); err != nil {
+		return err
+	}
 	if q.deferredMemory == nil {
 		q.deferredMemory = q.account("queue of deferred triggers")
 	}

@@ -22,6 +22,8 @@ type Session interface {
 	IsReplica() bool
 	// MemoryLimit returns max_query_memory.
 	MemoryLimit() int64
+	// CheckMayDefer fails if an event must not wait for the commit, which runs as the client's role.
+	CheckMayDefer() error
 }
 
 // Queue holds the pending trigger events of one session.

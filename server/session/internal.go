@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
@@ -102,6 +103,17 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 		return err
 	}
 	s.lockEagerly()
+	// As in PostgreSQL, the BEFORE triggers, defaults and checks of a referential action run as the
+	// table's owner, because the client may have no privileges on that table or on what they use.
+	if i := slices.IndexFunc(p.Access, writesRows); p.Routines && i >= 0 {
+		if table := s.view().TableByID(schema.TableID(p.Access[i].Relation)); table != nil {
+			restore, err := s.actAsOwner(table)
+			if err != nil {
+				return err
+			}
+			defer restore()
+		}
+	}
 	q, err := s.opContext(ctx, sql.Params)
 	if err != nil {
 		return err

@@ -1,10 +1,10 @@
 package session
 
 import (
-	"strings"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
@@ -28,6 +28,8 @@ type nesting struct {
 	statement statementState
 	// frame is the innermost call of a function, or nil.
 	frame *frame
+	// keepsRole is set while a foreign key's action runs as the owner of its table.
+	keepsRole bool
 	// memory and clock are those of the client's statement while frame is set.
 	memory *op.Account
 	clock  time.Time
@@ -242,6 +244,9 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 func (s *Session) mayRunNested(p *plan) error {
 	if err := s.writable(p); err != nil || !p.DDL {
 		return err
+	}
+	if p.Temporary != nil && s.isRestricted() {
+		return errRestrictedOperation("create a temporary object")
 	}
 	if p.Populate != nil {
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE MATERIALIZED VIEW ... WITH DATA cannot be executed from a function")

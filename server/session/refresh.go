@@ -4,6 +4,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -31,5 +32,26 @@ func (f refreshFunctions) Manage(q *op.Context, sig *function.Signature, argType
 }
 
 func errRestricted(sig *function.Signature) error {
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot call %s within security-restricted operation", sig.Name)
+	return errRestrictedOperation("call " + sig.Name)
+}
+
+func errRestrictedOperation(action string) error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot %s within security-restricted operation", action)
+}
+
+// isRestricted reports whether a function is running for REFRESH MATERIALIZED VIEW. It must leave
+// nothing in the session that the refreshing role would later run or use with its own privileges.
+func (s *Session) isRestricted() bool { return s.nest.frame != nil && s.nest.frame.restricted }
+
+// checkRestrictedUtility refuses the utility statements whose effects would outlast a refresh.
+func checkRestrictedUtility(st *statement) error {
+	switch tree := st.ast.(type) {
+	case *ast.Prepare, *ast.Deallocate, *ast.Discard, *ast.Listen:
+		return errRestrictedOperation("execute " + commandOf(st))
+	case *ast.Declare:
+		if tree.Hold {
+			return errRestrictedOperation("create a cursor WITH HOLD")
+		}
+	}
+	return nil
 }

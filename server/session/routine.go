@@ -42,6 +42,8 @@ type routineCache struct {
 	count     int // of callees
 	casts     map[[2]types.Type]*expressions
 	dynamic   map[dynamicKey][]*statement
+	// owners keeps the settings of actAsOwner for each role, so that triggers can reuse their plans.
+	owners map[schema.ObjectID]*callee
 }
 
 // routines returns the cache, which is emptied when the catalog changes, because programs depend on
@@ -184,6 +186,7 @@ func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, a
 	if owner == nil {
 		return vector.Datum{}, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", q.Session.User)
 	}
+	s.saveForRestart()
 	outside, view := s.currentSettings(), s.view()
 	defer func() {
 		if s.useSettings(outside); s.view() != view {
@@ -193,7 +196,7 @@ func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, a
 	if err := s.becomeOwner(owner.ID); err != nil {
 		return vector.Datum{}, err
 	}
-	return s.callFunction(&frame{ctx: q.Go, q: q, keepsRole: true}, site, args, emit)
+	return s.callFunction(&frame{ctx: q.Go, q: q, keepsRole: true, restricted: true}, site, args, emit)
 }
 
 // callFunction calls a function from an expression or from FROM.
@@ -293,6 +296,7 @@ func (s *Session) pushFrame(f *frame, d *schema.Function) (leave func(), err err
 	f.fresh = !f.readOnly
 	if caller != nil {
 		f.depth, f.keepsRole = caller.depth+1, f.keepsRole || caller.keepsRole
+		f.restricted = f.restricted || caller.restricted
 	}
 	if f.depth >= maxCallDepth || f.depth%stackCheckInterval == stackCheckInterval-1 && runtime.Callers(maxStackFrames, make([]uintptr, 1)) > 0 {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
@@ -301,12 +305,7 @@ func (s *Session) pushFrame(f *frame, d *schema.Function) (leave func(), err err
 	if err := f.Check(); err != nil {
 		return nil, err
 	}
-	if s.nest.statement.undo == nil {
-		s.nest.statement.undo = new(s.newSavepoint())
-	}
-	if s.tx.unconfigured == nil { // else a restart could return to the settings of a SET clause
-		s.tx.unconfigured = new(s.vars.Save())
-	}
+	s.saveForRestart()
 	several, running := s.several, s.running
 	if caller == nil {
 		if f.q != nil {
@@ -320,6 +319,42 @@ func (s *Session) pushFrame(f *frame, d *schema.Function) (leave func(), err err
 	return func() {
 		f.close()
 		s.nest.frame, s.several, s.running = caller, several, running
+	}, nil
+}
+
+// saveForRestart records the state to which a restart of the statement returns. It must precede
+// any temporary change of the role, or the restart would make that change last.
+func (s *Session) saveForRestart() {
+	if s.nest.statement.undo == nil {
+		s.nest.statement.undo = new(s.newSavepoint())
+	}
+	if s.tx.unconfigured == nil { // else a restart could return to the settings of a SET clause
+		s.tx.unconfigured = new(s.vars.Save())
+	}
+}
+
+// actAsOwner makes the owner of a table the current role until restore is called, as if a
+// SECURITY DEFINER function were running.
+func (s *Session) actAsOwner(t *schema.Table) (restore func(), err error) {
+	cache := s.routines()
+	c := cache.owners[t.Owner]
+	if c == nil {
+		if cache.owners == nil || len(cache.owners) >= maxCached {
+			cache.owners = map[schema.ObjectID]*callee{}
+		}
+		c = &callee{definition: &schema.Function{SecurityDefiner: true}, owner: t.Owner}
+		cache.owners[t.Owner] = c
+	}
+	s.saveForRestart()
+	restoreSettings, err := s.applySettings(c)
+	if err != nil {
+		return nil, err
+	}
+	keptRole := s.nest.keepsRole
+	s.nest.keepsRole = true
+	return func() {
+		s.nest.keepsRole = keptRole
+		restoreSettings()
 	}, nil
 }
 

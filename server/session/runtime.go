@@ -35,6 +35,8 @@ type frame struct {
 	readOnly, fresh bool
 	// keepsRole is set inside a security-definer function, which must not change the role.
 	keepsRole bool
+	// restricted is set inside REFRESH MATERIALIZED VIEW; see isRestricted.
+	restricted bool
 	// mayCommit says that only CALL and DO lead to the frame, outside any transaction block.
 	mayCommit       bool
 	subtransactions int
@@ -306,6 +308,11 @@ func errNotVolatile(command string) error {
 // another way than a plan does.
 func (f *frame) runUtility(st *statement, vars variables, each routine.RowFunc) (result routine.Result, err error) {
 	s := f.s
+	if f.restricted {
+		if err := checkRestrictedUtility(st); err != nil {
+			return result, err
+		}
+	}
 	switch tree := st.ast.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release:
 		if f.isSQL {

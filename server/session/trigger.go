@@ -28,6 +28,13 @@ func (t triggerSession) CallTrigger(ctx context.Context, function schema.ObjectI
 	return t.s.callTrigger(ctx, function, event)
 }
 
+func (t triggerSession) CheckMayDefer() error {
+	if t.s.isRestricted() {
+		return errRestrictedOperation("fire deferred trigger")
+	}
+	return nil
+}
+
 // TriggerDepth implements syscat.Session.
 func (s *Session) TriggerDepth() int { return s.triggers.Depth() }
 
