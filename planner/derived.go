@@ -1,11 +1,14 @@
 package planner
 
 import (
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // Derived returns what t.Derived lists as expressions over the ordinals of t, which is a table of the
@@ -20,7 +23,19 @@ func Derived(view *catalog.View, t *schema.Table) ([]expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.Plan.(*physical.Delete).Derived, nil
+	return WithoutDomainChecks(p.Plan.(*physical.Delete).Derived), nil
+}
+
+// WithoutDomainChecks removes the checks of domains from the index expressions of rows that have
+// been stored before. A check may be newer than the rows, or call a function that needs a session.
+func WithoutDomainChecks(derived []expr.Expr) (list []expr.Expr) {
+	for _, e := range derived {
+		list = append(list, logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+			call, ok := x.(expr.Call)
+			return expr.Const{Value: vector.BoolDatum(false), T: expr.Bool}, ok && call.Func == function.ViolatesDomain
+		}))
+	}
+	return list
 }
 
 // oneTable is a Catalog that has no other.

@@ -172,7 +172,8 @@ func planBatch(view *catalog.View, t *schema.Table, now time.Time) (*physical.De
 	if err != nil {
 		return nil, err
 	}
-	return &physical.Delete{Input: locked.Plan, Table: t, Derived: all.Plan.(*physical.Delete).Derived}, nil //nolint:errcheck // the plan of a DELETE
+	derived := planner.WithoutDomainChecks(all.Plan.(*physical.Delete).Derived) //nolint:errcheck // the plan of a DELETE
+	return &physical.Delete{Input: locked.Plan, Table: t, Derived: derived}, nil
 }
 
 // oneTable is a planner.Catalog with a single table.
