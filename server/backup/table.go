@@ -36,6 +36,7 @@ func (p *planner) selectTable() error {
 		}
 		return k.Table != t.ID
 	})
+	p.leaveOutPolicies(t, byID)
 	own := []descriptor{root}
 	for _, d := range all {
 		if d.partOf() == root.id() {
@@ -72,6 +73,29 @@ func (p *planner) selectTable() error {
 	return nil
 }
 
+// leaveOutPolicies removes the policies that read other tables or views, which are not restored.
+// Removing a restrictive policy alone would reveal rows, so all policies are then left out.
+func (p *planner) leaveOutPolicies(t *schema.Table, byID map[schema.ObjectID]descriptor) {
+	all := false
+	t.RowSecurity.Policies = slices.DeleteFunc(t.RowSecurity.Policies, func(policy schema.RowPolicy) bool {
+		var other descriptor
+		policy.Needs(func(on schema.Dependency) {
+			if d := byID[on.ID]; d.table != nil && d.table != t || d.is(schema.ViewObject) {
+				other = d
+			}
+		})
+		if other.exists() {
+			p.notes = append(p.notes, fmt.Sprintf("policy %q reads %s and was left out", policy.Name, other))
+			all = all || policy.Restrictive
+		}
+		return other.exists()
+	})
+	if all && len(t.RowSecurity.Policies) > 0 {
+		p.notes = append(p.notes, "the other policies were left out too, because they would reveal more rows without the restrictive one")
+		t.RowSecurity.Policies = nil
+	}
+}
+
 // matchRoles maps the roles of the backup to those of the target. It creates none, because restoring
 // a table must not bring back a login that has been dropped.
 func (p *planner) matchRoles(all []descriptor) {
@@ -101,6 +125,11 @@ func (p *planner) matchRoles(all []descriptor) {
 		}
 		if missing[owner] != "" {
 			note(owner, "the current role owns the table")
+		}
+		// The current role is a superuser, whose privileges the function's author never had.
+		if o := d.object; missing[owner] != "" && d.is(schema.FunctionObject) && o.Function.SecurityDefiner && !p.existing(d).exists() {
+			o.Function.SecurityDefiner = false
+			p.notes = append(p.notes, fmt.Sprintf("role %q does not exist; %s is no longer SECURITY DEFINER", missing[owner], d))
 		}
 		d.walk(func(pointer any) {
 			if acl, ok := pointer.(*[]schema.Grant); ok {
