@@ -215,7 +215,7 @@ func (c *call) convertResult(v routine.Value) (vector.Datum, error) {
 		return c.rt.Cast(v, to)
 	case v.Type.ID != types.Record:
 		return vector.Datum{}, sqlerr.New(sqlerr.DatatypeMismatch, "cannot return non-composite value from function returning composite type")
-	case to.Def == nil || routine.SameType(v.Type, to):
+	case to.Def == nil || to.Domain == nil && routine.SameType(v.Type, to):
 		return v.Datum, nil
 	}
 	fields, _, err := routine.Fields(v)

@@ -310,6 +310,10 @@ func (b *Binder) inlineQuery(c *routineCall, out []logical.Col, sc *scope) logic
 	if !f.ReturnsSet || f.Volatility == 'v' || f.Strict || len(f.Settings) > 0 || slices.ContainsFunc(c.args, varies) || b.inlinedQueries >= maxInlinedQueries {
 		return nil
 	}
+	// c.result has only base types, so the call must check the domains that the function declares.
+	if f.Result.Domain != nil || slices.ContainsFunc(f.Outputs(), func(p schema.Param) bool { return p.Type.Domain != nil }) {
+		return nil
+	}
 	q := b.inlinableQuery(c.object)
 	if q == nil || !onlyReads(q) {
 		return nil

@@ -215,7 +215,9 @@ func (f *frame) Cast(v routine.Value, to types.Type) (vector.Datum, error) {
 	if from.ID == types.Unknown {
 		from = types.Of(types.Text)
 	}
-	if to.Domain == nil && (v.Datum.Null || from.ID == to.ID && to.Def == nil && (to.Mod < 0 || to.Mod == from.Mod)) || routine.SameType(from, to) {
+	// SameType compares only the fields of rows, so it cannot tell a domain from its base row type.
+	if from == to || to.Domain == nil &&
+		(v.Datum.Null || from.ID == to.ID && to.Def == nil && (to.Mod < 0 || to.Mod == from.Mod) || routine.SameType(from, to)) {
 		return v.Datum, nil
 	}
 	if to.ID == types.Void {
