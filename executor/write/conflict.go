@@ -212,7 +212,7 @@ func (c *Conflict) ask(b *vector.Batch) error {
 	if err != nil {
 		return err
 	}
-	used := int64(0)
+	used, seesAllWrites := int64(0), c.store.WrittenByFunction(c.node.Table)
 	for i := range c.arbiters {
 		a := &c.arbiters[i]
 		a.in.Reset()
@@ -230,6 +230,9 @@ func (c *Conflict) ask(b *vector.Batch) error {
 		a.blocked = a.blocked[:0]
 		for r := range b.Len {
 			a.blocked = append(a.blocked, !in.IsNull(r))
+			if seesAllWrites { // a function may have deleted the row that an earlier batch inserted
+				a.made[a.ids[r]] = false
+			}
 			if !a.holds(b.Cols, r) {
 				a.ids[r] = hash.None
 			}
@@ -296,7 +299,9 @@ func (c *Conflict) resolve(b *vector.Batch) (*vector.Batch, error) {
 			}
 		}
 		at := uint32(vector.NoRow)
-		if !d.Null {
+		if !d.Null && d.S == "" {
+			return nil, secondTime()
+		} else if !d.Null {
 			at = uint32(len(c.sel))
 			c.sel = append(c.sel, uint16(r))
 		} else if c.again(r) {

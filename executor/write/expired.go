@@ -60,7 +60,7 @@ func newExpiredRows(store Store, t *schema.Table, derived []expr.Expr) (*expired
 func (e *expiredRows) among(q *op.Context, locators *vector.Vector, n int) ([]uint16, *vector.Batch, error) {
 	e.held, e.expired = e.held[:0], e.expired[:0]
 	for i := range n {
-		if !locators.IsNull(i) {
+		if !locators.IsNull(i) && len(locators.Bytes(i)) > 0 { // see Store.Conflicts for an empty one
 			e.held = append(e.held, uint16(i))
 		}
 	}

@@ -25,8 +25,11 @@ type Store interface {
 	Delete(ctx context.Context, t *schema.Table, locators *vector.Vector, rows vector.Rows, old *vector.Batch) error
 	// Conflicts appends to dst, which has one column of bytes, the locator of the row
 	// with an equal key for each row of b that counts, NULL for none. index is an
-	// index of t, 0 for its primary key.
+	// index of t, 0 for its primary key. If WrittenByFunction, it sees all writes so far, and
+	// the locator is empty for a row that was written during the statement.
 	Conflicts(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error
+	// WrittenByFunction reports whether a function or trigger of the statement may have written t.
+	WrittenByFunction(t *schema.Table) bool
 	// KeyHolders is Conflicts for a caller without ON CONFLICT, to which a taken key stays an error.
 	KeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error
 	// Fetch appends columns, by ordinals, of the rows that locators name to dst.

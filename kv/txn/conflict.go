@@ -16,6 +16,9 @@ import (
 // key when index is 0, NULL if there is none; b is as for Insert. It tells what the statement sees. A row that another transaction
 // has made since then is no duplicate to this statement's inserts, and not to
 // Commit: they return a *ConflictError, for whoever asked would ask again.
+//
+// If WrittenByFunction, it also considers all that the transaction has written since the statement
+// began. A key that such a write has freed gives NULL, and one that it has taken an empty locator.
 func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -25,12 +28,17 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		w.arbiters, w.everArbiter = make(map[schema.TableID]bool), make(map[schema.TableID]bool)
 	}
 	w.arbiters[index], w.everArbiter[index] = true, true
-	return t.KeyHolders(ctx, tbl, index, b, dst)
+	return t.keyHolders(ctx, tbl, index, b, dst, t.WrittenByFunction(tbl))
 }
 
-// KeyHolders appends the same locators as Conflicts, but a later insert of a key that is taken
-// still fails with a *DuplicateKeyError.
+// KeyHolders appends the locators that the statement sees, as Conflicts does, but a later insert of
+// a key that is taken still fails with a *DuplicateKeyError.
 func (t *Txn) KeyHolders(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
+	return t.keyHolders(ctx, tbl, index, b, dst, false)
+}
+
+// keyHolders looks up the keys. With latest, it considers all of the transaction's own writes.
+func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder, latest bool) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
 		return err
@@ -38,6 +46,14 @@ func (t *Txn) KeyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	rows := b.Rows().Selection()
 	if len(rows) == 0 {
 		return nil
+	}
+	lookUpOwn := t.seen
+	if latest {
+		view, err := t.db.awaitViews(ctx, 0) // those writes may have created shards
+		if err != nil {
+			return err
+		}
+		t.view, lookUpOwn = view, t.latest
 	}
 	w.load(b, rows)
 	at := -1
@@ -87,7 +103,7 @@ func (t *Txn) KeyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			seek.want(first[0].Group, locators[i])
 		}
 	}
-	if err := t.seen(tbl.Storage(), own); err != nil {
+	if err := lookUpOwn(tbl.Storage(), own); err != nil {
 		return err
 	}
 	if err := seek.run(ctx); err != nil {
@@ -109,6 +125,8 @@ func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []u
 			}
 			switch {
 			case len(value) == 0:
+			case found && own.values[own.of[i]].unseen:
+				d = vector.StringDatum("")
 			case indexed:
 				l, err := appendLocator(nil, locators[i], value)
 				if err != nil {
@@ -128,7 +146,7 @@ func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []u
 			}
 		}
 		// The caller goes on to insert a key that is free, and the commit checks that write.
-		if w.t.reads != nil && !d.Null {
+		if w.t.reads != nil && d.S != "" {
 			w.t.noteRow(w.tbl, []byte(d.S))
 		}
 		if err := dst.AppendDatums([]vector.Datum{d}); err != nil {

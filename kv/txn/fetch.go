@@ -140,6 +140,8 @@ type ownVersions struct {
 type ownVersion struct {
 	value []byte // empty for a tombstone
 	found bool
+	// unseen is set by Txn.latest for a value that the statement does not see.
+	unseen bool
 }
 
 // want asks for a key under a number; numbers come in order, from 0.
@@ -192,12 +194,12 @@ func (o *ownVersions) fill(all map[schema.GroupID]*written) error {
 	for _, w := range all {
 		for key, at := range o.places {
 			if value, ok := w.older([]byte(key)); ok {
-				o.values[at] = ownVersion{value, true}
+				o.values[at] = ownVersion{value: value, found: true}
 			}
 		}
 		err := w.each(func(key []byte, k *mvcc.Write) {
 			if at, ok := o.places[string(key)]; ok {
-				o.values[at] = ownVersion{k.Value, true}
+				o.values[at] = ownVersion{value: k.Value, found: true}
 			}
 		})
 		if err != nil {

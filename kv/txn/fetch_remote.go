@@ -111,7 +111,7 @@ func (f *rowFetcher) start(locators [][]byte) (*fetch, error) {
 			byID[id], x.groups = g, append(x.groups, g)
 		}
 		value, found := own.get(i)
-		x.pending[i], g.locators, g.own = g, append(g.locators, l), append(g.own, ownVersion{value, found})
+		x.pending[i], g.locators, g.own = g, append(g.locators, l), append(g.own, ownVersion{value: value, found: found})
 	}
 	return x, nil
 }

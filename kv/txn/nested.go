@@ -1,7 +1,9 @@
 package txn
 
 import (
+	"bytes"
 	"maps"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -19,6 +21,7 @@ type Suspended struct {
 	seen            []position // by list
 	arbiters        map[schema.TableID]map[schema.TableID]bool
 	firstChange     int
+	statement       uint64
 	changesRows     bool
 }
 
@@ -31,6 +34,10 @@ type nesting struct {
 	log         []rowChange
 	newest      map[string]int
 	firstChange int
+	// statement numbers the current statement, and begun the one that began last. lastWriter has, by
+	// storage ID, the highest number of an inner statement that has written the table.
+	statement, begun uint64
+	lastWriter       map[schema.TableID]uint64
 }
 
 // rowChange is an entry of nesting.log. previous is the value of nesting.newest that it replaced.
@@ -52,6 +59,7 @@ func (t *Txn) Suspend(changesRows bool) Suspended {
 	s := Suspended{
 		readTS: t.readTS, present: t.present, moment: t.moment, changes: t.changes, barriers: t.barriers,
 		seen: make([]position, len(t.lists)), firstChange: t.nesting.firstChange, changesRows: changesRows,
+		statement: t.nesting.statement,
 	}
 	if t.isolation == ReadCommitted {
 		t.barriers = nil // Statement would clear the map
@@ -81,7 +89,7 @@ func (t *Txn) Resume(s *Suspended) {
 	if s.changesRows {
 		t.nesting.writers--
 	}
-	t.nesting.firstChange = s.firstChange
+	t.nesting.firstChange, t.nesting.statement = s.firstChange, s.statement
 	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
 		t.readTS, t.present, t.moment, t.changes, t.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
 	}
@@ -110,6 +118,48 @@ func (n *nesting) beginStatement() {
 		n.log, n.newest = nil, nil
 	}
 	n.firstChange = len(n.log)
+	n.begun++
+	n.statement = n.begun
+}
+
+// noteWriter records that the current statement writes a table.
+func (n *nesting) noteWriter(storage schema.TableID) {
+	if n.depth == 0 {
+		return
+	}
+	if n.lastWriter == nil {
+		n.lastWriter = map[schema.TableID]uint64{}
+	}
+	n.lastWriter[storage] = max(n.lastWriter[storage], n.statement)
+}
+
+// WrittenByFunction reports whether an inner statement of the current one may have written a table.
+func (t *Txn) WrittenByFunction(tbl *schema.Table) bool {
+	return t.nesting.lastWriter[tbl.Storage()] > t.nesting.statement
+}
+
+// latest is seen for all of the transaction's writes, including those that the statement does not
+// see. It marks the keys that have got their present value since the statement began.
+func (t *Txn) latest(id schema.TableID, o *ownVersions) error {
+	seen := make([]position, len(t.lists))
+	for i, l := range t.lists {
+		seen[i], l.seen = l.seen, l.end()
+	}
+	err := t.seen(id, o)
+	for i, l := range t.lists {
+		l.seen = seen[i]
+	}
+	if err != nil || !slices.ContainsFunc(o.values, func(v ownVersion) bool { return len(v.value) > 0 }) {
+		return err
+	}
+	before := ownVersions{places: o.places, values: make([]ownVersion, len(o.values))}
+	if err := t.seen(id, &before); err != nil {
+		return err
+	}
+	for i := range o.values {
+		o.values[i].unseen = !bytes.Equal(o.values[i].value, before.values[i].value)
+	}
+	return nil
 }
 
 // cut forgets the changes after the first length ones, which have been undone.

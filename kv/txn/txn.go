@@ -472,6 +472,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 			return nil, err
 		}
 	}
+	t.nesting.noteWriter(tbl.Storage())
 	w := t.tables[tbl.Storage()]
 	switch {
 	case w == nil || w.undone:

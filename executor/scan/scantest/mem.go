@@ -118,6 +118,9 @@ func (m *Mem) Conflicts(_ context.Context, t *schema.Table, _ schema.TableID, b 
 	return nil
 }
 
+// WrittenByFunction returns false, because Mem runs no functions.
+func (m *Mem) WrittenByFunction(*schema.Table) bool { return false }
+
 // KeyHolders is Conflicts.
 func (m *Mem) KeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
 	return m.Conflicts(ctx, t, index, b, dst)
