@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -35,6 +36,8 @@ type nesting struct {
 	clock  time.Time
 	// batchRows, if positive, is the batch size of the next plan that starts.
 	batchRows int
+	// serial keeps the plan that starts next on the session's goroutine.
+	serial bool
 	// portal and writer are those of the client's statement, and nil between statements.
 	portal *portal
 	writer *pgwire.Writer
@@ -63,6 +66,8 @@ func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
 	if p.Routines {
 		s.nest.statement.plan, q.Workers, q.CallsRoutines = p, 1, true
 		s.lockEagerly()
+	} else if s.nest.serial {
+		q.Workers = 1
 	}
 }
 
@@ -104,7 +109,7 @@ func (s *Session) nested(run func() error) error {
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := s.foreign.Suspend(), s.advisory.Nest()
 	s.triggers.Suspend()
-	s.nest.statement = statementState{outer: &outer}
+	s.nest.statement, s.nest.serial = statementState{outer: &outer}, false
 	tx.taken, tx.shown, tx.callerWrites = false, nil, nil
 	defer func() {
 		s.nest.statement = outer
@@ -216,8 +221,11 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 	if r.limit > 0 && !plan.Writes && (plan.Locks != "" || plan.Routines) {
 		s.nest.batchRows = int(min(r.limit, vector.MaxRows)) // no row beyond the limit is locked or computed
 	}
+	// The body of a loop uses the transaction between two rows. A worker that began a scan meanwhile,
+	// as for the right side of a join, would race with the body and see its writes.
+	s.nest.serial = r.streams() && countScans(plan.Plan) > 1
 	c, err := s.open(ctx, plan.Prepared, params, nil)
-	s.nest.batchRows = 0
+	s.nest.batchRows, s.nest.serial = 0, false
 	if err != nil {
 		return err
 	}
@@ -238,6 +246,16 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 		}
 	}
 	return nil
+}
+
+func countScans(n physical.Node) (scans int) {
+	if _, ok := n.(*physical.Scan); ok {
+		scans++
+	}
+	for _, in := range n.Inputs() {
+		scans += countScans(in)
+	}
+	return scans
 }
 
 // mayRunNested refuses a plan that the transaction or the suspended statements do not allow.

@@ -31,7 +31,7 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 	o := operators{txn: executor.Over(t)}
 	env := s.env(o.txn, input)
 	env.Profile = profile
-	if p.Routines {
+	if p.Routines || s.nest.serial {
 		env.Pushdown = nil // its goroutines would use the transaction while a function does
 	}
 	var err error

@@ -60,7 +60,7 @@ func simpleExpressions(p *plan) (list []expr.Expr, ok bool) {
 	}
 	for _, e := range list {
 		expr.Walk(e, func(e expr.Expr) bool {
-			if call, isCall := e.(expr.Call); isCall && readsCatalog(call.Func) {
+			if call, isCall := e.(expr.Call); isCall && (readsCatalog(call.Func) || readsSnapshot(call.Func)) {
 				ok = false
 			}
 			return ok
@@ -75,6 +75,13 @@ func readsCatalog(id function.ID) bool {
 	name := string(id)
 	return !id.IsRoutine() && (strings.HasPrefix(name, "to_reg") || strings.HasPrefix(name, "has_") ||
 		strings.HasPrefix(name, "pg_get_") || strings.Contains(name, ",reg"))
+}
+
+// readsSnapshot reports whether a function describes or exports the snapshot of its statement. A
+// simple expression takes none, so the function would get an earlier statement's.
+func readsSnapshot(id function.ID) bool {
+	name, _, _ := strings.Cut(string(id), "(")
+	return name == "pg_current_snapshot" || name == "txid_current_snapshot" || name == "pg_export_snapshot"
 }
 
 // evaluate computes the simple expressions of a plan, and appends their values to dst.
