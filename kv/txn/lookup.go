@@ -27,6 +27,19 @@ const shortKeyList = 256
 // keysPerUnit is how many whole keys a Reader looks up at a time.
 const keysPerUnit = 1024
 
+// versionedShare: a scan of a regular table mostly decodes row versions, which takes this many times
+// as long as reading the packed rows that Options.lookupRows counts.
+const versionedShare = 5
+
+// lookupCost returns how many rows a scan could read in the time that it takes to look up all of KeyIn.
+func (db *DB) lookupCost(s *Spec) int64 {
+	cost := int64(len(s.KeyIn)) * db.opts.lookupRows
+	if !s.Table.Sliced() && len(s.Key)+1 == len(s.Table.Key) {
+		return cost / versionedShare
+	}
+	return cost
+}
+
 // worthLookup reports whether looking up each of KeyIn costs less than reading all rows.
 func (t *Txn) worthLookup(sc *Scan) bool {
 	s := &sc.spec
@@ -35,7 +48,7 @@ func (t *Txn) worthLookup(sc *Scan) bool {
 	}
 	shards := 1
 	if all := t.view.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true); len(all) <= countedShards {
-		if int64(len(s.KeyIn))*t.db.opts.lookupRows > t.rowsIn(all) {
+		if t.db.lookupCost(s) > t.rowsIn(all) {
 			return false
 		}
 	}

@@ -107,7 +107,7 @@ func (t *Txn) worthRemoteLookup(s *Spec) bool {
 		return true
 	}
 	rows, _, known := t.view.TableRows(s.Table.Storage())
-	return len(s.KeyIn) <= maxUnits && (!known || int64(len(s.KeyIn))*t.db.opts.lookupRows <= rows)
+	return len(s.KeyIn) <= maxUnits && (!known || t.db.lookupCost(s) <= rows)
 }
 
 // scanCluster is Scan when groups may be led elsewhere.

@@ -41,7 +41,7 @@ func feed(j *physical.Join, param int) {
 		}
 		cond := physical.KeyCond{Op: physical.KeyAny, Values: []expr.Expr{expr.Param{N: param, T: c.T.Array()}}, Cond: -1}
 		if lookUp(s, s.Columns[place], cond) {
-			j.Feed = &physical.Feed{Key: i, Param: param}
+			j.Feed = &physical.Feed{Key: i, Param: param, ByKey: s.KeyIn != nil}
 			return
 		}
 	}

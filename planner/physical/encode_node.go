@@ -297,6 +297,7 @@ func (c *coder) node(v *Node) {
 			small(c, &f.Key)
 			small(c, &f.Param)
 			c.bool(&f.FirstRows)
+			c.bool(&f.ByKey)
 			if f.Key == NoKey {
 				c.expr(&f.Value)
 			}

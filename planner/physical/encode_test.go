@@ -327,7 +327,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case **KeyCond:
 				*x = &KeyCond{1, KeyIn, []expr.Expr{one}, 2}
 			case **Feed:
-				*x = &Feed{Key: 1, Param: 2, FirstRows: true}
+				*x = &Feed{Key: 1, Param: 2, FirstRows: true, ByKey: true}
 			case *ScanOrder:
 				*x = ScanOrder{IndexOrder, true, true, 1, 2, 3}
 			case *[]RowLock:

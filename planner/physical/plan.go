@@ -223,6 +223,8 @@ type (
 	Feed struct {
 		Key, Param int
 		FirstRows  bool
+		// ByKey says that the scan looks the values up in the primary key.
+		ByKey bool
 		Value      expr.Expr
 	}
 	// Apply evaluates Right for each row of Left, whose columns Params[i] it sees as
@@ -508,10 +510,17 @@ const FeedMost = 1000
 // firstRowsFeedMost is higher, because without the values the scan has to visit every slice.
 const firstRowsFeedMost = 1 << 17
 
+// byKeyFeedMost is higher too. Job queues change thousands of rows of a large table by their keys, and
+// the scan can tell cheaply whether it had better read all rows.
+const byKeyFeedMost = 1 << 14
+
 // Most returns how many values the Feed can carry.
 func (f *Feed) Most() int {
-	if f.FirstRows {
+	switch {
+	case f.FirstRows:
 		return firstRowsFeedMost
+	case f.ByKey:
+		return byKeyFeedMost
 	}
 	return FeedMost
 }
