@@ -17,6 +17,9 @@ func fieldType(t types.Type, i int, id types.ID) types.Type {
 	return types.Of(id)
 }
 
+// longField is the length of a field's text from which Settings.Progress is asked before it is quoted.
+const longField = 64 << 10
+
 // appendRecord is record_out.
 func appendRecord(dst []byte, t types.Type, enc string, s *Settings) []byte {
 	r, err := nested.OpenRecord(bytesOf(enc))
@@ -29,7 +32,12 @@ func appendRecord(dst []byte, t types.Type, enc string, s *Settings) []byte {
 		var d vector.Datum
 		if id, d, err = r.Next(); err == nil && !d.Null {
 			start := len(dst)
-			dst = quoteField(Append(dst, fieldType(t, i, id), d, s), start)
+			dst = Append(dst, fieldType(t, i, id), d, s)
+			// Quoting can double the text at each level of nesting, so a short value can become huge.
+			if size := len(dst) - start; size > longField && s.progress() != nil && s.Progress(2*size) != nil {
+				return dst[:start]
+			}
+			dst = quoteField(dst, start)
 		}
 	}
 	return append(dst, ')')
