@@ -109,7 +109,7 @@ func (r *Resolver) FunctionType(n ast.FunctionType) (types.Type, error) {
 	}
 	if parts := n.Name.Parts; n.Dims == 0 && (len(parts) == 1 || parts[0] == "pg_catalog") {
 		for _, id := range []types.ID{
-			types.Void, types.Record, types.Trigger, types.Anyelement, types.Anyarray, types.Anynonarray, types.Anyenum,
+			types.Void, types.Record, types.Trigger, types.Anyelement, types.Anyarray, types.Anynonarray, types.Anyenum, types.Anyrange,
 			types.Anycompatible, types.Anycompatiblearray, types.Anycompatiblenonarray,
 		} {
 			if t := types.Of(id); t.Udt() == parts[len(parts)-1] {
