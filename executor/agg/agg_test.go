@@ -27,7 +27,7 @@ import (
 var columns = []types.ID{
 	types.Text, types.Int4, types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric,
 	types.Text, types.Date, types.Timestamp, types.Timestamptz, types.Interval, types.Bytea, types.UUID, types.OID,
-	types.Bpchar, types.Time, types.Timetz, types.Inet,
+	types.Bpchar, types.Time, types.Timetz, types.Inet, types.Xid8,
 }
 
 func column(i int) expr.Expr { return expr.Column{Index: i, T: types.Of(columns[i])} }

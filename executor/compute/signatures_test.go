@@ -65,6 +65,13 @@ var edgeValues = map[types.ID][]string{
 	types.Xid8:            {"0", "1", "9223372036854775808", "18446744073709551615"},
 	types.PgSnapshot:      {"1:1:", "10:20:10,15"},
 	types.Xid:             {"0", "1", "4294967295"},
+	types.Refcursor:       {"", "abc"},
+	types.Int4Range:       {"empty", "(,)", "[1,5)"},
+	types.Int8Range:       {"empty", "[-9223372036854775808,)"},
+	types.NumRange:        {"empty", "(1.50,NaN]"},
+	types.TsRange:         {"empty", "[2000-01-01,infinity]"},
+	types.TstzRange:       {"empty", "(,2021-03-14 07:30:00+00]"},
+	types.DateRange:       {"empty", "(-infinity,2020-02-29)"},
 }
 
 // perSignature is how many combinations of values a signature is tried on.
@@ -93,9 +100,9 @@ func skipped(s *function.Signature) bool {
 		return true // internal
 	}
 	for _, a := range append(slices.Clone(s.Args), s.Result) {
-		a = map[bool]types.ID{true: types.Int4, false: a}[a == function.Any || a.IsPolymorphic() && a != types.Anyenum]
+		a = map[bool]types.ID{true: types.Int4, false: a}[a == function.Any || a.IsPolymorphic() && a != types.Anyenum && a != types.Anyrange]
 		if edgeValues[a] == nil && (kernel.IsNested(a) || a.IsPolymorphic()) {
-			return true // enumerations, records, arrays over all else
+			return true // enumerations, ranges, records, arrays over all else
 		}
 	}
 	if s.Result == types.Tid || slices.Contains(s.Args, types.Tid) {

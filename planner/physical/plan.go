@@ -225,7 +225,7 @@ type (
 		FirstRows  bool
 		// ByKey says that the scan looks the values up in the primary key.
 		ByKey bool
-		Value      expr.Expr
+		Value expr.Expr
 	}
 	// Apply evaluates Right for each row of Left, whose columns Params[i] it sees as
 	// parameter First+i, and combines the two on Residual. It is Inner, Left, Semi

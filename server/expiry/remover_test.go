@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
@@ -36,7 +37,7 @@ func TestBatchReadsIndex(t *testing.T) {
 		}
 		table.ID, table.Indexes[0].ID = 1, 2
 
-		plan, err := planBatch(nil, table, time.Unix(1_700_000_000, 0))
+		plan, err := planBatch(&catalog.View{}, table, time.Unix(1_700_000_000, 0))
 		require.NoError(t, err)
 		n := plan.Input
 		for len(n.Inputs()) > 0 {

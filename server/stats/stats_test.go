@@ -21,7 +21,7 @@ func TestEntrySumsUpExecutions(t *testing.T) {
 		n := newNode()
 		recorders := []*Recorder{n.NewRecorder(0), n.NewRecorder(0)}
 		durations := rapid.SliceOfN(rapid.Int64Range(0, int64(time.Hour)), 1, 50).Draw(t, "durations")
-		want := Entry{Key: Key{7, 1}, Text: "SELECT $1", Min: math.MaxInt64}
+		want := Entry{Key: Key{Role: 7, Fingerprint: 1}, Text: "SELECT $1", Min: math.MaxInt64}
 		for _, ns := range durations {
 			d := time.Duration(ns)
 			r := recorders[rapid.IntRange(0, 1).Draw(t, "session")]
