@@ -26,6 +26,9 @@ const format1 = "testdata/format1"
 // level4 is the same for a single node at cluster level 4, whose make.sh names the commit.
 const level4 = "testdata/level4"
 
+// level5 has the objects of cluster level 5, such as databases, functions and gin indexes.
+const level5 = "testdata/level5"
+
 func unpack(t *testing.T, fixture, archive string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -116,6 +119,13 @@ func TestUpgradeFromLevel4(t *testing.T) {
 	require.EqualValues(t, 576, tag.RowsAffected())
 	require.NoError(t, c.QueryRow(t.Context(), "SELECT sum(sum) FROM hourly").Scan(&after))
 	require.InDelta(t, before+576, after, 0)
+}
+
+func TestUpgradeFromLevel5(t *testing.T) {
+	dir := filepath.Join(unpack(t, level5, "single.tar.gz"), "single")
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	requireOldAnswers(t, level5, fastitest.Start(t, "--data", dir, "--cache", "16MiB"))
 }
 
 func TestUpgradeCluster(t *testing.T) {

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Writes single.tar.gz and answers.txt into this folder.
-# Usage: make.sh BINARY, where BINARY is fasti as built from commit 28cda3d2. It needs psql.
+# Writes single.tar.gz and answers.txt into FOLDER, by default this one. It needs psql.
+# Usage: make.sh BINARY [FOLDER]. BINARY is fasti as built from commit 28cda3d2, or for ../level5 from 00d6f8aa.
 set -euo pipefail
 fasti=$(realpath "$1")
-here=$(dirname "$(realpath "$0")")
+here=$(realpath "${2:-$(dirname "$0")}")
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 cd "$work"

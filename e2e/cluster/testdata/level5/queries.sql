@@ -1,0 +1,11 @@
+SET TIME ZONE 'UTC';
+SELECT * FROM orders WHERE tags @> '{t7}';
+SELECT id FROM orders WHERE doc @> '{"k": 8}';
+SELECT id FROM orders WHERE halved(id) = 5 ORDER BY id;
+SELECT id FROM orders WHERE during = '[2024-01-02,)';
+INSERT INTO orders (id) VALUES (2000) RETURNING n;
+DELETE FROM orders WHERE id = 2000;
+SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contypid = 'quantity'::regtype;
+SELECT datname FROM pg_database ORDER BY 1;
+SET ROLE clerk;
+SELECT count(*), min(id) FROM orders;
