@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes single.tar.gz and answers.txt into FOLDER, by default this one. It needs psql.
-# Usage: make.sh BINARY [FOLDER]. BINARY is fasti as built from commit 28cda3d2, or for ../level5 from 00d6f8aa.
+# Usage: make.sh BINARY [FOLDER]. BINARY is fasti as built from commit 28cda3d2, or for ../level5 from 773e5444.
 set -euo pipefail
 fasti=$(realpath "$1")
 here=$(realpath "${2:-$(dirname "$0")}")
