@@ -48,7 +48,7 @@ func randomRows(r *rand.Rand, n int) []optest.Row {
 			vector.StringDatum(string([]byte{byte(k), 0, 255})), vector.WordDatum([2]uint64{r.Uint64(), r.Uint64()}), vector.IntDatum(int64(int32(r.Uint32()))),
 			vector.StringDatum([]string{"", "a", "a!", "b"}[r.IntN(4)]), vector.IntDatum(r.Int64N(value.Day)),
 			vector.WordDatum(vector.TimeTZ{Micros: r.Int64N(value.Day), West: r.Int32N(3600)}.Word()),
-			value.Inet{Bits: r.IntN(33), Addr: [16]byte{10, byte(k)}}.Datum(),
+			value.Inet{Bits: r.IntN(33), Addr: [16]byte{10, byte(k)}}.Datum(), vector.IntDatum(r.Int64()),
 		}
 		for c := range row {
 			if r.IntN(5) == 0 {

@@ -147,7 +147,7 @@ func (s *sorted) update(gids []uint32, args []*vector.Vector, sel []uint16) erro
 		s.flags.Len, s.flags.I32 = n, zeros(s.flags.I32, n)
 		s.cols[s.flag] = &s.flags
 	}
-	step := s.atOnce(args)
+	step := s.atOnce(args, int(sel[0]))
 	for rest := sel; len(rest) > 0; {
 		part := rest[:min(step, len(rest))]
 		rest = rest[len(part):]
@@ -172,11 +172,12 @@ func (s *sorted) update(gids []uint32, args []*vector.Vector, sel []uint16) erro
 }
 
 // atOnce returns how many rows to keep at once: few where a long constant goes with each.
-func (s *sorted) atOnce(args []*vector.Vector) int {
+// sample must be a selected row, because the others may hold anything.
+func (s *sorted) atOnce(args []*vector.Vector, sample int) int {
 	width := 1
 	for _, a := range args {
-		if a.Kind == vector.Bytes && a.Len > 0 && !a.IsNull(0) {
-			width = max(width, len(a.Bytes(0)))
+		if a.Kind == vector.Bytes && !a.IsNull(sample) {
+			width = max(width, len(a.Bytes(sample)))
 		}
 	}
 	return max(1, s.q.TextBudget/width)
