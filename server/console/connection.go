@@ -33,11 +33,15 @@ const (
 // connection is the client's end of an in-process SQL connection. It is not a pgconn.PgConn, because
 // that cannot limit the rows of a portal and takes settings from the process's environment.
 type connection struct {
-	db           Database
-	conn         net.Conn
-	frontend     *pgproto3.Frontend
+	db       Database
+	conn     net.Conn
+	frontend *pgproto3.Frontend
+	// life ends with the connection's session or login.
+	life         context.Context
 	stopWatching func() bool
-	pid, secret  uint32
+	// running is held while a query runs.
+	running     sync.Mutex
+	pid, secret uint32
 	// status is the transaction status after the last query.
 	status byte
 	// encoding is the session's client_encoding.
@@ -46,15 +50,21 @@ type connection struct {
 	broken bool
 }
 
-// connect logs in as user. When ctx ends, the connection is closed.
+// connect logs in as user. When ctx ends, the running query is cancelled and the connection is closed.
 func connect(ctx context.Context, db Database, user string, settings map[string]string) (*connection, error) {
 	conn, err := db.Connect(user)
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{db: db, conn: conn, frontend: pgproto3.NewFrontend(conn, conn)}
+	c := &connection{db: db, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.frontend.SetMaxBodyLen(maxMessageBytes)
-	c.stopWatching = context.AfterFunc(ctx, func() { _ = conn.Close() })
+	c.stopWatching = context.AfterFunc(ctx, func() {
+		// The server does not notice a closed connection while it runs a statement, so run must
+		// cancel that first.
+		c.running.Lock()
+		defer c.running.Unlock()
+		_ = conn.Close()
+	})
 	parameters := map[string]string{"user": user, "database": catalog.DefaultDatabase, "application_name": "fasti console", "client_encoding": "UTF8"}
 	maps.Copy(parameters, settings)
 	c.frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters})
@@ -86,6 +96,8 @@ func (c *connection) close() {
 
 // run runs a query, and cancels it when ctx ends. It returns an error only if nothing has run.
 func (c *connection) run(ctx context.Context, request *queryRequest) (*queryResponse, error) {
+	c.running.Lock()
+	defer c.running.Unlock()
 	defer c.cancelWhenDone(ctx)()
 	began := time.Now()
 	extended := c.queue(request)
@@ -193,8 +205,8 @@ func (c *connection) receive(response *queryResponse, extended bool) error {
 	}
 }
 
-// cancelWhenDone cancels the running statement when ctx ends. After stop has returned, no cancel
-// request can reach the connection's next statement.
+// cancelWhenDone cancels the running statement when ctx or the connection's life ends. After stop
+// has returned, no cancel request can reach the connection's next statement.
 func (c *connection) cancelWhenDone(ctx context.Context) (stop func()) {
 	finished := make(chan struct{})
 	var watcher sync.WaitGroup
@@ -203,6 +215,7 @@ func (c *connection) cancelWhenDone(ctx context.Context) (stop func()) {
 		case <-finished:
 			return
 		case <-ctx.Done():
+		case <-c.life.Done():
 		}
 		for deadline := time.Now().Add(cancelTimeout); time.Now().Before(deadline); {
 			c.db.Cancel(c.pid, c.secret)

@@ -144,6 +144,11 @@ func TestCancel(t *testing.T) {
 	require.Equal(t, "57014", (<-done).Error.Code)
 	p.run(session, "SELECT 1")
 
+	done = sleep(t.Context(), session)
+	p.call("close", object{"session": session})
+	require.NotEmpty(t, (<-done).Error)
+	other.awaitSessions("0", sleeping)
+
 	done = sleep(t.Context(), "")
 	p.call("logout", object{})
 	require.NotEmpty(t, (<-done).Error)

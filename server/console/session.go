@@ -24,7 +24,7 @@ type session struct {
 	id string
 	// conn belongs to the request that has set busy.
 	conn *connection
-	// end closes the connection, which cancels its statement and rolls back its transaction.
+	// end cancels the running statement and closes the connection, which rolls back its transaction.
 	end context.CancelFunc
 
 	// Handler.mu guards the remaining fields.
