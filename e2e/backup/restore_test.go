@@ -65,6 +65,8 @@ func TestNodeToClusterAndBack(t *testing.T) {
 	succeeds(t, restoreArgs(cluster.Nodes[1].DSN(), place)...)
 	require.Equal(t, want, contents(t, cluster.Nodes[2].DSN()))
 
+	// A background refresh between the two backups would change the slices of the aggregates.
+	psql(t, cluster.DSN(), "CALL refresh_continuous_aggregate('hourly', NULL, NULL)", "CALL refresh_continuous_aggregate('daily', NULL, NULL)")
 	// A backup of another cluster to the same place takes over nothing.
 	_, read := backUp(t, cluster.Nodes[2].DSN(), place)
 	require.NotEqual(t, "0", read)

@@ -34,7 +34,7 @@ const patience = 700 * time.Millisecond
 // connection, "a: UPDATE …", in its simple protocol; those of "setup:" come first, and
 // only their errors are shown. A step that does not end soon is said to wait, and its answer stands behind
 // the step that let it go on: a COMMIT or ROLLBACK, or "settle", which lets all come to
-// their end, or those that it names. The connections and the tables of a script are gone at its end.
+// their end, or those that it names. The connections, tables and functions of a script are gone at its end.
 //
 // "levels" plays its steps under READ COMMITTED and under REPEATABLE READ.
 //
@@ -142,10 +142,12 @@ func (s *stage) close() {
 	conn, err := pgconn.Connect(s.t.Context(), s.dsn())
 	require.NoError(s.t, err)
 	defer func() { _ = conn.Close(context.Background()) }()
-	results, err := conn.Exec(s.t.Context(), "SELECT tablename FROM pg_tables WHERE schemaname = 'public'").ReadAll()
+	results, err := conn.Exec(s.t.Context(), `
+		SELECT 'TABLE ' || tablename FROM pg_tables WHERE schemaname = 'public'
+		UNION ALL SELECT 'ROUTINE ' || proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace`).ReadAll()
 	require.NoError(s.t, err)
 	for _, row := range results[0].Rows {
-		_, err = conn.Exec(s.t.Context(), "DROP TABLE "+string(row[0])+" CASCADE").ReadAll()
+		_, err = conn.Exec(s.t.Context(), "DROP "+string(row[0])+" CASCADE").ReadAll()
 		require.NoError(s.t, err)
 	}
 }

@@ -30,11 +30,14 @@ func damagedRows(t *testing.T) (n *network, oracle *testOracle, last schema.Time
 	_, l := n.leader(t)
 	l.openShards(0, 1)
 	var values [3][]byte // the one in the middle has a block that nothing else is in
+	var writes []write
 	for i := range values {
 		values[i] = make([]byte, 100<<10)
 		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(values[i])
-		last = l.mustCommit(1, insert(fmt.Sprint(i), string(values[i])))
+		writes = append(writes, insert(fmt.Sprint(i), string(values[i])))
 	}
+	// One commit keeps the values in one file. The first block of a file may be read when the node starts.
+	last = l.mustCommit(1, writes...)
 	n.equal(t)
 	n.stop(1)
 	names, err := disk.List("data")
