@@ -55,7 +55,9 @@ PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 E2E = $(addprefix %/e2e/,backup bench cluster databases differential ingest install isolation layering logictest manual recovery rollup)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
-SLOW = ^TestCancelWithin|^TestModel(OfHotShards)?$$
+SLOW = ^TestCancelWithin|^TestPickSeriesFromParts$$|$(MODELS)
+# These property tests also run with the race detector, on fewer cases.
+MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
 # The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
 test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15, Python drivers, Node.js and Chromium when missing
@@ -64,7 +66,7 @@ test: deps test-binary ## every test, with the race detector; installs psql, Pos
 
 test-race: test-binary
 	@set -- $(filter-out $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
-	$(GOTEST_RACE) ./kv/txn -run '^TestModel(OfHotShards)?$$' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+	$(GOTEST_RACE) ./kv/txn -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 test-e2e: test-binary
 	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -p 2 "$$@"
