@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"fmt"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -23,7 +25,11 @@ func Derived(view *catalog.View, t *schema.Table) ([]expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return WithoutDomainChecks(p.Plan.(*physical.Delete).Derived), nil
+	plan, ok := p.Plan.(*physical.Delete)
+	if !ok {
+		return nil, fmt.Errorf("planner: a DELETE from %q was planned as %T", t.Name, p.Plan)
+	}
+	return WithoutDomainChecks(plan.Derived), nil
 }
 
 // WithoutDomainChecks removes the checks of domains from the index expressions of rows that have

@@ -93,7 +93,7 @@ func TestPrivileges(t *testing.T) {
 	refused(t, s, "bob", "shop", "42501")
 	refused(t, s, "fasti", "template0", "55000")
 	refused(t, s, "fasti", "nothing", "3D000")
-	require.Equal(t, "1 object in database shop", admin.fails("2BP01", "DROP ROLE bob").Detail)
+	require.Equal(t, "1 object in database shop", admin.fails("2BP01", "DROP ROLE bob"))
 
 	// FORCE ends only the sessions that pg_terminate_backend could end.
 	ada.fails("42501", "DROP DATABASE shop (FORCE)")
@@ -141,7 +141,7 @@ func TestDropOnCluster(t *testing.T) {
 	}
 	const shards = "SELECT sum(shards)::text FROM fasti.groups"
 	require.NotEqual(t, "0", admin.run(shards))
-	require.Equal(t, "There is 1 other session using the database.", admin.fails("55006", "DROP DATABASE big").Detail)
+	require.Equal(t, "There is 1 other session using the database.", admin.fails("55006", "DROP DATABASE big"))
 	require.Equal(t, "1", user.run("TABLE t"))
 
 	admin.run("DROP DATABASE big (FORCE)")

@@ -50,13 +50,14 @@ func (c client) run(statements ...string) string {
 	return strings.Join(cells, " ")
 }
 
-func (c client) fails(code, sql string) *pgconn.PgError {
+// fails runs a statement that must fail with a SQLSTATE, and returns the error's detail.
+func (c client) fails(code, sql string) string {
 	c.t.Helper()
 	_, err := c.Exec(c.t.Context(), sql)
 	var failure *pgconn.PgError
 	require.ErrorAs(c.t, err, &failure, sql)
 	require.Equal(c.t, code, failure.Code, "%s: %v", sql, err)
-	return failure
+	return failure.Detail
 }
 
 func (c client) close() { require.NoError(c.t, c.Close(c.t.Context())) }

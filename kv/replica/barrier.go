@@ -92,8 +92,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	all.SetLimit(pushes)
 	for _, p := range preps {
 		all.Go(func() error {
-			_, err := l.push(ctx, p, ts, validated != nil)
-			return err
+			return l.push(ctx, p, ts, validated != nil)
 		})
 	}
 	return all.Wait()

@@ -157,7 +157,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			if p := l.g.m.preps[x.Txn]; p != nil {
 				*pushed = append(*pushed, x.Txn)
 				mu.Unlock()
-				_, err := l.push(ctx, p, mvcc.MaxTimestamp, false)
+				err := l.push(ctx, p, mvcc.MaxTimestamp, false)
 				mu.Lock()
 				if err != nil {
 					return false, err
@@ -340,7 +340,7 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 		}
 		check.Reset(l.g.h.opts.DeadlockTimeout)
 		if p := l.prepOf(w); p != nil {
-			if _, err := l.push(ctx, p, mvcc.MaxTimestamp, false); err != nil {
+			if err := l.push(ctx, p, mvcc.MaxTimestamp, false); err != nil {
 				return err
 			}
 		}

@@ -93,8 +93,7 @@ func (g *Group) sweep(ctx context.Context) error {
 	}
 	for _, txn := range f.old {
 		if p := f.preps[txn]; p != nil && g.isPrepared(txn) { // it may have been decided
-			_, err := l.push(ctx, p, 1<<64-1, false)
-			errs = append(errs, err)
+			errs = append(errs, l.push(ctx, p, 1<<64-1, false))
 		}
 	}
 	for txn, d := range f.commits {

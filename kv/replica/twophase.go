@@ -333,12 +333,12 @@ func (l *leader) waitFor(ctx context.Context, ch <-chan struct{}) error {
 }
 
 // push asks the anchor of a PREP for its fate. A transaction that is decided, as
-// far as it matters at ts, is resolved here; pending says that it is not. A validator uses
-// StatusAt, which nodes of earlier releases do not have.
-func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validating bool) (pending bool, err error) {
+// far as it matters at ts, is resolved here. A validator uses StatusAt, which
+// nodes of earlier releases do not have.
+func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validating bool) (err error) {
 	anchor := l.g.h.participant(p.anchor)
 	if anchor == nil {
-		return false, errors.New("replica: anchor on another node")
+		return errors.New("replica: anchor on another node")
 	}
 	var st Status
 	var c schema.Timestamp
@@ -349,13 +349,11 @@ func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validat
 	}
 	switch {
 	case err != nil:
-		return false, err
-	case st == StatusCommitted && c > ts:
-		return true, nil
-	case st == StatusCommitted:
-		return false, l.g.Resolve(ctx, p.txn, Outcome{Committed: true, TS: c})
+		return err
+	case st == StatusCommitted && c <= ts:
+		return l.g.Resolve(ctx, p.txn, Outcome{Committed: true, TS: c})
 	case st == StatusAborted:
-		return false, l.g.Resolve(ctx, p.txn, Outcome{})
+		return l.g.Resolve(ctx, p.txn, Outcome{})
 	}
-	return true, nil
+	return nil
 }

@@ -14,13 +14,13 @@ type logger struct{ s *Store }
 
 func (l logger) Infof(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Debug("pebble", "store", l.s.kind.String(), "message", fmt.Sprintf(format, args...))
+		l.s.opts.Logger.Debug("pebble", slog.String("store", l.s.kind.String()), slog.String("message", fmt.Sprintf(format, args...)))
 	}
 }
 
 func (l logger) Errorf(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Error("pebble", "store", l.s.kind.String(), "message", fmt.Sprintf(format, args...))
+		l.s.opts.Logger.Error("pebble", slog.String("store", l.s.kind.String()), slog.String("message", fmt.Sprintf(format, args...)))
 	}
 }
 

@@ -85,6 +85,7 @@ func (o *Object) setDatabaseField(num protowire.Number, f field) error {
 		o.Options.IsLimited = f.num != 0
 	case objectMaxSessions:
 		return setInt(&o.Options.MaxSessions, f)
+	default: // a field of a later release
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -85,20 +86,22 @@ func (o *Object) Overload() string {
 	if o.Function == nil {
 		return ""
 	}
-	text := "("
+	var text strings.Builder
+	text.WriteByte('(')
 	for _, p := range o.Function.Params {
-		if p.Mode.IsInput() {
-			text += strconv.Itoa(int(p.Type.ID))
-			if d := cmp.Or(p.Type.Domain, p.Type.Def); d != nil {
-				text += ":" + strconv.FormatUint(uint64(d.OID), 10)
-			}
-			if p.Type.IsVector() {
-				text += "v"
-			}
-			text += ","
+		if !p.Mode.IsInput() {
+			continue
 		}
+		text.WriteString(strconv.Itoa(int(p.Type.ID)))
+		if d := cmp.Or(p.Type.Domain, p.Type.Def); d != nil {
+			text.WriteString(":" + strconv.FormatUint(uint64(d.OID), 10))
+		}
+		if p.Type.IsVector() {
+			text.WriteByte('v')
+		}
+		text.WriteByte(',')
 	}
-	return text + ")"
+	return text.String() + ")"
 }
 
 func (f *Function) clone() *Function {
@@ -192,6 +195,7 @@ func (f *Function) field(num protowire.Number, x field) error {
 		f.Rows = math.Float32frombits(uint32(x.num))
 	case functionSetting:
 		return addString(&f.Settings, x)
+	default: // a field of a later release
 	}
 	return nil
 }

@@ -171,6 +171,7 @@ func (s *RowSecurity) addPolicy(f field) error {
 			return addDependency(&p.Check.Depends, f)
 		case rowPolicyComment:
 			return setString(&p.Comment, f)
+		default: // a field of a later release
 		}
 		return nil
 	})

@@ -203,6 +203,7 @@ func addTrigger(list *[]Trigger, f field) error {
 			t.Deferred = f.num != 0
 		case triggerComment:
 			return setString(&t.Comment, f)
+		default: // a field of a later release
 		}
 		return nil
 	})

@@ -131,6 +131,7 @@ func (d *Domain) field(num protowire.Number, f field) (err error) {
 		var c Check
 		c, err = decodeCheck(f)
 		d.Checks = append(d.Checks, c)
+	default: // a field of a later release
 	}
 	return err
 }

@@ -85,7 +85,7 @@ const (
 	Int4Range
 	Int8Range
 	NumRange
-	TsRange
+	TsRange //nolint:staticcheck // spelled like its neighbour TstzRange
 	TstzRange
 	DateRange
 	idEnd

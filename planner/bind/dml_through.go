@@ -397,7 +397,7 @@ func (b *Binder) chosen(v *through, n logical.Node, row *item) (logical.Node, er
 		return nil, err
 	}
 	err = b.inside(v, below, func(sc *scope) (err error) {
-		n, err = b.filter(n, v.query.Where, sc.in(inWhere), nil)
+		n, err = b.filter(n, v.query.Where, sc.in(inWhere))
 		return err
 	})
 	return n, err

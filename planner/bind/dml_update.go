@@ -101,7 +101,7 @@ func (b *Binder) joinOthers(c *changed, more []ast.TableExpr) (*changed, error) 
 // others is changed once.
 func (b *Binder) restrict(c *changed, where ast.Expr, tail *ast.Tail, joined bool) error {
 	var err error
-	if c.node, err = b.filter(c.node, where, c.scope.in(inWhere), nil); err != nil {
+	if c.node, err = b.filter(c.node, where, c.scope.in(inWhere)); err != nil {
 		return err
 	}
 	if joined && c.old == nil {

@@ -207,7 +207,7 @@ func (s *rowSecurity) reveal(barrier *logical.Limit, scan *logical.Scan, command
 	for _, t := range s.storedRowTests(commands) {
 		if len(t.conditions) == 1 { // bound like WHERE, so that IN and EXISTS become semi joins
 			err = s.inside(t.conditions[0], row, func(tree ast.Expr, sc *scope) (err error) {
-				n, err = s.b.filter(n, tree, sc, nil)
+				n, err = s.b.filter(n, tree, sc)
 				return err
 			})
 		} else {

@@ -55,7 +55,7 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	if node, err = b.filter(node, s.Where, sc.in(inWhere), nil); err != nil {
+	if node, err = b.filter(node, s.Where, sc.in(inWhere)); err != nil {
 		return result{}, err
 	}
 	if s.Latest != nil {

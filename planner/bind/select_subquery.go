@@ -19,8 +19,8 @@ func conjuncts(dst []ast.Expr, e ast.Expr) []ast.Expr {
 }
 
 // filter applies a WHERE clause to n: conditions, then the tests with subqueries
-// as joins. fix is applied to every expression over n's columns; nil for none.
-func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope, fix func(expr.Expr) (expr.Expr, error)) (logical.Node, error) {
+// as joins.
+func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope) (logical.Node, error) {
 	if where == nil {
 		return n, nil
 	}
@@ -46,7 +46,7 @@ func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope, fix func(expr
 	if len(conds) > 0 {
 		n = &logical.Filter{Input: n, Conds: conds}
 	}
-	return b.subqueryTests(n, tests, sc, fix)
+	return b.subqueryTests(n, tests, sc, nil)
 }
 
 // isSubqueryTest reports whether e is [NOT] EXISTS, [NOT] IN (query) or the
@@ -65,7 +65,8 @@ func isSubqueryTest(e ast.Expr) bool {
 	return false
 }
 
-// subqueryTests puts a semi or anti join on n for each test.
+// subqueryTests puts a semi or anti join on n for each test. fix, unless it is nil, is applied to
+// every expression over n's columns.
 func (b *Binder) subqueryTests(n logical.Node, tests []ast.Expr, sc *scope, fix func(expr.Expr) (expr.Expr, error)) (logical.Node, error) {
 	for _, t := range tests {
 		not := false

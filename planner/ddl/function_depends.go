@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -174,7 +175,7 @@ func (b *binder) dropFunction(s *ast.DropFunction) (*bound.Statement, error) {
 
 // skippedFunction returns the notice of DROP … IF EXISTS for a function that err says is missing.
 func skippedFunction(kind string, ref ast.FunctionRef, err error) string {
-	if e, ok := err.(*sqlerr.Error); ok && e.Code != sqlerr.UndefinedFunction {
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Code != sqlerr.UndefinedFunction {
 		return e.Message + ", skipping"
 	}
 	var params []string

@@ -35,7 +35,8 @@ func (b *binder) createTrigger(s *ast.CreateTrigger) (*bound.Statement, error) {
 	if err := checkTriggerKind(r, &g); err != nil {
 		return nil, err
 	}
-	t, target := r.Table, privilege.Target{}
+	t := r.Table
+	var target privilege.Target
 	if t != nil {
 		target = privilege.Table(t)
 	} else {

@@ -241,6 +241,7 @@ func settingsOf(database, role *schema.Object) []string {
 			all = append(all, s.Text)
 		case role.ID:
 			own = append(own, s.Text)
+		default: // for another role
 		}
 	}
 	return slices.Concat(all, role.Role.Settings, own)

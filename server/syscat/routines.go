@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/lex"
 )
 
@@ -45,7 +46,7 @@ func (r *Reader) procedureRows(e *emitter) error {
 				defaultTexts = append(defaultTexts, p.Default)
 			}
 			if p.Mode == schema.ParamVariadic {
-				variadic = variadicElement(p.Type).OID()
+				variadic = function.VariadicElement(p.Type).OID()
 			}
 		}
 		language, kind, source, standardBody := oidLanguageSQL, "f", f.Body, ""
@@ -66,16 +67,6 @@ func (r *Reader) procedureRows(e *emitter) error {
 			textOrNil(strings.Join(defaultTexts, ", ")), source, textOrNil(standardBody), valueIf(len(f.Settings) > 0, f.Settings), r.acl(o.ACL))
 	}
 	return nil
-}
-
-func variadicElement(array types.Type) types.Type {
-	switch array.ID {
-	case types.Anyarray:
-		return types.Of(types.Anyelement)
-	case types.Anycompatiblearray:
-		return types.Of(types.Anycompatible)
-	}
-	return array.Elem()
 }
 
 // valueIf returns v, or NULL unless present.
@@ -119,26 +110,26 @@ func (r *Reader) routineDependencies(e *emitter) {
 			}
 		}
 	}
-	calls := func(catalog string, oid uint32, column int, depends []schema.Dependency) {
+	calls := func(catalog string, oid uint32, depends []schema.Dependency) {
 		for _, d := range depends {
 			if on := r.view.ObjectByID(d.ID); on != nil && on.Function != nil {
-				e.add(r.catalogOID(catalog), oid, column, procedures, uint32(d.ID), 0, "n")
+				e.add(r.catalogOID(catalog), oid, 0, procedures, uint32(d.ID), 0, "n")
 			}
 		}
 	}
 	for _, t := range r.userTables() {
 		for _, c := range t.Columns {
-			calls("pg_attrdef", derived(tableOID(t), partDefault, int(c.ID)), 0, c.Depends)
+			calls("pg_attrdef", derived(tableOID(t), partDefault, int(c.ID)), c.Depends)
 		}
 		for i, c := range t.Checks {
-			calls("pg_constraint", derived(tableOID(t), partConstraint, i+1), 0, c.Depends)
+			calls("pg_constraint", derived(tableOID(t), partConstraint, i+1), c.Depends)
 		}
 		for i := range t.Indexes {
-			calls("pg_class", uint32(t.Indexes[i].ID), 0, t.Indexes[i].Depends)
+			calls("pg_class", uint32(t.Indexes[i].ID), t.Indexes[i].Depends)
 		}
 	}
 	for _, o := range bind.StoredQueries(r.view) {
-		calls("pg_rewrite", derived(uint32(o.ID), partRule, 0), 0, o.Depends)
+		calls("pg_rewrite", derived(uint32(o.ID), partRule, 0), o.Depends)
 	}
 }
 

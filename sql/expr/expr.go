@@ -99,20 +99,47 @@ type When struct{ Cond, Then Expr }
 // Bool is the type of predicates.
 var Bool = types.Of(types.Bool)
 
-func (e Column) Type() types.Type   { return e.T.Base() }
-func (e Const) Type() types.Type    { return e.T.Base() }
-func (e Param) Type() types.Type    { return e.T.Base() }
-func (e Call) Type() types.Type     { return e.T.Base() }
-func (e And) Type() types.Type      { return Bool }
-func (e Or) Type() types.Type       { return Bool }
-func (e Not) Type() types.Type      { return Bool }
-func (e IsNull) Type() types.Type   { return Bool }
-func (e IsTruth) Type() types.Type  { return Bool }
+// Type returns T, or its base type if T is a domain.
+func (e Column) Type() types.Type { return e.T.Base() }
+
+// Type returns T, or its base type if T is a domain.
+func (e Const) Type() types.Type { return e.T.Base() }
+
+// Type returns T, or its base type if T is a domain.
+func (e Param) Type() types.Type { return e.T.Base() }
+
+// Type returns T, or its base type if T is a domain.
+func (e Call) Type() types.Type { return e.T.Base() }
+
+// Type returns Bool.
+func (e And) Type() types.Type { return Bool }
+
+// Type returns Bool.
+func (e Or) Type() types.Type { return Bool }
+
+// Type returns Bool.
+func (e Not) Type() types.Type { return Bool }
+
+// Type returns Bool.
+func (e IsNull) Type() types.Type { return Bool }
+
+// Type returns Bool.
+func (e IsTruth) Type() types.Type { return Bool }
+
+// Type returns Bool.
 func (e Distinct) Type() types.Type { return Bool }
-func (e In) Type() types.Type       { return Bool }
-func (e Case) Type() types.Type     { return e.T.Base() }
+
+// Type returns Bool.
+func (e In) Type() types.Type { return Bool }
+
+// Type returns T, or its base type if T is a domain.
+func (e Case) Type() types.Type { return e.T.Base() }
+
+// Type returns T, or its base type if T is a domain.
 func (e Coalesce) Type() types.Type { return e.T.Base() }
-func (e Extreme) Type() types.Type  { return e.T.Base() }
+
+// Type returns T, or its base type if T is a domain.
+func (e Extreme) Type() types.Type { return e.T.Base() }
 
 func (Column) exprNode()   {}
 func (Const) exprNode()    {}

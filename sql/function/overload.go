@@ -130,7 +130,7 @@ func (o *Overload) match(call Call) *Match {
 		}
 		t := o.Params[p]
 		if m.Expanded && p == last {
-			t = elementOf(t)
+			t = VariadicElement(t)
 		}
 		if !definitionFits(call.Args[i], t) {
 			return nil
@@ -143,15 +143,16 @@ func (o *Overload) match(call Call) *Match {
 	return m
 }
 
-// elementOf returns the type of the arguments that a VARIADIC parameter collects.
-func elementOf(array types.Type) types.Type {
+// VariadicElement returns the type of the arguments that a VARIADIC parameter collects.
+func VariadicElement(array types.Type) types.Type {
 	switch array.ID {
 	case types.Anyarray:
 		return types.Of(types.Anyelement)
 	case types.Anycompatiblearray:
 		return types.Of(types.Anycompatible)
+	default:
+		return array.Elem()
 	}
-	return array.Elem()
 }
 
 // definitionFits tells enum types and row types apart, which share their IDs. An anonymous row fits
