@@ -29,6 +29,9 @@ func open(t testing.TB, change ...func(*Options)) *Store {
 	return s
 }
 
+// patient is for tests of large requests, which take seconds with the race detector on a busy machine.
+func patient(o *Options) { o.RequestTimeout = time.Minute }
+
 // TestReopen checks that what was acknowledged is there after Close and Open, and
 // that neither takes long nor logs anything: a user sees every start.
 func TestReopen(t *testing.T) {
@@ -112,7 +115,7 @@ func TestTxn(t *testing.T) {
 // TestTxnLimits checks that what is too large is refused before it is sent, and
 // that the largest allowed transaction passes etcd's own limits.
 func TestTxnLimits(t *testing.T) {
-	s, ctx := open(t), t.Context()
+	s, ctx := open(t, patient), t.Context()
 	_, err := s.Claim(ctx, Manager{Node: 1, Epoch: 1})
 	require.NoError(t, err)
 	large := make([]byte, MaxTxnBytes-len("/large")-16)
@@ -137,7 +140,7 @@ func TestTxnLimits(t *testing.T) {
 // TestListPages lists more keys than fit one request, of two prefixes, while a
 // third has keys too: all and only theirs come back, in order.
 func TestListPages(t *testing.T) {
-	s, ctx := open(t), t.Context()
+	s, ctx := open(t, patient), t.Context()
 	for page := range (pageKeys + 500) / 100 {
 		var txn Txn
 		for i := range 100 {
