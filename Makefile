@@ -189,8 +189,8 @@ bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGT
 bench-fresh: deps ## the part of bench that times a one-host query during a load and on the idle server
 	$(GO) test ./e2e/bench -run TestFreshRows -bench-report -v -count 1 -timeout 10m
 
-bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one
-	$(GO) test ./e2e/bench -run TestRollup -bench-report -v -count 1 -timeout 10m
+bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one (READINGS)
+	FASTI_BUILD=release $(GO) test ./e2e/bench -run TestRollup -bench-report $(if $(READINGS),-rollup-rows $(READINGS)) -v -count 1 -timeout 30m
 
 .PHONY: bench-backup
 bench-backup: deps ## backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS

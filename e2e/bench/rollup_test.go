@@ -3,6 +3,7 @@ package bench
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
+
+var rollupRowsFlag = flag.Int("rollup-rows", 5_000_000, "how many readings TestRollup loads with -bench-report")
 
 // A bucket has 100 readings of a host, so the continuous aggregate has a hundredth of the rows.
 const rollupView = `CREATE MATERIALIZED VIEW summary WITH (timescaledb.continuous) AS
@@ -109,7 +112,7 @@ func TestRollup(t *testing.T) {
 	var idleSpan, busySpan time.Duration
 	if *reportFlag {
 		// The live load lasts for two rounds of the background refresh.
-		l.steps, pairs, idleSpan, busySpan = 50_000, 3, 2*time.Second, 10*time.Second
+		l.steps, pairs, idleSpan, busySpan = *rollupRowsFlag/freshHosts, 3, 2*time.Second, 10*time.Second
 	}
 	// Loads with and without take turns, so that a machine that changes its speed affects both.
 	rates := map[bool][]float64{}
