@@ -128,10 +128,11 @@ test-console: deps test-binary ## the web console's tests, in headless Chromium
 fmt: ## format
 	$(GO) tool gofumpt -w .
 
+# Without a limit, the fuzzer can spend all of FUZZTIME on shortening its first new input.
 fuzz: ## each fuzz target for FUZZTIME
 	@for p in $$($(GO) list $(PKG)); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep ^Fuzz); do \
-	    echo "$$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) || exit 1; done; done
+	    echo "$$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 50x || exit 1; done; done
 
 crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
