@@ -88,6 +88,8 @@ type Binder struct {
 	reached *[]UsedFunction
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
+	// inRollup says that the query of a continuous aggregate is being bound, whose results are stored.
+	inRollup bool
 	// rollupBounds are the first and last time for which the query of a continuous aggregate is being
 	// bound, or nil.
 	rollupBounds []expr.Expr

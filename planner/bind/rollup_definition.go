@@ -38,9 +38,9 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query) (def RollupDefinit
 		return def, err
 	}
 	// A continuous aggregate in FROM is bound as its table, so that both kinds of source look alike.
-	b.analyzingRollup = true
+	b.analyzingRollup, b.inRollup = true, true
 	r, err := b.viewQuery(o, nil, &scope{})
-	b.analyzingRollup = false
+	b.analyzingRollup, b.inRollup = false, false
 	if err != nil {
 		return def, resolve.WithoutPosition(err)
 	}
@@ -129,8 +129,13 @@ func (b *Binder) checkRollupRelations(o *schema.Object, source schema.ObjectID) 
 // checkRepeatable refuses everything in n that can return other rows although no table has changed.
 func checkRepeatable(n logical.Node) (err error) {
 	check := func(id function.ID) {
-		// An offset that depends on the session's time zone is refused by bucketArguments.
-		if sig := function.ByID(id); sig != nil && sig.Volatility != function.Immutable && sig.Name != "time_bucket" {
+		switch sig := function.ByID(id); {
+		case id.IsRoutine():
+			// A refresh runs outside any session, so it cannot call a function that was not inlined.
+			err = sqlerr.NotSupported("function %s in a continuous aggregate", sig.Name).
+				WithHint("Only an SQL function whose body is one immutable expression can be used there.")
+		case sig != nil && sig.Volatility != function.Immutable && sig.Name != "time_bucket":
+			// An offset that depends on the session's time zone is refused by bucketArguments.
 			err = sqlerr.New(sqlerr.FeatureNotSupported, "only immutable functions supported in continuous aggregate view").
 				WithDetail("The result of %s can change, for example with the time or the session's settings.", id)
 		}

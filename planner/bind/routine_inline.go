@@ -151,7 +151,7 @@ func (b *Binder) inlineScalar(c *routineCall, sc *scope) expr.Expr {
 		return nil
 	}
 	// Binding each function once keeps functions that call each other twice from taking exponential time.
-	derived := sc.clause.isDerived() || b.body != nil && b.body.derived
+	derived := sc.clause.isDerived() || b.inRollup || b.body != nil && b.body.derived
 	key := fmt.Sprint(c.object.ID, c.argTypes, derived, b.Options.SearchPath)
 	in, ok := b.inlined[key]
 	if !ok {
@@ -308,6 +308,10 @@ func (b *Binder) inlineQuery(c *routineCall, out []logical.Col, sc *scope) logic
 		return len(expr.Columns(a)) > 0 || expr.VolatilityOf(a) == function.Volatile || callsRoutine(a) || expr.Larger(a, maxCopiedOperand)
 	}
 	if !f.ReturnsSet || f.Volatility == 'v' || f.Strict || len(f.Settings) > 0 || slices.ContainsFunc(c.args, varies) || b.inlinedQueries >= maxInlinedQueries {
+		return nil
+	}
+	// A continuous aggregate tracks the changes of only the tables that its own text names.
+	if b.inRollup {
 		return nil
 	}
 	// c.result has only base types, so the call must check the domains that the function declares.

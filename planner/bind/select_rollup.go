@@ -86,10 +86,10 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 	if err := b.countView(); err != nil {
 		return result{}, err
 	}
-	outer := b.rollupBounds
-	b.rollupBounds = bounds
+	outer, wasInRollup := b.rollupBounds, b.inRollup
+	b.rollupBounds, b.inRollup = bounds, true
 	r, err := b.viewQuery(o, nil, sc)
-	if b.rollupBounds = outer; err != nil {
+	if b.rollupBounds, b.inRollup = outer, wasInRollup; err != nil {
 		return result{}, err
 	}
 	agg, key := groupKeyOf(r.node, r.cols[b.View().TableByID(o.Rollup().Rows).Time].ID)

@@ -36,15 +36,7 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range used {
-		d := schema.Dependency{ID: f.ID}
-		if f.Indirect {
-			d.Column = indirectCall
-		}
-		if !slices.Contains(*depends, d) {
-			*depends = append(*depends, d)
-		}
-	}
+	*depends = withCalls(*depends, used)
 	// As in PostgreSQL, an inlined function is judged by its body. No other function can be used,
 	// because index entries are also computed outside sessions.
 	expr.Walk(e, func(x expr.Expr) bool {
@@ -61,6 +53,20 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 	return e, err
 }
 
+// withCalls adds the dependencies on the functions that compute a stored value to a list.
+func withCalls(list []schema.Dependency, used []bind.UsedFunction) []schema.Dependency {
+	for _, f := range used {
+		d := schema.Dependency{ID: f.ID}
+		if f.Indirect {
+			d.Column = indirectCall
+		}
+		if !slices.Contains(list, d) {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
 func mutableIndex(what string) error {
 	return sqlerr.New(sqlerr.InvalidObjectDefinition, "functions in index %s must be marked IMMUTABLE", what)
 }
@@ -75,7 +81,8 @@ func directCalls(used []bind.UsedFunction) (list []schema.Dependency) {
 	return list
 }
 
-// eachDerivedDependency calls visit with each function that an index or a generated column calls.
+// eachDerivedDependency calls visit with each function that an index, a generated column or a
+// continuous aggregate calls.
 func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user string) error) error {
 	for _, t := range b.View().Tables() {
 		for i := range t.Indexes {
@@ -96,11 +103,25 @@ func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user stri
 			}
 		}
 	}
+	for _, o := range b.View().Objects(schema.ViewObject) {
+		if o.Rollup() == nil {
+			continue
+		}
+		for _, d := range o.Depends {
+			if called := b.View().ObjectByID(d.ID); called == nil || called.Function == nil {
+				continue
+			}
+			if err := visit(d, "continuous aggregate "+b.DisplayName(o.Namespace, o.Name)); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
-// checkKeepsStoredValues refuses a new definition that could change the values that an index or a
-// generated column has stored. PostgreSQL accepts it, and the index then returns wrong rows.
+// checkKeepsStoredValues refuses a new definition that could change the values that an index, a
+// generated column or a continuous aggregate has stored. PostgreSQL accepts it, and the index then
+// returns wrong rows.
 func (b *binder) checkKeepsStoredValues(old, o *schema.Object) error {
 	was, f := old.Function, o.Function
 	sameDefault := func(x, y schema.Param) bool { return x.Default == y.Default || x.Default == "" }

@@ -89,10 +89,15 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, 
 	if err := b.checkNoRowSecurity(o); err != nil {
 		return nil, err
 	}
-	def, err := b.AnalyzeRollup(o, s.Query)
+	var def bind.RollupDefinition
+	used, err := b.UsedFunctions(func() (err error) {
+		def, err = b.AnalyzeRollup(o, s.Query)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
+	o.Depends = withCalls(o.Depends, used)
 	b.Access = needed
 	if err := b.lockRollupSource(c, def.Source); err != nil {
 		return nil, err
