@@ -192,6 +192,11 @@ func (b *Binder) constraintTests(value expr.Expr, domains []*schema.Object) (tes
 			return nil, err
 		}
 		for _, k := range checks {
+			// A refresh cannot call a function that was not inlined. A new continuous aggregate is
+			// refused for that, but a later constraint must not stop an existing one and its source's retention.
+			if b.inRollup && !b.analyzingRollup && callsRoutine(k.Cond) {
+				continue
+			}
 			cond, err := WithValue(k.Cond, value)
 			if err != nil {
 				return nil, err
