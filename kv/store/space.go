@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -38,6 +39,12 @@ type compactionGuard struct {
 	resumeAt time.Time
 	// manual has the cancel function of each running call of Store.Compact.
 	manual map[context.Context]context.CancelCauseFunc
+
+	// abandoned wakes applyDeletionsWhenFull, and background waits for it.
+	abandoned  chan struct{}
+	background sync.WaitGroup
+	// applyingDeletions is set while Store.applyDeletions runs.
+	applyingDeletions atomic.Bool
 }
 
 // abandon pauses the compactions and ends the calls of Store.Compact with err. Those calls could
@@ -48,6 +55,10 @@ func (g *compactionGuard) abandon(err error) {
 	g.resumeAt = time.Now().Add(compactionPause)
 	for _, cancel := range g.manual {
 		cancel(err)
+	}
+	select {
+	case g.abandoned <- struct{}{}:
+	default:
 	}
 }
 
@@ -115,11 +126,13 @@ func (f *compactionFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// admitCompaction returns nil if a compaction may write more. Its only error is Pebble's own for a
-// cancellation, because after any other error Pebble avoids the compaction's keys for 30 seconds,
-// even if they are deleted meanwhile.
+// admitCompaction returns nil if a compaction may write more. Its usual error is Pebble's own for a
+// cancellation, because after any other error Pebble's automatic compactions avoid the same keys for
+// 30 seconds, even if they are deleted meanwhile. Only applyDeletions needs that, because its manual
+// compactions would otherwise never get a turn.
 func (s *Store) admitCompaction() error {
-	if pause := s.compactions.remainingPause(); pause > 0 {
+	applyingDeletions := s.compactions.applyingDeletions.Load()
+	if pause := s.compactions.remainingPause(); pause > 0 && !applyingDeletions {
 		select {
 		case <-time.After(min(pause, repickEvery)):
 		case <-s.closing:
@@ -130,10 +143,15 @@ func (s *Store) admitCompaction() error {
 	if err == nil {
 		return nil
 	}
-	s.compactions.abandon(fmt.Errorf("%w: %w", errAbandoned, err))
+	err = fmt.Errorf("%w: %w", errAbandoned, err)
+	s.compactions.abandon(err)
 	if s.opts.Logger != nil {
 		s.opts.Logger.Warn("postponed a compaction that does not fit on the disk; delete data or enlarge the disk",
 			slog.String("store", s.kind.String()))
+	}
+	if applyingDeletions {
+		time.Sleep(repickEvery) // there is no other pause before the next compaction
+		return err
 	}
 	return pebble.ErrCancelledCompaction
 }

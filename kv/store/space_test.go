@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -70,4 +71,52 @@ func TestCompactionThatDoesNotFit(t *testing.T) {
 			require.NotContains(t, name, ".sst")
 		}
 	})
+}
+
+// nearlyFullFS reports little free space, so that Pebble keeps its compactions narrow.
+type nearlyFullFS struct{ FS }
+
+func (nearlyFullFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: 1 << 20, TotalBytes: 1 << 30, UsedBytes: 1<<30 - 1<<20}, nil
+}
+
+func (f nearlyFullFS) Unwrap() FS { return f.FS }
+
+// Pebble's own choice of files in level 0 can leave out the newer file that deletes their data.
+// The space comes back although that compaction never fits.
+func TestDeletionAboveCompactionThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	s, err := Open(Options{Dir: "log", FS: nearlyFullFS{MemFS()}, Kind: RaftLog, CheckCompactionSpace: func() error { return errors.New("full") }})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	flush := func(write func(*Batch)) {
+		b := s.NewBatch()
+		write(b)
+		require.NoError(t, errors.Join(s.Apply(b, false), b.Close(), s.Flush()))
+		// The waiting compaction is picked again with this file. The newest files would
+		// otherwise be merged among themselves.
+		time.Sleep(2 * repickEvery)
+	}
+	// applyDeletions needs a file in the level below.
+	flush(func(b *Batch) { require.NoError(t, b.Set([]byte{0}, nil, nil)) })
+	require.NoError(t, s.Compact(t.Context(), []byte{0}, []byte{1}))
+	value, random := make([]byte, 64<<10), rand.NewChaCha8([32]byte{})
+	for range 6 {
+		flush(func(b *Batch) {
+			for i := range byte(32) {
+				_, _ = random.Read(value)
+				require.NoError(t, b.Set([]byte{i}, value, nil))
+			}
+		})
+	}
+	// As many files overlap at key 0 as under the deletion. Pebble takes those at the first key.
+	flush(func(b *Batch) { require.NoError(t, b.Set([]byte{0}, []byte("kept"), nil)) })
+	flush(func(b *Batch) { require.NoError(t, b.DeleteRange([]byte{1}, []byte{32}, nil)) })
+
+	require.Eventually(t, func() bool { return s.Metrics().Total().TablesSize < 1<<20 }, 9*compactionPause, 100*time.Millisecond)
+	require.NoError(t, s.Failed())
+	got, closer, err := s.Get([]byte{0})
+	require.NoError(t, err)
+	require.Equal(t, "kept", string(got))
+	require.NoError(t, closer.Close())
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,6 +100,7 @@ func Open(o Options) (*Store, error) {
 	if o.CheckCompactionSpace != nil {
 		// This wrapper is the outermost, because its pauses must not count as stalls of the disk.
 		p.FS = compactionFS{p.FS, s}
+		s.compactions.abandoned = make(chan struct{}, 1)
 	}
 	if _, ok := s.fs.(*overlay); ok {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
@@ -113,6 +115,10 @@ func Open(o Options) (*Store, error) {
 	s.tables, s.reading = p.MakeWriterOptions(0, s.db.TableFormat()), p.MakeReaderOptions()
 	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
+	}
+	if o.CheckCompactionSpace != nil {
+		comparer := cmp.Or(p.Comparer, pebble.DefaultComparer)
+		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer) })
 	}
 	return s, nil
 }
@@ -272,6 +278,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	close(s.closing)
+	s.compactions.background.Wait()
 	s.deferred.writers.Wait()
 	s.settle()
 	s.deferred.share.Hold(0)
