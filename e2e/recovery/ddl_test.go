@@ -48,16 +48,15 @@ func testKillDuringMigrations(t *testing.T, s place) {
 	storm(t, s, *stormFlag, *stormFlag/10, step, step, step, look)
 
 	c := s.Connect(t)
+	// One statement reads both lists, so that they come from one snapshot. A block whose client has gone may still commit.
+	var ids, tables []int64
+	require.NoError(t, c.QueryRow(t.Context(), `SELECT ARRAY(SELECT id FROM note),
+		ARRAY(SELECT substr(relname, 5)::int8 FROM pg_class WHERE relname LIKE 'made%' AND relkind = 'r')`).Scan(&ids, &tables))
+	require.ElementsMatch(t, ids, tables, "notes and tables")
 	noted := map[int64]bool{}
-	rows, err := c.Query(t.Context(), "SELECT id FROM note")
-	require.NoError(t, err)
-	for rows.Next() {
-		var id int64
-		require.NoError(t, rows.Scan(&id))
+	for _, id := range ids {
 		noted[id] = true
 	}
-	require.NoError(t, rows.Err())
-	require.EqualValues(t, len(noted), count(t, c, "SELECT count(*) FROM pg_class WHERE relname LIKE 'made%' AND relkind = 'r'"))
 	for id := range noted {
 		require.EqualValues(t, 1000, count(t, c, fmt.Sprintf("SELECT count(*) FROM made%d", id)))
 		require.EqualValues(t, 100, count(t, c, fmt.Sprintf("SELECT count(*) FROM made%d WHERE b = 'x7'", id)))

@@ -85,7 +85,8 @@ func (c trio) strike(t *testing.T) {
 }
 
 // storm lets clients work on s for a while, each over and over on a connection of its own, and
-// strikes about once per interval.
+// strikes about once per interval. At the end it interrupts the clients, so their last writes can still commit after it
+// returns. A check that compares two things must read both from one snapshot.
 func storm(t *testing.T, s place, length, interval time.Duration, clients ...work) {
 	t.Helper()
 	dsn := s.DSN()
