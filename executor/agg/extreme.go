@@ -1,6 +1,9 @@
 package agg
 
 import (
+	"math"
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -36,15 +39,59 @@ func (e *extremeOf[T]) resize(groups int) {
 
 func (e *extremeOf[T]) updateOne(group uint32, args []*vector.Vector, sel []uint16, _ int) error {
 	vals := vector.Values[T](args[0])
-	b, any := e.best[group], e.some[group]
-	for _, r := range sel {
-		v := vals[r]
-		if !any || e.max && (v >= b || v != v) || !e.max && (v <= b || b != b) {
-			b, any = v, true
+	if len(sel) == 0 {
+		return nil
+	}
+	best := vals[sel[0]]
+	if e.some[group] {
+		best = e.best[group]
+	}
+	if e.max {
+		best = greatest(best, vals, sel)
+	} else {
+		best = least(best, vals, sel)
+	}
+	// The loops pass over ties, because a branch on them is unpredictable in a column with few
+	// distinct values. Only a tie between 0 and -0 shows in the result.
+	if best == 0 && e.kind == vector.Float64 {
+		for _, r := range slices.Backward(sel) {
+			if vals[r] == 0 {
+				best = vals[r]
+				break
+			}
 		}
 	}
-	e.best[group], e.some[group] = b, any
+	e.best[group], e.some[group] = best, true
 	return nil
+}
+
+// greatest returns the maximum of best and the selected values. NaN is greater than any number.
+func greatest[T int32 | int64 | float64](best T, vals []T, sel []uint16) T {
+	for _, r := range sel {
+		v := vals[r]
+		if v <= best {
+			continue
+		}
+		if math.IsNaN(float64(best)) {
+			break
+		}
+		best = v
+	}
+	return best
+}
+
+// least returns the minimum of best and the selected values. NaN is greater than any number.
+func least[T int32 | int64 | float64](best T, vals []T, sel []uint16) T {
+	for _, r := range sel {
+		v := vals[r]
+		if v >= best {
+			continue
+		}
+		if !math.IsNaN(float64(v)) {
+			best = v
+		}
+	}
+	return best
 }
 
 func (e *extremeOf[T]) update(gids []uint32, args []*vector.Vector, sel []uint16) error {
