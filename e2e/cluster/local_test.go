@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,29 +16,11 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// freePorts returns the first of n consecutive loopback ports that nobody listens on.
-func freePorts(t *testing.T, n int) int {
-	for {
-		_, port, _ := net.SplitHostPort(fastitest.FreeAddress(t))
-		first, err := strconv.Atoi(port)
-		require.NoError(t, err)
-		for i := 0; i < n && err == nil; i++ {
-			var l net.Listener
-			if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", first+i)); err == nil {
-				require.NoError(t, l.Close())
-			}
-		}
-		if err == nil {
-			return first
-		}
-	}
-}
-
 // The script of make cluster prints a connection string that works, and stops all nodes on Ctrl-C.
 func TestLocalCluster(t *testing.T) {
 	bin, err := fastitest.Binary()
 	require.NoError(t, err)
-	dir, port := t.TempDir(), freePorts(t, 15)
+	dir, port := t.TempDir(), fastitest.FreePorts(t, 15)
 	script := exec.CommandContext(t.Context(), "bash", "../local-cluster.sh", bin, dir)
 	script.Env = append(os.Environ(), fmt.Sprint("SQL_PORT=", port), fmt.Sprint("HTTP_PORT=", port+5), fmt.Sprint("RPC_PORT=", port+10))
 	script.Cancel = func() error { return script.Process.Signal(syscall.SIGTERM) } // so that it stops its nodes

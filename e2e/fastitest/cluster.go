@@ -46,14 +46,18 @@ type ClusterNode struct {
 	rpc  atomic.Pointer[string]
 }
 
-// StartCluster starts three nodes, and returns when any of them may be lost.
+// StartCluster starts three nodes, and returns when any of them may be lost. It also waits until the
+// leaders are spread, because a leader that moves fails the transactions that hold locks in its group.
 func StartCluster(t testing.TB) *Cluster {
 	t.Helper()
-	return StartNodes(t, make([]NodeSpec, 3)...)
+	c := StartNodes(t, make([]NodeSpec, 3)...)
+	AwaitLeaders(t, c.DSN(), len(c.Nodes))
+	return c
 }
 
 // StartNodes starts a cluster with one node for each spec, and calls Await. The first node must
-// have the roles data and meta. For five such nodes and a gateway:
+// have the roles data and meta. Leaders may still move afterwards; see AwaitLeaders. For five such
+// nodes and a gateway:
 //
 //	StartNodes(t, append(make([]NodeSpec, 5), NodeSpec{Roles: "gateway"})...)
 func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
@@ -70,7 +74,7 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
 	n := &ClusterNode{Dir: t.TempDir()}
-	n.Link = rpctest.NewProxyAt(t, anyAddress(t), func() string {
+	n.Link = rpctest.NewProxyAt(t, FreeAddress(t), func() string {
 		if a := n.rpc.Load(); a != nil {
 			return *a
 		}
@@ -170,9 +174,9 @@ func AwaitReplicas(t testing.TB, dsn string) {
 			return fmt.Errorf("the metadata store has %d voters", voters)
 		}
 		var bad string
-		err = conn.QueryRow(ctx, `SELECT coalesce(min(group_id || ': ' || replicas), '') FROM fasti.groups
+		err = conn.QueryRow(ctx, `SELECT coalesce(min(group_id || ': ' || coalesce(replicas, 'no leader')), '') FROM fasti.groups
 			WHERE CASE WHEN group_id = 0 THEN $1::bool ELSE $2::bool END
-			AND (replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%')`, meta >= 3, data >= 3).Scan(&bad)
+			AND (replicas IS NULL OR replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%')`, meta >= 3, data >= 3).Scan(&bad)
 		if err == nil && bad != "" {
 			err = fmt.Errorf("group %s", bad)
 		}

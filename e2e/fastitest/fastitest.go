@@ -119,12 +119,13 @@ func TryStart(t testing.TB, args ...string) (*Server, error) {
 	return s, nil
 }
 
-// Launch is Start without the wait. The addresses are set by AwaitReady.
+// Launch is Start without the wait. The addresses are set by AwaitReady. They stay reserved until the
+// test ends, so a later process of the test can use them again.
 func Launch(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, err := Binary()
 	require.NoError(t, err)
-	args = append([]string{"start", "--sql", anyAddress(t), "--http", anyAddress(t), "--rpc", anyAddress(t)}, args...)
+	args = append([]string{"start", "--sql", FreeAddress(t), "--http", FreeAddress(t), "--rpc", FreeAddress(t)}, args...)
 	s := &Server{cmd: exec.Command(bin, args...), log: &lockedBuffer{}, exit: make(chan error, 1)}
 	s.cmd.Stderr = s.log
 	// A server in memory that is killed leaves its files for metadata behind.
@@ -194,7 +195,7 @@ func (s *Server) Connect(t testing.TB) *pgx.Conn {
 
 func connect(t testing.TB, dsn string) *pgx.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := pgx.Connect(ctx, dsn)
 	require.NoError(t, err)
@@ -229,7 +230,7 @@ func (s *Server) Wait(limit time.Duration) error {
 // Kill ends the process with SIGKILL and waits until it is gone.
 func (s *Server) Kill() {
 	_ = s.cmd.Process.Kill()
-	_ = s.Wait(10 * time.Second)
+	_ = s.Wait(time.Minute) // a process that waits for the disk dies only afterwards
 }
 
 // Stop ends the process with SIGTERM and fails the test unless it exits with 0.

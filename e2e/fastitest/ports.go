@@ -17,38 +17,68 @@ import (
 // as FIRST-LAST.
 const portsVariable = "TEST_PORTS"
 
-// portsTried counts the ports of that range that FreeAddress has tried. It takes them in turn,
+// portsTried counts the ports of that range that FreePorts has tried. It takes them in turn,
 // because a port that it has just returned may not be listened on yet.
 var portsTried atomic.Int64
 
-// FreeAddress returns a loopback address that nobody listens on. By default its port is below the
-// range from which the kernel assigns ports, so that no other socket of the tests takes it by chance.
+// FreeAddress returns a loopback address that nobody listens on, and reserves its port until the
+// test ends. A server can therefore start there later, or be restarted there, without losing the
+// port to another process. The server must set SO_REUSEADDR, as all Go programs do.
+//
+// With TEST_PORTS, the address is the next free one of that range, and is not reserved.
 func FreeAddress(t testing.TB) string {
+	t.Helper()
+	if os.Getenv(portsVariable) != "" {
+		return loopback(FreePorts(t, 1))
+	}
+	// The reservation is a socket that is bound but does not listen. Linux gives its port neither to
+	// a listener on port 0 nor to an outgoing connection, and refuses connections to it.
+	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = syscall.Close(socket) })
+	require.NoError(t, syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	require.NoError(t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	name, err := syscall.Getsockname(socket)
+	require.NoError(t, err)
+	bound, ok := name.(*syscall.SockaddrInet4)
+	require.True(t, ok)
+	return loopback(bound.Port)
+}
+
+// FreePorts returns the first of n consecutive loopback ports that nobody listens on. They are not
+// reserved. By default they are below the range from which the kernel assigns ports, so that no
+// other socket of the tests takes one by chance.
+func FreePorts(t testing.TB, n int) int {
 	t.Helper()
 	next := func() int { return 10000 + rand.IntN(22000) }
 	if ports := os.Getenv(portsVariable); ports != "" {
 		var first, last int
 		_, err := fmt.Sscanf(ports, "%d-%d", &first, &last)
-		require.True(t, err == nil && first <= last, "%s must be FIRST-LAST", portsVariable)
-		next = func() int { return first + int(portsTried.Add(1)-1)%(last-first+1) }
+		require.True(t, err == nil && first+n-1 <= last, "%s must be FIRST-LAST, with at least %d ports", portsVariable, n)
+		next = func() int { return first + int(portsTried.Add(1)-1)%(last-first+2-n) }
 	}
 	for range 1 << 16 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", next()))
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			require.NoError(t, err)
-			require.NoError(t, l.Close())
-			return l.Addr().String()
+		first, free := next(), 0
+		for free < n && isFree(t, first+free) {
+			free++
+		}
+		if free == n {
+			return first
 		}
 	}
 	require.FailNow(t, "no free port")
-	return ""
+	return 0
 }
 
-// anyAddress returns an address for a listener whose port need not be known in advance.
-func anyAddress(t testing.TB) string {
+func isFree(t testing.TB, port int) bool {
 	t.Helper()
-	if os.Getenv(portsVariable) == "" {
-		return "127.0.0.1:0"
+	l, err := net.Listen("tcp", loopback(port))
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return false
 	}
-	return FreeAddress(t)
+	require.NoError(t, err)
+	require.NoError(t, l.Close())
+	return true
 }
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"fmt"
-	"net"
 	"os/exec"
 	"strings"
 	"sync"
@@ -29,10 +28,7 @@ func (n *nodes) start(i int, args ...string) {
 	n.t.Helper()
 	if n.dirs[i] == "" {
 		n.dirs[i] = n.t.TempDir()
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(n.t, err)
-		n.rpc[i] = l.Addr().String()
-		require.NoError(n.t, l.Close())
+		n.rpc[i] = fastitest.FreeAddress(n.t)
 	}
 	args = append(args, "--data", n.dirs[i], "--rpc", n.rpc[i], "--cache", "32MiB")
 	if i > 0 {
@@ -121,7 +117,7 @@ func TestCluster(t *testing.T) {
 	n.start(2)
 	n.eventually(2, "SELECT count(*) FROM fasti.nodes WHERE state = 'active'", 3)
 	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 3%' AND replicas NOT LIKE '%learner%'", groups)
-	require.Eventually(t, func() bool { return strings.Count(n.all[0].Log(), "promoted a node to voter") == 2 }, 30*time.Second, 100*time.Millisecond)
+	n.eventually(0, "SELECT count(*) FROM fasti.nodes WHERE metadata = 'voter'", 3)
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -182,7 +178,7 @@ func TestCluster(t *testing.T) {
 	n.dirs[1] = ""
 	n.start(1, "--replace", "2")
 	n.eventually(1, "SELECT count(*) FROM fasti.groups WHERE replicas LIKE '%node 4%' AND replicas NOT LIKE '%node 2%' AND replicas NOT LIKE '%learner%'", groups)
-	require.Eventually(t, func() bool { return strings.Contains(n.all[0].Log()+n.all[2].Log(), "node=node4") }, 30*time.Second, 100*time.Millisecond)
+	n.eventually(1, "SELECT count(*) FROM fasti.nodes WHERE metadata = 'voter' AND node_id <> 2", 3)
 	n.all[0].Kill()
 	n.eventually(1, "SELECT 1::int8", 1)
 	whole(1)
