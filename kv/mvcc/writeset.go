@@ -51,6 +51,21 @@ func (w *WriteSet) Load(ws []byte) error {
 	return nil
 }
 
+// Truncate drops the blocks from an offset on, which must be where a block begins. Later writes reuse
+// their memory.
+func (w *WriteSet) Truncate(offset int) error {
+	count := w.count
+	for off := offset; off < len(w.buf); {
+		b, next, err := NextBlock(w.buf, off)
+		if err != nil {
+			return err
+		}
+		count, off = count-b.Count, next
+	}
+	*w = WriteSet{buf: w.buf[:offset], count: count}
+	return nil
+}
+
 // Grow makes room for so many more bytes.
 func (w *WriteSet) Grow(n int) {
 	if cap(w.buf)-len(w.buf) < n {

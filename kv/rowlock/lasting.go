@@ -1,6 +1,7 @@
 package rowlock
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -27,13 +28,22 @@ func (t *Table) Has(o *Owner, h uint64, apart bool) bool {
 	})
 }
 
+// firstAtLevel returns the position of the first of a transaction's owners whose level is at least
+// level. They are ordered by level, because a loop with an exception handler has one for each round.
+func firstAtLevel(owners []*Owner, level uint32) int {
+	i, _ := slices.BinarySearchFunc(owners, level, func(o *Owner, level uint32) int { return cmp.Compare(o.Level, level) })
+	return i
+}
+
 // Keep gives a free key to a transaction until unlock; o says how.
 func (t *Table) Keep(o *Owner, h uint64) {
 	all := t.lasting[o.Txn]
-	i := slices.IndexFunc(all, func(x *Owner) bool { return x.Strength == o.Strength && x.Level == o.Level })
-	if i < 0 {
-		i = len(all)
-		all = append(all, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
+	i := firstAtLevel(all, o.Level)
+	for i < len(all) && all[i].Level == o.Level && all[i].Strength != o.Strength {
+		i++
+	}
+	if i == len(all) || all[i].Level != o.Level {
+		all = slices.Insert(all, i, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
 		t.lasting[o.Txn] = all
 	}
 	all[i].Hashes = append(all[i].Hashes, h)
@@ -43,17 +53,16 @@ func (t *Table) Keep(o *Owner, h uint64) {
 
 // Unlock releases the lasting locks of a transaction whose level is at least from.
 func (t *Table) Unlock(txn txnid.ID, from uint32) {
-	left := slices.DeleteFunc(t.lasting[txn], func(o *Owner) bool {
-		if o.Level < from {
-			return false
-		}
+	all := t.lasting[txn]
+	first := firstAtLevel(all, from)
+	for _, o := range all[first:] {
 		t.taken -= len(o.Hashes)
 		t.Release(o)
 		if o.Brief != nil {
 			close(o.Brief)
 		}
-		return true
-	})
+	}
+	left := slices.Delete(all, first, len(all))
 	if len(left) == 0 {
 		delete(t.lasting, txn)
 	} else {
@@ -63,7 +72,8 @@ func (t *Table) Unlock(txn txnid.ID, from uint32) {
 
 // UnlockKey releases one lasting lock with the transaction, strength and level of o.
 func (t *Table) UnlockKey(o *Owner, h uint64) {
-	for _, x := range t.lasting[o.Txn] {
+	all := t.lasting[o.Txn]
+	for _, x := range all[firstAtLevel(all, o.Level):] {
 		if n := len(x.Hashes); n > 0 && x.Strength == o.Strength && x.Level == o.Level {
 			if i := slices.Index(x.Hashes, h); i >= 0 {
 				x.Hashes = slices.Delete(x.Hashes, i, i+1)

@@ -550,14 +550,14 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 	return nil
 }
 
-// ownEntries returns the set of judged keys, made anew from what is left of the
-// writes after a rollback to a savepoint.
+// ownEntries returns the set of judged keys, which it rebuilds from the transaction's writes if it
+// is stale.
 func (w *table) ownEntries() (*keySet, error) {
 	s := &w.entries
 	if !s.stale {
-		return s.own, nil
+		return s.own.atLevel(w.t.level), nil
 	}
-	s.own = newKeySet()
+	s.own = s.own.emptied()
 	unique := make(map[schema.TableID]bool)
 	for i := range s.list {
 		unique[s.list[i].ID] = s.list[i].Unique
@@ -585,5 +585,5 @@ func (w *table) ownEntries() (*keySet, error) {
 		}
 	}
 	s.stale = false
-	return s.own, nil
+	return s.own.atLevel(w.t.level), nil
 }

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"hash/maphash"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 )
@@ -14,6 +15,22 @@ type keySet struct {
 	seeds [2]maphash.Seed
 	slots []keySlot // a power of two, at most 3/4 full
 	n     int
+
+	// level is the savepoint level of the changes that set makes. undo has the latest of those changes,
+	// oldest first, so that a rollback need not read all of the transaction's writes again. The
+	// changes that undo lacks have levels up to unrecorded.
+	level, unrecorded uint32
+	undo              []keyChange
+}
+
+// maxKeyChanges bounds keySet.undo. A rollback of more than half as many may rebuild the set.
+const maxKeyChanges = 1 << 14
+
+// keyChange is an entry of keySet.undo: a key as it was, or as it was added.
+type keyChange struct {
+	key   keySlot
+	level uint32
+	added bool
 }
 
 // keySlot is a key; {0, 0} is none.
@@ -51,16 +68,81 @@ func (s *keySet) set(key []byte, live bool) keyState {
 		case k.a == 0:
 			*k = keySlot{a, b | bit}
 			s.n++
+			s.record(*k, true)
 			return keyUntouched
 		case k.a == a && k.b&^1 == b:
 			old := keyRemoved
 			if k.b&1 != 0 {
 				old = keyLive
 			}
+			s.record(*k, false)
 			k.b = b | bit
 			return old
 		}
 	}
+}
+
+// record adds a change to undo, unless the transaction has had no savepoint.
+func (s *keySet) record(key keySlot, added bool) {
+	if s.level == 0 {
+		return
+	}
+	if len(s.undo) == maxKeyChanges {
+		s.unrecorded = max(s.unrecorded, s.undo[maxKeyChanges/2-1].level)
+		s.undo = slices.Delete(s.undo, 0, maxKeyChanges/2)
+	}
+	s.undo = append(s.undo, keyChange{key, s.level, added})
+}
+
+// rollBack undoes the changes of a savepoint level and above. It returns false if it has no record
+// of some of them. The caller must then rebuild the set.
+func (s *keySet) rollBack(level uint32) bool {
+	if s.unrecorded >= level {
+		s.unrecorded, s.undo = level-1, nil
+		return false
+	}
+	mask := uint64(len(s.slots) - 1)
+	for n := len(s.undo) - 1; n >= 0 && s.undo[n].level >= level; n-- {
+		c := s.undo[n]
+		s.undo = s.undo[:n]
+		i := c.key.a >> 1 & mask
+		for s.slots[i].a != c.key.a || s.slots[i].b&^1 != c.key.b&^1 {
+			i = (i + 1) & mask
+		}
+		if s.slots[i] = c.key; c.added {
+			s.removeSlot(i)
+		}
+	}
+	return true
+}
+
+// removeSlot empties a slot, and moves later keys back so that no search for them ends at the gap.
+func (s *keySet) removeSlot(gap uint64) {
+	mask := uint64(len(s.slots) - 1)
+	for i := (gap + 1) & mask; s.slots[i].a != 0; i = (i + 1) & mask {
+		if home := s.slots[i].a >> 1 & mask; (i-home)&mask >= (i-gap)&mask {
+			s.slots[gap], gap = s.slots[i], i
+		}
+	}
+	s.slots[gap] = keySlot{}
+	s.n--
+}
+
+// emptied returns an empty set in which the caller rebuilds s.
+func (s *keySet) emptied() *keySet {
+	n := newKeySet()
+	if n.unrecorded = s.unrecorded; len(s.undo) > 0 {
+		n.unrecorded = max(n.unrecorded, s.undo[len(s.undo)-1].level)
+	}
+	return n
+}
+
+// atLevel returns s, whose next changes get a savepoint level. s may be nil.
+func (s *keySet) atLevel(level uint32) *keySet {
+	if s != nil {
+		s.level = level
+	}
+	return s
 }
 
 // has reports whether a key was set.
@@ -105,13 +187,13 @@ func (s *keySet) grow(size int) {
 	}
 }
 
-// ownKeys returns the key set of the table, made anew from what is left of the writes
-// after a rollback to a savepoint.
+// ownKeys returns the key set of the table, which it rebuilds from the transaction's writes if it
+// is stale.
 func (w *table) ownKeys() (*keySet, error) {
 	if !w.stale {
-		return w.keys, nil
+		return w.keys.atLevel(w.t.level), nil
 	}
-	w.keys = newKeySet()
+	w.keys = w.keys.emptied()
 	for _, l := range w.t.lists {
 		for i, p := range l.pieces {
 			open := l.open && i == len(l.pieces)-1
@@ -135,5 +217,5 @@ func (w *table) ownKeys() (*keySet, error) {
 		}
 	}
 	w.stale = false
-	return w.keys, nil
+	return w.keys.atLevel(w.t.level), nil
 }

@@ -238,6 +238,9 @@ func (l *list) cut(at position) error {
 		return err
 	}
 	n, size := at.piece, at.offset
+	if l.open && n == len(l.pieces)-1 && size > 0 && err == nil {
+		return l.cutOpenPiece(at)
+	}
 	if size > 0 && size == l.pieces[n].size { // sealed as it was
 		n, size = n+1, 0
 	}
@@ -279,6 +282,23 @@ func (l *list) cut(at position) error {
 	}
 	l.unsort(at)
 	return err
+}
+
+// cutOpenPiece is cut for a position in the open piece. It copies nothing, so a loop that rolls back
+// in each round does not pay for the writes of earlier rounds.
+func (l *list) cutOpenPiece(at position) error {
+	ws := &l.pieces[at.piece].ws
+	dropped := ws.Len() - at.offset
+	if err := ws.Truncate(at.offset); err != nil {
+		return err
+	}
+	l.held -= dropped
+	l.txn.bytes -= int64(dropped)
+	if l.seen.after(at) {
+		l.seen = at
+	}
+	l.unsort(at)
+	return nil
 }
 
 // has reports whether a sealed piece writes a table.

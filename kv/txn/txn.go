@@ -502,10 +502,23 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	n := t.table(tbl, codec)
 	if w != nil { // the transaction has changed the table itself, or undone that
 		n.version, n.everArbiter, n.lockedRows, n.times = w.version, w.everArbiter, w.lockedRows, w.times
-		n.stale, n.entries.stale = n.keys != nil, true
+		n.inheritKeys(w)
 	}
 	t.keepTable(n)
 	return n, nil
+}
+
+// inheritKeys takes over the key sets of the table's previous state. With another descriptor the keys
+// may differ, so the sets are rebuilt instead.
+func (w *table) inheritKeys(old *table) {
+	if w.tbl == old.tbl {
+		w.keys, w.stale, w.entries.own, w.entries.stale = old.keys, old.stale, old.entries.own, old.entries.stale
+		return
+	}
+	w.entries.stale, w.entries.own.unrecorded = true, w.t.level
+	if w.keys != nil {
+		w.stale, w.keys.unrecorded = true, w.t.level
+	}
 }
 
 // keepTable makes w the state of its table.
@@ -637,11 +650,16 @@ func (t *Txn) RollbackTo(m Mark) error {
 			t.broken = err
 		}
 	}
-	t.recount()
 	t.nesting.cut(m.changes)
 	t.unlock(m.level)
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })
 	for id, w := range t.tables {
+		if w.keys != nil && !w.keys.rollBack(m.level) {
+			w.stale = true
+		}
+		if !w.entries.own.rollBack(m.level) {
+			w.entries.stale = true
+		}
 		if w.undone = t.locks.Has(id, tablelock.RowExclusive); !w.undone {
 			delete(t.tables, id) // all that it has was written since
 		}
