@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // WorkStep is how much of long values, in bytes or elements, kernels handle between two
@@ -45,6 +46,9 @@ func (e *Env) CountElement(held int) error {
 // for Call.
 func (e *Env) progress(held int) error {
 	err := e.check()
+	if err == nil && held == value.TextTooLong {
+		err = value.ErrTextTooLong()
+	}
 	if err == nil {
 		err = e.Charge(e.Text.Held + held)
 	}

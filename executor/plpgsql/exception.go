@@ -55,7 +55,15 @@ func (c *call) evalText(s *plsyntax.SQL) (vector.Datum, error) {
 	if v.Type.ID.IsReg() { // only the cast can look the name up
 		return c.rt.Cast(v, types.Of(types.Text))
 	}
-	return vector.StringDatum(value.Text(v.Type.Base(), v.Datum, c.rt.Values())), nil
+	settings := *c.rt.Values()
+	settings.Progress = func(held int) error {
+		if err = c.rt.Check(); held == value.TextTooLong {
+			err = value.ErrTextTooLong()
+		}
+		return err
+	}
+	text := value.Text(v.Type.Base(), v.Datum, &settings)
+	return vector.StringDatum(text), err
 }
 
 func (c *call) raise(s *plsyntax.Raise) error {

@@ -190,6 +190,10 @@ func NewFields(ts []types.Type, formats []int16, s *value.Settings) (*Fields, er
 	}
 	if s.Progress != nil {
 		f.settings.Progress = func(held int) error {
+			if held == value.TextTooLong {
+				f.ended = value.ErrTextTooLong()
+				return f.ended
+			}
 			// The size of a row is otherwise checked only after it has been written.
 			if f.ended = s.Progress(held); f.ended == nil && held >= rowMax {
 				f.ended = sqlerr.New(sqlerr.ProgramLimitExceeded, "the text of a value is too large")

@@ -366,8 +366,8 @@ func parseVector(t types.Type, text string, s *Settings) (vector.Datum, error) {
 	return parseArray(t, "[0:"+strconv.Itoa(len(parts)-1)+"]={"+strings.Join(parts, ",")+"}", s)
 }
 
-// appendArray is array_out.
-func appendArray(dst []byte, t types.Type, enc string, s *Settings) []byte {
+// appendArray is array_out, with the depth and the results of appendNested.
+func appendArray(dst []byte, t types.Type, enc string, s *Settings, depth int) (_ []byte, complete bool) {
 	a, err := nested.OpenArray(bytesOf(enc))
 	if err == nil && t.IsVector() {
 		for i := range a.Len() {
@@ -376,10 +376,10 @@ func appendArray(dst []byte, t types.Type, enc string, s *Settings) []byte {
 			}
 			dst = Append(dst, t.Elem(), a.Peek(i), s)
 		}
-		return dst
+		return dst, true
 	}
 	if err != nil || a.Len() == 0 {
-		return append(dst, "{}"...)
+		return append(dst, "{}"...), true
 	}
 	dims := a.Dims()
 	for _, d := range dims {
@@ -391,11 +391,11 @@ func appendArray(dst []byte, t types.Type, enc string, s *Settings) []byte {
 	}
 	elem := t.Elem()
 	var at [nested.MaxDims]int32
-	level := 0
+	level, quoting := 0, 0
 	from := len(dst)
 	for i := range a.Len() {
 		if s.each(i, 2*(len(dst)-from)) != nil {
-			break
+			return dst, false
 		}
 		for ; level < len(dims); level++ {
 			dst = append(dst, '{')
@@ -404,7 +404,14 @@ func appendArray(dst []byte, t types.Type, enc string, s *Settings) []byte {
 			dst = append(dst, "NULL"...)
 		} else {
 			start := len(dst)
-			dst = quoteElement(Append(dst, elem, a.Peek(i), s), start)
+			if dst, complete = appendNested(dst, elem, a.Peek(i), s, depth+1); !complete {
+				return dst, false
+			}
+			end := len(dst)
+			dst = quoteElement(dst, start)
+			if quoting += len(dst) - end; !s.mayQuote(quoting, depth) {
+				return dst, false
+			}
 		}
 		for level > 0 {
 			if at[level-1]++; at[level-1] < dims[level-1].Len {
@@ -416,7 +423,7 @@ func appendArray(dst []byte, t types.Type, enc string, s *Settings) []byte {
 			level--
 		}
 	}
-	return dst
+	return dst, true
 }
 
 // appendBounds writes "[from:to]" of each dimension.
@@ -458,9 +465,7 @@ func quoteElement(dst []byte, start int) []byte {
 // that need one: esc, or the byte itself when esc is 0.
 func spread(dst []byte, start, n int, needs func(byte) bool, esc byte) []byte {
 	size := len(dst) - start
-	for range n + 2 {
-		dst = append(dst, 0)
-	}
+	dst = append(dst, make([]byte, n+2)...)
 	w := len(dst) - 1
 	dst[w] = '"'
 	w--

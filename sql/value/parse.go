@@ -116,16 +116,16 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 	return vector.NullDatum, sqlerr.NotSupported("input of type %s", t)
 }
 
-// Append writes d, which is not NULL, as t's output function does.
+// Append writes d, which is not NULL, as t's output function does. The text is incomplete if
+// Settings.Progress has failed or has been given TextTooLong.
 func Append(dst []byte, t types.Type, d vector.Datum, s *Settings) []byte {
-	if t.ID.IsArray() {
-		return appendArray(dst, t, d.S, s)
+	if t.ID.IsArray() || t.ID == types.Record {
+		dst, _ = appendNested(dst, t, d, s, 0)
+		return dst
 	}
 	switch t.ID {
 	case types.Enum:
 		return appendEnum(dst, t, int32(d.I))
-	case types.Record:
-		return appendRecord(dst, t, d.S, s)
 	case types.Bool:
 		return AppendBool(dst, d.I != 0)
 	case types.Int2, types.Int4, types.Int8:

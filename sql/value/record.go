@@ -20,8 +20,9 @@ func fieldType(t types.Type, i int, id types.ID) types.Type {
 // longField is the length of a field's text from which Settings.Progress is asked before it is quoted.
 const longField = 64 << 10
 
-// appendRecord is record_out.
-func appendRecord(dst []byte, t types.Type, enc string, s *Settings) []byte {
+// appendRecord is record_out, with the depth and the results of appendNested.
+func appendRecord(dst []byte, t types.Type, enc string, s *Settings, depth int) (_ []byte, complete bool) {
+	quoting := 0
 	r, err := nested.OpenRecord(bytesOf(enc))
 	dst = append(dst, '(')
 	for i := 0; err == nil && i < r.Len(); i++ {
@@ -32,15 +33,20 @@ func appendRecord(dst []byte, t types.Type, enc string, s *Settings) []byte {
 		var d vector.Datum
 		if id, d, err = r.Next(); err == nil && !d.Null {
 			start := len(dst)
-			dst = Append(dst, fieldType(t, i, id), d, s)
-			// Quoting can double the text at each level of nesting, so a short value can become huge.
-			if size := len(dst) - start; size > longField && s.progress() != nil && s.Progress(2*size) != nil {
-				return dst[:start]
+			if dst, complete = appendNested(dst, fieldType(t, i, id), d, s, depth+1); !complete {
+				return dst, false
+			}
+			size := len(dst) - start
+			if size > longField && s.progress() != nil && s.Progress(2*size) != nil {
+				return dst[:start], false
 			}
 			dst = quoteField(dst, start)
+			if quoting += len(dst) - start - size; !s.mayQuote(quoting, depth) {
+				return dst, false
+			}
 		}
 	}
-	return append(dst, ')')
+	return append(dst, ')'), true
 }
 
 // quoteField puts dst[start:] in quotes where record_in would read it otherwise.
