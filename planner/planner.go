@@ -199,6 +199,12 @@ func AssignmentCast(from, to types.Type, o Options) (expr.Expr, error) {
 	return bind.New(surroundings(o)).AssignmentCast(expr.Param{N: 1, T: from}, to)
 }
 
+// CheckStoredCalls refuses a change of the catalog that alters what a function computes for an index,
+// a generated column or a continuous aggregate.
+func CheckStoredCalls(before, after Options) error {
+	return bind.CheckStoredCalls(surroundings(before), surroundings(after))
+}
+
 // bindStatement passes stmt to the package that binds its kind of statement.
 func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 	b := bind.New(surroundings(o))

@@ -213,7 +213,7 @@ func (c *call) replaceSubscripted(name string, whole routine.Value, path []plsyn
 		scope := routine.Positional(len(args))
 		plans = &subscriptPlans{
 			read:  routine.Statement{Text: string(text), Scope: scope},
-			write: routine.Statement{Text: routine.AssignSubscript + "(" + string(text) + ", $2)", Scope: scope},
+			write: routine.Statement{Text: routine.AssignSubscript + "(" + string(text) + ", $2)", Scope: routine.AssignmentScope{Scope: scope}},
 		}
 		c.subscripts[&path[0]] = plans
 	}

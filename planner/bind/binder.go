@@ -3,6 +3,7 @@ package bind
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -86,6 +87,8 @@ type Binder struct {
 	defining *schema.Object
 	// reached, unless nil, collects the user-defined functions that are resolved.
 	reached *[]UsedFunction
+	// described, unless nil, collects the bodies that are inlined; see CheckStoredCalls.
+	described *strings.Builder
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
 	// inRollup says that the query of a continuous aggregate is being bound, whose results are stored.

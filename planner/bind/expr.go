@@ -91,7 +91,7 @@ func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 	case *ast.Cast:
 		return b.castOf(e, sc)
 	case *ast.FuncCall:
-		if isSubscriptAssignment(e) {
+		if b.Options.Variables.AllowsAssignSubscript() && isSubscriptAssignment(e) {
 			return b.assignSubscript(e, sc)
 		}
 		return b.function(e, sc)

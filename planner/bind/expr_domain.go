@@ -122,13 +122,17 @@ func (b *Binder) checkDomains(e expr.Expr, t types.Type, fields bool) (expr.Expr
 	if err != nil || len(tests) == 0 {
 		return e, err
 	}
-	// A test raises its error or is false, so the result is always the value. CASE keeps the tests
-	// in order, and copies nothing.
-	checked := expr.Case{Else: value, T: e.Type()}
+	return let(guardedBy(value, tests)), nil
+}
+
+// guardedBy returns value after the tests of domainTests. A test raises its error or is false, so the
+// result is always the value. CASE keeps the tests in order, and copies nothing.
+func guardedBy(value expr.Expr, tests []expr.Expr) expr.Expr {
+	checked := expr.Case{Else: value, T: value.Type()}
 	for _, test := range tests {
-		checked.Whens = append(checked.Whens, expr.When{Cond: test, Then: expr.Const{Value: vector.NullDatum, T: e.Type()}})
+		checked.Whens = append(checked.Whens, expr.When{Cond: test, Then: expr.Const{Value: vector.NullDatum, T: checked.T}})
 	}
-	return let(checked), nil
+	return checked
 }
 
 // domainTests returns conditions that raise an error if value violates a domain in t, and are not
@@ -166,8 +170,7 @@ func (b *Binder) domainTests(value expr.Expr, t types.Type, fields bool) (tests 
 				return nil, err
 			}
 			for _, test := range inner {
-				present := expr.When{Cond: expr.IsNull{X: value, Not: true}, Then: test}
-				tests = append(tests, expr.Case{Whens: []expr.When{present}, Else: expr.Const{Value: vector.NullDatum, T: expr.Bool}, T: expr.Bool})
+				tests = append(tests, unlessNull(value, test))
 			}
 		}
 	}
@@ -178,6 +181,9 @@ func (b *Binder) domainTests(value expr.Expr, t types.Type, fields bool) (tests 
 // constraintTests returns the tests for a domain, which is the last of domains, and for the domains
 // that it is based on. Errors name the last one.
 func (b *Binder) constraintTests(value expr.Expr, domains []*schema.Object) (tests []expr.Expr, err error) {
+	if b.described != nil {
+		return nil, nil // a constraint changes no value
+	}
 	test := func(holds expr.Expr, constraint string) {
 		o := domains[len(domains)-1]
 		args := []expr.Expr{holds, textConst(o.Namespace), textConst(o.Name), textConst(b.DisplayName(o.Namespace, o.Name)), textConst(constraint)}

@@ -25,6 +25,11 @@ type routineCall struct {
 	argTypes []types.Type
 	// result is the type of the result or of one row of it, with polymorphic types resolved.
 	result types.Type
+	// domains has the domain that the caller must check for the result or, with domainsOfFields, for
+	// each of its fields. checksNulls says whether that includes NULL. A polymorphic function may
+	// return the NULL that an outer join has put into its argument, even if the domain is NOT NULL.
+	domains                      []types.Type
+	domainsOfFields, checksNulls bool
 	// written has, for each parameter of a procedure, the position of its argument, or -1.
 	written []int
 	pos     int
@@ -258,6 +263,14 @@ func (b *Binder) bindRoutineArgs(c *routineCall, params []schema.Param, m *funct
 		}
 		c.args, c.argTypes = append(c.args, x), append(c.argTypes, t.Base())
 	}
+	if outputs := c.object.Function.Outputs(); len(outputs) > 1 {
+		for _, p := range outputs {
+			c.domains = append(c.domains, b.polymorphicDomain(p.Type, declared, args))
+		}
+		c.domainsOfFields = true
+	} else if t := b.polymorphicDomain(c.object.Function.Result, declared, args); t.Domain != nil {
+		c.domains = []types.Type{t}
+	}
 	var err error
 	c.result, err = b.resultType(c.object.Function, instantiate)
 	return err
@@ -308,8 +321,9 @@ func (b *Binder) assignDefault(x expr.Expr, t types.Type) (expr.Expr, error) {
 // dependencies of what the statement defines.
 func (b *Binder) noteRoutine(o *schema.Object, e *ast.FuncCall, sc *scope) {
 	// Every reader of a table binds the expressions of its indexes, and needs no privilege for that.
-	forIndex := sc.clause == inIndex || sc.clause == inPredicate
-	if !forIndex && !slices.ContainsFunc(b.Access, func(a *privilege.Access) bool { return a.Relation == o.ID }) {
+	// The same holds for the query of a continuous aggregate.
+	implicit := sc.clause == inIndex || sc.clause == inPredicate || b.inRollup
+	if !implicit && !slices.ContainsFunc(b.Access, func(a *privilege.Access) bool { return a.Relation == o.ID }) {
 		kind := "function"
 		if o.Function.Procedure {
 			kind = "procedure"
@@ -336,7 +350,7 @@ func (b *Binder) onlyAnalyzing() bool { return b.viewing.records() || b.naming !
 // routineValue binds a resolved call in an expression.
 func (b *Binder) routineValue(c *routineCall, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	if !c.object.Function.ReturnsSet {
-		return b.scalarRoutine(c, sc), nil
+		return b.scalarRoutine(c, sc)
 	}
 	if err := sc.checkSetAllowed(e.Pos); err != nil {
 		return nil, err
@@ -351,18 +365,19 @@ func (b *Binder) routineValue(c *routineCall, e *ast.FuncCall, sc *scope) (expr.
 		values[i] = b.reference(sc, itemCol{name: col.Name, id: col.ID, t: col.T}, -1)
 	}
 	if c.result.ID != types.Record {
-		return values[0], nil
+		return b.checkResult(c, values[0])
 	}
-	return expr.Call{Func: "fasti_row(any...)", Args: values, T: c.result}, nil
+	return b.checkResult(c, expr.Call{Func: "fasti_row(any...)", Args: values, T: c.result})
 }
 
 // scalarRoutine returns the inlined body of a function that returns one value, or else a call.
-func (b *Binder) scalarRoutine(c *routineCall, sc *scope) expr.Expr {
-	if x := b.inlineScalar(c, sc); x != nil {
-		return x
+func (b *Binder) scalarRoutine(c *routineCall, sc *scope) (expr.Expr, error) {
+	x := b.inlineScalar(c, sc)
+	if x == nil {
+		b.noteRoutineCall()
+		x = expr.Call{Func: c.id(), Args: c.args, T: c.result}
 	}
-	b.noteRoutineCall()
-	return expr.Call{Func: c.id(), Args: c.args, T: c.result}
+	return b.checkResult(c, x)
 }
 
 // noteRoutineCall records that the plan needs the session in order to run a function.

@@ -48,7 +48,11 @@ func (b *Binder) rangeRoutine(c *routineCall, f *ast.FuncCall, t *ast.FuncRef, s
 		call.Func, call.Args = c.id(), c.args
 		return call, nil
 	}
-	call.Args = []expr.Expr{b.scalarRoutine(c, sc)}
+	x, err := b.scalarRoutine(c, sc)
+	if err != nil {
+		return call, err
+	}
+	call.Args = []expr.Expr{x}
 	if c.result.ID == types.Record {
 		// Selecting each field from the call would run the function once for each column.
 		call.Func, call.Args = "fasti_unnest_fields(anyarray)", []expr.Expr{makeArray(call.Args, c.result.Array())}
@@ -78,7 +82,9 @@ func (b *Binder) applyColumnDefinitions(c *routineCall, defs []ast.ColDef) error
 	names, fields := make([]string, len(cols)), make([]expr.Expr, len(cols))
 	for i, col := range cols {
 		names[i], fields[i] = col.Name, expr.Const{Value: vector.NullDatum, T: col.T}
+		c.domains = append(c.domains, b.DeclaredType(col))
 	}
+	c.domainsOfFields, c.checksNulls = true, true
 	c.result = b.record("", names, fields).Type()
 	return nil
 }

@@ -160,6 +160,9 @@ func (b *Binder) inlineScalar(c *routineCall, sc *scope) expr.Expr {
 			b.inlined = map[string]inlinedExpr{}
 		}
 		b.inlined[key] = in
+		if b.described != nil {
+			b.describeBody(c.object, in)
+		}
 	}
 	if in.body == nil {
 		return nil
@@ -314,8 +317,8 @@ func (b *Binder) inlineQuery(c *routineCall, out []logical.Col, sc *scope) logic
 	if b.inRollup {
 		return nil
 	}
-	// c.result has only base types, so the call must check the domains that the function declares.
-	if f.Result.Domain != nil || slices.ContainsFunc(f.Outputs(), func(p schema.Param) bool { return p.Type.Domain != nil }) {
+	// c.result has only base types, so only a call checks the domains of the result.
+	if c.hasDomains() || f.Result.Domain != nil || slices.ContainsFunc(f.Outputs(), func(p schema.Param) bool { return p.Type.Domain != nil }) {
 		return nil
 	}
 	q := b.inlinableQuery(c.object)

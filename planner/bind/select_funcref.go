@@ -28,6 +28,7 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 	set := &logical.ProjectSet{}
 	name := ""
 	var inlined logical.Node
+	var checks []expr.Expr // of the domains in the rows of user-defined functions
 	funcs, scalar := severalArrays(t), false
 	for _, f := range funcs {
 		fname := f.Name.Parts[len(f.Name.Parts)-1]
@@ -47,6 +48,14 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		}
 		if err != nil {
 			return nil, nil, err
+		}
+		if c != nil && c.object.Function.ReturnsSet {
+			c.checksNulls = c.checksNulls && len(funcs) == 1 // ROWS FROM pads the shorter sets with NULL
+			conds, err := b.checkResultRows(c, call.Out)
+			if err != nil {
+				return nil, nil, err
+			}
+			checks = append(checks, conds...)
 		}
 		if scalar && len(funcs) == 1 && t.Alias.Name != "" && call.Out[0].Name == fname {
 			call.Out[0].Name = t.Alias.Name
@@ -83,6 +92,9 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		return &logical.Project{Input: set.Input, Exprs: c.Args, Out: c.Out}, []*item{it}, nil
 	}
 	node, err := b.checkPopulated(set)
+	if len(checks) > 0 {
+		node = &logical.Filter{Input: node, Conds: checks}
+	}
 	return node, []*item{it}, err
 }
 

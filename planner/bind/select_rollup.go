@@ -86,6 +86,10 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 	if err := b.countView(); err != nil {
 		return result{}, err
 	}
+	// The bucket may come from a function, which must be inlined wherever the statement reads the view.
+	defer saved(&b.naming)()
+	defer saved(&b.body)()
+	b.naming, b.body = nil, nil
 	outer, wasInRollup := b.rollupBounds, b.inRollup
 	b.rollupBounds, b.inRollup = bounds, true
 	r, err := b.viewQuery(o, nil, sc)
@@ -94,7 +98,7 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 	}
 	agg, key := groupKeyOf(r.node, r.cols[b.View().TableByID(o.Rollup().Rows).Time].ID)
 	call, ok := key.(expr.Call)
-	if !ok {
+	if !ok || call.Func.IsRoutine() {
 		return result{}, sqlerr.New(sqlerr.InternalError, "continuous aggregate \"%s\" has no bucket", o.Name)
 	}
 	conds := []expr.Expr{expr.IsNull{X: call.Args[1]}}

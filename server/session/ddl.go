@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -81,6 +82,31 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 			return plan, nil
 		}
 	}
+}
+
+// definitions is the catalog of the session's transaction, as DDL operators change it.
+type definitions struct{ s *Session }
+
+// Apply makes a change, and then checks what can be judged only by the resulting catalog. After an
+// error the caller's rollback undoes the change.
+func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
+	s := d.s
+	before := s.planOptions(s.view(), nil, s.valuesNow())
+	made, err := s.tx.catalog.Apply(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	after := before
+	after.View, after.Catalog = s.view(), tables{s.engine, s.view(), s.snapshot()}
+	return made, planner.CheckStoredCalls(before, after)
+}
+
+func (d definitions) Draft(ctx context.Context, t *schema.Table) (*schema.Table, error) {
+	return d.s.tx.catalog.Draft(ctx, t)
+}
+
+func (d definitions) NewIndexID(ctx context.Context) (schema.TableID, error) {
+	return d.s.tx.catalog.NewIndexID(ctx)
 }
 
 // changes returns the storages of the tables that a plan changes or drops.

@@ -130,8 +130,21 @@ type Statement struct {
 }
 
 // AssignSubscript names a form of expression that interpreters use for assignments. The call
-// fasti_assign_subscript(x[i], v) returns a copy of x in which the subscripted part is v.
+// fasti_assign_subscript(x[i], v) returns a copy of x in which the subscripted part is v. It
+// exists only in a statement whose scope is an AssignmentScope, so users cannot call it.
 const AssignSubscript = "fasti_assign_subscript"
+
+// AssignmentScope is the scope of an expression that an interpreter has written with AssignSubscript.
+type AssignmentScope struct{ Scope }
+
+// AllowsAssignSubscript reports whether the statement may use AssignSubscript. b may be nil.
+func (b *Binding) AllowsAssignSubscript() bool {
+	if b == nil {
+		return false
+	}
+	_, ok := b.scope.(AssignmentScope)
+	return ok
+}
 
 // Result describes a statement that has run. For several statements it describes the last.
 type Result struct {

@@ -235,6 +235,11 @@ func (p *parser) subscripts(column ast.Name) (fragment int) {
 	for chained := false; p.Is(lex.LBracket); chained = true {
 		o = p.subscript(o, chained)
 	}
+	if p.Is(lex.Dot) {
+		p.raiseLater(sqlerr.NotSupported("assignment to a field of an array element").At(p.Pos()).
+			WithHint("Assign the whole element, as in a[1] = ROW(1, a[1].other)."))
+		p.indirection(o)
+	}
 	p.end(outer)
 	return fragment
 }
