@@ -35,7 +35,7 @@ func TestCopyWaits(t *testing.T) {
 			waits := false
 			err := c[0].QueryRow(t.Context(), "SELECT cardinality(pg_blocking_pids($1)) > 0", int32(c[1].PgConn().PID())).Scan(&waits)
 			return err == nil && waits
-		}, 10*time.Second, 10*time.Millisecond)
+		}, time.Minute, 10*time.Millisecond)
 		_, err := c[0].Exec(t.Context(), "COMMIT")
 		require.NoError(t, err)
 		require.NoError(t, <-done, change)

@@ -30,6 +30,10 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 // connection: less than PostgreSQL's deadlock_timeout of one second.
 const patience = 700 * time.Millisecond
 
+// stallLimit replaces patience where the recorded transcript says that something must happen. A busy
+// machine can stall any statement for longer than patience. Only a failing test waits this long.
+const stallLimit = time.Minute
+
 // TestIsolation plays all scripts. A command is a list of steps, each a statement of a
 // connection, "a: UPDATE …", in its simple protocol; those of "setup:" come first, and
 // only their errors are shown. A step that does not end soon is said to wait, and its answer stands behind
@@ -43,20 +47,27 @@ func TestIsolation(t *testing.T) {
 	dsn := serverWith(t, "--memory")
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			recorded := d.Expected
+			if d.Rewrite {
+				recorded = ""
+			}
 			if d.Cmd == "levels" {
 				out := ""
 				for _, level := range []string{"READ COMMITTED", "REPEATABLE READ"} {
-					out += level + "\n" + play(t, dsn, strings.ReplaceAll(d.Input, ": BEGIN", ": BEGIN ISOLATION LEVEL "+level))
+					out += level + "\n"
+					out += play(t, dsn, strings.ReplaceAll(d.Input, ": BEGIN", ": BEGIN ISOLATION LEVEL "+level), strings.TrimPrefix(recorded, out))
 				}
 				return out
 			}
-			return play(t, dsn, d.Input)
+			return play(t, dsn, d.Input, recorded)
 		})
 	})
 }
 
-func play(t *testing.T, dsn func() string, script string) string {
-	s := stage{dsn: dsn, t: t, players: map[string]*player{}}
+// play runs a script and returns its transcript. The recorded transcript only decides how long to wait
+// at each step.
+func play(t *testing.T, dsn func() string, script, recorded string) string {
+	s := stage{dsn: dsn, t: t, players: map[string]*player{}, recorded: recorded}
 	defer s.close()
 	for step := range strings.Lines(script) {
 		s.play(strings.TrimSpace(step))
@@ -71,7 +82,12 @@ type stage struct {
 	players map[string]*player
 	waiting []string // players, in the order of their steps
 	out     strings.Builder
+	// recorded is the transcript that out should become.
+	recorded string
 }
+
+// expects reports whether the transcript is as recorded so far, and should continue with text.
+func (s *stage) expects(text string) bool { return strings.HasPrefix(s.recorded, s.out.String()+text) }
 
 // player is a connection.
 type player struct {
@@ -105,7 +121,13 @@ func (s *stage) play(step string) {
 		return
 	}
 	go func() { p.answer <- p.run(s.t.Context(), sql) }()
-	if !s.hear(name, patience) {
+	limit := patience
+	if s.expects(name + ": waits\n") {
+		sent := time.Now()
+		s.awaitBlocked(p)
+		limit -= time.Since(sent) // the order of the deadlock checks depends on the pace of the steps
+	}
+	if !s.hear(name, limit) {
 		fmt.Fprintf(&s.out, "%s: waits\n", name)
 		s.waiting = append(s.waiting, name)
 		return
@@ -115,15 +137,34 @@ func (s *stage) play(step string) {
 	}
 }
 
+// awaitBlocked returns when the player's statement waits for a lock or has ended. Otherwise the next
+// step could overtake a statement that is merely slow.
+func (s *stage) awaitBlocked(p *player) {
+	watcher := s.player("watcher")
+	sql := fmt.Sprintf("SELECT cardinality(pg_blocking_pids(%d)) > 0", p.conn.PID())
+	for deadline := time.Now().Add(stallLimit); len(p.answer) == 0 && watcher.run(s.t.Context(), sql) != "(t)"; {
+		require.True(s.t, time.Now().Before(deadline), "the statement neither ends nor waits for a lock, after:\n%s", &s.out)
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 // hear prints the answer of a player if it comes in time.
 func (s *stage) hear(name string, limit time.Duration) bool {
-	select {
-	case answer := <-s.players[name].answer:
-		fmt.Fprintf(&s.out, "%s: %s\n", name, answer)
-		return true
-	case <-time.After(limit):
-		return false
+	if s.expects(name+": ") && !s.expects(name+": waits\n") {
+		limit = stallLimit
 	}
+	p := s.players[name]
+	var answer string
+	select {
+	case answer = <-p.answer:
+	case <-time.After(limit):
+		if len(p.answer) == 0 {
+			return false
+		}
+		answer = <-p.answer
+	}
+	fmt.Fprintf(&s.out, "%s: %s\n", name, answer)
+	return true
 }
 
 // settle hears those who wait, or those of them that are named.
