@@ -21,7 +21,7 @@ import (
 // openStore opens a metadata store whose manager is this test.
 func openStore(t testing.TB, dir string) *etcd.Store {
 	t.Helper()
-	s, err := etcd.Open(t.Context(), etcd.Options{Dir: dir, NoSync: true})
+	s, err := etcd.Open(t.Context(), etcd.Options{Dir: dir, NoSync: true, RequestTimeout: time.Minute})
 	require.NoError(t, err)
 	m, err := s.Manager(t.Context())
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,13 +32,17 @@ type world struct {
 	*Cluster
 }
 
+// patience is the RequestTimeout of the tests' stores. With the default, a stall of the machine would
+// make a write fail or be repeated.
+const patience = time.Minute
+
 // testNow is the clock of a world: one second after PostgreSQL's epoch.
 func testNow() time.Time { return time.Unix(946684801, 0) }
 
 func (w *world) open(t testing.TB) {
 	t.Helper()
 	var err error
-	w.store, err = etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(w.dir, "etcd"), NoSync: !w.sync})
+	w.store, err = etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(w.dir, "etcd"), NoSync: !w.sync, RequestTimeout: patience})
 	require.NoError(t, err)
 	w.catalog, err = catalog.Open(t.Context(), w.store, catalog.Options{Now: testNow})
 	require.NoError(t, err)
@@ -287,9 +292,11 @@ func TestDropRaces(t *testing.T) {
 	for round := range 5 {
 		tbl := w.sliced(t, fmt.Sprint("t", round), 1)
 		var wg sync.WaitGroup
+		var dropped atomic.Bool
 		for g := range 3 {
 			wg.Go(func() {
-				for i := range 1000 {
+				for i, last := 0, false; !last; i++ {
+					last = dropped.Load() // a call that begins after the drop must be refused
 					_, err := w.CreateShards(context.Background(), tbl, []schema.ShardID{{Table: tbl.ID, Start: int64(i*3+g) * 960}}, 0)
 					if errors.Is(err, ErrNoTable) {
 						return
@@ -302,10 +309,13 @@ func TestDropRaces(t *testing.T) {
 			})
 		}
 		time.Sleep(20 * time.Millisecond)
-		require.NoError(t, w.catalog.DropTable(t.Context(), tbl.ID))
-		_, err := w.Cluster.DropTable(t.Context(), tbl.ID)
-		require.NoError(t, err)
+		err := w.catalog.DropTable(t.Context(), tbl.ID)
+		if err == nil {
+			_, err = w.Cluster.DropTable(t.Context(), tbl.ID)
+		}
+		dropped.Store(true)
 		wg.Wait()
+		require.NoError(t, err)
 		require.Empty(t, w.View().AllShards(tbl.ID))
 		require.Empty(t, w.View().Tables())
 	}
@@ -394,9 +404,8 @@ func TestOnBehalfOf(t *testing.T) {
 	require.True(t, w.View().AllShards(tbl.ID)[0].State.Live())
 }
 
-// TestUnknownOutcome leaves the store no time to answer: the call gives up with
-// ErrUnavailable, and the same call later finishes what was begun, whether or not
-// the first one has taken place.
+// TestUnknownOutcome reports a write that has taken place as uncertain. The second attempt must see
+// that write, and have nothing left to do.
 func TestUnknownOutcome(t *testing.T) {
 	dir := t.TempDir()
 	w := &world{dir: dir}
@@ -404,7 +413,7 @@ func TestUnknownOutcome(t *testing.T) {
 	tbl := w.sliced(t, "t", 1)
 	w.close(t)
 
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(dir, "etcd"), NoSync: true, RetryFor: time.Millisecond})
+	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(dir, "etcd"), NoSync: true, RequestTimeout: patience})
 	require.NoError(t, err)
 	c, err := Open(t.Context(), store, Options{})
 	require.NoError(t, err)

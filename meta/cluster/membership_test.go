@@ -23,7 +23,7 @@ type fleet struct {
 var thisRelease = Levels{MinLevel, MaxLevel}
 
 func newFleet(t *testing.T) *fleet {
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true})
+	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true, RequestTimeout: patience})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	f := &fleet{t: t, store: store}

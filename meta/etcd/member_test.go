@@ -302,7 +302,10 @@ func TestMembers(t *testing.T) {
 	require.NoError(t, err)
 	_, err = b.Claim(t.Context(), Manager{Node: 2, Epoch: 5})
 	require.NoError(t, err)
-	_, err = a.Txn(t.Context(), Txn{Then: []Op{Put("/x", nil)}, Fenced: true})
+	err = a.Retry(t.Context(), func(ctx context.Context) error { // an election can leave a request unanswered
+		_, err := a.Txn(ctx, Txn{Then: []Op{Put("/x", nil)}, Fenced: true})
+		return err
+	})
 	require.ErrorIs(t, err, ErrNotManager)
 	_, err = a.Claim(t.Context(), Manager{Node: 1, Epoch: 4})
 	require.ErrorIs(t, err, ErrNotManager)

@@ -12,7 +12,7 @@ import (
 // A salvage has the writes that are only in the log, and a store made from it continues above the
 // given revision.
 func TestSalvage(t *testing.T) {
-	ctx, o := t.Context(), Options{Dir: filepath.Join(t.TempDir(), "old"), NoSync: true}
+	ctx, o := t.Context(), Options{Dir: filepath.Join(t.TempDir(), "old"), NoSync: true, RequestTimeout: patience}
 	write := func(txn Txn) TxnResult {
 		s, err := Open(ctx, o)
 		require.NoError(t, err)

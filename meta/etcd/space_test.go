@@ -14,7 +14,7 @@ import (
 // A store that is full of old revisions makes room for itself; one that is full of what is in
 // use refuses what would make it grow, and takes writes again when something is deleted.
 func TestQuota(t *testing.T) {
-	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 16 << 20})
+	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 16 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	put := func(key string) error {
@@ -42,7 +42,7 @@ func TestQuota(t *testing.T) {
 // still answers "no space". Concurrent writers get there. None may be told that nothing was written
 // when its key is in the store.
 func TestQuotaOutcome(t *testing.T) {
-	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: time.Minute})
+	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	var writers sync.WaitGroup
@@ -83,5 +83,5 @@ func TestQuotaOfAllMembers(t *testing.T) {
 		}))
 		time.Sleep(10 * time.Millisecond) // etcd measures its file when it commits, ten times a second
 	}
-	require.Eventually(t, func() bool { return b.local.Load().server.Server.Backend().Size() < quota }, 20*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return b.local.Load().server.Server.Backend().Size() < quota }, time.Minute, 10*time.Millisecond)
 }

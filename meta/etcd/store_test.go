@@ -19,7 +19,7 @@ import (
 // with the test.
 func open(t testing.TB, change ...func(*Options)) *Store {
 	t.Helper()
-	o := Options{Dir: t.TempDir(), NoSync: true}
+	o := Options{Dir: t.TempDir(), NoSync: true, RequestTimeout: patience}
 	for _, f := range change {
 		f(&o)
 	}
@@ -29,14 +29,15 @@ func open(t testing.TB, change ...func(*Options)) *Store {
 	return s
 }
 
-// patient is for tests of large requests, which take seconds with the race detector on a busy machine.
-func patient(o *Options) { o.RequestTimeout = time.Minute }
+// patience is the RequestTimeout of tests that call Txn without Retry. With the race detector on a
+// busy machine, any request can take longer than the default.
+const patience = time.Minute
 
 // TestReopen checks that what was acknowledged is there after Close and Open, and
 // that neither takes long nor logs anything: a user sees every start.
 func TestReopen(t *testing.T) {
 	var log bytes.Buffer
-	o := Options{Dir: filepath.Join(t.TempDir(), "etcd"), Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	o := Options{Dir: filepath.Join(t.TempDir(), "etcd"), RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	ctx := t.Context()
 	for i := range 3 {
 		start := time.Now()
@@ -58,6 +59,10 @@ func TestReopen(t *testing.T) {
 		require.Less(t, took, 5*time.Second)
 	}
 	for line := range strings.Lines(log.String()) {
+		// These warnings are about the machine: 100 ms for a request are enough for the first.
+		if strings.Contains(line, "took too long") || strings.Contains(line, "slow fdatasync") {
+			continue
+		}
 		// etcd writes its own version down after a start; a Close may come before. Raft
 		// may look for a leader before it has applied the log.
 		if !strings.Contains(line, "failed to update cluster version") && !strings.Contains(line, "pending configuration changes") {
@@ -115,7 +120,7 @@ func TestTxn(t *testing.T) {
 // TestTxnLimits checks that what is too large is refused before it is sent, and
 // that the largest allowed transaction passes etcd's own limits.
 func TestTxnLimits(t *testing.T) {
-	s, ctx := open(t, patient), t.Context()
+	s, ctx := open(t), t.Context()
 	_, err := s.Claim(ctx, Manager{Node: 1, Epoch: 1})
 	require.NoError(t, err)
 	large := make([]byte, MaxTxnBytes-len("/large")-16)
@@ -140,7 +145,7 @@ func TestTxnLimits(t *testing.T) {
 // TestListPages lists more keys than fit one request, of two prefixes, while a
 // third has keys too: all and only theirs come back, in order.
 func TestListPages(t *testing.T) {
-	s, ctx := open(t, patient), t.Context()
+	s, ctx := open(t), t.Context()
 	for page := range (pageKeys + 500) / 100 {
 		var txn Txn
 		for i := range 100 {
@@ -354,7 +359,7 @@ func TestFatal(t *testing.T) {
 	select {
 	case err := <-fatal:
 		require.ErrorContains(t, err, "stopped unexpectedly")
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("OnFatal was not called")
 	}
 	require.NoError(t, s.Close())
