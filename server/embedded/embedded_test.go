@@ -158,8 +158,9 @@ func freeAddress(t *testing.T) string {
 
 func TestCluster(t *testing.T) {
 	t.Parallel()
-	dir, address := t.TempDir(), freeAddress(t)
-	conn := connect(t, open(t, dir, embedded.Options{RPC: address}))
+	dir := t.TempDir()
+	conn := connect(t, open(t, dir, embedded.Options{RPC: "127.0.0.1:0"}))
+	address := value(t, conn, "SELECT rpc FROM fasti.nodes")
 	run(t, conn, "CREATE TABLE shared AS SELECT 42 AS answer")
 	token, err := node.Token(dir)
 	require.NoError(t, err)

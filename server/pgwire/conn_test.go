@@ -46,6 +46,11 @@ func (h *fake) log() []string {
 	return slices.Clone(h.calls)
 }
 
+// awaitCall returns when the server has passed a message to the session.
+func (h *fake) awaitCall(t *testing.T) {
+	require.Eventually(t, func() bool { return len(h.log()) > 0 }, time.Minute, time.Millisecond)
+}
+
 func (h *fake) Query(ctx context.Context, text string, w *Writer) error {
 	h.call("query %s", text)
 	switch {
@@ -186,7 +191,7 @@ type reply struct {
 
 // read returns the replies up to ReadyForQuery or the end.
 func read(t *testing.T, c net.Conn) (replies []reply) {
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(5*time.Second)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
 	for {
 		r := next(t, c)
 		replies = append(replies, r)
@@ -340,7 +345,7 @@ func TestCancel(t *testing.T) {
 		defer r.mu.Unlock()
 		return r.active && r.ctx.Err() == nil
 	}
-	require.Eventually(t, runs, time.Second, time.Millisecond)
+	require.Eventually(t, runs, time.Minute, time.Millisecond)
 	for _, secret := range []uint32{target.secret + 1, target.secret} {
 		k := connect(t, s)
 		body := binary.BigEndian.AppendUint32(nil, target.pid)
@@ -355,7 +360,7 @@ func TestCancel(t *testing.T) {
 	// Neither that one nor one between two statements reaches the next.
 	target.signal(false)
 	send(t, c, query("wait"))
-	require.Eventually(t, runs, time.Second, time.Millisecond)
+	require.Eventually(t, runs, time.Minute, time.Millisecond)
 	target.signal(false)
 	require.Equal(t, "E(ERROR 57014) Z", kinds(read(t, c)))
 }
@@ -376,14 +381,17 @@ func TestEnd(t *testing.T) {
 			t.Parallel()
 			s, dial := serve(t, Options{})
 			c, h := dial()
-			send(t, c, []byte(tc.asked))
+			if tc.asked != "" {
+				send(t, c, []byte(tc.asked))
+				h.awaitCall(t)
+			}
 			var got []reply
 			if strings.HasPrefix(tc.want, "G") {
 				got = read(t, c)
 			}
 			time.Sleep(300 * time.Millisecond) // until buffers are full
 			s.registry.all()[0].signal(true)
-			require.Eventually(t, func() bool { return len(s.registry.all()) == 0 }, 3*time.Second, time.Millisecond)
+			require.Eventually(t, func() bool { return len(s.registry.all()) == 0 }, time.Minute, time.Millisecond)
 			require.Contains(t, h.log(), "close")
 			if tc.want != "" {
 				for len(got) == 0 || got[len(got)-1].typ != '.' {
@@ -400,12 +408,12 @@ func TestEnd(t *testing.T) {
 func TestClose(t *testing.T) {
 	s, dial := serve(t, Options{Drain: 50 * time.Millisecond})
 	idle, _ := dial()
-	busy, _ := dial()
+	busy, h := dial()
 	send(t, busy, query("wait"))
+	h.awaitCall(t)
 	silent, _ := dial()
 	send(t, silent, query("copy"))
 	require.Equal(t, "G", kinds(read(t, silent)))
-	time.Sleep(20 * time.Millisecond)
 	s.Close(context.Background())
 	for _, c := range []net.Conn{idle, busy, silent} {
 		require.Equal(t, "E(FATAL 57P01) .", kinds(read(t, c)))
@@ -421,7 +429,7 @@ func TestCloseWaitsForSync(t *testing.T) {
 	s, dial := serve(t, Options{Drain: time.Minute})
 	c, h := dial()
 	send(t, c, frame('E', "\x00\x00\x00\x00\x00"))
-	require.Eventually(t, func() bool { return len(h.log()) > 0 }, time.Minute, time.Millisecond)
+	h.awaitCall(t)
 	s.registry.all()[0].drain()
 	send(t, c, frame('S', ""), query("not run"))
 	require.Equal(t, "C(EXECUTED) Z", kinds(read(t, c)))

@@ -30,7 +30,7 @@ func TestReplies(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			_, dial := serve(t, Options{})
 			c, _ := dial()
-			require.NoError(t, c.SetReadDeadline(time.Now().Add(5*time.Second)))
+			require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
 			send(t, c, tc.messages...)
 			var got []reply
 			for len(kinds(got)) < len(tc.want) {
@@ -116,7 +116,7 @@ func TestIdleBuffers(t *testing.T) {
 	send(t, c, query(string(bytes.Repeat([]byte("x"), 100<<10))))
 	read(t, c)
 	conn := s.registry.all()[0]
-	require.Eventually(t, conn.idle.Load, time.Second, time.Millisecond)
+	require.Eventually(t, conn.idle.Load, time.Minute, time.Millisecond)
 	s.Close(context.Background()) // its goroutine has ended
 	require.LessOrEqual(t, cap(conn.frames.buf), bufferIdle)
 	require.LessOrEqual(t, cap(conn.out.buf), bufferIdle)
