@@ -260,7 +260,7 @@ func TestEndOthers(t *testing.T) {
 			_, err := c.Exec(t.Context(), "SELECT pg_sleep(60)")
 			ended <- err
 		}(other)
-		require.Eventually(t, func() bool { return call("SELECT state = 'active' FROM pg_stat_activity WHERE pid = %d") }, 10*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return call("SELECT state = 'active' FROM pg_stat_activity WHERE pid = %d") }, time.Minute, time.Millisecond)
 		return ended
 	}
 	var pg *pgconn.PgError

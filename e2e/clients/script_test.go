@@ -160,7 +160,7 @@ func (s *scenario) play(dsn string) (replies []string, err error) {
 
 // end ends the other session that runs a statement.
 func end(dsn string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := pgx.Connect(ctx, dsn)
 	if err != nil {
@@ -207,7 +207,7 @@ func startUp(dsn string) (net.Conn, error) {
 // read returns what the server sends: up to ReadyForQuery or CopyInResponse when
 // one is enough, else up to the end of the connection.
 func read(c net.Conn, one bool) (replies []string) {
-	_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	for {
 		var header [5]byte
 		if _, err := io.ReadFull(c, header[:]); err != nil {

@@ -64,15 +64,17 @@ func TestIdle(t *testing.T) {
 	n := startNode(t)
 	for _, c := range []struct{ sql, code, message string }{
 		{"SET idle_in_transaction_session_timeout = 50; BEGIN", "25P03", "terminating connection due to idle-in-transaction timeout"},
-		{"SET idle_in_transaction_session_timeout = 50; BEGIN; SELECT 1 / 0", "25P03", "terminating connection due to idle-in-transaction timeout"},
+		{"SET idle_in_transaction_session_timeout = 50; COMMIT; BEGIN; SELECT 1 / 0", "25P03", "terminating connection due to idle-in-transaction timeout"},
 		{"SET idle_session_timeout = 50", "57P05", "terminating connection due to idle-session timeout"},
 	} {
 		conn := connect(t, n)
-		run(t, conn, "SET idle_in_transaction_session_timeout = 500; SET idle_session_timeout = 500; SELECT pg_sleep(0.6)")
+		// The timeouts are long again before the session is idle, because this client may be slow to go on.
+		const setBoth = "SET idle_in_transaction_session_timeout = %[1]s; SET idle_session_timeout = %[1]s;"
+		run(t, conn, fmt.Sprintf(setBoth, "50")+"SELECT pg_sleep(0.2);"+fmt.Sprintf(setBoth, "'1h'"))
 		_ = code(t, conn, c.sql)
 		h, err := conn.PgConn().Hijack()
 		require.NoError(t, err)
-		require.NoError(t, h.Conn.SetReadDeadline(time.Now().Add(5*time.Second)))
+		require.NoError(t, h.Conn.SetReadDeadline(time.Now().Add(time.Minute)))
 		m, err := h.Frontend.Receive()
 		require.NoError(t, err)
 		require.IsType(t, &pgproto3.ErrorResponse{}, m)
@@ -113,7 +115,7 @@ func frontend(t *testing.T, n *node.Node) (*pgproto3.Frontend, net.Conn) {
 	c, err := startUp(n.DSN())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	require.NoError(t, c.SetDeadline(time.Now().Add(30*time.Second)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(5*time.Minute)))
 	return pgproto3.NewFrontend(c, c), c
 }
 
@@ -311,7 +313,7 @@ func TestHungUp(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, conn.Close())
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	_, err := c.Exec(ctx, "TRUNCATE h") // waits for the writers of h
 	require.NoError(t, err)

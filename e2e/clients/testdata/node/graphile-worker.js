@@ -35,6 +35,7 @@ const taskList = {
     noted.push(n);
     onNote();
   },
+  daily() {}, // It runs if the test happens to run at 04:00, and must not count as a note.
   fail() {
     throw new Error("as planned");
   },
@@ -59,7 +60,7 @@ const allNoted = new Promise((resolve) => {
   onNote = () => noted.length === 201 && resolve();
 });
 await utils.rescheduleJobs([later.id], { runAt: new Date(0) });
-const runner = await run({ ...options, taskList, concurrency: 8, crontab: "0 4 * * * note ?fill=1m" });
+const runner = await run({ ...options, taskList, concurrency: 8, crontab: "0 4 * * * daily ?fill=1m" });
 await rows(`SELECT graphile_worker.add_jobs(array_agg(
     ROW('note', json_build_object('n', g), NULL, NULL, NULL, NULL, NULL, NULL)::graphile_worker.job_spec))
   FROM generate_series(101, 300) g`);
