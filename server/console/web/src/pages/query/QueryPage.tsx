@@ -91,7 +91,8 @@ export function QueryPage({ user, hidden }: { user: string; hidden: boolean }) {
     if (!hidden && !isNarrow()) editor.current?.focus();
   }, [hidden]);
 
-  useEffect(() => {
+  // An ordinary effect runs after the next frame, so a busy browser could miss an early Escape.
+  useLayoutEffect(() => {
     if (!running || hidden) return;
     // This listener runs before the editor's, so it can leave alone an Escape that closes the list of completions.
     const cancelOnEscape = (event: KeyboardEvent) => {
