@@ -108,7 +108,7 @@ func TestVanishDuringCopy(t *testing.T) {
 	require.NoError(t, c.Close())
 	require.Eventually(t, func() bool {
 		return count(t, s.Connect(t), "SELECT count(*) FROM m") == 0
-	}, 5*time.Second, 100*time.Millisecond)
+	}, time.Minute, 100*time.Millisecond)
 	require.Less(t, s.MaxRSS(t), int64(memoryMax))
 }
 

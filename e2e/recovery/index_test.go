@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // TestIndexBesideWriters makes indexes of each kind concurrently, while clients insert, change, move and delete rows,
@@ -92,7 +94,8 @@ func TestKillDuringIndex(t *testing.T) {
 		c = s.Connect(t)
 		require.Eventually(t, func() bool { return count(t, c, "SELECT count(*) FROM pg_index WHERE NOT indisvalid") == 0 }, 2*time.Minute, 20*time.Millisecond)
 		require.Equal(t, x.stays, count(t, c, "SELECT count(*) FROM pg_class WHERE relname = $1", x.column))
-		require.Zero(t, count(t, c, "SELECT count(*) FROM pg_stat_progress_create_index"))
+		// The build leaves this view only after it has changed the catalog.
+		fastitest.AwaitValue(t, s.DSN(), "SELECT count(*) FROM pg_stat_progress_create_index", "0")
 	}
 	s.Stop(t)
 	out, err := runCheck(t, s.dir)

@@ -123,12 +123,16 @@ func TestShutdown(t *testing.T) {
 	idle, busy := s.Connect(t), s.Connect(t)
 	_, err := busy.Exec(t.Context(), "CREATE TABLE n (i int8 PRIMARY KEY); INSERT INTO n SELECT g FROM generate_series(1, 1500) g")
 	require.NoError(t, err)
+	// The statement waits for a lock of the idle session, so it is still running when the shutdown
+	// ends that session.
+	_, err = idle.Exec(t.Context(), "SELECT pg_advisory_lock(1)")
+	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := busy.Exec(t.Context(), "SELECT count(*) FROM n a, n b WHERE a.i + b.i = -1")
+		_, err := busy.Exec(t.Context(), "SELECT pg_advisory_xact_lock(1), count(*) FROM n a, n b WHERE a.i + b.i = -1")
 		done <- err
 	}()
-	time.Sleep(50 * time.Millisecond)
+	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted", "1")
 	s.Stop(t)
 	require.NoError(t, <-done, "a running statement is finished first")
 	var pg *pgconn.PgError
@@ -160,14 +164,16 @@ func TestSecondSignal(t *testing.T) {
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE n (i int8 PRIMARY KEY); INSERT INTO n SELECT g FROM generate_series(1, 4000) g")
 	require.NoError(t, err)
+	state := fmt.Sprint("SELECT state FROM pg_stat_activity WHERE query LIKE 'SELECT count%' AND pid = ", c.PgConn().PID())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_, _ = c.Exec(context.Background(), "SELECT count(*) FROM n a, n b, n c WHERE a.i + b.i + c.i = -1")
 	}()
-	time.Sleep(100 * time.Millisecond)
+	fastitest.AwaitValue(t, s.DSN(), state, "active")
 	require.NoError(t, s.Signal(syscall.SIGTERM))
-	time.Sleep(200 * time.Millisecond)
+	// The kernel would merge the two signals if the first were still pending.
+	require.Eventually(t, func() bool { return strings.Contains(s.Log(), "msg=stopping") }, time.Minute, 10*time.Millisecond)
 	require.NoError(t, s.Signal(syscall.SIGTERM))
 	err = s.Wait(8 * time.Second) // below the 10 s that a drain may take
 	require.Error(t, err)

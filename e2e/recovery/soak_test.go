@@ -44,6 +44,8 @@ func TestSoak(t *testing.T) {
 	exec(setup, schema)
 	exec(setup, `INSERT INTO events SELECT i, timestamptz '2026-01-01' + i * interval '1 s', 'event ' || i FROM generate_series(1, $1::int) i`, soakEvents)
 
+	// The end of ctx does not interrupt statements. An abandoned write could still commit between the
+	// copy of a table and its checksum below.
 	ctx, cancel := context.WithTimeout(t.Context(), *soakFlag)
 	defer cancel()
 	var mu sync.Mutex
@@ -62,7 +64,7 @@ func TestSoak(t *testing.T) {
 			mu.Lock()
 			at := hours
 			mu.Unlock()
-			_, err := c.Exec(ctx, `INSERT INTO readings SELECT $1::timestamptz + i / 100 * interval '2 min', 'host_' || i % 100, i * 7919 % 1000, round((random() * 100)::numeric, 2)::float8, round((random() * 10)::numeric, 1)::float8
+			_, err := c.Exec(t.Context(), `INSERT INTO readings SELECT $1::timestamptz + i / 100 * interval '2 min', 'host_' || i % 100, i * 7919 % 1000, round((random() * 100)::numeric, 2)::float8, round((random() * 10)::numeric, 1)::float8
 				FROM generate_series(0, $2::int - 1) i`, hourAt(at), soakHour)
 			if err == nil {
 				mu.Lock()
@@ -79,7 +81,7 @@ func TestSoak(t *testing.T) {
 			if at <= 0 {
 				return nil
 			}
-			_, err := c.Exec(ctx, `SELECT drop_chunks('readings', older_than => $1::timestamptz)`, hourAt(at))
+			_, err := c.Exec(t.Context(), `SELECT drop_chunks('readings', older_than => $1::timestamptz)`, hourAt(at))
 			if sqlstate(err) == "55P03" { // it would have kept writers waiting
 				return nil
 			}
@@ -87,29 +89,29 @@ func TestSoak(t *testing.T) {
 		},
 		"change": func(c *pgx.Conn) error {
 			from, to := window(2)
-			_, err := c.Exec(ctx, `UPDATE readings SET a = a + 1, b = b + 0.5 WHERE ts >= $1::timestamptz AND ts < $2::timestamptz AND host = $3`, from, to, fmt.Sprint("host_", rand.IntN(100)))
+			_, err := c.Exec(t.Context(), `UPDATE readings SET a = a + 1, b = b + 0.5 WHERE ts >= $1::timestamptz AND ts < $2::timestamptz AND host = $3`, from, to, fmt.Sprint("host_", rand.IntN(100)))
 			return err
 		},
 		"remove": func(c *pgx.Conn) error {
 			from, to := window(1)
-			_, err := c.Exec(ctx, `DELETE FROM readings WHERE ts >= $1::timestamptz AND ts < $2::timestamptz AND host = $3`, from, to, fmt.Sprint("host_", rand.IntN(100)))
+			_, err := c.Exec(t.Context(), `DELETE FROM readings WHERE ts >= $1::timestamptz AND ts < $2::timestamptz AND host = $3`, from, to, fmt.Sprint("host_", rand.IntN(100)))
 			return err
 		},
 		"events": func(c *pgx.Conn) error {
 			id := 1 + rand.IntN(soakEvents)
-			if _, err := c.Exec(ctx, `DELETE FROM events WHERE id = $1`, id); err != nil {
+			if _, err := c.Exec(t.Context(), `DELETE FROM events WHERE id = $1`, id); err != nil {
 				return err
 			}
-			if _, err := c.Exec(ctx, `INSERT INTO events VALUES ($1, now(), 'event ' || $1::int) ON CONFLICT (id) DO NOTHING`, id); err != nil {
+			if _, err := c.Exec(t.Context(), `INSERT INTO events VALUES ($1, now(), 'event ' || $1::int) ON CONFLICT (id) DO NOTHING`, id); err != nil {
 				return err
 			}
-			_, err := c.Exec(ctx, `UPDATE events SET due = due + interval '1 min' WHERE id = $1`, 1+rand.IntN(soakEvents))
+			_, err := c.Exec(t.Context(), `UPDATE events SET due = due + interval '1 min' WHERE id = $1`, 1+rand.IntN(soakEvents))
 			return err
 		},
 		"query": func(c *pgx.Conn) error {
 			from, to := window(20)
 			var n, sum int64
-			return c.QueryRow(ctx, `SELECT count(*), coalesce(sum(n), 0) FROM (SELECT host, count(*) n FROM readings WHERE ts >= $1::timestamptz AND ts < $2::timestamptz GROUP BY host) x`, from, to).Scan(&n, &sum)
+			return c.QueryRow(t.Context(), `SELECT count(*), coalesce(sum(n), 0) FROM (SELECT host, count(*) n FROM readings WHERE ts >= $1::timestamptz AND ts < $2::timestamptz GROUP BY host) x`, from, to).Scan(&n, &sum)
 		},
 	}
 	var wg sync.WaitGroup
@@ -119,7 +121,7 @@ func TestSoak(t *testing.T) {
 		wg.Go(func() {
 			n := 0
 			for ; ctx.Err() == nil; n++ {
-				if err := step(c); err != nil && ctx.Err() == nil {
+				if err := step(c); err != nil {
 					t.Errorf("%s: %v", name, err)
 					cancel()
 				}

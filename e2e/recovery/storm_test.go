@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -87,12 +88,25 @@ func (c trio) strike(t *testing.T) {
 // storm lets clients work on s for a while, each over and over on a connection of its own, and
 // strikes about once per interval. At the end it interrupts the clients, so their last writes can still commit after it
 // returns. A check that compares two things must read both from one snapshot.
+//
+// Strikes can block all work for the whole length, so storm returns only when every client has completed a step.
 func storm(t *testing.T, s place, length, interval time.Duration, clients ...work) {
 	t.Helper()
 	dsn := s.DSN()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wait sync.WaitGroup
-	for _, f := range clients {
+	defer wait.Wait()
+	defer cancel()
+	var succeeded atomic.Int64 // clients that have completed a step
+	for _, step := range clients {
+		noteSuccess := sync.OnceFunc(func() { succeeded.Add(1) })
+		f := func(ctx context.Context, c *pgx.Conn) error {
+			err := step(ctx, c)
+			if err == nil {
+				noteSuccess()
+			}
+			return err
+		}
 		wait.Go(func() {
 			for ctx.Err() == nil {
 				if err := session(ctx, dsn, f); err != nil {
@@ -107,8 +121,8 @@ func storm(t *testing.T, s place, length, interval time.Duration, clients ...wor
 		time.Sleep(interval/2 + rand.N(interval))
 		s.strike(t)
 	}
-	cancel()
-	wait.Wait()
+	require.Eventually(t, func() bool { return succeeded.Load() == int64(len(clients)) || t.Failed() },
+		2*time.Minute, time.Millisecond, "a client never completes a step")
 }
 
 // session lets a client work until its connection ends, and returns the error that is the

@@ -36,7 +36,7 @@ func TestTemporaryTables(t *testing.T) {
 			require.NoError(t, second.Close(ctx))
 		}
 		c := s.Connect(t)
-		require.Eventually(t, func() bool { return count(t, c, left) == 0 }, 10*time.Second, 20*time.Millisecond)
+		require.Eventually(t, func() bool { return count(t, c, left) == 0 }, time.Minute, 20*time.Millisecond)
 		require.Zero(t, count(t, c, "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pg\\_temp\\_%'"))
 	}
 	s.Stop(t)

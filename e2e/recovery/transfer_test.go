@@ -156,7 +156,7 @@ func testRivals(t *testing.T, s place) {
 		return true
 	})
 	for word := range words {
-		if n := count(t, c, "SELECT n FROM word WHERE w = $1", word); !tallies[word].holds(n) {
+		if n := count(t, c, "SELECT coalesce((SELECT n FROM word WHERE w = $1), 0)", word); !tallies[word].holds(n) {
 			t.Errorf("%d is counted %d times, but clients know of %+v", word, n, &tallies[word])
 		}
 	}
