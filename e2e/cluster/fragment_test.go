@@ -45,6 +45,19 @@ func (c *fragmentCluster) growth(t *testing.T, metric, sql string) float64 {
 	return c.gateway.Metric(t, metric) - before
 }
 
+// growthBelow is growth for a metric that should grow by less than limit. The gateway samples tables
+// in the background now and then, which can only add to the traffic. So a measurement that reaches the
+// limit is repeated a few times.
+func (c *fragmentCluster) growthBelow(t *testing.T, limit float64, metric, sql string) float64 {
+	t.Helper()
+	growth := c.growth(t, metric, sql)
+	for pause := 100 * time.Millisecond; growth >= limit && pause < 10*time.Second; pause *= 2 {
+		time.Sleep(pause)
+		growth = c.growth(t, metric, sql)
+	}
+	return growth
+}
+
 var sitePattern = regexp.MustCompile(`Node (\d+): rows=(\d+) bytes=[1-9]\d* time=\d`)
 
 // sites returns how many rows each node sent, by EXPLAIN ANALYZE.
@@ -100,14 +113,14 @@ func (c *fragmentCluster) testBytes(t *testing.T) {
 		"SELECT * FROM reading WHERE n % 50000 = 0",
 		"SELECT DISTINCT ON (host) * FROM reading ORDER BY host, load, n",
 	} {
-		require.Less(t, c.growth(t, fastitest.StreamBytes, "SET fasti.pushdown = on; "+sql), 16384.0, sql)
+		require.Less(t, c.growthBelow(t, 16384, fastitest.StreamBytes, "SET fasti.pushdown = on; "+sql), 16384.0, sql)
 		require.Greater(t, c.growth(t, fastitest.StreamBytes, "SET fasti.pushdown = off; "+sql), float64(readingRows), sql)
 	}
 	c.lines(t, "RESET fasti.pushdown")
-	require.Equal(t, 3, int(c.growth(t, fastitest.Streams, "SELECT count(*) FROM reading")))
+	require.Equal(t, 3, int(c.growthBelow(t, 4, fastitest.Streams, "SELECT count(*) FROM reading")))
 	for day := 1; day < 30; day++ {
 		hour := fmt.Sprintf("SELECT count(*) FROM reading WHERE ts >= '2024-01-%02d 23:30Z' AND ts < '2024-01-%02d 00:30Z'", day, day+1)
-		require.Contains(t, []float64{1, 2}, c.growth(t, fastitest.Streams, hour), "nodes asked for one hour")
+		require.Contains(t, []float64{1, 2}, c.growthBelow(t, 3, fastitest.Streams, hour), "nodes asked for one hour")
 	}
 }
 
@@ -234,7 +247,7 @@ func (c *fragmentCluster) testTimeout(t *testing.T) {
 // A node is killed while it runs fragments. A statement whose client has rows already fails, and one
 // whose client has seen nothing runs again.
 func (c *fragmentCluster) testFails(t *testing.T) {
-	victim := c.Nodes[2]
+	victim := c.Nodes[(c.Manager(t)+2)%3] // the manager would take the advisory lock below with it
 	// Each site has far more bytes to send than the network holds, so none can finish meanwhile.
 	const wide = "SELECT n, repeat(host, 150) AS filler FROM reading"
 	rows, err := c.gateway.Connect(t).Query(t.Context(), wide)

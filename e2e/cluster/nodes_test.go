@@ -67,9 +67,10 @@ func TestDecommission(t *testing.T) {
 	first, gateway := c.Nodes[0], c.Nodes[4]
 	const parts = "SELECT string_agg(metadata, ' ' ORDER BY node_id) FROM fasti.nodes"
 	fastitest.AwaitValue(t, gateway.DSN(), parts, "voter voter voter client client")
-	_, err := gateway.Connect(t).Exec(t.Context(), `CREATE TABLE k (k int PRIMARY KEY) WITH (partitions = 8, partition_by = 'k');
-		INSERT INTO k SELECT generate_series(1, 1000)`)
-	require.NoError(t, err)
+	// Leaders may still be moving, and the server retries only statements that are sent one by one.
+	db := client{t, gateway.Connect(t)}
+	db.run("CREATE TABLE k (k int PRIMARY KEY) WITH (partitions = 8, partition_by = 'k')")
+	db.run("INSERT INTO k SELECT generate_series(1, 1000)")
 
 	out := nodeCommand(t, first, "decommission", "1")
 	require.Regexp(t, `(?s)^node 1: \d+ of \d+ replicas moved\n.*node 1 is decommissioned$`, out)

@@ -74,6 +74,9 @@ func TestNotifications(t *testing.T) {
 	bystander := client{t, second.Connect(t)}
 	manager.Kill()
 	requireDisconnected(t, listeners)
+	for _, n := range []*fastitest.ClusterNode{second, third} {
+		fastitest.AwaitValue(t, n.DSN(), "SELECT 1", "1") // logins fail with 57P03 during a long election
+	}
 	exchangeNotifications(t, listenOn(t, second, third), second, third)
 	bystander.run("SET application_name = 'alive'")
 }

@@ -26,7 +26,8 @@ var replicaPattern = regexp.MustCompile(`node (\d+): `)
 
 // awaitBalanced waits until every data group has three voters on the given nodes, there are enough
 // groups for these nodes, and their numbers of leaders differ by at most one. If the nodes have
-// zones, each group must be in three of them.
+// zones, each group must be in three of them. The nodes of one zone, or all nodes without zones, must
+// have about as many replicas as each other, because until then the balancer goes on moving them.
 func awaitBalanced(t *testing.T, dsn string, zones map[int]string) {
 	t.Helper()
 	retry(t, func(c require.TestingT) {
@@ -46,7 +47,6 @@ func awaitBalanced(t *testing.T, dsn string, zones map[int]string) {
 		for id := range zones {
 			leads[id], holds[id] = 0, 0
 		}
-		zoned := false
 		for _, g := range groups {
 			require.NotRegexp(c, "learner|dead", g.Replicas)
 			replicas, domains := replicaPattern.FindAllStringSubmatch(g.Replicas, -1), map[string]bool{}
@@ -57,7 +57,7 @@ func awaitBalanced(t *testing.T, dsn string, zones map[int]string) {
 				if zones[id] == "" {
 					domains[match[1]] = true
 				} else {
-					domains[zones[id]], zoned = true, true
+					domains[zones[id]] = true
 				}
 			}
 			require.True(c, len(replicas) == 3 && len(domains) == 3, g.Replicas)
@@ -65,7 +65,11 @@ func awaitBalanced(t *testing.T, dsn string, zones map[int]string) {
 			leads[g.Leader]++
 		}
 		require.LessOrEqual(c, spread(leads), 1, "leaders by node: %v", leads)
-		require.True(c, zoned || spread(holds) <= 1, "replicas by node: %v", holds)
+		for a := range zones {
+			for b := range zones {
+				require.True(c, zones[a] != zones[b] || holds[a]-holds[b] <= 1, "replicas by node: %v", holds)
+			}
+		}
 	})
 }
 
@@ -106,6 +110,10 @@ func TestPlacement(t *testing.T) {
 		require.NoError(t, err)
 		return values
 	}
+
+	// Shards are placed by the leaders that the nodes have published, which lag behind a handover.
+	// ANALYZE makes every node publish now.
+	exec("ANALYZE")
 
 	// Different regular tables are led by different nodes, unless a foreign key ties them.
 	for i := range len(zones) {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -204,11 +205,15 @@ func TestRecoverLearner(t *testing.T) {
 	awaitLog(t, second.Server, "this node stores the metadata")
 	db.run(`CREATE TABLE m (ts timestamptz NOT NULL, v int) WITH (origin = '2024-01-01');
 		INSERT INTO m SELECT '2024-05-01Z'::timestamptz + g * interval '1 hour', g FROM generate_series(1, 100) g`)
-	// A learner may be behind. The second node's own statements wait for its copy of the metadata.
+	require.Equal(t, "100", client{t, second.Connect(t)}.run("SELECT count(*) FROM m"))
+	// A learner of the metadata store may be behind, and no query shows that, because its node reads
+	// from the voter. So wait until its log has a change that was made after the rows.
+	const marker = "the learner has caught up"
 	retry(t, func(c require.TestingT) {
-		rows, err := client{t, second.Connect(t)}.try("SELECT count(*) FROM m")
+		db.run("COMMENT ON TABLE m IS '%s at %d'", marker, time.Now().UnixNano())
+		logs, err := filepath.Glob(filepath.Join(second.Dir, "etcd", "member", "wal", "*.wal"))
 		require.NoError(c, err)
-		require.Equal(c, "100", rows)
+		require.True(c, slices.ContainsFunc(logs, func(path string) bool { return strings.Contains(readFile(t, path), marker) }), logs)
 	})
 	fastitest.AwaitValue(t, first.DSN(), copied, "t")
 	for _, n := range c.Nodes {
@@ -256,7 +261,8 @@ func TestRecoverFromSeveral(t *testing.T) {
 	})
 	db.run("SELECT setval('events_id_seq', 5000000)")
 	db.run(insert, 301, 330)
-	db.run("CREATE TABLE late (k int PRIMARY KEY) WITH (partitions = 16, partition_by = 'k'); INSERT INTO late SELECT generate_series(1, 200)")
+	db.run("CREATE TABLE late (k int PRIMARY KEY) WITH (partitions = 16, partition_by = 'k')")
+	db.run("INSERT INTO late SELECT generate_series(1, 200)")
 	const everything = "SELECT count(*), sum(v), sum(id), max(ts), (SELECT sum(total) FROM weekly), (SELECT sum(k) FROM late) FROM events"
 	want := db.run(everything)
 	for _, n := range c.Nodes {

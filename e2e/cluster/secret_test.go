@@ -86,7 +86,7 @@ func TestRotateSecret(t *testing.T) {
 	// This node's flags still have the old token.
 	c.Nodes[2].Stop(t)
 	c.Nodes[2].Restart(t)
-	require.Contains(t, c.Nodes[2].Log(), "ignoring --token")
+	awaitLog(t, c.Nodes[2].Server, "ignoring --token")
 	fastitest.AwaitValue(t, c.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN(), "SELECT count(*) FROM fasti.nodes", "4")
 
 	// The salts of missing roles stay as they were, also on the node that has joined since.

@@ -91,6 +91,7 @@ func requireState(t *testing.T, state string, err error) {
 // gateway, so it has no replica of any group.
 func TestSessions(t *testing.T) {
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
+	fastitest.AwaitLeaders(t, c.DSN(), 3) // a leader that moves would fail open transactions
 	t.Run("sequences", func(t *testing.T) { testSequences(t, c) })
 	t.Run("transaction IDs", func(t *testing.T) { testTransactionIDs(t, c) })
 	t.Run("cancel", func(t *testing.T) { testCancel(t, c) })

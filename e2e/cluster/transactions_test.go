@@ -82,13 +82,17 @@ func testFrozenCoordinator(t *testing.T, c *fastitest.Cluster) {
 	_, err = frozen.try("COMMIT")
 	require.Error(t, err)
 	fastitest.AwaitValue(t, c.Nodes[at].DSN(), "SELECT sum(v)::text FROM f", "1")
+	// A dead coordinator still serves reads until its node replaces it and ends its sessions. It
+	// cannot write, so this keeps the next test from connecting to it.
+	fastitest.AwaitValue(t, c.Nodes[at].DSN(), "UPDATE f SET v = 2 WHERE k = 1 RETURNING v", "2")
 }
 
 func testKilledCoordinator(t *testing.T, c *fastitest.Cluster) {
 	all := connectAll(t, c)
 	at := (c.Manager(t) + 1) % len(all)
 	victim, other := all[at], all[(at+1)%len(all)]
-	victim.run("CREATE TABLE locked (k int); CREATE TEMP TABLE scratch AS SELECT 1 k")
+	victim.run("CREATE TABLE locked (k int)")
+	victim.run("CREATE TEMP TABLE scratch AS SELECT 1 k")
 	victim.run("BEGIN; LOCK TABLE locked; INSERT INTO locked VALUES (1); CREATE TABLE draft AS SELECT 1 k")
 	c.Nodes[at].Kill()
 	other.run("INSERT INTO locked VALUES (2)")
