@@ -117,8 +117,12 @@ func Open(o Options) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	if o.CheckCompactionSpace != nil {
+		automatic, err := findAutomaticCompactions(s.db)
+		if err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
 		comparer := cmp.Or(p.Comparer, pebble.DefaultComparer)
-		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer) })
+		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer, automatic) })
 	}
 	return s, nil
 }
