@@ -39,10 +39,12 @@ type compactionGuard struct {
 	resumeAt time.Time
 	// manual has the cancel function of each running call of runManual.
 	manual map[context.Context]context.CancelCauseFunc
+	// reclaimedAt is when Store.Reclaim last called wake.
+	reclaimedAt time.Time
 
-	// abandoned wakes applyDeletionsWhenFull, and background waits for it.
-	abandoned  chan struct{}
-	background sync.WaitGroup
+	// deletionsDue wakes applyDeletionsWhenFull, and background waits for it.
+	deletionsDue chan struct{}
+	background   sync.WaitGroup
 	// applyingDeletions exempts the compactions of Store.applyDeletions from the pause.
 	applyingDeletions atomic.Bool
 }
@@ -56,8 +58,13 @@ func (g *compactionGuard) abandon(err error) {
 	for _, cancel := range g.manual {
 		cancel(err)
 	}
+	g.wake()
+}
+
+// wake makes applyDeletionsWhenFull call applyDeletions.
+func (g *compactionGuard) wake() {
 	select {
-	case g.abandoned <- struct{}{}:
+	case g.deletionsDue <- struct{}{}:
 	default:
 	}
 }

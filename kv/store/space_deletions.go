@@ -9,8 +9,28 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// applyDeletionsWhenFull calls applyDeletions after each abandoned compaction, until the store
-// closes. That uses the pause, in which no large automatic compaction could run anyway.
+// Reclaim begins to free the space of deleted data. Call it every few seconds while the disk is
+// nearly full. A flush is enough for data in the lower levels. Data in level 0 needs a compaction,
+// which Pebble starts only after more writes, and a nearly full disk refuses those.
+func (s *Store) Reclaim() error {
+	if _, err := s.FlushAsync(); err != nil {
+		return err
+	}
+	if s.db.Metrics().Compact.NumInProgress > 0 {
+		return nil // if that compaction is abandoned, the deletions are applied too
+	}
+	g := &s.compactions
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if now := time.Now(); now.After(g.resumeAt) && now.Sub(g.reclaimedAt) >= compactionPause {
+		g.reclaimedAt = now
+		g.wake()
+	}
+	return nil
+}
+
+// applyDeletionsWhenFull calls applyDeletions for Reclaim and after each abandoned compaction, until
+// the store closes. No large automatic compaction could run in the pause that follows the latter.
 func (s *Store) applyDeletionsWhenFull(comparer *pebble.Comparer, automatic automaticCompactions) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -20,7 +40,7 @@ func (s *Store) applyDeletionsWhenFull(comparer *pebble.Comparer, automatic auto
 	})
 	for {
 		select {
-		case <-s.compactions.abandoned:
+		case <-s.compactions.deletionsDue:
 		case <-ctx.Done():
 			return
 		}
@@ -28,7 +48,7 @@ func (s *Store) applyDeletionsWhenFull(comparer *pebble.Comparer, automatic auto
 		// Its own abandoned compactions must not lead to another call, or automatic compactions
 		// would never get their turn.
 		select {
-		case <-s.compactions.abandoned:
+		case <-s.compactions.deletionsDue:
 		default:
 		}
 	}

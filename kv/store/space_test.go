@@ -230,3 +230,19 @@ func TestDeletionBesideOneThatDoesNotFit(t *testing.T) {
 		require.Equal(t, 2*fillKeys, countKeys(t, s.Reader()))
 	})
 }
+
+// Reclaim frees deleted data in level 0 although too few files overlap for an automatic compaction.
+func TestReclaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openFullStore(t, Data)
+		s.fill(1, 2)
+		s.deleteAllButFirst(1)
+		time.Sleep(compactionPause)
+		require.Greater(t, s.tableBytes(), 2*fillBytes)
+
+		require.NoError(t, s.Reclaim())
+		time.Sleep(compactionPause)
+		require.Less(t, s.tableBytes(), fillValue)
+		require.Equal(t, 1, countKeys(t, s.Reader()))
+	})
+}

@@ -100,7 +100,7 @@ func Open(o Options) (*Store, error) {
 	if o.CheckCompactionSpace != nil {
 		// This wrapper is the outermost, because its pauses must not count as stalls of the disk.
 		p.FS = compactionFS{p.FS, s}
-		s.compactions.abandoned = make(chan struct{}, 1)
+		s.compactions.deletionsDue = make(chan struct{}, 1)
 	}
 	if _, ok := s.fs.(*overlay); ok {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
