@@ -42,8 +42,8 @@ func (s *Store) listener() *pebble.EventListener {
 		if s.kind == Data && pebble.IsCorruptionError(err) {
 			return // a compaction has met what DataCorruption tells of: its tables stay
 		}
-		// A compaction gives way to an excise or a Close; that is no failure.
-		if errors.Is(err, pebble.ErrCancelledCompaction) || s.closed.Load() {
+		// A compaction gives way to an excise, a Close or a full disk; that is no failure.
+		if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, errAbandoned) || s.closed.Load() {
 			return
 		}
 		s.fail(fmt.Errorf("background: %w", err))

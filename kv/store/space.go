@@ -37,15 +37,13 @@ var errAbandoned = errors.New("abandoned a compaction")
 type compactionGuard struct {
 	mu       sync.Mutex
 	resumeAt time.Time
-	// manual has the cancel function of each running call of runManual.
+	// manual has the cancel function of each running call of Store.Compact.
 	manual map[context.Context]context.CancelCauseFunc
-	// reclaimedAt is when Store.Reclaim last called wake.
-	reclaimedAt time.Time
 
-	// deletionsDue wakes applyDeletionsWhenFull, and background waits for it.
-	deletionsDue chan struct{}
-	background   sync.WaitGroup
-	// applyingDeletions exempts the compactions of Store.applyDeletions from the pause.
+	// abandoned wakes applyDeletionsWhenFull, and background waits for it.
+	abandoned  chan struct{}
+	background sync.WaitGroup
+	// applyingDeletions is set while Store.applyDeletions runs.
 	applyingDeletions atomic.Bool
 }
 
@@ -58,13 +56,8 @@ func (g *compactionGuard) abandon(err error) {
 	for _, cancel := range g.manual {
 		cancel(err)
 	}
-	g.wake()
-}
-
-// wake makes applyDeletionsWhenFull call applyDeletions.
-func (g *compactionGuard) wake() {
 	select {
-	case g.deletionsDue <- struct{}{}:
+	case g.abandoned <- struct{}{}:
 	default:
 	}
 }
@@ -133,11 +126,13 @@ func (f *compactionFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// admitCompaction returns nil if a compaction may write more. Its error is Pebble's own for a
+// admitCompaction returns nil if a compaction may write more. Its usual error is Pebble's own for a
 // cancellation, because after any other error Pebble's automatic compactions avoid the same keys for
-// 30 seconds, even if they are deleted meanwhile.
+// 30 seconds, even if they are deleted meanwhile. Only applyDeletions needs that, because its manual
+// compactions would otherwise never get a turn.
 func (s *Store) admitCompaction() error {
-	if pause := s.compactions.remainingPause(); pause > 0 && !s.compactions.applyingDeletions.Load() {
+	applyingDeletions := s.compactions.applyingDeletions.Load()
+	if pause := s.compactions.remainingPause(); pause > 0 && !applyingDeletions {
 		select {
 		case <-time.After(min(pause, repickEvery)):
 		case <-s.closing:
@@ -153,6 +148,10 @@ func (s *Store) admitCompaction() error {
 	if s.opts.Logger != nil {
 		s.opts.Logger.Warn("postponed a compaction that does not fit on the disk; delete data or enlarge the disk",
 			slog.String("store", s.kind.String()))
+	}
+	if applyingDeletions {
+		time.Sleep(repickEvery) // there is no other pause before the next compaction
+		return err
 	}
 	return pebble.ErrCancelledCompaction
 }

@@ -100,7 +100,7 @@ func Open(o Options) (*Store, error) {
 	if o.CheckCompactionSpace != nil {
 		// This wrapper is the outermost, because its pauses must not count as stalls of the disk.
 		p.FS = compactionFS{p.FS, s}
-		s.compactions.deletionsDue = make(chan struct{}, 1)
+		s.compactions.abandoned = make(chan struct{}, 1)
 	}
 	if _, ok := s.fs.(*overlay); ok {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
@@ -117,12 +117,8 @@ func Open(o Options) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	if o.CheckCompactionSpace != nil {
-		automatic, err := findAutomaticCompactions(s.db)
-		if err != nil {
-			return nil, errors.Join(err, s.Close())
-		}
 		comparer := cmp.Or(p.Comparer, pebble.DefaultComparer)
-		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer, automatic) })
+		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer) })
 	}
 	return s, nil
 }

@@ -65,13 +65,13 @@ func (h *health) setStores(stores ...*store.Store) {
 	h.stores = stores
 }
 
-// reclaim has the stores give back space: that of deleted data, and that of the logs, which
-// can be truncated only after a flush.
+// reclaim has the stores give back space: what was deleted goes from the disk, and logs can
+// be cut, behind a flush alone.
 func (h *health) reclaim(log *slog.Logger) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.stores {
-		if err := s.Reclaim(); err != nil {
+		if _, err := s.FlushAsync(); err != nil {
 			log.Warn("failed to flush a store", slog.Any("store", s.Kind()), slog.Any("error", err))
 		}
 	}
