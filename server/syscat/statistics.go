@@ -53,7 +53,7 @@ func shows(view, namespace string) bool {
 }
 
 func (r *Reader) tableStatisticRows(e *emitter) error {
-	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{})
+	usage, err := r.committedUsage(0)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,17 @@ func (r *Reader) buildRows(e *emitter) error {
 	return nil
 }
 
-// liveRows counts the rows of a storage.
+// committedUsage returns the figures of a storage, or of all for 0. It waits for the commits that
+// have been acknowledged, because a group may apply its part of one a little later.
+func (r *Reader) committedUsage(storage schema.TableID) (monitor.Usage, error) {
+	ts, err := r.catchUp(r.q.Go)
+	if err != nil {
+		return monitor.Usage{}, err
+	}
+	return r.monitor.Usage(r.q.Go, monitor.Query{Storage: storage, After: ts})
+}
+
+// liveRows counts the rows of a storage, without waiting for commits.
 func (r *Reader) liveRows(storage schema.TableID) (int64, error) {
 	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{Storage: storage})
 	return usage.Tables[storage].Rows, err
@@ -159,8 +169,9 @@ func statistic(name string) code {
 			if !w.ok() || w.oid("relfilenode") == 0 {
 				return vector.IntDatum(0), nil
 			}
-			rows, err := c.liveRows(schema.TableID(w.oid("relfilenode")))
-			return vector.IntDatum(rows), err
+			storage := schema.TableID(w.oid("relfilenode"))
+			usage, err := c.committedUsage(storage)
+			return vector.IntDatum(usage.Tables[storage].Rows), err
 		}
 	case name == "pg_stat_get_tuples_inserted", name == "pg_stat_get_tuples_updated", name == "pg_stat_get_tuples_deleted":
 		return (*call).changedRows
