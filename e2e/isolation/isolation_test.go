@@ -52,12 +52,13 @@ func TestIsolation(t *testing.T) {
 				recorded = ""
 			}
 			if d.Cmd == "levels" {
-				out := ""
+				var out strings.Builder
 				for _, level := range []string{"READ COMMITTED", "REPEATABLE READ"} {
-					out += level + "\n"
-					out += play(t, dsn, strings.ReplaceAll(d.Input, ": BEGIN", ": BEGIN ISOLATION LEVEL "+level), strings.TrimPrefix(recorded, out))
+					fmt.Fprintln(&out, level)
+					script := strings.ReplaceAll(d.Input, ": BEGIN", ": BEGIN ISOLATION LEVEL "+level)
+					out.WriteString(play(t, dsn, script, strings.TrimPrefix(recorded, out.String())))
 				}
-				return out
+				return out.String()
 			}
 			return play(t, dsn, d.Input, recorded)
 		})

@@ -311,7 +311,7 @@ func TestDropRaces(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 		err := w.catalog.DropTable(t.Context(), tbl.ID)
 		if err == nil {
-			_, err = w.Cluster.DropTable(t.Context(), tbl.ID)
+			_, err = w.DropTable(t.Context(), tbl.ID)
 		}
 		dropped.Store(true)
 		wg.Wait()
