@@ -26,6 +26,11 @@ func CheckStoredCalls(before, after resolve.Options) error {
 		return nil
 	}
 	compare := func(user string, bindUser func(b *Binder) error) error {
+		if before.Check != nil {
+			if err := before.Check(); err != nil {
+				return err
+			}
+		}
 		was, err := inlinedBodies(before, bindUser)
 		if err != nil {
 			return nil //nolint:nilerr // A user that is already broken must not block the change that repairs it.

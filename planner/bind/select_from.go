@@ -96,7 +96,9 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 		s.Out = append(s.Out, b.col("ctid", types.Of(types.Tid)))
 	}
 	b.origins = append(b.origins, scanColumns{s, b.nextID - len(s.Out), s.Ordinals})
-	if len(t.Derived()) > 0 {
+	// A query does not depend on the functions in its tables' indexes, so those are left out while the
+	// binder collects the functions that the query uses.
+	if len(t.Derived()) > 0 && b.reached == nil && b.described == nil {
 		// An index whose text means nothing any more serves no query.
 		if derived, err := b.derivedOf(t, itemOf(s)); err == nil {
 			s.Derived = derived

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
@@ -96,9 +98,24 @@ func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Chang
 	if err != nil {
 		return nil, err
 	}
+	if keepsNames(before.View, c) {
+		return made, nil
+	}
 	after := before
 	after.View, after.Catalog = s.view(), tables{s.engine, s.view(), s.snapshot()}
 	return made, planner.CheckStoredCalls(before, after)
+}
+
+// keepsNames reports whether a change leaves alone everything that a function's body can name, as
+// CREATE INDEX does. Checking each of those would make the restore of many indexes take quadratic time.
+func keepsNames(before *catalog.View, c *schema.Change) bool {
+	if len(c.Objects)+len(c.Drop) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(c.Tables, func(t *schema.Table) bool {
+		old := before.TableByID(t.ID)
+		return old == nil || old.Name != t.Name || old.Namespace != t.Namespace || !reflect.DeepEqual(old.Columns, t.Columns)
+	})
 }
 
 func (d definitions) Draft(ctx context.Context, t *schema.Table) (*schema.Table, error) {
