@@ -52,7 +52,7 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # These suites are clients of separate server processes, so the race detector would see only the tests' own code.
 # e2e/clients is not among them, because it also embeds a node.
-E2E = $(addprefix %/e2e/,backup bench cluster databases differential ingest install isolation layering logictest manual recovery rollup)
+E2E = $(addprefix %/e2e/,backup bench cluster databases differential ingest install isolation layering logictest manual recovery rollup roundtrip)
 
 # Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
 SLOW = ^TestCancelWithin|^TestPickSeriesFromParts$$|$(MODELS)

@@ -18,6 +18,10 @@ import (
 // postgresBin is where Debian and Ubuntu put the programs of PostgreSQL 15.
 const postgresBin = "/usr/lib/postgresql/15/bin/"
 
+// PostgresProgram returns the path of a program of PostgreSQL 15. The one on the PATH is a script
+// that may choose another version, and takes longer to start than most commands run.
+func PostgresProgram(name string) string { return postgresBin + name }
+
 // StartPostgres starts a PostgreSQL 15 of the test's own, with the configuration
 // that initdb writes (fsync is on) and no TCP port, and returns a connection string
 // for pgx and psql. Text is ordered by bytes and has the letters of Unicode, as in

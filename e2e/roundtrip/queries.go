@@ -1,0 +1,82 @@
+package roundtrip
+
+// query yields one fact for each row. It must return no OID, because OIDs differ in a copy.
+type query struct {
+	subject string
+	keptBy  method
+	sql     string
+}
+
+const (
+	// userSchemas leaves out the built-in and the temporary schemas.
+	userSchemas = `(SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_'
+		AND nspname NOT IN ('information_schema', 'fasti', 'timescaledb_information'))`
+	userRelations = `(SELECT oid FROM pg_class WHERE relnamespace IN ` + userSchemas + `)`
+
+	// listRelations returns the relations that have rows. It gives a continuous aggregate the kind of a table.
+	listRelations = `SELECT format('%I.%I', nspname, relname), CASE WHEN view_name IS NULL THEN relkind::text ELSE 'r' END
+		FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+		LEFT JOIN timescaledb_information.continuous_aggregates ON view_schema = nspname AND view_name = relname
+		WHERE relkind IN ('r', 'm', 'v', 'S') AND n.oid IN ` + userSchemas
+)
+
+// privileges returns the expression for a sorted list of privileges. A dump keeps neither their
+// order, nor whether the default privileges were spelled out.
+func privileges(list, kind, owner string) string {
+	return sorted("coalesce(" + list + ", acldefault((" + kind + `)::"char", ` + owner + "))")
+}
+
+func sorted(list string) string {
+	return "(SELECT string_agg(item::text, ',' ORDER BY item::text) FROM unnest(" + list + ") item) AS list"
+}
+
+var clusterQueries = []query{
+	{"role", both, `SELECT rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit,
+		rolpassword, rolvaliduntil, shobj_description(oid, 'pg_authid') FROM pg_authid`},
+	{"membership", both, `SELECT roleid::regrole, member::regrole, admin_option FROM pg_auth_members`},
+	{"database", both, `SELECT datname, datdba::regrole, datistemplate, datconnlimit, ` + privileges("datacl", "'d'", "datdba") + `
+		FROM pg_database WHERE datallowconn`},
+	{"setting", both, `SELECT datname, setrole::regrole, unnest(setconfig) FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase`},
+}
+
+var databaseQueries = []query{
+	{"schema", both, `SELECT nspname, nspowner::regrole, ` + privileges("nspacl", "'n'", "nspowner") + `
+		FROM pg_namespace WHERE oid IN ` + userSchemas},
+	{"relation", both, `SELECT oid::regclass, relkind, relowner::regrole, relrowsecurity, relforcerowsecurity,
+		` + privileges("relacl", "CASE relkind WHEN 'S' THEN 's' ELSE 'r' END", "relowner") + `
+		FROM pg_class WHERE relnamespace IN ` + userSchemas},
+	{"option", both, `SELECT oid::regclass, unnest(reloptions) FROM pg_class WHERE relkind <> 'r' AND relnamespace IN ` + userSchemas},
+	// A dump leaves out dropped columns, so the position of a column is its rank and not its attnum.
+	{"column", both, `SELECT attrelid::regclass, attname, rank() OVER (PARTITION BY attrelid ORDER BY attnum),
+		format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid), ` + sorted("attacl") + `
+		FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+		WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'i' AND relnamespace IN ` + userSchemas},
+	{"constraint", both, `SELECT conrelid::regclass, contypid::regtype, conname, pg_get_constraintdef(oid)
+		FROM pg_constraint WHERE connamespace IN ` + userSchemas},
+	{"index", both, `SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid IN ` + userRelations},
+	{"view", both, `SELECT oid::regclass, pg_get_viewdef(oid) FROM pg_class WHERE relkind IN ('v', 'm') AND relnamespace IN ` + userSchemas},
+	{"sequence", both, `SELECT seqrelid::regclass, seqtypid::regtype, seqstart, seqincrement, seqmin, seqmax, seqcache, seqcycle
+		FROM pg_sequence WHERE seqrelid IN ` + userRelations},
+	{"type", both, `SELECT oid::regtype, typtype, typowner::regrole, typbasetype::regtype, typtypmod, typnotnull, typdefault,
+		` + privileges("typacl", "'T'", "typowner") + ` FROM pg_type WHERE typcategory <> 'A' AND typnamespace IN ` + userSchemas},
+	{"enum", both, `SELECT enumtypid::regtype, array_agg(enumlabel::text ORDER BY enumsortorder)
+		FROM pg_enum JOIN pg_type t ON t.oid = enumtypid WHERE typnamespace IN ` + userSchemas + ` GROUP BY enumtypid`},
+	{"function", both, `SELECT pg_get_functiondef(oid), proowner::regrole, ` + privileges("proacl", "'f'", "proowner") + `
+		FROM pg_proc WHERE pronamespace IN ` + userSchemas},
+	{"trigger", both, `SELECT pg_get_triggerdef(oid), tgenabled FROM pg_trigger WHERE tgrelid IN ` + userRelations},
+	{"policy", both, `SELECT schemaname, tablename, policyname, permissive, cmd, qual, with_check, ` + sorted("roles") + `
+		FROM pg_policies WHERE schemaname !~ '^pg_'`},
+	{"default privileges", both, `SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclobjtype, ` + sorted("defaclacl") + `
+		FROM pg_default_acl`},
+	{"comment", both, `SELECT classoid::regclass, c.oid::regclass, description
+		FROM pg_description LEFT JOIN pg_class c ON c.oid = objoid AND classoid = 'pg_class'::regclass
+		WHERE objoid >= 16384 AND classoid <> 'pg_namespace'::regclass AND relpersistence IS DISTINCT FROM 't'`},
+	{"table options", both, `SELECT table_schema, table_name, time_column, slice, max_rows, partitions, partition_by, order_by, primary_key,
+		retention, gc_ttl, due_column, due_by, due_unit, ttl_column, ttl_unit FROM fasti.tables WHERE table_schema !~ '^pg_'`},
+	// An origin that nobody chose is the time of creation. Only a chosen one is among the options.
+	{"table option", both, `SELECT oid::regclass, item FROM pg_class, unnest(reloptions) item
+		WHERE item ~ '^(origin|time_unit|retention_paused)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
+	{"hypertable", both, `SELECT hypertable_schema, hypertable_name FROM timescaledb_information.hypertables WHERE hypertable_schema !~ '^pg_'`},
+	{"job", backup, `SELECT hypertable_schema, hypertable_name, proc_name, scheduled, schedule_interval, max_retries,
+		config - 'hypertable_id' - 'mat_hypertable_id' AS config FROM timescaledb_information.jobs WHERE hypertable_schema !~ '^pg_'`},
+}
