@@ -29,7 +29,7 @@ func Open(location string, o S3Options) (Place, error) {
 	case !isURL:
 		return directory(location), nil
 	case scheme == "s3":
-		return openS3(rest, o)
+		return openS3(rest, o, defaultPatience())
 	}
 	return nil, fmt.Errorf("%s:// is not supported; use a directory or s3://BUCKET/PREFIX", scheme)
 }

@@ -28,9 +28,10 @@ type bucket struct {
 	client       *minio.Client
 	transport    *http.Transport
 	name, prefix string
+	patience     patience
 }
 
-func openS3(path string, o S3Options) (Place, error) {
+func openS3(path string, o S3Options, p patience) (Place, error) {
 	name, prefix, _ := strings.Cut(path, "/")
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("write s3://BUCKET/PREFIX: %w", err)
@@ -48,14 +49,17 @@ func openS3(path string, o S3Options) (Place, error) {
 	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" {
 		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
 	}
-	b := &bucket{name: name, prefix: prefix}
+	b := &bucket{name: name, prefix: prefix, patience: p}
 	isSecure := endpoint.Scheme == "https"
 	if b.transport, err = minio.DefaultTransport(isSecure); err != nil {
 		return nil, err
 	}
+	detectStalls(b.transport, p.stall)
 	b.client, err = minio.New(endpoint.Host, &minio.Options{
 		Creds: keys, Secure: isSecure, Transport: b.transport,
-		Region: cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		// The second try lets minio-go follow a bucket to its region. All others are left to retry.
+		MaxRetries: 2,
+		Region:     cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 	})
 	return b, err
 }
@@ -76,15 +80,21 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	// With the MD5 the service refuses data that was damaged on its way.
-	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
-		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+	_, err := retry(ctx, b.patience, func() (minio.UploadInfo, error) {
+		return b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
+			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+	})
 	return b.describe(name, err)
 }
 
-func (b *bucket) Get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+func (b *bucket) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
+	return retry(ctx, b.patience, func() ([]byte, error) { return b.getOnce(ctx, name, limit) })
+}
+
+func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []byte, err error) {
 	body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, b.describe(name, err)
@@ -94,6 +104,10 @@ func (b *bucket) Get(ctx context.Context, name string, limit int64) (data []byte
 }
 
 func (b *bucket) List(ctx context.Context, folder string) (map[string]int64, error) {
+	return retry(ctx, b.patience, func() (map[string]int64, error) { return b.listOnce(ctx, folder) })
+}
+
+func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]int64, error) {
 	sizes, prefix := map[string]int64{}, b.prefix+folder+"/"
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if object.Err != nil {
@@ -108,7 +122,10 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	return b.describe(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	_, err := retry(ctx, b.patience, func() (struct{}, error) {
+		return struct{}{}, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+	return b.describe(name, err)
 }
 
 func (b *bucket) Close() { b.transport.CloseIdleConnections() }
