@@ -372,6 +372,11 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 		b.altered.anew = true
 		return b.uniqueConstraint(t, k, k.Cols)
 	case "PRIMARY KEY":
+		if repeatsEarlyKey(t, k) {
+			name, err := b.primaryKeyName(st, t, k.Name)
+			t.KeyName = name
+			return err
+		}
 		if len(t.Key) > 0 {
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "multiple primary keys for table \"%s\" are not allowed", t.Name)
 		}

@@ -66,7 +66,11 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 	if err := b.uniqueConstraints(t, s); err != nil {
 		return nil, err
 	}
-	if err := b.tableOptions(st, t, s.Options); err != nil {
+	options, err := b.createEarlyKey(st, t, s.Options)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.tableOptions(st, t, options); err != nil {
 		return nil, err
 	}
 	b.temporary(st, t.Namespace, t.Name, s.OnCommit, false)

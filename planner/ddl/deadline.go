@@ -30,7 +30,7 @@ func optionPrefix(p schema.IndexPurpose) string {
 }
 
 func isDeadlineOption(name string) bool {
-	return slices.Contains([]string{"due_column", "due_by", "due_unit", "ttl_column", "ttl_unit"}, name)
+	return slices.Contains([]string{"due_column", "due_by", "due_unit", "due_index", "ttl_column", "ttl_unit", "ttl_index"}, name)
 }
 
 // deadlineOptions returns the due and ttl options of t as name=value.
@@ -47,6 +47,10 @@ func deadlineOptions(t *schema.Table) []string {
 		}
 		if d.Unit != 0 {
 			list = append(list, optionPrefix(p)+"_unit="+d.UnitName())
+		}
+		// A dump also has a CREATE INDEX with this name; see repeatsDeadlineIndex.
+		if d.Index.Name != relationName(t.Name, optionPrefix(p), "idx") {
+			list = append(list, optionPrefix(p)+"_index="+format.Ident(d.Index.Name))
 		}
 	}
 	return list
@@ -131,25 +135,44 @@ func (b *binder) setDeadline(t *schema.Table, p schema.IndexPurpose, given map[s
 	if err := checkDeadlineType(t, prefix, d); err != nil {
 		return err
 	}
+	name, err := b.deadlineIndexName(t, prefix, old.Index, given["index"])
+	if err != nil {
+		return err
+	}
 	if had && d.Column == old.Column && d.By == old.By {
-		old.Index.Unit = d.Unit
+		old.Index.Name, old.Index.Unit = name, d.Unit
 		return nil
 	}
 
-	x := schema.Index{Purpose: p, Unit: d.Unit, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: d.Column}}}
+	x := schema.Index{Name: name, Purpose: p, Unit: d.Unit, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: d.Column}}}
 	if d.By >= 0 {
 		if err := indexable(t.Columns[d.By].Type); err != nil {
 			return err
 		}
 		x.Keys = append(x.Keys, schema.IndexKey{Column: d.By})
 	}
-	if had {
-		x.Name = old.Index.Name
-	} else {
-		x.Name = b.freeName(t, []string{prefix}, "idx")
-	}
 	t.Indexes = append(slices.DeleteFunc(t.Indexes, ownIndex), x)
 	return nil
+}
+
+// deadlineIndexName returns the name for an option's index. old is the existing index, and given is
+// the option due_index or ttl_index. Both may be nil.
+func (b *binder) deadlineIndexName(t *schema.Table, prefix string, old *schema.Index, given *option) (string, error) {
+	if old != nil && (given == nil || resolve.Identifier(given.text) == old.Name) {
+		return old.Name, nil
+	}
+	if given == nil {
+		return b.freeName(t, []string{prefix}, "idx"), nil
+	}
+	const maxNameBytes = 63
+	name := resolve.Identifier(given.text)
+	switch {
+	case name == "" || len(name) > maxNameBytes:
+		return "", sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"%s_index\": %s", prefix, given.text).At(given.pos)
+	case b.indexNameTaken(t, name):
+		return "", relationTaken(name)
+	}
+	return name, nil
 }
 
 // optionColumn returns the ordinal of the column that an option names, or -1 if v is nil.

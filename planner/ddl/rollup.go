@@ -99,6 +99,9 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, 
 	}
 	o.Depends = withCalls(o.Depends, used)
 	b.Access = needed
+	for _, a := range needed { // a dump fills its materialized views last
+		a.Unpopulated = a.Unpopulated && s.WithData
+	}
 	if err := b.lockRollupSource(c, def.Source); err != nil {
 		return nil, err
 	}

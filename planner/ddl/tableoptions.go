@@ -281,7 +281,12 @@ func (o *options) timescale(name string, v *option, w ast.Option) error {
 
 func identifiers(s string) []string {
 	var out []string
-	for _, p := range strings.Split(s, ",") {
+	quoted := false
+	isSeparator := func(r rune) bool {
+		quoted = quoted != (r == '"')
+		return r == ',' && !quoted
+	}
+	for p := range strings.FieldsFuncSeq(s, isSeparator) {
 		if p = resolve.Identifier(p); p != "" {
 			out = append(out, p)
 		}

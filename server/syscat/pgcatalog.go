@@ -183,13 +183,14 @@ func (r *Reader) classRows(e *emitter) error {
 			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(),
 		})
 	}
+	earlyKeys := ddl.FindEarlyKeys(r.view)
 	for _, t := range r.userTables() {
 		id := tableOID(t)
 		c := classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  ddl.TableOptions(t), stats: r.samples.Of(t), security: t.RowSecurity,
+			options:  earlyKeys.Options(t), stats: r.samples.Of(t), security: t.RowSecurity,
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/ddl"
 )
 
 func (r *Reader) defaultACLRows(e *emitter) error {
@@ -302,6 +303,7 @@ func (r *Reader) dependRows(e *emitter) error {
 			}
 		}
 	}
+	earlyKeys := ddl.FindEarlyKeys(r.view)
 	for _, o := range bind.StoredQueries(r.view) {
 		id, rule := uint32(o.ID), derived(uint32(o.ID), partRule, 0)
 		if r.view.ObjectByID(o.ID) != nil { // a materialized view has these two as a table
@@ -310,7 +312,9 @@ func (r *Reader) dependRows(e *emitter) error {
 		}
 		e.add(rules, rule, 0, relations, id, 0, "i")
 		for _, table := range o.View.GroupedKeys { // pg_dump must restore the key before the view
-			e.add(rules, rule, 0, constraints, derived(uint32(table), partConstraint, 0), 0, "n")
+			if !earlyKeys.Groups(table) {
+				e.add(rules, rule, 0, constraints, derived(uint32(table), partConstraint, 0), 0, "n")
+			}
 		}
 		for _, d := range o.Depends {
 			if r.view.TableByID(schema.TableID(d.ID)) != nil || r.view.ObjectByID(d.ID) != nil && r.view.ObjectByID(d.ID).Kind.Relation() {
