@@ -32,7 +32,7 @@ func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 	set.StringVar(&f.location, locationFlag, "", "the `directory` on this machine, or s3://BUCKET/PREFIX, that holds the backups")
 	set.StringVar(&f.id, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
 	set.BoolVar(&f.list, "list", false, "only list the backups")
-	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged")
+	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged, and plan its restore")
 	set.StringVar(&f.s3.Endpoint, "s3-endpoint", "", "the `URL` of the S3 service (default: AWS_ENDPOINT_URL_S3, else AWS_ENDPOINT_URL, else Amazon's)")
 	set.StringVar(&f.s3.Region, "s3-region", "", "the bucket's `region` (default: AWS_REGION, else the service is asked)")
 }
@@ -79,10 +79,7 @@ resume an interrupted backup.`
 
 func writeBackup(dsn string, p place.Place, full bool) int {
 	var bar phases
-	o := backup.Options{Full: full, Progress: bar.begin, Note: func(text string) {
-		bar.clear()
-		fmt.Fprintln(os.Stderr, "note:", text)
-	}}
+	o := backup.Options{Full: full, Progress: bar.begin, Note: bar.note}
 	var r backup.Result
 	err := withConnection(dsn, "fasti backup", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
 		r, err = backup.Write(ctx, conn, p, o)
@@ -192,7 +189,7 @@ func verifyBackup(p place.Place, id string) int {
 	var bar phases
 	m, err := backup.Choose(context.Background(), p, id)
 	if err == nil {
-		err = backup.Verify(context.Background(), p, m, bar.begin)
+		err = backup.Verify(context.Background(), p, m, bar.begin, bar.note)
 	}
 	bar.clear()
 	if err != nil {
@@ -220,6 +217,11 @@ func formatBytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
 type phases struct{ progress }
 
 const progressLineInterval = 5 * time.Second
+
+func (p *phases) note(text string) {
+	p.clear()
+	fmt.Fprintln(os.Stderr, "note:", text)
+}
 
 // begin is a backup.Progress.
 func (p *phases) begin(label string, total int64) func(bytes int64) {

@@ -41,6 +41,11 @@ func withConnection(dsn, application string, work func(context.Context, *pgconn.
 		return err
 	}
 	defer client.close()
+	client.config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		if n.SeverityUnlocalized == "WARNING" {
+			fmt.Fprintln(os.Stderr, "warning:", n.Message)
+		}
+	}
 	client.config.RuntimeParams["application_name"] = application
 	client.config.RuntimeParams["client_encoding"] = "UTF8"
 	if client.config.ConnectTimeout == 0 {

@@ -34,28 +34,6 @@ func TestEnumIsNoRegType(t *testing.T) {
 	require.Regexp(t, `^0\b`, read)
 }
 
-// TestTooManyConnectedTables overwrites more connected tables than one transaction can change.
-// Running that restore again cannot help.
-func TestTooManyConnectedTables(t *testing.T) {
-	t.Parallel()
-	node, place := startNode(t), t.TempDir()
-	var script strings.Builder
-	script.WriteString("BEGIN; CREATE TABLE hub (id int PRIMARY KEY);")
-	for i := range 500 {
-		fmt.Fprintf(&script, "CREATE TABLE t%d (id serial PRIMARY KEY, h int REFERENCES hub, u int UNIQUE);\n", i)
-		if i%100 == 99 {
-			script.WriteString("COMMIT; BEGIN;")
-		}
-	}
-	script.WriteString("COMMIT;")
-	path := filepath.Join(t.TempDir(), "script.sql")
-	require.NoError(t, os.WriteFile(path, []byte(script.String()), 0o600))
-	psql(t, node, `\i `+path)
-	backUp(t, node, place)
-	fails(t, "restore into an empty cluster", restoreArgs(node, place, "--overwrite")...)
-	require.Equal(t, "501", psql(t, node, countTables))
-}
-
 // TestIDsIncrease checks that a new backup is the latest one even if the cluster's clock has not
 // passed the time of the previous backup.
 func TestIDsIncrease(t *testing.T) {

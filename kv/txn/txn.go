@@ -585,6 +585,14 @@ func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m tablelock
 	return t.lockTable(ctx, storage, m, t.level, t.lockWait(wait))
 }
 
+// UnlockRead releases the weak locks of a storage early, unless the transaction may have written it.
+func (t *Txn) UnlockRead(storage schema.TableID) {
+	if t.locks.Has(storage, tablelock.RowExclusive) {
+		return
+	}
+	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage && !h.ClusterWide })
+}
+
 func (t *Txn) lockWait(wait bool) lockWait {
 	if !wait {
 		return lockWait{-1, replica.ErrLockTimeout}

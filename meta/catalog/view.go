@@ -301,6 +301,10 @@ func parseID(key, prefix string) (uint32, error) {
 	return uint32(id), nil
 }
 
+// With returns the view of all databases as it would be after a change whose tables and objects have
+// their IDs. It stores nothing, and does not check that the names are free.
+func (v *View) With(change *schema.Change) (*View, error) { return v.All().with(change) }
+
 // with returns the view after a change, whose tables and objects have their ids.
 func (v *View) with(change *schema.Change) (*View, error) {
 	var events []etcd.Event

@@ -60,6 +60,9 @@ func FuzzDecodeCatalog(f *testing.F) {
 		encoded, err := json.Marshal(Catalog{Descriptors: descriptors})
 		require.NoError(t, err)
 		_, all, err := decodeCatalog(encoded)
+		if err == nil {
+			all, _, err = repair(all, func(schema.ObjectID) bool { return false })
+		}
 		if err != nil {
 			require.Equal(t, sqlerr.InvalidParameterValue, sqlerr.Code(err))
 			return
@@ -67,6 +70,9 @@ func FuzzDecodeCatalog(f *testing.F) {
 		ids := map[schema.ObjectID]bool{}
 		for _, d := range all {
 			ids[d.id()] = true
+			for _, x := range d.indexes() {
+				ids[schema.ObjectID(x.ID)] = true
+			}
 		}
 		for _, d := range all {
 			d.needs(func(id schema.ObjectID) { require.True(t, ids[id] || isFixed(id)) })

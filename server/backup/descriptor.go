@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 
@@ -49,6 +50,14 @@ func descriptorsOf(tables []*schema.Table, objects []*schema.Object) (all []desc
 	return all
 }
 
+func indexByID(list []descriptor) map[schema.ObjectID]descriptor {
+	byID := make(map[schema.ObjectID]descriptor, len(list))
+	for _, d := range list {
+		byID[d.id()] = d
+	}
+	return byID
+}
+
 func lookUp(view *catalog.View, id schema.ObjectID) descriptor {
 	return descriptor{view.TableByID(schema.TableID(id)), view.ObjectByID(id)}
 }
@@ -69,6 +78,45 @@ func (d descriptor) namespace() string {
 		return d.table.Namespace
 	}
 	return d.object.Namespace
+}
+
+func (d descriptor) name() string {
+	if d.table != nil {
+		return d.table.Name
+	}
+	return d.object.Name
+}
+
+func (d descriptor) foreignKeys() []schema.ForeignKey {
+	if d.table == nil {
+		return nil
+	}
+	return d.table.ForeignKeys
+}
+
+func (d descriptor) indexes() []schema.Index {
+	if d.table == nil {
+		return nil
+	}
+	return d.table.Indexes
+}
+
+// record returns the stored encoding of d.
+func (d descriptor) record() []byte {
+	if d.table != nil {
+		return schema.AppendTable(nil, d.table)
+	}
+	return schema.AppendObject(nil, d.object)
+}
+
+func (d descriptor) equal(other descriptor) bool { return bytes.Equal(d.record(), other.record()) }
+
+func (d descriptor) addTo(change *schema.Change) {
+	if d.table != nil {
+		change.Tables = append(change.Tables, d.table)
+	} else {
+		change.Objects = append(change.Objects, d.object)
+	}
 }
 
 // database returns the ID of the database that d is in, or 0 if all databases share d.
@@ -161,6 +209,11 @@ func (d descriptor) eachID(f func(schema.ObjectID)) {
 // renumber replaces every ID in d but 0. It writes only the IDs that change, so eachID is safe on
 // the catalog's shared descriptors.
 func (d descriptor) renumber(newID func(schema.ObjectID) schema.ObjectID) {
+	renumberValue(reflect.ValueOf(d.table), newID)
+	renumberValue(reflect.ValueOf(d.object), newID)
+}
+
+func renumberValue(v reflect.Value, newID func(schema.ObjectID) schema.ObjectID) {
 	replace := func(id schema.ObjectID, set func(schema.ObjectID)) {
 		if id == 0 {
 			return
@@ -169,7 +222,7 @@ func (d descriptor) renumber(newID func(schema.ObjectID) schema.ObjectID) {
 			set(n)
 		}
 	}
-	d.walk(func(pointer any) {
+	walkValue(v, func(pointer any) {
 		switch p := pointer.(type) {
 		case *schema.ObjectID:
 			replace(*p, func(n schema.ObjectID) { *p = n })

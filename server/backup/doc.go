@@ -12,13 +12,19 @@
 // backup contains becomes part of a statement. Rows are in the text format of COPY and have all
 // columns, including generated ones. All other data is JSON.
 //
-// A backup is one REPEATABLE READ transaction that takes no locks. A step fails with 40001
+// A backup is one REPEATABLE READ transaction. A step fails with 40001
 // (serialization_failure) if DDL or retention has removed rows of the snapshot. The client then
-// starts again and keeps what it has copied.
+// starts again and keeps what it has copied. If that happens repeatedly, it asks for [LockTables].
 //
 // A restore adds the descriptors to the catalog of its transaction and fills the tables as drafts,
 // whose size is not limited. Other sessions see nothing until the commit. A catalog change that is
 // too large for one etcd request is divided into parts, with one transaction each.
+//
+// # Planning a restore
+//
+// [PlanRestore] reads no rows, so [Rehearse] can run it without a server. It removes the references
+// to objects that the backup lacks (repair.go), matches names and translates IDs (restore.go), binds
+// the indexes in the resulting catalog (preview.go), and divides the change (parts.go, schedule.go).
 //
 // # Adding to the catalog
 //

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -18,117 +17,81 @@ const IncompleteSchema = "fasti_restore_incomplete"
 // markerID is the key of planner.ids for the ID of IncompleteSchema. No object has this ID.
 const markerID schema.ObjectID = math.MaxUint32
 
-// cost estimates the share of an etcd request that storing or dropping d takes.
-func cost(d descriptor) float64 {
-	ops, record := 3, []byte(nil) // the descriptor, its name and its draft
-	if d.table != nil {
-		ops, record = ops+len(d.table.Indexes), schema.AppendTable(nil, d.table)
-	} else {
-		record = schema.AppendObject(nil, d.object)
+// arrange schedules the descriptors to store, and the drops. Connected descriptors are restored in
+// one transaction together with those that they overwrite, unless they are too many for that.
+// survivors are the existing tables that lose a referring table.
+func (p *planner) arrange(stored, survivors []descriptor) *schedule {
+	groups, replaces := components{}, map[schema.ObjectID]bool{}
+	var foundation, connected []descriptor
+	for _, old := range slices.Sorted(maps.Keys(p.dropped)) {
+		replacement := p.ids[p.dropped[old]]
+		groups.join(old, replacement)
+		replaces[replacement], connected = true, append(connected, lookUp(p.Catalog, old))
 	}
-	const keyBytes = 160
-	return max(float64(ops)/etcd.MaxTxnOps, float64(len(record)+ops*keyBytes)/etcd.MaxTxnBytes)
-}
-
-// maxPartCost leaves room in a request for the commit's own keys.
-const maxPartCost = 0.95
-
-// components is a union-find structure over IDs.
-type components map[schema.ObjectID]schema.ObjectID
-
-func (c components) find(id schema.ObjectID) schema.ObjectID {
-	root := id
-	for c[root] != 0 {
-		root = c[root]
-	}
-	for id != root {
-		next := c[id]
-		c[id] = root
-		id = next
-	}
-	return root
-}
-
-func (c components) join(a, b schema.ObjectID) {
-	if a, b = c.find(a), c.find(b); a != b {
-		c[a] = b
-	}
-}
-
-// divide distributes the descriptors to store and the drops over parts that each fit one etcd
-// request. Descriptors that refer to each other stay in one part, and so do a table and the one that
-// it overwrites. Roles, schemas and new enums connect nothing, because they are in the first part.
-func (p *planner) divide(stored []descriptor, c *Catalog) []*Part {
-	var dropped []descriptor
-	for _, id := range slices.Sorted(maps.Keys(p.dropped)) {
-		dropped = append(dropped, lookUp(p.Catalog, id))
-	}
-	all := slices.Concat(stored, dropped)
-	const firstPart = markerID
-	groups, connects := components{}, map[schema.ObjectID]bool{}
-	for _, d := range all {
-		if o := d.object; o != nil && (o.Kind.Global() || len(o.Labels) > 0 && p.dropped[o.ID] == 0) {
-			groups.join(d.id(), firstPart)
+	// Roles, schemas and new enums come first, because they would otherwise connect everything.
+	for _, d := range slices.Concat(stored, survivors) {
+		if o := d.object; o != nil && (o.Kind.Global() || len(o.Labels) > 0 && !replaces[o.ID]) {
+			foundation = append(foundation, d)
 		} else {
-			connects[d.id()] = true
+			connected = append(connected, d)
 		}
 	}
-	for _, d := range all {
-		d.eachID(func(id schema.ObjectID) {
-			if connects[id] {
-				groups.join(d.id(), id)
-			}
-		})
+	s := newSchedule(p.Catalog)
+	s.createGradually(foundation)
+	groups.joinRelated(connected)
+	isSurvivor := indexByID(survivors)
+	for _, group := range groupBy(connected, func(d descriptor) schema.ObjectID { return groups.find(d.id()) }) {
+		store := slices.DeleteFunc(slices.Clone(group), func(d descriptor) bool { return p.dropped[d.id()] != 0 })
+		drop := slices.DeleteFunc(slices.Clone(group), func(d descriptor) bool { return p.dropped[d.id()] == 0 })
+		if cost(group...) <= maxPartCost {
+			s.step(store, drop)
+			continue
+		}
+		s.dropGradually(drop) // this also updates the survivors
+		s.createGradually(slices.DeleteFunc(store, func(d descriptor) bool { return isSurvivor[d.id()].exists() }))
 	}
-	for old, replacement := range p.dropped {
-		groups.join(old, p.ids[replacement])
-	}
-	costs := map[schema.ObjectID]float64{}
-	for _, d := range all {
-		costs[groups.find(d.id())] += cost(d)
-	}
+	return s
+}
 
-	var parts []*Part
-	partOfGroup, used := map[schema.ObjectID]*Part{}, math.Inf(1)
-	partOf := func(id schema.ObjectID) *Part {
-		group := groups.find(id)
-		if partOfGroup[group] == nil {
-			if used += costs[group]; used > maxPartCost {
-				parts = append(parts, &Part{Change: schema.Change{At: schema.ByVersions}, Tables: map[schema.TableID]schema.TableID{}})
-				used = costs[group]
+// divide returns a part for each transaction of the schedule.
+func (p *planner) divide(s *schedule, c *Catalog, final *catalog.View) (parts []*Part) {
+	creator, writes := map[schema.ObjectID]*Part{}, map[schema.ObjectID]uint32{}
+	for _, edits := range s.transactions {
+		part := &Part{Change: schema.Change{At: schema.ByVersions}, Tables: map[schema.TableID]schema.TableID{}, Final: final, dropped: p.dropped}
+		parts = append(parts, part)
+		for _, id := range slices.Sorted(maps.Keys(edits)) {
+			e, old := edits[id], lookUp(p.Catalog, id)
+			if e.drops {
+				part.Change.Drop = append(part.Change.Drop, id)
+				continue
 			}
-			partOfGroup[group] = parts[len(parts)-1]
+			if writes[id] == 0 && !old.exists() {
+				creator[id] = part
+			}
+			// With the version that the earlier parts leave, the catalog detects DDL of other sessions.
+			if e.table != nil {
+				if e.table.Version = writes[id]; old.exists() {
+					e.table.Version += old.table.Version
+				}
+			}
+			writes[id]++
+			e.addTo(&part.Change)
 		}
-		return partOfGroup[group]
-	}
-	partOf(firstPart)
-	isStored := map[schema.ObjectID]descriptor{}
-	for _, d := range stored {
-		isStored[d.id()] = d
-		if change := &partOf(d.id()).Change; d.table != nil {
-			change.Tables = append(change.Tables, d.table)
-		} else {
-			change.Objects = append(change.Objects, d.object)
-		}
-	}
-	for _, d := range dropped {
-		change := &partOf(d.id()).Change
-		change.Drop = append(change.Drop, d.id())
 	}
 	for old, id := range p.ids {
-		if t := isStored[id].table; t != nil && (t.RollupID() == 0 || t.StoresRollup()) {
-			partOf(id).Tables[schema.TableID(old)] = t.ID
+		if t := final.TableByID(schema.TableID(id)); t != nil && creator[id] != nil && hasSavedRows(t) {
+			creator[id].Tables[schema.TableID(old)] = t.ID
 		}
 	}
 	for _, s := range c.Sequences {
-		if s.ID = p.ids[s.ID]; isStored[s.ID].is(schema.SequenceObject) {
-			part := partOf(s.ID)
+		if s.ID = p.ids[s.ID]; creator[s.ID] != nil && lookUp(final, s.ID).is(schema.SequenceObject) {
+			part := creator[s.ID]
 			part.Sequences = append(part.Sequences, s)
 		}
 	}
 	for _, f := range c.Frozen {
-		if f.Rollup = p.ids[f.Rollup]; isStored[f.Rollup].object.Rollup() != nil {
-			part := partOf(f.Rollup)
+		if f.Rollup = p.ids[f.Rollup]; creator[f.Rollup] != nil && final.ObjectByID(f.Rollup).Rollup() != nil {
+			part := creator[f.Rollup]
 			part.Frozen = append(part.Frozen, f)
 		}
 	}
@@ -144,7 +107,7 @@ func (p *planner) markIncomplete(parts []*Part) {
 	inMarker := func(d descriptor) bool { return d.namespace() == IncompleteSchema }
 	isMarker := func(o *schema.Object) bool { return o.Kind == schema.NamespaceObject && o.Name == IncompleteSchema }
 	switch {
-	case p.def.Table != 0, slices.ContainsFunc(first.Objects, isMarker):
+	case p.def.Table != 0, slices.ContainsFunc(parts, func(part *Part) bool { return slices.ContainsFunc(part.Change.Objects, isMarker) }):
 		return
 	case marker == nil && len(parts) == 1:
 		return
@@ -160,15 +123,21 @@ func (p *planner) markIncomplete(parts []*Part) {
 	last.Drop = append(last.Drop, marker.ID)
 }
 
-// CheckDrops fails if something that the part drops has gained a dependent since it was planned.
-func (p *Part) CheckDrops(now *catalog.View) (err error) {
+// Rebase adapts the part to the catalog in which it is about to be applied. It fails if something
+// that the part drops has gained a dependent since it was planned.
+func (p *Part) Rebase(now *catalog.View) (err error) {
+	for _, t := range p.Change.Tables {
+		if old := now.TableByID(t.ID); old != nil {
+			t.Changed = old.Changed // the commit of an earlier part has set it
+		}
+	}
 	isDropped := map[schema.ObjectID]bool{}
 	for _, id := range p.Change.Drop {
 		isDropped[id] = true
 	}
 	for _, d := range descriptorsOf(now.Tables(), allObjects(now)) {
 		d.needs(func(id schema.ObjectID) {
-			if isDropped[id] && !isDropped[d.id()] {
+			if isDropped[id] && p.dropped[d.id()] == 0 {
 				err = sqlerr.New(sqlerr.SerializationFailure, "%s has changed during the restore", d)
 			}
 		})

@@ -9,8 +9,11 @@ import (
 // Relation is the name in pg_catalog that marks a COPY as a step of this protocol.
 const Relation = "fasti_backup"
 
-// MaxDefinitionBytes limits the JSON that StepPlan reads.
-const MaxDefinitionBytes = 256 << 20
+// MaxDefinitionBytes limits the JSON that StepPlan reads. It allows for all that etcd can store.
+const MaxDefinitionBytes int64 = 3 << 30
+
+// MaxLineBytes limits the text of a row, which can be many times longer than the stored row.
+const MaxLineBytes = 1 << 30
 
 // Step names what a Request asks for.
 type Step string
@@ -23,6 +26,8 @@ const (
 	StepSlices Step = "slices"
 	// StepRead returns the rows of a table in a Range.
 	StepRead Step = "read"
+	// StepRelease unlocks a table that the client has read, if Summary.Locked is set.
+	StepRelease Step = "release"
 
 	// StepPlan reads a Definition, and checks that it can be restored. It changes nothing.
 	StepPlan Step = "plan"
@@ -38,6 +43,8 @@ type Request struct {
 	// Table is the ID that the table has in the backup.
 	Table schema.TableID `json:"table,omitzero"`
 	Range Range          `json:"range,omitzero"`
+	// Lock asks StepSnapshot to keep DDL from removing the rows of each table until StepRelease.
+	Lock bool `json:"lock,omitzero"`
 }
 
 // Range selects the slices in [Start, End), in the µs by which slices count. With Untimed it selects
@@ -54,7 +61,10 @@ type Summary struct {
 	Timestamp schema.Timestamp `json:"timestamp"`
 	// Catalog is an encoded Catalog, which the client stores without reading it.
 	Catalog json.RawMessage `json:"catalog"`
-	Tables  []TableName     `json:"tables"`
+	// Tables are in the order in which the client should read them.
+	Tables []TableName `json:"tables"`
+	// Locked confirms Request.Lock, which earlier releases ignore.
+	Locked bool `json:"locked,omitzero"`
 }
 
 // TableName identifies a table of a backup. The table with the rows of a continuous aggregate has

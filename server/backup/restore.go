@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -39,6 +40,10 @@ type Part struct {
 	Tables    map[schema.TableID]schema.TableID
 	Sequences []SequenceState
 	Frozen    []FrozenRange
+	// Final is the catalog after the last part. Rows and indexes may name objects of later parts.
+	Final *catalog.View
+	// dropped has a key for everything that the whole restore overwrites.
+	dropped map[schema.ObjectID]schema.ObjectID
 }
 
 // planner holds the state of PlanRestore.
@@ -47,6 +52,8 @@ type planner struct {
 	def Definition
 	// home is the view of the session's database. For a whole backup, Catalog shows all databases.
 	home *catalog.View
+	// saved has all descriptors of the backup.
+	saved map[schema.ObjectID]descriptor
 	// wanted are the descriptors to restore. They are decoded copies, which the planner changes.
 	wanted []descriptor
 	// ids maps the IDs in the backup to those in the target.
@@ -69,7 +76,7 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 			WithHint("Upgrade all nodes first.")
 	}
 	p := &planner{
-		Target: target, home: target.Catalog, def: def, wanted: all, ids: map[schema.ObjectID]schema.ObjectID{},
+		Target: target, home: target.Catalog, def: def, wanted: all, saved: indexByID(all), ids: map[schema.ObjectID]schema.ObjectID{},
 		kept: map[schema.ObjectID]bool{}, dropped: map[schema.ObjectID]schema.ObjectID{},
 	}
 	for _, d := range all {
@@ -77,7 +84,11 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	}
 	if def.Table == 0 {
 		p.Catalog = p.home.All()
-	} else if err := p.selectTable(); err != nil {
+		p.wanted, p.notes, err = repair(all, func(schema.ObjectID) bool { return false })
+	} else {
+		err = p.selectTable()
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := p.matchNames(); err != nil {
@@ -94,14 +105,42 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Restore{Parts: p.divide(append(stored, survivors...), c), Notes: p.notes}, nil
+	stored = append(stored, p.lockLeftoverSuperusers()...)
+	final, err := p.preview(stored)
+	if err != nil {
+		return nil, err
+	}
+	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), Notes: p.notes}, nil
+}
+
+// lockLeftoverSuperusers returns the built-in superusers that must no longer log in. They have no
+// password in a new cluster, and would open the restored data if the backup's cluster had renamed
+// or dropped them.
+func (p *planner) lockLeftoverSuperusers() (locked []descriptor) {
+	for _, id := range []schema.ObjectID{schema.BootstrapRole, schema.FastiRole} {
+		o := p.Catalog.ObjectByID(id)
+		if p.def.Table != 0 || o == nil || !o.Role.Login || o.Role.Password != "" ||
+			slices.ContainsFunc(p.wanted, func(d descriptor) bool { return d.is(schema.RoleObject) && d.name() == o.Name }) {
+			continue
+		}
+		// The current role must be able to repeat a restore that fails, and a changed role is in use.
+		if id == p.User || o.Version > 0 {
+			p.notes = append(p.notes, fmt.Sprintf("role %q is not in the backup and has no password of its own; give it one, or NOLOGIN", o.Name))
+			continue
+		}
+		o = o.Clone()
+		o.Role.Login = false
+		locked = append(locked, descriptor{object: o})
+		p.notes = append(p.notes, fmt.Sprintf("superuser %q is not in the backup and was set to NOLOGIN", o.Name))
+	}
+	return locked
 }
 
 func errInvalid(format string, args ...any) error {
 	return sqlerr.New(sqlerr.InvalidParameterValue, "invalid catalog in the backup: %s", fmt.Sprintf(format, args...))
 }
 
-// decodeCatalog returns the descriptors of a backup. It checks that they refer only to each other.
+// decodeCatalog returns the descriptors of a backup. They may refer to objects that the backup lacks.
 func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 	var c Catalog
 	if err := json.Unmarshal(encoded, &c); err != nil {
@@ -129,17 +168,12 @@ func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 		byID[d.id()] = d
 	}
 	for _, d := range all {
-		d.needs(func(id schema.ObjectID) {
-			if !byID[id].exists() && !isFixed(id) {
-				err = errInvalid("%s needs the missing object %d", d, id)
-			}
-		})
 		if id := d.database(); id != 0 && !byID[id].is(schema.DatabaseObject) {
 			err = errInvalid("%s is in the missing database %d", d, id)
 		}
 		if r := d.object.Rollup(); r != nil {
 			rows, state, source := byID[schema.ObjectID(r.Rows)].table, byID[schema.ObjectID(r.State)].table, byID[r.Source]
-			if rows == nil || !rows.StoresRollup() || state == nil || source.table == nil && source.object.Rollup() == nil {
+			if rows == nil || !rows.StoresRollup() || state == nil || source.object != nil && source.object.Rollup() == nil {
 				err = errInvalid("%s lacks its tables", d)
 			}
 		}
@@ -165,6 +199,9 @@ func forgetStorage(d descriptor) {
 	}
 	for i := range t.Columns {
 		t.Columns[i].Missing = nil
+	}
+	for i := range t.Policies {
+		t.Policies[i].NextStartSet = jobs.Restored
 	}
 	// An unfinished CREATE INDEX CONCURRENTLY may yet fail on duplicates.
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
@@ -231,7 +268,7 @@ func (p *planner) matchNames() error {
 		old := p.existing(d)
 		switch {
 		case !old.exists():
-		case borrowed && !canBorrow(d.object, old):
+		case borrowed && !p.canBorrow(d, old):
 			return sqlerr.New(sqlerr.DuplicateObject, "the table needs %s, which exists with another definition", d)
 		case borrowed:
 			p.ids[d.id()], p.kept[d.id()] = old.id(), true
@@ -260,11 +297,6 @@ func (p *planner) matchNames() error {
 
 func isSameEnum(a, b *schema.Object) bool {
 	return a != nil && b != nil && len(a.Labels) > 0 && slices.Equal(a.Labels, b.Labels)
-}
-
-// canBorrow reports whether old can stand for o. An enum may have gained labels since the backup.
-func canBorrow(o *schema.Object, old descriptor) bool {
-	return old.is(o.Kind) && !slices.ContainsFunc(o.Labels, func(label string) bool { return !slices.Contains(old.object.Labels, label) })
 }
 
 // checkDrops adds the parts of what is overwritten to the drops, and refuses to drop what others
@@ -308,10 +340,8 @@ func (p *planner) assignIDs() error {
 		if p.ids[d.id()] == 0 {
 			fresh = append(fresh, d.id())
 		}
-		if d.table != nil {
-			for _, x := range d.table.Indexes {
-				fresh = append(fresh, schema.ObjectID(x.ID))
-			}
+		for _, x := range d.indexes() {
+			fresh = append(fresh, schema.ObjectID(x.ID))
 		}
 	}
 	slices.Sort(fresh)

@@ -28,6 +28,13 @@ type Snapshot struct {
 	Catalog *catalog.View
 	Cluster *cluster.View
 	Frozen  []rollup.FrozenRange
+	// Locked says that the transaction has called LockTables.
+	Locked bool
+}
+
+// hasSavedRows reports whether a backup copies the rows of t.
+func hasSavedRows(t *schema.Table) bool {
+	return !schema.TemporaryNamespace(t.Namespace) && (t.RollupID() == 0 || t.StoresRollup())
 }
 
 // ErrChanged returns the error after which the client has to take a new snapshot.
@@ -61,7 +68,7 @@ func unusedDatabases(view *catalog.View) map[schema.ObjectID]bool {
 // Summarize returns the answer to StepSnapshot. position returns the state of a sequence. Sequences
 // are not transactional, so they may be ahead of the snapshot, but they are never behind it.
 func (s *Snapshot) Summarize(position func(schema.ObjectID) (last int64, called bool, err error)) (*Summary, error) {
-	summary := &Summary{Cluster: s.Cluster.ClusterID(), Timestamp: s.Timestamp}
+	summary := &Summary{Cluster: s.Cluster.ClusterID(), Timestamp: s.Timestamp, Locked: s.Locked}
 	c := Catalog{Level: s.Cluster.Level()}
 	var all schema.Change
 	unused := unusedDatabases(s.Catalog)
@@ -100,6 +107,11 @@ func (s *Snapshot) Summarize(position func(schema.ObjectID) (last int64, called 
 			summary.Tables = append(summary.Tables, TableName{t.ID, database, t.Namespace, t.Name})
 		}
 	}
+	// The tables that were created, truncated or refreshed last are the most likely to lose their rows
+	// soon, so they are read first.
+	slices.SortFunc(summary.Tables, func(a, b TableName) int {
+		return cmp.Compare(s.Catalog.TableByID(b.ID).Storage(), s.Catalog.TableByID(a.ID).Storage())
+	})
 	for _, f := range s.Frozen {
 		c.Frozen = append(c.Frozen, FrozenRange(f))
 	}
@@ -118,24 +130,53 @@ func (s *Snapshot) Signature(t *schema.Table) string {
 		fmt.Fprintln(h, "ttl", ttl.Index.ID, ttl.Unit)
 	}
 	for _, c := range t.Columns {
-		fmt.Fprintf(h, "%d %s %v\n", c.ID, typeSignature(c.Type), c.Missing)
-		if c.Type.Def == nil && strings.HasPrefix(c.Type.String(), "reg") {
+		fmt.Fprintf(h, "%d %s %v\n", c.ID, typeSignature(c.Type, true), c.Missing)
+		if namesObjects(c.Type, map[*types.Def]bool{}) {
 			fmt.Fprintln(h, s.Catalog.DefinitionsRev()) // the text of a regclass is the name of any object
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// typeSignature includes the labels of an enum, because renaming one changes the text of the rows.
-func typeSignature(t types.Type) string {
-	parts := []string{fmt.Sprint(uint64(t.ID), t.Mod)}
-	if t.Def != nil {
-		parts = append(parts, fmt.Sprintf("%d %#v", t.Def.OID, t.Def.Labels))
+// namesObjects reports whether a type contains regclass or one of its relatives.
+func namesObjects(t types.Type, seen map[*types.Def]bool) bool {
+	if t.Def == nil {
+		return t.ID.IsReg() || t.ID.IsArray() && t.ID.Elem().IsReg()
+	}
+	if seen[t.Def] {
+		return false
+	}
+	seen[t.Def] = true
+	return slices.ContainsFunc(t.Def.Fields, func(f types.Field) bool { return namesObjects(f.Type, seen) })
+}
+
+// typeSignature describes how the values of a type are stored. With the labels of enums, it also
+// describes their text.
+func typeSignature(t types.Type, withLabels bool) string {
+	var b strings.Builder
+	// Each definition is described once, because nested types can repeat it exponentially often.
+	seen := map[*types.Def]bool{}
+	var describe func(t types.Type)
+	describe = func(t types.Type) {
+		fmt.Fprint(&b, uint64(t.ID), t.Mod)
+		if t.Def == nil {
+			return
+		}
+		fmt.Fprintf(&b, " %d", t.Def.OID)
+		if seen[t.Def] {
+			return
+		}
+		if seen[t.Def] = true; withLabels {
+			fmt.Fprintf(&b, " %#v", t.Def.Labels)
+		}
 		for _, f := range t.Def.Fields {
-			parts = append(parts, "("+typeSignature(f.Type)+")")
+			b.WriteString(" (")
+			describe(f.Type)
+			b.WriteString(")")
 		}
 	}
-	return strings.Join(parts, " ")
+	describe(t)
+	return b.String()
 }
 
 // shardsIn returns the shards that held the rows of a range when the snapshot was taken.
@@ -242,6 +283,9 @@ type Query struct {
 	Text   string
 	Types  []types.Type
 	Params []vector.Datum
+	// ReadsRollups says that Text names the hidden tables of continuous aggregates. Their views would
+	// need the privileges of their owners, and their sources.
+	ReadsRollups bool
 }
 
 // source returns how a query names t and its columns in the catalog now, in which they may have been
@@ -251,19 +295,14 @@ func source(now *catalog.View, t *schema.Table) (relation string, columns []stri
 	if current == nil || current.Storage() != t.Storage() {
 		return "", nil, errTableChanged(t)
 	}
-	namespace, name, named := current.Namespace, current.Name, current.Columns
-	if t.StoresRollup() { // statements cannot name the table, but its view has the same columns
-		view := now.ObjectByID(t.RollupID())
-		namespace, name, named = view.Namespace, view.Name, view.View.Columns
-	}
 	for _, c := range t.Columns {
 		i := current.ColumnByID(c.ID)
-		if i < 0 || typeSignature(current.Columns[i].Type) != typeSignature(c.Type) {
+		if i < 0 || typeSignature(current.Columns[i].Type, false) != typeSignature(c.Type, false) {
 			return "", nil, errTableChanged(t)
 		}
-		columns = append(columns, format.Ident(named[i].Name))
+		columns = append(columns, format.Ident(current.Columns[i].Name))
 	}
-	return qualified(namespace, name), columns, nil
+	return qualified(current.Namespace, current.Name), columns, nil
 }
 
 func qualified(namespace, name string) string {
@@ -282,7 +321,7 @@ func (s *Snapshot) RowsQuery(now *catalog.View, t *schema.Table, r Range) (Query
 	if err != nil {
 		return Query{}, err
 	}
-	q := Query{Text: "SELECT " + strings.Join(columns, ", ") + " FROM " + relation}
+	q := Query{Text: "SELECT " + strings.Join(columns, ", ") + " FROM " + relation, ReadsRollups: t.StoresRollup()}
 	if !t.Sliced() {
 		return q, nil
 	}

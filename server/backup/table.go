@@ -16,10 +16,7 @@ const maxNameBytes = 63
 
 // selectTable reduces the wanted descriptors to one table, its sequences, and what those need.
 func (p *planner) selectTable() error {
-	all, byID := p.wanted, map[schema.ObjectID]descriptor{}
-	for _, d := range all {
-		byID[d.id()] = d
-	}
+	all, byID := p.wanted, p.saved
 	root := byID[schema.ObjectID(p.def.Table)]
 	t := root.table
 	switch {
@@ -36,6 +33,7 @@ func (p *planner) selectTable() error {
 		}
 		return k.Table != t.ID
 	})
+	t.Referrers = slices.DeleteFunc(t.Referrers, func(id schema.TableID) bool { return id != t.ID })
 	p.leaveOutPolicies(t, byID)
 	own := []descriptor{root}
 	for _, d := range all {
@@ -52,12 +50,18 @@ func (p *planner) selectTable() error {
 	var add func(d descriptor)
 	add = func(d descriptor) {
 		// The rows of other tables are not restored, and neither are roles and databases.
-		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.is(schema.DatabaseObject) || d.table != nil && d.table != t {
+		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.is(schema.DatabaseObject) {
+			return
+		}
+		if d.table != nil && d.table != t || d.object.Rollup() != nil {
+			if old := p.existing(d); p.canBorrow(d, old) {
+				p.ids[d.id()] = old.id()
+			}
 			return
 		}
 		selected[d.id()], p.wanted = true, append(p.wanted, d)
 		if d.object != nil && d.object.Sequence != nil && d.partOf() != root.id() {
-			d.object.Sequence.OwnerTable, d.object.Sequence.OwnerColumn, d.object.Sequence.Identity = 0, 0, false
+			disown(d.object.Sequence)
 		}
 		d.eachID(func(id schema.ObjectID) { add(byID[id]) })
 		for _, other := range all {
@@ -70,7 +74,39 @@ func (p *planner) selectTable() error {
 		add(d)
 	}
 	p.matchRoles(all)
-	return nil
+	return p.repairSelection()
+}
+
+// repairSelection removes what needs an object that is neither restored nor in the target. It
+// passes over the objects that exist, because those keep their definitions.
+func (p *planner) repairSelection() error {
+	var present, absent []descriptor
+	for _, d := range p.wanted {
+		if d.table == nil && p.existing(d).exists() {
+			present = append(present, d)
+		} else {
+			absent = append(absent, d)
+		}
+	}
+	byID := indexByID(present)
+	absent, notes, err := repair(absent, func(id schema.ObjectID) bool { return p.ids[id] != 0 || byID[id].exists() })
+	p.wanted, p.notes = append(present, absent...), append(p.notes, notes...)
+	return err
+}
+
+// canBorrow reports whether old can stand for d. An enum may have gained labels since the backup.
+// The fields of a row must be the same, because the text of a value has them by position.
+func (p *planner) canBorrow(d, old descriptor) bool {
+	sameColumn := func(a, b schema.Column) bool {
+		return a.Name == b.Name && a.Type.Mod == b.Type.Mod && p.sameType(a.Type, b.Type)
+	}
+	if d.table != nil {
+		return old.table != nil && slices.EqualFunc(d.table.Columns, old.table.Columns, func(a, b schema.Column) bool {
+			return a.ID == b.ID && sameColumn(a, b) // dependencies name columns by their IDs
+		})
+	}
+	return old.is(d.object.Kind) && slices.EqualFunc(d.object.TypedColumns(), old.object.TypedColumns(), sameColumn) &&
+		!slices.ContainsFunc(d.object.Labels, func(label string) bool { return !slices.Contains(old.object.Labels, label) })
 }
 
 // leaveOutPolicies removes the policies that read other tables or views, which are not restored.

@@ -125,6 +125,9 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 	return r, nil
 }
 
+// AllowLines changes the length of the longest line of the text formats, up to 1 GiB.
+func (r *Reader) AllowLines(bytes int) { r.longest = min(bytes, maxArena) }
+
 // LimitBatches makes batches smaller. A batch ends after maxRows rows, or soon after its values of
 // variable length exceed maxBytes. It always has at least one row.
 func (r *Reader) LimitBatches(maxRows, maxBytes int) {

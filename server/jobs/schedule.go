@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -13,9 +14,16 @@ import (
 // never is later than every instant.
 const never = math.MaxInt64
 
+// Restored is the schema.Policy.NextStartSet of a policy that comes from a backup. Its start times
+// may be long past, but it waits like a new job, so that the user has time to pause a retention.
+const Restored = -1
+
 // NextStart returns when a job that is neither paused nor running is due, in µs since the Unix
 // epoch. The result is 0 for a job without an initial start that the scheduler has not seen yet.
 func NextStart(p *schema.Policy, s *Status, zones *value.Zones) int64 {
+	if p.NextStartSet == Restored && s.Honored != Restored {
+		return max(s.First, cmp.Or(p.NextStart, p.InitialStart))
+	}
 	if p.NextStart != 0 && p.NextStartSet != s.Honored {
 		return p.NextStart
 	}

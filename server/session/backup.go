@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/copyio"
 	"github.com/dejaq/fasti/server/foreignkey"
@@ -57,11 +58,16 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	var answer any
 	switch r.Step {
 	case backup.StepSnapshot:
-		answer, err = s.takeBackupSnapshot(ctx)
+		answer, err = s.takeBackupSnapshot(ctx, r.Lock)
 	case backup.StepSlices:
 		answer, err = s.listBackupSlices(ctx, r.Table)
 	case backup.StepRead:
 		rows, err = s.readBackupRows(ctx, r, w)
+	case backup.StepRelease:
+		var t *schema.Table
+		if t, err = s.backupTable(r.Table); err == nil {
+			s.tx.txn.UnlockRead(t.Storage())
+		}
 	case backup.StepPlan:
 		err = s.planRestore(ctx, a.current.ID, w)
 	case backup.StepDefine:
@@ -95,9 +101,18 @@ func sendJSON(w *pgwire.Writer, v any) error {
 	return nil
 }
 
-func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, error) {
+func (s *Session) takeBackupSnapshot(ctx context.Context, lock bool) (*backup.Summary, error) {
 	if !s.tx.keepsSnapshot(s) || s.tx.ran > 1 {
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
+	}
+	if lock {
+		t, err := s.transaction()
+		if err == nil {
+			err = backup.LockTables(ctx, t, s.engine.Catalog.View)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.
 	view := s.view().All()
@@ -108,7 +123,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context) (*backup.Summary, erro
 	if s.view().DefinitionsRev() != view.DefinitionsRev() {
 		return nil, backup.ErrChanged("the catalog")
 	}
-	snapshot := &backup.Snapshot{Timestamp: t.ReadTS(), Catalog: view, Cluster: s.engine.Cluster.View()}
+	snapshot := &backup.Snapshot{Timestamp: t.ReadTS(), Catalog: view, Cluster: s.engine.Cluster.View(), Locked: lock}
 	if snapshot.Frozen, err = s.engine.Rollups.Frozen(ctx, t, view); err != nil {
 		return nil, err
 	}
@@ -135,6 +150,13 @@ func (s *Session) backupTable(id schema.TableID) (*schema.Table, error) {
 	return t, nil
 }
 
+// hiddenTables is a planner.Catalog in which the tables of continuous aggregates can be named.
+type hiddenTables struct{ view *catalog.View }
+
+func (h hiddenTables) Table(namespace, name string) (t *schema.Table, virtual bool) {
+	return h.view.Table(namespace, name), false
+}
+
 // planBackupQuery plans the query that build writes for the current names of a table.
 func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View) (backup.Query, error)) (*plan, []vector.Datum, error) {
 	for {
@@ -147,7 +169,14 @@ func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View)
 		if err != nil {
 			return nil, nil, err
 		}
-		p, err := s.begin(ctx, &statement{text: q.Text, ast: list[0].AST, given: q.Types})
+		p := &plan{}
+		if q.ReadsRollups {
+			options := s.planOptions(view, q.Types, s.valuesNow())
+			options.Catalog = hiddenTables{view}
+			p.Prepared, err = planner.Plan(list[0].AST, options)
+		} else {
+			p, err = s.begin(ctx, &statement{text: q.Text, ast: list[0].AST, given: q.Types})
+		}
 		if s.view().DefinitionsRev() == view.DefinitionsRev() || ctx.Err() != nil {
 			return p, q.Params, err
 		}
@@ -197,6 +226,12 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	p, params, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) { return s.tx.backup.RowsQuery(now, t, r.Range) })
 	if err != nil {
 		return 0, err
+	}
+	// The rows must have the enum labels of the snapshot, even if those have been renamed since.
+	p = &plan{Prepared: new(*p.Prepared)}
+	p.Fields = slices.Clone(p.Fields)
+	for i := range p.Fields {
+		p.Fields[i].Type.Def = t.Columns[i].Type.Def
 	}
 	rows, err := s.copyTo(ctx, p, params, options, w)
 	if err != nil {

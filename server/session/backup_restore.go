@@ -8,12 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/copyio"
@@ -51,7 +49,7 @@ func (s *Session) planRestore(ctx context.Context, user schema.ObjectID, w *pgwi
 		} else if err != nil {
 			return err
 		}
-		if data = append(data, piece...); len(data) > backup.MaxDefinitionBytes {
+		if data = append(data, piece...); int64(len(data)) > backup.MaxDefinitionBytes {
 			return sqlerr.New(sqlerr.ProgramLimitExceeded, "the catalog of the backup exceeds %d bytes", backup.MaxDefinitionBytes)
 		}
 	}
@@ -95,7 +93,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		return nil, err
 	}
 	// The plan was made before the locks were held, and perhaps several transactions ago.
-	if err := part.CheckDrops(s.view().All()); err != nil {
+	if err := part.Rebase(s.view().All()); err != nil {
 		return nil, err
 	}
 	if err := s.tx.catalog.ApplyReserved(ctx, &part.Change); err != nil {
@@ -120,7 +118,8 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		if t, err = s.data(ctx); err != nil {
 			return nil, err
 		}
-		if err := s.engine.Rollups.RestoreFrozen(ctx, t, s.view().All(), rollup.FrozenRange(f)); err != nil {
+		all := s.view().All()
+		if err := s.engine.Rollups.RestoreFrozen(ctx, t, all.In(all.ObjectByID(f.Rollup).Database), rollup.FrozenRange(f)); err != nil {
 			return nil, err
 		}
 	}
@@ -150,11 +149,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 		return 0, errBackupProtocol("the table has been dropped")
 	}
 	defer s.visitDatabase(table.Database)()
-	derived, err := planner.Derived(s.view(), table)
-	if err != nil {
-		return 0, err
-	}
-	deriver, err := write.NewDeriver(table, derived)
+	deriver, err := part.Deriver(table.ID)
 	if err != nil {
 		return 0, err
 	}
@@ -175,11 +170,22 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	for _, c := range table.Columns {
 		columns = append(columns, copyio.Column{Name: c.Name, Type: c.Type})
 	}
+	values := *s.valuesNow()
+	values.Names = &backup.LenientNames{
+		Names: s.engine.System.Names(func() *catalog.View { return part.Final.In(table.Database) }, s.path(), s.userName()),
+		Unresolved: func(cause error) (schema.ObjectID, error) {
+			note := sqlerr.New(sqlerr.Warning, "a value in table %q was restored as a number that names nothing: %v", table.Name, cause)
+			note.Severity = "WARNING"
+			s.notice(note)
+			return s.engine.Catalog.ReserveIDs(ctx, 1)
+		},
+	}
 	source := &copySource{}
-	if source.reader, err = copyio.NewReader(source.read, options, table.Name, columns, s.valuesNow()); err != nil {
+	if source.reader, err = copyio.NewReader(source.read, options, table.Name, columns, &values); err != nil {
 		return 0, err
 	}
 	defer source.reader.Close()
+	source.reader.AllowLines(backup.MaxLineBytes)
 	if source.in, err = w.CopyIn(ctx, len(columns), false); err != nil {
 		return 0, err
 	}

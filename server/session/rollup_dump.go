@@ -12,13 +12,13 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/copyio"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/ast"
 	sqlformat "github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -67,38 +67,45 @@ func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w 
 	if err != nil {
 		return 0, err
 	}
-	view := s.view()
-	ranges, err := s.engine.Rollups.Frozen(ctx, t, view)
+	a, err := s.authority()
 	if err != nil {
 		return 0, err
 	}
-	st := &statement{}
-	var params []vector.Datum
-	parts := []string{"SELECT '' AS view_schema, '' AS view_name, 0::int8 AS range_first, 0::int8 AS range_last, NULL::text[] AS row_values WHERE false"}
-	for _, f := range ranges {
-		o := view.ObjectByID(f.Rollup)
-		bucket := o.View.Columns[view.TableByID(o.Rollup().Rows).Time]
-		st.given = append(st.given, bucket.Type, bucket.Type)
-		params = append(params, vector.IntDatum(f.From), vector.IntDatum(f.To))
-		var texts []string
-		for _, c := range o.View.Columns {
-			texts = append(texts, sqlformat.Ident(c.Name)+"::text")
-		}
-		head := fmt.Sprintf("SELECT %s, %s, '%d', '%d'", sqlformat.String(o.Namespace), sqlformat.String(o.Name), f.From, f.To)
-		parts = append(parts, head+", NULL", fmt.Sprintf("%s, ARRAY[%s] FROM %s.%s WHERE %s BETWEEN $%d AND $%d",
-			head, strings.Join(texts, ", "), sqlformat.Ident(o.Namespace), sqlformat.Ident(o.Name), sqlformat.Ident(bucket.Name), len(params)-1, len(params)))
-	}
-	st.text = strings.Join(parts, " UNION ALL ")
-	list, err := parse.Parse(st.text, parse.Options{})
-	if err != nil {
-		return 0, err
-	}
-	st.ast = list[0].AST
-	plan, err := s.begin(ctx, st)
+	plan, params, err := s.planBackupQuery(ctx, func(view *catalog.View) (backup.Query, error) {
+		ranges, err := s.engine.Rollups.Frozen(ctx, t, view)
+		return frozenRowsQuery(view, ranges, a.superuser), err
+	})
 	if err != nil {
 		return 0, err
 	}
 	return s.copyTo(ctx, plan, params, options, w)
+}
+
+// frozenRowsQuery returns the query for the rows of syscat.FrozenRows. A superuser reads the stored
+// rows directly, so that a dump does not depend on the privileges of the views' owners.
+func frozenRowsQuery(view *catalog.View, ranges []rollup.FrozenRange, isSuperuser bool) backup.Query {
+	q := backup.Query{ReadsRollups: isSuperuser}
+	parts := []string{"SELECT '' AS view_schema, '' AS view_name, 0::int8 AS range_first, 0::int8 AS range_last, NULL::text[] AS row_values WHERE false"}
+	for _, f := range ranges {
+		o := view.ObjectByID(f.Rollup)
+		rows := view.TableByID(o.Rollup().Rows)
+		namespace, name, columns := o.Namespace, o.Name, o.View.Columns
+		if isSuperuser {
+			namespace, name, columns = rows.Namespace, rows.Name, rows.Columns
+		}
+		bucket := columns[rows.Time]
+		q.Types = append(q.Types, bucket.Type, bucket.Type)
+		q.Params = append(q.Params, vector.IntDatum(f.From), vector.IntDatum(f.To))
+		var texts []string
+		for _, c := range columns {
+			texts = append(texts, sqlformat.Ident(c.Name)+"::text")
+		}
+		head := fmt.Sprintf("SELECT %s, %s, '%d', '%d'", sqlformat.String(o.Namespace), sqlformat.String(o.Name), f.From, f.To)
+		parts = append(parts, head+", NULL", fmt.Sprintf("%s, ARRAY[%s] FROM %s.%s WHERE %s BETWEEN $%d AND $%d",
+			head, strings.Join(texts, ", "), sqlformat.Ident(namespace), sqlformat.Ident(name), sqlformat.Ident(bucket.Name), len(q.Params)-1, len(q.Params)))
+	}
+	q.Text = strings.Join(parts, " UNION ALL ")
+	return q
 }
 
 // restoreFrozenRows reads the client's rows and stores them in the session's transaction.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -14,11 +15,16 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/place"
 	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 const (
 	// maxAttempts is how many snapshots a backup takes before it gives up.
 	maxAttempts = 10
+	// attemptsWithoutLocks is how many of them do not lock the tables.
+	attemptsWithoutLocks = 2
+	// maxSnapshotTries bounds the tries to take one snapshot between two changes of the catalog.
+	maxSnapshotTries = 20
 	// checkpointInterval is the least time between two records of the progress.
 	checkpointInterval = time.Second
 	// maxBaseSearch is how many manifests are read in the search for the cluster's latest one.
@@ -55,6 +61,7 @@ type writer struct {
 
 	// These fields belong to the current attempt.
 	manifest *Manifest
+	catalog  []byte
 	// pending are the chunks whose files may still be on their way, oldest first.
 	pending        []pendingChunk
 	nextCheckpoint time.Time
@@ -77,7 +84,7 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 		return Result{}, err
 	}
 	for attempt := 1; ; attempt++ {
-		if err = w.attempt(ctx); err == nil {
+		if err = w.attempt(ctx, attempt > attemptsWithoutLocks); err == nil {
 			break
 		}
 		w.saveProgress(ctx)
@@ -99,17 +106,32 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 			w.Note(fmt.Sprintf("failed to delete a record of progress: %v", err))
 		}
 	}
+	// The backup stays in any case, because a later release may be able to restore it.
+	if err := rehearse(w.manifest, w.catalog, w.Note); err != nil {
+		w.Note(err.Error())
+	}
 	return Result{w.manifest, w.copiedRows}, nil
 }
 
-// attempt fills the manifest from one snapshot.
-func (w *writer) attempt(ctx context.Context) error {
-	w.manifest = nil
-	if err := w.exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"); err != nil {
-		return err
+// takeSnapshot begins the transaction of an attempt.
+func (w *writer) takeSnapshot(ctx context.Context, lock bool) (summary protocol.Summary, err error) {
+	for try := 1; ; try++ {
+		if err := w.exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"); err != nil {
+			return summary, err
+		}
+		err = w.ask(ctx, protocol.Request{Step: protocol.StepSnapshot, Lock: lock}, &summary)
+		refusal, isRefused := errors.AsType[*pgconn.PgError](err)
+		if !isRefused || refusal.Code != sqlerr.SerializationFailure || try == maxSnapshotTries || w.exec(ctx, "ROLLBACK") != nil {
+			return summary, err
+		}
 	}
-	var summary protocol.Summary
-	if err := w.ask(ctx, protocol.Request{Step: protocol.StepSnapshot}, &summary); err != nil {
+}
+
+// attempt fills the manifest from one snapshot. With lock, DDL waits until its table has been read.
+func (w *writer) attempt(ctx context.Context, lock bool) error {
+	w.manifest = nil
+	summary, err := w.takeSnapshot(ctx, lock)
+	if err != nil {
 		return err
 	}
 	if w.stored == nil {
@@ -141,7 +163,7 @@ func (w *writer) attempt(ctx context.Context) error {
 			total += c.bytes
 		}
 	}
-	w.manifest = m
+	w.manifest, w.catalog = m, summary.Catalog
 	if err := w.checkpoint(ctx); err != nil {
 		return err
 	}
@@ -152,6 +174,11 @@ func (w *writer) attempt(ctx context.Context) error {
 				m.Tables[i].Chunks = append(m.Tables[i].Chunks, c.Chunk)
 			} else if err := w.copyChunk(ctx, &m.Tables[i], c, advance); err != nil {
 				return fmt.Errorf("table %s: %w", &m.Tables[i], err)
+			}
+		}
+		if summary.Locked {
+			if _, err := w.receive(ctx, protocol.Request{Step: protocol.StepRelease, Table: m.Tables[i].ID}, io.Discard); err != nil {
+				return err
 			}
 		}
 	}
@@ -167,7 +194,7 @@ func (w *writer) attempt(ctx context.Context) error {
 		}
 	}
 	upload := w.begin(ctx, func(int64) {})
-	_, err := upload.Write(summary.Catalog)
+	_, err = upload.Write(summary.Catalog)
 	upload.flush()
 	var uploadErr error
 	m.Catalog, uploadErr = upload.wait()

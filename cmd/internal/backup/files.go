@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -221,50 +220,9 @@ func (d *downloader) copy(ctx context.Context, w io.Writer, files []File, advanc
 	return nil
 }
 
-// lineCounter counts the rows of COPY's text format, in which a newline in a value is escaped.
-type lineCounter int64
-
-// Write implements io.Writer.
-func (c *lineCounter) Write(data []byte) (int, error) {
-	*c += lineCounter(bytes.Count(data, []byte("\n")))
-	return len(data), nil
-}
-
 func totalSize(files []File) (size int64) {
 	for _, f := range files {
 		size += f.Size
 	}
 	return size
-}
-
-// Verify reads every file of a backup, and checks the checksums and the numbers of rows.
-func Verify(ctx context.Context, p place.Place, m *Manifest, progress Progress) error {
-	d, err := newDownloader(p)
-	if err != nil {
-		return err
-	}
-	defer d.close()
-	advance := progress("verifying", m.Size())
-	if err := d.copy(ctx, io.Discard, m.Catalog, advance); err != nil {
-		return fmt.Errorf("catalog: %w", err)
-	}
-	for i := range m.Tables {
-		t := &m.Tables[i]
-		var rows lineCounter
-		err := d.copy(ctx, &rows, t.files(), advance)
-		if err == nil {
-			err = t.checkRows(int64(rows))
-		}
-		if err != nil {
-			return fmt.Errorf("table %s: %w", t, err)
-		}
-	}
-	return nil
-}
-
-func (t *Table) checkRows(found int64) error {
-	if found != t.Rows() {
-		return fmt.Errorf("the backup is damaged: its files have %d rows instead of %d", found, t.Rows())
-	}
-	return nil
 }

@@ -104,7 +104,7 @@ type limitedBuffer struct{ data []byte }
 
 // Write implements io.Writer.
 func (b *limitedBuffer) Write(data []byte) (int, error) {
-	if len(b.data)+len(data) > protocol.MaxDefinitionBytes {
+	if int64(len(b.data)+len(data)) > protocol.MaxDefinitionBytes {
 		return 0, fmt.Errorf("the catalog exceeds %d bytes", protocol.MaxDefinitionBytes)
 	}
 	b.data = append(b.data, data...)
@@ -145,7 +145,7 @@ func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done
 	for _, id := range part.Tables {
 		i := slices.IndexFunc(m.Tables, func(t Table) bool { return t.ID == id })
 		if i < 0 {
-			return false, fmt.Errorf("the backup is damaged: the manifest lacks the table with the ID %d", id)
+			return false, errUnlisted(id)
 		}
 		t := &m.Tables[i]
 		loaded, err := loadTable(ctx, s, d, id, t.files(), advance)

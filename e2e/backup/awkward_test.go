@@ -1,0 +1,163 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/e2e/roundtrip"
+)
+
+var connectedTables = flag.Int("tables", 600, "the number of tables in TestConnectedTables")
+
+// TestAwkwardBackup restores an earlier release's backup of testdata/awkward.sql. All rows must come
+// back, and the result must survive another backup.
+func TestAwkwardBackup(t *testing.T) {
+	t.Parallel()
+	const place = "testdata/awkward"
+	node := startNode(t)
+	verified, restored := succeeds(t, "backup", "--verify", "--to", place), succeeds(t, restoreArgs(node, place)...)
+	for _, note := range []string{`index "broken"`, `trigger "pass" was left out`, "view public.counts uses", `"postgres" is not in the backup`} {
+		require.Contains(t, verified, note)
+		require.Contains(t, restored, note)
+	}
+	require.Contains(t, restored, "a number that names nothing")
+	for query, want := range map[string]string{
+		"TABLE leaning":                 `1|2|(1,x)|{"(2,y)"}|("(3,z)")|4`,
+		"TABLE counted_once":            "1",
+		"SELECT sum FROM daily":         "7",
+		"SELECT sum FROM daily_doubled": "14",
+		"SELECT count(*), count(*) FILTER (WHERE r = 'm'::regclass) FROM watched":                          "3|1",
+		"SELECT string_agg(indexname, ' ' ORDER BY indexname) FROM pg_indexes WHERE schemaname = 'public'": "of_words sound watched_pkey",
+		"SELECT count(*) FROM pg_policies":                            "0",
+		"SELECT length(doc #>> '{}') FROM long":                       "12000000",
+		"SELECT rolcanlogin FROM pg_roles WHERE rolname = 'postgres'": "f",
+	} {
+		require.Equal(t, want, psql(t, node, `\c metrics`, query), query)
+	}
+	psql(t, node, `\c metrics`, "INSERT INTO leaning (id, n) VALUES (5, 6)", "DROP TABLE long")
+	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{SkipDump: true}))
+}
+
+// TestVerifyPlansTheRestore removes a table from a manifest, and keeps all checksums right.
+func TestVerifyPlansTheRestore(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	require.NoError(t, os.CopyFS(place, os.DirFS("testdata/format1")))
+	paths, err := filepath.Glob(filepath.Join(place, "backups", "*"))
+	require.NoError(t, err)
+	data, err := os.ReadFile(paths[0])
+	require.NoError(t, err)
+	_, body, _ := strings.Cut(string(data), "\n")
+	body = regexp.MustCompile(`"tables":\[\{"id":\d+`).ReplaceAllString(body, `"tables":[{"id":1`)
+	require.NoError(t, os.WriteFile(paths[0], fmt.Appendf(nil, "fasti-backup 1 %x\n%s", sha256.Sum256([]byte(body)), body), 0o600))
+	fails(t, "the manifest lacks the table", "backup", "--verify", "--to", place)
+}
+
+// TestConnectedTables restores and overwrites more connected tables than one transaction can change.
+// They share a function and a parent, which refers to the last of them and names it in a row.
+func TestConnectedTables(t *testing.T) {
+	t.Parallel()
+	server, place, n := fastitest.Start(t, "--memory"), t.TempDir(), *connectedTables
+	conn := server.Connect(t)
+	script := `CREATE TABLE hub (id int PRIMARY KEY, last int, name regclass);
+		CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.u := 9; RETURN NEW; END';
+		CREATE TABLE m (ts timestamptz NOT NULL, h int REFERENCES hub) WITH (retention = '100 years');`
+	psql(t, server.DSN(), script)
+	for first := 1; first <= n; first += 100 {
+		var batch strings.Builder
+		for i := first; i < first+100 && i <= n; i++ {
+			fmt.Fprintf(&batch, `CREATE TABLE t%d (id serial PRIMARY KEY, h int REFERENCES hub ON DELETE CASCADE, u int UNIQUE);
+				CREATE TRIGGER touch BEFORE INSERT ON t%[1]d FOR EACH ROW EXECUTE FUNCTION touch();`, i)
+		}
+		_, err := conn.Exec(t.Context(), batch.String())
+		require.NoError(t, err)
+	}
+	last := fmt.Sprint("t", n)
+	psql(t, server.DSN(), "ALTER TABLE hub ADD FOREIGN KEY (last) REFERENCES "+last, "INSERT INTO hub VALUES (1, NULL, '"+last+"')",
+		"INSERT INTO "+last+" (h) VALUES (1)", "INSERT INTO m VALUES ('2024-01-01')",
+		"CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(*) FROM m GROUP BY 1",
+		"SELECT drop_chunks('m', timestamptz '2024-02-01')")
+	backUp(t, server.DSN(), place)
+	definitions := []string{
+		countTables, "TABLE hub", "TABLE daily", "TABLE " + last, "SELECT count(*) FROM pg_trigger", "SELECT count(*) FROM pg_constraint",
+		"SELECT count(*) FROM pg_namespace", "SELECT max(retention) FROM fasti.tables", "SELECT pg_get_serial_sequence('t1', 'id')",
+	}
+	want := psql(t, server.DSN(), definitions...)
+	server.Kill()
+
+	target := fastitest.StartSuite(t, "--memory").DSN()
+	for _, extra := range [][]string{nil, {"--overwrite"}} {
+		succeeds(t, restoreArgs(target, place, extra...)...)
+		require.Equal(t, want, psql(t, target, definitions...))
+		require.Equal(t, "2||9", psql(t, target, "DELETE FROM hub", "INSERT INTO "+last+" DEFAULT VALUES", "TABLE "+last))
+	}
+}
+
+// TestBackupBesideDDL takes a backup while another session removes rows and renames labels without a pause.
+func TestBackupBesideDDL(t *testing.T) {
+	t.Parallel()
+	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	psql(t, server.DSN(), "CREATE TABLE accounts AS SELECT i, md5(i::text) FROM generate_series(1, 100000) i",
+		"CREATE MATERIALIZED VIEW report AS SELECT 1", "CREATE TYPE label AS ENUM ('0')", "CREATE TABLE tags AS SELECT '0'::label")
+	conn := server.Connect(t)
+	var stop atomic.Bool
+	var group sync.WaitGroup
+	var err error
+	group.Go(func() {
+		for i := 0; !stop.Load() && err == nil; i++ {
+			_, err = conn.Exec(t.Context(), fmt.Sprintf(`UPDATE accounts SET md5 = '' WHERE i = 1; REFRESH MATERIALIZED VIEW report;
+				ALTER TYPE label RENAME VALUE '%d' TO '%d'`, i, i+1))
+		}
+	})
+	out, backupErr := fastitest.Run(t, "backup", "--dsn", server.DSN(), "--to", place)
+	stop.Store(true)
+	group.Wait()
+	require.NoError(t, backupErr, out)
+	require.NoError(t, err)
+	target := startNode(t)
+	succeeds(t, restoreArgs(target, place)...)
+	require.Equal(t, "1\n1", psql(t, target, "TABLE report", "SELECT count(*) FROM tags"))
+}
+
+// TestChangesAfterTheBackup restores tables whose types, names and start times have been overtaken.
+func TestChangesAfterTheBackup(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	psql(t, node, "CREATE TABLE old (n int)", "CREATE TYPE link AS (r regclass)", "CREATE TABLE links AS SELECT '(old)'::link, '(1)'::old",
+		"CREATE TYPE spot AS (lat int, lon int)", "CREATE TABLE spots AS SELECT '(52,13)'::spot", "CREATE TABLE m (ts timestamptz)",
+		"SELECT add_retention_policy('m', interval '1 day', schedule_interval => interval '1 day', initial_start => now() - interval '1 hour')")
+	backUp(t, node, place)
+	psql(t, node, "ALTER TABLE old RENAME TO new")
+	backUp(t, node, place)
+	succeeds(t, restoreArgs(node, place, "--table", "links", "--overwrite")...)
+	require.Equal(t, "(new)|1", psql(t, node, "SELECT link, (old).n FROM links"))
+
+	psql(t, node, "DROP TABLE spots", "DROP TYPE spot", "CREATE TYPE spot AS (lon int, lat int)")
+	fails(t, "exists with another definition", restoreArgs(node, place, "--table", "spots")...)
+
+	// The first run is a minute after the restore. A job that had run would be due in 23 hours.
+	before := psql(t, node, "SELECT now()")
+	succeeds(t, restoreArgs(node, place, "--table", "m", "--as", "rescued")...)
+	fastitest.AwaitValue(t, node, "SELECT (next_start - '"+before+"' BETWEEN '59 seconds' AND '1 hour')::text "+
+		"FROM timescaledb_information.jobs WHERE hypertable_name = 'rescued'", "true")
+}
+
+// TestDumpKeepsWhatComesLate copies tables and continuous aggregates that depend on what pg_dump
+// restores after the rows: keys, indexes and the rows of materialized views.
+func TestDumpKeepsWhatComesLate(t *testing.T) {
+	t.Parallel()
+	node := startNode(t)
+	psql(t, node, `\i testdata/late.sql`)
+	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+}
