@@ -26,6 +26,10 @@ const (
 	LevelNotifications = 3
 	// LevelRollups allows continuous aggregates. An earlier release would read one as a plain view.
 	LevelRollups = 4
+	// LevelHiddenBuckets allows continuous aggregates that do not select their bucket.
+	LevelHiddenBuckets = 6
+	// LevelTimeChoice allows a table to record whether the user has declared its time column.
+	LevelTimeChoice = 6
 	// LevelLockLimit lets a request for row locks name more rows than it wants.
 	LevelLockLimit = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.

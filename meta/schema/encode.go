@@ -54,6 +54,7 @@ const (
 	tableMicrosNamed = 56 // varint, 1
 	tableOrderSource = 60 // varint
 	tableFixedOrigin = 75 // varint, 1
+	tableTimeChoice  = 76 // varint
 
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
@@ -103,6 +104,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendInt(b, tableOrigin, t.Origin)
 		b = appendInt(b, tableWidth, t.Width)
 		b = appendBool(b, tableFixedOrigin, t.FixedOrigin)
+		b = appendUint(b, tableTimeChoice, uint64(t.TimeChoice))
 		b = appendInt(b, tableMaxRows, t.MaxRows)
 		b = appendUint(b, tablePartitions, uint64(t.Partitions))
 		b = appendOrdinals(b, tablePartitionBy, t.PartitionBy)
@@ -227,6 +229,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setInt(&t.TimeUnit, f)
 		case tableOrigin:
 			return setInt(&t.Origin, f)
+		case tableTimeChoice:
+			return setUint(&t.TimeChoice, f)
 		case tableFixedOrigin:
 			t.FixedOrigin = f.num != 0
 		case tableWidth:

@@ -155,6 +155,7 @@ func drawTable(t *rapid.T) *Table {
 		Origin:     rapid.Int64Range(-1e18, 1e18).Draw(t, "origin"),
 		Width:      rapid.Int64Range(0, MaxWidth).Draw(t, "width"),
 		MaxRows:    rapid.Int64Range(0, 1e18).Draw(t, "maxrows"),
+		TimeChoice: TimeChoice(rapid.IntRange(0, 2).Draw(t, "timechoice")),
 		Partitions: rapid.IntRange(1, MaxPartitions).Draw(t, "partitions"),
 		Replicas:   rapid.IntRange(0, 9).Draw(t, "replicas"),
 		Retention:  rapid.Int64Range(0, 1e18).Draw(t, "retention"),

@@ -106,6 +106,16 @@ type Check struct {
 	Depends []Dependency
 }
 
+// TimeChoice says who has chosen the time column of a table.
+type TimeChoice uint8
+
+// Regular tables, and the tables of earlier releases, have TimeUnrecorded.
+const (
+	TimeUnrecorded TimeChoice = iota
+	TimeGuessed
+	TimeDeclared
+)
+
 // Table is the descriptor of a table: immutable, shared by all who hold a
 // catalog view.
 type Table struct {
@@ -122,6 +132,8 @@ type Table struct {
 	KeyName string
 	// Time is the ordinal of the time column, -1 for a keyed table.
 	Time int
+	// TimeChoice says who has chosen the time column.
+	TimeChoice TimeChoice
 	// TimeUnit converts an integer time column: µs per unit, or for "ns" -1000
 	// (units per µs). 0 when the column has a date or timestamp type.
 	TimeUnit int64

@@ -94,13 +94,19 @@ func (b *binder) layOut(r *alterRows, do func(), fits func() error) error {
 			return err
 		}
 	}
+	var declared schema.ColumnID
+	if IsTimeSeries(t) {
+		declared = t.Columns[t.Time].ID
+	}
 	do()
 	r.anew = true
 	if !ours {
 		return nil
 	}
 	t.MaxRows = 0
-	return b.applyOptions(t, &options{replicas: t.Replicas})
+	err := b.applyOptions(t, &options{replicas: t.Replicas})
+	b.recordTimeChoice(t, t.Sliced() && t.Columns[t.Time].ID == declared)
+	return err
 }
 
 // alterRows puts into the plan what the actions of ALTER TABLE do with rows.

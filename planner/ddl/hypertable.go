@@ -135,6 +135,7 @@ func (b *binder) layOutHypertable(c *Call, t *schema.Table, d dimension) error {
 		return err
 	}
 	t.OrderBy, t.OrderSource, t.OrderedKeys = order, source, false
+	b.recordTimeChoice(t, true)
 	t.SettleIndexes()
 	return checkRetentionUnit(t)
 }

@@ -53,6 +53,7 @@ type options struct {
 	retention, gcTTL     *option
 	partitionByPos       int
 	hypertable           bool // see makeHypertable
+	guessed              bool // see guessedOption
 }
 
 // option is the value of an option and where it stands.
@@ -134,6 +135,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if err := b.applyOptions(t, &o); err != nil {
 		return err
 	}
+	b.recordTimeChoice(t, !o.guessed && (o.timeColumn != nil || o.slice != nil || o.hypertable))
 	if _, err := setCompression(st, t, compression, false); err != nil {
 		return err
 	}
@@ -224,6 +226,8 @@ func (o *options) set(name string, v *option) error {
 	case "time_column":
 		s := resolve.Identifier(v.text)
 		o.timeColumn = &s
+	case guessedOption:
+		o.guessed, err = v.boolean(name)
 	case "time_unit":
 		o.timeUnit = strings.ToLower(v.text)
 		if !slices.Contains([]string{"s", "ms", "us", "ns", unknownUnit}, o.timeUnit) {
@@ -363,8 +367,11 @@ func laidOutPlainly(t *schema.Table) bool {
 // those of t: none for a table that was made without.
 func TableOptions(t *schema.Table) []string {
 	var list []string
-	if !laidOutPlainly(t) || orderIsOption(t) {
+	if !laidOutPlainly(t) || orderIsOption(t) || IsTimeSeries(t) {
 		list = layoutOptions(t)
+		if t.Sliced() && !IsTimeSeries(t) {
+			list = append(list, guessedOption+"=true")
+		}
 	}
 	if t.Retention > 0 {
 		list = append(list, "retention="+retentionText(t))
@@ -449,6 +456,10 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			t.Retention, t.RetentionMonths, others = 0, 0, append(others, w)
 			if reset {
 				t.RemovePolicy(schema.JobRetention)
+			}
+		case "time_column":
+			if err := b.declareTimeColumn(t, w); err != nil {
+				return err
 			}
 		case retentionPausedOption: // it is applied after the retention
 		case "timescaledb.chunk_interval", "tsdb.chunk_interval":

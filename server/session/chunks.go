@@ -27,6 +27,10 @@ func (s *Session) showChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 	if err != nil {
 		return nil, err
 	}
+	// As in the views, chunks that the role may not see are left out without an error.
+	if a, err := s.authority(); err != nil || !a.superuser && !privilege.SeesShards(a.view, a.current.ID, t) {
+		return nil, err
+	}
 	return chunkNames(q, t, starts), nil
 }
 
@@ -41,7 +45,7 @@ func (s *Session) dropChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 	for {
 		t, starts, err := s.selectChunks(q, c)
 		if err == nil {
-			err = cmp.Or(s.checkMayDropChunks(t), s.checkNotWrittenByCaller(c, t.Storage()))
+			err = s.checkNotWrittenByCaller(c, t.Storage())
 		}
 		if err != nil || len(starts) == 0 {
 			return nil, err
@@ -111,6 +115,10 @@ func (s *Session) selectChunks(q *op.Context, c *ddl.Call) (t *schema.Table, sta
 	}
 	shards := s.engine.DB.Slices(t, from, before)
 	if all := len(shards); c.Sig.ChangesTables {
+		// The check comes first, because the notice tells that chunks exist.
+		if err := s.checkMayDropChunks(t); err != nil {
+			return nil, nil, err
+		}
 		if shards = s.engine.Rollups.Droppable(t, from, before, shards); len(shards) < all {
 			s.notice(&sqlerr.Error{
 				Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion,

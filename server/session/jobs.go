@@ -101,11 +101,14 @@ func (s *Session) ownChunk(q *op.Context, c *ddl.Call) (t *schema.Table, start i
 	}
 	name := c.Text(c.Sig.Names[0])
 	t, start, found := s.findChunk(q, name)
+	// The error for another role must not tell whether the chunk exists.
+	if t != nil {
+		if err := s.checkOwnsRows(t); err != nil {
+			return nil, 0, nil, err
+		}
+	}
 	if !found {
 		return nil, 0, nil, sqlerr.New(sqlerr.UndefinedObject, "chunk \"%s\" not found", name).WithHint("show_chunks lists the chunks of a table.")
-	}
-	if err := s.checkOwnsRows(t); err != nil {
-		return nil, 0, nil, err
 	}
 	if c.Sig.Result == types.Void {
 		name = ""
@@ -114,13 +117,15 @@ func (s *Session) ownChunk(q *op.Context, c *ddl.Call) (t *schema.Table, start i
 }
 
 // findChunk returns the table and the start of a chunk. Its name is the one that show_chunks
-// returns, or format('%I.%I', chunk_schema, chunk_name) of the view chunks.
-func (s *Session) findChunk(q *op.Context, name string) (t *schema.Table, start int64, found bool) {
+// returns, or format('%I.%I', chunk_schema, chunk_name) of the view chunks. If only the chunk is
+// missing, the table is still returned.
+func (s *Session) findChunk(q *op.Context, name string) (named *schema.Table, start int64, found bool) {
 	unquoted := strings.ReplaceAll(name, `"`, "")
 	for _, t := range s.view().Tables() {
 		if !strings.HasPrefix(unquoted, strings.ReplaceAll(t.Namespace+"."+t.Name+" ", `"`, "")) {
 			continue
 		}
+		named = t
 		for _, id := range s.engine.DB.Slices(t, math.MinInt64, math.MaxInt64) {
 			chunk := syscat.ChunkName(t, id.Start, q.Values)
 			if name == t.Namespace+"."+chunk || name == sqlformat.Ident(t.Namespace)+"."+sqlformat.Ident(chunk) {
@@ -128,5 +133,5 @@ func (s *Session) findChunk(q *op.Context, name string) (t *schema.Table, start 
 			}
 		}
 	}
-	return nil, 0, false
+	return named, 0, false
 }

@@ -395,14 +395,8 @@ func (r *Reader) allowed(a *privilege.Access) bool {
 	return r.user == "" || role != nil && privilege.Check(r.view, role.ID, []*privilege.Access{a}) == nil
 }
 
-// maySeeShards reports whether the current role may list the shards of a table. Their ranges and
-// row counts reveal the values of the time column, so the role must be allowed to select that
-// column (any column if there is none) in all rows, or be a member of pg_read_all_stats.
+// maySeeShards is privilege.SeesShards for the current role.
 func (r *Reader) maySeeShards(t *schema.Table) bool {
-	read := &privilege.Access{Relation: schema.ObjectID(t.ID), Need: schema.Select}
-	if t.Sliced() {
-		read.Reads(t.Columns[t.Time].ID)
-	}
 	role := r.view.Object(schema.RoleObject, "", r.user)
-	return r.allowed(read) && !r.rowSecurityApplies(t) || role != nil && privilege.Inherits(r.view, role.ID, schema.ReadAllStats)
+	return r.user == "" || role != nil && privilege.SeesShards(r.view, role.ID, t)
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/sql/value"
 )
 
 // timescaleViews are TimescaleDB's views about its tables, with the columns of its manual: a
-// hypertable is a table with a time column, a chunk one of its slices.
+// hypertable is a table that was declared a time series, a chunk one of its slices.
 func timescaleViews() []fastiTable {
 	return []fastiTable{
 		{
@@ -34,9 +35,9 @@ func timescaleViews() []fastiTable {
 	}
 }
 
-// hypertables returns the tables with a time column.
+// hypertables returns the tables that were declared as time series.
 func (r *Reader) hypertables() []*schema.Table {
-	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return !t.Sliced() || t.RollupID() != 0 })
+	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return !ddl.IsTimeSeries(t) || t.RollupID() != 0 })
 }
 
 // chunks returns the starts of a table's slices, in order.
@@ -77,6 +78,9 @@ func (r *Reader) chunkRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	var figures map[int64]monitor.Slice
 	var unknown error
 	for _, t := range r.hypertables() {
+		if !r.maySeeShards(t) {
+			continue
+		}
 		if unknown == nil {
 			figures, unknown = r.monitor.Slices(r.q.Go, t.Storage(), ts, false)
 		}

@@ -115,7 +115,7 @@ func (l *loader) ddl(p *plan) string {
 	// slices keep the number of shards down.
 	rest := `PRIMARY KEY (series_id, "time")) WITH (slice = '2 hours')`
 	if l.batch.Nanoseconds {
-		rest = `time_ns smallint NOT NULL DEFAULT 0, PRIMARY KEY (series_id, "time", time_ns))`
+		rest = `time_ns smallint NOT NULL DEFAULT 0, PRIMARY KEY (series_id, "time", time_ns)) WITH (time_column = 'time')`
 	}
 	return "CREATE TABLE IF NOT EXISTS " + l.qualified(p.Name) + ` ("time" timestamptz NOT NULL, ` +
 		strings.Join(columns, ", ") + ", series_id bigint NOT NULL, " + rest
