@@ -309,7 +309,7 @@ func (b *binder) dependentInOtherDatabases(role schema.ObjectID) (lines []string
 			continue
 		}
 		view, count := b.View().In(database.ID), 0
-		other := &binder{resolve.New(resolve.Options{View: view})}
+		other := &binder{resolve.New(resolve.Options{View: view, Catalog: storedTables{view}})}
 		for _, h := range other.holdings(bound.NewChange(view)) {
 			if o := view.ObjectByID(h.id); (o == nil || !catalog.IsShared(o)) && (h.owner == role || names(h.acl, role)) {
 				count++
@@ -322,4 +322,11 @@ func (b *binder) dependentInOtherDatabases(role schema.ObjectID) (lines []string
 		}
 	}
 	return lines
+}
+
+// storedTables finds the tables of a database other than the session's. It has no system tables.
+type storedTables struct{ view *catalog.View }
+
+func (s storedTables) Table(namespace, name string) (t *schema.Table, virtual bool) {
+	return s.view.Table(namespace, name), false
 }
