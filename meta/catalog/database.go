@@ -165,7 +165,7 @@ func (v *View) isUnused() bool {
 // list completes a view of all databases whose descriptors have changed. The lists leave out the
 // contents of dropped databases, so that no background work starts on them.
 func (v *View) list() {
-	v.scopes = &scopeCache{}
+	v.scopes, v.identity = &scopeCache{}, new(byte)
 	exists := map[schema.ObjectID]bool{}
 	objects := v.orderObjects()
 	for _, o := range objects {

@@ -44,7 +44,19 @@ type View struct {
 	database schema.ObjectID
 	all      *View
 	scopes   *scopeCache
+	// identity is an address that only views with the same descriptors share.
+	identity *byte
 }
+
+// Stamp identifies a state of the catalog without keeping its descriptors in memory. Unlike a
+// revision, it also tells apart the uncommitted states of transactions.
+type Stamp struct {
+	rev      int64
+	identity *byte
+}
+
+// Stamp returns the stamp of the view. All databases of one state have the same stamp.
+func (v *View) Stamp() Stamp { return Stamp{v.rev, v.identity} }
 
 // entry is a table with the revision of its descriptor's last change.
 type entry struct {

@@ -29,7 +29,6 @@ func (s *Session) analyzeTables(ctx context.Context, tables []*schema.Table, all
 	if err != nil {
 		return s.translate(err)
 	}
-	s.epoch++ // prepared statements are planned again
 	for _, t := range tables {
 		if t == nil || !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner) ||
 			schema.TemporaryNamespace(t.Namespace) && t.Namespace != s.temporary.namespace {

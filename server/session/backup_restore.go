@@ -99,7 +99,6 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	if err := s.tx.catalog.ApplyReserved(ctx, &part.Change); err != nil {
 		return nil, restoreError(err)
 	}
-	s.changed()
 	if err := s.openDrafts(ctx); err != nil {
 		return nil, err
 	}

@@ -7,18 +7,42 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
 )
 
-// A transaction that has changed nothing in the catalog, only set a savepoint, leaves the
-// plans of prepared statements as they are.
-func TestPlansOutliveSavepoints(t *testing.T) {
+// The key of plans changes with each thing that they depend on, returns with it, and is computed
+// without allocating. A savepoint alone does not change it.
+func TestPlanKeyFollowsItsInputs(t *testing.T) {
 	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, store.Close()) }()
 	c, err := catalog.Open(t.Context(), store, catalog.Options{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
-	var s Session
-	s.giveUp(c.Begin())
-	require.Zero(t, s.epoch)
+	s := &Session{engine: &Engine{Catalog: c, Statistics: &statistics.Store{}}, vars: settings.NewRegistry("test", 1).NewVariables()}
+	key := func() planKey { return planKeyOf(s, s.view()) }
+	first := key()
+	require.Zero(t, testing.AllocsPerRun(10, func() { key() }))
+	// require.Equal would compare what the pointers in a key point to.
+	isFirst := func() bool { return key() == first }
+
+	for _, name := range []string{"role", "search_path", "app.tenant"} {
+		saved := s.vars.Save()
+		require.NoError(t, s.vars.Set(settings.Local, name, "other"))
+		require.False(t, isFirst(), name)
+		s.vars.Restore(saved)
+		require.True(t, isFirst(), name)
+	}
+
+	s.tx.catalog = c.Begin()
+	require.True(t, isFirst())
+	point := s.tx.catalog.Point
+	namespace := &schema.Object{ID: schema.NewID, Kind: schema.NamespaceObject, Name: "app"}
+	_, err = s.tx.catalog.Apply(t.Context(), &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{namespace}})
+	require.NoError(t, err)
+	require.False(t, isFirst())
+	s.tx.catalog.Rewind(point)
+	require.True(t, isFirst())
 }

@@ -111,7 +111,6 @@ func (s *Session) runCall(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) 
 		return nil, err
 	}
 	defer cur.close()
-	defer s.changed()
 	b, err := cur.root.Next()
 	if err != nil {
 		return nil, err
@@ -130,7 +129,7 @@ func (s *Session) planCall(c *ddl.Call) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plan{Prepared: prepared, catalog: view.Rev(), definitions: view.DefinitionsRev(), epoch: s.epoch}, nil
+	return &plan{Prepared: prepared, definitions: view.DefinitionsRev()}, nil
 }
 
 // checkNotWrittenByCaller refuses to change a table that the calling statement writes. That

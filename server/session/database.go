@@ -69,10 +69,8 @@ func (e *Engine) checkMayConnect(ctx context.Context, database, role *schema.Obj
 func (s *Session) visitDatabase(id schema.ObjectID) (leave func()) {
 	home := s.databaseID
 	s.databaseID = cmp.Or(id, schema.FirstDatabase)
-	s.changed()
 	return func() {
 		s.databaseID = home
-		s.changed()
 	}
 }
 

@@ -81,6 +81,8 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 			return nil, err
 		}
 		if s.view().DefinitionsRev() == planned {
+			// A plan of DDL runs only once, because it may contain the time of its transaction.
+			plan.key = planKey{}
 			return plan, nil
 		}
 	}
@@ -185,7 +187,6 @@ func (s *Session) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) err
 		s.engine.DB.Retire(gone...)
 		return err
 	})
-	s.changed()
 	if err != nil {
 		s.giveUp(c)
 		return err
@@ -199,9 +200,6 @@ func (s *Session) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) err
 func (s *Session) giveUp(c *catalog.Tx) {
 	if c == nil || c.Idle() {
 		return
-	}
-	if c.Changes() {
-		s.changed() // plans may be of what it gives up
 	}
 	ctx, cancel := s.aside(endTimeout)
 	defer cancel()

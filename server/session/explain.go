@@ -166,7 +166,6 @@ func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explain
 		return nil, txn.ErrConflict
 	}
 	if plan.DDL {
-		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
 	if err := s.endStatement(ctx); err != nil {

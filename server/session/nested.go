@@ -234,7 +234,6 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 		return err
 	}
 	if plan.DDL {
-		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
 	if err := s.endStatement(ctx); err != nil {

@@ -121,7 +121,7 @@ func (l *retryLoop) undoStatement(ctx context.Context) error {
 	s.undoCalls()
 	s.notifications.RollbackTo(s.tx.notified)
 	if before := s.tx.unconfigured; before != nil {
-		s.restore(*before) // the statement has called set_config
+		s.vars.Restore(*before) // the statement has called set_config
 	}
 	return errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx))
 }

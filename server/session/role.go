@@ -22,8 +22,8 @@ import (
 
 // authority is whose rights a session's statements have, in one catalog view.
 type authority struct {
-	view  *catalog.View
-	epoch uint64
+	view *catalog.View
+	key  lookupKey
 	// session and current are the roles behind SESSION_USER and CURRENT_USER.
 	session, current *schema.Object
 	superuser        bool
@@ -34,13 +34,14 @@ type authority struct {
 // the role has been dropped meanwhile.
 func (s *Session) authority() (*authority, error) {
 	view := s.view()
-	if s.rights.view == view && s.rights.epoch == s.epoch {
+	key := lookupKeyOf(s, view)
+	if s.rights.key == key {
 		return &s.rights, nil
 	}
 	if view.Database() == nil {
 		return nil, errNoDatabase(s.database)
 	}
-	a := authority{view: view, epoch: s.epoch}
+	a := authority{view: view, key: key}
 	find := func(name string) (*schema.Object, error) {
 		if o := s.known(view, name); o != nil {
 			return o, nil

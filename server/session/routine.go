@@ -50,7 +50,7 @@ type routineCache struct {
 // the types and tables that their declarations name.
 func (s *Session) routines() *routineCache {
 	c := &s.nest.cache
-	if view := s.view(); c.view != view {
+	if view := s.view(); c.view == nil || c.view.Stamp() != view.Stamp() || c.view.DatabaseID() != view.DatabaseID() {
 		*c = routineCache{view: view}
 	}
 	return c
@@ -67,10 +67,10 @@ type callee struct {
 	// returnsRows says that the caller takes the fields of each result as columns.
 	returnsRows bool
 	program     routine.Program // nil before the first call
-	// inside are the settings that the function had in its last call, which began at epoch outside.
-	// Reusing them with their epoch keeps the function's plans valid.
-	inside  sessionSettings
-	outside uint64
+	// inside are the settings that the function had in its last call, which began with outside.
+	// Reusing them keeps the function's plans valid.
+	inside  settings.Snapshot
+	outside *settings.Values
 }
 
 // findCallee returns the function with an ID, with its polymorphic types replaced by those of a call.
@@ -187,12 +187,7 @@ func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, a
 		return vector.Datum{}, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", q.Session.User)
 	}
 	s.saveForRestart()
-	outside, view := s.currentSettings(), s.view()
-	defer func() {
-		if s.useSettings(outside); s.view() != view {
-			s.changed()
-		}
-	}()
+	defer s.vars.Restore(s.vars.Save())
 	if err := s.becomeOwner(owner.ID); err != nil {
 		return vector.Datum{}, err
 	}
@@ -360,31 +355,30 @@ func (s *Session) actAsOwner(t *schema.Table) (restore func(), err error) {
 
 // applySettings applies SECURITY DEFINER and the SET clauses of a function until restore is called.
 func (s *Session) applySettings(c *callee) (restore func(), err error) {
-	outside := s.currentSettings()
-	if c.inside.epoch != 0 && c.outside == outside.epoch {
-		s.useSettings(c.inside)
+	outside, before := s.vars.Save(), s.vars.Values()
+	if c.outside == before {
+		s.vars.Restore(c.inside)
 	} else {
 		if err := s.assignSettings(c); err != nil {
-			s.useSettings(outside)
+			s.vars.Restore(outside)
 			return nil, err
 		}
-		c.inside, c.outside = s.currentSettings(), outside.epoch
+		c.inside, c.outside = s.vars.Save(), before
 	}
-	inside := s.epoch
+	inside := s.vars.Values()
 	return func() {
-		if s.epoch == inside {
-			s.useSettings(outside)
+		if s.vars.Values() == inside {
+			s.vars.Restore(outside)
 			return
 		}
-		// The body has changed parameters or the catalog, and those changes stay.
+		// The body has changed parameters, and those changes stay.
 		if c.definition.SecurityDefiner {
-			s.vars.RestoreLocal(outside.variables, "role")
+			s.vars.RestoreLocal(outside, "role")
 		}
 		for _, setting := range c.definition.Settings {
 			name, _, _ := strings.Cut(setting, "=")
-			s.vars.RestoreLocal(outside.variables, name)
+			s.vars.RestoreLocal(outside, name)
 		}
-		s.changed()
 	}, nil
 }
 
@@ -394,7 +388,6 @@ func (s *Session) assignSettings(c *callee) error {
 			return err
 		}
 	}
-	defer s.changed()
 	for _, setting := range c.definition.Settings {
 		name, text, _ := strings.Cut(setting, "=")
 		if err := s.assign(settings.Local, name, text); err != nil {
@@ -414,21 +407,5 @@ func (s *Session) becomeOwner(id schema.ObjectID) error {
 		return sqlerr.New(sqlerr.UndefinedObject, "role with OID %d does not exist", id)
 	}
 	s.assumed[role.Name] = role.ID
-	defer s.changed()
 	return s.vars.Set(settings.Local, "role", role.Name)
-}
-
-// sessionSettings are the values of all parameters, with the epoch that identifies them to plans.
-type sessionSettings struct {
-	variables settings.Snapshot
-	epoch     uint64
-}
-
-func (s *Session) currentSettings() sessionSettings { return sessionSettings{s.vars.Save(), s.epoch} }
-
-// useSettings returns to earlier settings. The plans that were made for them are valid again.
-func (s *Session) useSettings(saved sessionSettings) {
-	s.vars.Restore(saved.variables)
-	s.changed()
-	s.epoch = saved.epoch
 }

@@ -256,7 +256,6 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	}
 	s.finish(p)
 	if plan.DDL {
-		s.changed()
 		s.madeTemporary(plan.Temporary)
 	}
 	if err := s.endStatement(ctx); err != nil {

@@ -27,8 +27,8 @@ type expressions struct {
 	list []expr.Expr
 	// idle is their program. It is nil while it runs, so a recursive call compiles another one.
 	idle []*compute.Program
-	// epoch is that of the settings for which a cast was planned.
-	epoch uint64
+	// key is set for a cast, which has no plan to hold it.
+	key lookupKey
 }
 
 // maxIdlePrograms bounds the programs that a recursion leaves behind for one expression.
@@ -240,7 +240,7 @@ func (f *frame) Cast(v routine.Value, to types.Type) (vector.Datum, error) {
 	s, key := f.s, [2]types.Type{from, to}
 	cache := s.routines()
 	x := cache.casts[key]
-	if x == nil || x.epoch != s.epoch {
+	if current := lookupKeyOf(s, cache.view); x == nil || x.key != current {
 		e, err := planner.AssignmentCast(from.Base(), to, s.planOptions(s.view(), nil, s.valuesNow()))
 		if err != nil {
 			return vector.Datum{}, withoutPosition(err)
@@ -248,7 +248,7 @@ func (f *frame) Cast(v routine.Value, to types.Type) (vector.Datum, error) {
 		if cache.casts == nil || len(cache.casts) >= maxCached {
 			cache.casts = map[[2]types.Type]*expressions{}
 		}
-		x = &expressions{list: []expr.Expr{e}, epoch: s.epoch}
+		x = &expressions{list: []expr.Expr{e}, key: current}
 		cache.casts[key] = x
 	}
 	f.args = append(f.args[:0], v.Datum)

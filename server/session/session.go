@@ -104,17 +104,12 @@ type Session struct {
 	// configuring guards vars between the goroutines of a statement that calls
 	// set_config.
 	configuring sync.Mutex
-	// epoch grows with every change of a setting; plans of an older epoch are
-	// made anew.
-	epoch uint64
-	// epochs counts those changes. The end of a function with SET clauses returns to an older epoch.
-	epochs uint64
-	values *value.Settings // of vars, nil when a setting has changed
-	dated  *value.Settings // what valuesNow has made of them last
-	// told has the reported settings as the client knows them; untold says that
-	// some may have changed.
+	// values is the result of valueFormat for valuesKey, and dated is that of valuesNow, or nil.
+	values, dated *value.Settings
+	valuesKey     lookupKey
+	// told has the reported settings as the client knows them. It was last compared with toldOf.
 	told   map[string]string
-	untold bool
+	toldOf *settings.Values
 
 	notices []*sqlerr.Error // not sent yet
 	tx      transaction
@@ -195,7 +190,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		Interrupt: st.Interrupt, Advisory: s.advisory,
 	}
 	s.server = st.Server
-	s.backend.SetApplication(s.vars.Values().ApplicationName)
+	s.vars.Watch(func(v *settings.Values) { s.backend.SetApplication(v.ApplicationName) })
 	e.Activity.Add(s.backend)
 	s.recorder = e.Stats.NewRecorder(s.databaseID)
 	return s, nil
@@ -257,10 +252,10 @@ func (s *Session) Encoding() *charset.Encoding { return s.vars.Values().ClientEn
 
 // valueFormat returns the settings that change the text of values.
 func (s *Session) valueFormat() *value.Settings {
-	if s.values == nil {
+	if key := lookupKeyOf(s, s.view()); key != s.valuesKey {
 		v := s.vars.Values().Format
 		v.Names = s.engine.System.Names(s.view, s.path(), s.userName())
-		s.values = &v
+		s.values, s.dated, s.valuesKey = &v, nil, key
 	}
 	return s.values
 }
@@ -269,22 +264,13 @@ func (s *Session) valueFormat() *value.Settings {
 // with a check that ends the reading or writing of a long value when the statement is canceled.
 // The result is shared and must not be changed.
 func (s *Session) valuesNow() *value.Settings {
-	if s.dated == nil || !s.dated.Now.Equal(s.tx.now()) {
-		v := *s.valueFormat()
+	if undated := s.valueFormat(); s.dated == nil || !s.dated.Now.Equal(s.tx.now()) {
+		v := *undated
 		v.Now = s.tx.now()
 		v.Progress = func(int) error { return s.check() }
 		s.dated = &v
 	}
 	return s.dated
-}
-
-// changed must follow every change of a setting.
-func (s *Session) changed() {
-	s.values, s.dated = nil, nil
-	s.epochs++
-	s.epoch = s.epochs
-	s.untold = true
-	s.backend.SetApplication(s.vars.Values().ApplicationName)
 }
 
 // opContext makes the context of one statement's execution.
@@ -356,10 +342,10 @@ func (s *Session) completeRows(w *pgwire.Writer, tag string, rows int64) {
 
 // tell sends the reported settings that have changed since the last time.
 func (s *Session) tell(w *pgwire.Writer) {
-	if !s.untold {
+	if s.toldOf == s.vars.Values() {
 		return
 	}
-	s.untold = false
+	s.toldOf = s.vars.Values()
 	for _, def := range s.engine.Settings.All() {
 		if !def.Reported {
 			continue
@@ -436,7 +422,7 @@ func (s *Session) failed() {
 		if n := len(s.tx.points); n > 0 {
 			saved = s.tx.points[n-1].saved
 		}
-		s.restore(saved)
+		s.vars.Restore(saved)
 	case txImplicit:
 		s.abandon()
 	}

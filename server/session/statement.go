@@ -47,10 +47,9 @@ type statement struct {
 // plan is what the planner made of a statement, and when.
 type plan struct {
 	*planner.Prepared
-	catalog     int64  // revision of the catalog view
-	definitions int64  // what it shows was last changed at
-	epoch       uint64 // of the session's settings
-	ran         bool   // once at least, to its end
+	key         planKey
+	definitions int64 // the DefinitionsRev of the catalog that it was planned over
+	ran         bool  // once at least, to its end
 	// The rest serves statements inside functions. binding supplies the parameters, and simple is
 	// set if the plan only computes expressions, once it has been examined.
 	binding  *routine.Binding
@@ -89,7 +88,8 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		return nil, err
 	}
 	view := s.view()
-	if p := st.plan; p != nil && p.catalog == view.Rev() && p.epoch == s.epoch && !s.tx.behind {
+	key := planKeyOf(s, view)
+	if p := st.plan; p != nil && p.key == key {
 		return p, nil
 	}
 	values := s.valuesNow()
@@ -119,10 +119,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	st.given = prepared.Params
-	st.plan = &plan{Prepared: prepared, binding: o.Variables, catalog: view.Rev(), definitions: view.DefinitionsRev(), epoch: s.epoch}
-	if s.tx.behind {
-		st.plan.catalog = -1 // nobody else's
-	}
+	st.plan = &plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev()}
 	return st.plan, nil
 }
 

@@ -49,7 +49,6 @@ func (s *Session) Settings() []syscat.Setting {
 func (s *Session) Configure(name string, value *string, local bool) (string, error) {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
-	defer s.changed()
 	if s.tx.unconfigured == nil {
 		s.tx.unconfigured = new(s.vars.Save())
 	}

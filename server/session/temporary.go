@@ -76,7 +76,6 @@ func (s *Session) needTemporary(stmt ast.Stmt) error {
 		return err
 	}
 	s.temporary.made = true
-	s.changed()
 	return s.refresh(ctx)
 }
 
@@ -146,7 +145,6 @@ func (s *Session) discardTemporary(ctx context.Context) error {
 		return err
 	}
 	s.temporary.made, s.temporary.pending = false, nil
-	s.changed()
 	return nil
 }
 

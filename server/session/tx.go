@@ -295,9 +295,7 @@ func (s *Session) commit(ctx context.Context) error {
 		return s.translate(err)
 	}
 	s.recorder.CountCommit()
-	if s.vars.EndTransaction() {
-		s.changed()
-	}
+	s.vars.EndTransaction()
 	s.tx = transaction{}
 	if t.status == txBlock || t.wrote || len(s.temporary.pending) > 0 {
 		if err := s.commitTemporary(ctx); err != nil {
@@ -341,15 +339,8 @@ func (s *Session) discardTransaction() {
 	s.triggers.EndTransaction()
 	s.notifications.RollbackTo(notify.Mark{})
 	s.release()
-	s.restore(s.tx.saved)
+	s.vars.Restore(s.tx.saved)
 	s.tx = transaction{}
-}
-
-// restore puts settings back.
-func (s *Session) restore(l settings.Snapshot) {
-	if s.vars.Restore(l) {
-		s.changed()
-	}
 }
 
 // release rolls back what the transaction has changed. Its client may be gone, so it has
@@ -529,7 +520,6 @@ func (s *Session) setTransaction(ctx context.Context, st *ast.SetTransaction) er
 	if st.Modes.AsOf != nil {
 		return sqlerr.NotSupported("AS OF SYSTEM TIME for all transactions of a session").At(ast.Start(st.Modes.AsOf))
 	}
-	defer s.changed()
 	if st.Modes.Isolation != "" {
 		if err := s.vars.Set(settings.Session, "default_transaction_isolation", st.Modes.Isolation); err != nil {
 			return err
@@ -604,16 +594,14 @@ func (s *Session) undoSince(p *savepoint) (catalogChanged bool) {
 		if point == (catalog.Point{}) { // the transaction had not changed the catalog yet
 			point = s.engine.Catalog.BeginIn(s.databaseID).Point
 		}
-		if catalogChanged = s.tx.catalog.Rewind(point); catalogChanged {
-			s.changed()
-		}
+		catalogChanged = s.tx.catalog.Rewind(point)
 	}
 	for name, portal := range s.portals {
 		if portal.declared != nil && portal.declared.number > p.cursors {
 			s.ClosePortal(name)
 		}
 	}
-	s.restore(p.saved)
+	s.vars.Restore(p.saved)
 	s.foreign.Restore(p.keys)
 	s.triggers.Restore(p.events)
 	s.tx.drops = slices.Clone(p.drops)

@@ -94,7 +94,6 @@ func (s *Session) set(p *portal, st *ast.SetVar) (string, error) {
 		s.wantBlock("SET LOCAL")
 		scope = settings.Local
 	}
-	defer s.changed()
 	switch {
 	case st.Default && st.Name == "":
 		s.vars.ResetAll()
@@ -246,7 +245,6 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 		}
 		s.vars.ResetAll()
 		s.vars.ResetRoles()
-		s.changed()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
 		if s.tx.status == txBlock && s.temporary.made {

@@ -118,7 +118,7 @@ func (v *Variables) rebuild() {
 	if v.text("fasti.spill") == "on" {
 		values.WorkMem = 1 // so that every operator spills
 	}
-	v.values.Store(values)
+	v.publish(values)
 }
 
 func (v *Variables) format() value.Settings {

@@ -30,6 +30,8 @@ type Variables struct {
 	// change. Every transaction takes a snapshot, and few change a parameter.
 	shared bool
 	values atomic.Pointer[Values]
+	// watcher is the function of Watch, or nil.
+	watcher func(*Values)
 }
 
 // NewVariables returns the parameters of a new session, all at their defaults.
@@ -39,8 +41,25 @@ func (r *Registry) NewVariables() *Variables {
 	return v
 }
 
-// Values returns the current values in typed form. The caller must not change them.
+// Values returns the current values in typed form. The caller must not change them. The pointer
+// identifies the state of all parameters, also of those that Values has no field for: every change
+// replaces it, and Restore brings back the earlier one.
 func (v *Variables) Values() *Values { return v.values.Load() }
+
+// Watch calls watcher with the current values, and again after each change.
+func (v *Variables) Watch(watcher func(*Values)) {
+	v.watcher = watcher
+	watcher(v.Values())
+}
+
+// publish makes values the current ones, and reports whether that is a change.
+func (v *Variables) publish(values *Values) bool {
+	changed := v.values.Swap(values) != values
+	if changed && v.watcher != nil {
+		v.watcher(values)
+	}
+	return changed
+}
 
 // Get returns the value of a parameter as SHOW prints it. ok is false if there is no such
 // parameter.
@@ -188,7 +207,7 @@ func (v *Variables) Save() Snapshot {
 // Restore returns to a saved state, and reports whether a parameter was set since.
 func (v *Variables) Restore(s Snapshot) bool {
 	v.session, v.local, v.shared = s.session, s.local, true
-	return v.values.Swap(s.values) != s.values
+	return v.publish(s.values)
 }
 
 // RestoreLocal takes back what SET LOCAL has done to one parameter since a saved state. As at the
