@@ -28,6 +28,15 @@ var defaultKinds = map[string]defaultKind{
 	"SCHEMAS":   {'n', "schema", "schemas"},
 }
 
+func defaultKindOf(letter byte) defaultKind {
+	for _, k := range defaultKinds {
+		if k.letter == letter {
+			return k
+		}
+	}
+	return defaultKind{}
+}
+
 // defaultPrivileges binds ALTER DEFAULT PRIVILEGES: lists that objects get when a role
 // makes them, anywhere or in one schema.
 func (b *binder) defaultPrivileges(s *ast.DefaultPrivileges) (*bound.Statement, error) {
@@ -73,6 +82,10 @@ func (b *binder) defaultPrivileges(s *ast.DefaultPrivileges) (*bound.Statement, 
 		}
 		spaces = append(spaces, o.ID)
 	}
+	// A role or schema that is named twice must not create its list twice.
+	slices.Sort(roles)
+	slices.Sort(spaces)
+	roles, spaces = slices.Compact(roles), slices.Compact(spaces)
 	for _, role := range roles {
 		for _, space := range spaces {
 			if err := g.setDefault(role, space, kind); err != nil {
@@ -133,13 +146,7 @@ func (g *grants) setDefault(role, space schema.ObjectID, kind defaultKind) error
 // does.
 func (b *binder) describeDefaults(o *schema.Object) string {
 	role, space, letter := schema.DefaultsOf(o)
-	what := ""
-	for _, k := range defaultKinds {
-		if k.letter == letter {
-			what = k.plural
-		}
-	}
-	text := fmt.Sprintf("default privileges on new %s belonging to role %s", what, b.RoleName(role))
+	text := fmt.Sprintf("default privileges on new %s belonging to role %s", defaultKindOf(letter).plural, b.RoleName(role))
 	if ns := b.View().ObjectByID(space); ns != nil && space != 0 {
 		text += " in schema " + ns.Name
 	}

@@ -178,6 +178,9 @@ func (g *grants) objects() error {
 				return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", name)
 			}
 		default:
+			if err := g.CheckSchemaUsage(n); err != nil {
+				return err
+			}
 			if o = g.FindObject(n, schema.TypeObject); o == nil {
 				if _, ok := resolve.BuiltinTypeID(name); ok && len(n.Parts) == 1 {
 					if g.Kind == "DOMAIN" {
@@ -195,7 +198,7 @@ func (g *grants) objects() error {
 			}
 		}
 		acl := func() *[]schema.Grant { return &g.change.Object(o).ACL }
-		if err := g.apply(privilege.Object(o), g.whole, g.all, "", acl); err != nil {
+		if err := g.apply(privilege.Object(o), g.whole, g.all, nil, acl); err != nil {
 			return err
 		}
 	}
@@ -206,6 +209,9 @@ func (g *grants) objects() error {
 func (g *grants) inSchema(name string) error {
 	if _, err := g.LookupNamespace(name, -1); err != nil {
 		return resolve.WithoutPosition(err)
+	}
+	if err := g.CheckSchemaPrivilege(name, schema.Usage); err != nil {
+		return err
 	}
 	if g.Kind != "TABLES" && g.Kind != "SEQUENCES" {
 		return g.onFunctionsIn(name)
@@ -267,7 +273,7 @@ func (g *grants) onRelation(r resolve.Relation) error {
 		return sqlerr.New(sqlerr.InvalidGrantOperation, "invalid privilege type USAGE for table")
 	}
 	if whole != 0 || g.all {
-		if err := g.apply(target, whole, g.all, "", acl); err != nil {
+		if err := g.apply(target, whole, g.all, nil, acl); err != nil {
 			return err
 		}
 	}
@@ -277,10 +283,13 @@ func (g *grants) onRelation(r resolve.Relation) error {
 	if lost := whole & schema.ColumnPrivileges; g.Revoke && lost != 0 && !isSequence {
 		// What is revoked from the whole is revoked from each column.
 		for i, c := range columns() {
+			column := privilege.Column(&c, target.Owner)
+			_, _, err := g.grantor(column, lost, &target)
 			if len(c.ACL) > 0 {
-				if err := g.apply(privilege.Column(&c, target.Owner), lost, true, r.Name(), func() *[]schema.Grant { return &columns()[i].ACL }); err != nil {
-					return err
-				}
+				err = g.apply(column, lost, true, &target, func() *[]schema.Grant { return &columns()[i].ACL })
+			}
+			if err != nil {
+				return err
 			}
 		}
 	}
@@ -291,7 +300,7 @@ func (g *grants) onRelation(r resolve.Relation) error {
 			if i < 0 {
 				return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name, r.Name())
 			}
-			if err := g.apply(privilege.Column(&list[i], target.Owner), x.p, x.p == 0, r.Name(), func() *[]schema.Grant { return &list[i].ACL }); err != nil {
+			if err := g.apply(privilege.Column(&list[i], target.Owner), x.p, x.p == 0, &target, func() *[]schema.Grant { return &list[i].ACL }); err != nil {
 				return err
 			}
 		}
@@ -305,24 +314,37 @@ func (g *grants) warn(code, format string, args ...any) {
 	g.st.Notices = append(g.st.Notices, w)
 }
 
+// grantor returns on whose behalf the current role grants p on t, and which part of p it can grant.
+// A role without any privilege on t is refused. For a column, the privileges on its relation count too.
+func (g *grants) grantor(t privilege.Target, p schema.Privilege, relation *privilege.Target) (grantor schema.ObjectID, can schema.Privilege, err error) {
+	merged := t
+	if relation != nil {
+		merged = *relation
+		merged.ACL = slices.Concat(relation.List(), t.ACL)
+	}
+	grantor, can = privilege.Grantor(g.View(), g.User(), merged, p)
+	if have, _ := privilege.Rights(g.View(), g.User(), merged); can != 0 || have&t.All() != 0 {
+		return grantor, can, nil
+	}
+	if relation != nil {
+		return 0, 0, resolve.PermissionError("permission denied for column \"%s\" of relation \"%s\"", t.Name, relation.Name)
+	}
+	return 0, 0, privilege.Denied(t.Kind, t.Name)
+}
+
 // apply changes one list: p, or with all every privilege of the target. relation is
 // set for a column of it. See restrict_and_check_grant.
-func (g *grants) apply(t privilege.Target, p schema.Privilege, all bool, relation string, acl func() *[]schema.Grant) error {
+func (g *grants) apply(t privilege.Target, p schema.Privilege, all bool, relation *privilege.Target, acl func() *[]schema.Grant) error {
 	if all && (p == 0 || t.Kind != "column") {
 		p = t.All()
 	}
 	what := "\"" + t.Name + "\""
-	if relation != "" {
-		what = "column \"" + t.Name + "\" of relation \"" + relation + "\""
+	if relation != nil {
+		what = "column \"" + t.Name + "\" of relation \"" + relation.Name + "\""
 	}
-	grantor, can := privilege.Grantor(g.View(), g.User(), t, p)
-	if can == 0 {
-		if have, _ := privilege.Rights(g.View(), g.User(), t); have == 0 {
-			if relation != "" {
-				return resolve.PermissionError("permission denied for column \"%s\" of relation \"%s\"", t.Name, relation)
-			}
-			return privilege.Denied(t.Kind, t.Name)
-		}
+	grantor, can, err := g.grantor(t, p, relation)
+	if err != nil {
+		return err
 	}
 	code, verb := sqlerr.PrivilegeNotGranted, "granted"
 	if g.Revoke {

@@ -16,7 +16,7 @@ import (
 func (g *grants) onBuiltin(kind, name string) error {
 	none := []schema.Grant(nil)
 	target := privilege.Target{Kind: kind, Name: name, Owner: schema.BootstrapRole}
-	if err := g.apply(target, g.whole, g.all, "", func() *[]schema.Grant { return &none }); err != nil {
+	if err := g.apply(target, g.whole, g.all, nil, func() *[]schema.Grant { return &none }); err != nil {
 		return err
 	}
 	if g.Revoke && !g.Option && slices.Contains(g.grantees, 0) {

@@ -28,7 +28,7 @@ func (g *grants) onFunctionRef(ref ast.FunctionRef, text string) error {
 }
 
 func (g *grants) onFunction(o *schema.Object) error {
-	return g.apply(privilege.Object(o), g.whole, g.all, "", func() *[]schema.Grant { return &g.change.Object(o).ACL })
+	return g.apply(privilege.Object(o), g.whole, g.all, nil, func() *[]schema.Grant { return &g.change.Object(o).ACL })
 }
 
 // onFunctionsIn is ALL FUNCTIONS, PROCEDURES or ROUTINES IN SCHEMA.

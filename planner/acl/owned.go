@@ -128,11 +128,28 @@ func (b *binder) reassignOwned(s *ast.Owned) (*bound.Statement, error) {
 		if h.column == 0 {
 			owner = h.owner
 		}
-		if slices.Contains(roles, owner) {
-			h.set(to.ID, privilege.Reowned(h.acl, owner, to.ID))
+		if !slices.Contains(roles, owner) || owner == to.ID {
+			continue
 		}
+		if err := b.checkReassign(b.View().ObjectByID(h.id), s.To); err != nil {
+			return nil, err
+		}
+		h.set(to.ID, privilege.Reowned(h.acl, owner, to.ID))
 	}
 	return c.Statement("REASSIGN OWNED"), nil
+}
+
+// checkReassign applies the rules of OWNER TO to a schema or a function. Like PostgreSQL, it exempts
+// relations and types. o is nil for a table.
+func (b *binder) checkReassign(o *schema.Object, to string) (err error) {
+	switch {
+	case o == nil:
+	case o.Kind == schema.NamespaceObject:
+		err = b.CheckCreateSchema()
+	case o.Kind == schema.FunctionObject:
+		_, err = b.NewOwner(to, o.Namespace)
+	}
+	return err
 }
 
 // OwnedObject is a table or another object that a role owns.
@@ -141,28 +158,48 @@ type OwnedObject struct {
 	Description string // as in "table app.users"
 }
 
-// RevokeOwned does the first half of DROP OWNED: it revokes, in c, what the roles have granted or
-// been granted. It returns the objects that they own, which the caller must drop.
-func RevokeOwned(r *resolve.Resolver, c *bound.Change, s *ast.Owned) (owned []OwnedObject, err error) {
+// RevokeOwned does the first half of DROP OWNED: it runs REVOKE ALL … CASCADE, in c, wherever the
+// roles have privileges. It returns the objects that they own, which the caller must drop, and the
+// warnings about privileges that the current role cannot revoke.
+func RevokeOwned(r *resolve.Resolver, c *bound.Change, s *ast.Owned) (owned []OwnedObject, warnings []*sqlerr.Error, err error) {
 	b := &binder{r}
 	roles, err := b.ownedRoles(s)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	g := &grants{binder: b, Grant: &ast.Grant{Revoke: true, Cascade: true}, change: c, st: &bound.Statement{}, grantees: roles, all: true}
+	var done schema.ObjectID
 	for _, h := range b.holdings(c) {
 		o := b.View().ObjectByID(h.id)
 		switch {
-		case slices.Contains(roles, h.owner) && h.column == 0 && o != nil && o.Kind == schema.DatabaseObject:
+		case h.id == done:
+			// This is a column of a relation that has been handled as a whole.
+		case slices.Contains(roles, h.owner) && o != nil && o.Kind == schema.DatabaseObject:
 			// As in PostgreSQL, DROP OWNED drops no databases.
-		case slices.Contains(roles, h.owner) && h.column == 0:
-			owned = append(owned, OwnedObject{h.id, h.what})
+		case slices.Contains(roles, h.owner):
+			owned, done = append(owned, OwnedObject{h.id, h.what}), h.id
 		case slices.ContainsFunc(roles, func(r schema.ObjectID) bool { return names(h.acl, r) }):
-			left := slices.DeleteFunc(slices.Clone(h.acl), func(g schema.Grant) bool {
-				return slices.Contains(roles, g.Grantee) || slices.Contains(roles, g.Grantor)
-			})
-			h.set(h.owner, left)
+			if err := g.onID(h.id); err != nil {
+				return nil, nil, err
+			}
+			done = h.id
 		}
 	}
 	b.removeFromPolicies(c, roles)
-	return owned, nil
+	return owned, g.st.Notices, nil
+}
+
+// onID applies the statement to a table or to an object of any kind.
+func (g *grants) onID(id schema.ObjectID) error {
+	o := g.View().ObjectByID(id)
+	switch {
+	case o == nil:
+		return g.onRelation(resolve.Relation{Table: g.View().TableByID(schema.TableID(id))})
+	case o.View != nil:
+		return g.onRelation(resolve.Relation{Object: o})
+	case o.Kind == schema.DefaultsObject:
+		role, space, letter := schema.DefaultsOf(o)
+		return g.setDefault(role, space, defaultKindOf(letter))
+	}
+	return g.apply(privilege.Object(o), g.whole, g.all, nil, func() *[]schema.Grant { return &g.change.Object(o).ACL })
 }

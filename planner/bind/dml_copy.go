@@ -32,9 +32,6 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	}
 	if !s.From {
 		t, virtual, err := b.LookupTable(*s.Table)
-		if err == nil {
-			err = b.CheckSchemaUsage(*s.Table)
-		}
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)
 		}

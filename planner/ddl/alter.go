@@ -30,7 +30,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		return nil, resolve.WithoutPosition(err)
 	}
 	a := &s.Actions[0]
-	rename := a.Kind == "RENAME" || a.Kind == "OWNER" || a.Kind == "SET SCHEMA"
+	rename := a.Kind == "RENAME" || a.Kind == "RENAME COLUMN" || a.Kind == "OWNER" || a.Kind == "SET SCHEMA"
 	switch want := strings.ToLower(s.Kind); {
 	case r.Virtual:
 		return nil, resolve.SystemTableError(r.Name())
@@ -98,7 +98,13 @@ func (b *binder) alterOther(c *bound.Change, o *schema.Object, actions []ast.Alt
 			if err := b.ChangeOwner(o.Owner, a.To, o.Namespace, &n.Owner, &n.ACL, columns); err != nil {
 				return err
 			}
+			if o.Sequence != nil && o.Sequence.OwnerTable != 0 && !b.IsOwner(a.To, o.Owner) {
+				return b.linkedSequenceError(o, "cannot change owner of sequence \""+o.Name+"\"")
+			}
 		case "SET SCHEMA":
+			if o.Sequence != nil && o.Sequence.OwnerTable != 0 {
+				return b.linkedSequenceError(o, "cannot move an owned sequence into another schema")
+			}
 			if err := b.moveTo(a.To, o.Namespace, o.Name); err != nil {
 				return err
 			}
@@ -200,6 +206,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		}
 		for _, o := range c.View.Objects(schema.SequenceObject) {
 			if o.Sequence.OwnerTable == schema.ObjectID(t.ID) {
+				if err := b.moveTo(a.To, o.Namespace, o.Name); err != nil {
+					return err
+				}
 				c.Object(o).Namespace = a.To
 			}
 		}

@@ -352,12 +352,16 @@ func wrongDrop(r resolve.Relation, want string) error {
 // dropOwned binds DROP OWNED.
 func (b *binder) dropOwned(s *ast.Owned) (*bound.Statement, error) {
 	d := b.dropper()
-	owned, err := acl.RevokeOwned(b.Resolver, d.Change, s)
+	owned, warnings, err := acl.RevokeOwned(b.Resolver, d.Change, s)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range owned {
 		d.target(o.ID, o.Description)
 	}
-	return d.finish("DROP OWNED", s.Cascade, nil)
+	st, err := d.finish("DROP OWNED", s.Cascade, nil)
+	if err == nil {
+		st.Notices = append(warnings, st.Notices...)
+	}
+	return st, err
 }

@@ -97,7 +97,7 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.CheckOwner("type", o.Name, o.Owner); err != nil {
+	if err := b.CheckOwner("type", o.Name, o.Owner); err != nil && (a.Kind != "OWNER" || !b.IsOwner(a.To, o.Owner)) {
 		return nil, err
 	}
 	attributes := strings.HasSuffix(a.Kind, " ATTRIBUTE")

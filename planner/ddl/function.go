@@ -388,11 +388,19 @@ func (b *binder) ownedFunction(kind string, ref ast.FunctionRef) (*schema.Object
 
 // alterFunction binds ALTER FUNCTION, PROCEDURE and ROUTINE.
 func (b *binder) alterFunction(s *ast.AlterFunction) (*bound.Statement, error) {
+	c := bound.NewChange(b.View())
+	// As in PostgreSQL, naming the present owner or schema does not require ownership.
+	switch o, err := b.LookupFunction(s.Kind, s.Function); {
+	case err != nil:
+	case s.Action == "OWNER" && b.IsOwner(s.To, o.Owner):
+		return c.Statement("ALTER " + s.Kind), nil
+	case s.Action == "SET SCHEMA" && s.To == o.Namespace:
+		return c.Statement("ALTER " + s.Kind), b.CheckSchemaPrivilege(s.To, schema.Create)
+	}
 	old, err := b.ownedFunction(s.Kind, s.Function)
 	if err != nil {
 		return nil, err
 	}
-	c := bound.NewChange(b.View())
 	st, o := c.Statement("ALTER "+s.Kind), c.Object(old)
 	switch s.Action {
 	case "OWNER":

@@ -447,6 +447,9 @@ func (b *binder) uniqueConstraints(t *schema.Table, s *ast.CreateTable) error {
 // lookupIndex finds an index by its name; nil when there is none. The name may be that
 // of a primary key: then x is nil and t is not.
 func (b *binder) lookupIndex(n ast.Name) (t *schema.Table, x *schema.Index, err error) {
+	if err := b.CheckSchemaUsage(n); err != nil {
+		return nil, nil, err
+	}
 	name := n.Parts[len(n.Parts)-1]
 	for _, ns := range b.SearchedNamespaces(n.Parts) {
 		if t, x := b.View().Index(ns, name); x != nil {

@@ -60,20 +60,19 @@ func (b *binder) alterSchema(s *ast.Alter) (*bound.Statement, error) {
 	if virtual, _ := b.View().Namespace(o.Name); virtual {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for schema %s", o.Name)
 	}
-	if err := b.CheckOwner("schema", o.Name, o.Owner); err != nil {
+	c, a := bound.NewChange(b.View()), s.Actions[0]
+	if a.Kind == "OWNER" && b.IsOwner(a.To, o.Owner) {
+		return c.Statement("ALTER SCHEMA"), nil
+	}
+	if err := cmp.Or(b.CheckOwner("schema", o.Name, o.Owner), b.CheckCreateSchema()); err != nil {
 		return nil, err
 	}
-	c := bound.NewChange(b.View())
 	n := c.Object(o)
-	a := s.Actions[0]
 	if a.Kind == "OWNER" {
 		if err := b.ChangeOwner(o.Owner, a.To, "", &n.Owner, &n.ACL, nil); err != nil {
 			return nil, err
 		}
 		return c.Statement("ALTER SCHEMA"), nil
-	}
-	if err := b.CheckCreateSchema(); err != nil {
-		return nil, err
 	}
 	if b.View().Object(schema.NamespaceObject, "", a.To) != nil {
 		return nil, sqlerr.New(sqlerr.DuplicateSchema, "schema \"%s\" already exists", a.To)

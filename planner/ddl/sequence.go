@@ -325,8 +325,7 @@ func (b *binder) alterSequence(c *bound.Change, o *schema.Object, options []ast.
 	if n.Sequence.Identity {
 		for _, x := range options {
 			if x.Kind == "OWNED BY" {
-				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change ownership of identity sequence").
-					WithDetail("Sequence \"%s\" is linked to table \"%s\".", o.Name, b.tableName(o.Sequence.OwnerTable))
+				return b.linkedSequenceError(o, "cannot change ownership of identity sequence")
 			}
 		}
 	}
@@ -334,6 +333,12 @@ func (b *binder) alterSequence(c *bound.Change, o *schema.Object, options []ast.
 		return err
 	}
 	return b.ownedBy(n.Sequence, options, n.Namespace, n.Owner)
+}
+
+// linkedSequenceError refuses to separate a sequence from the table that owns it.
+func (b *binder) linkedSequenceError(o *schema.Object, message string) error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "%s", message).
+		WithDetail("Sequence \"%s\" is linked to table \"%s\".", o.Name, b.tableName(o.Sequence.OwnerTable))
 }
 
 func (b *binder) tableName(id schema.ObjectID) string {

@@ -132,7 +132,7 @@ func (r *Resolver) NewOwner(name, namespace string) (schema.ObjectID, error) {
 	if !privilege.Member(r.View(), r.User(), o.ID) {
 		return 0, PermissionError("must be member of role \"%s\"", o.Name)
 	}
-	if ns := r.View().Object(schema.NamespaceObject, "", namespace); ns != nil {
+	if ns := r.View().Object(schema.NamespaceObject, "", namespace); ns != nil && !schema.TemporaryNamespace(namespace) {
 		if have, _ := privilege.Rights(r.View(), o.ID, privilege.Object(ns)); have&schema.Create == 0 {
 			return 0, privilege.Denied("schema", namespace)
 		}
@@ -160,9 +160,19 @@ func (r *Resolver) mayCreateTemporary() error {
 	return nil
 }
 
+// IsOwner reports whether the role of OWNER TO is the owner already. As in PostgreSQL, such a
+// statement skips the checks of a change, so that an ordinary role can restore a dump.
+func (r *Resolver) IsOwner(role string, owner schema.ObjectID) bool {
+	o, err := r.LookupRole(role)
+	return err == nil && o.ID == cmp.Or(owner, schema.BootstrapRole)
+}
+
 // ChangeOwner makes a role the owner of something: its place in the access control list
 // passes on too, and in those of its columns.
 func (r *Resolver) ChangeOwner(from schema.ObjectID, to, namespace string, owner *schema.ObjectID, acl *[]schema.Grant, columns []schema.Column) error {
+	if r.IsOwner(to, from) {
+		return nil
+	}
 	id, err := r.NewOwner(to, namespace)
 	if err != nil {
 		return err

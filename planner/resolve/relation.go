@@ -154,6 +154,9 @@ func (r *Resolver) DescribeObject(o *schema.Object) string {
 
 // LookupTable finds a table by a possibly qualified name.
 func (r *Resolver) LookupTable(n ast.Name) (t *schema.Table, virtual bool, err error) {
+	if err := r.CheckSchemaUsage(n); err != nil {
+		return nil, false, err
+	}
 	parts := n.Parts
 	if len(parts) == 3 {
 		if r.Options.Database != "" && parts[0] != r.Options.Database {

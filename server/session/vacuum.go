@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -154,7 +155,11 @@ func (s *Session) find(n ast.Name, has func(namespace, name string) bool) error 
 	k := len(n.Parts)
 	name, namespaces := n.Parts[k-1], s.path()
 	if k > 1 {
-		namespaces = n.Parts[k-2 : k-1]
+		names := resolve.New(resolve.Options{View: s.view(), User: s.userName(), Temporary: s.temporaryOptions()})
+		if err := names.CheckSchemaUsage(n); err != nil {
+			return err
+		}
+		namespaces = []string{names.CanonicalNamespace(n.Parts[k-2])}
 		if _, ok := s.view().Namespace(namespaces[0]); !ok {
 			return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespaces[0])
 		}

@@ -278,7 +278,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
 		for i, c := range o.View.Columns {
-			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation})
+			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, acl: c.ACL, collation: c.Collation})
 		}
 	}
 	for _, o := range r.compositeTypes() {
