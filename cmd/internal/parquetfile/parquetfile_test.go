@@ -4,10 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
@@ -110,6 +115,50 @@ func TestDamagedPageHeader(t *testing.T) {
 			require.Len(t, rows[1:], 100, "byte %d", at)
 		}
 	}
+}
+
+// TestCodecs reads pages that hardly shrink, for which a decoder may allocate a buffer of its own.
+func TestCodecs(t *testing.T) {
+	type row struct{ N int64 }
+	random, rows, want := rand.New(rand.NewPCG(1, 1)), make([]row, 1000), [][]string{{"bigint"}}
+	for i := range rows {
+		rows[i].N = random.Int64()
+		want = append(want, []string{strconv.FormatInt(rows[i].N, 10)})
+	}
+	for _, codec := range []compress.Codec{&parquet.Lz4Raw, &parquet.Snappy, &parquet.Gzip, &parquet.Zstd, &parquet.Brotli} {
+		var file bytes.Buffer
+		require.NoError(t, parquet.Write(&file, rows, parquet.Compression(codec), parquet.DataPageVersion(1)))
+		got, err := readAll(file.Bytes())
+		require.NoError(t, err, codec)
+		require.Equal(t, want, got, codec)
+	}
+}
+
+// TestInt96 checks that such a time has an offset, so that no time zone of the import shifts it.
+func TestInt96(t *testing.T) {
+	var file bytes.Buffer
+	require.NoError(t, parquet.Write(&file, []struct{ At deprecated.Int96 }{{deprecated.Int96{1e9, 0, 2440589}}}))
+	rows, err := readAll(file.Bytes())
+	require.NoError(t, err)
+	require.Equal(t, [][]string{{"timestamp"}, {"1970-01-02 00:00:01Z"}}, rows)
+}
+
+// TestDecimalBounds checks that the statistics and the page index order decimals with their sign.
+// Readers skip rows by them.
+func TestDecimalBounds(t *testing.T) {
+	var out bytes.Buffer
+	w, err := NewWriter(&out, []Field{{Name: "n", OID: pgtype.NumericOID, Type: "numeric(10,2)"}})
+	require.NoError(t, err)
+	for _, n := range []string{"0.00", "-2.56", "0.07", "-0.01"} {
+		require.NoError(t, w.Write([][]byte{[]byte(n)}))
+	}
+	require.NoError(t, w.Close())
+	file, err := parquet.OpenFile(bytes.NewReader(out.Bytes()), int64(out.Len()))
+	require.NoError(t, err)
+	want := [][]byte{append(bytes.Repeat([]byte{0xff}, 15), 0), append(make([]byte, 15), 7)}
+	statistics, index := file.Metadata().RowGroups[0].Columns[0].MetaData.Statistics, file.ColumnIndexes()[0]
+	require.Equal(t, want, [][]byte{statistics.MinValue, statistics.MaxValue})
+	require.Equal(t, want, [][]byte{index.MinValues[0], index.MaxValues[0]})
 }
 
 // FuzzRead: a damaged file gives an error or whole rows, and never a panic.

@@ -39,6 +39,7 @@ type Reader struct {
 	groupEnd int64
 	cells    []record.Cell
 	text     []byte
+	notes    []string
 }
 
 // recoverDamage turns the panics of parquet-go on a damaged file into an error.
@@ -102,6 +103,9 @@ func (r *Reader) newNode(c *parquet.Column, elements *[]format.SchemaElement) (*
 	if c.Leaf() {
 		r.values = append(r.values, nil)
 		n.end = len(r.values)
+		if c.Type().Kind() == parquet.Int96 {
+			r.notes = append(r.notes, fmt.Sprintf("column %q has the type INT96, which names no time zone, and was read as UTC", c.Name()))
+		}
 		var err error
 		n.leaf, err = leafTypeOf(c.Type(), element)
 		return n, err
@@ -263,4 +267,4 @@ func (r *Reader) Columns() []record.Column { return r.columns }
 func (r *Reader) Position() record.Position { return record.Position{Unit: "row", Number: r.number} }
 
 // Notes implements record.Reader.
-func (r *Reader) Notes() []string { return nil }
+func (r *Reader) Notes() []string { return r.notes }

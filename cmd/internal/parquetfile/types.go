@@ -93,12 +93,12 @@ func physicalType(kind parquet.Kind) leafType {
 		return leafType{"real", record.Number, func(dst []byte, v parquet.Value) []byte { return appendFloat(dst, float64(v.Float()), 32) }}
 	case parquet.Double:
 		return leafType{"double precision", record.Number, func(dst []byte, v parquet.Value) []byte { return appendFloat(dst, v.Double(), 64) }}
-	case parquet.Int96: // the timestamps of Spark and Impala: nanoseconds and a Julian day
+	case parquet.Int96: // nanoseconds and a Julian day, which Spark and Arrow write in UTC
 		return leafType{"timestamp", record.String, func(dst []byte, v parquet.Value) []byte {
 			const unixEpochDay = 2440588
 			words := v.Int96()
 			t := time.Unix((int64(words[2])-unixEpochDay)*secondsPerDay, int64(words[1])<<32|int64(words[0]))
-			return literal.AppendTime(dst, t.UTC(), literal.TimestampLayout)
+			return literal.AppendTime(dst, t.UTC(), literal.TimestampTZLayout)
 		}}
 	default:
 		return leafType{"bytea", record.String, func(dst []byte, v parquet.Value) []byte {
