@@ -31,7 +31,8 @@ func newImportCommand() *cobra.Command {
 		return importFiles(*dsn, o)
 	})
 	cmd.Long = `Load CSV, TSV, JSON Lines and Parquet files, gzipped or not, in one transaction.
-The table is created if there is none. The file - is standard input.`
+The table is created if there is none. The file - is standard input,
+and a folder stands for the files below it.`
 	return cmd
 }
 
@@ -44,12 +45,15 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 		_, err := textfile.LookupEncoding(s)
 		return err
 	})
-	set.Func("delimiter", "the `character` between fields, or tab", func(s string) error {
+	set.Func("delimiter", "the `character` between fields, tab, or spaces for aligned columns", func(s string) error {
+		if o.Text.Aligned = s == "spaces"; o.Text.Aligned {
+			return nil
+		}
 		if s == "tab" || s == `\t` {
 			s = "\t"
 		}
 		if len(s) != 1 || s[0] > '~' || strings.ContainsAny(s, "\"\r\n") {
-			return errors.New("use one ASCII character, or tab")
+			return errors.New("use one ASCII character, tab or spaces")
 		}
 		o.Text.Delimiter = s[0]
 		return nil
@@ -61,6 +65,14 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 			o.Text.HeaderLine = textfile.NoHeader
 		}
 		return err
+	})
+	set.Func("unit-rows", "the `number` of rows between the header and the data", func(s string) error {
+		n, err := strconv.Atoi(s)
+		if err != nil || n < 0 {
+			return errors.New("use a number from 0")
+		}
+		o.Text.UnitRows = &n
+		return nil
 	})
 	set.BoolVar(&o.Text.NoQuotes, "no-quotes", false, "read quotation marks as ordinary characters")
 	set.BoolVar(&o.Text.Verbatim, "verbatim", false, "keep spaces around fields, and apostrophes that guard against formulas")
@@ -74,7 +86,10 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 		map[string]literal.Order{"dmy": literal.DMY, "mdy": literal.MDY, "ymd": literal.YMD})
 	numberFlag(set, &o.FirstYear, "first-year", "the first `year` of the hundred that two-digit years stand for", 100, 9900)
 	choiceFlag(set, &o.Epoch, "epoch", "the `unit` of numbers in time columns",
-		map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond, "excel": literal.SpreadsheetDays})
+		map[string]time.Duration{
+			"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond,
+			"excel": literal.SpreadsheetDays, "digits": literal.DateDigits,
+		})
 	set.Func("timezone", "the `zone` of times without an offset, such as Europe/Berlin", func(s string) (err error) {
 		if o.Zone, err = time.LoadLocation(s); err != nil || o.Zone == time.Local {
 			return errors.New("use a name such as UTC or Europe/Berlin")

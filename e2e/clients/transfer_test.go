@@ -62,6 +62,7 @@ func (x transfer) file(name, text string) string {
 		require.NoError(x, err)
 		require.NoError(x, z.Close())
 	}
+	require.NoError(x, os.MkdirAll(filepath.Dir(filepath.Join(x.dir, name)), 0o700))
 	require.NoError(x, os.WriteFile(filepath.Join(x.dir, name), data.Bytes(), 0o600))
 	return name
 }
@@ -128,6 +129,44 @@ func TestImportForms(t *testing.T) {
 	x.refuse("use --date-order dmy or --date-order mdy", "import", "--table", "none", x.file("dates.csv", "day,n\n03/04/2024,1\n"))
 	require.Contains(t, x.run("import", "--table", "none", "--dry-run", "--date-order", "dmy", "dates.csv"), "would load 1 row")
 	require.Empty(t, x.columns("none"))
+}
+
+// TestImportExplainsTimes checks the choice of the time column, and the notes about times.
+func TestImportExplainsTimes(t *testing.T) {
+	x := newTransfer(t)
+	out := x.run("import", "--table", "a", x.file("a.csv", "_start,_time\n2024-01-01T00:00Z,202401310930\n"))
+	require.Contains(t, out, `the time column is "_time"`)
+	require.Contains(t, out, `"202401310930" (line 2 of a.csv) was read as 2024-01-31 09:30:00`)
+	require.Equal(t, "_time", x.sql("SELECT time_column FROM fasti.tables WHERE table_name = 'a'"))
+
+	out = x.run("import", "--table", "b", x.file("b.csv", "month,clock,n\n2024-01,09:30,1\n"))
+	for _, note := range []string{"the table has no time column", `"month" is text`, `"clock" is text`} {
+		require.Contains(t, out, note)
+	}
+
+	local := x.file("c.csv", "ts\n2024-03-10 01:59\n2024-03-10 03:00\n2024-03-10 02:30\n2024-11-03 00:59\n2024-11-03 02:00\n2024-11-03 01:30\n")
+	out = x.run("import", "--table", "c", "--timezone", "America/New_York", local)
+	require.Contains(t, out, "(line 4) does not exist")
+	require.Contains(t, out, "(line 7) occurs twice")
+
+	// A row beyond the sample must not get a unit of its own.
+	x.refuse("line 12002", "import", "--table", "c", x.file("d.csv", "ts\n"+strings.Repeat("1704067200000\n", 12_000)+"2678400000\n"))
+}
+
+// TestImportNames loads names that collide, and names that only folders have.
+func TestImportNames(t *testing.T) {
+	x := newTransfer(t)
+	x.run("import", "--table", "a", x.file("1.jsonl", `{"T":1,"t":2,"xmin":3}`), x.file("2.jsonl", `{"t":20,"T":10}`), x.file("3.jsonl", `{"t":200}`))
+	x.run("import", "--table", "a", x.file("4.csv", "xmin\n30\n"))
+	require.Equal(t, "11|222|33", x.sql("SELECT sum(t), sum(t_2), sum(xmin_) FROM a"))
+
+	x.file("set/year=2023/city=New%20York/part.csv", "n\n1\n")
+	x.file("set/year=2024/city=__HIVE_DEFAULT_PARTITION__/part.csv", "n\n2\n")
+	x.file("set/_SUCCESS", "")
+	x.run("import", "--table", "b", "set")
+	require.Equal(t, "1|2024|New York; 2|2025|NULL", x.sql("SELECT n, year + 1, city FROM b ORDER BY n"))
+	x.sql("CREATE TABLE c (n int)")
+	require.Contains(t, x.run("import", "--table", "c", "set"), `"city" is not in the table`)
 }
 
 // TestLateRows: a row far behind the sample changes the types as it would in the first line.

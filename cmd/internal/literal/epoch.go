@@ -1,6 +1,7 @@
 package literal
 
 import (
+	"bytes"
 	"math/big"
 	"strconv"
 	"time"
@@ -9,9 +10,15 @@ import (
 // SpreadsheetDays is the unit of a spreadsheet's serial dates, which count from 30 December 1899.
 const SpreadsheetDays = 24 * time.Hour
 
+// DateDigits takes the place of a unit for numbers that count nothing, but spell a date for FromDigits.
+const DateDigits time.Duration = -1
+
 // EpochUnit returns the unit in which a number is a Unix time between 1973 and 2103, or 0 if there
 // is none. At most one unit fits, because that range spans less than a factor of 1,000.
 func EpochUnit(number []byte) time.Duration {
+	if CountDigits(number) < 9 && bytes.IndexByte(number, 'e') < 0 { // most numbers need no parsing
+		return 0
+	}
 	f, _ := strconv.ParseFloat(string(number), 64)
 	for unit := time.Second; unit > 0; unit /= 1000 {
 		if seconds := f * unit.Seconds(); seconds >= 1e8 && seconds < 4.2e9 {
@@ -48,12 +55,16 @@ func FromEpoch(number []byte, unit time.Duration) (time.Time, bool) {
 	return t, true
 }
 
-// FromDigits reads a date written as 20240131 or 20240131235959, in the years 1900 to 2199.
+// FromDigits reads a date in the years 1900 to 2199 that is written as 20240131. The hour, the
+// minute and the second may follow, as in 2024013123 and 20240131235959.
 func FromDigits(number []byte) (time.Time, bool) {
-	const layout = "20060102150405"
-	if len(number) != 8 && len(number) != len(layout) {
+	if len(number) < 8 || CountDigits(number) != len(number) {
 		return time.Time{}, false
 	}
-	t, err := time.Parse(layout[:len(number)], string(number))
-	return t, err == nil && t.Year() >= 1900 && t.Year() < 2200
+	p := timeParser{rest: number}
+	p.basicDate()
+	if p.Year < 1900 || p.Year >= 2200 || len(p.rest) > 0 && !p.basicClock() || len(p.rest) > 0 {
+		return time.Time{}, false
+	}
+	return p.Resolve(YMD, 0)
 }

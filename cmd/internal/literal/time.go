@@ -47,6 +47,12 @@ func ParseTime(s []byte) (Time, bool) {
 		return Time{}, false
 	}
 	p := timeParser{rest: s}
+	if len(s) > 8 && s[8] == 'T' && CountDigits(s) == 8 { // 20240131T235959Z
+		p.basicDate()
+		p.skipOne("T")
+		ok := p.basicClock() && p.zone() && len(p.rest) == 0
+		return p.Time, ok
+	}
 	if p.name(weekdays) > 0 {
 		p.skipAll(", ")
 	}
@@ -161,7 +167,41 @@ func (p *timeParser) numericDate(first, firstDigits int) bool {
 	return thirdDigits == 2 || thirdDigits == 4
 }
 
+// basicDate reads eight digits, which the caller has counted.
+func (p *timeParser) basicDate() {
+	p.Year, _ = p.number(4)
+	p.Month, _ = p.number(2)
+	p.Day, _ = p.number(2)
+}
+
+// basicClock reads a time of day without colons: 23, 2359, 235959 or 235959.5.
+func (p *timeParser) basicClock() bool {
+	digits := CountDigits(p.rest)
+	p.Hour, _ = p.number(2)
+	p.Minute, _ = p.number(2)
+	p.Second, _ = p.number(2)
+	p.HasClock = true
+	return (digits == 2 || digits == 4 || digits == 6 && p.fraction()) && p.isValidClock()
+}
+
+// fraction reads the optional fraction of a second.
+func (p *timeParser) fraction() bool {
+	if p.skipOne(".,") == 0 {
+		return true
+	}
+	var digits int
+	p.Nano, digits = p.number(9)
+	for range 9 - digits {
+		p.Nano *= 10
+	}
+	return digits > 0
+}
+
 func (p *timeParser) clock() bool {
+	// In "Mar 1 12:05:00", the number that was taken for a year is the hour.
+	if p.HasShortYear && hasPrefix(p.rest, ":") && bytes.Count(p.rest[:min(len(p.rest), len(":23:59:"))], []byte(":")) < 3 {
+		return false
+	}
 	if p.skipOne("Tt_:") == 0 && !p.skipAll(", ") {
 		return false
 	}
@@ -173,16 +213,8 @@ func (p *timeParser) clock() bool {
 		return false
 	}
 	if p.skipOne(":") != 0 {
-		if p.Second, digits = p.number(2); digits != 2 {
+		if p.Second, digits = p.number(2); digits != 2 || !p.fraction() {
 			return false
-		}
-		if p.skipOne(".,") != 0 {
-			if p.Nano, digits = p.number(9); digits == 0 {
-				return false
-			}
-			for ; digits < 9; digits++ {
-				p.Nano *= 10
-			}
 		}
 	}
 	p.HasClock = true
@@ -196,7 +228,11 @@ func (p *timeParser) clock() bool {
 			p.Hour += 12
 		}
 	}
-	// Like PostgreSQL, accept 24:00:00 and a leap second.
+	return p.isValidClock()
+}
+
+// isValidClock accepts 24:00:00 and a leap second, as PostgreSQL does.
+func (p *timeParser) isValidClock() bool {
 	return p.Minute < 60 && p.Second <= 60 && (p.Hour < 24 || p.Hour == 24 && p.Minute+p.Second+p.Nano == 0)
 }
 

@@ -32,6 +32,8 @@ func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([
 		return o.appendTime(dst, v, r)
 	case r.kind.isTime() && (rareDate.Match(v.text) || r.kind == asTimestampTZ && namedZone.Match(v.text)):
 		return appendEscaped(dst, v.text)
+	case r.kind.isTime() && yearAndMonth.Match(v.text):
+		return append(append(dst, v.text...), "-01"...), nil
 	case !v.traits.has(isNumber) && r.kind.isTime():
 		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null")
 	case !v.traits.has(isNumber):
@@ -61,6 +63,9 @@ var (
 	namedZone = regexp.MustCompile(`^\d{4}-\d\d-\d\d[ T][\d:.]+ [A-Za-z]+/[A-Za-z_/-]+$`)
 )
 
+// yearAndMonth does not make a column a date by itself, because 2011-12 may also be a season.
+var yearAndMonth = regexp.MustCompile(`^\d{4}-(0[1-9]|1[0-2])$`)
+
 func (o *Options) appendTime(dst []byte, v *value, r *rule) ([]byte, error) {
 	if v.time.IsISO && r.kind != asDate {
 		return append(dst, v.text...), nil
@@ -76,20 +81,18 @@ func (o *Options) appendTime(dst []byte, v *value, r *rule) ([]byte, error) {
 }
 
 func (o *Options) appendEpoch(dst, number []byte, r *rule) ([]byte, error) {
-	unit := o.Epoch
-	if unit == 0 {
-		if t, ok := literal.FromDigits(number); ok {
-			return o.appendResolved(dst, t, false, r)
+	if r.unit == literal.DateDigits {
+		t, ok := literal.FromDigits(number)
+		if !ok {
+			return nil, errors.New("does not spell a date, as 20240131 and 202401312359 do")
 		}
-		if unit = literal.EpochUnit(number); unit == 0 {
-			return nil, errors.New("is a number whose unit of time is unknown; use --epoch s, ms, us, ns or excel")
-		}
+		return o.appendResolved(dst, t, false, r)
 	}
-	t, ok := literal.FromEpoch(number, unit)
+	t, ok := literal.FromEpoch(number, r.unit)
 	if !ok {
-		return nil, errors.New("is out of range in the unit that --epoch names")
+		return nil, errors.New("is out of range in the column's unit of time")
 	}
-	return o.appendResolved(dst, t, unit != literal.SpreadsheetDays, r)
+	return o.appendResolved(dst, t, r.unit != literal.SpreadsheetDays, r)
 }
 
 // appendResolved appends t, which is an instant if isInstant is set, and otherwise a wall clock time.

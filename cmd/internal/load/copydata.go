@@ -84,7 +84,7 @@ func (d *copyData) appendRow() error {
 		// Once a column holds text, only a JSON document could change its type.
 		isSettled := c.rule.kind == asText && c.seen.has(isText) && cell.Kind != record.JSON
 		if cell.Kind != record.Null && !isSettled {
-			d.value.classify(cell, c.mayBeTime)
+			d.value.classify(cell)
 			if c.observe(d.value.traits, cell, d.reader) && !d.im.planStillHolds() {
 				return errPlanChanged
 			}
@@ -94,12 +94,15 @@ func (d *copyData) appendRow() error {
 			continue
 		case cell.Kind == record.Null:
 			row = append(row, copyNull...)
-		case c.rule.kind.isNumber() && d.value.traits == isNumber: // a plain integer
+		case c.rule.kind.isNumber() && d.value.traits&^timeReadings == isNumber: // a plain integer
 			row = append(row, d.value.point...)
 		default:
 			start := len(row)
 			if row, err = d.im.appendCell(row, cell, &d.value, &c.rule); err != nil {
 				return fmt.Errorf("%s, column %q: %.60q %w", d.reader.Position(), c.rule.target, cell.Text, err)
+			}
+			if c.rule.kind == asTimestampTZ && d.im.localZone != nil {
+				c.clock.check(row[start:], d.im.localZone, d.reader)
 			}
 			if last := &d.lastTimes[i]; c.rule.kind.isTime() && len(cell.Text) <= maxTimeBytes {
 				last.cell = record.Cell{Text: append(last.cell.Text[:0], cell.Text...), Kind: cell.Kind}

@@ -2,8 +2,11 @@
 // decides how each column is read, creates the table if there is none, and sends the rows by COPY.
 //
 //	source.go  opens a file: standard input, gzip, the format
+//	folder.go  lists the files of a folder, and takes columns from the names of folders
 //	traits.go  classifies each cell, and collects the traits of each column
 //	plan.go    derives the table's types and each column's rule from those traits
+//	unit.go    decides whether numbers are times, and in which unit
+//	times.go   chooses the time column, and tells the user how times were read
 //	convert.go writes a cell for COPY according to its rule, and copydata.go a file
 //	table.go   reads and creates the table, and matches column names
 //	load.go    runs the passes and the transaction

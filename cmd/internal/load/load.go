@@ -30,7 +30,7 @@ const batchBytes = 4 << 20
 type Options struct {
 	// Table is a result of QuoteTable.
 	Table string
-	// Files are paths, or "-" for Stdin.
+	// Files are paths of files or folders, or "-" for Stdin.
 	Files []string
 	Stdin io.Reader
 	Text  textfile.Options
@@ -88,6 +88,9 @@ type importer struct {
 	existing []Column
 	sources  []*source
 	plan     *plan
+	// localZone is the zone in which the server reads times without an offset. It is nil for UTC,
+	// and for a zone that Go does not know.
+	localZone *time.Location
 }
 
 // Run imports the files. After an error that is not ErrMaybeLoaded, nothing has changed, but the
@@ -103,7 +106,14 @@ func Run(ctx context.Context, conn *pgconn.PgConn, o Options) (Result, error) {
 			return Result{}, err
 		}
 	}
-	for _, path := range o.Files {
+	if zone, err := time.LoadLocation(conn.ParameterStatus("TimeZone")); err == nil && zone != time.UTC {
+		im.localZone = zone
+	}
+	files, err := expandFolders(o.Files)
+	if err != nil {
+		return Result{}, err
+	}
+	for _, path := range files {
 		s, err := newSource(ctx, path, o.Stdin)
 		defer s.close()
 		if err != nil {
@@ -122,11 +132,17 @@ func Run(ctx context.Context, conn *pgconn.PgConn, o Options) (Result, error) {
 	}
 	result := Result{Rows: rows}
 	if im.existing == nil {
-		result.Created = createStatement(o.Table, im.plan.columns)
+		result.Created = createStatement(o.Table, im.plan)
+		result.Notes = append(result.Notes, im.plan.describeTimeColumn())
 	}
 	for _, s := range im.sources {
 		for _, note := range s.notes {
 			result.Notes = append(result.Notes, s.name+": "+note)
+		}
+		for _, c := range s.columns {
+			for _, note := range c.clock.notes() {
+				result.Notes = append(result.Notes, fmt.Sprintf("%s: column %q: %s", s.name, c.rule.target, note))
+			}
 		}
 	}
 	result.Notes = append(result.Notes, im.plan.notes...)
@@ -217,7 +233,7 @@ func (im *importer) createTable(ctx context.Context) error {
 	if im.existing != nil {
 		return nil
 	}
-	return im.exec(ctx, createStatement(im.Table, im.plan.columns))
+	return im.exec(ctx, createStatement(im.Table, im.plan))
 }
 
 func (im *importer) startPass(pass string) func(int) {
@@ -244,7 +260,7 @@ func (im *importer) replan() (err error) {
 	}
 	for i, s := range im.sources {
 		for j, c := range s.columns {
-			c.rule = im.plan.rules[i][j]
+			c.rule, c.clock = im.plan.rules[i][j], clockWatch{}
 		}
 	}
 	return nil
@@ -281,8 +297,11 @@ func (s *source) scan(r record.Reader, maxRows int64) error {
 				continue
 			}
 			c := s.columns[i]
-			v.classify(cell, c.mayBeTime)
+			v.classify(cell)
 			c.observe(v.traits, cell, r)
+			if v.traits.has(isDigitDate) {
+				c.digitDates++
+			}
 			if v.traits.has(isNumber | isTime) {
 				c.typedCells++
 			} else if v.traits.has(isText | isBool) {
@@ -296,7 +315,7 @@ func (s *source) scan(r record.Reader, maxRows int64) error {
 // addColumns adds the columns that the reader has found since the last call.
 func (s *source) addColumns(r record.Reader) {
 	for _, c := range r.Columns()[len(s.columns):] {
-		s.columns = append(s.columns, &column{Column: c, mayBeTime: suggestsTime(c.Name)})
+		s.columns = append(s.columns, &column{Column: c, mayBeTime: suggestsTime(c.Name), namedUnit: unitInName(c.Name), isFromPath: isFromPath(r, len(s.columns))})
 	}
 }
 

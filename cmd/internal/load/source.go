@@ -192,6 +192,7 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 	if csv, ok := r.(*textfile.CSVReader); ok {
 		s.mayGroupWithPoints = csv.MayGroupWithPoints()
 	}
+	r = withPartitions(r, s.name)
 	err = use(r)
 	s.notes = r.Notes()
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -14,6 +15,9 @@ import (
 
 // maxNameBytes is the length at which the server truncates an identifier.
 const maxNameBytes = 63
+
+// systemColumns are the names that no column of a table may have.
+var systemColumns = []string{"ctid", "xmin", "xmax", "cmin", "cmax", "tableoid"}
 
 // Column is a column of the table.
 type Column struct {
@@ -80,12 +84,17 @@ func readTable(ctx context.Context, conn *pgconn.PgConn, table string) ([]Column
 }
 
 // createStatement returns the CREATE TABLE statement for a new table.
-func createStatement(table string, columns []Column) string {
-	lines := make([]string, len(columns))
-	for i, c := range columns {
+func createStatement(table string, p *plan) string {
+	lines := make([]string, len(p.columns))
+	for i, c := range p.columns {
 		lines[i] = "  " + quote(c.Name) + " " + c.Type
 	}
-	return "CREATE TABLE " + table + " (\n" + strings.Join(lines, ",\n") + "\n)"
+	options := ""
+	// Without the option, the server takes the first timestamp.
+	if i := slices.IndexFunc(p.columns, isTimestamp); i >= 0 && p.columns[i].Name != p.timeColumn {
+		options = " WITH (time_column = '" + strings.ReplaceAll(quote(p.timeColumn), "'", "''") + "')"
+	}
+	return "CREATE TABLE " + table + " (\n" + strings.Join(lines, ",\n") + "\n)" + options
 }
 
 // normalizeName turns "Sensor ID" into sensor_id, which SQL can name without quotes.

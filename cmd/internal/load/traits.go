@@ -12,7 +12,7 @@ import (
 )
 
 // traits is a set of facts about a cell. The traits of a column are the union of its cells'.
-type traits uint32
+type traits uint64
 
 const (
 	isText    traits = 1 << iota // none of the following
@@ -34,11 +34,16 @@ const (
 	hasLonePoint  // 1.234, which has two readings
 	hasLoneComma  // 1,234, which has two readings
 
-	// Traits of numbers in a column that may hold times. Each such number has exactly one.
-	isEpoch
-	isDigitDate // 20240131
+	// The times that a number could stand for. 2024013123 has both inSeconds and isDigitDate.
+	inSeconds // it is a Unix time between 1973 and 2103 in this unit
+	inMillis
+	inMicros
+	inNanos
+	isDigitDate     // 20240131 or 202401312359
+	isOnlyDigitDate // it is no Unix time as well
+	isNoDigitDate
 	isSerialDate
-	isOtherNumber
+	isOtherNumber // it looks like no time
 
 	// Traits of times.
 	hasClock
@@ -54,13 +59,21 @@ const (
 	hasShortNumericDate // 03/04/24
 )
 
+const (
+	isEpoch = inSeconds | inMillis | inMicros | inNanos
+	// timeReadings are the traits that a number has only for the case that it stands for a time.
+	timeReadings = isEpoch | isDigitDate | isOnlyDigitDate | isNoDigitDate | isSerialDate | isOtherNumber | hasClock
+)
+
 func (t traits) has(some traits) bool { return t&some != 0 }
 
 // example is the first cell of a column that had some traits.
 type example struct {
 	traits   traits
 	position record.Position
-	text     string
+	// text is quoted for a message. cell is NULL if it is too long to be a time.
+	text string
+	cell record.Cell
 }
 
 // column is a column of one file.
@@ -68,24 +81,19 @@ type column struct {
 	record.Column
 	// mayBeTime means that the column's name suggests a time.
 	mayBeTime bool
-	seen      traits
-	examples  []example
+	// namedUnit is the unit with which the name ends, as in time_ms, or 0.
+	namedUnit time.Duration
+	// isFromPath means that the value comes from the name of a folder.
+	isFromPath bool
+	seen       traits
+	examples   []example
 	// typedCells and textCells count what the last scan saw. The majority tells a column of
 	// numbers with one bad cell from a column of text with one number.
 	typedCells, textCells int64
-	rule                  rule
-}
-
-var (
-	timeName     = regexp.MustCompile(`(^|_)(t|ts|time|date|datetime|created|updated|modified)(_(s|ms|us|ns|utc))?$|_at$|timestamp|epoch|unix`)
-	durationName = regexp.MustCompile(`(^|_)(cpu|duration|elapsed|exec|execution|gc|idle|latency|query|real|response|run|sys|system|total|up|user|wait|wall)_`)
-	camelHump    = regexp.MustCompile(`([a-z])([A-Z])`)
-)
-
-// suggestsTime reports whether a column's name says that its numbers are points in time.
-func suggestsTime(name string) bool {
-	name = normalizeName(camelHump.ReplaceAllString(name, "${1}_$2"))
-	return timeName.MatchString(name) && !durationName.MatchString(name)
+	// digitDates counts the typedCells that have isDigitDate.
+	digitDates int64
+	rule       rule
+	clock      clockWatch
 }
 
 // observe adds the traits of a cell, and reports whether one of them is new.
@@ -94,7 +102,11 @@ func (c *column) observe(t traits, cell record.Cell, r record.Reader) bool {
 		return false
 	}
 	c.seen |= t
-	c.examples = append(c.examples, example{t, r.Position(), fmt.Sprintf("%.60q", cell.Text)})
+	e := example{traits: t, position: r.Position(), text: fmt.Sprintf("%.60q", cell.Text)}
+	if len(cell.Text) <= maxTimeBytes {
+		e.cell = record.Cell{Text: bytes.Clone(cell.Text), Kind: cell.Kind}
+	}
+	c.examples = append(c.examples, e)
 	return true
 }
 
@@ -120,15 +132,13 @@ type value struct {
 }
 
 // classify fills in v for a cell that is not NULL.
-func (v *value) classify(cell record.Cell, mayBeTime bool) {
+func (v *value) classify(cell record.Cell) {
 	v.text = bytes.TrimSpace(cell.Text)
 	switch {
 	case cell.Kind == record.JSON:
 		v.traits = isJSON
 	case v.classifyNumber(cell.Kind):
-		if mayBeTime {
-			v.traits |= v.timeTraitOfNumber()
-		}
+		v.traits |= v.timeTraitsOfNumber()
 	case v.classifyTime():
 	case literal.IsBool(v.text):
 		v.traits = isBool
@@ -223,26 +233,6 @@ func mayBeCodeText(s []byte) bool {
 		return len(rest) == len(",10") && rest[len(rest)-1] == '0'
 	}
 	return false
-}
-
-func (v *value) timeTraitOfNumber() traits {
-	number := v.point
-	if number == nil {
-		number = v.comma
-	}
-	if literal.EpochUnit(number) != 0 {
-		return isEpoch
-	}
-	if _, ok := literal.FromDigits(number); ok {
-		if len(number) > len("20060102") {
-			return isDigitDate | hasClock
-		}
-		return isDigitDate
-	}
-	if literal.CountDigits(number) == 5 && number[0] >= '2' && number[0] <= '5' { // 1954 to 2064
-		return isSerialDate
-	}
-	return isOtherNumber
 }
 
 func (v *value) classifyTime() bool {

@@ -31,14 +31,31 @@ type CSVReader struct {
 	notes     []string
 	// trimmed and unguarded are the first lines on which a field was changed in that way.
 	trimmed, unguarded int64
+	// header is the record with the names, and repeated is the first line on which it came again.
+	header   []field
+	repeated int64
+	// mayRepeatHeader means that a row that equals the header cannot be data.
+	mayRepeatHeader bool
+	// isAnnotated means that the file is a result of InfluxDB.
+	isAnnotated bool
+	// unitRows counts the rows of units that are yet to be skipped.
+	unitRows int
 }
 
-func newCSVReader(lines *lineReader, sample []byte, o Options) (record.Reader, error) {
-	delimiter, headerLine, err := sniff(sample, lines.end, o)
+func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
+	sample, err := takeSample(lines, o)
 	if err != nil {
 		return nil, err
 	}
-	r := &CSVReader{splitter: splitter{lines: lines, delimiter: delimiter, noQuotes: o.NoQuotes}, options: o}
+	delimiter, headerLine, err := sniff(sample, lines, o)
+	if err != nil {
+		return nil, err
+	}
+	r := &CSVReader{splitter: splitter{lines: lines, delimiter: delimiter, noQuotes: o.NoQuotes, isAligned: o.Aligned}, options: o}
+	// Reading lines invalidates the sample, so everything is taken from it now.
+	r.isAnnotated = o.HeaderLine != NoHeader && annotation.Match(sample)
+	rows := sampleRows(newSampleSplitter(sample, lines.end, delimiter, headerLine-1, o))
+	headerLine += lines.number
 	for lines.number < headerLine-1 && err == nil {
 		_, err = lines.next()
 	}
@@ -68,6 +85,7 @@ func newCSVReader(lines *lineReader, sample []byte, o Options) (record.Reader, e
 		}
 	}
 	r.trimmed = 0
+	r.examineRows(header, rows[min(1, len(rows)):])
 	return r, nil
 }
 
@@ -87,7 +105,7 @@ func (r *CSVReader) Next() ([]record.Cell, error) {
 	r.pending = nil
 	for r.dropNeedlessQuotes(fields); isBlank(fields); r.dropNeedlessQuotes(fields) {
 		var err error
-		if fields, err = r.next(); err != nil {
+		if fields, err = r.nextRow(); err != nil {
 			return nil, err
 		}
 	}
@@ -190,6 +208,9 @@ func (r *CSVReader) Position() record.Position {
 // Notes implements record.Reader.
 func (r *CSVReader) Notes() []string {
 	notes := append(r.lines.decoder.notes(), r.notes...)
+	if r.repeated > 0 {
+		notes = append(notes, fmt.Sprintf("repetitions of the header were skipped, first on line %d", r.repeated))
+	}
 	if r.trimmed > 0 {
 		notes = append(notes, fmt.Sprintf("spaces around fields were removed, first on line %d; --verbatim keeps them", r.trimmed))
 	}

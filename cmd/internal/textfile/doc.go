@@ -3,7 +3,8 @@
 //	bytes ─▶ encoding.go ─▶ UTF-8 ─▶ sniff.go ─▶ split.go ─▶ csv.go ─▶ cells
 //	                          └────▶ jsonl.go ────────────────────────▶ cells
 //
-// sniff.go finds the delimiter and the header in the first lines. split.go cuts records into fields.
+// sniff.go finds the delimiter and the header in the first lines, and header.go the rows of units
+// and repeated headers below it. split.go cuts records into fields.
 // It does not use encoding/csv, because that package hides whether a field was quoted, and the
 // quotes are what tells empty text from NULL.
 //

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -34,7 +35,12 @@ func (r *jsonReader) Next() ([]record.Cell, error) {
 		line = bytes.TrimSpace(line)
 	}
 	// gjson does not validate, and encoding/json does not keep the order of keys.
-	if !json.Valid(line) {
+	isValid := json.Valid(line)
+	if !isValid {
+		line = quoteNonFinite(line)
+		isValid = json.Valid(line)
+	}
+	if !isValid {
 		return nil, atLine(r.lines.number, fmt.Errorf("invalid JSON: %w; each line must be one object", json.Unmarshal(line, new(json.RawMessage))))
 	}
 	if line[0] != '{' {
@@ -51,6 +57,20 @@ func (r *jsonReader) Next() ([]record.Cell, error) {
 		return nil, atLine(r.lines.number, err)
 	}
 	return r.cells, nil
+}
+
+// stringOrNonFinite matches whole strings too, so that words inside them are passed over.
+var stringOrNonFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN|-?Infinity`)
+
+// quoteNonFinite turns NaN and Infinity, which Python writes without quotes, into JSON strings. A
+// column of numbers accepts those strings.
+func quoteNonFinite(line []byte) []byte {
+	return stringOrNonFinite.ReplaceAllFunc(line, func(token []byte) []byte {
+		if token[0] == '"' {
+			return token
+		}
+		return record.AppendJSONString(nil, token)
+	})
 }
 
 func (r *jsonReader) set(key string, value gjson.Result) error {

@@ -22,6 +22,10 @@ type Options struct {
 	Format    string
 	Encoding  string
 	Delimiter byte
+	// Aligned means that any run of spaces and tabs separates fields. It overrides Delimiter.
+	Aligned bool
+	// UnitRows, unless nil, is the number of rows between the header and the data.
+	UnitRows *int
 	// HeaderLine is the number of the line with the column names, or NoHeader.
 	HeaderLine int
 	// NoQuotes makes the quotation mark an ordinary character.
@@ -39,6 +43,13 @@ var (
 	// which is better than loading the file as one column of text.
 	jsonObject = regexp.MustCompile(`^\s*(?:(?:#|//|\x60{3}).*\s+)*\{\s*["}]`)
 	jsonArray  = regexp.MustCompile(`^\s*\[\s*[{\]]`)
+	// linePoint matches a point of InfluxDB's line protocol, below optional comments.
+	linePoint = regexp.MustCompile(`^\s*(?:#.*\s+)*(?:[^\s,;"=\\]|\\.)+(?:,` + lineName + `=` + lineName + `)* ` + lineField + `(?:,` + lineField + `)*(?: -?\d+)? *(?:[\r\n]|$)`)
+)
+
+const (
+	lineName  = `(?:[^\s,=\\]|\\.)+`
+	lineField = lineName + `=(?:"(?:[^"\\]|\\.)*"|[-+.\w]+)`
 )
 
 // Open detects the encoding and the format of a file, and returns a reader of its rows.
@@ -56,6 +67,9 @@ func Open(r io.Reader, o Options) (record.Reader, error) {
 		return nil, errors.New("the file is empty")
 	case o.Format != "csv" && o.Format != "tsv" && jsonArray.Match(sample):
 		return nil, errors.New("the file is one JSON array; convert it to JSON Lines, for example with jq -c '.[]'")
+	case o.Format == "" && o.Delimiter == 0 && !o.Aligned && linePoint.Match(sample):
+		return nil, errors.New("the file is in InfluxDB's line protocol; send it to the server's HTTP port, as in " +
+			"curl http://127.0.0.1:8433/write --data-binary @FILE, or read it as a table with --format csv")
 	}
 	lines := &lineReader{in: in, end: lineEnd(sample), decoder: d}
 	if o.Format == "jsonl" || o.Format == "" && jsonObject.Match(sample) {
@@ -64,7 +78,10 @@ func Open(r io.Reader, o Options) (record.Reader, error) {
 	if o.Format == "tsv" && o.Delimiter == 0 {
 		o.Delimiter = '\t'
 	}
-	return newCSVReader(lines, sample, o)
+	if o.Aligned {
+		o.Delimiter = ' '
+	}
+	return newCSVReader(lines, o)
 }
 
 // lineEnd returns '\r' for a file from an old Mac, whose lines end with that byte alone.

@@ -1,7 +1,6 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -14,6 +13,12 @@ import (
 
 // sampleRecords is how many records decide the delimiter and the header.
 const sampleRecords = 200
+
+// maxProseLines is how many remarks and lines of one field do not count as sampleRecords.
+const maxProseLines = 2000
+
+// loggerLine starts the line that describes the device in a file of a Campbell Scientific logger.
+var loggerLine = regexp.MustCompile(`^"?TOA5"?[,;\t]`)
 
 // delimiterLine is the first line with which Excel names the delimiter.
 var delimiterLine = regexp.MustCompile(`^sep=([ -~\t])[ ,;]*[\r\n]`)
@@ -42,18 +47,50 @@ type layout struct {
 	score int
 }
 
-// sniff returns the delimiter, and the line of the header or else of the first row.
-func sniff(sample []byte, end byte, o Options) (delimiter byte, headerLine int64, err error) {
-	if len(sample) == sampleBytes { // drop the incomplete last line, unless it is the only one
-		if i := bytes.LastIndexByte(sample, end); i > 0 {
+// comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
+var comment = regexp.MustCompile(`^#[#\s]`)
+
+// takeSample returns the next whole lines without consuming them. It first consumes a block of
+// comments, which could fill the sample, except for its last line, which may be the header.
+func takeSample(lines *lineReader, o Options) ([]byte, error) {
+	for {
+		sample, err := lines.in.Peek(sampleBytes)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		if i := bytes.LastIndexByte(sample, lines.end); i > 0 && len(sample) == sampleBytes {
 			sample = sample[:i+1]
 		}
+		comments := 0
+		for rest := sample; o.HeaderLine == 0 && comment.Match(rest[:min(len(rest), 2)]); comments++ {
+			_, rest, _ = bytes.Cut(rest, []byte{lines.end})
+		}
+		if comments <= 1 {
+			return sample, nil
+		}
+		for range comments - 1 {
+			if _, err := lines.next(); err != nil {
+				return nil, err
+			}
+		}
 	}
+}
+
+// sniff returns the delimiter, and the line of the header or else of the first row. It counts lines
+// from the start of the sample, which is the unread input of lines.
+func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerLine int64, err error) {
 	skip := max(int64(o.HeaderLine)-1, 0)
 	if m := delimiterLine.FindSubmatch(sample); m != nil {
 		if skip = max(skip, 1); o.Delimiter == 0 {
 			o.Delimiter = m[1][0]
 		}
+	}
+	if o.HeaderLine == 0 && loggerLine.Match(sample) {
+		skip = 1
+	}
+	// The header of a result of InfluxDB follows its annotations.
+	for rest := sample; o.HeaderLine == 0 && annotation.Match(rest); skip++ {
+		_, rest, _ = bytes.Cut(rest, []byte{lines.end})
 	}
 	delimiters := []byte(",;\t|")
 	if o.Delimiter != 0 {
@@ -61,7 +98,7 @@ func sniff(sample []byte, end byte, o Options) (delimiter byte, headerLine int64
 	}
 	var tables, columns []layout
 	for _, d := range delimiters {
-		l := chooseHeader(sampleShapes(sample, end, d, skip, o.NoQuotes), o.HeaderLine != 0)
+		l := chooseHeader(sampleShapes(newSampleSplitter(sample, lines.end, d, skip, o)), o.HeaderLine != 0)
 		if l.delimiter = d; l.width > 1 {
 			tables = append(tables, l)
 		} else {
@@ -77,26 +114,23 @@ func sniff(sample []byte, end byte, o Options) (delimiter byte, headerLine int64
 	switch {
 	case len(tables) > 1 && tables[0].score == tables[1].score:
 		return 0, 0, fmt.Errorf("both %q and %q could separate the fields; choose one with --delimiter", tables[0].delimiter, tables[1].delimiter)
+	case len(tables) == 0 && o.Delimiter == 0 && seemsAligned(newSampleSplitter(sample, lines.end, best[0].delimiter, max(skip, best[0].header.line-1), o)):
+		return 0, 0, errors.New("spaces seem to separate the fields; use --delimiter spaces, with --no-header if the header is missing, " +
+			"or --delimiter tab if the file has one column")
 	case o.HeaderLine != 0 || best[0].header.line == 0:
 		return best[0].delimiter, skip + 1, nil
 	case best[0].header.hasData:
-		line := best[0].header.line
+		line := lines.number + best[0].header.line
 		return 0, 0, atLine(line, fmt.Errorf("the header seems to be missing, because this line has numbers or dates; use --no-header, "+
 			"or name the header's line, as in --header-line %d (and its --delimiter, if that is not %q)", line, best[0].delimiter))
 	}
 	return best[0].delimiter, best[0].header.line, nil
 }
 
-// sampleShapes returns the shapes of the records that are not blank and follow the first skip lines.
-func sampleShapes(sample []byte, end, delimiter byte, skip int64, noQuotes bool) []shape {
-	s := splitter{lines: &lineReader{in: bufio.NewReader(bytes.NewReader(sample)), end: end}, delimiter: delimiter, noQuotes: noQuotes}
-	for s.lines.number < skip {
-		if _, err := s.lines.next(); err != nil {
-			return nil
-		}
-	}
+// sampleShapes returns the shapes of the first records that are not blank.
+func sampleShapes(s *splitter) []shape {
 	var shapes []shape
-	for len(shapes) < sampleRecords {
+	for prose := 0; len(shapes) < sampleRecords+min(prose, maxProseLines); {
 		fields, err := s.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -118,12 +152,42 @@ func sampleShapes(sample []byte, end, delimiter byte, skip int64, noQuotes bool)
 			sh.isRemark = sh.isRemark || i == 0 && !f.isQuoted && looksLikeRemark(text)
 		}
 		if sh.filled > 0 || err != nil {
-			shapes = append(shapes, sh)
+			if shapes = append(shapes, sh); sh.isRemark || sh.fields == 1 {
+				prose++
+			}
 		} else if len(shapes) > 0 {
 			shapes[len(shapes)-1].beforeBlank = true
 		}
 	}
 	return shapes
+}
+
+// seemsAligned reports whether a file without any usual delimiter is a table with spaces between its
+// fields: most lines have numbers among their words, and as many words as the line above.
+func seemsAligned(s *splitter) bool {
+	var lines, aligned, first, previous int
+	for lines < sampleRecords {
+		fields, err := s.next()
+		if err != nil {
+			break
+		}
+		text := bytes.TrimSpace(fields[0].text)
+		if len(text) == 0 || text[0] == '#' {
+			continue
+		}
+		words := bytes.Fields(text)
+		count := len(words)
+		if lines++; lines == 1 {
+			first = count
+		}
+		data := len(slices.DeleteFunc(words, func(word []byte) bool { return !looksLikeData(word) }))
+		// One number, as in "Room 5", counts only if the first line has a word for each field.
+		if count == previous && !fields[0].isQuoted && !looksLikeData(text) && (data > 1 || data == 1 && count == first) {
+			aligned++
+		}
+		previous = count
+	}
+	return first > 1 && 2*aligned >= lines
 }
 
 func looksLikeRemark(text []byte) bool { return text[0] == '#' || text[len(text)-1] == ':' }
@@ -138,6 +202,9 @@ func looksLikeData(text []byte) bool {
 // chooseHeader finds the width of the table and its header. If isFirst is set, the header is known
 // to be the first record.
 func chooseHeader(shapes []shape, isFirst bool) layout {
+	if !isFirst {
+		shapes = shapes[findTable(shapes):]
+	}
 	var l layout
 	counts := map[int]int{}
 	for _, sh := range shapes {
@@ -176,6 +243,37 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 		l.score -= 2
 	}
 	return l
+}
+
+// findTable returns the start of an evident table that extends to the end of the sample, or 0. What
+// is above the table may be longer than it, and then must not decide the width. That is prose, or a
+// small table with one row, such as the position of a weather station.
+func findTable(shapes []shape) int {
+	start := len(shapes) - 1
+	for start > 0 && shapes[start-1].fields == shapes[start].fields && !shapes[start-1].isRemark {
+		start--
+	}
+	if start <= 0 || shapes[start].filled < 2 || shapes[start].hasData {
+		return 0
+	}
+	countRows := func(shapes []shape) (rows int) {
+		for _, sh := range shapes {
+			if sh.hasData && !sh.isRemark {
+				rows++
+			}
+		}
+		return rows
+	}
+	above := shapes[:start]
+	rows, rowsAbove := countRows(shapes[start:]), countRows(above)
+	isProse := !slices.ContainsFunc(above, func(sh shape) bool { return !sh.isRemark && (sh.fields > 1 || sh.hasData || rows < 2) })
+	// A record that is as wide as the table could be its header, followed by a broken row.
+	isSetApart := above[start-1].beforeBlank && rowsAbove <= 1 &&
+		!slices.ContainsFunc(above, func(sh shape) bool { return sh.fields == shapes[start].fields })
+	if rows > rowsAbove && (isProse || isSetApart) {
+		return start
+	}
+	return 0
 }
 
 // isPreamble reports whether the first of shapes is a title or a remark above the header. When in

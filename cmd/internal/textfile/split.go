@@ -62,12 +62,26 @@ type splitter struct {
 	lines     *lineReader
 	delimiter byte
 	noQuotes  bool
+	// isAligned means that the delimiter, a space, may be repeated. squeezed is the line without that.
+	isAligned bool
+	squeezed  []byte
 	// firstLine is the line on which the last record began.
 	firstLine int64
 	fields    []field
 	// unquoted holds the fields of a record with quotes, and ends has the end of each.
 	unquoted []byte
 	ends     []int
+}
+
+// newSampleSplitter returns a splitter for the lines of a sample that follow the first skip lines.
+func newSampleSplitter(sample []byte, end, delimiter byte, skip int64, o Options) *splitter {
+	lines := &lineReader{in: bufio.NewReader(bytes.NewReader(sample)), end: end}
+	for lines.number < skip {
+		if _, err := lines.next(); err != nil {
+			break // the splitter meets the end too
+		}
+	}
+	return &splitter{lines: lines, delimiter: delimiter, noQuotes: o.NoQuotes, isAligned: o.Aligned}
 }
 
 var errTooManyFields = fmt.Errorf("the row has more than %d fields", record.MaxColumns)
@@ -79,6 +93,9 @@ func (s *splitter) next() ([]field, error) {
 		return nil, err
 	}
 	s.firstLine, s.fields = s.lines.number, s.fields[:0]
+	if s.isAligned {
+		line = s.squeeze(line)
+	}
 	if !s.noQuotes && bytes.IndexByte(line, '"') >= 0 {
 		return s.splitQuoted(line)
 	}
@@ -94,6 +111,26 @@ func (s *splitter) next() ([]field, error) {
 	}
 	s.fields = append(s.fields, field{text: line[start:]})
 	return s.fields, nil
+}
+
+// squeeze leaves one space between the fields of a line, and none around them.
+func (s *splitter) squeeze(line []byte) []byte {
+	s.squeezed = s.squeezed[:0]
+	isQuoted, hasGap := false, false
+	for _, c := range line {
+		if !isQuoted && (c == ' ' || c == '\t' || c == '\r' || c == '\n') {
+			hasGap = len(s.squeezed) > 0
+			continue
+		}
+		if hasGap {
+			s.squeezed = append(s.squeezed, ' ')
+		}
+		s.squeezed, hasGap = append(s.squeezed, c), false
+		if c == '"' && !s.noQuotes {
+			isQuoted = !isQuoted
+		}
+	}
+	return s.squeezed
 }
 
 func trimLineEnd(line []byte) []byte {

@@ -172,6 +172,53 @@ func TestFiles(t *testing.T) {
 	}
 }
 
+// TestRowsThatAreNoData reads whole files, to see that remarks, units and headers are skipped, and
+// that rows which resemble them are not.
+func TestRowsThatAreNoData(t *testing.T) {
+	const result = "#datatype,long\n#default,\n,v\n,1\n\n#datatype,double\n#default,\n"
+	for name, c := range map[string]struct {
+		file    string
+		options Options
+		// want is all rows, or a part of the error.
+		want string
+	}{
+		"many comments":         {file: strings.Repeat("# a, b\n", sampleBytes/3) + "a\tb\nx\t1\n", want: "a|b x|1"},
+		"line after comments":   {file: "# a\n# b\n# c\n1,2\n3,4\n", want: "line 4: the header seems to be missing"},
+		"much prose":            {file: strings.Repeat("About the gauge\n", 300) + "a;b\nx;1\ny;2\n", want: "a|b x|1 y|2"},
+		"colours":               {file: "rgb,n\n#ff0000,1\n#00ff00,2\n", want: "rgb|n #ff0000|1 #00ff00|2"},
+		"table above":           {file: "lat,lon,zone\n1,2,UTC\n\na,b\nx,1\ny,2\n", want: "a|b x|1 y|2"},
+		"summary below":         {file: "a,b,c\n1,2,3\n4,5,6\n\nof,is\nmin,1\nmax,6\nn,2\n", want: "line 5: the row has 2 field"},
+		"units":                 {file: "day,t\n,°C\n,mean\n2024-01-31,1\n", want: "day|t 2024-01-31|1"},
+		"units in brackets":     {file: "s,t\n[m],[K]\n1,2\n", want: "s|t 1|2"},
+		"units by flag":         {file: "s,t\nm,K\n1,2\n", options: Options{UnitRows: new(1)}, want: "s|t 1|2"},
+		"bad first row":         {file: "s,t\nx,error\ny,2\n", want: "s|t x|error y|2"},
+		"missing values":        {file: "day,t\nNA,NA\n2024-01-31,1\n", want: "day|t NA|NA 2024-01-31|1"},
+		"logger":                {file: "\"TOA5\",\"7\"\n\"TS\",\"T\"\n\"TS\",\"K\"\n\"2024-01-31\",1\n", want: "TS|T 2024-01-31|1"},
+		"joined files":          {file: "a,b\nx,1\na,b\ny,2\n", want: "a|b x|1 y|2"},
+		"text like the header":  {file: "a,b\nx,y\na,b\n", want: "a|b x|y a|b"},
+		"InfluxDB":              {file: result + ",v\n,2.5\n", want: "|v <NULL>|1 <NULL>|2.5"},
+		"InfluxDB, new columns": {file: result + ",w\n,2.5\n", want: "line 8: a table with other columns"},
+		"spaces":                {file: "a  b\n1  2\n3 -4\n", want: "use --delimiter spaces"},
+		"spaces by flag":        {file: " a  b\n\"x  y\"\t 2 \n", options: Options{Aligned: true}, want: "a|b x  y|2"},
+		"words":                 {file: "room\nHall 1\nHall 2\n", want: "room Hall 1 Hall 2"},
+		"line protocol":         {file: "# DML\nm,k=a\\ b s=\"x, y\",n=1i 5\n", want: "line protocol"},
+		"Python's JSON":         {file: `{"a":NaN,"b":[-Infinity],"c":"\"NaN"}`, want: `a|b|c NaN|["-Infinity"]|"NaN`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rows, err := readAll(strings.NewReader(c.file), c.options)
+			if err != nil {
+				require.ErrorContains(t, err, c.want)
+				return
+			}
+			var lines []string
+			for _, row := range rows {
+				lines = append(lines, strings.Join(row, "|"))
+			}
+			require.Equal(t, c.want, strings.Join(lines, " "))
+		})
+	}
+}
+
 // FuzzOpen: any bytes give an error or valid text, however they are cut into reads.
 func FuzzOpen(f *testing.F) {
 	for _, seed := range []string{"t\n\na;b\r\n\"x\"\"\n\";1,5\n", "{\"a\":{\"b\":1}}\n{\"c\":null}", "\xff\xfea\x00,\x00b\x00", "a,b\n\xe9,1\nTotal,1"} {

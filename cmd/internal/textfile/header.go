@@ -1,0 +1,139 @@
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/dejaq/fasti/cmd/internal/literal"
+)
+
+// This file recognizes the rows below the header that are no data: units, and the header again.
+
+// maxUnitRows is the largest number of rows of units that is detected.
+const maxUnitRows = 3
+
+var (
+	// annotation starts the rows that InfluxDB writes above each header of a result.
+	annotation    = regexp.MustCompile(`^#(group|datatype|default)(,|$)`)
+	bracketedUnit = regexp.MustCompile(`^(\[.*\]|\(.*\))$`)
+)
+
+func cloneFields(fields []field) []field {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		fields[i].text = bytes.Clone(fields[i].text)
+	}
+	return fields
+}
+
+// sampleRows returns the first records that are not blank, up to one that cannot be split.
+func sampleRows(s *splitter) (rows [][]field) {
+	for len(rows) < sampleRecords {
+		fields, err := s.next()
+		if err != nil {
+			break
+		}
+		if !isBlank(fields) {
+			rows = append(rows, cloneFields(fields))
+		}
+	}
+	return rows
+}
+
+// content is a set of the kinds of values in some fields. It is empty for missing values.
+type content uint8
+
+const (
+	hasWords content = 1 << iota
+	hasNumbers
+	hasTimes
+)
+
+func (r *CSVReader) contentOf(fields ...field) (all content) {
+	for _, f := range fields {
+		text := bytes.TrimSpace(f.text)
+		switch _, isTime := literal.ParseTime(text); {
+		case literal.IsMissing(text) || string(text) == nullMarker || isOneOf(text, r.options.Nulls):
+		case isTime:
+			all |= hasTimes
+		case (!f.isQuoted || r.quotesAll) && (looksLikeData(text) || literal.IsNonFinite(text)):
+			all |= hasNumbers
+		default:
+			all |= hasWords
+		}
+	}
+	return all
+}
+
+// examineRows decides from a sample of the rows below the header what nextRow skips.
+func (r *CSVReader) examineRows(header []field, rows [][]field) {
+	r.header = cloneFields(header)
+	// In a table of nothing but text, a row may equal the header by chance.
+	r.mayRepeatHeader = r.isAnnotated || len(header) > 1 && r.contentOf(header...) == hasWords &&
+		slices.ContainsFunc(rows, func(row []field) bool { return r.contentOf(row...)&hasNumbers != 0 })
+	if r.options.UnitRows != nil {
+		r.unitRows = *r.options.UnitRows
+	} else if r.unitRows = r.countUnitRows(rows); r.unitRows > 0 {
+		r.notes = append(r.notes, fmt.Sprintf("%d row(s) of units below the header were skipped; --unit-rows 0 keeps them", r.unitRows))
+	}
+}
+
+// countUnitRows returns how many of the first rows hold units. Such a row has only words, one of
+// them above a column of numbers. That alone could be a row with a bad cell, so the row must also
+// lack the time that the other rows have, or have its unit in brackets.
+func (r *CSVReader) countUnitRows(rows [][]field) int {
+	first := slices.IndexFunc(rows, func(row []field) bool { return r.contentOf(row...)&^hasWords != 0 })
+	if first <= 0 || first > maxUnitRows {
+		return 0
+	}
+	columns := make([]content, len(r.columns))
+	for _, row := range rows[first:] {
+		if r.equalsHeader(row) {
+			break
+		}
+		for i, f := range row[:min(len(row), len(columns))] {
+			columns[i] |= r.contentOf(f)
+		}
+	}
+	hasTimeColumn := slices.Contains(columns, hasTimes)
+	for n, row := range rows[:first] {
+		hasUnit := false
+		for i, f := range row[:min(len(row), len(columns))] {
+			hasUnit = hasUnit || columns[i] == hasNumbers && r.contentOf(f) == hasWords && (hasTimeColumn || bracketedUnit.Match(bytes.TrimSpace(f.text)))
+		}
+		if !hasUnit {
+			return n
+		}
+	}
+	return first
+}
+
+func (r *CSVReader) equalsHeader(fields []field) bool {
+	return slices.EqualFunc(fields, r.header, func(a, b field) bool { return a.isQuoted == b.isQuoted && bytes.Equal(a.text, b.text) })
+}
+
+// nextRow returns the next record that is not part of a header.
+func (r *CSVReader) nextRow() ([]field, error) {
+	for needsHeader := false; ; {
+		fields, err := r.next()
+		switch {
+		case err != nil:
+			return nil, err
+		case r.isAnnotated && annotation.Match(fields[0].text):
+			needsHeader = true
+		case r.mayRepeatHeader && r.equalsHeader(fields):
+			if needsHeader = false; r.repeated == 0 {
+				r.repeated = r.firstLine
+			}
+		case needsHeader:
+			return nil, atLine(r.firstLine, errors.New("a table with other columns begins; split the file here, and import the parts together"))
+		case r.unitRows == 0:
+			return fields, nil
+		case !isBlank(fields):
+			r.unitRows--
+		}
+	}
+}
