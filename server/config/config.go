@@ -77,6 +77,9 @@ type Config struct {
 	TLSCert, TLSKey string
 	// Insecure lets SQL clients of other machines come without TLS and without passwords.
 	Insecure bool
+	// IngestStrict refuses line protocol and remote write for an unknown database or retention
+	// policy. By default such points are stored as if the request had not named it.
+	IngestStrict bool
 	// Groups is how many replication groups a new node creates. Default 8.
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.

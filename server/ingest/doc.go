@@ -3,7 +3,7 @@
 //	POST /write          InfluxDB 1 line protocol
 //	POST /api/v2/write   InfluxDB 2 line protocol
 //	POST /api/v1/write   Prometheus remote write 1.0
-//	GET  /ping           the health check of InfluxDB's clients
+//	GET  /ping, /health  the health checks of InfluxDB's clients
 //
 // It authenticates a request, bounds its memory and chooses its status code. Package point decodes
 // the body, and package load stores the points. docs/ingest.md describes what users see.

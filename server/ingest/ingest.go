@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -36,6 +37,10 @@ type Database interface {
 type Options struct {
 	// Database returns nil while the node cannot run statements.
 	Database func() Database
+	// IsReady reports whether the node takes new sessions. A drained node does not, for example.
+	IsReady func() bool
+	// Strict refuses the requests that name an unknown database or retention policy.
+	Strict bool
 	// IsEncrypted reports whether a request came over TLS.
 	IsEncrypted func(*http.Request) bool
 	Metrics     prometheus.Registerer
@@ -55,6 +60,9 @@ type Handler struct {
 	requests, points *prometheus.CounterVec
 	// lastWarning is the Unix time of the last log line about a failed request.
 	lastWarning atomic.Int64
+	fallbacks   prometheus.Counter
+	// lastFallback is the minute, in Unix time, of the last log line about a fallback.
+	lastFallback atomic.Int64
 }
 
 // New returns a Handler and registers its metrics.
@@ -67,8 +75,11 @@ func New(o Options) *Handler {
 		points: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "fasti_ingest_points_total", Help: "Points of write requests that were stored or rejected.",
 		}, []string{"result"}),
+		fallbacks: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "fasti_ingest_fallbacks_total", Help: "Write requests whose unknown database or retention policy was ignored.",
+		}),
 	}
-	o.Metrics.MustRegister(h.requests, h.points)
+	o.Metrics.MustRegister(h.requests, h.points, h.fallbacks)
 	return h
 }
 
@@ -77,13 +88,8 @@ func (h *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /write", h.route(lineProtocol))
 	mux.HandleFunc("POST /api/v2/write", h.route(lineProtocol))
 	mux.HandleFunc("POST /api/v1/write", h.route(remoteWrite))
-	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) {
-		if h.opts.Database() == nil {
-			respond(w, errNotReady())
-			return
-		}
-		respond(w, nil)
-	})
+	mux.HandleFunc("GET /ping", h.ping)
+	mux.HandleFunc("GET /health", h.health)
 }
 
 func (h *Handler) route(p protocol) http.HandlerFunc {
@@ -150,7 +156,7 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 		return err
 	}
 
-	result, err := load.Write(ctx, db, user, namespace(r), batch)
+	result, err := h.store(ctx, db, user, r, batch)
 	if err != nil {
 		return err
 	}
@@ -165,4 +171,26 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 		// Telegraf looks for the words "partial write", and then does not send the request again.
 		return refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", reasons, result.Stored, batch.Rejected)
 	}
+}
+
+// store writes a batch to the database that its request names. Points for two unknown databases or
+// retention policies share their tables and can replace each other, so the operator is told.
+func (h *Handler) store(ctx context.Context, db Database, user string, r *http.Request, batch *point.Batch) (load.Result, error) {
+	namespace, policy := destination(r)
+	isUnknownPolicy := policy != "" && policy != "autogen" && policy != "default"
+	if isUnknownPolicy && h.opts.Strict {
+		return load.Result{}, refuse(http.StatusNotFound, "retention policy not found: %.100q", policy)
+	}
+	result, err := load.Write(ctx, db, user, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
+	if errors.Is(err, load.ErrUnknownNamespace) {
+		return result, refuse(http.StatusNotFound, "database not found: %.100q", namespace)
+	}
+	if err == nil && (isUnknownPolicy || result.IgnoredNamespace) {
+		h.fallbacks.Inc()
+		if minute := time.Now().Unix() / 60; h.lastFallback.Swap(minute) != minute {
+			h.opts.Logger.Warn("ignored an unknown database or retention policy of a write request", slog.String("client", r.RemoteAddr),
+				slog.String("db", fmt.Sprintf("%.100s", namespace)), slog.String("rp", fmt.Sprintf("%.100s", policy)))
+		}
+	}
+	return result, err
 }

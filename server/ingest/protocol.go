@@ -57,9 +57,9 @@ func contentEncoding(r *http.Request, otherwise string) string {
 	return cmp.Or(strings.ToLower(r.Header.Get("Content-Encoding")), otherwise)
 }
 
-// namespace returns the name that a request gives for its database.
-func namespace(r *http.Request) string {
+// destination returns the names that a request gives for its database and its retention policy.
+func destination(r *http.Request) (namespace, policy string) {
 	query := r.URL.Query()
-	bucket, _, _ := strings.Cut(query.Get("bucket"), "/") // a retention policy may follow
-	return cmp.Or(query.Get("db"), bucket)
+	namespace, policy, _ = strings.Cut(query.Get("bucket"), "/")
+	return cmp.Or(query.Get("db"), namespace), cmp.Or(query.Get("rp"), policy)
 }

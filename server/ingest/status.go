@@ -9,6 +9,9 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
+// Some clients take the presence of this header as the sign of a working server.
+const versionHeader, influxVersion = "X-Influxdb-Version", "1.8-fasti"
+
 // refusal is an error that has its HTTP status.
 type refusal struct {
 	status  int
@@ -45,9 +48,8 @@ func asRefusal(err error) *refusal {
 // respond answers a request and returns the status.
 func respond(w http.ResponseWriter, err error) int {
 	header := w.Header()
-	// Some clients take the presence of this header as the sign of a working server.
-	header.Set("X-Influxdb-Version", "1.8-fasti")
 	if err == nil {
+		header.Set(versionHeader, influxVersion)
 		w.WriteHeader(http.StatusNoContent)
 		return http.StatusNoContent
 	}
@@ -59,6 +61,8 @@ func respond(w http.ResponseWriter, err error) int {
 		header.Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
 	case http.StatusForbidden:
 		code = "forbidden"
+	case http.StatusNotFound:
+		code = "not found"
 	case http.StatusRequestEntityTooLarge:
 		code = "request too large"
 	case http.StatusUnsupportedMediaType:
@@ -67,10 +71,16 @@ func respond(w http.ResponseWriter, err error) int {
 		code = "unavailable"
 		header.Set("Retry-After", "1")
 	}
+	// Clients of InfluxDB 1 read "error", and those of InfluxDB 2 read "code" and "message".
+	respondJSON(w, r.status, map[string]any{"error": r.message, "code": code, "message": r.message})
+	return r.status
+}
+
+func respondJSON(w http.ResponseWriter, status int, body map[string]any) {
+	header := w.Header()
+	header.Set(versionHeader, influxVersion)
 	header.Set("Content-Type", "application/json")
 	header.Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(r.status)
-	// Clients of InfluxDB 1 read "error", and those of InfluxDB 2 read "code" and "message".
-	_ = json.NewEncoder(w).Encode(map[string]string{"error": r.message, "code": code, "message": r.message})
-	return r.status
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has left
 }

@@ -41,7 +41,20 @@ type Result struct {
 	Stored int
 	// Denied counts the points that were rejected because the role lacks a privilege.
 	Denied int
+	// IgnoredNamespace says that no schema or database had the requested name.
+	IgnoredNamespace bool
 }
+
+// Namespace is the schema or database that a request names.
+type Namespace struct {
+	// Name may be empty.
+	Name string
+	// MustExist makes Write return ErrUnknownNamespace for an unknown name, instead of ignoring it.
+	MustExist bool
+}
+
+// ErrUnknownNamespace says that nothing was stored, because no schema or database has the name.
+var ErrUnknownNamespace = errors.New("no such schema or database")
 
 // errTableChanged says that a table was altered or dropped after it was planned.
 var errTableChanged = errors.New("a table was changed concurrently")
@@ -69,15 +82,15 @@ type loader struct {
 //
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
-func Write(ctx context.Context, db Database, user, namespace string, batch *point.Batch) (Result, error) {
-	l := &loader{db: db, user: user, batch: batch, namespace: namespace}
+func Write(ctx context.Context, db Database, user string, namespace Namespace, batch *point.Batch) (Result, error) {
+	l := &loader{db: db, user: user, batch: batch, namespace: namespace.Name}
 	err := l.chooseDatabase(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	if l.session, err = openSession(ctx, db, user, l.database.Name); err == nil {
 		defer l.session.close()
-		err = l.load(ctx)
+		err = l.load(ctx, namespace.MustExist)
 	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -107,7 +120,7 @@ func (l *loader) chooseDatabase(ctx context.Context) error {
 // view returns the node's current copy of the database's catalog.
 func (l *loader) view() *catalog.View { return l.db.View().In(l.database.ID) }
 
-func (l *loader) load(ctx context.Context) error {
+func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 	if err := l.session.exec("SELECT current_user, pg_catalog.current_schema()"); err != nil {
 		return err
 	}
@@ -116,6 +129,10 @@ func (l *loader) load(ctx context.Context) error {
 		l.role = role.ID
 	}
 	if !view.HoldsTables(l.namespace) || strings.HasPrefix(l.namespace, "pg_") {
+		if l.namespace != "" && needsNamespace {
+			return ErrUnknownNamespace
+		}
+		l.result.IgnoredNamespace = l.namespace != ""
 		l.namespace = l.session.row[1]
 	}
 	if l.namespace == "" {
@@ -159,9 +176,21 @@ func isConflict(err error) bool {
 }
 
 // isRowError reports whether single rows may have caused err: a bad value, a violated constraint,
-// two rows with one key, or a row that is too large.
+// two rows with one key, a row that is too large, or one that a policy or a function refuses.
 func isRowError(err error) bool {
-	return slices.Contains([]string{"21", "22", "23", "54"}, errorClass(err))
+	class := errorClass(err)
+	e, _ := errors.AsType[*sqlerr.Error](err)
+	switch class {
+	case "21", "22", "23", "27", "54", "P0":
+		return true
+	case "", "08", "25", "40", "53", "57", "58", "72", "XX":
+		// These describe the state of the session or the cluster, also if a trigger has met them.
+		return false
+	}
+	// A function can raise any code, including one of its own.
+	isFromFunction := strings.Contains(e.Context, "PL/pgSQL function ") || strings.Contains(e.Context, `SQL function "`)
+	return isFromFunction && e.Code != sqlerr.LockNotAvailable && e.Code != sqlerr.ObjectInUse ||
+		e.Code == sqlerr.InsufficientPrivilege && strings.Contains(e.Message, "violates row-level security policy")
 }
 
 // isPermanent reports whether the same statement would fail again. An error that is not known to be

@@ -66,6 +66,13 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		}
 		room = point.MaxColumns - len(target.Columns)
 	}
+	// A table without series IDs is the user's own design, in which a tag may be meant for the key.
+	if _, hasSeries := existing[point.SeriesColumn]; hasSeries || target == nil {
+		b.SeparateTagsFromFields(p.Table, func(name string) (exists, isText bool) {
+			typ, exists := existing[name]
+			return exists, typ == types.Text || typ == types.Varchar
+		})
+	}
 	p.columns = make([]column, len(p.Columns))
 	for i, name := range p.Columns {
 		typ, exists := existing[name]

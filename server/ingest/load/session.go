@@ -75,7 +75,7 @@ func await[M pgproto3.BackendMessage](s *session) error {
 		}
 		switch m := message.(type) {
 		case *pgproto3.ErrorResponse:
-			failure = &sqlerr.Error{Code: m.Code, Message: m.Message, Severity: m.Severity}
+			failure = &sqlerr.Error{Code: m.Code, Message: m.Message, Severity: m.Severity, Context: m.Where}
 			if m.Severity == "FATAL" {
 				return failure
 			}

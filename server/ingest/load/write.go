@@ -110,7 +110,8 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 	}
 	if !mayExist {
 		err = w.copyRows(ranges)
-		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || isConflict(err)
+		// COPY is not supported for a table with row-level security, but INSERT is.
+		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || sqlerr.Code(err) == sqlerr.FeatureNotSupported || isConflict(err)
 	}
 	for attempt := 0; mayExist; attempt++ {
 		if err = w.upsertRows(ranges); !isConflict(err) || attempt == maxAttempts {
