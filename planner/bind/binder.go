@@ -91,6 +91,8 @@ type Binder struct {
 	described *strings.Builder
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
+	// dumpedRollup says that AnalyzeRollup examines a continuous aggregate from a dump.
+	dumpedRollup bool
 	// inRollup says that the query of a continuous aggregate is being bound, whose results are stored.
 	inRollup bool
 	// rollupBounds are the first and last time for which the query of a continuous aggregate is being

@@ -200,7 +200,7 @@ func (b *Binder) constraintTests(value expr.Expr, domains []*schema.Object) (tes
 		for _, k := range checks {
 			// A refresh cannot call a function that was not inlined. A new continuous aggregate is
 			// refused for that, but a later constraint must not stop an existing one and its source's retention.
-			if b.inRollup && !b.analyzingRollup && callsRoutine(k.Cond) {
+			if b.inRollup && (!b.analyzingRollup || b.dumpedRollup) && callsRoutine(k.Cond) {
 				continue
 			}
 			cond, err := WithValue(k.Cond, value)

@@ -33,7 +33,12 @@ func invalidRollup(detail string, args ...any) *sqlerr.Error {
 // AnalyzeRollup checks that the recorded view o, whose query is q, can be a continuous aggregate.
 // The rows of a bucket must depend only on the source's rows in that bucket and on other tables.
 // Otherwise a stored row could become wrong without a change that anybody tracks.
-func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query) (def RollupDefinition, err error) {
+//
+// A dump must restore what an existing continuous aggregate may have gained later, so isDumped allows
+// a ttl_column in its tables and any constraint in its domains.
+func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (def RollupDefinition, err error) {
+	defer saved(&b.dumpedRollup)()
+	b.dumpedRollup = isDumped
 	if err := checkRollupClauses(q); err != nil {
 		return def, err
 	}
@@ -119,7 +124,7 @@ func (b *Binder) checkRollupRelations(o *schema.Object, source schema.ObjectID) 
 		switch _, expires := t.TTL(); {
 		case t.Temporary != 0:
 			return invalidRollup("It reads the temporary table \"%s\".", t.Name)
-		case expires:
+		case expires && !b.dumpedRollup:
 			return invalidRollup("It reads the table \"%s\", whose rows expire by a ttl_column.", t.Name)
 		}
 	}

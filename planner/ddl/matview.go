@@ -20,7 +20,7 @@ const materializedView = "MATERIALIZED VIEW"
 func (b *binder) createMaterializedView(s *ast.CreateMaterializedView) (*bound.Statement, error) {
 	const tag = "CREATE " + materializedView
 	if isContinuous(s) {
-		return b.createRollup(s)
+		return b.createRollup(s, false)
 	}
 	if err := b.RequireLevel(cluster.LevelMaterializedViews, tag); err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func isContinuous(s *ast.CreateMaterializedView) bool {
 
 // createRollup binds CREATE MATERIALIZED VIEW … WITH (timescaledb.continuous). It creates the view
 // and its two tables, which are empty: a read computes every bucket that is not stored.
-func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, error) {
+func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bound.Statement, error) {
 	if err := b.RequireLevel(cluster.LevelRollups, "a continuous aggregate"); err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView) (*bound.Statement, 
 	}
 	var def bind.RollupDefinition
 	used, err := b.UsedFunctions(func() (err error) {
-		def, err = b.AnalyzeRollup(o, s.Query)
+		def, err = b.AnalyzeRollup(o, s.Query, isDumped)
 		return err
 	})
 	if err != nil {

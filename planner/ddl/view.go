@@ -16,7 +16,7 @@ import (
 // createView binds CREATE VIEW.
 func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 	if m := dumpedRollup(s); m != nil {
-		return b.createRollup(m)
+		return b.createRollup(m, true)
 	}
 	if s.Recursive {
 		s = recursiveView(s)

@@ -27,3 +27,12 @@ CREATE ROLE former;
 CREATE MATERIALIZED VIEW orphaned WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(*) FROM m GROUP BY 1;
 SELECT count(*) FROM drop_chunks('m', timestamptz '2024-02-01');
 ALTER MATERIALIZED VIEW orphaned OWNER TO former;
+
+-- A new continuous aggregate would be refused after these changes.
+CREATE DOMAIN small AS int;
+CREATE TABLE events (ts timestamptz NOT NULL, v int, expires timestamptz);
+INSERT INTO events VALUES ('2024-01-01', 1);
+CREATE MATERIALIZED VIEW totals WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), sum(v::small) FROM events GROUP BY 1;
+CREATE FUNCTION is_small(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN n < 100; END';
+ALTER DOMAIN small ADD CHECK (is_small(VALUE));
+ALTER TABLE events SET (ttl_column = 'expires');
