@@ -18,7 +18,6 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/load"
 	"github.com/dejaq/fasti/cmd/internal/place"
 	protocol "github.com/dejaq/fasti/server/backup"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // placeFlags are the flags that backup and restore share.
@@ -26,6 +25,7 @@ type placeFlags struct {
 	location, id string
 	s3           place.S3Options
 	list, verify bool
+	skipRows     []string
 }
 
 func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
@@ -33,6 +33,10 @@ func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 	set.StringVar(&f.id, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
 	set.BoolVar(&f.list, "list", false, "only list the backups")
 	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged, and plan its restore")
+	set.Func("skip-rows", "leave out the rows of the table `DATABASE.SCHEMA.TABLE`; may be repeated", func(path string) error {
+		f.skipRows = append(f.skipRows, path)
+		return nil
+	})
 	set.StringVar(&f.s3.Endpoint, "s3-endpoint", "", "the `URL` of the S3 service (default: AWS_ENDPOINT_URL_S3, else AWS_ENDPOINT_URL, else Amazon's)")
 	set.StringVar(&f.s3.Region, "s3-region", "", "the bucket's `region` (default: AWS_REGION, else the service is asked)")
 }
@@ -41,6 +45,9 @@ func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 func (f *placeFlags) run(work func(place.Place) int) int {
 	if f.list && f.verify {
 		return fail(exitUsage, errors.New("use either --list or --verify"))
+	}
+	if (f.list || f.verify) && len(f.skipRows) > 0 {
+		return fail(exitUsage, errors.New("--skip-rows does not apply to --list and --verify"))
 	}
 	p, err := place.Open(f.location, f.s3)
 	if err != nil {
@@ -69,7 +76,7 @@ func newBackupCommand() *cobra.Command {
 		case where.id != "" && !where.verify:
 			return fail(exitUsage, errors.New("--backup chooses the backup for --verify"))
 		}
-		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full) })
+		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full, where.skipRows) })
 	})
 	cmd.Long = `Write a consistent backup of the rows, schema, roles and sequences of a running node or cluster.
 Only what has changed since the last backup in the same place is copied. Run the command again to
@@ -77,9 +84,9 @@ resume an interrupted backup.`
 	return cmd
 }
 
-func writeBackup(dsn string, p place.Place, full bool) int {
+func writeBackup(dsn string, p place.Place, full bool, skipRows []string) int {
 	var bar phases
-	o := backup.Options{Full: full, Progress: bar.begin, Note: bar.note}
+	o := backup.Options{Full: full, SkipRows: skipRows, Progress: bar.begin, Note: bar.note}
 	var r backup.Result
 	err := withConnection(dsn, "fasti backup", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
 		r, err = backup.Write(ctx, conn, p, o)
@@ -116,6 +123,7 @@ func newRestoreCommand() *cobra.Command {
 		case o.As.Table != "" && o.Table.Table == "":
 			return fail(exitUsage, errors.New("--as needs --table"))
 		}
+		o.SkipRows = where.skipRows
 		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.id, o) })
 	})
 	cmd.Long = `Restore a backup into a running node or cluster of any size. The backup is checked first, and
@@ -147,17 +155,12 @@ func restoreBackup(dsn string, p place.Place, id string, o backup.RestoreOptions
 	if isRefused && refused.Hint != "" {
 		fmt.Fprintln(os.Stderr, "fasti:", refused.Hint)
 	}
-	advice := "run the command again with --overwrite"
-	if isRefused && refused.Code == sqlerr.ProgramLimitExceeded {
-		// The same command would exceed the limit again, and --overwrite only adds drops to the transaction.
-		advice = "restore into an empty cluster, or restore single tables with --table"
-	}
 	switch {
 	case done.Unknown:
 		return fail(exitFailure, errors.New("the commit was not confirmed; check whether the tables exist"))
 	case done.Changed:
-		return fail(exitFailure, fmt.Errorf("only %s restored, and the schema %s marks that; %s",
-			countTables(done.Tables), protocol.IncompleteSchema, advice))
+		return fail(exitFailure, fmt.Errorf("only %s restored, and the schema %s marks that; run the command again with --overwrite",
+			countTables(done.Tables), protocol.IncompleteSchema))
 	}
 	return fail(exitFailure, errors.New("nothing was restored"))
 }

@@ -25,7 +25,7 @@ var connectedTables = flag.Int("tables", 600, "the number of tables in TestConne
 func TestAwkwardBackup(t *testing.T) {
 	t.Parallel()
 	const place = "testdata/awkward"
-	node := startNode(t)
+	node := strings.Replace(startNode(t), "postgres@", "fasti@", 1)
 	verified, restored := succeeds(t, "backup", "--verify", "--to", place), succeeds(t, restoreArgs(node, place)...)
 	for _, note := range []string{`index "broken"`, `trigger "pass" was left out`, "view public.counts uses", `"postgres" is not in the backup`} {
 		require.Contains(t, verified, note)
@@ -33,7 +33,7 @@ func TestAwkwardBackup(t *testing.T) {
 	}
 	require.Contains(t, restored, "a number that names nothing")
 	for query, want := range map[string]string{
-		"TABLE leaning":                 `1|2|(1,x)|{"(2,y)"}|("(3,z)")|4`,
+		"TABLE leaning":                 "1|2|4",
 		"TABLE counted_once":            "1",
 		"SELECT sum FROM daily":         "7",
 		"SELECT sum FROM daily_doubled": "14",
@@ -45,7 +45,7 @@ func TestAwkwardBackup(t *testing.T) {
 	} {
 		require.Equal(t, want, psql(t, node, `\c metrics`, query), query)
 	}
-	psql(t, node, `\c metrics`, "INSERT INTO leaning (id, n) VALUES (5, 6)", "DROP TABLE long")
+	psql(t, node, `\c metrics`, "INSERT INTO leaning (id, n) VALUES (5, 6)", "DROP TABLE long", "ALTER ROLE postgres LOGIN")
 	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{SkipDump: true}))
 }
 
@@ -143,6 +143,11 @@ func TestChangesAfterTheBackup(t *testing.T) {
 	succeeds(t, restoreArgs(node, place, "--table", "links", "--overwrite")...)
 	require.Equal(t, "(new)|1", psql(t, node, "SELECT link, (old).n FROM links"))
 
+	// Without the table of its row type, a column keeps the text of its values.
+	psql(t, node, "DROP TABLE links, new")
+	require.Contains(t, succeeds(t, restoreArgs(node, place, "--table", "links")...), `column "old" has the type text now`)
+	require.Equal(t, "(1)", psql(t, node, "SELECT old FROM links"))
+
 	psql(t, node, "DROP TABLE spots", "DROP TYPE spot", "CREATE TYPE spot AS (lon int, lat int)")
 	fails(t, "exists with another definition", restoreArgs(node, place, "--table", "spots")...)
 
@@ -160,4 +165,30 @@ func TestDumpKeepsWhatComesLate(t *testing.T) {
 	node := startNode(t)
 	psql(t, node, `\i testdata/late.sql`)
 	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+}
+
+// TestSkipRows copies a server on which one table has a value whose text cannot be read back.
+func TestSkipRows(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	psql(t, node, "CREATE TABLE good AS SELECT 1", "CREATE TABLE bad AS SELECT interval '-9223372036854775808 us'")
+	full, _ := backUp(t, node, place)
+	fails(t, "does not name exactly one table", "backup", "--dsn", node, "--to", place, "--skip-rows", "bad")
+	backUp(t, node, place, "--skip-rows", "fasti.public.bad")
+	fails(t, `--skip-rows with the name "fasti.public.bad"`, restoreArgs(node, place, "--overwrite", "--backup", full)...)
+	for _, extra := range [][]string{nil, {"--backup", full, "--skip-rows", "fasti.public.bad"}} {
+		psql(t, node, "DROP TABLE good, bad")
+		require.Contains(t, succeeds(t, restoreArgs(node, place, extra...)...), "were left out by --skip-rows")
+		require.Equal(t, "1", psql(t, node, "TABLE good", "TABLE bad"))
+	}
+}
+
+// TestManyLongRows restores a table in which fewer rows than a batch exceed the limit of a transaction.
+func TestManyLongRows(t *testing.T) {
+	t.Parallel()
+	source, target, place := startNode(t), startNode(t, "--max-txn-bytes", "24MiB"), t.TempDir()
+	psql(t, source, "CREATE TABLE t AS SELECT i, repeat('x', 100000) || i FROM generate_series(1, 300) i")
+	backUp(t, source, place)
+	succeeds(t, restoreArgs(target, place)...)
+	require.Equal(t, "300", psql(t, target, "SELECT count(*) FROM t"))
 }

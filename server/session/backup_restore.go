@@ -185,6 +185,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	}
 	defer source.reader.Close()
 	source.reader.AllowLines(backup.MaxLineBytes)
+	source.reader.LimitBatches(vector.MaxRows, lookaheadBytes) // a batch must fit into one transaction
 	if source.in, err = w.CopyIn(ctx, len(columns), false); err != nil {
 		return 0, err
 	}

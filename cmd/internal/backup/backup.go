@@ -34,7 +34,9 @@ const (
 // Options configure a backup.
 type Options struct {
 	// Full reads all rows and writes all files again.
-	Full     bool
+	Full bool
+	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are backed up without their rows.
+	SkipRows []string
 	Progress Progress
 	// Note tells the user something that is not an error.
 	Note func(string)
@@ -149,15 +151,25 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	_, _ = rand.Read(suffix[:]) // it never fails
 	m := &Manifest{ID: fmt.Sprintf("%s-%x", at.Format("20060102T150405.000Z"), suffix), Cluster: summary.Cluster, Time: at}
 
+	for _, name := range summary.Tables {
+		m.Tables = append(m.Tables, Table{TableName: name})
+	}
+	if err := skipRows(m.Tables, w.SkipRows); err != nil {
+		return err
+	}
+
 	// All tables are listed first, because a slice that is written before it is listed gets no
 	// fingerprint. This also gives the progress its total.
 	plans, counts, total := make([][]plannedChunk, len(summary.Tables)), make([]int64, len(summary.Tables)), int64(0)
 	for i, name := range summary.Tables {
+		if m.Tables[i].RowsSkipped {
+			continue
+		}
 		var listing protocol.Listing
 		if err := w.ask(ctx, protocol.Request{Step: protocol.StepSlices, Table: name.ID}, &listing); err != nil {
-			return err
+			return m.Tables[i].describeFailure(err)
 		}
-		m.Tables = append(m.Tables, Table{TableName: name, Signature: listing.Signature})
+		m.Tables[i].Signature = listing.Signature
 		plans[i], counts[i] = w.stored.plan(&listing), listing.Rows
 		for _, c := range plans[i] {
 			total += c.bytes
@@ -173,7 +185,7 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 			if c.isStored {
 				m.Tables[i].Chunks = append(m.Tables[i].Chunks, c.Chunk)
 			} else if err := w.copyChunk(ctx, &m.Tables[i], c, advance); err != nil {
-				return fmt.Errorf("table %s: %w", &m.Tables[i], err)
+				return m.Tables[i].describeFailure(err)
 			}
 		}
 		if summary.Locked {

@@ -49,6 +49,8 @@ type Table struct {
 	protocol.TableName
 	Signature string  `json:"signature"`
 	Chunks    []Chunk `json:"chunks"`
+	// RowsSkipped says that the user has asked to leave out the rows.
+	RowsSkipped bool `json:"rows_skipped,omitzero"`
 }
 
 // Chunk has the rows of a range of slices.

@@ -26,7 +26,9 @@ type RestoreOptions struct {
 	// Table is the only table to restore, unless it is zero. As is its new name.
 	Table, As Name
 	Overwrite bool
-	Progress  Progress
+	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are restored without their rows.
+	SkipRows []string
+	Progress Progress
 }
 
 // Restored describes what a restore has committed. It is also valid after an error.
@@ -40,6 +42,11 @@ type Restored struct {
 
 // Restore restores the backup m into the server of conn.
 func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifest, o RestoreOptions) (done Restored, err error) {
+	m = new(*m)
+	m.Tables = slices.Clone(m.Tables)
+	if err := skipRows(m.Tables, o.SkipRows); err != nil {
+		return done, err
+	}
 	def := protocol.Definition{AsSchema: o.As.Schema, AsName: o.As.Table, Overwrite: o.Overwrite}
 	if o.Table != (Name{}) {
 		current := conn.ExecParams(ctx, "SELECT pg_catalog.current_database()", nil, nil, nil, nil).Read()
@@ -148,12 +155,15 @@ func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done
 			return false, errUnlisted(id)
 		}
 		t := &m.Tables[i]
+		if t.RowsSkipped {
+			part.Notes = append(part.Notes, t.skippedNote())
+		}
 		loaded, err := loadTable(ctx, s, d, id, t.files(), advance)
 		if err == nil {
 			err = t.checkRows(loaded)
 		}
 		if err != nil {
-			return false, fmt.Errorf("table %s: %w", t, err)
+			return false, t.describeFailure(err)
 		}
 		rows += loaded
 	}

@@ -48,7 +48,9 @@ func rehearse(m *Manifest, catalog []byte, note func(string)) error {
 	}
 	listed := map[schema.TableID]bool{}
 	for _, t := range m.Tables {
-		listed[t.ID] = true
+		if listed[t.ID] = true; t.RowsSkipped {
+			note(t.skippedNote())
+		}
 	}
 	for _, part := range plan.Parts {
 		for id := range part.Tables {

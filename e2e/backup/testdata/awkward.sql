@@ -13,17 +13,16 @@ CREATE TEMP SEQUENCE counter;
 CREATE FUNCTION pg_temp.twice(n int) RETURNS int LANGUAGE sql IMMUTABLE RETURN 2 * n;
 CREATE FUNCTION pg_temp.pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
 CREATE DOMAIN small AS int CHECK (pg_temp.twice(VALUE) < 100);
-CREATE TYPE wrapper AS (s scratch);
 CREATE TABLE leaning (
   id int DEFAULT nextval('counter') CHECK (pg_temp.twice(id) > 0), doubled int GENERATED ALWAYS AS (pg_temp.twice(id)) STORED,
-  s scratch, list scratch[], w wrapper, n small);
-INSERT INTO leaning (s, list, w, n) VALUES ('(1,x)', '{"(2,y)"}', '("(3,z)")', 4);
+  n small);
+INSERT INTO leaning (n) VALUES (4);
 CREATE INDEX ON leaning (pg_temp.twice(id));
 CREATE TRIGGER pass BEFORE INSERT ON leaning FOR EACH ROW EXECUTE FUNCTION pg_temp.pass();
 ALTER TABLE leaning ENABLE ROW LEVEL SECURITY;
 CREATE POLICY everybody ON leaning USING (true);
-CREATE POLICY listed ON leaning AS RESTRICTIVE USING (id IN (SELECT a FROM scratch));
 CREATE FUNCTION counted() RETURNS bigint LANGUAGE sql RETURN (SELECT count(*) FROM scratch);
+CREATE POLICY listed ON leaning AS RESTRICTIVE USING (id > counted());
 CREATE VIEW counts AS SELECT counted();
 CREATE MATERIALIZED VIEW counted_once AS SELECT counted();
 CREATE FUNCTION doubled(n int) RETURNS int LANGUAGE sql IMMUTABLE RETURN pg_temp.twice(n);
