@@ -172,6 +172,13 @@ soak: ## a server under mixed work for LENGTH keeps its bounds of memory and dis
 slt: ## the sqllogictest files against a real server
 	$(GO) test ./e2e/logictest -count 1
 
+.PHONY: round-trips large-restore
+round-trips: deps ## restore a backup and a dump wherever a sqllogictest file has new objects, and compare them
+	$(GO) test ./e2e/logictest -count 1 -run TestRoundTrips -trip-files 0 -trip-points 0 -timeout 90m
+
+large-restore: deps ## restore and overwrite 10,000 connected tables
+	$(GO) test ./e2e/backup -count 1 -run TestConnectedTables -tables 10000 -timeout 60m
+
 slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest files
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
 
