@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -57,6 +58,8 @@ type Options struct {
 	// Statistics returns what a sample has shown about a table. It must do no I/O. Both the
 	// function and its result may be nil.
 	Statistics func(*schema.Table) *estimate.Statistics
+	// Evaluate computes an immutable expression without columns. It may be nil.
+	Evaluate func(expr.Expr) (vector.Datum, error)
 	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
@@ -227,7 +230,7 @@ func surroundings(o Options) resolve.Options {
 		Upgrading: o.Upgrading, Level: o.Level,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
-		Check: o.Check, Setting: o.Setting, Variables: o.Variables,
+		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, Variables: o.Variables,
 	}
 }
 

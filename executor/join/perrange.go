@@ -1,6 +1,7 @@
 package join
 
 import (
+	"context"
 	"errors"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -22,6 +23,30 @@ type PerRange struct {
 	batch *vector.Batch
 	todo  []uint16 // the rows of batch that have not been started
 	out   vector.Batch
+	guard func(last bool) error // see GuardRanges; nil for none
+}
+
+// perRangeKey is the context key of the innermost PerRange.
+type perRangeKey struct{}
+
+// GuardRanges lets the function that returns the ranges of a PerRange, and runs with q, check that
+// they still hold. check is called before each batch is passed on, and a last time when no more rows
+// are read. Its error fails the statement.
+func GuardRanges(q *op.Context, check func(last bool) error) {
+	if p, ok := q.Go.Value(perRangeKey{}).(*PerRange); ok {
+		p.guard = check
+	}
+}
+
+func (p *PerRange) checkRanges(last bool) error {
+	check := p.guard
+	if last {
+		p.guard = nil
+	}
+	if check == nil {
+		return nil
+	}
+	return check(last)
 }
 
 // NewPerRange returns the operator of n over left; right makes the operators of its right side
@@ -32,14 +57,26 @@ func NewPerRange(left op.Operator, right func(params []vector.Datum) (op.Operato
 
 // Open opens the left side.
 func (p *PerRange) Open(q *op.Context) error {
-	p.q, p.child = q, q.Child(q.Go)
+	p.q, p.child = q, q.Child(context.WithValue(q.Go, perRangeKey{}, p))
 	p.child.Params = make([]vector.Datum, max(len(q.Params), p.node.First-1+len(p.node.Params)))
 	copy(p.child.Params, q.Params)
-	return p.left.Open(q)
+	return p.left.Open(p.child)
 }
 
 // Next returns the next batch of the right side, after the current left row as constants.
 func (p *PerRange) Next() (*vector.Batch, error) {
+	b, err := p.nextBatch()
+	if err == nil {
+		err = p.checkRanges(b == nil)
+	}
+	if err != nil {
+		p.guard = nil
+		return nil, err
+	}
+	return b, nil
+}
+
+func (p *PerRange) nextBatch() (*vector.Batch, error) {
 	for {
 		if p.right == nil {
 			if more, err := p.openRight(); !more || err != nil {
@@ -99,8 +136,12 @@ func (p *PerRange) Close() (err error) {
 		err = p.right.Close()
 		p.right = nil
 	}
+	if p.guard != nil && p.q.Go.Err() == nil { // a LIMIT has ended the read
+		err = errors.Join(err, p.checkRanges(true))
+	}
+	err, p.guard = errors.Join(err, p.left.Close()), nil
 	if p.child != nil {
 		p.child.Close()
 	}
-	return errors.Join(err, p.left.Close())
+	return err
 }

@@ -24,6 +24,9 @@ type RollupDefinition struct {
 	// of the other grouping keys.
 	BucketColumn int
 	GroupColumns []int
+	// HiddenBucket is set if the view does not select its bucket. It is a further column for the stored
+	// rows, and BucketColumn is its ordinal.
+	HiddenBucket *schema.Column
 }
 
 func invalidRollup(detail string, args ...any) *sqlerr.Error {
@@ -49,7 +52,7 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (de
 	if err != nil {
 		return def, resolve.WithoutPosition(err)
 	}
-	if err := checkRepeatable(r.node); err != nil {
+	if err := checkRepeatable(r.node, rollupCalls{b.Options.Evaluate}); err != nil {
 		return def, err
 	}
 	var bucket expr.Call
@@ -65,12 +68,19 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (de
 			def.GroupColumns = append(def.GroupColumns, i)
 		}
 	}
+	if def.Source == 0 {
+		if c, key, ok := exposeBucket(r.node); ok {
+			agg, _ := groupKeyOf(r.node, c.ID)
+			def.Source, def.BucketColumn, bucket = bucketedRelation(agg, key), len(r.cols), key
+			def.HiddenBucket = &schema.Column{ID: schema.ColumnID(len(r.cols) + 1), Type: c.T}
+		}
+	}
 	if err := b.checkRollupRelations(o, def.Source); err != nil {
 		return def, err
 	}
 	if def.Source == 0 {
 		return def, sqlerr.New(sqlerr.FeatureNotSupported, "continuous aggregate view must include a valid time bucket function").
-			WithHint("Select and group by time_bucket of a time-partitioned table's time column. That table must not be on the optional side of an outer join.")
+			WithHint("Group by time_bucket of a time-partitioned table's time column. That table must not be on the optional side of an outer join.")
 	}
 	def.Bucket, err = b.bucketArguments(bucket)
 	return def, err
@@ -132,19 +142,8 @@ func (b *Binder) checkRollupRelations(o *schema.Object, source schema.ObjectID) 
 }
 
 // checkRepeatable refuses everything in n that can return other rows although no table has changed.
-func checkRepeatable(n logical.Node) (err error) {
-	check := func(id function.ID) {
-		switch sig := function.ByID(id); {
-		case id.IsRoutine():
-			// A refresh runs outside any session, so it cannot call a function that was not inlined.
-			err = sqlerr.NotSupported("function %s in a continuous aggregate", sig.Name).
-				WithHint("Only an SQL function whose body is one immutable expression can be used there.")
-		case sig != nil && sig.Volatility != function.Immutable && sig.Name != "time_bucket":
-			// An offset that depends on the session's time zone is refused by bucketArguments.
-			err = sqlerr.New(sqlerr.FeatureNotSupported, "only immutable functions supported in continuous aggregate view").
-				WithDetail("The result of %s can change, for example with the time or the session's settings.", id)
-		}
-	}
+func checkRepeatable(n logical.Node, calls rollupCalls) (err error) {
+	check := func(id function.ID, args []expr.Expr) { err = cmp.Or(err, calls.check(id, args)) }
 	switch n := n.(type) {
 	case *logical.Scan:
 		if n.Virtual {
@@ -162,40 +161,27 @@ func checkRepeatable(n logical.Node) (err error) {
 		return invalidRollup("FOR UPDATE and FOR SHARE are not supported.")
 	case *logical.ProjectSet:
 		for _, c := range n.Calls {
-			check(c.Func)
+			check(c.Func, c.Args)
 		}
 	case *logical.Aggregate:
 		for _, a := range n.Aggs {
-			check(a.Func)
+			check(a.Func, a.Args)
 		}
 	}
 	logical.Exprs(n, func(e expr.Expr) {
 		expr.Walk(e, func(x expr.Expr) bool {
 			if call, ok := x.(expr.Call); ok {
-				if check(call.Func); shiftsBySessionZone(call) {
-					err = invalidRollup("An offset of days or months depends on the session's time zone.").WithHint("Pass a time zone to time_bucket.")
-				}
+				check(call.Func, call.Args)
 			}
 			return err == nil
 		})
 	})
 	for _, in := range n.Inputs() {
 		if err == nil {
-			err = checkRepeatable(in)
+			err = checkRepeatable(in, calls)
 		}
 	}
 	return err
-}
-
-// shiftsBySessionZone reports whether call is a time_bucket whose offset may have days or months,
-// which are added in the session's time zone.
-func shiftsBySessionZone(call expr.Call) bool {
-	if call.Func != "time_bucket(interval,timestamptz,interval)" {
-		return false
-	}
-	c, known := call.Args[2].(expr.Const)
-	offset := vector.IntervalOf(c.Value.W)
-	return !known || offset.Months != 0 || offset.Days != 0
 }
 
 // bucketedRelation returns the table or continuous aggregate whose time column key, a grouping
@@ -222,7 +208,7 @@ func (b *Binder) bucketArguments(call expr.Call) (bucket schema.Bucket, err erro
 		if i == 1 {
 			continue // the time
 		}
-		value, ok := constantOf(arg)
+		value, ok := rollupCalls{b.Options.Evaluate}.constant(arg)
 		switch t := arg.Type().ID; {
 		case !ok:
 			return bucket, invalidRollup("The width, origin, offset and time zone of time_bucket must be constants.")
@@ -250,16 +236,6 @@ func (b *Binder) bucketArguments(call expr.Call) (bucket schema.Bucket, err erro
 		}
 	}
 	return bucket, checkBucket(bucket, call.T.ID)
-}
-
-// constantOf returns the value of a literal, which may have been converted to a wider integer type.
-func constantOf(e expr.Expr) (vector.Datum, bool) {
-	if call, ok := e.(expr.Call); ok && slices.Contains([]function.ID{"cast(int2,int4)", "cast(int2,int8)", "cast(int4,int8)", "cast(int4,int2)"}, call.Func) {
-		value, ok := constantOf(call.Args[0])
-		return value, ok && (call.T.ID != types.Int2 || value.I == int64(int16(value.I)))
-	}
-	c, ok := e.(expr.Const)
-	return c.Value, ok
 }
 
 // checkBucket refuses arguments with which time_bucket fails, and those with which a bucket would

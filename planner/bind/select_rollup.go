@@ -3,6 +3,7 @@ package bind
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -29,11 +30,11 @@ import (
 func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	rows := b.View().TableByID(o.Rollup().Rows)
 	stored := b.scan(rows, false, o.Name, false)
-	storedCols := stored.Out[:len(rows.Columns)]
+	storedCols := stored.Out[:len(o.View.Columns)]
 	if b.analyzingRollup {
 		return result{stored, storedCols}, nil
 	}
-	bucket := storedCols[rows.Time]
+	bucket := stored.Out[rows.Time]
 	wanted := b.rollupBounds
 	if wanted == nil {
 		bigint := types.Of(types.Int8)
@@ -96,10 +97,18 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 	if b.rollupBounds, b.inRollup = outer, wasInRollup; err != nil {
 		return result{}, err
 	}
-	agg, key := groupKeyOf(r.node, r.cols[b.View().TableByID(o.Rollup().Rows).Time].ID)
+	ordinal := b.View().TableByID(o.Rollup().Rows).Time
+	if ordinal == len(r.cols) {
+		hidden, _, ok := exposeBucket(r.node)
+		if !ok {
+			return result{}, errNoBucket(o)
+		}
+		r.cols = append(slices.Clip(r.cols), hidden)
+	}
+	agg, key := groupKeyOf(r.node, r.cols[ordinal].ID)
 	call, ok := key.(expr.Call)
 	if !ok || call.Func.IsRoutine() {
-		return result{}, sqlerr.New(sqlerr.InternalError, "continuous aggregate \"%s\" has no bucket", o.Name)
+		return result{}, errNoBucket(o)
 	}
 	conds := []expr.Expr{expr.IsNull{X: call.Args[1]}}
 	if bounds != nil {
@@ -107,6 +116,32 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 	}
 	agg.Input = &logical.Filter{Input: agg.Input, Conds: conds}
 	return r, err
+}
+
+func errNoBucket(o *schema.Object) error {
+	return sqlerr.New(sqlerr.InternalError, "continuous aggregate \"%s\" has no bucket", o.Name)
+}
+
+// exposeBucket makes the query n also return its first grouping key that is a time_bucket of a column.
+// It returns that column and the key.
+func exposeBucket(n logical.Node) (c logical.Col, key expr.Call, ok bool) {
+	switch n := n.(type) {
+	case *logical.Aggregate:
+		for i, k := range n.Keys {
+			if call, isCall := k.(expr.Call); isCall && strings.HasPrefix(string(call.Func), "time_bucket(") {
+				if _, ofColumn := call.Args[1].(expr.Column); ofColumn {
+					return n.KeyCols[i], call, true
+				}
+			}
+		}
+	case *logical.Project:
+		if c, key, ok = exposeBucket(n.Input); ok && !logical.Columns(n).Has(c.ID) {
+			n.Exprs, n.Out = append(slices.Clip(n.Exprs), c.Ref()), append(slices.Clip(n.Out), c)
+		}
+	case *logical.Filter, *logical.Sort, *logical.ProjectSet:
+		return exposeBucket(n.Inputs()[0])
+	}
+	return c, key, ok
 }
 
 // groupKeyOf returns the grouping expression that the output column id of n passes on, with its
@@ -198,8 +233,8 @@ func (b *Binder) appendParts(o *schema.Object, parts ...result) result {
 		all.Out = append(all.Out, col)
 	}
 	for _, part := range parts {
-		ids := make([]int, len(part.cols))
-		for i, c := range part.cols {
+		ids := make([]int, len(all.Out))
+		for i, c := range part.cols[:len(ids)] { // without a hidden bucket
 			ids[i] = c.ID
 		}
 		all.All, all.In = append(all.All, part.node), append(all.In, ids)

@@ -3,6 +3,7 @@ package ddl
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/cluster"
@@ -145,9 +146,16 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 		Origin: source.Origin, FixedOrigin: source.FixedOrigin, MaxRows: defaultMaxRows, Partitions: 1, History: source.History,
 	}
 	for _, c := range t.Columns {
-		if c.Type.ID.IsPseudo() {
+		if c.Type.IsPseudo() {
 			return nil, sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", c.Name, c.Type)
 		}
+	}
+	if def.HiddenBucket != nil {
+		if err := b.RequireLevel(cluster.LevelHiddenBuckets, "a continuous aggregate that does not select its bucket"); err != nil {
+			return nil, err
+		}
+		t.Columns = append(t.Columns, *def.HiddenBucket)
+		nameRollupColumns(t, o.View)
 	}
 	w := def.Bucket.Width
 	bucket := float64(w.Months)*schema.NominalMonth + float64(w.Days)*schema.NominalMonth/30 + float64(w.Micros)
@@ -166,6 +174,20 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 		t.OrderBy, t.OrderSource = append(t.OrderBy, t.Time), schema.OrderFromSegmentBy
 	}
 	return t, nil
+}
+
+// nameRollupColumns names the columns of a continuous aggregate's table as in its view. A bucket that
+// the view does not select gets a name that is free.
+func nameRollupColumns(rows *schema.Table, view *schema.View) {
+	for i, c := range view.Columns {
+		rows.Columns[i].Name = c.Name
+	}
+	for n := 1; rows.Time == len(view.Columns); n++ {
+		name := "bucket_" + strconv.Itoa(n)
+		if rows.Columns[rows.Time].Name = name; rows.Column(name) == rows.Time {
+			return
+		}
+	}
 }
 
 // addRollupTable adds t to the change as a part of the continuous aggregate o. The catalog names it.
@@ -253,9 +275,7 @@ func (b *binder) alterRollup(c *bound.Change, st *bound.Statement, o *schema.Obj
 			return err
 		}
 	}
-	for i := range rows.Columns {
-		rows.Columns[i].Name = view.View.Columns[i].Name
-	}
+	nameRollupColumns(rows, view.View)
 	state := c.Table(b.View().TableByID(o.Rollup().State))
 	rows.Owner, state.Owner, state.History = view.Owner, view.Owner, rows.History
 	return nil

@@ -1,11 +1,13 @@
 package resolve
 
 import (
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -44,6 +46,8 @@ type Options struct {
 	// Values are the settings that decide what literals mean. Default:
 	// value.Default().
 	Values *value.Settings
+	// Evaluate computes an immutable expression without columns. It may be nil.
+	Evaluate func(expr.Expr) (vector.Datum, error)
 	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the binding. nil: nothing does.

@@ -243,7 +243,7 @@ func (n *Node) openEngine(c *coordinator) {
 	values.Zones = value.NewZones()
 	c.engine.Rollups = &rollup.Service{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Spool: n.spool, Values: values,
-		Workers: c.engine.Workers, Version: Version,
+		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock,
 	}
 	c.db.OnDrop(c.engine.Rollups.BeforeDrop)
 	c.db.FilterExpiry(c.engine.Rollups.Droppable)

@@ -147,6 +147,14 @@ func timesOf(t *schema.Table, lo, hi int64) span {
 	return s.intersect(allTimes(id))
 }
 
+// instantOf converts µs since the Unix epoch to the µs by which the slices of t count.
+func instantOf(t *schema.Table, unixMicros int64) int64 {
+	if t.TimeUnit != 0 {
+		return unixMicros
+	}
+	return addSaturating(unixMicros, -vector.EpochUnixMicro)
+}
+
 // TimeAt returns the first value of the time column of t that is not before an instant, which is
 // in the µs by which slices count.
 func TimeAt(t *schema.Table, instant int64) int64 { return timesOf(t, instant, math.MaxInt64).from }

@@ -1,7 +1,7 @@
 // Package rollup keeps continuous aggregates (rollups), whose reads always equal their query.
 //
 // A continuous aggregate is a view with two hidden tables (schema.Rollup). The first has finished
-// result rows, partitioned by bucket. The second has one row, the state, which says for which times
+// result rows, partitioned by bucket. The second has the state, which says for which times
 // those rows equalled the query at one timestamp. Writes to the source do not touch either table.
 //
 // # Reading
@@ -25,11 +25,16 @@
 // Before retention or drop_chunks removes slices, [Service.BeforeDrop] refreshes their buckets and
 // marks them as frozen. A read takes frozen buckets from the stored rows whatever has changed. Slices
 // of a continuous aggregate's own table are dropped in the same way, which leaves frozen buckets
-// without rows.
+// without rows. Buckets that have not ended yet become stale instead. A refresh by the user thaws the
+// buckets whose rows have been loaded again (reload.go).
+//
+// Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
+// and fails with 40001 (serialization_failure) if it would need their rows (read.go).
 //
 // # Format
 //
 // The state is a record (schema.AppendRecord) of version 1 whose body consists of uvarints: the
 // timestamp, the list of storage IDs, the list of current spans, and the list of frozen spans. A list
 // is its length followed by its elements. A span is its first and last time, in two's complement.
+// The state table's second row, the drop log, is such a record with two lists of spans. It may be missing.
 package rollup

@@ -43,6 +43,38 @@ func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema
 	return shards
 }
 
+// drop describes the slices that a table is about to lose.
+type drop struct {
+	table *schema.Table
+	times spans
+	// past is the times whose buckets are history. Later buckets are yet to get their rows, so they are
+	// not frozen, and follow the source as after a DELETE.
+	past span
+	// keepsOlder says that the table keeps a slice before these.
+	keepsOlder bool
+}
+
+func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
+	d := &drop{table: t, past: allTimes(t.Columns[t.Time].Type.ID)}
+	first, end := int64(math.MaxInt64), int64(math.MinInt64)
+	hasRows := func(id schema.ShardID) bool { return !id.Index() } // shards that only hold keys may be far from the rows
+	for _, id := range shards {
+		if hasRows(id) {
+			d.times = append(d.times, timesOf(t, id.Start, t.SliceEnd(id.Start)))
+			first, end = min(first, id.Start), max(end, t.SliceEnd(id.Start))
+		}
+	}
+	d.times, d.keepsOlder = d.times.union(), slices.ContainsFunc(s.DB.Slices(t, math.MinInt64, first), hasRows)
+	// A table that loses its oldest slices although they lie in the future does not go by the clock.
+	// It may hold a simulation, for example.
+	now := instantOf(t, s.Clock().UnixMicro())
+	hasOwnTime := t.UnitUnknown || first > now && !d.keepsOlder && slices.ContainsFunc(s.DB.Slices(t, end, math.MaxInt64), hasRows)
+	if !hasOwnTime {
+		d.past = timesOf(t, math.MinInt64, now)
+	}
+	return d
+}
+
 // BeforeDrop is a txn.DropHook. It makes the stored rows final where slices of t are about to go.
 // The first call refreshes them. The second, while nobody writes t, catches up and freezes them.
 func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
@@ -50,26 +82,19 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 	if err := s.DB.Sync(ctx); err != nil {
 		return err
 	}
-	var times spans
-	for _, id := range shards {
-		// Shards that only hold keys may be far from the rows.
-		if !id.Index() {
-			times = append(times, timesOf(t, id.Start, t.SliceEnd(id.Start)))
-		}
-	}
-	times = times.union()
+	d := s.describeDrop(t, shards)
 	view := s.Catalog.View()
 	for _, o := range affectedBy(view, t) {
-		if o == nil || len(times) == 0 {
+		if o == nil || len(d.times) == 0 {
 			continue
 		}
 		r, err := lookUp(view, o.ID, s.Values.Zones)
 		switch own := o.ID == t.RollupID(); {
 		case err != nil:
 		case locked:
-			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, t, times, own) })
+			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, d, own) })
 		case !own:
-			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(times.hull()))
+			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past)), true)
 		}
 		if err != nil && !errors.Is(err, errDropped) {
 			return err
@@ -104,35 +129,39 @@ func (s *Service) invalidateJoiners(ctx context.Context, view *catalog.View, t *
 	return nil
 }
 
-// freeze makes the stored rows final for times that t is about to lose. If t has the continuous
+// freeze makes the stored rows final for the past times of a drop. If its table has the continuous
 // aggregate's own rows, they need no refresh: the frozen buckets will be empty.
-func (c *change) freeze(ctx context.Context, t *schema.Table, times spans, own bool) error {
+func (c *change) freeze(ctx context.Context, d *drop, own bool) error {
 	align := c.buckets.covering
 	if own {
 		align = c.buckets.startingIn
 	}
 	// The gaps between the slices lose no rows, and may get some later. For example, two stray rows
-	// with future times must not freeze the years between them.
-	var final, stale spans
-	for _, s := range times {
-		final = append(final, align(s))
-	}
-	if final = final.union(); len(c.now.frozen.union(final...)) > maxFrozenSpans {
-		whole, err := c.withGapBefore(ctx, t, times.hull())
+	// with wrong times must not freeze the years between them.
+	all, past := d.times.aligned(align), spans{}.union(c.buckets.inside(d.past))
+	final, unfinished := all.intersect(past), all.minus(past)
+	if len(c.now.frozen.union(final...)) > maxFrozenSpans {
+		whole, err := c.withGapBefore(ctx, d.table, d.times.hull())
 		if err != nil {
 			return err
 		}
-		final = spans{}.union(align(whole))
+		final = spans{}.union(align(whole)).intersect(past)
 	}
+	var stale spans
 	if !own {
 		stale = final.minus(c.now.current).minus(c.now.frozen)
 	}
-	c.now.frozen = c.now.frozen.union(final...)
+	c.now.frozen, c.now.current = c.now.frozen.union(final...), c.now.current.minus(unfinished)
 	if err := c.save(ctx, stale); err != nil {
 		return err
 	}
+	if d.table.ID == c.source.ID {
+		if err := c.logDrop(ctx, d); err != nil {
+			return err
+		}
+	}
 	// The record of changes goes with the slices, so the levels above must take note of them now.
-	return c.restampDependents(ctx, c.rollup, noSpan())
+	return c.restampDependents(ctx, c.rollup, unfinished.hull())
 }
 
 // withGapBefore extends times back to the preceding frozen span, if t has no slices in between.

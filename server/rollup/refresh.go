@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -29,6 +30,8 @@ const (
 	idleWork   = 4 * time.Second
 	busyWork   = 100 * time.Millisecond
 	restFactor = 24
+	// maxRest bounds the pause, so that one slow query does not stop the other jobs for hours.
+	maxRest = time.Minute
 )
 
 // Window is the times that a refresh covers, as values of the bucket's type. A nil end is open.
@@ -38,7 +41,8 @@ type Window struct {
 }
 
 // Refresh stores the stale buckets that lie wholly in the window, and reports whether there were
-// any. With force it computes all of them again, frozen ones too, from the rows that the source has now.
+// any. Frozen buckets count as stale if their rows have been loaded again. With force it computes all
+// buckets again, from the rows that the source has now.
 func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, force bool) (refreshed bool, err error) {
 	times := span{math.MinInt64, math.MaxInt64}
 	if w.Start != nil && w.End != nil && *w.Start >= *w.End {
@@ -57,16 +61,19 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 				WithDetail("The refresh window must cover at least one bucket of data.").
 				WithHint("Align the refresh window with the bucket time zone or use at least two buckets.")
 		}
-		if times = whole; !force {
-			return nil
+		// A refresh that lacks privileges must fail before it thaws anything.
+		if _, err := planner.PlanRollupRefresh(c.view, c.planOptions()); err != nil {
+			return err
 		}
-		c.now.frozen = c.now.frozen.minus(spans{whole})
-		return c.invalidate(ctx, whole)
+		if times = whole; force {
+			return c.thaw(ctx, spans{whole})
+		}
+		return c.thawReloaded(ctx, whole, w.Start != nil && *w.Start > c.buckets.all.from)
 	})
 	if err != nil {
 		return false, err
 	}
-	return s.refreshAll(ctx, id, times)
+	return s.refreshAll(ctx, id, times, false)
 }
 
 // invalidate stores a span of whole buckets as stale, also in the continuous aggregates above.
@@ -79,14 +86,20 @@ func (c *change) invalidate(ctx context.Context, times span) error {
 }
 
 // refreshAll stores the stale buckets in a span of whole buckets. It passes over the span once, so
-// it ends even while the source keeps changing.
-func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span) (refreshed bool, err error) {
+// it ends even while the source keeps changing. forDrop says that the caller is dropping slices, and so
+// may hold the lock of the source.
+func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span, forDrop bool) (refreshed bool, err error) {
 	for !times.empty() && err == nil {
 		var rest span
 		err = s.update(ctx, id, s.Workers, func(c *change) error {
 			var piece spans
 			if piece, rest = c.nextPiece(times, nil); len(piece) == 0 {
 				return nil
+			}
+			if !forDrop {
+				if err := c.awaitDrop(ctx, lockTimeout); err != nil {
+					return err
+				}
 			}
 			refreshed = true
 			return c.save(ctx, piece)
@@ -117,6 +130,10 @@ func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error
 			if piece, rest = c.nextPiece(times, changing); len(piece) == 0 {
 				return nil
 			}
+			if err := c.awaitDrop(ctx, busyWork); err != nil {
+				rest = noSpan() // the next run tries again
+				return err
+			}
 			worked = true
 			return c.save(ctx, piece)
 		})
@@ -144,10 +161,7 @@ func (s *Service) isResting() bool {
 func (s *Service) rest(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := time.Now(); s.restUntil.Before(now) {
-		s.restUntil = now
-	}
-	s.restUntil = s.restUntil.Add(d)
+	s.restUntil = time.Now().Add(min(max(0, time.Until(s.restUntil))+d, maxRest))
 }
 
 // staleIn returns the times in a span whose stored rows are neither current nor frozen.

@@ -66,26 +66,35 @@ func (r *rollup) inputs() (ids []schema.TableID) {
 }
 
 // readState returns the stored state as the transaction's statement sees it.
-func (r *rollup) readState(ctx context.Context, tx *txn.Txn) (s state, err error) {
-	scan, err := tx.Scan(ctx, txn.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(stateKey)}})
+func (r *rollup) readState(ctx context.Context, tx *txn.Txn) (state, error) {
+	record, err := r.readRecord(ctx, tx, stateKey)
+	if record == nil || err != nil {
+		return state{}, err
+	}
+	return decodeState(record)
+}
+
+// readRecord returns a row of the state table, or nil if there is none with that key.
+func (r *rollup) readRecord(ctx context.Context, tx *txn.Txn, key int64) (_ []byte, err error) {
+	scan, err := tx.Scan(ctx, txn.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(key)}})
 	if err != nil {
-		return s, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, scan.Close()) }()
 	reader, err := scan.Open()
 	if err != nil {
-		return s, err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, reader.Close()) }()
 	row, err := reader.Next()
 	if row == nil || err != nil {
-		return s, err
+		return nil, err
 	}
 	column := vector.Vector{Kind: vector.Bytes}
 	if err := row.Decode(0, 0, 1, &column); err != nil {
-		return s, err
+		return nil, err
 	}
-	return decodeState([]byte(vector.At(&column, 0).S))
+	return []byte(vector.At(&column, 0).S), nil
 }
 
 // stateNow returns the state at the transaction's snapshot: the stored state without the buckets
@@ -125,12 +134,9 @@ func (r *rollup) changedSince(ctx context.Context, tx *txn.Txn, since schema.Tim
 	}
 	// A bucket's value is among its times, so the buckets of one level are the changed times of the next.
 	for _, level := range r.levels {
-		changed = changed.union()
-		for i := range changed {
-			changed[i] = level.covering(changed[i])
-		}
+		changed = changed.union().aligned(level.covering)
 	}
-	return changed.union(), nil
+	return changed, nil
 }
 
 // maxCurrentSpans bounds state.current, and so the scans of one read. Beyond it the shortest spans
@@ -139,29 +145,3 @@ const maxCurrentSpans = 64
 
 // stored returns the times for which a reader uses the stored rows.
 func (s *state) stored() spans { return s.current.longest(maxCurrentSpans).union(s.frozen...) }
-
-// ranges computes function.RollupRanges for the statement that tx runs. The rows divide the wanted
-// buckets into ranges that are read from the stored rows and stale ranges that must be computed.
-func (r *rollup) ranges(ctx context.Context, tx *txn.Txn, wanted span, add func([]vector.Datum) error) error {
-	s, err := r.stateNow(ctx, tx)
-	if err != nil {
-		return err
-	}
-	all := spans{}.union(r.buckets.covering(wanted))
-	stale := all.minus(s.stored())
-	stored := all.minus(stale)
-	for len(stored)+len(stale) > 0 {
-		// A row has a stored range and the stale range after it. Either may be missing.
-		row := []vector.Datum{vector.NullDatum, vector.NullDatum, vector.NullDatum, vector.NullDatum}
-		if len(stored) > 0 && (len(stale) == 0 || stored[0].from < stale[0].from) {
-			row[0], row[1], stored = vector.IntDatum(stored[0].from), vector.IntDatum(stored[0].to), stored[1:]
-		}
-		if len(stale) > 0 {
-			row[2], row[3], stale = vector.IntDatum(stale[0].from), vector.IntDatum(stale[0].to), stale[1:]
-		}
-		if err := add(row); err != nil {
-			return err
-		}
-	}
-	return nil
-}

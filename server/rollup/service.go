@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -20,7 +19,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -28,8 +26,9 @@ import (
 )
 
 const (
-	// stateKey is the primary key of the only row of a state table.
-	stateKey = 1
+	// stateKey and dropLogKey are the primary keys of the rows of a state table.
+	stateKey   = 1
+	dropLogKey = 2
 	// maxAttempts bounds how often one transaction is tried. Each conflict means that another refresh
 	// has made progress.
 	maxAttempts = 100
@@ -57,6 +56,8 @@ type Service struct {
 	Workers int
 	// Version is Fasti's own version.
 	Version string
+	// Clock returns the present.
+	Clock func() time.Time
 
 	mu sync.Mutex
 	// restUntil is when the background job may next work beside a load.
@@ -80,6 +81,9 @@ type change struct {
 func (s *Service) update(ctx context.Context, id schema.ObjectID, workers int, f func(*change) error) error {
 	for attempt := 1; ; attempt++ {
 		err := s.attempt(ctx, id, workers, f)
+		if errors.Is(err, replica.ErrLockTimeout) {
+			return sqlerr.New(sqlerr.LockNotAvailable, "could not refresh a continuous aggregate: another refresh or a statement holds its locks")
+		}
 		if err == nil || attempt == maxAttempts || !isConflict(err) {
 			return err
 		}
@@ -159,25 +163,16 @@ func (c *change) save(ctx context.Context, stale spans) error {
 	return nil
 }
 
-// lockTables locks the table of the stored rows for writing. It also keeps joined tables from losing
-// slices during the refresh, since that would leave no trace from which to find the stale buckets.
-func (c *change) lockTables(ctx context.Context) error {
-	for _, t := range c.joined {
-		if t.Sliced() {
-			if err := c.tx.LockTable(ctx, t.Storage(), tablelock.AccessShare, true); err != nil {
-				return err
-			}
-		}
-	}
-	return c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true)
+func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {
+	return c.writeRecord(ctx, r, stateKey, s.encode())
 }
 
-func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {
-	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), stateKey)
+func (c *change) writeRecord(ctx context.Context, r *rollup, key int64, record []byte) error {
+	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), key)
 	if err != nil {
 		return err
 	}
-	return c.run(ctx, plan, vector.StringDatum(string(s.encode())))
+	return c.run(ctx, plan, vector.StringDatum(string(record)))
 }
 
 // restampDependents stores the state, as of the snapshot, of every continuous aggregate that is
@@ -239,6 +234,11 @@ func (s storedTables) Table(namespace, name string) (t *schema.Table, virtual bo
 
 // run runs one statement of the transaction.
 func (c *change) run(ctx context.Context, plan physical.Node, params ...vector.Datum) error {
+	return c.query(ctx, plan, func(*vector.Batch) error { return nil }, params...)
+}
+
+// query is run for a statement that returns rows.
+func (c *change) query(ctx context.Context, plan physical.Node, emit func(*vector.Batch) error, params ...vector.Datum) error {
 	if err := c.tx.Statement(ctx); err != nil {
 		return err
 	}
@@ -254,45 +254,12 @@ func (c *change) run(ctx context.Context, plan physical.Node, params ...vector.D
 	}
 	q := op.NewContext(ctx, op.Options{
 		Memory: s.Memory, WorkMem: workMem, Spool: s.Spool.Space(-1), Workers: c.workers, Values: s.Values, Params: params,
-		System: Functions{Txn: c.tx, Catalog: c.catalog, Cluster: s.Cluster},
+		System: Functions{Txn: c.tx, Catalog: c.catalog, Service: s}, Expiry: s.Clock(),
 	})
 	defer q.Close()
-	err = executor.Run(q, root, func(*vector.Batch) error { return nil })
+	err = executor.Run(q, root, emit)
 	if err == nil && c.tx.Outdated() {
 		return txn.ErrConflict
 	}
 	return err
-}
-
-// Functions is an op.System with the two functions that the plan of a read calls.
-type Functions struct {
-	// Txn runs the statement, and Catalog is what the statement sees.
-	Txn     *txn.Txn
-	Catalog *catalog.View
-	Cluster *cluster.Cluster
-}
-
-// Function returns nil, because both functions return sets.
-func (Functions) Function(function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
-	return nil
-}
-
-// Set returns the code of function.RollupRanges and function.RollupNulls, and nil for any other.
-func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
-	if id != function.RollupRanges && id != function.RollupNulls {
-		return nil
-	}
-	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-		r, err := lookUp(f.Catalog, schema.ObjectID(args[0].I), q.Values.Zones)
-		switch {
-		case err != nil:
-			return err
-		case id == function.RollupRanges && args[1].Null:
-		case id == function.RollupRanges:
-			return q.Explain(r.ranges(q.Go, f.Txn, span{args[1].I, args[2].I}, add))
-		case len(f.Cluster.View().Slice(r.source.Storage(), 0, schema.NullPartition)) > 0:
-			return add([]vector.Datum{vector.BoolDatum(true)})
-		}
-		return nil
-	}
 }

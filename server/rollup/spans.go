@@ -62,8 +62,24 @@ func (a spans) minus(b spans) spans {
 	return out
 }
 
-// hull returns the shortest span that contains a, which must not be empty.
-func (a spans) hull() span { return span{a[0].from, a[len(a)-1].to} }
+// intersect returns the times that are in both a and b.
+func (a spans) intersect(b spans) spans { return a.minus(a.minus(b)) }
+
+// aligned returns the union of align(s) for each span s of a.
+func (a spans) aligned(align func(span) span) (out spans) {
+	for _, s := range a {
+		out = append(out, align(s))
+	}
+	return out.union()
+}
+
+// hull returns the shortest span that contains a.
+func (a spans) hull() span {
+	if len(a) == 0 {
+		return noSpan()
+	}
+	return span{a[0].from, a[len(a)-1].to}
+}
 
 // longest returns the n longest spans of a, in order.
 func (a spans) longest(n int) spans {

@@ -30,44 +30,66 @@ func (s *state) encode() []byte {
 		for _, id := range s.inputs {
 			b = binary.AppendUvarint(b, uint64(id))
 		}
-		for _, set := range []spans{s.current, s.frozen} {
-			b = binary.AppendUvarint(b, uint64(len(set)))
-			for _, x := range set {
-				b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.from)), uint64(x.to))
-			}
-		}
-		return b
+		return appendSpans(appendSpans(b, s.current), s.frozen)
 	})
 }
 
-// decodeState returns schema.ErrNewer, or schema.ErrCorrupt for what encode cannot have written.
+func appendSpans(b []byte, set spans) []byte {
+	b = binary.AppendUvarint(b, uint64(len(set)))
+	for _, x := range set {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.from)), uint64(x.to))
+	}
+	return b
+}
+
 func decodeState(record []byte) (s state, err error) {
-	_, b, err := schema.OpenRecord(record, stateVersion)
+	err = decodeRecord(record, func(r *recordReader) {
+		s.at = schema.Timestamp(r.next(math.MaxUint64))
+		for range r.next(uint64(len(r.rest))) {
+			s.inputs = append(s.inputs, schema.TableID(r.next(math.MaxUint32)))
+		}
+		s.current, s.frozen = r.spans(), r.spans()
+	})
 	if err != nil {
-		return state{}, fmt.Errorf("rollup: state: %w", err)
-	}
-	valid := true
-	next := func(limit uint64) uint64 {
-		v, n := binary.Uvarint(b)
-		if valid = valid && n > 0 && v <= limit; !valid {
-			return 0
-		}
-		b = b[n:]
-		return v
-	}
-	s.at = schema.Timestamp(next(math.MaxUint64))
-	for range next(uint64(len(b))) {
-		s.inputs = append(s.inputs, schema.TableID(next(math.MaxUint32)))
-	}
-	for _, set := range []*spans{&s.current, &s.frozen} {
-		for i := range next(uint64(len(b))) {
-			x := span{int64(next(math.MaxUint64)), int64(next(math.MaxUint64))}
-			valid = valid && !x.empty() && (i == 0 || (*set)[i-1].to < x.from)
-			*set = append(*set, x)
-		}
-	}
-	if !valid || len(b) > 0 {
-		return state{}, fmt.Errorf("rollup: state: %w", schema.ErrCorrupt)
+		return state{}, err
 	}
 	return s, nil
+}
+
+// decodeRecord lets read take the fields of a record in the state table. It returns schema.ErrNewer,
+// or schema.ErrCorrupt for what this package cannot have written.
+func decodeRecord(record []byte, read func(*recordReader)) error {
+	_, body, err := schema.OpenRecord(record, stateVersion)
+	if err != nil {
+		return fmt.Errorf("rollup: state: %w", err)
+	}
+	r := recordReader{rest: body, valid: true}
+	if read(&r); !r.valid || len(r.rest) > 0 {
+		return fmt.Errorf("rollup: state: %w", schema.ErrCorrupt)
+	}
+	return nil
+}
+
+// recordReader reads uvarints. After the first invalid one it returns zeros.
+type recordReader struct {
+	rest  []byte
+	valid bool
+}
+
+func (r *recordReader) next(limit uint64) uint64 {
+	v, n := binary.Uvarint(r.rest)
+	if r.valid = r.valid && n > 0 && v <= limit; !r.valid {
+		return 0
+	}
+	r.rest = r.rest[n:]
+	return v
+}
+
+func (r *recordReader) spans() (set spans) {
+	for i := range r.next(uint64(len(r.rest))) {
+		x := span{int64(r.next(math.MaxUint64)), int64(r.next(math.MaxUint64))}
+		r.valid = r.valid && !x.empty() && (i == 0 || set[i-1].to < x.from)
+		set = append(set, x)
+	}
+	return set
 }

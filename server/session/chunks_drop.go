@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/rollup"
@@ -30,6 +31,8 @@ type pendingDrop struct {
 	from, before int64
 	// deleted: the transaction has deleted the rows. kept: the slices may have new rows.
 	deleted, kept bool
+	// deletedBy is the number of the client's statement during which the rows were deleted.
+	deletedBy int
 	// selected is a timestamp from while the transaction held the table's lock. Later writes are not
 	// the drop's to remove.
 	selected schema.Timestamp
@@ -91,7 +94,7 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 			// Continuous aggregates outlive dropped slices, but would follow a DELETE.
 			return sqlerr.NotSupported("using a table of a continuous aggregate after drop_chunks in the same transaction")
 		}
-		d.deleted = true // the DELETE comes here too
+		d.deleted, d.deletedBy = true, s.tx.statements // the DELETE comes here too
 		statement := func() foreignkey.Statement { return d.deleteStatement(s.view().TableByID(d.table.ID)) }
 		if err := (keySession{s}).Run(ctx, statement, func(*vector.Batch) {}); err != nil {
 			return err
@@ -99,6 +102,16 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 		s.tx.shown = nil
 	}
 	return nil
+}
+
+// hasJustDeletedFrom reports whether the client's current statement has deleted the rows of a pending
+// drop from a table that p uses. The snapshot of that statement may still have them, so even a STABLE
+// function needs a new one for p.
+func (t *transaction) hasJustDeletedFrom(p *plan) bool {
+	return slices.ContainsFunc(t.drops, func(d pendingDrop) bool {
+		return d.deleted && d.deletedBy == t.statements &&
+			slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return schema.TableID(a.Relation) == d.table.ID })
+	})
 }
 
 // deleteStatement returns the DELETE of the rows in d. t is the table's current descriptor.

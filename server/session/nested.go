@@ -202,7 +202,7 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
 	} else {
 		r.plan, err = s.ready(ctx, r.statement)
-		s.tx.taken = s.tx.txn.ReadTS() != 0
+		s.tx.taken = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(r.plan)
 	}
 	if err != nil {
 		return err

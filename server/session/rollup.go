@@ -18,7 +18,7 @@ import (
 
 // rollupFunctions returns the functions by which the running statement reads continuous aggregates.
 func (f functions) rollupFunctions() rollup.Functions {
-	return rollup.Functions{Txn: f.s.tx.txn, Catalog: f.s.view(), Cluster: f.s.engine.Cluster}
+	return rollup.Functions{Txn: f.s.tx.txn, Catalog: f.s.view(), Service: f.s.engine.Rollups}
 }
 
 // populate fills a continuous aggregate whose creation has just committed. Reads are correct without

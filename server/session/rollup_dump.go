@@ -67,32 +67,50 @@ func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w 
 	if err != nil {
 		return 0, err
 	}
+	ranges, err := s.engine.Rollups.Frozen(ctx, t, s.view())
+	if err != nil {
+		return 0, err
+	}
 	a, err := s.authority()
 	if err != nil {
 		return 0, err
 	}
-	plan, params, err := s.planBackupQuery(ctx, func(view *catalog.View) (backup.Query, error) {
-		ranges, err := s.engine.Rollups.Frozen(ctx, t, view)
-		return frozenRowsQuery(view, ranges, a.superuser), err
-	})
+	// A superuser's dump must not depend on the privileges of the views' owners.
+	for i := 0; i < len(ranges) && !a.superuser; i++ {
+		read, _, err := s.planBackupQuery(ctx, func(view *catalog.View) (backup.Query, error) {
+			o := view.ObjectByID(ranges[i].Rollup)
+			if o == nil {
+				return backup.Query{}, txn.ErrTableGone
+			}
+			return backup.Query{Text: "TABLE " + sqlformat.Ident(o.Namespace) + "." + sqlformat.Ident(o.Name)}, nil
+		})
+		if err == nil {
+			err = s.permitted(read.Prepared)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	plan, params, err := s.planBackupQuery(ctx, func(view *catalog.View) (backup.Query, error) { return frozenRowsQuery(view, ranges), nil })
 	if err != nil {
 		return 0, err
 	}
+	plan.Access = nil // the hidden tables have no grants, and their views have been checked
 	return s.copyTo(ctx, plan, params, options, w)
 }
 
-// frozenRowsQuery returns the query for the rows of syscat.FrozenRows. A superuser reads the stored
-// rows directly, so that a dump does not depend on the privileges of the views' owners.
-func frozenRowsQuery(view *catalog.View, ranges []rollup.FrozenRange, isSuperuser bool) backup.Query {
-	q := backup.Query{ReadsRollups: isSuperuser}
+// frozenRowsQuery returns the query for the rows of syscat.FrozenRows. It reads the stored rows
+// directly, because a view need not show its bucket.
+func frozenRowsQuery(view *catalog.View, ranges []rollup.FrozenRange) backup.Query {
+	q := backup.Query{ReadsRollups: true}
 	parts := []string{"SELECT '' AS view_schema, '' AS view_name, 0::int8 AS range_first, 0::int8 AS range_last, NULL::text[] AS row_values WHERE false"}
 	for _, f := range ranges {
 		o := view.ObjectByID(f.Rollup)
-		rows := view.TableByID(o.Rollup().Rows)
-		namespace, name, columns := o.Namespace, o.Name, o.View.Columns
-		if isSuperuser {
-			namespace, name, columns = rows.Namespace, rows.Name, rows.Columns
+		if o == nil {
+			continue // it has just been dropped
 		}
+		rows := view.TableByID(o.Rollup().Rows)
+		namespace, name, columns := rows.Namespace, rows.Name, rows.Columns
 		bucket := columns[rows.Time]
 		q.Types = append(q.Types, bucket.Type, bucket.Type)
 		q.Params = append(q.Params, vector.IntDatum(f.From), vector.IntDatum(f.To))

@@ -149,6 +149,7 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 		Check:     s.check,
 		Setting:   s.setting,
 		Upgrading: s.engine.upgrading,
+		Evaluate:  s.engine.evaluateConstant,
 		Level:     s.engine.Cluster.View().Level(),
 	}
 }

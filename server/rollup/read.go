@@ -1,0 +1,179 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/dejaq/fasti/executor/join"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Functions is an op.System with the two functions that the plan of a read calls.
+type Functions struct {
+	// Txn runs the statement, and Catalog is what the statement sees.
+	Txn     *txn.Txn
+	Catalog *catalog.View
+	Service *Service
+}
+
+// Function returns nil, because both functions return sets.
+func (Functions) Function(function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
+	return nil
+}
+
+// Set returns the code of function.RollupRanges and function.RollupNulls, and nil for any other.
+func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if id != function.RollupRanges && id != function.RollupNulls {
+		return nil
+	}
+	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+		r, err := lookUp(f.Catalog, schema.ObjectID(args[0].I), q.Values.Zones)
+		switch {
+		case err != nil:
+			return err
+		case id == function.RollupRanges && args[1].Null:
+		case id == function.RollupRanges:
+			return q.Explain(f.ranges(q, r, span{args[1].I, args[2].I}, add))
+		case len(f.Service.Cluster.View().Slice(r.source.Storage(), 0, schema.NullPartition)) > 0:
+			return add([]vector.Datum{vector.BoolDatum(true)})
+		}
+		return nil
+	}
+}
+
+// ranges computes function.RollupRanges. The rows divide the wanted buckets into ranges that are
+// read from the stored rows and stale ranges that must be computed.
+func (f Functions) ranges(q *op.Context, r *rollup, wanted span, add func([]vector.Datum) error) error {
+	s, err := r.stateNow(q.Go, f.Txn)
+	if err != nil {
+		return err
+	}
+	all, rev := spans{}.union(r.buckets.covering(wanted)), f.Service.Cluster.View().Rev()
+	// This follows stateNow, so it finds every drop that has hidden changes from stateNow.
+	if err := f.Service.atPresent(q.Go, func(present *txn.Txn) error { return f.allowForDrops(q.Go, present, r, &s, all) }); err != nil {
+		return err
+	}
+	stale := all.minus(s.stored())
+	stored := all.minus(stale)
+	if len(stale) > 0 {
+		join.GuardRanges(q, f.guard(q, r, stale, rev))
+	}
+	for len(stored)+len(stale) > 0 {
+		// A row has a stored range and the stale range after it. Either may be missing.
+		row := []vector.Datum{vector.NullDatum, vector.NullDatum, vector.NullDatum, vector.NullDatum}
+		if len(stored) > 0 && (len(stale) == 0 || stored[0].from < stale[0].from) {
+			row[0], row[1], stored = vector.IntDatum(stored[0].from), vector.IntDatum(stored[0].to), stored[1:]
+		}
+		if len(stale) > 0 {
+			row[2], row[3], stale = vector.IntDatum(stale[0].from), vector.IntDatum(stale[0].to), stale[1:]
+		}
+		if err := add(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// allowForDrops corrects s, the state of r at the reader's snapshot, for slices that have been dropped
+// since. Their rows and their record of changes are gone for older snapshots too.
+func (f Functions) allowForDrops(ctx context.Context, present *txn.Txn, r *rollup, s *state, wanted spans) error {
+	lost, err := f.frozenBelow(ctx, present, r)
+	if err != nil {
+		return err
+	}
+	s.current = s.current.minus(lost) // the read of the lower level decides about these
+	frozen, err := f.Service.frozenAt(ctx, present, r)
+	if frozen = frozen.minus(s.frozen).intersect(wanted); len(frozen) == 0 || err != nil {
+		return err
+	}
+	// Usually the snapshot has the final rows already, because they were stored long before the drop.
+	changes, err := present.ChangedSince(ctx, r.rows, math.MinInt64, math.MaxInt64, s.at)
+	if err != nil {
+		return err
+	}
+	for _, c := range changes.Ranges {
+		if c.Newest > s.at && len(frozen.intersect(spans{}.union(timesOf(r.rows, c.Lo, c.Hi)))) > 0 {
+			return r.errSlicesDropped()
+		}
+	}
+	s.frozen = s.frozen.union(frozen...)
+	return nil
+}
+
+// frozenBelow returns the buckets of r for which a lower level has been frozen since the snapshot.
+func (f Functions) frozenBelow(ctx context.Context, present *txn.Txn, r *rollup) (spans, error) {
+	if len(r.levels) == 1 {
+		return nil, nil
+	}
+	below, err := lookUp(f.Catalog, r.view.Rollup().Source, f.Service.Values.Zones)
+	if err != nil {
+		return nil, err
+	}
+	times, err := f.frozenBelow(ctx, present, below)
+	if err != nil {
+		return nil, err
+	}
+	frozen, err := f.Service.frozenAt(ctx, present, below)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := below.readState(ctx, f.Txn)
+	return times.union(frozen.minus(seen.frozen)...).aligned(r.buckets.covering), err
+}
+
+// guard returns the check that no slices are dropped under a read while it computes the stale buckets.
+// rev is a revision of the metadata up to which none had been.
+func (f Functions) guard(q *op.Context, r *rollup, stale spans, rev int64) func(last bool) error {
+	s, ctx := f.Service, q.Go
+	return func(last bool) error {
+		// A leader may learn of a drop before this node does.
+		if last {
+			if err := s.DB.Sync(ctx); err != nil {
+				return err
+			}
+		}
+		checked := rev
+		if rev = s.Cluster.View().Rev(); rev == checked {
+			return nil
+		}
+		return s.atPresent(ctx, func(present *txn.Txn) error {
+			frozen, err := s.frozenAt(ctx, present, r)
+			if len(frozen.intersect(stale)) > 0 {
+				return r.errSlicesDropped()
+			}
+			return err
+		})
+	}
+}
+
+// atPresent calls read with a transaction that sees all acknowledged commits.
+func (s *Service) atPresent(ctx context.Context, read func(*txn.Txn) error) (err error) {
+	tx := s.DB.Begin(txn.RepeatableRead)
+	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
+	if err := tx.Statement(ctx); err != nil {
+		return err
+	}
+	return read(tx)
+}
+
+// frozenAt returns the frozen times of r in a transaction other than the one that has looked r up.
+func (s *Service) frozenAt(ctx context.Context, tx *txn.Txn, r *rollup) (spans, error) {
+	if s.Catalog.View().TableByID(r.state.ID) == nil { // its creation has not committed
+		return nil, nil
+	}
+	stored, err := r.readState(ctx, tx)
+	return stored.frozen, err
+}
+
+func (r *rollup) errSlicesDropped() error {
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrently dropped chunks").
+		WithDetail("Continuous aggregate \"%s\" needs rows that were dropped after the snapshot was taken.", r.view.Name).
+		WithHint("The transaction might succeed if retried.")
+}
