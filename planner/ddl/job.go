@@ -107,7 +107,7 @@ func (b *binder) alterJob(c *Call) (*bound.Statement, error) {
 	if j.Timezone != "" {
 		zone = vector.StringDatum(j.Timezone)
 	}
-	return c.answer(change, vector.IntDatum(int64(j.ID)), policy.IntervalDatum(j.Every), policy.IntervalDatum(j.MaxRuntime),
+	return c.answer(change, vector.IntDatum(int64(j.ID)), policy.IntervalDatum(j.Every), policy.IntervalDatum(j.TimeLimit()),
 		vector.IntDatum(int64(j.MaxRetries)), policy.IntervalDatum(j.RetryPeriod), vector.BoolDatum(!j.Paused), config, vector.NullDatum, check,
 		vector.BoolDatum(j.Fixed), policy.InstantDatum(j.InitialStart), zone, vector.StringDatum(j.Title())), err
 }

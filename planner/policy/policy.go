@@ -77,6 +77,18 @@ func Default(kind schema.JobKind) schema.Policy {
 	}
 }
 
+// TimeLimit returns how long a scheduled run may take. A refresh commits in pieces, so the next run
+// continues where the limit has ended one.
+func (j *Job) TimeLimit() schema.Interval {
+	switch {
+	case j.MaxRuntime != schema.Interval{}:
+		return j.MaxRuntime
+	case j.Kind == schema.JobCompression || j.Kind == schema.JobReorder:
+		return schema.Interval{Micros: time.Hour.Microseconds()}
+	}
+	return schema.Interval{Micros: (15 * time.Minute).Microseconds()}
+}
+
 // Procedure returns the names by which TimescaleDB's views identify the job's kind, and the name of
 // the function that checks its configuration, or "".
 func (j *Job) Procedure() (namespace, name, check string) {

@@ -3,7 +3,8 @@
 //
 // Every coordinator has a Scheduler, but only the manager's runs the jobs of permanent tables. The
 // jobs of a temporary table run on the node of its session. Jobs of one kind run one after another,
-// and different kinds run concurrently, so that a long refresh does not delay retention.
+// and different kinds run concurrently, so that a long refresh does not delay retention. A run that
+// turns out to be slow goes on beside the next ones of its kind (dispatch.go).
 //
 // # Failover
 //

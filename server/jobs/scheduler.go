@@ -46,6 +46,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Counters count the runs. They may be nil.
 	Counters *Counters
+	// Supervise, unless nil, is called before each scheduled run, and its result afterwards. In between,
+	// cancel makes the run fail with the given error.
+	Supervise func(j *policy.Job, cancel context.CancelCauseFunc) (end func())
 }
 
 // Scheduler runs the jobs that are due. It is safe for concurrent use after the calls of Register.
@@ -63,7 +66,8 @@ type Scheduler struct {
 	runs    context.Context
 	endRuns context.CancelFunc
 	entries map[schema.JobID]*entry // one for each job that this node is in charge of
-	busy    map[schema.JobKind]bool // a worker is running the jobs of this kind
+	lanes   [numKinds]lane
+	tasks   map[schema.JobID]*task // those of all lanes
 }
 
 // entry is the state of one job.
@@ -89,7 +93,7 @@ func New(o Options) *Scheduler {
 			old[j.ID] = true
 		}
 	}
-	return &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}, busy: map[schema.JobKind]bool{}}
+	return &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}}
 }
 
 // Register sets the function that runs the jobs of a kind.
@@ -125,9 +129,9 @@ func (s *Scheduler) NextStart(ctx context.Context, j *policy.Job) (int64, error)
 func (s *Scheduler) Tick(ctx context.Context) {
 	err := s.followTerm(ctx)
 	if err == nil {
-		due := s.findDue()
+		s.queueDue()
 		err = s.save(ctx) // Jobs also run if this fails: retention may be what frees a full disk.
-		s.start(due)
+		s.start()
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, etcd.ErrNotManager) {
 		s.opts.Logger.Warn("failed to read or store the statuses of jobs", slog.Any("error", err))
@@ -158,16 +162,18 @@ func (s *Scheduler) followTerm(ctx context.Context) error {
 		}
 	}
 	s.term, s.entries = term, entries
+	s.lanes, s.tasks = [numKinds]lane{}, map[schema.JobID]*task{}
 	s.runs, s.endRuns = context.WithCancel(context.WithoutCancel(ctx))
 	return nil
 }
 
-// findDue brings the entries in line with the catalog, and returns the jobs that are due by kind.
-func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
+// queueDue brings the entries in line with the catalog, and queues the jobs that are due.
+func (s *Scheduler) queueDue() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.opts.Clock().UnixMicro()
-	due, exists := map[schema.JobKind][]schema.JobID{}, map[schema.JobID]bool{}
+	var due []*task
+	exists := map[schema.JobID]bool{}
 	var failing [numKinds]int64
 	for _, t := range s.opts.Tables() {
 		for _, j := range policy.Of(t) {
@@ -184,8 +190,8 @@ func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
 				s.entries[j.ID] = e
 				delete(s.old, j.ID)
 			}
-			if s.isDue(&j, e, now) {
-				due[j.Kind] = append(due[j.Kind], j.ID)
+			if s.tasks[j.ID] == nil && s.isDue(&j, e, now) {
+				due = append(due, &task{id: j.ID, owner: t.Owner})
 			}
 			if last, ok := e.Last(); ok && last.isFailure() && !j.Paused {
 				failing[j.Kind]++
@@ -203,33 +209,21 @@ func (s *Scheduler) findDue() map[schema.JobKind][]schema.JobID {
 			e.changes++
 		}
 	}
-	return due
+	for id, t := range s.tasks {
+		if !exists[id] && t.cancel != nil {
+			t.cancel()
+		}
+	}
+	// A continuous aggregate has a higher ID than those it reads, and so starts after them.
+	slices.SortFunc(due, func(a, b *task) int { return cmp.Compare(a.id, b.id) })
+	for _, t := range due {
+		l := &s.lanes[t.id.Kind()]
+		s.tasks[t.id], l.waiting = t, append(l.waiting, t)
+	}
 }
 
 func (s *Scheduler) isDue(j *policy.Job, e *entry, now int64) bool {
 	return !j.Paused && e.Running == 0 && NextStart(&j.Policy, &e.Status, s.zones) <= now
-}
-
-// start gives the due jobs of each kind to a worker, unless the last worker of that kind is busy.
-func (s *Scheduler) start(due map[schema.JobKind][]schema.JobID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx := s.runs
-	for kind, ids := range due {
-		if s.busy[kind] {
-			continue
-		}
-		s.busy[kind] = true
-		s.workers.Go(func() {
-			// A continuous aggregate has a higher ID than those it reads, and so runs after them.
-			for _, id := range slices.Sorted(slices.Values(ids)) {
-				s.run(ctx, id)
-			}
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.busy[kind] = false
-		})
-	}
 }
 
 // run does one run of a job and records it.
@@ -243,7 +237,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	start := s.opts.Clock().UnixMicro()
 	s.mu.Lock()
 	e := s.entries[id]
-	if ok = ok && e != nil && s.isDue(&j, e, start); ok {
+	if ok = ok && e != nil && !e.gone && s.isDue(&j, e, start); ok {
 		e.Running = start
 		e.changes++
 	}
@@ -256,7 +250,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	err := s.runWithinLimit(ctx, &j, start)
 	running.Add(-1)
 	if ctx.Err() != nil {
-		return // the next manager repeats the run
+		return // the job is gone, or the next manager repeats the run
 	}
 	run := Run{Start: start, Finish: s.opts.Clock().UnixMicro()}
 	failure, isSQL := errors.AsType[*sqlerr.Error](err)
@@ -281,16 +275,19 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 }
 
 func (s *Scheduler) runWithinLimit(ctx context.Context, j *policy.Job, start int64) error {
-	if j.MaxRuntime == (schema.Interval{}) {
-		return s.RunNow(ctx, j)
-	}
 	const longest = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
-	limit := min(shift(start, j.MaxRuntime, 1, time.UTC)-start, longest.Microseconds())
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(limit)*time.Microsecond)
-	defer cancel()
+	limit := min(shift(start, j.TimeLimit(), 1, time.UTC)-start, longest.Microseconds())
+	ctx, stop := context.WithTimeoutCause(ctx, time.Duration(limit)*time.Microsecond,
+		sqlerr.New(sqlerr.QueryCanceled, "the job ran longer than its max_runtime").WithHint("alter_job can raise the limit."))
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if s.opts.Supervise != nil {
+		defer s.opts.Supervise(j, cancel)()
+	}
 	err := s.RunNow(ctx, j)
 	if err != nil && ctx.Err() != nil {
-		return sqlerr.New(sqlerr.QueryCanceled, "the job ran longer than its max_runtime")
+		return context.Cause(ctx)
 	}
 	return err
 }

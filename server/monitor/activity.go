@@ -11,7 +11,7 @@ import (
 )
 
 // Activity lists the sessions of this node. It is safe for concurrent use, and its size is bounded
-// by the number of connections.
+// by the number of connections and running jobs.
 type Activity struct {
 	mu       sync.Mutex
 	backends map[uint32]*Backend // by process id
@@ -27,6 +27,8 @@ type Identity struct {
 	DatabaseID     schema.ObjectID // 0 from nodes of earlier releases
 	Client         netip.AddrPort  // zero for a Unix socket
 	Start          time.Time
+	// IsJob marks the run of a background job, which has no client.
+	IsJob bool
 }
 
 // Backend is one session's entry. Only that session calls Set and SetApplication.
@@ -34,7 +36,7 @@ type Backend struct {
 	Identity
 	// Interrupt cancels the running statement, or ends the session. Any goroutine may call it.
 	Interrupt func(end bool)
-	Advisory  *txn.Advisory
+	Advisory  *txn.Advisory // nil for a job
 
 	mu          sync.Mutex // guards the fields below
 	application string
@@ -117,6 +119,9 @@ func (a *Activity) list(f filter) (list []*Backend) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, b := range a.backends {
+		if b.IsJob && (f.User != "" || f.Database != 0) {
+			continue // a job neither counts against a limit of connections nor keeps its database in use
+		}
 		if (f.PID == 0 || b.PID == f.PID) && (f.User == "" || b.User == f.User) && (f.Database == 0 || b.DatabaseID == f.Database) {
 			list = append(list, b)
 		}

@@ -56,6 +56,9 @@ func (m *Monitor) localLocks(context.Context, struct{}) (list []Lock, _ error) {
 		list = append(list, Lock{Kind: RelationLock, PID: pidOf(l.Session), Mode: l.Mode, Granted: l.Granted, Storage: l.Storage})
 	}
 	for _, b := range m.opts.Activity.list(filter{}) {
+		if b.IsJob {
+			continue
+		}
 		for _, l := range b.Advisory.List() {
 			mode := tablelock.Exclusive
 			if l.Shared {

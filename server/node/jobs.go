@@ -18,7 +18,7 @@ func (n *Node) startJobs(c *coordinator) {
 	s := jobs.New(jobs.Options{
 		Store: n.meta, Tables: func() []*schema.Table { return c.catalog.View().Tables() }, Table: c.catalog.Table,
 		InCharge: n.expires, Term: n.managerTerm.Load, Clock: time.Now, Logger: n.log.With(slog.String("component", "jobs")),
-		Counters: &n.counters.Jobs,
+		Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
 	})
 	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })
 	// Packing also sorts the rows by the table's order.

@@ -22,7 +22,15 @@ type registry struct {
 const (
 	pidBits = 15
 	pidMask = 1<<pidBits - 1
+	// BackgroundPIDs is how many of a node's process ids are never given to connections.
+	BackgroundPIDs = 256
+	clientPIDs     = pidMask - BackgroundPIDs
 )
+
+// BackgroundPID returns a node's process id for background work with the index i < BackgroundPIDs.
+func BackgroundPID(node uint16, i uint32) uint32 {
+	return uint32(max(node, 1)-1)<<pidBits | (pidMask - i)
+}
 
 // NodeOfPID returns the Options.Node of the server that has given out a process id.
 func NodeOfPID(pid uint32) uint16 { return uint16(pid>>pidBits) + 1 }
@@ -35,11 +43,11 @@ func (r *registry) add(c *conn) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.conns) >= pidMask {
+	if len(r.conns) >= clientPIDs {
 		return errors.New("pgwire: all process ids are in use")
 	}
 	for taken := true; taken; {
-		r.last = r.last%pidMask + 1
+		r.last = r.last%clientPIDs + 1
 		c.pid = uint32(max(r.node, 1)-1)<<pidBits | r.last
 		_, taken = r.conns[c.pid]
 	}

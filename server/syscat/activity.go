@@ -44,13 +44,15 @@ func (r *Reader) activityRows(e *emitter) error {
 			e.add(r.databaseOID(s.Database), s.Database, s.PID, user, s.User, s.Application, nil, nil, nil, nil, nil, nil, nil, hiddenQuery, nil)
 			continue
 		}
-		var from any
-		port := int32(-1)
-		if s.Client.IsValid() {
+		var from, port any = nil, int32(-1)
+		kind := "client backend"
+		if s.IsJob {
+			port, kind = nil, "background worker"
+		} else if s.Client.IsValid() {
 			from, port = value.InetOf(s.Client.Addr()).Datum(), int32(s.Client.Port())
 		}
 		e.add(r.databaseOID(s.Database), s.Database, s.PID, user, s.User, s.Application, from, port, timestamp(s.Start),
-			timestamp(s.Transaction), timestamp(s.Begin), timestamp(s.Changed), s.State, s.Query, "client backend")
+			timestamp(s.Transaction), timestamp(s.Begin), timestamp(s.Changed), s.State, s.Query, kind)
 	}
 	return nil
 }

@@ -46,7 +46,9 @@ func (r *Reader) counters() monitor.Counters {
 func (r *Reader) databaseStatisticRows(e *emitter) error {
 	totals, sessions := r.counters().Databases, map[string]int{}
 	for _, s := range r.sessions() {
-		sessions[s.Database]++
+		if !s.IsJob {
+			sessions[s.Database]++
+		}
 	}
 	r.each("pg_database", func(w row) {
 		t := totals[schema.ObjectID(w.oid("oid"))]

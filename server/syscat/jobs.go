@@ -65,7 +65,7 @@ func (r *Reader) jobSettings(j *policy.Job, s *jobs.Status) ([][]vector.Datum, e
 	namespace, procedure, check := j.Procedure()
 	of := policy.SubjectOf(r.view, j.Table)
 	return [][]vector.Datum{{
-		number(j.ID), text(j.Title()), policy.IntervalDatum(j.Every), policy.IntervalDatum(j.MaxRuntime), number(j.MaxRetries),
+		number(j.ID), text(j.Title()), policy.IntervalDatum(j.Every), policy.IntervalDatum(j.TimeLimit()), number(j.MaxRetries),
 		policy.IntervalDatum(j.RetryPeriod), text(namespace), text(procedure), number(owner(of.Owner)), vector.BoolDatum(!j.Paused),
 		vector.BoolDatum(j.Fixed), config, r.nextStart(j, s), policy.InstantDatum(j.InitialStart), text(of.Namespace), text(of.Name),
 		orNull(check == "", text(namespace)), orNull(check == "", text(check)),
