@@ -55,8 +55,9 @@ type Remover struct {
 	DB      *txn.DB
 	// Memory is the node's budget for running statements.
 	Memory *op.Account
-	Clock  func() time.Time
-	Log    *slog.Logger
+	// Clock returns the present, or an error if it is too uncertain to delete by.
+	Clock func() (time.Time, error)
+	Log   *slog.Logger
 	// InCharge reports whether this node removes the rows of a table. If two nodes briefly both
 	// do, they skip each other's rows.
 	InCharge func(*schema.Table) bool
@@ -129,7 +130,11 @@ func (r *Remover) removeBatch(ctx context.Context, id schema.TableID) (removed i
 	if _, ok := t.TTL(); !ok {
 		return 0, nil
 	}
-	plan, err := planBatch(view, t, r.Clock())
+	now, err := r.Clock()
+	if err != nil {
+		return 0, err
+	}
+	plan, err := planBatch(view, t, now)
 	if err != nil {
 		return 0, err
 	}

@@ -126,7 +126,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).dropUnwrittenShards))
 	n.startJobs(c)
-	remover := &expiry.Remover{Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: c.engine.Clock, Log: n.log, InCharge: n.expires}
+	remover := &expiry.Remover{Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log, InCharge: n.expires}
 	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
 	return nil
@@ -232,7 +232,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
-		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: time.Now,
+		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")),
 	}
 	if d := n.opts.Config.LogMinDuration; d != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -17,7 +16,7 @@ import (
 func (n *Node) startJobs(c *coordinator) {
 	s := jobs.New(jobs.Options{
 		Store: n.meta, Tables: func() []*schema.Table { return c.catalog.View().Tables() }, Table: c.catalog.Table,
-		InCharge: n.expires, Term: n.managerTerm.Load, Clock: time.Now, Logger: n.log.With(slog.String("component", "jobs")),
+		InCharge: n.expires, Term: n.managerTerm.Load, Clock: n.clock.Now, Logger: n.log.With(slog.String("component", "jobs")),
 		Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
 	})
 	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })
@@ -38,7 +37,11 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 		w := ddl.SuspendedRetention(t)
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", w.Message).WithHint("%s", w.Hint)
 	}
-	dropped, err := c.db.Expire(ctx, t.ID, c.catalog.Table, time.Now())
+	now, err := n.clock.Confirmed()
+	if err != nil {
+		return err
+	}
+	dropped, err := c.db.Expire(ctx, t.ID, c.catalog.Table, now)
 	if errors.Is(err, txn.ErrBusy) {
 		return sqlerr.New(sqlerr.LockNotAvailable, "could not drop old slices of \"%s\": it is being written", t.Name)
 	}

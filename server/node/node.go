@@ -27,6 +27,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/clock"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"
@@ -63,6 +64,8 @@ type Options struct {
 	inspect inspector
 	// inspectInPlace lets inspect change the data directory.
 	inspectInPlace bool
+	// clock, unless nil, stands in for the machine's clock.
+	clock func() time.Time
 }
 
 // Node is a running node. Its methods may be called by any number of goroutines.
@@ -70,6 +73,7 @@ type Node struct {
 	opts  Options
 	log   *slog.Logger
 	began time.Time
+	clock *clock.Clock
 	files config.FileLimits
 	closers
 
@@ -267,6 +271,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.openPeers()
 		host.Transport = n.peers
 	}
+	n.openClock(ctx)
 	if n.host, err = replica.Open(host); err != nil {
 		if d := store.Damage(err); d != nil {
 			err = d

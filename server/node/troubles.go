@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
@@ -29,6 +30,9 @@ func (n *Node) troubles() []string {
 	}
 	if n.peers == nil || n.isAlone() {
 		return lines
+	}
+	if skew := n.clock.Skew(); skew != 0 {
+		lines = append(lines, fmt.Sprintf("this node's clock differs from the others by %s, so it uses their time", skew.Round(time.Second)))
 	}
 	// The cluster's own warnings miss broken links, because they only say which nodes the manager reaches.
 	if !n.serves() {

@@ -72,6 +72,8 @@ type Engine struct {
 	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
 	Notifications *notify.Hub
 	Epoch         uint64
+	// ConfirmedClock is Clock for retention. It fails if the time is too uncertain to delete by.
+	ConfirmedClock func() (time.Time, error)
 	// Rollups refreshes continuous aggregates.
 	Rollups *rollup.Service
 	// Skeletons caches parsed statement shapes.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -66,10 +65,15 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 			s.notice(ddl.SuspendedRetention(t))
 			continue
 		}
-		if policy.RetentionPaused(t) { // a routine VACUUM must not drop what the user means to keep
+		if t.Retention == 0 || policy.RetentionPaused(t) { // a routine VACUUM must not drop what the user means to keep
 			continue
 		}
-		_, err := s.engine.DB.Expire(ctx, t.ID, s.engine.Catalog.Table, time.Now())
+		now, err := s.engine.ConfirmedClock()
+		if err != nil {
+			s.notice(warning(sqlerr.Code(err), "old rows of \""+t.Name+"\" stay for now --- no other node confirms the time"))
+			continue
+		}
+		_, err = s.engine.DB.Expire(ctx, t.ID, s.engine.Catalog.Table, now)
 		switch {
 		case errors.Is(err, txn.ErrBusy):
 			w := sqlerr.New(sqlerr.LockNotAvailable, "old rows of \"%s\" stay for now --- it is being written", t.Name)

@@ -1,0 +1,88 @@
+package clock
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const year = 365 * 24 * time.Hour
+
+// firstOf returns the Clock of the first of some nodes, whose clocks are wrong by the offsets.
+func firstOf(offsets []time.Duration) *Clock {
+	options := func(node schema.NodeID) Options {
+		return Options{Self: node, Own: func() time.Time { return time.Now().Add(offsets[node]) }}
+	}
+	o := options(0)
+	o.Others = func() []schema.NodeID { return []schema.NodeID{1, 2, 3, 4}[:len(offsets)-1] }
+	o.Call = func(ctx context.Context, node schema.NodeID, _ string, request []byte) ([]byte, error) {
+		return New(options(node)).Answer(ctx, request)
+	}
+	return New(o)
+}
+
+// A node's time is its own while that is near the median, and the median otherwise. Its clock jumps
+// only after the comparison.
+func TestMedian(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			own, want time.Duration
+			others    []time.Duration
+		}{
+			{year, year, nil},
+			{year, 0, []time.Duration{0}},
+			{0, 0, []time.Duration{year}},
+			{year, 0, []time.Duration{0, 0}},
+			{-year, 0, []time.Duration{0, 0}},
+			{time.Second, time.Second, []time.Duration{0, 0}},
+			{0, 0, []time.Duration{-year, 0}},
+			{year, 0, []time.Duration{year, 0, 0}},
+			{year, 0, []time.Duration{year, 0, 0, -year}},
+		} {
+			offsets := append([]time.Duration{0}, c.others...)
+			clock := firstOf(offsets)
+			clock.Compare(t.Context())
+			offsets[0] = c.own
+			time.Sleep(time.Minute)
+			now, err := clock.Confirmed()
+			require.NoError(t, err)
+			require.Equal(t, c.want, time.Until(now), "%v", c)
+			require.Equal(t, c.own-c.want, clock.Skew(), "%v", c)
+		}
+	})
+}
+
+// The time is confirmed from the first answer on, until the other nodes have long been silent.
+func TestUnconfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := firstOf([]time.Duration{0, 0})
+		_, err := clock.Confirmed()
+		require.Error(t, err)
+		clock.Compare(t.Context())
+		clock.opts.Call = func(context.Context, schema.NodeID, string, []byte) ([]byte, error) { return nil, errors.New("down") }
+		for range maxMissed {
+			_, err = clock.Confirmed()
+			require.NoError(t, err)
+			clock.Compare(t.Context())
+		}
+		_, err = clock.Confirmed()
+		require.Error(t, err)
+	})
+}
+
+// No request makes a Clock panic.
+func FuzzAnswer(f *testing.F) {
+	f.Add([]byte{1, 2})
+	f.Fuzz(func(t *testing.T, request []byte) {
+		clock := firstOf([]time.Duration{0})
+		if _, err := clock.Answer(t.Context(), request); err != nil {
+			require.Zero(t, clock.Skew())
+		}
+	})
+}

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/server/config"
+)
+
+// The clock of a cluster's manager jumps a year ahead. Retention, VACUUM and row expiry go on removing
+// the rows that are really old, and no others.
+func TestWrongClockDeletesNothing(t *testing.T) {
+	start := func(clock func() time.Time, token string, join ...string) *Node {
+		c := config.Default()
+		c.Data, c.SQL, c.HTTP, c.RPC, c.Cache = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", 32<<20
+		c.Join, c.Token = join, token
+		n, err := Start(t.Context(), Options{Config: c, clock: clock})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, n.Close(context.WithoutCancel(t.Context()))) })
+		return n
+	}
+	var years atomic.Int64
+	manager := start(func() time.Time { return time.Now().AddDate(int(years.Load()), 0, 0) }, "")
+	token, err := Token(manager.opts.Config.Data)
+	require.NoError(t, err)
+	start(time.Now, token, manager.RPC())
+	require.Eventually(t, func() bool {
+		_, err := manager.clock.Confirmed()
+		return err == nil && len(manager.clockPeers()) == 1
+	}, time.Minute, pollEvery)
+
+	conn, err := pgx.Connect(t.Context(), manager.DSN())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close(t.Context())) }()
+	run := func(sql string) {
+		_, err := conn.Exec(t.Context(), sql)
+		require.NoError(t, err, sql)
+	}
+	run(`CREATE TABLE logs (ts timestamptz); INSERT INTO logs VALUES (now()), ('2020-01-01');
+		CREATE TABLE leases (id int PRIMARY KEY, until timestamptz) WITH (ttl_column = 'until');
+		INSERT INTO leases VALUES (1, now() + interval '1 day')`)
+	years.Store(1)
+	run("INSERT INTO leases VALUES (2, '2020-01-01')")
+	run("SELECT add_retention_policy('logs', interval '30 days', schedule_interval => interval '1 second')")
+	var logs, leases int
+	count := func() error {
+		return conn.QueryRow(t.Context(), "SELECT count(*), approximate_row_count('leases') FROM logs").Scan(&logs, &leases)
+	}
+	require.Eventually(t, func() bool { return count() == nil && logs < 2 && leases < 2 }, 2*time.Minute, pollEvery)
+	run("VACUUM logs")
+	require.NoError(t, count())
+	require.Equal(t, []int{1, 1}, []int{logs, leases})
+	require.Contains(t, strings.Join(manager.troubles(), "\n"), "clock")
+}
