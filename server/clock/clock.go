@@ -58,21 +58,34 @@ type reading struct {
 }
 
 // middle is the range of reading.atBase in which this node's clock is the median itself. Otherwise
-// the nearer end is the median.
-type middle struct{ from, to int64 }
+// the nearer end is the median. Of an even number of clocks, it is the earlier median up to to, and
+// one of the two medians up to tied.
+type middle struct{ from, to, tied int64 }
 
 // New returns a Clock that has no readings yet.
 func New(o Options) *Clock {
 	return &Clock{opts: o, base: time.Now(), readings: map[schema.NodeID]reading{}}
 }
 
-// Now returns the machine's time, or the median of the cluster if the two are far apart.
+// Now returns the machine's time, or the median of the cluster if the two are far apart. If half
+// of the clocks disagree with the others, the node keeps its own. Otherwise one slow clock of two
+// would backdate the new rows of both nodes.
 func (c *Clock) Now() time.Time {
+	m := c.middle.Load()
+	if m == nil {
+		return c.opts.Own()
+	}
+	now, _ := c.read(&middle{from: m.from, to: m.tied})
+	return now
+}
+
+// Cautious is Now, except that the earlier half of the clocks wins a tie.
+func (c *Clock) Cautious() time.Time {
 	now, _ := c.read(c.middle.Load())
 	return now
 }
 
-// Confirmed is Now for deleting data. It fails if this node's clock is the only one that it knows,
+// Confirmed is Cautious for deleting data. It fails if this node's clock is the only one that it knows,
 // although the cluster has others.
 func (c *Clock) Confirmed() (time.Time, error) {
 	m := c.middle.Load()
@@ -84,7 +97,7 @@ func (c *Clock) Confirmed() (time.Time, error) {
 	return now, nil
 }
 
-// Skew returns how far the machine's clock is ahead of Now. It is 0 while that clock is trusted.
+// Skew returns how far the machine's clock is ahead of Cautious. It is 0 while that clock is trusted.
 func (c *Clock) Skew() time.Duration {
 	now, own := c.read(c.middle.Load())
 	return own.Sub(now)
@@ -160,13 +173,13 @@ func (c *Clock) update(change func()) {
 		c.middle.Store(nil)
 		return
 	}
-	sorted := []int64{math.MinInt64}
+	sorted := []int64{math.MinInt64, math.MaxInt64}
 	for _, r := range c.readings {
 		sorted = append(sorted, r.atBase)
 	}
 	slices.Sort(sorted)
-	earlier := len(c.readings) / 2 // so many clocks are before the median
-	c.middle.Store(&middle{sorted[earlier], sorted[earlier+1]})
+	earlier, later := len(c.readings)/2, (len(c.readings)+1)/2 // so many clocks are before each median
+	c.middle.Store(&middle{sorted[earlier], sorted[earlier+1], sorted[later+1]})
 }
 
 func (c *Clock) message() []byte {

@@ -58,6 +58,17 @@ func TestMedian(t *testing.T) {
 	})
 }
 
+// Sessions follow a majority of the clocks, but not a single other one.
+func TestNowNeedsMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, offsets := range [][]time.Duration{{0, -year}, {0, year}, {year, 0, 0}, {-year, 0, 0}, {year, 0, 0, 0}} {
+			clock := firstOf(offsets)
+			clock.Compare(t.Context())
+			require.Zero(t, time.Until(clock.Now()), "%v", offsets)
+		}
+	})
+}
+
 // The time is confirmed from the first answer on, until the other nodes have long been silent.
 func TestUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

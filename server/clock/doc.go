@@ -5,7 +5,7 @@
 // monotonic clock. While its own clock is far from the median, it uses the median instead. So a jump of
 // its own clock takes no effect even before the next comparison.
 //
-// Of an even number of clocks the earlier median counts, because deleting too late can be made up for.
+// Of an even number of clocks the earlier median decides about deleting, which can be made up for later.
 // A node that hears no other node of its cluster deletes nothing by age.
 //
 // # Format

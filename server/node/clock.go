@@ -31,7 +31,7 @@ func (n *Node) openClock(ctx context.Context) {
 		n.clock.Compare(ctx)
 		skew := n.clock.Skew()
 		if skew != 0 && !wasWrong {
-			n.log.Warn("this node's clock differs from the others; using their time", slog.Duration("ahead", skew))
+			n.log.Warn("this node's clock differs from the others; retention and row expiry go by their time", slog.Duration("ahead", skew))
 		}
 		wasWrong = skew != 0
 	}))

@@ -79,7 +79,7 @@ func (n *Node) openRouting() {
 	}
 	r.router = route.New(options)
 	r.oracle = r.router.NewOracle(route.OracleOptions{
-		Clock: n.clock.Now, Revision: n.meta.Revision,
+		Clock: n.clock.Cautious, Revision: n.meta.Revision,
 		Seen: func() int64 { return max(n.catalog.View().DefinitionsRev(), n.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{

@@ -32,7 +32,7 @@ func (n *Node) troubles() []string {
 		return lines
 	}
 	if skew := n.clock.Skew(); skew != 0 {
-		lines = append(lines, fmt.Sprintf("this node's clock differs from the others by %s, so it uses their time", skew.Round(time.Second)))
+		lines = append(lines, fmt.Sprintf("this node's clock differs from the others by %s", skew.Round(time.Second)))
 	}
 	// The cluster's own warnings miss broken links, because they only say which nodes the manager reaches.
 	if !n.serves() {
