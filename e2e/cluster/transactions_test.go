@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 
@@ -26,8 +27,16 @@ func TestTransactions(t *testing.T) {
 	t.Run("a killed coordinator leaves nothing", func(t *testing.T) { testKilledCoordinator(t, c) })
 }
 
+// connectWhenSettled first waits until the leaders are spread. They move back to a node that has
+// stalled, and a leader that moves fails the transactions that hold locks in its group.
+func connectWhenSettled(t *testing.T, c *fastitest.Cluster) []client {
+	t.Helper()
+	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
+	return connectAll(t, c)
+}
+
 func testSchemaVisibility(t *testing.T, c *fastitest.Cluster) {
-	all := connectAll(t, c)
+	all := connectWhenSettled(t, c)
 	for i := range 6 {
 		a, b, third := all[i%3], all[(i+1)%3], all[(i+2)%3]
 		a.run("CREATE TABLE seen (k int PRIMARY KEY)")
@@ -44,7 +53,7 @@ func testSchemaVisibility(t *testing.T, c *fastitest.Cluster) {
 
 // testDeadlock runs two statements in opposite orders on two nodes. Exactly one must give way.
 func testDeadlock(t *testing.T, c *fastitest.Cluster, setup, first, second string) {
-	all := connectAll(t, c)
+	all := connectWhenSettled(t, c)
 	a, b := all[1], all[2]
 	a.run("%s", setup)
 	a.run("BEGIN; %s", first)
@@ -58,7 +67,7 @@ func testDeadlock(t *testing.T, c *fastitest.Cluster, setup, first, second strin
 }
 
 func testSchemaChangeWaits(t *testing.T, c *fastitest.Cluster) {
-	all := connectAll(t, c)
+	all := connectWhenSettled(t, c)
 	writer, changer, observer := all[0], all[1], all[2]
 	writer.run("CREATE TABLE w (k int)")
 	writer.run("BEGIN; INSERT INTO w VALUES (NULL)")
@@ -68,14 +77,23 @@ func testSchemaChangeWaits(t *testing.T, c *fastitest.Cluster) {
 	requireState(t, "23502", <-changed)
 }
 
+// awaitSuccessors waits until other nodes lead all groups. A statement waits only a few seconds for
+// an election, and a busy machine may need longer.
+func awaitSuccessors(t *testing.T, c *fastitest.Cluster, lost int) {
+	t.Helper()
+	sql := fmt.Sprintf("SELECT count(*)::text FROM fasti.groups WHERE leader IS NULL OR leader = %d", c.Nodes[lost].ID)
+	fastitest.AwaitValue(t, c.Nodes[(lost+1)%len(c.Nodes)].DSN(), sql, "0")
+}
+
 // A node that was declared dead while it was frozen has lost its row locks, so it must not commit.
 func testFrozenCoordinator(t *testing.T, c *fastitest.Cluster) {
-	all := connectAll(t, c)
+	all := connectWhenSettled(t, c)
 	at := (c.Manager(t) + 1) % len(all)
 	frozen, other := all[at], all[(at+1)%len(all)]
 	other.run("CREATE TABLE f (k int PRIMARY KEY, v int); INSERT INTO f VALUES (1, 0), (2, 0)")
 	frozen.run("BEGIN; SELECT * FROM f WHERE k = 1 FOR UPDATE; UPDATE f SET v = 100 WHERE k = 2")
 	require.NoError(t, c.Nodes[at].Signal(syscall.SIGSTOP))
+	awaitSuccessors(t, c, at)
 	_, err := other.try("UPDATE f SET v = 1 WHERE k = 1")
 	require.NoError(t, c.Nodes[at].Signal(syscall.SIGCONT))
 	require.NoError(t, err)
@@ -88,13 +106,14 @@ func testFrozenCoordinator(t *testing.T, c *fastitest.Cluster) {
 }
 
 func testKilledCoordinator(t *testing.T, c *fastitest.Cluster) {
-	all := connectAll(t, c)
+	all := connectWhenSettled(t, c)
 	at := (c.Manager(t) + 1) % len(all)
 	victim, other := all[at], all[(at+1)%len(all)]
 	victim.run("CREATE TABLE locked (k int)")
 	victim.run("CREATE TEMP TABLE scratch AS SELECT 1 k")
 	victim.run("BEGIN; LOCK TABLE locked; INSERT INTO locked VALUES (1); CREATE TABLE draft AS SELECT 1 k")
 	c.Nodes[at].Kill()
+	awaitSuccessors(t, c, at)
 	other.run("INSERT INTO locked VALUES (2)")
 	require.Equal(t, "2", other.run("SELECT k FROM locked"))
 	other.await("0", "SELECT count(*) FROM pg_class WHERE relname IN ('scratch', 'draft')")

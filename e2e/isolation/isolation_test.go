@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ var fullFlag = flag.Bool("full", false, "claim 100,000 jobs from 64 connections"
 func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // patience is how long a statement may take before it counts as waiting for another
-// connection: less than PostgreSQL's deadlock_timeout of one second.
+// connection.
 const patience = 700 * time.Millisecond
 
 // stallLimit replaces patience where the recorded transcript says that something must happen. A busy
@@ -39,6 +40,8 @@ const stallLimit = time.Minute
 // only their errors are shown. A step that does not end soon is said to wait, and its answer stands behind
 // the step that let it go on: a COMMIT or ROLLBACK, or "settle", which lets all come to
 // their end, or those that it names. The connections, tables and functions of a script are gone at its end.
+//
+// "deadlock b: UPDATE …" is a step that closes a cycle with all waiting connections; see closeCycle.
 //
 // "levels" plays its steps under READ COMMITTED and under REPEATABLE READ.
 //
@@ -114,6 +117,10 @@ func (s *stage) play(step string) {
 	}
 	name, sql, ok := strings.Cut(step, ": ")
 	require.True(s.t, ok, "no step: %q", step)
+	if name, ok := strings.CutPrefix(name, "deadlock "); ok {
+		s.closeCycle(name, sql)
+		return
+	}
 	p := s.player(name)
 	if name == "setup" {
 		if got := p.run(s.t.Context(), sql); strings.HasPrefix(got, "ERROR") {
@@ -126,7 +133,7 @@ func (s *stage) play(step string) {
 	if s.expects(name + ": waits\n") {
 		sent := time.Now()
 		s.awaitBlocked(p)
-		limit -= time.Since(sent) // the order of the deadlock checks depends on the pace of the steps
+		limit -= time.Since(sent)
 	}
 	if !s.hear(name, limit) {
 		fmt.Fprintf(&s.out, "%s: waits\n", name)
@@ -136,6 +143,44 @@ func (s *stage) play(step string) {
 	if strings.HasPrefix(sql, "COMMIT") || strings.HasPrefix(sql, "ROLLBACK") {
 		s.settle(patience)
 	}
+}
+
+// closeCycle runs a statement that causes a deadlock, and ends the transactions of all members of
+// the cycle. The victim is the member whose timer fires first, which depends on the machine's speed.
+// The transcript therefore lists the outcomes in alphabetical order, without names.
+func (s *stage) closeCycle(name, sql string) {
+	// The limit ends the wait if the server misses the deadlock.
+	ctx, cancel := context.WithTimeout(s.t.Context(), stallLimit)
+	defer cancel()
+	last := s.player(name)
+	go func() { last.answer <- last.run(ctx, sql) }()
+	s.waiting = append(s.waiting, name)
+	outcomes := make([]string, len(s.waiting))
+	var members sync.WaitGroup
+	for i, name := range s.waiting {
+		p := s.players[name]
+		members.Go(func() {
+			select {
+			case outcomes[i] = <-p.answer:
+			case <-ctx.Done():
+				return
+			}
+			if !strings.Contains(outcomes[i], "ERROR") {
+				outcomes[i] = p.run(ctx, "COMMIT")
+			}
+			// Advisory locks of a session outlast errors and commits. This fails in the victim's
+			// transaction block, whose locks the error alone must have released.
+			p.run(ctx, "SELECT pg_advisory_unlock_all()")
+		})
+	}
+	members.Wait()
+	require.NoError(s.t, ctx.Err(), "the deadlock was not resolved, after:\n%s", &s.out)
+	for _, name := range s.waiting {
+		s.players[name].run(ctx, "ROLLBACK")
+	}
+	s.waiting = nil
+	slices.Sort(outcomes)
+	fmt.Fprintf(&s.out, "deadlock: %s\n", strings.Join(outcomes, "; "))
 }
 
 // awaitBlocked returns when the player's statement waits for a lock or has ended. Otherwise the next
