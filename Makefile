@@ -11,9 +11,14 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: footprint prometheus test-binary test-race test-e2e
-help: ## list targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
+.PHONY: demo footprint prometheus test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
+help:
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Run and build
+
+demo: build ## start a node in memory with sample data, and say how to connect
+	@bin/fasti demo
 
 run: ## start a node on disk with defaults
 	$(GO) run ./cmd/fasti start --data $(DATA)
@@ -30,10 +35,12 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 	rm -rf dist
 	GO=$(GO) FASTI_BINARY= bash cmd/fasti/deploy/dist.sh dist $(PLATFORMS)
 
+##@ Test and lint (PKG=./kv/... selects packages)
+
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
-CHECKS = lint test test-console test-binary test-race test-e2e test-short
+CHECKS = lint test test-console test-binary test-units test-race test-e2e test-rest test-deferred test-oracle test-short
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -50,26 +57,57 @@ GOTEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebbl
 LONGEST = %/e2e/recovery %/e2e/cluster %/e2e/logictest %/e2e/isolation %/kv/txn %/kv/sim %/e2e/clients %/kv/replica %/meta/etcd
 longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),$1)
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
-# These suites are clients of separate server processes, so the race detector would see only the tests' own code.
-# e2e/clients is not among them, because it also embeds a node.
-E2E = $(addprefix %/e2e/,backup bench cluster databases differential ingest install isolation layering logictest manual recovery rollup roundtrip)
+# The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
+E2E = github.com/dejaq/fasti/e2e/%
+UNITS = $(filter-out $(E2E),$(PACKAGES))
+# make test lists here the end-to-end tests that it leaves to make test-rest; see fastitest.Need.
+DEFERRED = bin/test/deferred
+# packages_with returns patterns for the packages outside e2e whose tests contain a text.
+packages_with = $(addprefix %/,$(shell grep -rl --include='*_test.go' '$1' meta kv sql planner executor server cmd | sed 's,/[^/]*$$,,'))
+ORACLES = $(filter $(call packages_with,FASTI_PG),$(PACKAGES))
 
-# Tests that the race detector makes ten times as long run in full without it, and so do those that count memory.
-SLOW = ^TestCancelWithin|^TestPickSeriesFromParts$$|$(MODELS)
+# These tests measure how soon a statement stops, so they run after the others.
+TIMED = TestCancelWithin
+# Tests that the race detector makes ten times as long run in full only without it.
+SLOW = ^$(TIMED)|^TestPickSeriesFromParts$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
 # The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
-test: deps test-binary ## every test, with the race detector; installs psql, PostgreSQL 15, Python drivers, Node.js and Chromium when missing
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-e2e $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
-	$(GOTEST) -run 'Alloc|$(SLOW)' ./executor/... ./kv/txn
+test: test-binary ## every test that needs only Go; installs nothing
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-units test-e2e
+	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
-test-race: test-binary
-	@set -- $(filter-out $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
-	$(GOTEST_RACE) ./kv/txn -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
+	@echo 'make test-all installs the programs that are missing, with apt-get (as root) and npm; e2e/deps.sh lists them.'
+	@$(MAKE) --no-print-directory deps
+	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory test-rest
+
+test-rest: deps test-binary ## the second half of test-all, after make test
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
+
+test-units:
+	@set -- $(UNITS); [ $$# = 0 ] || $(GOTEST) -p 2 -skip '^$(TIMED)' "$$@"
 
 test-e2e: test-binary
-	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -p 2 "$$@"
+	@: >$(DEFERRED)
+	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 2 "$$@"
+
+test-race: test-binary
+	@set -- $(UNITS); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
+	@set -- $(filter %/kv/txn,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+
+# e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
+test-deferred: test-binary
+	@[ -f $(DEFERRED) ] || { echo 'run make test first, which lists the tests that it leaves out' >&2; exit 1; }
+	@PATH="$$PATH:/usr/sbin"; status=0; for p in $$(cut -d ' ' -f 1 $(DEFERRED) | sort -u); do \
+	  tests="^($$(sed -n "s,^$$p ,,p" $(DEFERRED) | sort -u | paste -s -d '|' -))\$$"; \
+	  if [ $$p = ./e2e/clients ]; then $(GOTEST_RACE) $$p -run "$$tests"; else $(GOTEST) $$p -run "$$tests"; fi || status=1; \
+	done; exit $$status
+
+test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 15
+	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
 # The server of the end-to-end suites, built once for all of them.
 test-binary:
@@ -80,10 +118,10 @@ test-binary:
 SHORT = $(filter-out %/kv/sim,$(shell $(GO) list ./meta/... ./kv/... ./sql/... ./planner/... ./executor/... ./server/...)) \
 	./e2e/layering ./e2e/logictest ./e2e/manual
 
-test-short: deps test-binary ## the quick tests, without the race detector, for use while working
-	@$(GOTEST) -short -p 4 -skip '$(SLOW)|^TestCrash$$' $(call longest_first,$(SHORT))
+test-short: test-binary ## the quick tests, without the race detector, for use while working
+	@TEST_DEFERRED=/dev/null $(GOTEST) -short -p 4 -skip '$(SLOW)|^TestCrash$$' $(call longest_first,$(SHORT))
 
-check: lint test ## what a push needs
+check: lint test-all ## what a push needs
 
 lint: ## formatting, go vet and staticcheck on all code, golangci-lint on new code
 	@unformatted=$$($(GO) tool gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
@@ -128,6 +166,8 @@ test-console: deps test-binary ## the web console's tests, in headless Chromium
 fmt: ## format
 	$(GO) tool gofumpt -w .
 
+##@ Longer tests
+
 # Without a limit, the fuzzer can spend all of FUZZTIME on shortening its first new input.
 fuzz: ## each fuzz target for FUZZTIME
 	@for p in $$($(GO) list $(PKG)); do \
@@ -169,6 +209,8 @@ rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their que
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk
 	$(GO) test ./e2e/recovery -run Soak -soak $(LENGTH) -count 1 -v -timeout 24h
 
+##@ Compare SQL with PostgreSQL
+
 slt: ## the sqllogictest files against a real server
 	$(GO) test ./e2e/logictest -count 1
 
@@ -181,6 +223,14 @@ large-restore: deps ## restore and overwrite 10,000 connected tables
 
 slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest files
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
+
+sql-cluster: deps ## the logic, isolation and differential tests on three data nodes and a gateway, with pushdown on and off
+	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential -p 1 -count 1 -timeout 60m || exit 1; done
+
+differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
+	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)
+
+##@ Benchmarks
 
 bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=path of the full csv.gz), and the package benchmarks
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 45m
@@ -221,12 +271,6 @@ bench-slices: deps ## the part of bench that shows cost against slices: one row 
 
 scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency on three nodes
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'TestScale|TestReplicationCost' -scale -v -count 1 -timeout 30m
-
-sql-cluster: deps ## the logic, isolation and differential tests on three data nodes and a gateway, with pushdown on and off
-	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential -p 1 -count 1 -timeout 60m || exit 1; done
-
-differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
-	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)
 
 deps:
 	@bash e2e/deps.sh

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Installs what the tests need besides Go, when it is missing: psql, PostgreSQL 15
+# Installs what make test-all needs besides Go, when it is missing: psql, PostgreSQL 15
 # as the oracle, Python drivers and Django, postgres_exporter, Node.js and Chromium for the web console,
 # and a C compiler for the race detector (Debian or Ubuntu).
 set -euo pipefail
 # The S3 server of e2e/backup. Debian's rclone is too old to have "serve s3".
 tools=$(cd "$(dirname "$0")/.." && pwd)/bin/tools
 if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *--auth-key* ]]; then
+  echo "Installing rclone into $tools."
   if command -v micromamba >/dev/null; then
     micromamba create -q -y -p "$tools" -c conda-forge rclone
   else
@@ -24,12 +25,14 @@ command -v gcc >/dev/null || want+=(gcc libc6-dev)
 # The sandboxes of e2e/install.
 command -v ip >/dev/null || [ -x /usr/sbin/ip ] || want+=(iproute2)
 command -v curl >/dev/null || want+=(curl)
+command -v adduser >/dev/null || [ -x /usr/sbin/adduser ] || want+=(adduser)
 # These packages would start a service, so only their programs are installed.
 unpack=()
 command -v prometheus-postgres-exporter >/dev/null || unpack+=(prometheus-postgres-exporter)
 [ $((${#want[@]} + ${#unpack[@]})) -eq 0 ] && exit 0
 command -v apt-get >/dev/null || { echo "please install: ${want[*]} ${unpack[*]}" >&2; exit 1; }
 sudo=(); [ "$(id -u)" = 0 ] || sudo=(sudo)
+echo "Installing with apt-get, as root: ${want[*]} ${unpack[*]}"
 export DEBIAN_FRONTEND=noninteractive
 "${sudo[@]}" apt-get update -q
 [ ${#want[@]} -eq 0 ] || "${sudo[@]}" apt-get install -q -y --no-install-recommends "${want[@]}"

@@ -219,14 +219,14 @@ func transferUntilError(ctx context.Context, dsn string, count *atomic.Int64) {
 func TestS3(t *testing.T) {
 	rclone, err := exec.LookPath("../../bin/tools/bin/rclone")
 	if err != nil {
-		rclone, err = exec.LookPath("rclone")
+		rclone = "rclone"
 	}
-	require.NoError(t, err, "make deps installs rclone")
+	fastitest.Need(t, rclone)
 	root, address := t.TempDir(), fastitest.FreeAddress(t)
 	require.NoError(t, os.Mkdir(filepath.Join(root, "bucket"), 0o700))
 	s3 := exec.CommandContext(t.Context(), rclone, "serve", "s3", root, "--addr", address, "--auth-key", "key,secret",
 		"--config", "", "--cache-dir", t.TempDir())
-	s3.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	s3.SysProcAttr = fastitest.EndWithParent(syscall.SIGKILL)
 	require.NoError(t, s3.Start())
 	t.Cleanup(func() { _ = s3.Wait() })
 	require.Eventually(t, func() bool {

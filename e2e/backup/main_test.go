@@ -1,12 +1,13 @@
 package backup
 
 import (
-	"os/exec"
+	"bytes"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -18,19 +19,41 @@ func startNode(t *testing.T, args ...string) (dsn string) {
 	return fastitest.Start(t, append(args, "--memory")...).DSN()
 }
 
-// psql runs statements, and returns their rows.
+// psql runs statements, and returns their rows as psql -At prints them. Only backslash commands need
+// the real psql, so that most tests run without it.
 func psql(t *testing.T, dsn string, statements ...string) string {
 	t.Helper()
+	if !slices.ContainsFunc(statements, func(s string) bool { return strings.HasPrefix(s, `\`) }) {
+		return runStatements(t, dsn, statements)
+	}
 	args := []string{"-XqAt", "-v", "ON_ERROR_STOP=1", dsn}
 	for _, s := range statements {
 		args = append(args, "-c", s)
 	}
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "psql", args...)
+	cmd := fastitest.Command(t, "psql", args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	require.NoError(t, err, stderr.String())
 	return strings.TrimSpace(string(out))
+}
+
+func runStatements(t *testing.T, dsn string, statements []string) string {
+	t.Helper()
+	conn, err := pgconn.Connect(t.Context(), dsn)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close(t.Context()) }()
+	var lines []string
+	for _, sql := range statements {
+		results, err := conn.Exec(t.Context(), sql).ReadAll()
+		require.NoError(t, err, "%.200s", sql)
+		for _, result := range results {
+			for _, row := range result.Rows {
+				lines = append(lines, string(bytes.Join(row, []byte("|"))))
+			}
+		}
+	}
+	return strings.TrimSpace(strings.Join(lines, "\n"))
 }
 
 // succeeds runs a command of fasti, and returns its output.
@@ -68,7 +91,7 @@ func restoreArgs(dsn, place string, args ...string) []string {
 // leaves out.
 func contents(t *testing.T, dsn string) []string {
 	t.Helper()
-	dump, err := exec.CommandContext(t.Context(), "pg_dump", dsn).CombinedOutput()
+	dump, err := fastitest.Command(t, "pg_dump", dsn).CombinedOutput()
 	require.NoError(t, err, "%s", dump)
 	more := psql(t, dsn, "TABLE spending", "TABLE peak", "TABLE hourly", "TABLE daily", "TABLE shop.customers", "SHOW timezone",
 		"SELECT rolname, rolsuper, rolcanlogin, rolconnlimit, rolconfig FROM pg_roles",

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -70,6 +69,7 @@ func newSystem(t *testing.T, name, dsn string) *system {
 // start starts both systems: Fasti as a process with its data on disk, and PostgreSQL. Clients
 // come to both by a Unix socket.
 func start(t *testing.T) (*fastitest.Server, string, []*system) {
+	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	data, socket := t.TempDir(), t.TempDir()
 	server := fastitest.Start(t, "--data", data, "--socket", socket)
 	_, port, err := net.SplitHostPort(server.SQL)
@@ -84,7 +84,7 @@ func (s *system) load(t *testing.T, table, columns, file string) time.Duration {
 	t.Helper()
 	s.exec(t, "CREATE TABLE "+table+" "+columns)
 	start := time.Now()
-	out, err := exec.CommandContext(t.Context(), "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", s.dsn,
+	out, err := fastitest.Command(t, "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", s.dsn,
 		"-c", fmt.Sprintf(`\copy %s from '%s' with (format csv, header true)`, table, file)).CombinedOutput()
 	took := time.Since(start)
 	require.NoError(t, err, "%s: %s", s.name, out)

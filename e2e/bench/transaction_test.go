@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // accounts is how many accounts each connection of TestTransactions has for itself.
@@ -126,7 +126,7 @@ func TestTPCB(t *testing.T) {
 	}
 	for _, s := range systems {
 		pgbench := func(args ...string) string {
-			out, err := exec.CommandContext(t.Context(), "pgbench", append(args, s.dsn)...).CombinedOutput()
+			out, err := fastitest.Command(t, "pgbench", append(args, s.dsn)...).CombinedOutput()
 			require.NoError(t, err, "%s: %s", s.name, out)
 			return string(out)
 		}
@@ -179,7 +179,7 @@ func (s *system) latencies(t *testing.T, f func(ctx context.Context, c *pgx.Conn
 		})
 		measure(&inPlace, func() error {
 			_, err := file.WriteAt(log[:300], int64(n*300%(len(log)-300)))
-			return errors.Join(err, syscall.Fdatasync(int(file.Fd())))
+			return errors.Join(err, syncData(file))
 		})
 		measure(&committed, run)
 		tx, err := c.Begin(t.Context())

@@ -38,6 +38,7 @@ func TestApplications(t *testing.T) {
 		{"django", "django", []string{"/usr/bin/python3", "-B", "-m", "django", "test", "--noinput", "--settings", "settings"}, `Ran 6 tests .*\s+OK\n`},
 	} {
 		t.Run(app.name, func(t *testing.T) {
+			fastitest.Need(t, app.command[0])
 			server, err := pgconn.ParseConfig(startForApplication(t))
 			require.NoError(t, err)
 			// A program that misses a job or a notification would wait for ever.

@@ -26,7 +26,7 @@ import (
 // psql runs a script and returns stdout and stderr as one.
 func psql(t *testing.T, s *fastitest.Server, script string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command("psql", append([]string{"-X", "-q", "-A", "-t", s.DSN()}, args...)...)
+	cmd := fastitest.Command(t, "psql", append([]string{"-X", "-q", "-A", "-t", s.DSN()}, args...)...)
 	cmd.Stdin = strings.NewReader(script)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -89,7 +89,7 @@ func TestPsql(t *testing.T) {
 func TestPgbench(t *testing.T) {
 	s := fastitest.Start(t, "--memory")
 	for _, args := range []string{"-i -s 1", "-n -c 4 -t 20", "-n -c 4 -t 20 -M prepared -N", "-n -c 2 -t 20 -S"} {
-		out, err := exec.Command("/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
+		out, err := fastitest.Command(t, "/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
 	require.Equal(t, "160|t|t", psql(t, s, `SELECT count(*), sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts),

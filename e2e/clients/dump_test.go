@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -110,7 +109,7 @@ func TestDumpRollups(t *testing.T) {
 	ask(first, "SELECT drop_chunks('raw', older_than => '2026-01-04Z'::timestamptz)")
 	require.Equal(t, "217\n", ask(first, "SELECT count(*) FROM raw"))
 	whole := dump(t, first)
-	require.Error(t, exec.Command("pg_dump", "--inserts", first).Run(), "it cannot carry the frozen rows")
+	require.Error(t, fastitest.Command(t, "pg_dump", "--inserts", first).Run(), "it cannot carry the frozen rows")
 
 	second := fastitest.Start(t, "--memory").DSN()
 	for _, script := range []string{whole, "BEGIN;" + whole + "COMMIT;"} {
@@ -131,7 +130,7 @@ func TestDumpRollups(t *testing.T) {
 		{"NONE", "public\tdaily\t0\t86399999999\t{2001-01-01Z,1}", "outside its frozen range"},
 		{"stranger", "public\tdaily\t0\t86399999999\t{2000-01-01Z,1}", "must be owner"},
 	} {
-		psql := exec.Command("psql", "-X", "-c", "SET ROLE "+c.role, "-c", "COPY pg_catalog.fasti_frozen_rows FROM STDIN", second)
+		psql := fastitest.Command(t, "psql", "-X", "-c", "SET ROLE "+c.role, "-c", "COPY pg_catalog.fasti_frozen_rows FROM STDIN", second)
 		psql.Stdin = strings.NewReader(c.row + "\n")
 		out, err := psql.CombinedOutput()
 		require.Error(t, err)
@@ -148,7 +147,7 @@ func restore(t *testing.T, dsn, script string) {
 
 // printed returns what a program prints, which must end well.
 func printed(t *testing.T, input, name string, args ...string) string {
-	cmd := exec.Command(name, args...)
+	cmd := fastitest.Command(t, name, args...)
 	var stdout, stderr strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
 	require.NoError(t, cmd.Run(), "%s: %s", name, &stderr)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -187,7 +186,7 @@ func TestUnusualPasswords(t *testing.T) {
 		user := fmt.Sprint("u", i)
 		_, err := admin.Exec(t.Context(), fmt.Sprintf("CREATE USER %s PASSWORD '%s'", user, password))
 		require.NoError(t, err)
-		cmd := exec.CommandContext(t.Context(), "psql", "-XAtw", "-c", "SELECT current_user", strings.Replace(s.DSN(), "postgres@", user+"@", 1))
+		cmd := fastitest.Command(t, "psql", "-XAtw", "-c", "SELECT current_user", strings.Replace(s.DSN(), "postgres@", user+"@", 1))
 		cmd.Env = append(os.Environ(), "PGPASSWORD="+password)
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%+q: %s", password, out)

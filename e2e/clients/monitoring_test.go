@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -143,7 +142,7 @@ func TestPostgresExporter(t *testing.T) {
 	s := fastitest.Start(t, "--memory")
 	answers(t, s, "CREATE ROLE exporter LOGIN IN ROLE pg_monitor; CREATE TABLE t AS SELECT generate_series(1, 7) AS n")
 	address := fastitest.FreeAddress(t)
-	exporter := exec.CommandContext(t.Context(), "prometheus-postgres-exporter", "--web.listen-address", address)
+	exporter := fastitest.Command(t, "prometheus-postgres-exporter", "--web.listen-address", address)
 	exporter.Env = append(os.Environ(), "DATA_SOURCE_NAME=postgresql://exporter@"+s.SQL+"/fasti?sslmode=disable")
 	var log bytes.Buffer
 	exporter.Stderr = &log

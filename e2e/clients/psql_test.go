@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -55,7 +54,7 @@ func backslash(t *testing.T, dsn string, all []*scenario) [][]string {
 	for _, s := range all {
 		script.WriteString(strings.Join(s.input, "\n") + "\n\\echo '" + mark + "'\n\\warn '" + mark + "'\n")
 	}
-	cmd := exec.Command("psql", "-X", "-q", dsn)
+	cmd := fastitest.Command(t, "psql", "-X", "-q", dsn)
 	var stdout, stderr strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(script.String()), &stdout, &stderr
 	require.NoError(t, cmd.Run(), "%s", &stderr)

@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +18,7 @@ func TestPythonDrivers(t *testing.T) {
 	for _, driver := range []string{"asyncpg", "psycopg"} {
 		t.Run(driver, func(t *testing.T) {
 			// Debian's packages are for this interpreter, not for another one on the PATH.
-			out, err := exec.CommandContext(t.Context(), "/usr/bin/python3", "testdata/use_"+driver+".py", start(t)).CombinedOutput()
+			out, err := fastitest.Command(t, "/usr/bin/python3", "testdata/use_"+driver+".py", start(t)).CombinedOutput()
 			require.NoError(t, err, "%s\n(bash e2e/deps.sh installs the drivers)", out)
 			require.Equal(t, "ok\n", string(out))
 		})

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
 )
@@ -24,6 +25,7 @@ import (
 // Close fails when something of a statement is left: an iterator, a snapshot.
 func startNode(t *testing.T) *node.Node {
 	t.Helper()
+	fastitest.RepeatWithRace(t)
 	c := config.Default()
 	c.Memory, c.SQL, c.HTTP, c.RPC, c.Cache = true, "127.0.0.1:0", "", "", 64<<20
 	n, err := node.Start(t.Context(), node.Options{Config: c})

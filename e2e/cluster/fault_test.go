@@ -113,8 +113,10 @@ func inNetworkNamespace(t *testing.T, address string) bool {
 		}
 		return true
 	}
+	fastitest.NeedLinux(t)
+	fastitest.Need(t, "unshare", "ip")
 	if err := exec.Command("unshare", "--map-root-user", "--net", "ip", "link").Run(); err != nil {
-		t.Skipf("the test needs unshare, ip and the right to create a network namespace: %v", err)
+		t.Skipf("the test needs the right to create a network namespace: %v", err)
 	}
 	binary, err := fastitest.Binary()
 	require.NoError(t, err)

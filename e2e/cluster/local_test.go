@@ -24,7 +24,7 @@ func TestLocalCluster(t *testing.T) {
 	script := exec.CommandContext(t.Context(), "bash", "../local-cluster.sh", bin, dir)
 	script.Env = append(os.Environ(), fmt.Sprint("SQL_PORT=", port), fmt.Sprint("HTTP_PORT=", port+5), fmt.Sprint("RPC_PORT=", port+10))
 	script.Cancel = func() error { return script.Process.Signal(syscall.SIGTERM) } // so that it stops its nodes
-	script.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	script.SysProcAttr = fastitest.EndWithParent(syscall.SIGTERM)
 	script.Stderr = t.Output()
 	stdout, err := script.StdoutPipe()
 	require.NoError(t, err)

@@ -2,7 +2,6 @@ package databases
 
 import (
 	"context"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -72,7 +71,7 @@ func refused(t *testing.T, s *fastitest.Server, user, database, code string) {
 func tool(t *testing.T, s *fastitest.Server, input, name string, args ...string) (stdout, stderr string) {
 	t.Helper()
 	host, port, _ := strings.Cut(s.SQL, ":")
-	cmd := exec.CommandContext(t.Context(), name, append([]string{"-h", host, "-p", port, "-U", "postgres"}, args...)...)
+	cmd := fastitest.Command(t, name, append([]string{"-h", host, "-p", port, "-U", "postgres"}, args...)...)
 	var out, errs strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
 	require.NoError(t, cmd.Run(), "%s: %s", name, &errs)

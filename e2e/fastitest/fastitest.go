@@ -130,7 +130,7 @@ func Launch(t testing.TB, args ...string) *Server {
 	s.cmd.Stderr = s.log
 	// A server in memory that is killed leaves its files for metadata behind.
 	s.cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	s.cmd.SysProcAttr = EndWithParent(syscall.SIGKILL)
 	stdout, err := s.cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, s.cmd.Start())
@@ -243,6 +243,7 @@ func (s *Server) Stop(t testing.TB) {
 // MaxRSS returns the process's peak resident memory in bytes.
 func (s *Server) MaxRSS(t testing.TB) int64 {
 	t.Helper()
+	NeedLinux(t)
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
 	require.NoError(t, err)
 	for _, line := range strings.Split(string(status), "\n") {

@@ -25,24 +25,14 @@ var portsTried atomic.Int64
 // test ends. A server can therefore start there later, or be restarted there, without losing the
 // port to another process. The server must set SO_REUSEADDR, as all Go programs do.
 //
-// With TEST_PORTS, the address is the next free one of that range, and is not reserved.
+// With TEST_PORTS, the address is the next free one of that range, and is not reserved. Only Linux
+// can reserve a port.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	if os.Getenv(portsVariable) != "" {
 		return loopback(FreePorts(t, 1))
 	}
-	// The reservation is a socket that is bound but does not listen. Linux gives its port neither to
-	// a listener on port 0 nor to an outgoing connection, and refuses connections to it.
-	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = syscall.Close(socket) })
-	require.NoError(t, syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
-	require.NoError(t, syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	name, err := syscall.Getsockname(socket)
-	require.NoError(t, err)
-	bound, ok := name.(*syscall.SockaddrInet4)
-	require.True(t, ok)
-	return loopback(bound.Port)
+	return reserveAddress(t)
 }
 
 // FreePorts returns the first of n consecutive loopback ports that nobody listens on. They are not

@@ -11,6 +11,7 @@ import (
 // A reserved port behaves like a free one for its server and for clients, but the kernel does not
 // hand it out again, not even after its server has stopped.
 func TestFreeAddressStaysReserved(t *testing.T) {
+	NeedLinux(t)
 	t.Setenv(portsVariable, "")
 	// Without reservations, so many random ports would almost certainly include a repetition.
 	seen := map[string]bool{}

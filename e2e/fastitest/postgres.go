@@ -29,11 +29,11 @@ func PostgresProgram(name string) string { return postgresBin + name }
 // postgres then.
 func StartPostgres(t testing.TB) (dsn string) {
 	t.Helper()
-	require.FileExists(t, postgresBin+"postgres", "bash e2e/deps.sh installs it")
+	Need(t, postgresBin+"postgres")
 	dir, err := os.MkdirTemp("", "fasti-pg-")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	attr := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
+	attr := EndWithParent(syscall.SIGQUIT)
 	if os.Geteuid() == 0 {
 		u, err := user.Lookup("postgres")
 		require.NoError(t, err)

@@ -48,7 +48,7 @@ func TestPrometheus(t *testing.T) {
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, prometheusConfig, web, target), 0o600))
 	sender := exec.CommandContext(t.Context(), *prometheus, "--config.file", config, "--web.listen-address", web,
 		"--storage.tsdb.path", filepath.Join(dir, "tsdb"), "--log.level", "error")
-	sender.Stderr, sender.SysProcAttr = t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	sender.Stderr, sender.SysProcAttr = t.Output(), fastitest.EndWithParent(syscall.SIGKILL)
 	require.NoError(t, sender.Start())
 	t.Cleanup(func() { _ = sender.Wait() })
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 const unitPath = "/usr/lib/systemd/system/fasti.service"
@@ -17,7 +19,7 @@ const unitPath = "/usr/lib/systemd/system/fasti.service"
 // TestRelease runs the script of make dist on the test binary, and uses what it builds.
 func TestRelease(t *testing.T) {
 	t.Parallel()
-	skipWithout(t, "dpkg-deb")
+	fastitest.Need(t, "dpkg-deb")
 	dist, unpacked := t.TempDir(), t.TempDir()
 	runIn(t, root, "env", "FASTI_BINARY="+binary(t), "COMPRESSION=1", "bash", "cmd/fasti/deploy/dist.sh", dist, "linux/"+runtime.GOARCH)
 	require.Equal(t, 2, strings.Count(runIn(t, dist, "sha256sum", "--check", "SHA256SUMS"), ": OK"))
@@ -29,7 +31,7 @@ func TestRelease(t *testing.T) {
 	}
 
 	t.Run("Debian", func(t *testing.T) {
-		skipWithout(t, "adduser", "deb-systemd-helper")
+		fastitest.Need(t, "adduser", "deb-systemd-helper")
 		s := newSandbox(t)
 		later := t.TempDir()
 		runIn(t, deploy, "env", "COMPRESSION=0", "bash", "debian/build.sh", unpacked, "999", runtime.GOARCH, later)

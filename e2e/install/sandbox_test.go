@@ -51,7 +51,7 @@ type sandbox struct {
 
 func newSandbox(t *testing.T) *sandbox {
 	t.Helper()
-	skipWithout(t, "unshare", "nsenter", "setpriv", "ip", "curl", "psql")
+	fastitest.Need(t, "unshare", "nsenter", "setpriv", "ip", "curl", "psql")
 	for _, path := range []string{"/var/lib/fasti", "/etc/fasti"} {
 		if _, err := os.Lstat(path); err == nil {
 			t.Skipf("this machine has a real installation in %s, which the sandbox would see", path)
@@ -74,15 +74,6 @@ func newSandbox(t *testing.T) *sandbox {
 		require.NoError(t, holder.Wait())
 	})
 	return &sandbox{t, strconv.Itoa(holder.Process.Pid), []string{"PATH=/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}}
-}
-
-func skipWithout(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
 }
 
 func (s *sandbox) command(args ...string) *exec.Cmd {

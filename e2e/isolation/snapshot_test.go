@@ -3,7 +3,6 @@ package isolation
 import (
 	"context"
 	"fmt"
-	osexec "os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // TestSharedSnapshots covers exported snapshots and pg_current_snapshot, on one node and across nodes.
@@ -52,10 +53,10 @@ func testParallelDump(t *testing.T, dsn func() string) {
 	for _, table := range []string{"one", "two", "three"} {
 		require.Equal(t, "SELECT 100", run("CREATE TABLE dumped_%s AS SELECT g, g::text::xid8 AS tx FROM generate_series(1, 100) g", table))
 	}
-	out, err := osexec.CommandContext(t.Context(), "pg_dump", "-Fd", "-j", "2", "-t", "dumped_*", "-f", dir, dsn()).CombinedOutput()
+	out, err := fastitest.Command(t, "pg_dump", "-Fd", "-j", "2", "-t", "dumped_*", "-f", dir, dsn()).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	run("DROP TABLE dumped_one, dumped_two, dumped_three")
-	out, err = osexec.CommandContext(t.Context(), "pg_restore", "-j", "2", "-d", dsn(), dir).CombinedOutput()
+	out, err = fastitest.Command(t, "pg_restore", "-j", "2", "-d", dsn(), dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, "(100, 100)", run("SELECT count(*), max(tx) FROM dumped_one NATURAL JOIN dumped_two NATURAL JOIN dumped_three"))
 }

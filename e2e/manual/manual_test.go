@@ -4,7 +4,6 @@ import (
 	"flag"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,6 +35,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestExamples runs the SQL examples of each page with psql and compares their output.
 func TestExamples(t *testing.T) {
+	fastitest.Need(t, "psql")
 	for _, page := range pages(t) {
 		text := read(t, page)
 		examples := example.FindAllStringSubmatchIndex(text, -1)
@@ -68,7 +68,7 @@ func TestExamples(t *testing.T) {
 // psql runs a script and returns what it prints. An SQL error fails the test unless mayFail is set.
 func psql(t *testing.T, server *fastitest.Server, script string, mayFail bool) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "psql", "--no-psqlrc", "--quiet", "--pset=footer=off", server.DSN())
+	cmd := fastitest.Command(t, "psql", "--no-psqlrc", "--quiet", "--pset=footer=off", server.DSN())
 	if !mayFail {
 		cmd.Args = append(cmd.Args, "--set=ON_ERROR_STOP=1")
 	}

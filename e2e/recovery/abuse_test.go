@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -127,7 +126,7 @@ func TestMalformedCSV(t *testing.T) {
 		{"2001-01-01,1,abcd\n", `22001: value too long for type character varying(3)`, `COPY e, line 1, column s: "abcd"`},
 		{"2001-01-01,1,\"a\n", `22P04: unterminated CSV quoted field`, `COPY e, line 1: "2001-01-01,1,"a`},
 	} {
-		cmd := exec.Command("psql", "-X", "-q", "-v", "VERBOSITY=verbose", "-v", "SHOW_CONTEXT=always", s.DSN(), "-c", `\copy e from stdin with (format csv)`)
+		cmd := fastitest.Command(t, "psql", "-X", "-q", "-v", "VERBOSITY=verbose", "-v", "SHOW_CONTEXT=always", s.DSN(), "-c", `\copy e from stdin with (format csv)`)
 		cmd.Stdin = strings.NewReader(tc.rows)
 		out, err := cmd.CombinedOutput()
 		require.Error(t, err, tc.rows)

@@ -1,14 +1,13 @@
+//go:build linux
+
 package recovery
 
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -142,16 +141,6 @@ func TestFullDiskOfAnother(t *testing.T) {
 	require.Empty(t, code("DELETE FROM k"))
 	hog.release()
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "" }, 30*time.Second, 10*time.Millisecond)
-}
-
-func health(t *testing.T, s *fastitest.Server) string {
-	r, err := http.Get(fmt.Sprintf("http://%s/healthz", s.HTTP))
-	require.NoError(t, err)
-	defer func() { _ = r.Body.Close() }()
-	var b strings.Builder
-	_, err = io.Copy(&b, r.Body)
-	require.NoError(t, err)
-	return b.String()
 }
 
 // hog is a file that takes the space of a disk.

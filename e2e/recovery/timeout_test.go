@@ -18,6 +18,7 @@ import (
 // that the server takes from then on, since others use the machine too; the best of some runs,
 // since its own background work does.
 func TestStatementTimeout(t *testing.T) {
+	fastitest.NeedLinux(t) // for Server.CPU
 	s := fastitest.Start(t, "--memory")
 	c := s.Connect(t)
 	exec := func(sql string) error {

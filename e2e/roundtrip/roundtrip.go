@@ -37,6 +37,9 @@ const (
 // Each problem begins with "original: ", "backup: " or "pg_dump: ".
 func Check(t testing.TB, dsn string, options Options) (problems []string) {
 	t.Helper()
+	if !options.SkipDump {
+		fastitest.Need(t, fastitest.PostgresProgram("pg_dumpall"), fastitest.PostgresProgram("psql"))
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	original, err := readFacts(ctx, dsn, options)

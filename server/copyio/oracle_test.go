@@ -65,4 +65,6 @@ func TestOracle(t *testing.T) {
 		require.NoError(t, enc.Encode(g))
 	}
 	require.NoError(t, os.WriteFile("testdata/postgres.jsonl", out.Bytes(), 0o644))
+	isUnchanged := bytes.Equal(old, out.Bytes())
+	require.True(t, isUnchanged, "PostgreSQL's answers differ from the recorded ones; git diff shows how")
 }

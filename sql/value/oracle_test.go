@@ -74,4 +74,6 @@ func TestOracle(t *testing.T) {
 		out.WriteString(strings.Join(append(f[:3], text[1:len(text)-1]), "\t") + "\n")
 	}
 	require.NoError(t, os.WriteFile("testdata/postgres.txt", out.Bytes(), 0o644))
+	isUnchanged := bytes.Equal(old, out.Bytes())
+	require.True(t, isUnchanged, "PostgreSQL's answers differ from the recorded ones; git diff shows how")
 }
