@@ -46,7 +46,7 @@ func (b *binder) ownJob(c *Call) (policy.Job, error) {
 }
 
 func (*binder) addJob(*Call) (*bound.Statement, error) {
-	return nil, sqlerr.NotSupported("add_job").WithDetail("Fasti has no user-defined functions or procedures.").
+	return nil, sqlerr.NotSupported("add_job").WithDetail("The scheduler runs only the built-in policies.").
 		WithHint("Use a policy function such as add_retention_policy, or run the statement from an external scheduler.")
 }
 

@@ -16,7 +16,7 @@ var builtIn = map[string]string{
 	syscat.StatementsExtension: "The view pg_stat_statements is built into Fasti.",
 
 	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
-	"plpgsql":     "Fasti does not support user-defined functions.",
+	"plpgsql":     "PL/pgSQL is built into Fasti.",
 	"timescaledb": "Hypertables, time_bucket() and most of its other functions are built into Fasti.",
 	"uuid-ossp":   "Its function uuid_generate_v4() is built into Fasti.",
 }
