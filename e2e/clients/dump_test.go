@@ -161,3 +161,15 @@ func lines(dump string) []string {
 	slices.Sort(all)
 	return all
 }
+
+// TestDumpRollupWithoutHistory: a restored continuous aggregate does not inherit a gc_ttl that its
+// source got later.
+func TestDumpRollupWithoutHistory(t *testing.T) {
+	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	restore(t, first, `
+		CREATE TABLE ticks (ts timestamptz);
+		CREATE MATERIALIZED VIEW counted WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(*) FROM ticks GROUP BY 1;
+		ALTER TABLE ticks SET (gc_ttl = '1 hour');`)
+	restore(t, second, dump(t, first))
+	require.Equal(t, lines(dump(t, first)), lines(dump(t, second)))
+}

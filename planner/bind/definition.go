@@ -114,6 +114,9 @@ func (b *Binder) ColumnCollation(id int) string { return b.collations[id] }
 // WhyNotUpdatable returns why rows cannot be written through the view o, or "" if they can.
 func WhyNotUpdatable(view *catalog.View, o *schema.Object) string {
 	_, no := throughView(view, o)
+	if no.view != o {
+		return "" // A view below o may yet be replaced, or get a trigger.
+	}
 	return no.reason
 }
 

@@ -39,9 +39,16 @@ type refusal struct {
 	reason string
 }
 
-// throughView returns a view as something to write through, else nil and a refusal.
-func throughView(view *catalog.View, o *schema.Object) (*through, refusal) {
+// readsItself is the reason for a view that CREATE OR REPLACE has made part of a cycle.
+const readsItself = "Views that read themselves are not automatically updatable."
+
+// throughView returns a view as something to write through, else nil and a refusal. above lists the
+// views that have led to o.
+func throughView(view *catalog.View, o *schema.Object, above ...schema.ObjectID) (*through, refusal) {
 	no := func(reason string) (*through, refusal) { return nil, refusal{o, reason} }
+	if slices.Contains(above, o.ID) {
+		return no(readsItself)
+	}
 	list, err := parse.Parse(o.View.Text, parse.Options{})
 	if err != nil || len(list) != 1 {
 		return no("Its text means nothing any more.")
@@ -101,7 +108,7 @@ func throughView(view *catalog.View, o *schema.Object) (*through, refusal) {
 			return no(single)
 		}
 		var r refusal
-		if v.below, r = throughView(view, below); v.below == nil {
+		if v.below, r = throughView(view, below, append(above, o.ID)...); v.below == nil {
 			return nil, r
 		}
 		v.table = v.below.table
@@ -278,6 +285,9 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 	}
 	if v != nil && verb != "delete from" && !v.writesSome() {
 		v, no = nil, refusal{o, "Views that have no updatable columns are not automatically updatable."}
+	}
+	if no.reason == readsItself {
+		return nil, nil, sqlerr.New(sqlerr.InvalidObjectDefinition, "infinite recursion detected in rules for relation \"%s\"", no.view.Name)
 	}
 	if v == nil {
 		return nil, nil, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", verb, no.view.Name).WithDetail("%s", no.reason)

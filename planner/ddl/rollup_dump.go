@@ -10,7 +10,7 @@ import (
 
 // RollupOptions returns the options, as name=value, that create the continuous aggregate o with its
 // table rows again.
-func RollupOptions(o *schema.Object, rows *schema.Table) []string {
+func RollupOptions(o *schema.Object, rows, source *schema.Table) []string {
 	list := []string{"timescaledb.continuous=true"}
 	if o.Rollup().MaterializedOnly {
 		list = append(list, "timescaledb.materialized_only=true")
@@ -19,6 +19,9 @@ func RollupOptions(o *schema.Object, rows *schema.Table) []string {
 		if name, _, _ := strings.Cut(option, "="); slices.Contains([]string{"time_unit", "slice", "retention", retentionPausedOption, "gc_ttl"}, name) {
 			list = append(list, option)
 		}
+	}
+	if rows.History == 0 && source.History != 0 {
+		list = append(list, "gc_ttl=0") // Otherwise the copy would inherit the source's.
 	}
 	return list
 }

@@ -569,7 +569,7 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 // history sets how long t keeps what its rows were. A number is seconds, as
 // Cockroach's gc.ttlseconds.
 func (b *binder) history(t *schema.Table, v *option) (err error) {
-	if v.num {
+	if v.num || v.text == "0" { // pg_dump quotes every value
 		t.History, err = v.integer("gc_ttl", 0, math.MaxInt32)
 		t.History *= 1000000
 		return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/lex"
 )
 
@@ -54,6 +55,11 @@ func (r *Reader) pathOIDs() []uint32 {
 
 // namespaceOID returns 0 when there is none of this name.
 func (r *Reader) namespaceOID(name string) uint32 {
+	if name == "pg_temp" {
+		if i := slices.IndexFunc(r.search, schema.TemporaryNamespace); i >= 0 {
+			name = r.search[i]
+		}
+	}
 	if rows := r.findText("pg_namespace", "nspname", name); len(rows) > 0 {
 		return rows[0].oid("oid")
 	}

@@ -87,7 +87,7 @@ func (r *Reader) rollupRows() (rows [][]vector.Datum) {
 func (r *Reader) viewOptions(o *schema.Object) []string {
 	switch {
 	case o.Rollup() != nil:
-		return ddl.RollupOptions(o, r.view.TableByID(o.Rollup().Rows))
+		return ddl.RollupOptions(o, r.view.TableByID(o.Rollup().Rows), r.view.RollupSource(o))
 	case o.View.Check != "":
 		return append(slices.Clone(o.View.Options), "check_option="+o.View.Check)
 	}
