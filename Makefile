@@ -40,7 +40,7 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
-CHECKS = lint test test-console test-binary test-units test-race test-e2e test-rest test-deferred test-oracle test-short
+CHECKS = lint test test-console test-binary test-units test-race test-e2e test-rest test-deferred test-oracle test-short sql-histories
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -180,6 +180,13 @@ crashes: ## 1,000 cuts of the power each, of replication groups and of tables
 HISTORIES ?= 300
 histories: ## HISTORIES fresh random histories of tables against a model, some over 2,000 slices
 	$(GO) test ./kv/txn -run '^TestModel$$' -rapid.checks $(HISTORIES) -slices 2000 -count 1 -timeout 60m
+
+.PHONY: sql-histories
+NODES ?= 1
+# The servers keep their files in memory where that is possible. Without SEED, the clock chooses the first seed.
+sql-histories: deps test-binary ## HISTORIES fresh random histories across features on NODES nodes, against PostgreSQL 15 and through backups
+	$(GO) test -vet=off -count 1 -timeout 24h -exec 'env $(if $(wildcard /dev/shm),TMPDIR=/dev/shm)' ./e2e/histories \
+	  -histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v

@@ -1,0 +1,18 @@
+// Package histories tests Fasti where its features meet.
+//
+// A history is a random sequence of statements about tables, continuous aggregates (rollups), views,
+// functions, triggers, policies, roles and privileges, in two databases. A seed determines it. Each
+// statement runs on Fasti and on PostgreSQL 15, and both must return the same rows or both refuse.
+// An internal error or a panic always fails the test.
+//
+// PostgreSQL runs an equivalent of each statement that only Fasti has. A rollup is a plain view
+// there, so its defining query is the oracle, and retention is a DELETE. Rows are from the year 1900
+// or 2024, and retention removes only those from 1900. The rollups must read the same before and
+// after that. From then on only their buckets of 2024 are compared, because the others are frozen.
+//
+// Each history has its own schemas and roles, so a batch of histories can share a server. The batch
+// ends with the backup and the dump of package roundtrip.
+//
+// A failure prints the history as a script for psql, and the flags that run it alone. To cover a new
+// feature, add a line to the statements in grammar.go.
+package histories
