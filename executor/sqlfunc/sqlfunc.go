@@ -52,6 +52,9 @@ func (p *program) Positional(n int) (int, bool) {
 // Conflict implements routine.Scope: a column hides a parameter of the same name.
 func (*program) Conflict() routine.Conflict { return routine.UseColumn }
 
+// FunctionOID tells the planner whose body it binds; see routine.Binding.SQLFunction.
+func (p *program) FunctionOID() uint32 { return p.function.OID }
+
 // Call implements routine.Program.
 func (p *program) Call(rt routine.Runtime, c *routine.Call) (vector.Datum, error) {
 	f := p.function

@@ -66,6 +66,8 @@ const (
 	LevelInvertedIndexes = 5
 	// LevelRowSecurity allows row level security, which an earlier release would ignore.
 	LevelRowSecurity = 5
+	// LevelViewSecurity allows security_invoker and security_barrier, which an earlier release would ignore.
+	LevelViewSecurity = 6
 	// LevelDatabases allows more than one database. An earlier release would merge their tables.
 	LevelDatabases = 5
 	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.

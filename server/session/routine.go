@@ -87,6 +87,7 @@ func (s *Session) findCallee(id schema.ObjectID, args, results []types.Type, rel
 	}
 	c := &callee{definition: o.Function, owner: o.Owner, args: args, results: results, relations: relations}
 	c.describe(o.Name, cache.view)
+	c.function.OID = uint32(id)
 	if cache.count++; cache.functions == nil || cache.count > maxCached {
 		cache.functions, cache.count = map[schema.ObjectID][]*callee{}, 1
 	}

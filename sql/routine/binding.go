@@ -171,3 +171,14 @@ func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, 
 	}
 	return dst, nil
 }
+
+// SQLFunction returns the OID of the function in the language SQL that the statement belongs to, or
+// 0 for any other statement. b may be nil.
+func (b *Binding) SQLFunction() uint32 {
+	if b != nil {
+		if body, ok := b.scope.(interface{ FunctionOID() uint32 }); ok {
+			return body.FunctionOID()
+		}
+	}
+	return 0
+}

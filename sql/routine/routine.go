@@ -33,6 +33,8 @@ type Program interface {
 
 // Function is a function, a procedure or a DO block, with its polymorphic types resolved.
 type Function struct {
+	// OID identifies the function in the catalog. It is 0 for DO.
+	OID uint32
 	// Name is the unqualified name, and "inline_code_block" for DO. Signature is the name with the
 	// argument types, as error contexts show it.
 	Name, Signature string
