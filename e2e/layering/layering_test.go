@@ -28,7 +28,7 @@ var order = []string{
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
-	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/bound", "planner/acl", "planner/bind",
+	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
 	"planner/ddl", "planner/estimate", "planner/rules", "planner/lower", "planner",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -56,12 +57,8 @@ type Binder struct {
 	records   map[string]*types.Def // types of rows, by name and fields
 	// creationFields has the fields that whole rows in stored views had at their creation.
 	creationFields map[*types.Def][]rowField
-	// depends, unless nil, collects what an expression names that is not a column.
-	depends *[]schema.Dependency
-	// naming, unless nil, collects what the text of a stored expression names.
+	// naming, unless nil, collects what the stored text that is being analyzed names.
 	naming *naming
-	// inTriggerCondition makes stored expressions see the rows OLD and NEW.
-	inTriggerCondition bool
 	// overriding is the OVERRIDING clause of the INSERT being bound.
 	overriding string
 	// locking is that of the FROM clause being bound, nil without any; locks is the first
@@ -113,6 +110,11 @@ func New(o resolve.Options) *Binder {
 			t = types.Of(types.Invalid)
 		}
 		b.params = append(b.params, b.current(t))
+	}
+	if id := o.Variables.SQLFunction(); id != 0 {
+		if f := b.View().ObjectByID(schema.ObjectID(id)); f != nil && f.Function.Standard {
+			enterText(b, stored.OfBody(f))
+		}
 	}
 	return b
 }

@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -89,14 +88,6 @@ func (b *Binder) NewIndexPredicate(tree ast.Expr, t *schema.Table) (expr.Expr, e
 	return overRow(e, row), nil
 }
 
-// NewDefault is DefaultExpr, and also returns the sequences and types that the default names.
-func (b *Binder) NewDefault(tree ast.Expr, t *schema.Table, i int) (e expr.Expr, depends []schema.Dependency, err error) {
-	b.depends = &depends
-	defer func() { b.depends = nil }()
-	e, err = b.DefaultExpr(tree, t, i)
-	return e, depends, err
-}
-
 // ViewOutputs binds the query of a new view and returns its columns.
 func (b *Binder) ViewOutputs(q ast.Query) ([]logical.Col, error) {
 	b.inDefault, b.definesQuery = true, true // no parameters
@@ -149,7 +140,7 @@ func GroupsByKey(options resolve.Options, o *schema.Object, table schema.TableID
 		return false
 	}
 	b := New(options)
-	b.viewing, b.ViewOwner = &viewing{refs: o.View.Refs}, cmp.Or(o.Owner, schema.BootstrapRole)
+	enterView(b, o)
 	_, err = b.query(q, nil)
 	return err == nil && slices.Contains(b.viewing.groupedKeys, table)
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -42,11 +42,7 @@ func overRow(e expr.Expr, row *item) expr.Expr {
 func (b *Binder) TableChecks(t *schema.Table) ([]physical.Check, error) {
 	var out []physical.Check
 	for _, k := range t.Checks {
-		tree, err := parse.Expr(k.Text)
-		if err != nil {
-			return nil, sqlerr.New(sqlerr.InternalError, "constraint \"%s\" of relation \"%s\": %v", k.Name, t.Name, err)
-		}
-		e, err := b.CheckExpr(tree, t)
+		e, err := StoredCheck(b, t, &k)
 		if err != nil {
 			return nil, err
 		}
@@ -95,11 +91,7 @@ func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logic
 		if !c.Generated {
 			continue
 		}
-		tree, err := parse.Expr(c.Default)
-		if err != nil {
-			return nil, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", c.Name, t.Name, err)
-		}
-		e, err := b.generatedExpr(tree, t, i, row)
+		e, err := readExpr(b, stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) { return b.generatedExpr(tree, t, i, row) })
 		if err != nil {
 			return nil, err
 		}

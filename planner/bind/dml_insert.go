@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -64,6 +63,9 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	given := cols
 	if s.Cols == nil {
 		given = cols[:width]
+		if b.viewing.records() && (!s.Upsert || width == len(cols)) { // UPSERT also resets the other columns
+			s.Cols = insertedColumns(t, v, width)
+		}
 	}
 	access.Inserted = resolve.ColumnIDs(t, given)
 	v.written(access)
@@ -103,7 +105,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	if onConflict != nil && !onConflict.Nothing {
 		removed = itemCol{name: removed.name, id: b.id(), t: removed.t}
 	}
-	r, err := b.returning(s.Returning, t, rsc, removed)
+	r, err := b.returning(&s.Returning, t, rsc, removed)
 	if err != nil {
 		return nil, err
 	}
@@ -400,11 +402,7 @@ func (b *Binder) defaultOf(t *schema.Table, i int) (expr.Expr, error) {
 	if e, ok := b.defaults[defaultKey{t, i}]; ok {
 		return e, nil
 	}
-	tree, err := parse.Expr(c.Default)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "default of column \"%s\" of relation \"%s\": %v", c.Name, t.Name, err)
-	}
-	e, err := b.DefaultExpr(tree, t, i)
+	e, err := StoredColumn(b, t, i)
 	if err != nil {
 		return nil, err
 	}

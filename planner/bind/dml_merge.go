@@ -29,11 +29,11 @@ type merging struct {
 // merge binds MERGE. The source is joined with the target; for each row of that the first
 // WHEN that holds is found, and a Project takes the columns from its values.
 func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
-	if o := b.FindObject(s.Table.Name, schema.ViewObject); o != nil {
+	if o := b.FindObject(b.RelationName(s.Table.Name), schema.ViewObject); o != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", o.Name).
 			WithDetail("This operation is not supported for views.")
 	}
-	if t, _, err := b.LookupTable(s.Table.Name); err == nil && t.Materialized != nil {
+	if t, _, err := b.LookupTable(b.RelationName(s.Table.Name)); err == nil && t.Materialized != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", t.Name).
 			WithDetail("This operation is not supported for materialized views.")
 	}
@@ -230,6 +230,9 @@ func (m *merging) inserted(i int, w *ast.MergeWhen, sc *scope, values []expr.Exp
 		if err := checkWidth(len(w.Values), nil, func(k int) int { return loc(w.Values[k]) }, cols, pos, w.Cols == nil); err != nil {
 			return err
 		}
+	}
+	if w.Cols == nil && m.viewing.records() {
+		w.Cols = insertedColumns(t, nil, len(w.Values))
 	}
 	m.target.access.Need |= schema.Insert
 	if w.Cols != nil || w.Values != nil {

@@ -22,8 +22,8 @@ type returned struct {
 
 // returning binds a RETURNING list over rows of t, the first item of sc, or of a view. With subqueries the write gives the columns that
 // they and the list read, as a WITH query would, and the list is evaluated above it. removed is the xmax of the rows.
-func (b *Binder) returning(list []ast.Target, t *schema.Table, sc *scope, removed itemCol) (r returned, err error) {
-	if len(list) == 0 {
+func (b *Binder) returning(list *[]ast.Target, t *schema.Table, sc *scope, removed itemCol) (r returned, err error) {
+	if len(*list) == 0 {
 		return r, nil
 	}
 	var subs []attachment
@@ -34,7 +34,10 @@ func (b *Binder) returning(list []ast.Target, t *schema.Table, sc *scope, remove
 		sc.items[0] = &target
 	}
 	sc.scalars = &subs
-	targets, err := b.targets(list, sc)
+	if b.viewing.records() {
+		*list = b.spelled(*list, sc)
+	}
+	targets, err := b.targets(*list, sc)
 	if err != nil {
 		return r, err
 	}

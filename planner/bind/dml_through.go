@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -269,6 +268,7 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 	if err := b.CheckSchemaUsage(n); err != nil {
 		return nil, nil, resolve.WithPosition(err, n.Pos)
 	}
+	n = b.RelationName(n)
 	o := b.FindObject(n, schema.ViewObject, schema.SequenceObject)
 	if o == nil || o.Kind != schema.ViewObject {
 		t, err := b.LookupWritableTable(n)
@@ -315,7 +315,7 @@ func (b *Binder) usesTarget(t *schema.Table, v *through, need schema.Privilege) 
 	defer func() { b.ViewOwner = old }()
 	for ; v != nil; v = v.below {
 		v.access = b.RequireObject(v.view, need)
-		b.ViewOwner = cmp.Or(v.view.Owner, schema.BootstrapRole)
+		b.ViewOwner = ViewRole(v.view)
 	}
 	return b.RequireTable(t, false, need)
 }
@@ -382,9 +382,7 @@ func (b *Binder) inside(v *through, below *item, f func(*scope) error) error {
 	if err := it.rename(it.show(v.shown, v.ref, v.reads()), "table", -1); err != nil {
 		return err
 	}
-	old, around, literals := b.viewing, b.ViewOwner, b.literals
-	b.viewing, b.ViewOwner, b.literals = &viewing{refs: v.view.View.Refs}, cmp.Or(v.view.Owner, schema.BootstrapRole), nil
-	defer func() { b.viewing, b.ViewOwner, b.literals = old, around, literals }()
+	defer enterView(b, v.view)()
 	var subs []attachment
 	err := f(&scope{items: []*item{&it}, entries: []*item{&it}, scalars: &subs})
 	if err == nil && len(subs) > 0 {
@@ -410,7 +408,7 @@ func (b *Binder) chosen(v *through, n logical.Node, row *item) (logical.Node, er
 		n, err = b.filter(n, v.query.Where, sc.in(inWhere))
 		return err
 	})
-	return n, err
+	return withViewBarrier(v.view, n), err
 }
 
 // rowChecks binds what a new row of t must fulfil: the CHECK constraints, then the conditions

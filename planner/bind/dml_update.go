@@ -182,7 +182,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
 	u := &logical.Update{Table: c.table, Old: c.old, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
-	r, err := b.returning(s.Returning, c.table, rsc, xmax(notRemoved()))
+	r, err := b.returning(&s.Returning, c.table, rsc, xmax(notRemoved()))
 	if err != nil {
 		return nil, err
 	}
@@ -361,7 +361,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
 	}
-	r, err := b.returning(s.Returning, c.table, sc, xmax(ownXID()))
+	r, err := b.returning(&s.Returning, c.table, sc, xmax(ownXID()))
 	if err != nil {
 		return nil, err
 	}

@@ -41,9 +41,7 @@ func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 		if b.body != nil {
 			return b.bodyColumn(e, sc)
 		}
-		x, err := b.columnOrVariable(e, sc)
-		b.naming.name(e, x)
-		return x, err
+		return b.columnOrVariable(e, sc)
 	case *ast.Param:
 		if b.body != nil {
 			return b.bodyParam(e)
@@ -724,11 +722,10 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 }
 
 func (b *Binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {
-	t, err := b.typeOf(e.Type)
+	t, err := b.typeOf(&e.Type)
 	if err != nil {
 		return nil, err
 	}
-	b.naming.typed(&e.Type, t)
 	if arr, ok := e.X.(*ast.Array); ok && t.ID.IsArray() {
 		return b.castArray(arr, t, sc)
 	}

@@ -347,19 +347,25 @@ func (b *Binder) wholeRow(s *scope, it *item, pos int) expr.Expr {
 	if it.scalar {
 		return b.reference(s, it.cols[0], pos)
 	}
+	if b.naming != nil {
+		b.naming.WholeRows = append(b.naming.WholeRows, it.relation)
+	}
 	cols := it.cols
 	if it.current != nil {
 		cols = it.current
 	}
 	names, args := make([]string, len(cols)), make([]expr.Expr, len(cols))
 	for i, c := range cols {
+		if b.naming != nil {
+			c.from = nil // a whole row depends on no particular column
+		}
 		names[i], args[i] = c.name, b.reference(s, c, pos)
 	}
 	name := it.name
 	if it.table != "" {
 		name = it.table
 	}
-	row, ok := b.relationRow(it, names, args)
+	row, ok := b.relationRow(it, args)
 	if !ok {
 		row = b.record(name, names, args)
 	}
@@ -390,10 +396,14 @@ func (b *Binder) field(e *ast.Field, sc *scope) (expr.Expr, error) {
 	}
 	if t.Def != nil {
 		if i := b.fieldIndex(t.Def, e.Name); i >= 0 {
+			b.naming.noteField(&e.Name, t.Def, i)
 			return fieldOf(x, i), nil
 		}
 		if c, ok := x.(expr.Call); ok && c.Func == rowConstructor {
 			if name, ok := e.X.(*ast.ColumnRef); ok { // a table's name
+				if aliased, err := b.qualified(&ast.ColumnRef{Node: name.Node, Parts: []string{name.Parts[0], e.Name}}, sc); err == nil {
+					return aliased, nil
+				}
 				return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %s.%s does not exist", name.Parts[0], e.Name).At(name.Pos)
 			}
 		}

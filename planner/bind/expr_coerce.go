@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -153,14 +154,15 @@ func (b *Binder) SettleLiteral(c *ast.Const, t types.Type) {
 		t = t.Plain()
 	}
 	c.As = t.Plain().Qualified(format.Ident)
-	if c.Kind != ast.String || t.IsString() || t.Def != nil || t.ID.IsReg() || t.ID.IsArray() && t.Elem().ID.IsReg() {
+	// If an earlier release has left 'now' in a text, the time of its creation is no longer known.
+	if c.Kind != ast.String || t.IsString() || b.Stored != nil && needsClock(c.Raw, t.ID) {
 		return
 	}
-	d, err := value.Parse(t, c.Raw, b.Options.Values)
+	d, err := value.Parse(t, c.Raw, b.LiteralValues())
 	if err != nil {
 		return // the caller finds it too
 	}
-	c.Raw = value.Text(t, d, value.Default())
+	c.Raw = value.Text(t, d, b.FixedValues(b.View()))
 	switch plain := c.Raw != "" && c.Raw[0] >= '0' && c.Raw[0] <= '9'; {
 	case t.ID == types.Bool:
 		c.Kind, c.As = ast.False, ""
@@ -210,10 +212,11 @@ func (b *Binder) literal(text string, t types.Type, pos int) (expr.Expr, error) 
 		arg := expr.Const{Value: vector.StringDatum(text), T: types.Of(types.Text)}
 		return expr.Call{Func: sig.ID, Args: []expr.Expr{arg}, T: t, Pos: pos + 1}, nil
 	}
-	d, err := value.Parse(t, text, b.Options.Values)
+	d, err := value.Parse(t, text, b.LiteralValues())
 	if err != nil {
 		return nil, resolve.WithPosition(err, pos)
 	}
+	b.naming.noteLiteral(pos, stored.Literal{Raw: text, Type: t, Value: d})
 	return expr.Const{Value: d, T: t}, nil
 }
 

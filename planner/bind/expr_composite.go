@@ -1,8 +1,6 @@
 package bind
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
@@ -81,13 +79,13 @@ func (b *Binder) coerceField(e expr.Expr, to types.Type, ctx function.CastContex
 }
 
 // relationRow returns the whole row of an item as a value of its table's or view's row type. ok is
-// false if the item is not a relation of the catalog, or if an alias has renamed its columns.
-func (b *Binder) relationRow(it *item, names []string, fields []expr.Expr) (row expr.Expr, ok bool) {
+// false if the item is not a relation of the catalog. Aliases of columns do not rename the fields.
+func (b *Binder) relationRow(it *item, fields []expr.Expr) (row expr.Expr, ok bool) {
 	if it.relation == 0 {
 		return nil, false
 	}
 	d := b.View().TypeDefByID(it.relation)
-	if d == nil || !slices.EqualFunc(d.Fields, names, func(f types.Field, name string) bool { return f.Name == name }) {
+	if d == nil || len(d.Fields) != len(fields) {
 		return nil, false
 	}
 	for i, f := range d.Fields {

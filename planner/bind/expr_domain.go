@@ -10,9 +10,10 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/stored"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -234,12 +235,6 @@ func (b *Binder) checksOf(o *schema.Object) ([]physical.Check, error) {
 	if checks, ok := b.domainChecks[o.ID]; ok {
 		return checks, nil
 	}
-	// The domain's texts are not part of the view or stored expression that is being bound.
-	viewing, literals, naming, depends, inDefault := b.viewing, b.literals, b.naming, b.depends, b.inDefault
-	b.viewing, b.literals, b.naming, b.depends = nil, nil, nil, nil
-	defer func() {
-		b.viewing, b.literals, b.naming, b.depends, b.inDefault = viewing, literals, naming, depends, inDefault
-	}()
 	checks, err := b.TableChecks(DomainTable(o))
 	if err != nil {
 		return nil, err
@@ -262,11 +257,7 @@ func (b *Binder) TypeDefault(t *schema.Table, i int) (expr.Expr, error) {
 	if o == nil || o.Domain.Value.Default == "" {
 		return b.checkDomains(expr.Const{Value: vector.NullDatum, T: typ.Base()}, typ, false)
 	}
-	tree, err := parse.Expr(o.Domain.Value.Default)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "default of domain \"%s\": %v", o.Name, err)
-	}
-	return b.DefaultExpr(tree, t, i)
+	return readExpr(b, stored.OfDomainDefault(o), func(tree ast.Expr) (expr.Expr, error) { return b.DefaultExpr(tree, t, i) })
 }
 
 // userDef returns the definition that names t: that of its domain, enum or row type. It is nil for

@@ -105,7 +105,7 @@ func (b *Binder) checkCopies() error {
 // countView fails when views that read other views expand to too many queries, as when each of
 // thirty views joins the previous one to itself.
 func (b *Binder) countView() error {
-	if b.ViewOwner == 0 {
+	if b.ViewOwner == 0 && b.Stored == nil {
 		return nil
 	}
 	if b.nestedViews++; b.nestedViews > maxNestedViews {

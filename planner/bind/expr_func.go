@@ -145,6 +145,7 @@ func (b *Binder) fieldCall(name string, e *ast.FuncCall, args []expr.Expr) (x ex
 	if sig, err := function.Resolve(name, typesOf(args)); i < 0 || err == nil && sig.Kind != function.Cast {
 		return nil, false
 	}
+	b.naming.noteField(&e.Name.Parts[0], args[0].Type().Def, i)
 	return fieldOf(args[0], i), true
 }
 

@@ -73,10 +73,7 @@ func (b *Binder) sequenceCall(name string, e *ast.FuncCall, sc *scope) (expr.Exp
 	default:
 		b.RequireSequence(name, o)
 		if b.naming != nil {
-			b.naming.sequences[e] = o
-		}
-		if b.depends != nil {
-			*b.depends = append(*b.depends, schema.Dependency{ID: o.ID})
+			b.naming.Sequences[&e.Args[0]] = namedObject(o)
 		}
 		first = objectID(o.ID)
 	}
@@ -115,7 +112,7 @@ func (b *Binder) serialSequence(e ast.Expr) (o *schema.Object, ok bool, err erro
 		}
 		texts[i] = k.Raw
 	}
-	r, err := b.LookupRelation(ast.Name{Pos: e.Offset(), Parts: resolve.SplitName(texts[0])})
+	r, err := b.LookupRelation(b.RelationName(ast.Name{Pos: e.Offset(), Parts: resolve.SplitName(texts[0])}))
 	if err != nil {
 		return nil, true, resolve.WithoutPosition(err)
 	}
@@ -159,7 +156,7 @@ func (b *Binder) sequenceOf(e ast.Expr) (o *schema.Object, ok bool, err error) {
 	if len(n.Parts) > 1 && !b.NamespaceExists(n.Parts[len(n.Parts)-2]) {
 		return nil, false, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", n.Parts[len(n.Parts)-2])
 	}
-	r, err := b.LookupRelation(n)
+	r, err := b.LookupRelation(b.RelationName(n))
 	if err != nil {
 		return nil, false, resolve.WithoutPosition(err)
 	}

@@ -123,8 +123,8 @@ func (b *Binder) setCall(sig *function.Signature, args []expr.Expr, defs []ast.C
 
 // definedColumns makes the columns of a column definition list.
 func (b *Binder) definedColumns(defs []ast.ColDef) (cols []logical.Col, err error) {
-	for _, d := range defs {
-		t, err := b.typeOf(d.Type)
+	for i, d := range defs {
+		t, err := b.typeOf(&defs[i].Type)
 		if err != nil {
 			return nil, err
 		}

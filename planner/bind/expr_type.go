@@ -16,21 +16,21 @@ func (b *Binder) current(t types.Type) types.Type {
 	return t
 }
 
-// typeOf resolves a type name in an expression. It also notes a user-defined type for the view or the
-// default that is being defined.
-func (b *Binder) typeOf(n ast.TypeName) (types.Type, error) {
+// typeOf resolves a type name in an expression. It also notes a user-defined type for the stored text
+// that is being analyzed.
+func (b *Binder) typeOf(n *ast.TypeName) (types.Type, error) {
 	var stored *types.Def
 	if ref := b.viewing.find(n.Pos); ref != nil {
 		stored = b.View().TypeDefByID(ref.ID)
 	}
-	t, err := b.LookupType(n, stored)
+	t, err := b.LookupType(*n, stored)
 	if err != nil || userDef(t) == nil {
 		return t, err
 	}
 	id := schema.ObjectID(userDef(t).OID)
 	b.viewing.note(n.Pos, id, userDef(t).Namespace, nil)
-	if b.depends != nil {
-		*b.depends = append(*b.depends, schema.Dependency{ID: id})
+	if b.naming != nil {
+		b.naming.Types[n] = userDef(t)
 	}
 	return t, nil
 }

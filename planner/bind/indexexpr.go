@@ -4,10 +4,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // indexExpr binds an expression of an index over the ids of row.
@@ -41,38 +40,21 @@ func (b *Binder) indexPredicate(tree ast.Expr, row *item) (expr.Expr, error) {
 
 // derivedOf binds what schema.Table.Derived lists over the ids of row.
 func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
-	viewing := b.viewing
-	b.viewing = nil // these texts are not the view's
-	defer func() { b.viewing = viewing }()
 	var all []expr.Expr
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		for _, k := range x.Keys {
-			if k.Column >= 0 {
-				continue
-			}
-			tree, err := parse.Expr(k.Expr)
-			if err != nil {
-				return nil, sqlerr.New(sqlerr.InternalError, "index \"%s\": %v", x.Name, err)
-			}
-			e, err := b.indexExpr(tree, row)
+		for _, text := range stored.OfIndex(t, x) {
+			e, err := readExpr(b, text, func(tree ast.Expr) (expr.Expr, error) {
+				if text.SQL == &x.Predicate {
+					return b.indexPredicate(tree, row)
+				}
+				return b.indexExpr(tree, row)
+			})
 			if err != nil {
 				return nil, err
 			}
 			all = append(all, e)
 		}
-		if x.Predicate == "" {
-			continue
-		}
-		tree, err := parse.Expr(x.Predicate)
-		if err != nil {
-			return nil, sqlerr.New(sqlerr.InternalError, "index \"%s\": %v", x.Name, err)
-		}
-		e, err := b.indexPredicate(tree, row)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, e)
 	}
 	return all, nil
 }

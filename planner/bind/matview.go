@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -38,8 +39,8 @@ func StoredQueries(v *catalog.View) []*schema.Object {
 // RefreshQuery binds the query of the materialized view t as part of the query prefix + query +
 // suffix, which may write to t. The whole statement has the privileges of t's owner.
 func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.Statement, error) {
-	stored := &t.Materialized.Query
-	list, err := parse.Parse(prefix+stored.Text+suffix, parse.Options{})
+	definition := &t.Materialized.Query
+	list, err := parse.Parse(prefix+definition.Text+suffix, parse.Options{})
 	if err != nil || len(list) != 1 {
 		return nil, sqlerr.New(sqlerr.InternalError, "text of materialized view \"%s\": %v", t.Name, err)
 	}
@@ -47,11 +48,12 @@ func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.St
 	if !ok {
 		return nil, sqlerr.New(sqlerr.InternalError, "text of materialized view \"%s\" is not a query", t.Name)
 	}
-	refs := slices.Clone(stored.Refs)
+	refs := slices.Clone(definition.Refs)
 	for i := range refs {
 		refs[i].Pos += len(prefix)
 	}
 	owner := cmp.Or(t.Owner, schema.BootstrapRole)
+	enterText(b, stored.OfView(AsView(t)))
 	b.viewing, b.ViewOwner, b.Refreshing = &viewing{refs: refs}, owner, t.ID
 	// The body of an inlined function has no ViewOwner, so its policies follow the current role.
 	b.Options.SessionUser = cmp.Or(b.Options.SessionUser, b.Options.User)

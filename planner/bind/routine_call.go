@@ -10,10 +10,10 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -67,6 +67,12 @@ func (b *Binder) routinesNamed(e *ast.FuncCall) (list []*schema.Object) {
 	}
 	name := e.Name.Parts[len(e.Name.Parts)-1]
 	spaces := b.FunctionNamespaces(e.Name)
+	if b.Stored != nil {
+		if len(e.Name.Parts) == 1 {
+			return nil // stored SQL qualifies its user-defined functions
+		}
+		return b.Stored.Callable(b.View().Functions(spaces[0], name))
+	}
 	for i, ns := range spaces {
 		if slices.Index(spaces, ns) < i {
 			continue // the path names the schema twice
@@ -132,8 +138,8 @@ func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routi
 	call := function.Call{Name: name, Args: typesOf(args), Names: names, Variadic: e.Variadic, BuiltinRank: b.builtinRank(e, spaces)}
 	m, err := function.ChooseOverload(call, overloads)
 	if sc.clause.isStored() && len(e.Name.Parts) == 1 {
-		// A stored text qualifies its user-defined functions. Its other calls must keep their
-		// meaning, whatever has been created since and whatever the search path is.
+		// The quoted body of a function in an index must keep calling built-in functions, whatever
+		// has been created since. New expressions of tables follow the same rule.
 		if _, _, notBuiltin := signature(name, e, args, names); notBuiltin == nil {
 			m, err = nil, nil
 		}
@@ -150,10 +156,8 @@ func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routi
 	if err := checkCallForm(o, e, args, inCall); err != nil {
 		return nil, err
 	}
-	if !sc.clause.isStored() {
-		if err := b.CheckSchemaUsage(e.Name); err != nil {
-			return nil, resolve.WithPosition(err, e.Pos)
-		}
+	if err := b.CheckSchemaUsage(e.Name); err != nil {
+		return nil, resolve.WithPosition(err, e.Pos)
 	}
 	c := &routineCall{object: o, pos: e.Pos}
 	if err := b.bindRoutineArgs(c, suppliedParams(o.Function, inCall), m, args, e, sc); err != nil {
@@ -215,7 +219,7 @@ func (b *Binder) bindRoutineArgs(c *routineCall, params []schema.Param, m *funct
 		if c.written[i] >= 0 {
 			continue
 		}
-		x, err := b.parameterDefault(p, sc)
+		x, err := b.parameterDefault(c.object, p, sc)
 		if err != nil {
 			return err
 		}
@@ -296,13 +300,9 @@ func (b *Binder) resultType(f *schema.Function, instantiate func(types.Type) (ty
 }
 
 // parameterDefault binds the default of a parameter that a call leaves out.
-func (b *Binder) parameterDefault(p schema.Param, sc *scope) (expr.Expr, error) {
-	tree, err := parse.Expr(p.Default)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "default of parameter \"%s\": %v", p.Name, err)
-	}
+func (b *Binder) parameterDefault(o *schema.Object, p schema.Param, sc *scope) (expr.Expr, error) {
 	defer b.enterBody(&routineBody{derived: sc.clause.isDerived()})()
-	x, err := b.bind(tree, &scope{clause: inDefault})
+	x, err := readExpr(b, stored.OfParameter(o, &p), func(tree ast.Expr) (expr.Expr, error) { return b.bind(tree, &scope{clause: inDefault}) })
 	if err == nil && !p.Type.ID.IsPolymorphic() {
 		x, err = b.assignDefault(x, p.Type)
 	}
@@ -330,17 +330,14 @@ func (b *Binder) noteRoutine(o *schema.Object, e *ast.FuncCall, sc *scope) {
 		}
 		b.Access = append(b.Access, &privilege.Access{Relation: o.ID, Kind: kind, Name: o.Name, Need: schema.Execute})
 	}
-	if b.depends != nil {
-		*b.depends = append(*b.depends, schema.Dependency{ID: o.ID})
-	}
 	if b.naming != nil {
-		b.naming.functions[e] = o
+		b.naming.Objects[&e.Name] = namedObject(o)
 	}
 	if b.viewing.records() {
 		b.viewing.note(e.Name.Pos, o.ID, o.Namespace, nil)
 	}
 	if b.reached != nil {
-		*b.reached = append(*b.reached, UsedFunction{Object: o, Indirect: b.body != nil})
+		*b.reached = append(*b.reached, UsedFunction{Object: o, Indirect: b.body != nil && b.Stored == nil})
 	}
 }
 

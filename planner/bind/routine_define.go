@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -17,7 +18,7 @@ import (
 // UsedFunction is a user-defined function that an expression calls.
 type UsedFunction struct {
 	*schema.Object
-	// Indirect says that the call is in the inlined body of another function.
+	// Indirect says that the call is in the inlined, quoted body of another function.
 	Indirect bool
 }
 
@@ -32,31 +33,29 @@ func (b *Binder) UsedFunctions(bind func() error) (used []UsedFunction, err erro
 // Define makes later calls see o, a function that the statement creates or replaces.
 func (b *Binder) Define(o *schema.Object) { b.defining, b.inlined = o, nil }
 
-// NewParameterDefault checks the default of a parameter of type t. It returns the text to store and
-// the objects that the text names.
-func (b *Binder) NewParameterDefault(tree ast.Expr, t types.Type) (text string, depends []schema.Dependency, err error) {
+// NewParameterDefault checks the default of a parameter of the function o, and stores it in p.
+func (b *Binder) NewParameterDefault(o *schema.Object, p *schema.Param, tree ast.Expr) error {
 	defer saved(&b.inDefault)()
-	b.inDefault, b.depends = true, &depends
+	b.inDefault = true
 	x, err := b.bind(tree, &scope{clause: inDefault})
-	b.depends = nil
-	if err == nil && !t.ID.IsPolymorphic() {
-		_, err = b.assignDefault(x, t)
+	if err == nil && !p.Type.ID.IsPolymorphic() {
+		_, err = b.assignDefault(x, p.Type)
 	}
 	if err != nil {
-		return "", nil, err
+		return err
 	}
-	if c, ok := tree.(*ast.Const); ok && x.Type().ID == types.Unknown && !t.ID.IsPolymorphic() {
-		b.SettleLiteral(c, t)
+	if c, ok := tree.(*ast.Const); ok && x.Type().ID == types.Unknown && !p.Type.ID.IsPolymorphic() {
+		literal := *c
+		b.SettleLiteral(&literal, p.Type)
+		tree = &literal
 	}
-	text, err = b.TextToStore(&schema.Table{}, tree)
-	return text, depends, err
+	_, err = Store(b, stored.OfParameter(o, p), tree)
+	return err
 }
 
-// CheckSQLBody binds the statements of a function in the language SQL, and checks that the last one
-// produces the declared result. It returns the user-defined functions that they call. The function
-// must have no polymorphic parameters.
-func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (calls map[*ast.FuncCall]*schema.Object, err error) {
-	calls = map[*ast.FuncCall]*schema.Object{}
+// CheckSQLBody binds the statements of a new function in the language SQL, and checks that the last
+// one produces the declared result. The function must have no polymorphic parameters.
+func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (err error) {
 	var columns []logical.Col
 	returnsRows := false
 	for _, s := range list {
@@ -72,8 +71,8 @@ func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (calls map[*ast
 				continue
 			}
 		}
-		if columns, returnsRows, err = b.bodyBinder(o, calls).bodyColumns(s); err != nil {
-			return nil, err
+		if columns, returnsRows, err = b.bodyBinder(o).bodyColumns(s); err != nil {
+			return err
 		}
 	}
 	f := o.Function
@@ -85,22 +84,29 @@ func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (calls map[*ast
 	case result.ID != types.Record || result.Def != nil:
 		_, err = b.resultValues(result, columns)
 	}
-	return calls, err
+	return err
 }
 
 // bodyBinder returns a binder for one statement of o's body, in which the parameters are NULL.
-func (b *Binder) bodyBinder(o *schema.Object, calls map[*ast.FuncCall]*schema.Object) *Binder {
+func (b *Binder) bodyBinder(o *schema.Object) *Binder {
 	options := b.Options
-	options.Params = nil
+	options.Params, options.Variables = nil, nil
 	inner := New(options)
+	if o.Function.Standard { // its names are looked up by the author's search path, despite a SET clause
+		inner.body = bodyWithNullArguments(o)
+	} else {
+		inner.enterBody(bodyWithNullArguments(o))
+	}
+	inner.defining, inner.naming = o, &naming{stored.NewUses(stored.OfBody(o), nil), inner}
+	return inner
+}
+
+func bodyWithNullArguments(o *schema.Object) *routineBody {
 	body := &routineBody{object: o}
 	for _, p := range o.Function.Inputs() {
 		body.args = append(body.args, expr.Const{Value: vector.NullDatum, T: p.Type.Base()})
 	}
-	inner.enterBody(body)
-	inner.defining, inner.naming = o, newNaming()
-	inner.naming.functions = calls
-	return inner
+	return body
 }
 
 // bodyColumns binds a statement and returns the columns of its rows, if it returns any.

@@ -3,13 +3,13 @@ package bind
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -44,12 +44,12 @@ type routineBody struct {
 // result restores b.
 func (b *Binder) enterBody(body *routineBody) (leave func()) {
 	restore := [...]func(){
-		saved(&b.body), saved(&b.viewing), saved(&b.literals), saved(&b.naming), saved(&b.depends), saved(&b.collated),
+		saved(&b.body), saved(&b.viewing), saved(&b.literals), saved(&b.naming), saved(&b.Stored), saved(&b.collated),
 		saved(&b.inDefault), saved(&b.locking), saved(&b.ViewOwner), saved(&b.Options),
 	}
 	body.outer = b.body
 	body.derived = body.derived || b.body != nil && b.body.derived
-	b.body, b.viewing, b.literals, b.naming, b.depends, b.collated = body, nil, nil, nil, nil, nil
+	b.body, b.viewing, b.literals, b.naming, b.Stored, b.collated = body, nil, nil, nil, nil, nil
 	b.inDefault, b.locking, b.ViewOwner, b.Options.Variables = false, nil, 0, nil
 	if body.derived && body.object != nil {
 		// Every session must compute the same value, whatever its settings and privileges are.
@@ -58,9 +58,14 @@ func (b *Binder) enterBody(body *routineBody) (leave func()) {
 		b.Options.Values, b.Options.SearchPath = &values, []string{body.object.Namespace, "public"}
 		b.ViewOwner = schema.BootstrapRole
 	}
-	if body.object != nil {
-		if path, ok := searchPathOf(body.object.Function); ok {
+	if o := body.object; o != nil {
+		if path, ok := resolve.DeclaredPath(o.Function); ok && body.derived {
 			b.Options.SearchPath = path
+		} else if ok {
+			b.Options.SearchPath = b.UsablePath(path)
+		}
+		if o.Function.Standard {
+			b.Stored = stored.OfBody(o).Scope()
 		}
 	}
 	return func() {
@@ -68,19 +73,6 @@ func (b *Binder) enterBody(body *routineBody) (leave func()) {
 			f()
 		}
 	}
-}
-
-// searchPathOf returns the schemas of a function's SET search_path clause.
-func searchPathOf(f *schema.Function) (path []string, ok bool) {
-	for _, s := range f.Settings {
-		if list, ok := strings.CutPrefix(s, "search_path="); ok {
-			for name := range strings.SplitSeq(list, ",") {
-				path = append(path, resolve.Identifier(name))
-			}
-			return path, true
-		}
-	}
-	return nil, false
 }
 
 // bodyColumn binds a name in a function's body. A column takes precedence over a parameter.
@@ -101,9 +93,12 @@ func (b *Binder) bodyColumn(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 		}
 		arg := b.body.args[i]
 		if len(parts) == 1 {
+			b.naming.noteParameter(e, stored.Parameter{N: i + 1})
 			return arg, nil
 		}
 		if t := arg.Type(); len(parts) == 2 && t.ID == types.Record && t.Def != nil && b.fieldIndex(t.Def, parts[1]) >= 0 {
+			b.naming.noteParameter(e, stored.Parameter{N: i + 1, IsField: true})
+			b.naming.noteField(&parts[1], t.Def, b.fieldIndex(t.Def, parts[1]))
 			return fieldOf(arg, b.fieldIndex(t.Def, parts[1])), nil
 		}
 	}
@@ -121,7 +116,7 @@ func (b *Binder) bodyParam(e *ast.Param) (expr.Expr, error) {
 // inlinableQuery returns the one query that is the body of o, or nil if o must be called.
 func (b *Binder) inlinableQuery(o *schema.Object) ast.Query {
 	f := o.Function
-	_, hasPath := searchPathOf(f)
+	_, hasPath := resolve.DeclaredPath(f)
 	if f.Language != "sql" || f.SecurityDefiner || len(f.Settings) > 1 || len(f.Settings) == 1 && !hasPath || b.onlyAnalyzing() {
 		return nil
 	}

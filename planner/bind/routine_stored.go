@@ -10,11 +10,10 @@ import (
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// The body of a function is text, whose names are resolved each time that it is inlined. Many
+// The names in a quoted body of a function are resolved each time that it is inlined. Many
 // statements can therefore change what it computes: a new overload, a renamed schema, field or enum
 // label, or a type that is dropped and created again. Instead of giving each of them a rule, this
 // file binds the bodies before and after a change of the catalog and compares the results.
@@ -97,11 +96,7 @@ func CheckStoredCalls(before, after resolve.Options) error {
 }
 
 func (b *Binder) bindGenerated(t *schema.Table, id schema.ColumnID) error {
-	i := t.ColumnByID(id)
-	tree, err := parse.Expr(t.Columns[i].Default)
-	if err == nil {
-		_, err = b.GeneratedColumn(tree, t, i)
-	}
+	_, err := StoredColumn(b, t, t.ColumnByID(id))
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -35,7 +36,7 @@ func (b *Binder) rowSecurityOf(t *schema.Table, v *through) (*rowSecurity, error
 	}
 	role := cmp.Or(b.ViewOwner, b.User())
 	for ; v != nil; v = v.below {
-		role = cmp.Or(v.view.Owner, schema.BootstrapRole)
+		role = cmp.Or(ViewRole(v.view), b.User())
 	}
 	if !privilege.RowSecurityApplies(b.View(), role, t) {
 		return nil, nil
@@ -129,10 +130,10 @@ func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr,
 
 	// Like the text of a view, a condition sees nothing of the statement around it. Its subqueries
 	// have the privileges of the restricted role, but it needs none for the columns of row.
-	for _, restore := range []func(){saved(&b.viewing), saved(&b.ViewOwner), saved(&b.literals), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
+	for _, restore := range []func(){enterText(b, stored.OfPolicy(s.table, c)), saved(&b.ViewOwner), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
 		defer restore()
 	}
-	b.viewing, b.ViewOwner, b.literals, b.locking, b.body, b.Options.Variables = &viewing{refs: c.Refs}, s.role, nil, nil, nil, nil
+	b.ViewOwner, b.locking, b.body, b.Options.Variables = s.role, nil, nil, nil
 	it := row.readable(nil, s.table)
 	it.table = ""
 	it.show(b.viewing.find(ref.Pos), ref, s.table.Columns)

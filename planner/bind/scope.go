@@ -265,6 +265,7 @@ func (b *Binder) column(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 			if table := s.tableOf(c.id); table != "" && b.viewing.records() {
 				e.Parts = []string{table, name}
 			}
+			b.naming.noteColumn(e, c)
 			return b.reference(s, c, e.Pos), nil
 		}
 	}
@@ -415,6 +416,7 @@ func (b *Binder) qualified(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 	case n == 0:
 		return nil, sc.missingColumn(rel, name, e.Pos)
 	}
+	b.naming.noteColumn(e, found)
 	return b.reference(s, found, e.Pos), nil
 }
 

@@ -191,7 +191,7 @@ func (b *Binder) modifyingCTE(c *cteScope) (result, error) {
 // it refers to itself.
 func (b *Binder) mayWrite(c ast.CTE, recursive bool, sc *scope) error {
 	switch {
-	case sc.parent != nil || b.around != nil || b.viewing != nil && b.Refreshing == 0:
+	case sc.parent != nil || b.around != nil || b.viewing != nil && !b.viewing.record && b.Refreshing == 0:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Pos)
 	case recursive:
 		return sqlerr.New(sqlerr.InvalidRecursion, "recursive query \"%s\" must not contain data-modifying statements", c.Name).At(c.Pos)

@@ -157,13 +157,13 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		}
 	} else if tab = b.SystemTableOfView(t.Name); tab != nil {
 		virtual = true
-	} else if o := b.FindObject(t.Name, schema.ViewObject, schema.SequenceObject); o != nil {
+	} else if o := b.FindObject(b.RelationName(t.Name), schema.ViewObject, schema.SequenceObject); o != nil {
 		if t.Sample != nil {
 			return nil, nil, errNoSample(t)
 		}
 		return b.viewRef(o, t, sc, nil)
 	} else {
-		tab, virtual, err = b.LookupTable(t.Name)
+		tab, virtual, err = b.LookupTable(b.RelationName(t.Name))
 	}
 	if err != nil {
 		return nil, nil, err
@@ -195,7 +195,9 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		}
 	}
 	it := itemOf(s)
-	it.of(b.RequireTable(tab, virtual, need), tab.Columns)
+	access := b.RequireTable(tab, virtual, need)
+	it.of(access, tab.Columns)
+	b.naming.noteRelation(t, namedTable(tab), access)
 	if i := slices.IndexFunc(tab.Columns, func(c schema.Column) bool { return c.NotNull }); i >= 0 && !virtual {
 		it.sure = &itemCol{id: it.cols[i].id, t: it.cols[i].t}
 	}

@@ -66,6 +66,9 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		if call.Func.IsRoutine() && inlined == nil {
 			b.noteRoutineCall()
 		}
+		if len(set.Calls) == 0 {
+			b.naming.noteFunctionInFrom(t, c, call)
+		}
 		set.Calls = append(set.Calls, call)
 	}
 	if t.Ordinality {

@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -10,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -60,6 +60,9 @@ func (v *viewing) note(pos int, id schema.ObjectID, namespace string, cols []sch
 
 // RecordView stores the text of a view's query with what it refers to.
 func (b *Binder) RecordView(o *schema.Object, q ast.Query) error {
+	// The author may lack USAGE on the schemas of the types that the stored text spells out.
+	defer saved(&b.Options)()
+	b.Options.User = ""
 	v := o.View
 	v.Text = format.Stmt(q)
 	written := v.Text
@@ -112,6 +115,11 @@ func (b *Binder) RecordView(o *schema.Object, q ast.Query) error {
 			o.Depends = append(o.Depends, schema.Dependency{ID: schema.ObjectID(def.OID)})
 		}
 	}
+	uses, err := Analyzer{Options: b.Options}.Analyze(stored.OfView(o))
+	if err != nil {
+		return err
+	}
+	o.Depends = append(o.Depends, uses.Depends(b.View())...)
 	slices.SortFunc(o.Depends, func(a, b schema.Dependency) int {
 		if a.ID != b.ID {
 			return int(a.ID) - int(b.ID)
@@ -153,7 +161,7 @@ func (b *Binder) spelled(list []ast.Target, sc *scope) []ast.Target {
 			continue
 		}
 		if !ok {
-			if _, column := t.Expr.(*ast.ColumnRef); t.Alias == "" && !column {
+			if _, column := t.Expr.(*ast.ColumnRef); t.Alias == "" && !column && (b.body == nil || outputName(t.Expr) != "?column?") {
 				t.Alias = outputName(t.Expr)
 			}
 			out = append(out, t)
@@ -243,9 +251,7 @@ func (b *Binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r resul
 	if err != nil || len(list) != 1 {
 		return result{}, sqlerr.New(sqlerr.InternalError, "text of view \"%s\": %v", o.Name, err)
 	}
-	old, around, literals := b.viewing, b.ViewOwner, b.literals
-	b.viewing, b.ViewOwner, b.literals = &viewing{refs: o.View.Refs}, cmp.Or(o.Owner, schema.BootstrapRole), nil
-	defer func() { b.viewing, b.ViewOwner, b.literals = old, around, literals }()
+	defer enterView(b, o)()
 	r, err = b.query(b.locking.locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
 	if err == nil {
 		err = b.textUnknowns(&r)
@@ -296,12 +302,13 @@ func (b *Binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 		b.noteSource(r.cols[i].ID, bound.Source{Relation: uint32(o.ID), Column: int16(i + 1)})
 	}
 	it.of(access, o.View.Columns)
+	b.naming.noteRelation(t, namedObject(o), access)
 	b.viewing.note(t.Pos, o.ID, o.Namespace, o.View.Columns)
 	if err := it.rename(it.show(shown, t, o.View.Columns), "table", t.Pos); err != nil {
 		return nil, nil, err
 	}
 	sc.entries = append(sc.entries, it)
-	return r.node, []*item{it}, nil
+	return withViewBarrier(o, r.node), []*item{it}, nil
 }
 
 // show leaves of an item the columns that a view has seen, under the names that

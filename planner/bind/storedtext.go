@@ -1,176 +1,213 @@
 package bind
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// naming collects, while an expression is bound, which parts of its tree name columns,
-// sequences and types of the catalog.
-type naming struct {
-	columns   map[*ast.ColumnRef]int           // ids of columns
-	sequences map[*ast.FuncCall]*schema.Object // of nextval and its relatives
-	types     map[*ast.TypeName]*types.Def
-	functions map[*ast.FuncCall]*schema.Object // user-defined ones
-}
+// This file binds stored SQL: for a statement that runs it, and for package stored, whose
+// documentation describes the mechanism.
 
-func newNaming() *naming {
-	return &naming{
-		columns: map[*ast.ColumnRef]int{}, sequences: map[*ast.FuncCall]*schema.Object{},
-		types: map[*ast.TypeName]*types.Def{}, functions: map[*ast.FuncCall]*schema.Object{},
+// enterText makes b bind a stored text until leave is called. The text sees nothing of the statement
+// or definition around it, and adds nothing to the analysis of that definition.
+func enterText(b *Binder, text stored.Text) (leave func()) {
+	outer, view, literals, names, inDefault := b.Stored, b.viewing, b.literals, b.naming, b.inDefault
+	b.Stored, b.viewing, b.literals, b.naming = text.Scope(), nil, nil, nil
+	if text.Refs != nil {
+		b.viewing = &viewing{refs: *text.Refs}
+	}
+	return func() {
+		b.Stored, b.viewing, b.literals, b.naming, b.inDefault = outer, view, literals, names, inDefault
 	}
 }
 
-// StoredExpr is the text of an expression that a table stores, with what it names.
-type StoredExpr struct {
-	Tree ast.Expr
-	row  *item
-	naming
-}
-
-// ParseStored reads the text of an expression over one row of t.
-func (b *Binder) ParseStored(t *schema.Table, text string) (*StoredExpr, error) {
-	tree, err := parse.Expr(text)
+// readExpr parses a stored expression, and calls bindTree in its scope.
+func readExpr(b *Binder, text stored.Text, bindTree func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
+	tree, err := text.Parse()
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "expression of relation \"%s\": %v", t.Name, err)
+		return nil, err
 	}
-	s := &StoredExpr{Tree: tree, row: b.rowItem(t, ""), naming: *newNaming()}
-	inDefault := b.inDefault
-	b.inDefault, b.naming = true, &s.naming
-	rows := []*item{s.row}
-	if b.inTriggerCondition {
-		rows = b.triggerRows(t)
-	}
-	_, err = b.bind(tree, &scope{items: rows, entries: rows, clause: inCheck})
-	b.inDefault, b.naming = inDefault, nil
-	return s, err
+	defer enterText(b, text)()
+	e, err := bindTree(tree.Expr)
+	return e, resolve.WithoutPosition(err)
 }
 
-// TextToStore returns the text to store of an expression over one row of t: without the
-// table's name, which may change, and types and sequences with their namespace, since
-// it is read under other search_paths.
-func (b *Binder) TextToStore(t *schema.Table, tree ast.Expr) (string, error) {
-	b.literals = map[int]*ast.Const{}
-	s, err := b.ParseStored(t, format.Expr(tree))
-	literals := b.literals
-	b.literals = nil
+// StoredColumn binds the default of column i, or its generation expression over the ordinals of t.
+func StoredColumn(b *Binder, t *schema.Table, i int) (expr.Expr, error) {
+	return readExpr(b, stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) {
+		if t.Columns[i].Generated {
+			return b.GeneratedColumn(tree, t, i)
+		}
+		return b.DefaultExpr(tree, t, i)
+	})
+}
+
+// StoredCheck binds a CHECK constraint over the ordinals of t.
+func StoredCheck(b *Binder, t *schema.Table, k *schema.Check) (expr.Expr, error) {
+	return readExpr(b, stored.OfCheck(t, k), func(tree ast.Expr) (expr.Expr, error) { return b.CheckExpr(tree, t) })
+}
+
+// Analyzer finds out what the names in stored SQL stand for. It checks no privileges, so the caller
+// must first bind a new definition as its author.
+type Analyzer struct {
+	Options resolve.Options
+	// IsNew says that the texts are being defined, so that the search path of Options counts.
+	IsNew bool
+}
+
+// Store writes the stored form of a new expression into text, and adds its dependencies.
+func Store(b *Binder, text stored.Text, tree ast.Expr) (*stored.Uses, error) {
+	*text.SQL = format.Expr(tree)
+	return Analyzer{Options: b.Options, IsNew: true}.Fix(text)
+}
+
+// Fix brings an expression or a body into its stored form, and adds its dependencies.
+func (a Analyzer) Fix(text stored.Text) (*stored.Uses, error) {
+	uses, err := a.Analyze(text)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if _, err := b.ParseStored(t, format.Expr(s.Tree)); err != nil { // it needs them without
-		for _, c := range literals {
-			c.As = ""
+	text.AddDepends(uses.Depends(resolve.New(a.Options).View()))
+	*text.SQL, _, err = uses.Rewrite(&stored.Change{})
+	return uses, err
+}
+
+// WithFixedBody returns the definition of a function with its body in the stored form, even if an
+// earlier release has stored it. A body that cannot be bound stays as it is.
+func WithFixedBody(options resolve.Options, o *schema.Object) *schema.Function {
+	if o.Function.Standard {
+		fixed := o.Clone()
+		if _, err := (Analyzer{Options: options}).Fix(stored.OfBody(fixed)); err == nil {
+			return fixed.Function
 		}
 	}
-	for ref, id := range s.columns {
-		if i := s.ordinal(id); i >= 0 {
-			ref.Parts = []string{t.Columns[i].Name}
+	return o.Function
+}
+
+// Analyze binds a text, which it does not change. The result describes a form of the text that spells
+// out what the binder has inferred.
+func (a Analyzer) Analyze(text stored.Text) (*stored.Uses, error) {
+	// Earlier releases spelled out everything but bodies. Some constructs have no spelled-out text, such
+	// as a * over columns of one name, so each attempt spells out less than the one before.
+	if a.IsNew || text.Kind == stored.Body {
+		for _, detail := range []spelling{spellCasts, spellColumns, spellLiterals} {
+			uses, err := a.bindText(text, detail)
+			if err != nil {
+				continue
+			}
+			spelled := text
+			spelled.SQL = new(text.Format(uses.Tree))
+			if uses, err = a.bindText(spelled, spellNothing); err == nil {
+				uses.Text = text
+				return uses, nil
+			}
 		}
 	}
-	for name, def := range s.types {
-		nameType(name, def, def.Namespace, def.Name)
-	}
-	for call, o := range s.sequences {
-		nameSequence(call, o)
-	}
-	for call, o := range s.functions {
-		call.Name.Parts = []string{o.Namespace, o.Name}
-	}
-	return format.Expr(s.Tree), nil
+	return a.bindText(text, spellNothing)
 }
 
-// nameType puts another name of d, or of arrays of it, into n.
-func nameType(n *ast.TypeName, d *types.Def, namespace, name string) {
-	if n.Name.Parts[len(n.Name.Parts)-1] == "_"+d.Name {
-		n.Dims++ // pg_type.typname of an array
+// spelling says how much of what it infers the binder writes into a tree. Each value includes those
+// before it.
+type spelling uint8
+
+const (
+	spellNothing  spelling = iota
+	spellLiterals          // their types and values
+	spellColumns           // those of * and of INSERT, and the tables of columns
+	spellCasts             // implicit ones
+)
+
+func (a Analyzer) bindText(text stored.Text, detail spelling) (*stored.Uses, error) {
+	tree, err := text.Parse()
+	if err != nil {
+		return nil, err
 	}
-	n.Name.Parts = []string{namespace, name}
-}
-
-// nameSequence makes o the argument of a call, as PostgreSQL writes it.
-func nameSequence(call *ast.FuncCall, o *schema.Object) {
-	name := ast.Const{Kind: ast.String, Raw: format.Ident(o.Namespace) + "." + format.Ident(o.Name)}
-	call.Args[0].Expr = &ast.Cast{X: &name, Type: ast.TypeName{Name: ast.Name{Parts: []string{"regclass"}}}}
-}
-
-// ordinal returns which column of the row has the id, -1 for none.
-func (s *StoredExpr) ordinal(id int) int {
-	return slices.IndexFunc(s.row.cols, func(c itemCol) bool { return c.id == id })
-}
-
-// NamesColumn reports whether the text names column i.
-func (s *StoredExpr) NamesColumn(i int) bool {
-	for _, id := range s.columns {
-		if s.ordinal(id) == i {
-			return true
+	uses := stored.NewUses(text, tree)
+	if tree.Expr != nil {
+		b := a.newBinder(uses, detail)
+		var rows []*item
+		if t := text.Table; text.Kind == stored.Trigger {
+			rows = b.triggerRows(t)
+		} else if t != nil {
+			rows = []*item{b.rowItem(t, "")}
+		}
+		for _, row := range rows {
+			row.of(&privilege.Access{Relation: row.relation}, text.Table.Columns)
+		}
+		b.inDefault = true
+		_, err = b.bind(tree.Expr, &scope{items: rows, entries: rows, clause: inCheck})
+	}
+	for i := 0; i < len(tree.Statements) && err == nil; i++ {
+		b := a.newBinder(uses, detail)
+		if err = analyzeStatement(b, tree.Statements[i], i == len(tree.Statements)-1); err == nil {
+			err = b.naming.noteTargets(tree.Statements[i])
 		}
 	}
-	return false
+	return uses, resolve.WithoutPosition(err)
 }
 
-// Objects returns the types and sequences that the text names, ordered by ID.
-func (s *StoredExpr) Objects() (list []schema.Dependency) {
-	for _, d := range s.types {
-		list = append(list, schema.Dependency{ID: schema.ObjectID(d.OID)})
+func (a Analyzer) newBinder(uses *stored.Uses, detail spelling) *Binder {
+	text, options := uses.Text, a.Options
+	options.User, options.SessionUser, options.Params, options.Variables = "", "", nil, nil
+	if ns := text.Scope().Namespace; schema.TemporaryNamespace(ns) { // it may be another session's
+		options.Temporary.Namespace = ns
 	}
-	for _, o := range s.sequences {
-		list = append(list, schema.Dependency{ID: o.ID})
+	b := New(options)
+	if text.Kind == stored.Body {
+		b.defining, b.body = text.Object, bodyWithNullArguments(text.Object)
 	}
-	slices.SortFunc(list, func(a, b schema.Dependency) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.Compact(list)
+	if !a.IsNew {
+		enterText(b, text)
+	}
+	b.naming, b.definesQuery, b.castless = &naming{uses, b}, true, detail < spellCasts
+	if detail >= spellLiterals {
+		b.literals = map[int]*ast.Const{}
+	}
+	if detail >= spellColumns && text.Kind == stored.Body {
+		b.viewing = &viewing{record: true}
+	}
+	return b
 }
 
-// RenameColumn returns the text with another name for column i.
-func (s *StoredExpr) RenameColumn(i int, name string) string {
-	for ref, id := range s.columns {
-		if s.ordinal(id) == i {
-			ref.Parts = []string{name}
+// analyzeStatement binds a stored query, or one statement of a body.
+func analyzeStatement(b *Binder, s ast.Stmt, isLast bool) error {
+	q, isQuery := s.(ast.Query)
+	if !isQuery {
+		_, err := b.Statement(s)
+		return err
+	}
+	r, err := b.query(q, nil)
+	if err != nil || !isLast || b.body == nil {
+		return err
+	}
+	// A literal that a function returns has the type of the result.
+	result, err := b.resultType(b.body.object.Function, func(t types.Type) (types.Type, error) { return t, nil })
+	fields := []types.Field{{Type: result}}
+	if result.ID == types.Record && result.Def != nil {
+		fields = result.Def.Fields
+	}
+	for i, f := range fields {
+		if err == nil && len(r.cols) == len(fields) && r.cols[i].T.ID == types.Unknown && !f.Type.IsPseudo() {
+			err = b.retype(&r, i, f.Type, -1)
 		}
 	}
-	return format.Expr(s.Tree)
+	return err
 }
 
-// RenameObjects gives the types, sequences and functions of the text the names that they have in to, and
-// reports whether it has any of those.
-func (s *StoredExpr) RenameObjects(to map[schema.ObjectID]*schema.Object) (found bool) {
-	for call, o := range s.sequences {
-		if n := to[o.ID]; n != nil {
-			nameSequence(call, n)
-			found = true
-		}
+// insertedColumns returns the column list that an INSERT of so many values implies.
+func insertedColumns(t *schema.Table, v *through, width int) (list []ast.Name) {
+	columns := t.Columns
+	if v != nil {
+		columns = v.view.View.Columns
 	}
-	for call, o := range s.functions {
-		if n := to[o.ID]; n != nil {
-			call.Name.Parts, found = []string{n.Namespace, n.Name}, true
-		}
+	for _, c := range columns[:width] {
+		list = append(list, ast.Name{Parts: []string{c.Name}})
 	}
-	for ref, d := range s.types {
-		if n := to[schema.ObjectID(d.OID)]; n != nil {
-			nameType(ref, d, n.Namespace, n.Name)
-			found = true
-		}
-	}
-	return found
-}
-
-// name notes what a column reference was bound to.
-func (n *naming) name(ref *ast.ColumnRef, e expr.Expr) {
-	if c, ok := e.(expr.Column); ok && n != nil {
-		n.columns[ref] = c.Index
-	}
-}
-
-// typed notes a type name that was bound to t.
-func (n *naming) typed(name *ast.TypeName, t types.Type) {
-	if d := userDef(t); d != nil && d.Name != "" && n != nil {
-		n.types[name] = d
-	}
+	return list
 }

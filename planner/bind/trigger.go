@@ -9,10 +9,9 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -47,13 +46,10 @@ func (b *Binder) SetTriggerCondition(t *schema.Table, g *schema.Trigger, tree as
 	if refuseSubqueries(tree, inCheck) != nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot use subquery in trigger WHEN condition")
 	}
-	b.depends = &g.Depends
 	e, err := b.triggerCondition(t, tree)
-	b.depends = nil
 	if err != nil {
 		return err
 	}
-	g.Depends = slices.DeleteFunc(g.Depends, func(d schema.Dependency) bool { return d.ID == schema.ObjectID(t.ID) })
 	for _, place := range expr.Columns(e) {
 		isNew, problem := place >= len(t.Columns), ""
 		switch {
@@ -70,62 +66,17 @@ func (b *Binder) SetTriggerCondition(t *schema.Table, g *schema.Trigger, tree as
 		}
 		return sqlerr.New(sqlerr.InvalidObjectDefinition, "%s", problem)
 	}
-	// A whole row, as in OLD.* IS DISTINCT FROM NEW.*, depends on no particular column.
-	eachTriggerColumn(tree, func(name *string) {
-		if i := t.Column(*name); i >= 0 && !slices.Contains(g.WhenColumns, t.Columns[i].ID) {
-			g.WhenColumns = append(g.WhenColumns, t.Columns[i].ID)
-		}
-	})
-	return b.AsTriggerCondition(func() (err error) {
-		g.When, err = b.TextToStore(t, tree)
+	uses, err := Store(b, stored.OfTrigger(t, g), tree)
+	if err != nil {
 		return err
-	})
-}
-
-// AsTriggerCondition calls f, within which ParseStored and TextToStore read WHEN conditions.
-func (b *Binder) AsTriggerCondition(f func() error) error {
-	b.inTriggerCondition = true
-	defer func() { b.inTriggerCondition = false }()
-	return f()
-}
-
-// eachTriggerColumn calls f with the column name of each OLD.column and NEW.column in a condition.
-func eachTriggerColumn(tree ast.Expr, f func(name *string)) {
-	ast.Walk(tree, func(n any) bool {
-		if ref, ok := n.(*ast.ColumnRef); ok && len(ref.Parts) == 2 {
-			f(&ref.Parts[1])
+	}
+	// A whole row, as in OLD.* IS DISTINCT FROM NEW.*, depends on no particular column.
+	for _, c := range t.Columns {
+		if uses.NamesColumn(c.ID) {
+			g.WhenColumns = append(g.WhenColumns, c.ID)
 		}
-		return true
-	})
-}
-
-// RenameTriggerColumn renames a column in the WHEN conditions of t.
-func RenameTriggerColumn(t *schema.Table, from, to string) error {
-	for i := range t.Triggers {
-		g := &t.Triggers[i]
-		if len(g.WhenColumns) == 0 {
-			continue
-		}
-		tree, err := parseCondition(t, g)
-		if err != nil {
-			return err
-		}
-		eachTriggerColumn(tree, func(name *string) {
-			if *name == from {
-				*name = to
-			}
-		})
-		g.When = format.Expr(tree)
 	}
 	return nil
-}
-
-func parseCondition(t *schema.Table, g *schema.Trigger) (ast.Expr, error) {
-	tree, err := parse.Expr(g.When)
-	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "trigger \"%s\" of relation \"%s\": %v", g.Name, t.Name, err)
-	}
-	return tree, nil
 }
 
 // generatesLate reports whether the executor computes the generated columns of t, because a BEFORE
@@ -155,11 +106,7 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 		if !c.Generated || events&(schema.OnInsert|schema.OnUpdate) == 0 {
 			continue
 		}
-		tree, err := parse.Expr(c.Default)
-		if err != nil {
-			return nil, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", c.Name, t.Name, err)
-		}
-		e, err := b.GeneratedColumn(tree, t, i)
+		e, err := StoredColumn(b, t, i)
 		if err != nil {
 			return nil, err
 		}
@@ -182,10 +129,8 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 			continue
 		}
 		if g.When != "" {
-			tree, err := parseCondition(t, g)
-			if err == nil {
-				fired.When, err = b.triggerCondition(t, tree)
-			}
+			var err error
+			fired.When, err = readExpr(b, stored.OfTrigger(t, g), func(tree ast.Expr) (expr.Expr, error) { return b.triggerCondition(t, tree) })
 			if err != nil {
 				return nil, err
 			}

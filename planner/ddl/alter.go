@@ -116,13 +116,17 @@ func (b *binder) alterOther(c *bound.Change, o *schema.Object, actions []ast.Alt
 			if err := renameColumn(n.View.Columns, o.Name, a.Name, a.To); err != nil {
 				return err
 			}
+		case "SET", "RESET":
+			if err := b.alterViewOptions(n, &a); err != nil {
+				return err
+			}
 		case "SEQUENCE":
 			return b.alterSequence(c, o, a.Sequence)
 		default:
 			return sqlerr.NotSupported("ALTER %s %s", o.Kind, a.Kind).At(a.Pos)
 		}
 	}
-	return b.followRenames(c)
+	return nil
 }
 
 // moveTo checks that a relation can move to a namespace.
@@ -174,9 +178,11 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", a.To)
 		}
 		t.Name = a.To
-		return b.followRenames(c)
 	case "RENAME COLUMN":
-		return b.renameTableColumn(t, a)
+		if resolve.IsSystemColumn(a.To) {
+			return sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", a.To)
+		}
+		return renameColumn(t.Columns, t.Name, a.Name, a.To)
 	case "RENAME CONSTRAINT":
 		return b.renameConstraint(t, a)
 	case "OWNER":
@@ -213,7 +219,6 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			}
 		}
 		t.Namespace = a.To
-		return b.followRenames(c)
 	case "ADD COLUMN":
 		return b.addColumn(c, st, t, a)
 	case "DROP COLUMN":

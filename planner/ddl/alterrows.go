@@ -5,11 +5,11 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -183,11 +183,8 @@ func (b *binder) rewrite(r *alterRows) (physical.Rewrite, error) {
 		case was >= 0:
 			e = expr.Column{Index: was, T: r.old.Columns[was].Type}
 		case col.Generated:
-			tree, err := parse.Expr(col.Default)
-			if err != nil {
-				return w, sqlerr.New(sqlerr.InternalError, "generated column \"%s\" of relation \"%s\": %v", col.Name, t.Name, err)
-			}
-			if g, err = b.GeneratedColumn(tree, t, i); err != nil {
+			var err error
+			if g, err = bind.StoredColumn(b.Binder, t, i); err != nil {
 				return w, err
 			}
 			generates = true
@@ -237,11 +234,7 @@ func (b *binder) changedRules(r *alterRows) error {
 
 // checkRows demands that the rows there fulfil a constraint of the table.
 func (b *binder) checkRows(r *alterRows, k schema.Check) error {
-	tree, err := parse.Expr(k.Text)
-	if err != nil {
-		return sqlerr.New(sqlerr.InternalError, "constraint \"%s\" of relation \"%s\": %v", k.Name, r.table.Name, err)
-	}
-	cond, err := b.CheckExpr(tree, r.table)
+	cond, err := bind.StoredCheck(b.Binder, r.table, &k)
 	if err != nil {
 		return err
 	}

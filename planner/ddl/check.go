@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -13,27 +15,22 @@ import (
 
 // addCheck adds a CHECK constraint to t and returns its bound condition.
 func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) {
-	var e expr.Expr
-	used, err := b.UsedFunctions(func() (err error) {
-		e, err = b.NewCheck(k.Expr, t)
-		return err
-	})
+	e, err := b.NewCheck(k.Expr, t)
 	if err != nil {
 		return nil, err
 	}
-	text, err := b.TextToStore(t, k.Expr)
+	c := schema.Check{Name: k.Name}
+	uses, err := bind.Store(b.Binder, stored.OfCheck(t, &c), k.Expr)
 	if err != nil {
 		return nil, err
 	}
-	c := schema.Check{Name: k.Name, Text: text, Depends: directCalls(used)}
-	columns := expr.Columns(e)
-	if len(used) > 0 { // an inlined function may ignore an argument, which the text still names
-		if columns, err = b.namedColumns(t, text); err != nil {
-			return nil, err
-		}
-	}
-	for _, i := range columns {
+	for _, i := range expr.Columns(e) {
 		c.Columns = append(c.Columns, t.Columns[i].ID)
+	}
+	for _, col := range t.Columns { // an inlined function may ignore an argument, which the text still names
+		if uses.NamesColumn(col.ID) && !slices.Contains(c.Columns, col.ID) {
+			c.Columns = append(c.Columns, col.ID)
+		}
 	}
 	if c.Name == "" {
 		name := t.Name
@@ -49,17 +46,6 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 	}
 	t.Checks = append(t.Checks, c)
 	return e, nil
-}
-
-// namedColumns returns the ordinals of the columns that a stored text of t names.
-func (b *binder) namedColumns(t *schema.Table, text string) (ordinals []int, err error) {
-	s, err := b.ParseStored(t, text)
-	for i := range t.Columns {
-		if err == nil && s.NamesColumn(i) {
-			ordinals = append(ordinals, i)
-		}
-	}
-	return ordinals, err
 }
 
 // HasConstraint reports whether a constraint of t has that name.
@@ -98,6 +84,6 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 		return mutable
 	}
 	t.Columns[i].Generated = true
-	t.Columns[i].Default, err = b.TextToStore(t, tree)
+	_, err = bind.Store(b.Binder, stored.OfColumn(t, i), tree)
 	return err
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -125,6 +125,12 @@ func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
 				WithDetail("rule _RETURN on %s depends on column \"%s\"", b.DescribeObject(o), col.Name)
 		}
 	}
+	for _, o := range c.View.Objects(schema.FunctionObject) {
+		if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}) {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a function or procedure").
+				WithDetail("%s depends on column \"%s\"", b.DescribeObject(o), col.Name)
+		}
+	}
 	if err := b.checkNoTriggerNames(t, col); err != nil {
 		return err
 	}
@@ -156,11 +162,7 @@ func (b *binder) retypeValue(c *bound.Change, t *schema.Table, i int, to types.T
 	if col.Generated || col.Default == "" {
 		return nil
 	}
-	tree, err := parse.Expr(col.Default)
-	if err != nil {
-		return sqlerr.New(sqlerr.InternalError, "default of column \"%s\": %v", col.Name, err)
-	}
-	e, err := b.DefaultExpr(tree, t, i)
+	e, err := bind.StoredColumn(b.Binder, t, i)
 	if err != nil {
 		return bind.AsDefaultError(err)
 	}
@@ -173,13 +175,16 @@ func (b *binder) retypeValue(c *bound.Change, t *schema.Table, i int, to types.T
 // rebind checks that what names column i can do with its new type.
 func (b *binder) rebind(t *schema.Table, i int) error {
 	if t.Columns[i].Generated {
-		tree, err := parse.Expr(t.Columns[i].Default)
+		e, err := bind.StoredColumn(b.Binder, t, i)
 		if err != nil {
-			return sqlerr.New(sqlerr.InternalError, "generated column \"%s\": %v", t.Columns[i].Name, err)
-		}
-		if err := b.setGenerated(t, i, tree); err != nil {
 			return err
 		}
+		if expr.VolatilityOf(e) != function.Immutable {
+			return sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
+		}
+	}
+	if err := b.chooseOverloadsAgain(t); err != nil {
+		return err
 	}
 	if slices.Contains(t.Key, i) {
 		if err := bind.CheckKeyType(t.Columns[i].Type); err != nil {
@@ -197,13 +202,39 @@ func (b *binder) rebind(t *schema.Table, i int) error {
 	if err := b.retypeKeys(t); err != nil {
 		return err
 	}
-	if _, err := b.TableChecks(t); err != nil {
-		return resolve.WithoutPosition(err)
+	_, err := b.TableChecks(t)
+	return err
+}
+
+// chooseOverloadsAgain defines the checks and indexes of t anew whose functions do not accept the new
+// type of a column. As in PostgreSQL, other overloads may then take their place.
+func (b *binder) chooseOverloadsAgain(t *schema.Table) error {
+	var definitions [][]stored.Text
+	for i := range t.Checks {
+		definitions = append(definitions, []stored.Text{stored.OfCheck(t, &t.Checks[i])})
 	}
-	return texts(t, func(text *string) error {
-		_, err := b.ParseStored(t, *text)
-		return resolve.WithoutPosition(err)
-	})
+	for i := range t.Indexes {
+		definitions = append(definitions, stored.OfIndex(t, &t.Indexes[i]))
+	}
+	analyzer := bind.Analyzer{Options: b.Options, IsNew: true}
+	analyzer.Options.SearchPath = []string{"pg_catalog"}
+	isBroken := func(text stored.Text) bool { _, err := b.analyze(text); return err != nil }
+	for _, texts := range definitions {
+		if !slices.ContainsFunc(texts, isBroken) {
+			continue
+		}
+		*texts[0].Depends = nil
+		for _, text := range texts {
+			uses, err := analyzer.Fix(text)
+			if err == nil && text.Kind == stored.Index {
+				_, err = b.bindDerived(text.Depends, mutableIndex("expression"), func() (expr.Expr, error) { return b.NewIndexKey(uses.Tree.Expr, t) })
+			}
+			if err != nil {
+				return resolve.WithoutPosition(err)
+			}
+		}
+	}
+	return nil
 }
 
 // retypeKeys gives the expressions that are keys of indexes the types that they have now.

@@ -9,9 +9,9 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -213,11 +213,11 @@ func (b *binder) columnValue(c *bound.Change, t *schema.Table, i int, d ast.Colu
 // setDefault sets the default of column i, which it binds for its errors and for
 // what it names.
 func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
-	e, depends, err := b.NewDefault(tree, t, i)
+	e, err := b.DefaultExpr(tree, t, i)
 	if err != nil {
 		return bind.AsDefaultError(err)
 	}
-	t.Columns[i].Depends = depends
+	t.Columns[i].Depends = nil
 	if k, ok := e.(expr.Const); ok && k.Value.Null && t.Columns[i].Type.Domain == nil { // NULL overrides a domain's default
 		t.Columns[i].Default = "" // as PostgreSQL does: no default is NULL
 		return nil
@@ -225,10 +225,9 @@ func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
 	if c, ok := tree.(*ast.Const); ok && c.Kind == ast.String {
 		literal := *c
 		b.SettleLiteral(&literal, t.Columns[i].Type)
-		t.Columns[i].Default = format.Expr(&literal)
-		return nil
+		tree = &literal
 	}
-	t.Columns[i].Default, err = b.TextToStore(t, tree)
+	_, err = bind.Store(b.Binder, stored.OfColumn(t, i), tree)
 	return err
 }
 

@@ -3,6 +3,7 @@ package ddl
 import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 )
 
@@ -18,6 +19,28 @@ type binder struct {
 // result to expressions.Finish.
 func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool, err error) {
 	b := &binder{Binder: expressions}
+	for { // each further round knows more dependencies, of which there are only so many
+		if st, ok, err = b.statement(stmt); st == nil || err != nil {
+			return st, ok, err
+		}
+		plan, changesCatalog := st.Plan.(*physical.Change)
+		if !changesCatalog {
+			return st, ok, nil
+		}
+		texts, err := b.analyzeDependents(plan.Change)
+		if err != nil {
+			return nil, ok, err
+		}
+		if again, err := texts.completeDependencies(); err != nil {
+			return nil, ok, err
+		} else if !again {
+			return st, ok, texts.follow(plan.Change)
+		}
+	}
+}
+
+// statement is Bind without regard to the stored SQL that the statement affects.
+func (b *binder) statement(stmt ast.Stmt) (st *bound.Statement, ok bool, err error) {
 	switch s := stmt.(type) {
 	case ast.Query:
 		st, err = b.definingQuery(s)

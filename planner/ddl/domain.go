@@ -81,11 +81,6 @@ func (b *binder) addDomainCheck(o *schema.Object, k ast.Constraint) (expr.Expr, 
 		return nil, resolve.WithoutPosition(err)
 	}
 	check := t.Checks[len(t.Checks)-1]
-	stored, err := b.ParseStored(t, check.Text)
-	if err != nil {
-		return nil, err
-	}
-	check.Depends = append(check.Depends, stored.Objects()...)
 	if b.mentions(check.Depends, o.ID) {
 		return nil, sqlerr.NotSupported("constraint that casts to its own domain")
 	}

@@ -64,10 +64,9 @@ type dropper struct {
 	// blocked are the dependents that stop DROP … RESTRICT, and what CASCADE takes
 	// along: their description and what they depend on.
 	blocked []dependent
-	// columns are the columns of tables whose type is dropped.
+	// columns are the columns of tables whose type is dropped, or whose generation expression names
+	// something that is dropped.
 	columns []schema.Dependency
-	// generated is a generated column that calls a function that goes, or "".
-	generated string
 }
 
 type dependent struct{ what, on string }
@@ -186,13 +185,14 @@ func (d *dropper) dependents(id schema.ObjectID) {
 			if !needs(t.Columns[i].Depends) && (t.Columns[i].Sequence != id || id == 0) {
 				continue
 			}
+			if c := &t.Columns[i]; c.Generated || d.takesColumn(t, c.ID) {
+				d.takeColumn(t, c, on)
+				continue
+			}
 			d.blocked = append(d.blocked, dependent{
 				fmt.Sprintf("default value for column %s of %s", format.Ident(t.Columns[i].Name), d.b.DescribeTable(t)), on,
 			})
 			c := &d.Table(t).Columns[i]
-			if c.Generated {
-				d.generated = c.Name
-			}
 			c.Default, c.Depends, c.Sequence = "", nil, 0
 		}
 		if needs(t.Depends) {
@@ -224,9 +224,6 @@ func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Sta
 	}
 	if err := d.dropTypedColumns(tag); err != nil {
 		return nil, err
-	}
-	if d.generated != "" {
-		return nil, sqlerr.NotSupported("%s CASCADE to generated column \"%s\"", tag, d.generated)
 	}
 	st := d.Statement(tag)
 	for _, text := range skipped {

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -43,14 +44,7 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	}
 	gone = append(gone, i)
 	for _, g := range gone {
-		d.dropTriggers(resolve.Relation{Table: t}, "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t),
-			func(trigger *schema.Trigger) bool { return namesColumn(trigger, t.Columns[g].ID) })
-		d.dropRowPolicies(schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}, "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))
-		for _, o := range bind.StoredQueries(c.View) {
-			if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: t.Columns[g].ID}) {
-				d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+format.Ident(t.Columns[g].Name)+" of "+d.b.DescribeTable(t))
-			}
-		}
+		d.columnDependents(t, &t.Columns[g])
 	}
 	slices.Sort(gone)
 	for _, g := range slices.Backward(gone) {
@@ -69,15 +63,42 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	return err
 }
 
+// takeColumn takes along a column that depends on a dropped object, which on describes.
+func (d *dropper) takeColumn(t *schema.Table, c *schema.Column, on string) {
+	if d.takesColumn(t, c.ID) {
+		return
+	}
+	d.columns = append(d.columns, schema.Dependency{ID: schema.ObjectID(t.ID), Column: c.ID})
+	d.blocked = append(d.blocked, dependent{"column " + c.Name + " of " + d.b.DescribeTable(t), on})
+	d.columnDependents(t, c)
+}
+
+func (d *dropper) takesColumn(t *schema.Table, id schema.ColumnID) bool {
+	return slices.Contains(d.columns, schema.Dependency{ID: schema.ObjectID(t.ID), Column: id})
+}
+
+// columnDependents takes along the triggers, policies, views and functions that name a column.
+func (d *dropper) columnDependents(t *schema.Table, c *schema.Column) {
+	column, on := schema.Dependency{ID: schema.ObjectID(t.ID), Column: c.ID}, "column "+format.Ident(c.Name)+" of "+d.b.DescribeTable(t)
+	d.dropTriggers(resolve.Relation{Table: t}, on, func(trigger *schema.Trigger) bool { return namesColumn(trigger, c.ID) })
+	d.dropRowPolicies(column, on)
+	for _, o := range slices.Concat(bind.StoredQueries(d.View), d.View.Objects(schema.FunctionObject)) {
+		if slices.Contains(o.Depends, column) {
+			d.blockedBy(o.ID, d.b.DescribeObject(o), on)
+		}
+	}
+}
+
 // removeColumn takes column i out of t, with the indexes and constraints that name it.
 func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
 	var gone []string
 	for k := range t.Indexes {
-		named, err := b.indexNames(t, &t.Indexes[k], i)
+		x := &t.Indexes[k]
+		named, err := b.textsNameColumn(t.Columns[i].ID, stored.OfIndex(t, x)...)
 		if err != nil {
 			return err
 		}
-		if named {
+		if named || slices.Contains(x.Columns(), i) || slices.Contains(x.Include, i) {
 			gone = append(gone, t.Indexes[k].Name)
 		}
 	}
@@ -126,11 +147,11 @@ func (b *binder) generatedFrom(t *schema.Table, i int) (out []int, err error) {
 		if !t.Columns[k].Generated {
 			continue
 		}
-		s, err := b.ParseStored(t, t.Columns[k].Default)
+		named, err := b.textsNameColumn(t.Columns[i].ID, stored.OfColumn(t, k))
 		if err != nil {
 			return nil, err
 		}
-		if s.NamesColumn(i) {
+		if named {
 			out = append(out, k)
 		}
 	}

@@ -10,11 +10,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
-	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -151,7 +149,7 @@ func (b *binder) alterType(s *ast.Alter) (*bound.Statement, error) {
 	}
 	n := c.Object(o)
 	n.Namespace, n.Name = ns, name
-	return st, b.followRenames(c)
+	return st, nil
 }
 
 func notDomain(name string) error {
@@ -198,67 +196,8 @@ func (b *binder) renameLabel(c *bound.Change, o *schema.Object, a *ast.AlterActi
 	if err := checkLabel(a.To); err != nil {
 		return err
 	}
-	if err := unnamed(c, o, a.Name); err != nil {
-		return err
-	}
 	c.Object(o).Labels[i] = a.To
 	return nil
-}
-
-// unnamed refuses to rename a label of o that stored text may use: of a default, a check,
-// an index or a view.
-func unnamed(c *bound.Change, o *schema.Object, label string) error {
-	const what = "renaming a value of type"
-	is := func(d schema.Dependency) bool { return d.ID == o.ID }
-	for _, t := range c.View.Tables() {
-		uses := false
-		for i := range t.Columns {
-			col := &t.Columns[i]
-			mine := containsType(col.Type, o.ID)
-			uses = uses || mine
-			if (mine || slices.ContainsFunc(col.Depends, is)) && hasLabel(col.Default, label) {
-				return sqlerr.NotSupported("%s \"%s\", which the default of column \"%s\" of table \"%s\" names", what, o.Name, col.Name, t.Name)
-			}
-		}
-		err := texts(t, func(text *string) error {
-			if (uses || strings.Contains(unquoted(*text), unquoted(o.Namespace+"."+o.Name))) && hasLabel(*text, label) {
-				return sqlerr.NotSupported("%s \"%s\", which an expression of table \"%s\" may name", what, o.Name, t.Name)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	related := func(d schema.Dependency) bool {
-		def := c.View.TypeDefByID(d.ID)
-		return def != nil && containsType(def.Type(), o.ID)
-	}
-	for _, d := range c.View.Objects(schema.TypeObject) {
-		if d.Domain == nil || !containsType(d.Domain.Value.Type, o.ID) && !slices.ContainsFunc(slices.Concat(d.Depends, d.Domain.Value.Depends), related) {
-			continue
-		}
-		if hasLabel(d.Domain.Value.Default, label) || slices.ContainsFunc(d.Domain.Checks, func(k schema.Check) bool { return hasLabel(k.Text, label) }) {
-			return sqlerr.NotSupported("%s \"%s\", which domain \"%s\" may name", what, o.Name, d.Name)
-		}
-	}
-	for _, w := range bind.StoredQueries(c.View) {
-		if slices.ContainsFunc(w.Depends, related) && hasLabel(w.View.Text, label) {
-			return sqlerr.NotSupported("%s \"%s\", which view \"%s\" may name", what, o.Name, w.Name)
-		}
-	}
-	return nil
-}
-
-// hasLabel reports whether a literal of a stored text is the label, or may be an array or a row with it.
-func hasLabel(text, label string) bool {
-	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
-		s := c.Tok().Text
-		if c.Is(lex.String) && (s == label || strings.ContainsAny(s, "{(") && strings.Contains(unquoted(s), unquoted(label))) {
-			return true
-		}
-	}
-	return false
 }
 
 // columnOf reports whether a column is of the type with the id, or an array of it.
@@ -300,13 +239,7 @@ func (d *dropper) typedColumns(id schema.ObjectID) {
 		for i := range t.Columns {
 			c := &t.Columns[i]
 			if columnOf(c, id) {
-				d.columns = append(d.columns, schema.Dependency{ID: schema.ObjectID(t.ID), Column: c.ID})
-				d.blocked = append(d.blocked, dependent{"column " + c.Name + " of " + d.b.DescribeTable(t), "type " + c.Type.String()})
-				for _, o := range bind.StoredQueries(d.View) {
-					if slices.Contains(o.Depends, d.columns[len(d.columns)-1]) {
-						d.blockedBy(o.ID, d.b.DescribeObject(o), "column "+c.Name+" of "+d.b.DescribeTable(t))
-					}
-				}
+				d.takeColumn(t, c, "type "+c.Type.String())
 			}
 		}
 	}

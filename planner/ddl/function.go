@@ -112,11 +112,9 @@ func (b *binder) setParams(o *schema.Object, list []ast.FunctionParam, st *bound
 			if !p.Mode.IsInput() {
 				return invalidFunction("only input parameters can have default values")
 			}
-			var depends []schema.Dependency
-			if p.Default, depends, err = b.NewParameterDefault(written.Default, t); err != nil {
+			if err := b.NewParameterDefault(o, &p, written.Default); err != nil {
 				return err
 			}
-			o.Depends = append(o.Depends, depends...)
 		}
 		if err := checkNextParam(f, p); err != nil {
 			return err
@@ -429,7 +427,7 @@ func (b *binder) alterFunction(s *ast.AlterFunction) (*bound.Statement, error) {
 	if err := b.checkMovable(old, o); err != nil {
 		return nil, err
 	}
-	return st, b.followRenames(c)
+	return st, nil
 }
 
 // commentFunction binds COMMENT ON FUNCTION, PROCEDURE and ROUTINE.

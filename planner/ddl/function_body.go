@@ -2,11 +2,12 @@ package ddl
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/parse"
@@ -30,14 +31,13 @@ func (b *binder) checkBody(o *schema.Object) error {
 	if err != nil || isPolymorphic(f) || !f.Standard && expandsParameter(f, list) {
 		return resolve.WithoutPosition(err)
 	}
-	calls, err := b.CheckSQLBody(o, list)
-	if err != nil {
+	if err := b.CheckSQLBody(o, list); err != nil {
 		return routine.AddContext(resolve.WithoutPosition(err), "SQL function \"%s\"", o.Name)
 	}
 	if f.Standard {
-		b.storeStandardBody(o, list, calls)
+		_, err = bind.Analyzer{Options: b.Options, IsNew: true}.Fix(stored.OfBody(o))
 	}
-	return nil
+	return err
 }
 
 // expandsParameter reports whether a body has parameter.*, which only the run time can bind.
@@ -50,73 +50,6 @@ func expandsParameter(f *schema.Function, list []ast.Stmt) (found bool) {
 		return !found
 	})
 	return found
-}
-
-// storeStandardBody qualifies the relations, functions and types in a body, so that it means the
-// same under every search path, and makes o depend on them.
-func (b *binder) storeStandardBody(o *schema.Object, list []ast.Stmt, calls map[*ast.FuncCall]*schema.Object) {
-	qualify := func(n *ast.Name, id schema.ObjectID, namespace string) {
-		n.Parts = []string{namespace, n.Parts[len(n.Parts)-1]}
-		if d := (schema.Dependency{ID: id}); id != o.ID && !slices.Contains(o.Depends, d) {
-			o.Depends = append(o.Depends, d)
-		}
-	}
-	var withNames []string
-	relation := func(n *ast.Name) {
-		r, err := b.LookupRelation(*n)
-		switch {
-		case err != nil, r.Virtual, len(n.Parts) == 1 && slices.Contains(withNames, n.Parts[0]):
-		case r.Table != nil:
-			qualify(n, schema.ObjectID(r.Table.ID), r.Table.Namespace)
-		default:
-			qualify(n, r.Object.ID, r.Object.Namespace)
-		}
-	}
-	ast.Walk(list, func(n any) bool {
-		if with, ok := n.(*ast.With); ok {
-			for _, c := range with.CTEs {
-				withNames = append(withNames, c.Name)
-			}
-		}
-		return true
-	})
-	ast.Walk(list, func(n any) bool {
-		switch n := n.(type) {
-		case *ast.TableRef:
-			relation(&n.Name)
-		case *ast.FuncCall:
-			if f := calls[n]; f != nil {
-				qualify(&n.Name, f.ID, f.Namespace)
-			}
-		case *ast.Cast:
-			if t, err := b.LookupType(n.Type, nil); err == nil {
-				schema.NeedsOfType(t, func(d schema.Dependency) {
-					if def := b.View().TypeDefByID(d.ID); def != nil && def.Name == n.Type.Name.Parts[len(n.Type.Name.Parts)-1] {
-						qualify(&n.Type.Name, d.ID, def.Namespace)
-					}
-				})
-			}
-		}
-		return true
-	})
-	f := o.Function
-	if s, ok := onlySelect(list); ok && strings.EqualFold(f.Body[:len("return")], "return") {
-		f.Body = "RETURN " + format.Expr(s.Targets[0].Expr)
-		return
-	}
-	f.Body = "BEGIN ATOMIC\n"
-	for _, s := range list {
-		f.Body += " " + format.Stmt(s) + ";\n"
-	}
-	f.Body += "END"
-}
-
-func onlySelect(list []ast.Stmt) (*ast.Select, bool) {
-	if len(list) != 1 {
-		return nil, false
-	}
-	s, ok := list[0].(*ast.Select)
-	return s, ok
 }
 
 // checkPLpgSQL checks the syntax of a PL/pgSQL function.

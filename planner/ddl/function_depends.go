@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// indirectCall, as the Column of a dependency on a function, says that the call is in the inlined
+// indirectCall, as the Column of a dependency on a function, says that the call is in the inlined, quoted
 // body of another function. That body names the function, and no rename can follow it there.
 const indirectCall schema.ColumnID = 1
 
@@ -71,16 +71,6 @@ func mutableIndex(what string) error {
 	return sqlerr.New(sqlerr.InvalidObjectDefinition, "functions in index %s must be marked IMMUTABLE", what)
 }
 
-// directCalls returns the dependencies on the functions that an expression calls itself.
-func directCalls(used []bind.UsedFunction) (list []schema.Dependency) {
-	for _, f := range used {
-		if !f.Indirect && !dependsOn(list, f.ID) {
-			list = append(list, schema.Dependency{ID: f.ID})
-		}
-	}
-	return list
-}
-
 // eachDerivedDependency calls visit with each function that an index, a generated column or a
 // continuous aggregate calls.
 func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user string) error) error {
@@ -123,7 +113,7 @@ func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user stri
 // generated column or a continuous aggregate has stored. PostgreSQL accepts it, and the index then
 // returns wrong rows.
 func (b *binder) checkKeepsStoredValues(old, o *schema.Object) error {
-	was, f := old.Function, o.Function
+	was, f := bind.WithFixedBody(b.Options, old), bind.WithFixedBody(b.Options, o)
 	sameDefault := func(x, y schema.Param) bool { return x.Default == y.Default || x.Default == "" }
 	if sameStatements(was, f) && was.Language == f.Language && was.Strict == f.Strict && was.Volatility == f.Volatility &&
 		was.SecurityDefiner == f.SecurityDefiner && slices.Equal(was.Settings, f.Settings) && slices.EqualFunc(was.Inputs(), f.Inputs(), sameDefault) {
@@ -155,11 +145,6 @@ func (b *binder) checkKeepsIndexCalls(o *schema.Object) error {
 func (b *binder) checkMovable(old, o *schema.Object) error {
 	refuse := func(user string) error {
 		return sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot rename or move %s because %s depends on its name", b.DescribeObject(old), user)
-	}
-	for _, caller := range b.View().Objects(schema.FunctionObject) {
-		if dependsOn(caller.Depends, old.ID) {
-			return refuse(b.DescribeObject(caller))
-		}
 	}
 	if err := b.checkKeepsIndexCalls(o); err != nil {
 		return err
@@ -218,11 +203,12 @@ func (d *dropper) dependentFunctions(id schema.ObjectID) {
 	}
 }
 
-// dependentExpressions removes the checks and indexes of t that call the function id.
+// dependentExpressions removes the checks and indexes of t that name the object id.
 func (d *dropper) dependentExpressions(t *schema.Table, id schema.ObjectID) {
 	on := d.gone[id]
 	for _, k := range slices.Clone(t.Checks) {
-		if dependsOn(k.Depends, id) {
+		// A constraint of a dropped column goes without a word.
+		if dependsOn(k.Depends, id) && !slices.ContainsFunc(k.Columns, func(c schema.ColumnID) bool { return d.takesColumn(t, c) }) {
 			d.blocked = append(d.blocked, dependent{fmt.Sprintf("constraint %s on %s", k.Name, d.b.DescribeTable(t)), on})
 			n := d.Table(t)
 			n.Checks = slices.DeleteFunc(n.Checks, func(x schema.Check) bool { return x.Name == k.Name })

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -169,9 +170,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 					key.Collation = collate.Collation.Parts[len(collate.Collation.Parts)-1]
 				}
 			} else {
-				if key.Expr, err = b.TextToStore(t, k.Expr); err != nil {
-					return x, nil, nil, err
-				}
+				key.Expr = format.Expr(k.Expr)
 				key.Type = e.Type()
 				derived = append(derived, e)
 			}
@@ -208,10 +207,13 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		if err := immutable(e, "predicate"); err != nil {
 			return x, nil, nil, err
 		}
-		if x.Predicate, err = b.TextToStore(t, s.Where); err != nil {
+		x.Predicate = format.Expr(s.Where)
+		derived = append(derived, e)
+	}
+	for _, text := range stored.OfIndex(t, &x) {
+		if _, err := (bind.Analyzer{Options: b.Options, IsNew: true}).Fix(text); err != nil {
 			return x, nil, nil, err
 		}
-		derived = append(derived, e)
 	}
 	return x, derived, names, nil
 }

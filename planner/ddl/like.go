@@ -110,7 +110,7 @@ func (b *binder) likeValue(c *bound.Change, t *schema.Table, i int, l *likeColum
 		col.Identity = src.Identity
 	case src.Generated:
 		if l.generated() {
-			col.Default = src.Default
+			col.Default, col.Depends = src.Default, slices.Clone(src.Depends)
 		}
 	case l.include&ast.LikeDefaults != 0:
 		col.Default, col.Sequence, col.Depends = src.Default, src.Sequence, slices.Clone(src.Depends)
@@ -156,7 +156,7 @@ func likeChecks(t, src *schema.Table, include ast.LikeOptions) error {
 		if HasConstraint(t, k.Name) {
 			return constraintTaken(t, k.Name)
 		}
-		n := schema.Check{Name: k.Name, Text: k.Text}
+		n := schema.Check{Name: k.Name, Text: k.Text, Depends: slices.Clone(k.Depends)}
 		for _, id := range k.Columns {
 			n.Columns = append(n.Columns, t.Columns[t.Column(src.Columns[src.ColumnByID(id)].Name)].ID)
 		}

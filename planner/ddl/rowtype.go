@@ -6,10 +6,8 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -75,14 +73,6 @@ func (b *binder) checkRowType(change *schema.Change, id schema.ObjectID, namespa
 			return sqlerr.NotSupported("changing the columns of %s while %s uses its row type", display, user)
 		}
 	}
-	for _, was := range old {
-		if slices.ContainsFunc(cols, func(c schema.Column) bool { return c.ID == was.ID && c.Name == was.Name && c.Type == was.Type }) {
-			continue
-		}
-		if user := b.fieldUser(change, id, was.Name); user != "" {
-			return sqlerr.NotSupported("changing column \"%s\" of %s while %s may use it as a field", was.Name, display, user)
-		}
-	}
 	return nil
 }
 
@@ -126,83 +116,16 @@ func (b *binder) mentions(list []schema.Dependency, id schema.ObjectID) bool {
 	})
 }
 
-// castsTo reports whether the text of a view names a type that contains the type with the id.
-func (b *binder) castsTo(v *schema.View, id schema.ObjectID) bool {
-	return slices.ContainsFunc(v.Refs, func(r schema.ViewRef) bool {
-		return r.Columns == nil && b.mentions([]schema.Dependency{{ID: r.ID}}, id) // a relation has columns
-	})
-}
-
-// shapeUser describes something that relies on the number and the types of a row type's fields, or
-// returns "". Stored values have the old fields, and a stored cast may list them.
+// shapeUser describes a column whose stored values have the fields of a row type, or returns "".
 func (b *binder) shapeUser(change *schema.Change, id schema.ObjectID) string {
 	for _, t := range b.View().Tables() {
 		for _, c := range t.Columns {
-			if (containsType(c.Type, id) || b.mentions(c.Depends, id)) && !slices.Contains(change.Drop, schema.ObjectID(t.ID)) {
+			if containsType(c.Type, id) && !slices.Contains(change.Drop, schema.ObjectID(t.ID)) {
 				return "column " + c.Name + " of " + b.DescribeTable(t)
 			}
 		}
-		for _, k := range t.Checks {
-			if b.mentions(k.Depends, id) {
-				return "constraint " + k.Name + " on " + b.DescribeTable(t)
-			}
-		}
-	}
-	for _, o := range bind.StoredQueries(b.View()) {
-		if b.castsTo(o.View, id) && !slices.Contains(change.Drop, o.ID) {
-			return b.DescribeObject(o)
-		}
-	}
-	for _, o := range b.View().Objects(schema.TypeObject) {
-		if o.Domain != nil && (b.mentions(o.Depends, id) || o.Domain.Value.Default != "" && containsType(o.Domain.Value.Type, id)) {
-			return b.DescribeObject(o)
-		}
 	}
 	return ""
-}
-
-// fieldUser describes something whose stored text may select the named field from a value of a row
-// type, or returns "". It compares only names, so it can name an innocent object.
-func (b *binder) fieldUser(change *schema.Change, id schema.ObjectID, field string) (user string) {
-	uses := func(cols []schema.Column) bool {
-		return slices.ContainsFunc(cols, func(c schema.Column) bool { return containsType(c.Type, id) })
-	}
-	for _, t := range b.View().Tables() {
-		_ = texts(t, func(text *string) error { // the function never fails
-			if uses(t.Columns) && selectsField(*text, field) {
-				user = b.DescribeTable(t)
-			}
-			return nil
-		})
-	}
-	for _, o := range bind.StoredQueries(b.View()) {
-		// A view finds the fields of a table's whole row under their old names.
-		reads := slices.ContainsFunc(o.Depends, func(d schema.Dependency) bool { return d.ID != id && b.mentions([]schema.Dependency{d}, id) })
-		if (reads || b.castsTo(o.View, id)) && selectsField(o.View.Text, field) && !slices.Contains(change.Drop, o.ID) {
-			user = b.DescribeObject(o)
-		}
-	}
-	for _, o := range b.View().Objects(schema.TypeObject) {
-		if o.Domain != nil && uses(o.TypedColumns()) && slices.ContainsFunc(o.Domain.Checks, func(k schema.Check) bool { return selectsField(k.Text, field) }) {
-			user = b.DescribeObject(o)
-		}
-	}
-	return user
-}
-
-// selectsField reports whether a stored text has the form (…).field or […].field.
-func selectsField(text, field string) bool {
-	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
-		if !c.Is(lex.RParen) && !c.Is(lex.RBracket) {
-			continue
-		}
-		for k := 1; c.Ahead(k).Kind == lex.Dot; k += 2 {
-			if c.Ahead(k+1).Text == field {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // typeDependents takes along the types that need the object with the id, and the defaults and
@@ -241,7 +164,7 @@ func (d *dropper) typeDependents(id schema.ObjectID) {
 	}
 }
 
-// dropTypedColumns drops the columns whose types are dropped with CASCADE. It refuses a column whose
+// dropTypedColumns drops the columns that CASCADE takes along. It refuses a column whose
 // removal would take a rewrite of the table or affect other objects.
 func (d *dropper) dropTypedColumns(tag string) error {
 	for _, x := range d.columns {
@@ -257,7 +180,7 @@ func (d *dropper) dropTypedColumns(tag string) error {
 		inKey := func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, x.Column) }
 		if t.Time == i || slices.Contains(slices.Concat(t.Key, t.PartitionBy, t.OrderBy), i) || len(generated)+len(t.Referrers) > 0 ||
 			t.Columns[i].Sequence != 0 || releaseDeadlineColumn(nil, t, i, false) != nil || slices.ContainsFunc(t.ForeignKeys, inKey) {
-			return sqlerr.NotSupported("%s CASCADE of the type of column \"%s\"", tag, t.Columns[i].Name).WithHint("Drop the column first.")
+			return sqlerr.NotSupported("%s CASCADE to column \"%s\"", tag, t.Columns[i].Name).WithHint("Drop the column first.")
 		}
 		if err := d.b.removeColumn(t, i, -1); err != nil {
 			return err

@@ -94,5 +94,5 @@ func (b *binder) alterSchema(s *ast.Alter) (*bound.Statement, error) {
 			}
 		}
 	}
-	return c.Statement("ALTER SCHEMA"), b.followRenames(c)
+	return c.Statement("ALTER SCHEMA"), nil
 }

@@ -2,163 +2,239 @@ package ddl
 
 import (
 	"cmp"
+	"errors"
+	"reflect"
 	"slices"
-	"strings"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
-// texts calls f with every text of an expression over columns that t stores.
-func texts(t *schema.Table, f func(text *string) error) error {
-	for i := range t.Columns {
-		if c := &t.Columns[i]; c.Generated {
-			if err := f(&c.Default); err != nil {
-				return err
-			}
-		}
-	}
-	for i := range t.Checks {
-		if err := f(&t.Checks[i].Text); err != nil {
-			return err
-		}
-	}
-	for i := range t.Indexes {
-		if err := indexTexts(&t.Indexes[i], f); err != nil {
-			return err
-		}
-	}
-	return nil
+// This file keeps the meaning of stored SQL while the catalog changes; see package stored.
+
+// dependentTexts are the stored texts that one statement may affect.
+type dependentTexts struct {
+	b      *binder
+	change *stored.Change
+	uses   []*stored.Uses
 }
 
-// indexTexts calls f with the texts of the expressions of an index.
-func indexTexts(x *schema.Index, f func(text *string) error) error {
-	for k := range x.Keys {
-		if x.Keys[k].Column < 0 {
-			if err := f(&x.Keys[k].Expr); err != nil {
-				return err
+// analyzeDependents analyzes, in the catalog before a change, the texts that the change may affect.
+func (b *binder) analyzeDependents(change *schema.Change) (*dependentTexts, error) {
+	d := &dependentTexts{b: b, change: stored.Compare(b.View(), change)}
+	for _, text := range d.change.Affected() {
+		// A text that an earlier release has broken must not block the statement that repairs it.
+		if uses, err := b.analyze(text); err == nil {
+			d.uses = append(d.uses, uses)
+		}
+		if check := b.Options.Check; check != nil {
+			if err := check(); err != nil {
+				return nil, err
 			}
 		}
 	}
-	if x.Predicate == "" {
-		return nil
-	}
-	return f(&x.Predicate)
+	return d, nil
 }
 
-// renameTableColumn renames a column, also where expressions of the table name it.
-func (b *binder) renameTableColumn(t *schema.Table, a *ast.AlterAction) error {
-	if resolve.IsSystemColumn(a.To) {
-		return sqlerr.New(sqlerr.DuplicateColumn, "column name \"%s\" conflicts with a system column name", a.To)
-	}
-	old := t.Clone() // the texts are of its names
-	if err := renameColumn(t.Columns, t.Name, a.Name, a.To); err != nil {
-		return err
-	}
-	if err := bind.RenameTriggerColumn(t, a.Name, a.To); err != nil {
-		return err
-	}
-	i := old.Column(a.Name)
-	return texts(t, func(text *string) error {
-		s, err := b.ParseStored(old, *text)
-		if err == nil && s.NamesColumn(i) {
-			*text = s.RenameColumn(i, a.To)
-		}
-		return err
-	})
+func (b *binder) analyze(text stored.Text) (*stored.Uses, error) {
+	return bind.Analyzer{Options: b.Options}.Analyze(text)
 }
 
-// followRenames puts the names and namespaces that c gives to types, sequences and functions
-// into the expressions of all tables and domains.
-func (b *binder) followRenames(c *bound.Change) error {
-	renamed := map[schema.ObjectID]*schema.Object{}
-	var were []string
-	for id, n := range c.Objects {
-		if o := c.View.ObjectByID(id); o != nil && (o.Namespace != n.Namespace || o.Name != n.Name) {
-			renamed[id], were = n, append(were, unquoted(o.Name))
+// completeDependencies looks for dependencies that an earlier release has not recorded. If there are
+// any, it gives the binder a catalog that has them, and the caller must bind the statement again.
+func (d *dependentTexts) completeDependencies() (found bool, err error) {
+	if !d.change.Removes {
+		return false, nil
+	}
+	view, completed := d.b.View(), &schema.Change{}
+	editor := newTextEditor(view, completed)
+	for _, u := range d.uses {
+		if depends := u.Depends(view); u.Text.Lacks(depends) {
+			editor.edit(u.Text, func(text stored.Text) { text.AddDepends(depends) })
 		}
 	}
-	for id, n := range c.Tables { // the name of a table is also that of its row type
-		if t := c.View.TableByID(id); t != nil && (t.Namespace != n.Namespace || t.Name != n.Name) {
-			renamed[schema.ObjectID(id)], were = &schema.Object{Namespace: n.Namespace, Name: n.Name}, append(were, unquoted(t.Name))
-		}
+	if completed.Empty() {
+		return false, nil
 	}
-	access, owner := b.Access, b.ViewOwner // nothing of these expressions runs: they need no privileges
-	b.ViewOwner = schema.BootstrapRole
-	defer func() { b.Access, b.ViewOwner = access, owner }()
-	// follow changes the texts of n, which must be a copy.
-	follow := func(n *schema.Table) (changed bool, err error) {
-		one := func(text *string) error {
-			plain := unquoted(*text)
-			if !strings.ContainsAny(plain, ":(") || !slices.ContainsFunc(were, func(name string) bool { return strings.Contains(plain, name) }) {
-				return nil // it names none of them
-			}
-			s, err := b.ParseStored(n, *text)
-			if err == nil && s.RenameObjects(renamed) {
-				*text, changed = format.Expr(s.Tree), true
-			}
+	if view, err = view.Preview(completed); err != nil {
+		return false, err
+	}
+	d.b.Options.View, d.b.Options.Catalog = view, previewCatalog{d.b.Options.Catalog, view}
+	return true, nil
+}
+
+// previewCatalog finds the tables of a preview.
+type previewCatalog struct {
+	resolve.Catalog
+	view *catalog.View
+}
+
+// Table implements resolve.Catalog.
+func (c previewCatalog) Table(namespace, name string) (*schema.Table, bool) {
+	t, virtual := c.Catalog.Table(namespace, name)
+	if t == nil || virtual {
+		return t, virtual
+	}
+	return c.view.TableByID(t.ID), false
+}
+
+// follow adds the rewritten texts to the change, or refuses a change that a text cannot follow.
+func (d *dependentTexts) follow(change *schema.Change) error {
+	view := d.b.View()
+	if d.change.Renames && slices.ContainsFunc(d.uses, func(u *stored.Uses) bool { return len(u.Literals) > 0 }) {
+		after, err := view.Preview(withoutNewParts(view, change))
+		if err != nil {
 			return err
 		}
-		for i := range n.Columns {
-			if c := &n.Columns[i]; !c.Generated {
-				if err := one(&c.Default); err != nil {
-					return false, err
-				}
-			}
-		}
-		for i := range n.Triggers {
-			if err := b.AsTriggerCondition(func() error { return one(&n.Triggers[i].When) }); err != nil {
-				return false, err
-			}
-		}
-		err = texts(n, one)
-		return changed, err
+		values := d.b.FixedValues(after)
+		d.change.PrintLiteral = func(l stored.Literal) string { return value.Text(after.LinkType(l.Type), l.Value, values) }
 	}
-	for _, t := range c.View.Tables() {
-		n := cmp.Or(c.Tables[t.ID], t).Clone()
-		if changed, err := follow(n); err != nil {
-			return err
-		} else if changed {
-			*c.Table(t) = *n
-		}
-	}
-	for _, o := range c.View.Objects(schema.TypeObject) {
-		if o.Domain == nil {
+	editor := newTextEditor(view, change)
+	for _, u := range d.uses {
+		old, kept := editor.find(u.Text)
+		if !kept {
 			continue
 		}
-		n := bind.DomainTable(o)
-		if changed, err := follow(n); err != nil {
+		if err := d.checkRowShapes(u); err != nil {
 			return err
-		} else if changed {
-			d := c.Object(o).Domain
-			d.Value.Default, d.Checks = n.Columns[0].Default, n.Checks
 		}
+		sql, refs, err := u.Rewrite(d.change)
+		if lost, ok := errors.AsType[stored.LostFieldError](err); ok {
+			return sqlerr.NotSupported("changing column \"%s\" of %s while %s uses it as a field",
+				lost.Field, d.b.DisplayName(lost.RowType.Namespace, lost.RowType.Name), d.describe(old))
+		} else if err != nil {
+			return err
+		}
+		if sql == *old.SQL {
+			continue
+		}
+		editor.edit(u.Text, func(text stored.Text) {
+			text.AddDepends(u.Depends(view))
+			if *text.SQL = sql; text.Refs != nil {
+				*text.Refs = refs
+			}
+		})
 	}
 	return nil
 }
 
-// unquoted leaves out of a text what quoting may have added to a name in it.
-func unquoted(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '"' || r == '\'' || r == '\\' {
-			return -1
+// withoutNewParts returns a change without the descriptors and indexes that have no IDs yet.
+func withoutNewParts(view *catalog.View, change *schema.Change) *schema.Change {
+	known := &schema.Change{Objects: slices.DeleteFunc(slices.Clone(change.Objects), func(o *schema.Object) bool { return o.ID >= schema.NewID })}
+	for _, t := range change.Tables {
+		if old := view.TableByID(t.ID); old != nil {
+			t = t.Clone()
+			t.StorageID, t.Indexes = old.StorageID, slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.ID == 0 })
+			known.Tables = append(known.Tables, t)
 		}
-		return r
-	}, text)
+	}
+	return known
 }
 
-// indexNames reports whether index x of t has to do with column i.
-func (b *binder) indexNames(t *schema.Table, x *schema.Index, i int) (named bool, err error) {
-	named = slices.Contains(x.Columns(), i) || slices.Contains(x.Include, i)
-	err = indexTexts(x, func(text *string) error {
-		s, err := b.ParseStored(t, *text)
-		named = named || err == nil && s.NamesColumn(i)
-		return err
+// checkRowShapes refuses to change the columns of a row type whose fields a text lists in a cast, or
+// from whose whole rows a text has computed stored values.
+func (d *dependentTexts) checkRowShapes(u *stored.Uses) (err error) {
+	refuse := func(def *types.Def) {
+		err = sqlerr.NotSupported("changing the columns of %s while %s uses its row type", d.b.DisplayName(def.Namespace, def.Name), d.describe(u.Text))
+	}
+	var check func(t types.Type)
+	check = func(t types.Type) {
+		if t.Def == nil {
+			return
+		}
+		if d.change.Reshapes(schema.ObjectID(t.Def.OID)) {
+			refuse(t.Def)
+		}
+		for _, f := range t.Def.Fields {
+			check(f.Type)
+		}
+	}
+	ast.Walk(u.Tree, func(n any) bool {
+		if cast, ok := n.(*ast.Cast); ok && u.Types[&cast.Type] != nil {
+			if k, ok := cast.X.(*ast.Const); !ok || k.Kind != ast.Null {
+				check(u.Types[&cast.Type].Type())
+			}
+		}
+		return true
 	})
-	return named, err
+	storesValues := u.Text.Kind == stored.Index || u.Text.Kind == stored.Generated || u.Text.Object.Rollup() != nil
+	for _, id := range u.WholeRows {
+		if storesValues && (d.change.Reshapes(id) || d.change.RenamesColumns(id)) {
+			refuse(d.b.View().TypeDefByID(id))
+		}
+	}
+	return err
+}
+
+func (d *dependentTexts) describe(text stored.Text) string {
+	if text.Object != nil {
+		return d.b.DescribeObject(text.Object)
+	}
+	return d.b.DescribeTable(text.Table)
+}
+
+// textEditor edits the stored texts in the descriptors of a change.
+type textEditor struct {
+	*bound.Change
+	edited map[*string]bool
+}
+
+func newTextEditor(view *catalog.View, change *schema.Change) *textEditor {
+	e := &textEditor{bound.NewChange(view), map[*string]bool{}}
+	e.Plan.Change = change
+	for _, t := range change.Tables {
+		e.Tables[t.ID] = t
+	}
+	for _, o := range change.Objects {
+		e.Objects[o.ID] = o
+	}
+	return e
+}
+
+// find returns the counterpart that a text of the old catalog has after the change. It returns false
+// if the statement has removed or replaced the text.
+func (e *textEditor) find(old stored.Text) (stored.Text, bool) {
+	var list []stored.Text
+	if old.Object != nil {
+		list = stored.OfObject(cmp.Or(e.Objects[old.Object.ID], old.Object))
+	} else {
+		list = stored.OfTable(cmp.Or(e.Tables[old.Table.ID], old.Table))
+	}
+	for _, text := range list {
+		if text.Kind == old.Kind && *text.SQL == *old.SQL && !e.edited[text.SQL] && reflect.DeepEqual(text.Refs, old.Refs) {
+			return text, true
+		}
+	}
+	return stored.Text{}, false
+}
+
+// edit adds the descriptor of a text to the change, and calls apply with the text in that copy.
+func (e *textEditor) edit(old stored.Text, apply func(stored.Text)) {
+	if old.Object == nil {
+		e.Table(old.Table)
+	} else if o := e.Object(old.Object); o.Domain != nil {
+		defer noteDomainDepends(o)
+	}
+	for text, ok := e.find(old); ok; text, ok = e.find(old) { // equal texts cannot be told apart
+		e.edited[text.SQL] = true
+		apply(text)
+	}
+}
+
+// textsNameColumn reports whether one of the expressions of a table names a column.
+func (b *binder) textsNameColumn(id schema.ColumnID, texts ...stored.Text) (bool, error) {
+	for _, text := range texts {
+		if uses, err := b.analyze(text); err != nil || uses.NamesColumn(id) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
@@ -40,24 +41,11 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 		return nil, err
 	}
 	o.View.Check = strings.ToLower(s.Check)
-	for _, w := range s.Options {
-		text, err := viewOption(w)
-		if err != nil {
-			return nil, err
-		}
-		if check, ok := strings.CutPrefix(text, "check_option="); ok {
-			o.View.Check = check
-			continue
-		}
-		o.View.Options = append(o.View.Options, text)
-	}
 	if err := b.RecordView(o, s.Query); err != nil {
 		return nil, err
 	}
-	if o.View.Check != "" {
-		if reason := bind.WhyNotUpdatable(b.View(), o); reason != "" {
-			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").WithHint("%s", reason)
-		}
+	if err := b.setViewOptions(o, s.Options); err != nil {
+		return nil, err
 	}
 	b.Access = nil // whoever reads the view needs them, as its owner
 	c := bound.NewChange(b.View())
@@ -129,7 +117,50 @@ func (b *binder) viewColumns(v *schema.View, cols []logical.Col, names []string)
 	return nil
 }
 
-func viewOption(w ast.Option) (string, error) {
+// setViewOptions stores options in the view o, and checks that it can have its CHECK OPTION.
+func (b *binder) setViewOptions(o *schema.Object, options []ast.Option) error {
+	for _, w := range options {
+		text, err := b.viewOption(w)
+		if err != nil {
+			return err
+		}
+		resetViewOption(o.View, w.Name)
+		if check, ok := strings.CutPrefix(text, "check_option="); ok {
+			o.View.Check = check
+		} else {
+			o.View.Options = append(o.View.Options, text)
+		}
+	}
+	if o.View.Check != "" {
+		if reason := bind.WhyNotUpdatable(b.View(), o); reason != "" {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views").WithHint("%s", reason)
+		}
+	}
+	return nil
+}
+
+func resetViewOption(v *schema.View, name string) {
+	if name == "check_option" {
+		v.Check = ""
+	}
+	v.Options = slices.DeleteFunc(v.Options, func(option string) bool { return strings.HasPrefix(option, name+"=") })
+}
+
+// alterViewOptions applies SET (…) or RESET (…) to o, the copy that the change stores.
+func (b *binder) alterViewOptions(o *schema.Object, a *ast.AlterAction) error {
+	switch {
+	case o.View == nil:
+		return sqlerr.NotSupported("ALTER %s %s", o.Kind, a.Kind).At(a.Pos)
+	case a.Kind == "SET":
+		return b.setViewOptions(o, a.Options)
+	}
+	for _, w := range a.Options {
+		resetViewOption(o.View, w.Name)
+	}
+	return nil
+}
+
+func (b *binder) viewOption(w ast.Option) (string, error) {
 	switch w.Name {
 	case "security_barrier", "security_invoker":
 		v := &option{text: "true"}
@@ -144,9 +175,9 @@ func viewOption(w ast.Option) (string, error) {
 			return "", sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for boolean option \"%s\": %s", w.Name, v.text)
 		}
 		if yes {
-			return "", sqlerr.NotSupported("%s of a view", w.Name).At(w.Pos)
+			err = b.RequireLevel(cluster.LevelViewSecurity, w.Name)
 		}
-		return w.Name + "=" + v.text, nil
+		return w.Name + "=" + v.text, err
 	case "check_option":
 		v, err := optionValue(w)
 		if err != nil {

@@ -58,7 +58,7 @@ func ColumnIDs(t *schema.Table, ordinals []int) []schema.ColumnID {
 
 // CheckSchemaUsage checks that the current role may use the schema of a qualified name.
 func (r *Resolver) CheckSchemaUsage(n ast.Name) error {
-	if len(n.Parts) < 2 || r.ViewOwner != 0 {
+	if len(n.Parts) < 2 || r.ViewOwner != 0 || r.Stored != nil {
 		return nil
 	}
 	return r.CheckSchemaPrivilege(n.Parts[len(n.Parts)-2], schema.Usage)

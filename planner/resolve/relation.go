@@ -189,10 +189,10 @@ func (r *Resolver) LookupTable(n ast.Name) (t *schema.Table, virtual bool, err e
 	return nil, false, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", JoinName(n.Parts)).At(n.Pos)
 }
 
-// SystemTableOfView returns the table that a name in the text of a view stands for when the view has no reference
-// for it, nil outside views. What its reader has made of that name does not count.
+// SystemTableOfView returns the table that a name in stored SQL stands for when there is no reference
+// for it, nil outside stored SQL. What its reader has made of that name does not count.
 func (r *Resolver) SystemTableOfView(n ast.Name) *schema.Table {
-	if r.ViewOwner == 0 {
+	if r.Stored == nil {
 		return nil
 	}
 	spaces := r.SearchedNamespaces(n.Parts)

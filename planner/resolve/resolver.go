@@ -65,8 +65,11 @@ type Resolver struct {
 	// Access collects what the statement does with relations. It is checked each time that the
 	// statement runs, because a prepared statement may run under another role.
 	Access []*privilege.Access
-	// ViewOwner is the owner of the view whose text is being bound, and 0 outside views.
+	// ViewOwner is the owner of the view whose text is being bound, and 0 where the current role's
+	// privileges count.
 	ViewOwner schema.ObjectID
+	// Stored is set while stored SQL is being bound.
+	Stored *Stored
 	// Refreshing is the materialized view that REFRESH may write to, or 0.
 	Refreshing schema.TableID
 }

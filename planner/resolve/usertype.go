@@ -36,6 +36,9 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 			return BuiltinType(n)
 		}
 	}
+	if err := r.CheckSchemaUsage(n.Name); err != nil {
+		return types.Type{}, WithPosition(err, n.Pos)
+	}
 	d, err := r.typeDef(n.Name)
 	if d == nil {
 		if elem, ok := strings.CutPrefix(name, "_"); ok { // pg_type.typname of an array
@@ -72,7 +75,7 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 
 // temporaryRowType returns the row type of the temporary table or view that n names, or nil.
 func (r *Resolver) temporaryRowType(n ast.Name) *types.Def {
-	rel, err := r.LookupRelation(n)
+	rel, err := r.LookupRelation(r.RelationName(n))
 	switch {
 	case err != nil || rel.Virtual:
 	case rel.Table != nil && schema.TemporaryNamespace(rel.Table.Namespace):
@@ -99,6 +102,9 @@ func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
 			return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
 		}
 		return r.View().TypeDef(ns, name), nil
+	}
+	if r.Stored != nil {
+		return r.storedTypeDef(name), nil
 	}
 	for _, ns := range r.Options.SearchPath {
 		if d := r.View().TypeDef(ns, name); d != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -99,7 +100,7 @@ func (s *Session) lockable(name ast.Name, m tablelock.Mode) (storages []schema.T
 			return err
 		}
 		for _, r := range o.View.Refs {
-			if err := add(r.ID, o.Owner); err != nil {
+			if err := add(r.ID, bind.ViewRole(o)); err != nil {
 				return err
 			}
 		}

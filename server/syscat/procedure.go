@@ -212,7 +212,7 @@ func (c *call) functionDefinition() (vector.Datum, error) {
 			b.WriteString(settingClause(setting))
 		}
 		if o.Function.Standard {
-			return vector.StringDatum(b.String() + c.shown(o.Function.Body) + "\n"), nil
+			return vector.StringDatum(b.String() + c.shownBody(o) + "\n"), nil
 		}
 	}
 	source := w.text("prosrc")

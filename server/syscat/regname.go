@@ -53,6 +53,11 @@ func (t *Tables) Names(view func() *catalog.View, path []string, user string) *N
 	return &Names{t, view, path, user}
 }
 
+// Within implements resolve.CatalogNames.
+func (n *Names) Within(view *catalog.View, path []string) value.Names {
+	return n.tables.Names(func() *catalog.View { return view }, path, "")
+}
+
 func (n *Names) reader() *Reader {
 	r := n.tables.Reader(n.view(), nil)
 	r.search, r.user = n.path, n.user

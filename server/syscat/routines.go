@@ -100,20 +100,16 @@ func (r *Reader) routineDependencies(e *emitter) {
 			}
 		})
 		for _, d := range o.Depends {
-			switch on := r.view.ObjectByID(d.ID); {
-			case on == nil || on.Kind.Relation():
-				needs("pg_class", uint32(d.ID))
-			case on.Function != nil:
-				needs("pg_proc", uint32(d.ID))
-			default:
-				needs("pg_type", uint32(d.ID))
-			}
+			e.add(procedures, uint32(o.ID), 0, r.catalogOID(r.catalogOf(d.ID)), uint32(d.ID), int(d.Column), "n")
 		}
 	}
+	// Other rows cover the sequences of defaults, and all but the functions of views.
 	calls := func(catalog string, oid uint32, depends []schema.Dependency) {
 		for _, d := range depends {
-			if on := r.view.ObjectByID(d.ID); on != nil && on.Function != nil {
-				e.add(r.catalogOID(catalog), oid, 0, procedures, uint32(d.ID), 0, "n")
+			on, class := r.view.ObjectByID(d.ID), r.catalogOf(d.ID)
+			isCovered := catalog == "pg_rewrite" && class != "pg_proc" || catalog == "pg_attrdef" && on != nil && on.Sequence != nil
+			if !isCovered {
+				e.add(r.catalogOID(catalog), oid, 0, r.catalogOID(class), uint32(d.ID), 0, "n")
 			}
 		}
 	}
@@ -131,6 +127,19 @@ func (r *Reader) routineDependencies(e *emitter) {
 	for _, o := range bind.StoredQueries(r.view) {
 		calls("pg_rewrite", derived(uint32(o.ID), partRule, 0), o.Depends)
 	}
+}
+
+// catalogOf returns the system catalog that lists an object on which stored SQL depends.
+func (r *Reader) catalogOf(id schema.ObjectID) string {
+	switch o := r.view.ObjectByID(id); {
+	case o == nil || o.Kind.Relation():
+		return "pg_class"
+	case o.Function != nil:
+		return "pg_proc"
+	case o.Kind == schema.NamespaceObject:
+		return "pg_namespace"
+	}
+	return "pg_type"
 }
 
 // shownCalls removes the schema from the calls in a stored text where the search path finds the function.
@@ -159,7 +168,7 @@ func (r *Reader) shownCalls(text string) string {
 // standardBody is pg_get_function_sqlbody.
 func (c *call) standardBody() (vector.Datum, error) {
 	if o := c.view.ObjectByID(schema.ObjectID(c.oid(0))); o != nil && o.Function != nil && o.Function.Standard {
-		return vector.StringDatum(c.shown(o.Function.Body)), nil
+		return vector.StringDatum(c.shownBody(o)), nil
 	}
 	return vector.NullDatum, nil
 }

@@ -107,7 +107,14 @@ func (r *Reader) policyCondition(t *schema.Table, c *schema.RowCondition) string
 					rename(n, []string{t.Name})
 				}
 				return any(n) == root
+			case *ast.Star:
+				if slices.Equal(n.Qualifier, []string{oldName}) {
+					n.Qualifier = []string{t.Name}
+				}
 			case *ast.ColumnRef:
+				if slices.Equal(n.Parts, []string{oldName}) { // the whole row
+					n.Parts = []string{t.Name}
+				}
 				if len(n.Parts) < 2 || n.Parts[len(n.Parts)-2] != oldName {
 					break
 				}

@@ -5,18 +5,50 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/value"
 )
+
+// plannerCatalog lets the planner find the tables of a Reader.
+type plannerCatalog struct{ r *Reader }
+
+// Table implements resolve.Catalog.
+func (c plannerCatalog) Table(namespace, name string) (*schema.Table, bool) {
+	if t := c.r.Table(namespace, name); t != nil {
+		return t, true
+	}
+	return c.r.view.Table(namespace, name), false
+}
+
+// storedOptions returns the surroundings in which the names of stored SQL are looked up.
+func (r *Reader) storedOptions() resolve.Options {
+	values := *value.Default()
+	values.Names = r.Names(func() *catalog.View { return r.view }, nil, "")
+	return resolve.Options{Catalog: plannerCatalog{r}, View: r.view, Values: &values}
+}
+
+// shownBody is shown for the RETURN or BEGIN ATOMIC body of a function.
+func (r *Reader) shownBody(o *schema.Object) string {
+	return r.shown(bind.WithFixedBody(r.storedOptions(), o).Body)
+}
 
 // shown returns the text of a stored expression as the session would write it: types and
 // sequences, which are stored with their namespace, without it where they are visible.
 func (r *Reader) shown(text string) string {
-	text = r.shownCalls(text)
+	return r.shownCasts(r.shownCalls(text), &resolve.Stored{Namespace: "public"})
+}
+
+// shownCasts is shown for the types in casts and for the literals that name objects. scope resolves
+// those literals.
+func (r *Reader) shownCasts(text string, scope *resolve.Stored) string {
 	if !strings.Contains(text, "::") {
 		return text
 	}
@@ -30,9 +62,9 @@ func (r *Reader) shown(text string) string {
 	for c := lex.Open(text); !c.Is(lex.EOF); c.Next() {
 		t := c.Ahead(1)
 		switch {
-		case c.Is(lex.String) && t.Kind == lex.Typecast && c.Ahead(2).Text == "regclass":
-			if oid, err := r.regclass(c.Tok().Text); err == nil {
-				put(c.Tok().Pos, c.Tok().End, format.String(r.relationName(oid)))
+		case c.Is(lex.String) && t.Kind == lex.Typecast && c.Ahead(3).Kind != lex.LBracket:
+			if name, ok := r.shownObject(c.Tok().Text, c.Ahead(2).Text, scope); ok {
+				put(c.Tok().Pos, c.Tok().End, format.String(name))
 			}
 		case c.Is(lex.Typecast) && c.Ahead(2).Kind == lex.Dot:
 			for _, w := range r.named(classType, t.Text, c.Ahead(3).Text) {
@@ -41,6 +73,21 @@ func (r *Reader) shown(text string) string {
 		}
 	}
 	return b.String() + text[done:]
+}
+
+// shownObject returns the session's name for a stored literal, if its type is regclass or a relative.
+func (r *Reader) shownObject(literal, typeName string, scope *resolve.Stored) (name string, ok bool) {
+	reg, _ := resolve.BuiltinTypeID(typeName)
+	if !reg.IsReg() {
+		return "", false
+	}
+	names := resolve.New(r.storedOptions())
+	names.Stored = scope
+	oid, err := names.LiteralValues().Names.NameOID(reg, literal)
+	if err != nil {
+		return "", false
+	}
+	return r.OIDName(reg, oid)
 }
 
 // viewText returns the query of a view with the names that things have now, "" for what is
@@ -53,7 +100,8 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 	if o == nil || o.View == nil {
 		return ""
 	}
-	return withNames(r.withCurrentNames(o.View.Text, o.View.Refs), o.View.Columns, pretty) + ";"
+	text := r.shownCasts(r.withCurrentNames(o.View.Text, o.View.Refs), stored.OfView(o).Scope())
+	return withNames(text, o.View.Columns, pretty) + ";"
 }
 
 // withCurrentNames returns a stored query with the present names of the objects that refs lists.
@@ -71,7 +119,11 @@ func (r *Reader) withCurrentNames(text string, refs []schema.ViewRef) string {
 		}
 		b.WriteString(text[done:c.Pos()])
 		if c.Is(lex.String) { // the sequence of nextval
-			b.WriteString(format.String(r.relationName(uint32(ref.ID))))
+			name := r.relationName(uint32(ref.ID))
+			if o := r.view.ObjectByID(ref.ID); o != nil && c.Ahead(2).Text == "regclass" { // shownCasts shortens it
+				name = quote(o.Namespace) + "." + quote(o.Name)
+			}
+			b.WriteString(format.String(name))
 			done = int(c.Next().End)
 			continue
 		}

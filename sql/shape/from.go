@@ -354,10 +354,7 @@ func (p *parser) functionTable(at int32, pos int, lateral bool) item {
 	p.emit("(SELECT ")
 	height := p.windowless()
 	p.emit(")")
-	if p.AcceptWord(lex.KwWith) {
-		p.ExpectWord(lex.KwOrdinality)
-		node.Ordinality = true
-	}
+	node.Ordinality = p.AcceptWord(lex.KwWith, lex.KwOrdinality) // WITH alone may begin WITH NO DATA
 	p.functionAlias(node)
 	p.emit(" AS ")
 	p.leaf(node)
@@ -417,10 +414,7 @@ func (p *parser) rowsFrom(at int32, pos int, lateral bool) item {
 	}
 	p.Expect(lex.RParen)
 	p.emit(")")
-	if p.AcceptWord(lex.KwWith) {
-		p.ExpectWord(lex.KwOrdinality)
-		node.Ordinality = true
-	}
+	node.Ordinality = p.AcceptWord(lex.KwWith, lex.KwOrdinality) // WITH alone may begin WITH NO DATA
 	p.functionAlias(node)
 	p.emit(" AS ")
 	p.leaf(node)

@@ -1,0 +1,34 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/roundtrip"
+)
+
+// TestStoredSQLOfEarlierRelease restores definitions whose names an earlier release did not fix. They
+// must ignore namesakes, block drops, follow renames and survive pg_dump.
+func TestStoredSQLOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	node := startNode(t)
+	succeeds(t, restoreArgs(node, "testdata/unfixed_names")...)
+	require.Equal(t, "1|a|ok\napp.named", psql(t, node,
+		"CREATE TEMP TABLE audit (id int, what text, m text); CREATE TEMP SEQUENCE ids START 50; CREATE TABLE named ()",
+		"CREATE FUNCTION lower(text) RETURNS text RETURN 'mine'; SET search_path = public, pg_catalog",
+		"CALL note('A')", "SELECT * FROM notes()", "TABLE source", "INSERT INTO app.copied VALUES (1)",
+		"DROP TABLE pg_temp.audit, public.named; DROP SEQUENCE pg_temp.ids; DROP FUNCTION public.lower"))
+	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+
+	for _, drop := range []string{"DROP DOMAIN app.code", "DROP SEQUENCE app.ids", "DROP TABLE app.named", "ALTER TABLE app.audit DROP m"} {
+		psql(t, node, "DO $$ BEGIN "+drop+"; RAISE 'it was dropped'; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; END $$")
+	}
+	require.Equal(t, "1|a|fine\n2|b|fine\nshop.named", psql(t, node, "SET client_min_messages = error",
+		"CREATE OR REPLACE FUNCTION app.small(int) RETURNS bool IMMUTABLE RETURN $1 < '9'",
+		"DROP DOMAIN app.code CASCADE", "DROP FUNCTION app.small CASCADE", "INSERT INTO app.copied VALUES (10)",
+		"ALTER TABLE app.audit ADD t text", "ALTER TABLE app.audit RENAME what TO note", "ALTER TABLE app.audit RENAME TO log",
+		"ALTER TYPE app.mood RENAME VALUE 'ok' TO 'fine'", "ALTER SCHEMA app RENAME TO shop",
+		"CALL note('B')", "SELECT * FROM notes() ORDER BY 1", "TABLE source"))
+	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+}
