@@ -70,7 +70,8 @@ var databaseQueries = []query{
 		FROM pg_default_acl`},
 	{"comment", both, `SELECT classoid::regclass, c.oid::regclass, description
 		FROM pg_description LEFT JOIN pg_class c ON c.oid = objoid AND classoid = 'pg_class'::regclass
-		WHERE objoid >= 16384 AND classoid <> 'pg_namespace'::regclass AND relpersistence IS DISTINCT FROM 't'`},
+		WHERE objoid >= 16384 AND classoid <> 'pg_namespace'::regclass AND relpersistence IS DISTINCT FROM 't'
+		AND (classoid <> 'pg_constraint'::regclass OR objoid IN (SELECT oid FROM pg_constraint WHERE connamespace IN ` + userSchemas + `))`},
 	{"table options", both, `SELECT table_schema, table_name, time_column, slice, max_rows, partitions, partition_by, order_by, primary_key,
 		retention, gc_ttl, due_column, due_by, due_unit, ttl_column, ttl_unit FROM fasti.tables WHERE table_schema !~ '^pg_'`},
 	// An origin that nobody chose is the time of creation. Only a chosen one is among the options.

@@ -171,6 +171,7 @@ func checkRepeatable(n logical.Node, calls rollupCalls) (err error) {
 	logical.Exprs(n, func(e expr.Expr) {
 		expr.Walk(e, func(x expr.Expr) bool {
 			if call, ok := x.(expr.Call); ok {
+				call = appliedCall(call)
 				check(call.Func, call.Args)
 			}
 			return err == nil

@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -80,7 +79,7 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 				WithDetail("A generated column cannot reference another generated column.")
 		}
 	}
-	if expr.VolatilityOf(e) != function.Immutable {
+	if !bind.IsImmutable(e) {
 		return mutable
 	}
 	t.Columns[i].Generated = true

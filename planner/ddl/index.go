@@ -18,7 +18,6 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -26,7 +25,7 @@ import (
 // immutable refuses what an index cannot store: e, its "expression" or "predicate", may
 // change while the row does not.
 func immutable(e expr.Expr, what string) error {
-	if expr.VolatilityOf(e) != function.Immutable {
+	if !bind.IsImmutable(e) {
 		return mutableIndex(what)
 	}
 	return nil

@@ -36,3 +36,10 @@ CREATE MATERIALIZED VIEW totals WITH (timescaledb.continuous) AS SELECT time_buc
 CREATE FUNCTION is_small(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN n < 100; END';
 ALTER DOMAIN small ADD CHECK (is_small(VALUE));
 ALTER TABLE events SET (ttl_column = 'expires');
+
+-- A dump writes IN as ANY over an array with casts.
+CREATE TABLE calls (ts timestamptz NOT NULL, status varchar(9), is_open bool GENERATED ALWAYS AS (status NOT IN ('a', 'b')) STORED);
+INSERT INTO calls VALUES ('2024-01-01', 'a');
+CREATE INDEX ON calls (ts) WHERE status IN ('a', 'b');
+CREATE MATERIALIZED VIEW closed WITH (timescaledb.continuous) AS
+  SELECT time_bucket('1 day', ts), count(*) FROM calls WHERE status IN ('a', 'b') GROUP BY 1;
