@@ -44,6 +44,9 @@ func (c *call) contextLine(line int, where string) string {
 }
 
 func (c *call) execute(s plsyntax.Stmt) (j jump, err error) {
+	if err := c.charge(0); err != nil { // for what define and appendElement have added
+		return j, err
+	}
 	switch s := s.(type) {
 	case *plsyntax.Block:
 		return c.block(s)
@@ -215,6 +218,10 @@ func (c *call) forEach(s *plsyntax.ForEach) (j jump, err error) {
 	if err != nil {
 		return j, err
 	}
+	// The loop keeps the value and a copy of it.
+	held := 2 * v.Size()
+	c.uncharged += held
+	defer func() { c.uncharged -= held }()
 	dims, first := array.Dims(), s.Targets[0]
 	switch isArray := c.declared[first.Var.Index].ID.IsArray(); {
 	case s.Slice > len(dims):

@@ -36,6 +36,8 @@ type program struct {
 	builtinTypes []types.Type
 	// subscripts holds the expressions that read and replace the subscripted parts of variables.
 	subscripts map[*plsyntax.Step]*subscriptPlans
+	// elementWrites holds the expressions of setElement, by their subscript.
+	elementWrites map[*plsyntax.SQL]*routine.Statement
 }
 
 // Compile is the routine.Language of PL/pgSQL.
@@ -56,9 +58,10 @@ func Compile(rt routine.Runtime, f *routine.Function) (routine.Program, error) {
 	}
 	return &program{
 		Program: tree, function: f,
-		statements:   make([]routine.Statement, tree.SQLCount),
-		builtinTypes: make([]types.Type, len(tree.Vars)),
-		subscripts:   map[*plsyntax.Step]*subscriptPlans{},
+		statements:    make([]routine.Statement, tree.SQLCount),
+		builtinTypes:  make([]types.Type, len(tree.Vars)),
+		subscripts:    map[*plsyntax.Step]*subscriptPlans{},
+		elementWrites: map[*plsyntax.SQL]*routine.Statement{},
 	}, nil
 }
 
@@ -129,11 +132,11 @@ func (p *program) Call(rt routine.Runtime, in *routine.Call) (vector.Datum, erro
 	c := &call{
 		program: p, rt: rt, emit: in.Emit,
 		vars: make([]routine.Value, len(p.Vars)), declared: make([]types.Type, len(p.Vars)),
-		uncharged: int64(len(p.Vars)) * variableBytes,
 	}
 	for i, param := range p.function.Params {
 		c.define(p.Vars[i], param.Type, in.Args[i])
 	}
+	c.uncharged = int64(len(p.Vars)) * variableBytes // the runtime counts the arguments
 	c.setFound(false)
 	if in.Trigger != nil && p.TriggerVars != nil {
 		c.defineTriggerVars(in.Trigger)
@@ -198,11 +201,11 @@ func (c *call) defineTriggerVars(t *routine.Trigger) {
 // outputs returns the result that the OUT parameters make up.
 func (c *call) outputs() vector.Datum {
 	if len(c.Outputs) == 1 && !c.function.IsProcedure {
-		return c.vars[c.Outputs[0].Index].Datum
+		return c.vars[c.Outputs[0].Index].Encoded().Datum
 	}
 	fields, values := make([]types.Field, len(c.Outputs)), make([]vector.Datum, len(c.Outputs))
 	for i, v := range c.Outputs {
-		fields[i].Type, values[i] = c.vars[v.Index].Type, c.vars[v.Index].Datum
+		fields[i].Type, values[i] = c.vars[v.Index].Type, c.vars[v.Index].Encoded().Datum
 	}
 	return routine.Row(fields, values)
 }

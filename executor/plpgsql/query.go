@@ -271,6 +271,8 @@ func (c *call) forCursor(s *plsyntax.ForCursor) (j jump, err error) {
 	if err := c.open(&plsyntax.Open{Cursor: s.Cursor, Args: s.Args}); err != nil {
 		return j, err
 	}
+	unpin := c.rt.PinCursor(c.vars[s.Cursor.Index].Datum.S)
+	defer unpin()
 	c.define(s.Row, types.Of(types.Record), vector.NullDatum)
 	found := false
 	for more := true; more; {
@@ -290,6 +292,7 @@ func (c *call) forCursor(s *plsyntax.ForCursor) (j jump, err error) {
 			return j, err
 		}
 	}
+	unpin()
 	if _, err := c.runOnCursor("CLOSE", s.Cursor, nil); err != nil {
 		return j, err
 	}

@@ -28,7 +28,7 @@ func textValue(s string) routine.Value {
 
 // define gives a variable its type and a value of that type.
 func (c *call) define(v *plsyntax.Var, t types.Type, d vector.Datum) {
-	c.uncharged += int64(len(d.S) - len(c.vars[v.Index].Datum.S))
+	c.uncharged += int64(len(d.S)) - c.vars[v.Index].Size()
 	c.declared[v.Index], c.vars[v.Index] = t, routine.Value{Datum: d, Type: t}
 }
 
@@ -91,7 +91,7 @@ func (c *call) eval(s *plsyntax.SQL, to types.Type) (routine.Value, error) {
 	// A plain variable needs no plan. This is the whole work of a trigger's RETURN NEW.
 	if len(s.Names) == 1 && to.ID == types.Invalid {
 		if v, _ := s.Scope.Lookup(s.Names, nil); v != nil {
-			return c.vars[v.Index], nil
+			return c.vars[v.Index].Encoded(), nil
 		}
 	}
 	return c.rt.Eval(c.statement(s), c.vars, to)
@@ -120,19 +120,35 @@ func (c *call) set(v *plsyntax.Var, x routine.Value) (err error) {
 	if v.NotNull && x.Datum.Null {
 		return sqlerr.New(sqlerr.NullValueNotAllowed, "null value cannot be assigned to variable \"%s\" declared NOT NULL", v.Name)
 	}
-	c.uncharged += int64(len(x.Datum.S) - len(c.vars[v.Index].Datum.S))
-	if c.uncharged > chargeBytes || c.uncharged < -chargeBytes {
-		if err := c.rt.Grow(c.uncharged); err != nil {
-			c.uncharged -= int64(len(x.Datum.S) - len(c.vars[v.Index].Datum.S))
-			return err
-		}
-		c.uncharged = 0
+	if err := c.charge(x.Size() - c.vars[v.Index].Size()); err != nil {
+		return err
 	}
 	c.vars[v.Index] = x
 	return nil
 }
 
+// charge adds bytes to the memory of the call, unless it fails.
+func (c *call) charge(bytes int64) error {
+	bytes += c.uncharged
+	if bytes > chargeBytes || bytes < -chargeBytes {
+		if err := c.rt.Grow(bytes); err != nil {
+			return err
+		}
+		bytes = 0
+	}
+	c.uncharged = bytes
+	return nil
+}
+
 func (c *call) assignExpression(t plsyntax.Target, s *plsyntax.SQL) error {
+	if len(t.Path) == 0 && c.mayGrow(t.Var) {
+		switch tail, appends, err := c.rt.EvalTail(c.statement(s), c.vars, t.Var.Index); {
+		case err != nil:
+			return err
+		case appends:
+			return c.appendTail(t.Var, tail)
+		}
+	}
 	x, err := c.eval(s, types.Type{})
 	if err != nil {
 		return err
@@ -141,6 +157,9 @@ func (c *call) assignExpression(t plsyntax.Target, s *plsyntax.SQL) error {
 }
 
 func (c *call) assign(t plsyntax.Target, x routine.Value) error {
+	if len(t.Path) == 1 && t.Path[0].Field == "" && !t.Path[0].Slice && c.mayGrow(t.Var) {
+		return c.setElement(t.Var, t.Path[0].Upper, x)
+	}
 	x, err := c.replace(t.Var.Name, c.vars[t.Var.Index], t.Path, x)
 	if err != nil {
 		return err

@@ -18,6 +18,24 @@ type declared struct {
 	hold           bool // WITH HOLD
 	number         int  // among the cursors that the session has declared
 	survives       bool // its transaction has committed: all rows are in cursor.past
+	// pinned is set while a FOR loop of PL/pgSQL reads the cursor.
+	pinned bool
+}
+
+// isPinned reports whether the portal has to stay open for a loop.
+func (p *portal) isPinned() bool { return p.declared != nil && p.declared.pinned }
+
+// PinCursor implements routine.Runtime. The cursor of a function has all its rows already, so it
+// does not need its transaction.
+func (f *frame) PinCursor(name string) (unpin func()) {
+	d := f.s.portals[name].declared
+	d.pinned = true
+	return func() { d.pinned = false }
+}
+
+func errPinned(name string) error {
+	const invalidCursorState = "24000"
+	return sqlerr.New(invalidCursorState, "cannot drop pinned portal \"%s\"", name)
 }
 
 // declare is DECLARE CURSOR: a portal that FETCH reads.
@@ -84,14 +102,20 @@ func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *a
 func (s *Session) closeStatement(p *portal, st *ast.Close) (tag string, err error) {
 	if st.Name == "" {
 		for name, other := range s.portals {
+			if other.isPinned() {
+				return "", errPinned(name)
+			}
 			if other != p {
 				s.ClosePortal(name)
 			}
 		}
 		return "CLOSE CURSOR ALL", nil
 	}
-	if _, ok := s.portals[st.Name]; !ok {
+	switch other := s.portals[st.Name]; {
+	case other == nil:
 		return "", noCursor(st.Name)
+	case other.isPinned():
+		return "", errPinned(st.Name)
 	}
 	s.ClosePortal(st.Name)
 	return "CLOSE CURSOR", nil

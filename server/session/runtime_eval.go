@@ -40,6 +40,9 @@ func (f *frame) simple(p *plan) *expressions {
 		p.examined = true
 		if list, ok := simpleExpressions(p); ok {
 			p.simple = &expressions{list: list}
+			if len(list) == 1 {
+				p.appending = asAppending(list[0])
+			}
 		}
 	}
 	return p.simple
@@ -168,9 +171,12 @@ func (f *frame) Eval(st *routine.Statement, vars []routine.Value, to types.Type)
 	return routine.Value{Datum: d, Type: to}, err
 }
 
-func (f *frame) eval(st *routine.Statement, vars []routine.Value) (routine.Value, error) {
-	const prefix = "SELECT "
-	list, err := f.parse(st, prefix)
+// expressionPrefix turns an expression into a statement.
+const expressionPrefix = "SELECT "
+
+// planExpression returns the plan of an expression, which has one column.
+func (f *frame) planExpression(st *routine.Statement, vars []routine.Value) (*plan, error) {
+	list, err := f.parse(st, expressionPrefix)
 	if err == nil && len(list) != 1 {
 		err = sqlerr.New(sqlerr.SyntaxError, "syntax error at or near \";\"")
 	}
@@ -187,7 +193,15 @@ func (f *frame) eval(st *routine.Statement, vars []routine.Value) (routine.Value
 		err = sqlerr.New(sqlerr.SyntaxError, "query returned %d columns", columns)
 	}
 	if err != nil {
-		return routine.Value{}, f.statementError(err, st, prefix)
+		return nil, f.statementError(err, st, expressionPrefix)
+	}
+	return p, nil
+}
+
+func (f *frame) eval(st *routine.Statement, vars []routine.Value) (routine.Value, error) {
+	p, err := f.planExpression(st, vars)
+	if err != nil {
+		return routine.Value{}, err
 	}
 	if simple := f.simple(p); simple != nil {
 		var one [1]vector.Datum
@@ -197,13 +211,13 @@ func (f *frame) eval(st *routine.Statement, vars []routine.Value) (routine.Value
 		}
 		return routine.Value{Datum: row[0], Type: p.Fields[0].Type}, nil
 	}
-	return f.evalQuery(st, prefix, vars)
+	return f.evalQuery(st, vars)
 }
 
 // evalQuery computes an expression that is not simple.
-func (f *frame) evalQuery(st *routine.Statement, prefix string, vars []routine.Value) (routine.Value, error) {
+func (f *frame) evalQuery(st *routine.Statement, vars []routine.Value) (routine.Value, error) {
 	d := vector.NullDatum
-	result, err := f.run(st, prefix, vars, 2, func(_ []types.Field, row []vector.Datum) (bool, error) {
+	result, err := f.run(st, expressionPrefix, vars, 2, func(_ []types.Field, row []vector.Datum) (bool, error) {
 		d = row[0]
 		return false, nil
 	})

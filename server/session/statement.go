@@ -52,10 +52,11 @@ type plan struct {
 	ran         bool  // once at least, to its end
 	// The rest serves statements inside functions. binding supplies the parameters, and simple is
 	// set if the plan only computes expressions, once it has been examined.
-	binding  *routine.Binding
-	simple   *expressions
-	examined bool
-	columns  []types.Field // see resultFields
+	binding   *routine.Binding
+	simple    *expressions
+	examined  bool
+	appending *appending    // set if the simple expression appends to an array
+	columns   []types.Field // see resultFields
 }
 
 // portal is a statement bound to values.
@@ -534,7 +535,7 @@ func (s *Session) closePortals() { s.closePortalsSince(0) }
 func (s *Session) closePortalsSince(statement int) {
 	for name, p := range s.portals {
 		older := p.cursor != nil && p.cursor.statement < statement
-		if !older && (p.declared == nil || !p.declared.survives) {
+		if !older && !p.isPinned() && (p.declared == nil || !p.declared.survives) {
 			s.ClosePortal(name)
 		}
 	}

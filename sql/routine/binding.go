@@ -141,6 +141,11 @@ func (b *Binding) Param(ref Ref) int {
 	return i + 1
 }
 
+// IsVariable reports whether parameter n carries the whole variable in a slot.
+func (b *Binding) IsVariable(n, slot int) bool {
+	return b.params[n-1].Slot == slot && b.params[n-1].Field < 0
+}
+
 // Fits reports whether the variables still have the types for which the statement was planned.
 func (b *Binding) Fits(vars []Value) bool {
 	for _, ref := range b.assumed {
@@ -157,7 +162,7 @@ func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, 
 	var fields []vector.Datum
 	for _, ref := range b.params {
 		if ref.Field < 0 {
-			dst = append(dst, vars[ref.Slot].Datum)
+			dst = append(dst, vars[ref.Slot].Encoded().Datum)
 			continue
 		}
 		if decoded != ref.Slot {

@@ -14,6 +14,8 @@ import (
 type Value struct {
 	Datum vector.Datum
 	Type  types.Type
+	// Growing, if set, replaces Datum. Only variables have it, and Encoded reads them.
+	Growing *GrowingArray
 }
 
 // Null returns the NULL of a type.
@@ -171,12 +173,18 @@ type Runtime interface {
 	// Eval computes an expression. If to is not the zero Type, the result is converted to it as by
 	// Cast. An expression that reads no table does not go through the executor's operators.
 	Eval(st *Statement, vars []Value, to types.Type) (Value, error)
+	// EvalTail computes only x if the expression appends x to the array in a slot, as a || x does.
+	// x is an element or an array. For any other expression it computes nothing, and ok is false.
+	EvalTail(st *Statement, vars []Value, slot int) (x Value, ok bool, err error)
 	// Run runs statements of any kind but transaction control. If each is nil, rows are only counted.
 	// If limit is positive, a query stops after that many rows, and locks no more than those.
 	Run(st *Statement, vars []Value, limit int64, each RowFunc) (Result, error)
 	// OpenCursor opens a query as a cursor of the session, and returns its name, which is generated
 	// if name is "". FETCH, MOVE and CLOSE are statements for Run.
 	OpenCursor(name string, scroll bool, st *Statement, vars []Value) (string, error)
+	// PinCursor keeps a cursor that OpenCursor has just returned open until unpin is called. The
+	// cursor outlasts EndTransaction, and CLOSE refuses it.
+	PinCursor(name string) (unpin func())
 
 	// Cast converts a value by the assignment cast, or through text if there is none. It enforces
 	// type modifiers and domain constraints. A row is converted field by field.

@@ -1,0 +1,105 @@
+package plpgsql
+
+import (
+	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/plsyntax"
+	"github.com/dejaq/fasti/sql/routine"
+)
+
+// This file appends to array variables in place. Computing a new array for each element would make
+// a loop that collects values take quadratic time.
+
+// minGrowingBytes is the size below which an array is simply copied.
+const minGrowingBytes = 128
+
+// mayGrow reports whether a variable holds a long array. Domains are left out, because their
+// constraints have to see the whole value.
+func (c *call) mayGrow(v *plsyntax.Var) bool {
+	x := &c.vars[v.Index]
+	return x.Growing != nil || len(x.Datum.S) >= minGrowingBytes && x.Type.ID.IsArray() && x.Type.Domain == nil
+}
+
+// growing turns the value of a variable for which mayGrow holds into a growing array. It returns nil
+// for an array of several dimensions.
+func (c *call) growing(v *plsyntax.Var) *routine.GrowingArray {
+	x := &c.vars[v.Index]
+	if x.Growing == nil {
+		before := x.Size()
+		if x.Growing = routine.NewGrowingArray(x.Datum); x.Growing != nil {
+			x.Datum = vector.Datum{}
+			c.uncharged += x.Size() - before
+		}
+	}
+	return x.Growing
+}
+
+// appendElement appends to a variable that is growing.
+func (c *call) appendElement(v *plsyntax.Var, element vector.Datum) {
+	x := &c.vars[v.Index]
+	before := x.Size()
+	x.Growing.Append(element)
+	c.uncharged += x.Size() - before
+}
+
+// appendTail runs "v := v || tail", where tail is an element or an array.
+func (c *call) appendTail(v *plsyntax.Var, tail routine.Value) error {
+	to, isArray := c.declared[v.Index], tail.Type.ID.IsArray()
+	if !isArray {
+		to = to.Elem()
+	}
+	d, err := c.rt.Cast(tail, to) // for modifiers, as in numeric(5,2)[]
+	if err != nil || isArray && d.Null {
+		return err
+	}
+	switch array := c.growing(v); {
+	case array == nil:
+	case isArray:
+		elements, err := nested.OpenArray([]byte(d.S))
+		if err == nil && len(elements.Dims()) <= 1 && array.Fits(elements.Len(), len(d.S)) {
+			for i := range elements.Len() {
+				c.appendElement(v, elements.Peek(i))
+			}
+			return nil
+		}
+	case array.Fits(1, len(d.S)):
+		c.appendElement(v, d)
+		return nil
+	}
+	// The built-in functions handle several dimensions, and raise the errors.
+	whole := &routine.Statement{Text: "pg_catalog.array_append($1, $2)", Scope: routine.Positional(2)}
+	if isArray {
+		whole.Text = "pg_catalog.array_cat($1, $2)"
+	}
+	x, err := c.rt.Eval(whole, []routine.Value{c.vars[v.Index], tail}, types.Type{})
+	if err != nil {
+		return err
+	}
+	return c.set(v, x)
+}
+
+// setElement runs "v[subscript] := x" for a variable for which mayGrow holds.
+func (c *call) setElement(v *plsyntax.Var, subscript *plsyntax.SQL, x routine.Value) error {
+	at, err := c.eval(subscript, types.Of(types.Int4))
+	if err != nil {
+		return err
+	}
+	element := routine.Value{Type: c.declared[v.Index].Elem()}
+	if element.Datum, err = c.rt.Cast(x, element.Type); err != nil {
+		return err
+	}
+	if !at.Datum.Null && c.vars[v.Index].EndsBefore(at.Datum.I) && c.growing(v).Fits(1, len(element.Datum.S)) {
+		c.appendElement(v, element.Datum)
+		return nil
+	}
+	write := c.elementWrites[subscript]
+	if write == nil {
+		write = &routine.Statement{Text: routine.AssignSubscript + "(($1)[$3], $2)", Scope: routine.AssignmentScope{Scope: routine.Positional(3)}}
+		c.elementWrites[subscript] = write
+	}
+	if x, err = c.rt.Eval(write, []routine.Value{c.vars[v.Index], element, at}, types.Type{}); err != nil {
+		return err
+	}
+	return c.set(v, x)
+}
