@@ -232,6 +232,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
+		StateMemory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), PlanMemory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)/2),
 		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")),
 	}

@@ -18,6 +18,8 @@ func TestPlanKeyFollowsItsInputs(t *testing.T) {
 	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, store.Close()) }()
+	_, err = store.Claim(t.Context(), etcd.Manager{Node: 1, Epoch: 1})
+	require.NoError(t, err)
 	c, err := catalog.Open(t.Context(), store, catalog.Options{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()

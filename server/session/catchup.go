@@ -31,9 +31,16 @@ func (s *Session) catchUp(ctx context.Context) error {
 }
 
 // prepared is planStatement, except that it makes sure that a failure is not due to an outdated catalog.
-func (s *Session) prepared(st *statement) (*plan, error) {
+func (s *Session) prepared(st *statement) (p *plan, err error) {
+	if s.nest.frame != nil {
+		defer func() {
+			if p != nil {
+				s.nest.stack.holdPlan(p)
+			}
+		}()
+	}
 	seen := s.view().DefinitionsRev()
-	p, err := s.planStatement(st)
+	p, err = s.planStatement(st)
 	if err == nil || s.running == nil || s.engine.DB.Sync(s.running) != nil {
 		return p, err
 	}

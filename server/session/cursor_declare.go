@@ -70,10 +70,15 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 		return err
 	}
 	s.nest.cursors++
-	s.portals[st.Name] = &portal{
+	opened := &portal{
 		name: st.Name, statement: p.statement, cursor: c, at: s.engine.Clock(),
 		declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold, number: s.nest.cursors},
 	}
+	if err := s.memory.chargePortal(opened, plan, p.params); err != nil {
+		c.close()
+		return err
+	}
+	s.portals[st.Name] = opened
 	return nil
 }
 

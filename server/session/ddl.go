@@ -97,6 +97,9 @@ func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Chang
 	s := d.s
 	before := s.planOptions(s.view(), nil, s.valuesNow())
 	made, err := s.tx.catalog.Apply(ctx, c)
+	if err == nil {
+		err = s.memory.chargeChange(&s.tx, made, before.View, s.engine.Catalog.View())
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,13 @@
 // with SCROLL and therefore keeps the rows read so far. A cursor WITH HOLD reads its remaining
 // rows into memory when the transaction commits.
 //
+// # Memory
+//
+// A session's memory is bounded in three parts. What the client has asked it to keep is refused
+// beyond a quota (memory.go). Plans are evicted beyond another quota (memory_cache.go), and are
+// valid while their keys match (cachekey.go). Nested calls count against the client's statement
+// (memory_stack.go).
+//
 // # Concurrency
 //
 // A Session belongs to the goroutine of its connection. All sessions of a node share one Engine.

@@ -24,8 +24,11 @@ func (s *Session) translate(err error) error {
 	if err == nil || errors.As(err, &e) {
 		return err
 	}
-	if errors.As(write.Error(err, s.valueFormat()), &e) {
-		return e
+	// Only this error shows values. The others may come from a statement's workers, which must not
+	// touch the session's cached format.
+	var duplicate *txn.DuplicateKeyError
+	if errors.As(err, &duplicate) {
+		return write.Error(err, s.valueFormat())
 	}
 	var large *txn.TooLargeError
 	var end *catalog.SequenceEndError

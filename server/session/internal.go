@@ -169,8 +169,9 @@ func (s *Session) innerStatement(text string, given []types.Type) (*statement, e
 		return nil, err
 	}
 	if s.internal == nil || len(s.internal) >= innerStatements {
+		s.plans.removeAll(cachedInternal)
 		s.internal = map[string]*statement{}
 	}
-	s.internal[key] = &statement{text: text, ast: list[0].AST, given: given, inner: true}
+	s.internal[key] = &statement{text: text, ast: list[0].AST, given: given, inner: true, kind: cachedInternal}
 	return s.internal[key], nil
 }

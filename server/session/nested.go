@@ -34,6 +34,7 @@ type nesting struct {
 	// memory and clock are those of the client's statement while frame is set.
 	memory *op.Account
 	clock  time.Time
+	stack  callStack
 	// batchRows, if positive, is the batch size of the next plan that starts.
 	batchRows int
 	// serial keeps the plan that starts next on the session's goroutine.

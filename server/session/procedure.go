@@ -55,7 +55,9 @@ func (s *Session) runBlock(ctx context.Context, st *ast.Do, mayCommit bool) erro
 	c := &callee{
 		function:   routine.Function{Name: name, Signature: name, Body: st.Body, Result: types.Of(types.Void)},
 		definition: &schema.Function{Language: "plpgsql", Volatility: 'v'},
+		kind:       cachedBlock,
 	}
+	defer s.plans.removeAll(cachedBlock)
 	_, err := s.invoke(&frame{ctx: ctx, mayCommit: mayCommit}, c, &routine.Call{})
 	return err
 }
@@ -172,6 +174,11 @@ func (f *frame) Try(body func() error) (caught *sqlerr.Error, err error) {
 	if err != nil {
 		return nil, err
 	}
+	outer, err := s.nest.stack.enter(s)
+	if err != nil {
+		return nil, err
+	}
+	defer s.nest.stack.leave(outer)
 	before := s.newSavepoint()
 	before.mark = t.Savepoint()
 	f.subtransactions++

@@ -84,7 +84,7 @@ func (s *Session) record(st *statement, x stats.Execution, err error) {
 	// out PREPARE and DEALLOCATE.
 	switch tree := st.ast.(type) {
 	case *ast.Execute:
-		if inner := s.statements[tree.Name]; inner != nil {
+		if inner := s.statements.byName[tree.Name]; inner != nil {
 			described = &inner.described
 		}
 	case *ast.Prepare, *ast.Deallocate:

@@ -13,6 +13,8 @@ const (
 	idleMost = 32
 	// idleText is how many bytes of text their expressions and the parameters may have had.
 	idleText = 64 << 10
+	// idlePlan bounds the plan behind kept operators, unless the plan is charged to the session.
+	idlePlan = 256 << 10
 )
 
 // operators are those of a plan, with the transaction that they run in.
@@ -64,7 +66,7 @@ func (s *Session) reuse(p *plan, o operators) {
 	case !p.ran:
 		p.ran = true
 		return
-	case o.root == nil || !op.CanReuse(o.root):
+	case o.root == nil || !op.CanReuse(o.root), !p.isCharged && p.size() > idlePlan:
 		return
 	}
 	if s.resting == nil {

@@ -147,7 +147,14 @@ func (s *Session) assign(scope settings.Scope, name, text string) error {
 	if err := s.checkMaySet(name); err != nil {
 		return err
 	}
-	return s.vars.Set(scope, name, text)
+	// The value is charged before it is stored. Afterwards the charge is corrected, because the value
+	// may have been refused or have replaced another.
+	if err := s.memory.resize(&s.memory.settings, s.vars.Values().Bytes()+settings.Size(name, text), "settings"); err != nil {
+		return err
+	}
+	err := s.vars.Set(scope, name, text)
+	s.memory.revert(&s.memory.settings, s.vars.Values().Bytes())
+	return err
 }
 
 // unassign gives a parameter the value that it had at the start.

@@ -51,6 +51,7 @@ type routineCache struct {
 func (s *Session) routines() *routineCache {
 	c := &s.nest.cache
 	if view := s.view(); c.view == nil || c.view.Stamp() != view.Stamp() || c.view.DatabaseID() != view.DatabaseID() {
+		s.plans.removeAll(cachedProgram, cachedFunction, cachedDynamic)
 		*c = routineCache{view: view}
 	}
 	return c
@@ -65,8 +66,11 @@ type callee struct {
 	args, results []types.Type
 	relations     []string
 	// returnsRows says that the caller takes the fields of each result as columns.
-	returnsRows bool
-	program     routine.Program // nil before the first call
+	returnsRows  bool
+	program      routine.Program // nil before the first call, and after its eviction
+	programBytes int64
+	kind         cacheKind // of its statements
+	calls        int       // that are running
 	// inside are the settings that the function had in its last call, which began with outside.
 	// Reusing them keeps the function's plans valid.
 	inside  settings.Snapshot
@@ -85,10 +89,11 @@ func (s *Session) findCallee(id schema.ObjectID, args, results []types.Type, rel
 	if o == nil || o.Function == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function with OID %d does not exist", id)
 	}
-	c := &callee{definition: o.Function, owner: o.Owner, args: args, results: results, relations: relations}
+	c := &callee{definition: o.Function, owner: o.Owner, args: args, results: results, relations: relations, kind: cachedFunction}
 	c.describe(o.Name, cache.view)
 	c.function.OID = uint32(id)
 	if cache.count++; cache.functions == nil || cache.count > maxCached {
+		s.plans.removeAll(cachedProgram, cachedFunction)
 		cache.functions, cache.count = map[schema.ObjectID][]*callee{}, 1
 	}
 	cache.functions[id] = append(cache.functions[id], c)
@@ -159,6 +164,25 @@ func (c *callee) arguments(inputs []vector.Datum) ([]vector.Datum, error) {
 		}
 	}
 	return args, nil
+}
+
+// load returns the program, which it compiles unless it is cached.
+func (c *callee) load(f *frame) (routine.Program, error) {
+	if c.program != nil {
+		return c.program, nil
+	}
+	program, err := c.compile(f)
+	if err != nil {
+		return nil, withoutPosition(err)
+	}
+	c.program, c.programBytes = program, sizeOf(program)
+	if plans := &f.s.plans; c.kind == cachedFunction {
+		plans.add(cachedProgram, c, c.programBytes, func() {
+			c.program = nil
+			plans.removeAll(cachedFunction) // cached statements refer to their programs
+		})
+	}
+	return program, nil
 }
 
 func (c *callee) compile(rt routine.Runtime) (routine.Program, error) {
@@ -254,6 +278,14 @@ func (s *Session) invoke(f *frame, c *callee, call *routine.Call) (result vector
 		return result, err
 	}
 	defer leave()
+	outer, err := s.nest.stack.enter(s)
+	if err != nil {
+		return result, err
+	}
+	defer s.nest.stack.leave(outer)
+	if caller != nil { // the values of the outermost call belong to the client's statement
+		s.nest.stack.holdCall(call)
+	}
 	if d.SecurityDefiner || len(d.Settings) > 0 {
 		f.mayCommit, f.keepsRole = false, f.keepsRole || d.SecurityDefiner
 		restore, err := s.applySettings(c)
@@ -262,18 +294,23 @@ func (s *Session) invoke(f *frame, c *callee, call *routine.Call) (result vector
 		}
 		defer restore()
 	}
-	if c.program == nil {
-		if c.program, err = c.compile(f); err != nil {
-			c.program = nil
-			return result, withoutPosition(err)
-		}
+	f.kind = c.kind
+	isInUse := c.calls > 0 && c.program != nil // the calls of a recursion share their program
+	program, err := c.load(f)
+	if err != nil {
+		return result, err
 	}
+	if !isInUse {
+		s.nest.stack.held += c.programBytes
+	}
+	c.calls++
+	defer func() { c.calls-- }()
 	// A stable function reads at its caller's snapshot, but a simple expression has not taken one.
 	if caller != nil && caller.evaluating && caller.fresh && !f.fresh {
 		if d.Volatility == 's' {
 			err = s.nested(func() (err error) {
 				if err = s.nextStatement(f.ctx, s.tx.txn); err == nil {
-					result, err = c.program.Call(f, call)
+					result, err = program.Call(f, call)
 				}
 				return err
 			})
@@ -281,7 +318,7 @@ func (s *Session) invoke(f *frame, c *callee, call *routine.Call) (result vector
 		}
 		f.fresh = true // an immutable function rarely reads a table, so it pays only if it does
 	}
-	return c.program.Call(f, call)
+	return program.Call(f, call)
 }
 
 // pushFrame makes f the innermost frame until leave is called.
@@ -364,7 +401,9 @@ func (s *Session) applySettings(c *callee) (restore func(), err error) {
 			s.vars.Restore(outside)
 			return nil, err
 		}
+		s.plans.remove(cachedFunction, c)
 		c.inside, c.outside = s.vars.Save(), before
+		s.plans.add(cachedFunction, c, s.vars.Values().Bytes(), func() { c.inside, c.outside = settings.Snapshot{}, nil })
 	}
 	inside := s.vars.Values()
 	return func() {

@@ -15,7 +15,7 @@ import (
 
 // Query runs a simple query string.
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
-	delete(s.statements, "")
+	s.statements.remove("")
 	s.ClosePortal("")
 	script, err := s.read(ctx, text)
 	if err != nil {

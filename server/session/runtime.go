@@ -40,6 +40,7 @@ type frame struct {
 	// mayCommit says that only CALL and DO lead to the frame, outside any transaction block.
 	mayCommit       bool
 	subtransactions int
+	kind            cacheKind // of its statements
 	isSQL           bool
 	relations       []routine.Relation
 
@@ -106,15 +107,26 @@ func (f *frame) parse(st *routine.Statement, prefix string) ([]*statement, error
 			return nil, err
 		}
 	}
-	list := make([]*statement, len(parsed))
+	kind := f.kind
+	if shared {
+		kind = cachedDynamic
+	} else if positional || st.Scope == nil {
+		kind = notCached // st does not outlast this run
+	}
+	list, bytes := make([]*statement, len(parsed)), int64(0)
 	for i, p := range parsed {
-		list[i] = &statement{text: text, ast: p.AST}
+		list[i] = &statement{text: text, ast: p.AST, kind: kind}
+		bytes += list[i].treeSize()
 	}
 	if st.Cache = list; shared {
 		if cache.dynamic == nil || len(cache.dynamic) >= maxCached {
+			f.s.plans.removeAll(cachedDynamic)
 			cache.dynamic = map[dynamicKey][]*statement{}
 		}
 		cache.dynamic[key] = list
+		f.s.plans.add(kind, key, bytes+int64(len(text)), func() { delete(cache.dynamic, key) })
+	} else if kind != notCached && st.Tree == nil { // a given tree is charged with its program
+		f.s.plans.add(kind, st, bytes+int64(len(text)), func() { st.Cache = nil })
 	}
 	return list, nil
 }
@@ -167,7 +179,13 @@ func (f *frame) run(st *routine.Statement, prefix string, vars []routine.Value, 
 			return more, callerErr
 		}
 	}
+	outer, err := f.s.nest.stack.enter(f.s)
+	if err != nil {
+		return result, err
+	}
+	defer f.s.nest.stack.leave(outer)
 	list, err := f.parse(st, prefix)
+	f.s.nest.stack.holdStatements(st, list, vars)
 	for i := 0; err == nil && i < len(list); i++ {
 		v := variables{st.Scope, vars, f.relations}
 		if i < len(list)-1 {
@@ -418,13 +436,23 @@ func (f *frame) executePrepared(tree *ast.Execute, each routine.RowFunc) (routin
 	if err != nil {
 		return routine.Result{}, err
 	}
+	p, err := s.prepared(st)
+	if err != nil {
+		return routine.Result{}, err
+	}
 	args := func(*plan) ([]vector.Datum, error) { return params, nil }
-	return f.runPlanned(&nestedRun{statement: st, prepare: func() {}, args: args}, st.plan, each)
+	return f.runPlanned(&nestedRun{statement: st, prepare: func() {}, args: args}, p, each)
 }
 
 // OpenCursor implements routine.Runtime.
 func (f *frame) OpenCursor(name string, scroll bool, st *routine.Statement, vars []routine.Value) (string, error) {
+	outer, err := f.s.nest.stack.enter(f.s)
+	if err != nil {
+		return "", err
+	}
+	defer f.s.nest.stack.leave(outer)
 	list, err := f.parse(st, "")
+	f.s.nest.stack.holdStatements(st, list, vars)
 	if err != nil {
 		return "", f.statementError(err, st, "")
 	}

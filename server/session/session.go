@@ -80,6 +80,9 @@ type Engine struct {
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.
 	Memory *op.Account
+	// StateMemory and PlanMemory are its budgets for what sessions keep between statements. They are
+	// separate, so that idle sessions cannot take the memory of running statements.
+	StateMemory, PlanMemory *op.Account
 	// Spool is where statements put what does not fit in memory; nil for nowhere.
 	Spool *spool.Dir
 	// Workers is how many goroutines one statement may use.
@@ -124,7 +127,9 @@ type Session struct {
 	running context.Context
 	// due is when statement_timeout ends the statement whose messages come; zero before the first.
 	due           time.Time
-	statements    map[string]*statement // "" is the unnamed one
+	statements    preparedStatements
+	memory        stateMemory
+	plans         planMemory
 	portals       map[string]*portal
 	resting       map[*planner.Prepared]operators // closed, to be opened again
 	lastCopy      *statement                      // see simpleStatement; nil for none
@@ -152,10 +157,12 @@ var _ pgwire.Handler = (*Session)(nil)
 func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
 	s := &Session{
 		engine: e, user: st.User, pid: st.PID,
-		vars:       e.Settings.NewVariables(),
-		statements: map[string]*statement{},
-		portals:    map[string]*portal{},
+		vars:    e.Settings.NewVariables(),
+		memory:  stateMemory{quota: newQuota(e.StateMemory)},
+		plans:   planMemory{quota: newQuota(e.PlanMemory)},
+		portals: map[string]*portal{},
 	}
+	s.statements = newPreparedStatements(s)
 	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
 	s.triggers = trigger.NewQueue(triggerSession{s}, e.Memory)
@@ -192,7 +199,10 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		Interrupt: st.Interrupt, Advisory: s.advisory,
 	}
 	s.server = st.Server
-	s.vars.Watch(func(v *settings.Values) { s.backend.SetApplication(v.ApplicationName) })
+	s.vars.Watch(func(v *settings.Values) {
+		s.backend.SetApplication(v.ApplicationName)
+		s.memory.revert(&s.memory.settings, v.Bytes())
+	})
 	e.Activity.Add(s.backend)
 	s.recorder = e.Stats.NewRecorder(s.databaseID)
 	return s, nil
@@ -239,6 +249,8 @@ func (s *Session) reported() map[string]string {
 
 // Close rolls back what is open.
 func (s *Session) Close() {
+	defer s.memory.quota.account.Close()
+	defer s.plans.quota.account.Close()
 	s.closeAllPortals()
 	s.rollback()
 	s.advisory.Close()

@@ -42,6 +42,10 @@ type statement struct {
 	// variables are those of the function that runs the statement, if hasVariables is set.
 	variables    variables
 	hasVariables bool
+	// kind says how its plans are charged. charged is its part of the session's stateMemory.
+	kind      cacheKind
+	charged   int64
+	treeBytes int64 // see treeSize
 }
 
 // plan is what the planner made of a statement, and when.
@@ -50,6 +54,8 @@ type plan struct {
 	key         planKey
 	definitions int64 // the DefinitionsRev of the catalog that it was planned over
 	ran         bool  // once at least, to its end
+	bytes       int64 // see size
+	isCharged   bool  // it is in the session's planMemory
 	// The rest serves statements inside functions. binding supplies the parameters, and simple is
 	// set if the plan only computes expressions, once it has been examined.
 	binding   *routine.Binding
@@ -74,6 +80,7 @@ type portal struct {
 	// measured is what its runs have taken so far. isUnrecorded says that the statistics lack it.
 	measured     stats.Execution
 	isUnrecorded bool
+	charged      int64 // its part of the session's stateMemory
 }
 
 // planStatement plans st unless the plan it has still holds. Statements that are not
@@ -120,8 +127,10 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	st.given = prepared.Params
-	st.plan = &plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev()}
-	return st.plan, nil
+	p := &plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev()}
+	st.plan = p
+	st.chargePlan(s)
+	return p, nil
 }
 
 // sameField reports whether a client is told the same of two fields. Definitions of types are made anew.
@@ -274,10 +283,10 @@ func columnsOf(p *plan) []pgwire.Column {
 
 // Parse makes a prepared statement.
 func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) error {
-	if _, taken := s.statements[name]; taken && name != "" {
+	if _, taken := s.statements.byName[name]; taken && name != "" {
 		return s.fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
-	delete(s.statements, "")
+	s.statements.remove("")
 	_, done := s.withStatementTimeout(ctx)
 	defer done()
 	list, err := parse.Parse(text, s.parseOptions())
@@ -317,24 +326,15 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 			return s.fail(err, text)
 		}
 	}
-	if err := s.keep(name, st); err != nil {
+	if err := s.statements.add(name, st); err != nil {
 		return s.fail(err, text)
 	}
 	return nil
 }
 
-func (s *Session) keep(name string, st *statement) error {
-	if len(s.statements) >= statementsMax {
-		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d prepared statements", statementsMax)
-	}
-	st.at = s.engine.Clock()
-	s.statements[name] = st
-	return nil
-}
-
 // statement finds a prepared statement.
 func (s *Session) statement(name string) (*statement, error) {
-	st, ok := s.statements[name]
+	st, ok := s.statements.byName[name]
 	switch {
 	case ok:
 		return st, nil
@@ -369,6 +369,9 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	}
 	if len(s.portals) >= portalsMax {
 		return s.fail(sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax), "")
+	}
+	if err := s.memory.chargePortal(p, st.plan, p.params); err != nil {
+		return s.fail(err, "")
 	}
 	s.portals[b.Portal] = p
 	return nil
@@ -516,7 +519,7 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 }
 
 // CloseStatement and ClosePortal forget a name.
-func (s *Session) CloseStatement(name string) { delete(s.statements, name) }
+func (s *Session) CloseStatement(name string) { s.statements.remove(name) }
 
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
@@ -524,6 +527,7 @@ func (s *Session) ClosePortal(name string) {
 	if p, ok := s.portals[name]; ok && (s.nest.frame == nil || p.cursor == nil || !p.cursor.running && p != s.nest.portal) {
 		p.close()
 		s.recordSuspended(p)
+		s.memory.revert(&p.charged, 0)
 		delete(s.portals, name)
 	}
 }

@@ -79,7 +79,7 @@ func (s *Session) settingNow(name string) (string, bool) {
 // Statements is syscat.Session's: the named prepared statements.
 func (s *Session) Statements() []syscat.Statement {
 	var list []syscat.Statement
-	for name, st := range s.statements {
+	for name, st := range s.statements.byName {
 		if name != "" {
 			list = append(list, syscat.Statement{Name: name, Text: st.text, At: st.at, Parameters: st.given, SQL: st.sql})
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/executor/trigger"
@@ -43,7 +44,9 @@ type transaction struct {
 	shown *catalog.View
 	// catalog is what the transaction changes there, nil before the first DDL.
 	catalog *catalog.Tx
-	start   time.Time
+	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
+	definedBytes int64
+	start        time.Time
 	// asOf is the time of AS OF SYSTEM TIME, zero for the present.
 	asOf time.Time
 	// expiry is when the current snapshot was taken; see expiryTime.
@@ -99,6 +102,11 @@ type savepoint struct {
 	cursors int
 	// readOnly is the mode to return to when the savepoint is released or rolled back to.
 	readOnly bool
+	// definitions is what was charged for uncommitted definitions.
+	definitions int64
+	// version and charged are set by SAVEPOINT. charged includes the savepoints before this one.
+	version stateVersion
+	charged int64
 }
 
 func (t *transaction) isolationName(s *Session) string {
@@ -295,6 +303,7 @@ func (s *Session) commit(ctx context.Context) error {
 		return s.translate(err)
 	}
 	s.recorder.CountCommit()
+	s.memory.endTransaction()
 	s.vars.EndTransaction()
 	s.tx = transaction{}
 	if t.status == txBlock || t.wrote || len(s.temporary.pending) > 0 {
@@ -347,6 +356,7 @@ func (s *Session) discardTransaction() {
 // a context of its own.
 func (s *Session) release() {
 	t, c := s.tx.txn, s.tx.catalog
+	s.memory.endTransaction()
 	s.handOverXID(nil)
 	s.tx.txn, s.tx.catalog, s.tx.taken, s.tx.behind = nil, nil, false, false
 	if t != nil {
@@ -403,7 +413,10 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 			s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
 		}
 		p := s.newSavepoint()
-		p.name, p.mark = st.Name, t.Savepoint()
+		if err := s.memory.chargeSavepoint(&s.tx, &p, s.vars.Values()); err != nil {
+			return "", err
+		}
+		p.name, p.mark = strings.Clone(st.Name), t.Savepoint() // the name may be part of a long text
 		s.tx.points = append(s.tx.points, p)
 		return "SAVEPOINT", nil
 	case *ast.Release:
@@ -412,7 +425,8 @@ func (s *Session) control(ctx context.Context, stmt ast.Stmt) (tag string, err e
 			return "", err
 		}
 		s.tx.readOnly = s.tx.points[i].readOnly
-		s.tx.points = s.tx.points[:i]
+		s.tx.points = slices.Delete(s.tx.points, i, len(s.tx.points))
+		s.memory.keepSavepoints(s.tx.points)
 		return "RELEASE", nil
 	case *ast.SetTransaction:
 		return "SET", s.setTransaction(ctx, st)
@@ -566,7 +580,8 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	if err := s.tx.txn.RollbackTo(p.mark); err != nil {
 		return s.translate(err)
 	}
-	s.tx.points = s.tx.points[:i+1]
+	s.tx.points = slices.Delete(s.tx.points, i+1, len(s.tx.points))
+	s.memory.keepSavepoints(s.tx.points)
 	s.tx.points[i].mark = s.tx.txn.Savepoint()
 	s.undoSince(&p)
 	s.tx.status, s.tx.readOnly = txBlock, p.readOnly
@@ -578,7 +593,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 func (s *Session) newSavepoint() savepoint {
 	p := savepoint{
 		saved: s.vars.Save(), keys: s.foreign.Save(), events: s.triggers.Save(), notify: s.notifications.Mark(), statement: s.tx.statements,
-		readOnly: s.tx.readOnly, drops: slices.Clone(s.tx.drops), cursors: s.nest.cursors,
+		readOnly: s.tx.readOnly, drops: slices.Clone(s.tx.drops), cursors: s.nest.cursors, definitions: s.memory.definitions,
 	}
 	if s.tx.catalog != nil {
 		p.catalog = s.tx.catalog.Point
@@ -595,6 +610,7 @@ func (s *Session) undoSince(p *savepoint) (catalogChanged bool) {
 			point = s.engine.Catalog.BeginIn(s.databaseID).Point
 		}
 		catalogChanged = s.tx.catalog.Rewind(point)
+		s.memory.revert(&s.memory.definitions, p.definitions)
 	}
 	for name, portal := range s.portals {
 		if portal.declared != nil && portal.declared.number > p.cursors {

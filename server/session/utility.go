@@ -239,7 +239,7 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 			return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		s.closeAllPortals()
-		clear(s.statements)
+		s.statements.removeAll()
 		if err := errors.Join(s.advisory.UnlockAll(), s.notifications.Unlisten("")); err != nil {
 			return "", err
 		}
@@ -259,7 +259,7 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 
 // prepareStatement is PREPARE.
 func (s *Session) prepareStatement(p *portal, st *ast.Prepare) error {
-	if _, taken := s.statements[st.Name]; taken {
+	if _, taken := s.statements.byName[st.Name]; taken {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
 	inner := &statement{text: p.statement.text, ast: st.Stmt, sql: true, described: p.statement.described}
@@ -274,7 +274,7 @@ func (s *Session) prepareStatement(p *portal, st *ast.Prepare) error {
 	if _, err := s.prepared(inner); err != nil {
 		return err
 	}
-	return s.keep(st.Name, inner)
+	return s.statements.add(st.Name, inner)
 }
 
 // executeStatement is EXECUTE: arguments are constant expressions, computed by
@@ -346,12 +346,12 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 
 func (s *Session) deallocate(st *ast.Deallocate) (string, error) {
 	if st.Name == "" {
-		clear(s.statements)
+		s.statements.removeAll()
 		return "DEALLOCATE ALL", nil
 	}
 	if _, err := s.statement(st.Name); err != nil {
 		return "", err
 	}
-	delete(s.statements, st.Name)
+	s.statements.remove(st.Name)
 	return "DEALLOCATE", nil
 }

@@ -45,6 +45,16 @@ type Values struct {
 	BatchRows                              int
 
 	searchPath []string
+	// bytes and allocated are size and allocated of the Variables.
+	bytes, allocated int64
+}
+
+// Bytes estimates the memory of all parameters that the session has set.
+func (v *Values) Bytes() int64 { return v.bytes }
+
+// BytesSince estimates the memory that a Snapshot with these values does not share with an older one.
+func (v *Values) BytesSince(older *Values) int64 {
+	return max(0, min(v.bytes, v.allocated-older.allocated))
 }
 
 // Severity is a level of client_min_messages. The server sends nothing below Notice.
@@ -105,6 +115,7 @@ func (v *Variables) rebuild() {
 		TempFileLimit:            v.bytes("temp_file_limit"),
 		BatchRows:                checked(strconv.Atoi(v.text("fasti.batch_rows"))),
 	}
+	values.bytes, values.allocated = v.size, v.allocated
 	values.searchPath, _ = splitIdentifiers(v.text("search_path"))
 	if role := v.text("role"); role != "none" {
 		values.Role = role

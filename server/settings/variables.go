@@ -30,6 +30,8 @@ type Variables struct {
 	// change. Every transaction takes a snapshot, and few change a parameter.
 	shared bool
 	values atomic.Pointer[Values]
+	// size is the bytes of session and local. allocated adds up all that was ever stored or copied.
+	size, allocated int64
 	// watcher is the function of Watch, or nil.
 	watcher func(*Values)
 }
@@ -138,7 +140,9 @@ func (v *Variables) changeable(name string) (*Definition, error) {
 }
 
 func (v *Variables) store(scope Scope, name, text string) {
-	key := strings.ToLower(name)
+	// The strings may be parts of a long statement, which they must not keep in memory.
+	key, text := strings.Clone(strings.ToLower(name)), strings.Clone(text)
+	before := v.sizeOf(key)
 	switch scope {
 	case DryRun:
 		return
@@ -151,6 +155,35 @@ func (v *Variables) store(scope Scope, name, text string) {
 		v.unshare()
 		v.session[key] = text
 		delete(v.local, key)
+	}
+	v.size += v.sizeOf(key) - before
+	v.allocated += Size(key, text)
+	v.rebuild()
+}
+
+// entryBytes is about what a map needs for one parameter.
+const entryBytes = 64
+
+// Size estimates the memory that setting a parameter takes.
+func Size(name, text string) int64 { return int64(entryBytes + len(name) + len(text)) }
+
+// sizeOf returns one parameter's part of v.size.
+func (v *Variables) sizeOf(key string) (bytes int64) {
+	for _, scope := range []map[string]string{v.local, v.session} {
+		if text, ok := scope[key]; ok {
+			bytes += Size(key, text)
+		}
+	}
+	return bytes
+}
+
+// recount is rebuild after a change that has not kept v.size up to date.
+func (v *Variables) recount() {
+	v.size = 0
+	for _, scope := range []map[string]string{v.local, v.session} {
+		for key, text := range scope {
+			v.size += Size(key, text)
+		}
 	}
 	v.rebuild()
 }
@@ -169,7 +202,7 @@ func (v *Variables) ResetAll() {
 			}
 		}
 	}
-	v.rebuild()
+	v.recount()
 }
 
 // ResetRoles returns the session to the roles that it started with.
@@ -179,7 +212,7 @@ func (v *Variables) ResetRoles() {
 		delete(scope, "role")
 		delete(scope, "session_authorization")
 	}
-	v.rebuild()
+	v.recount()
 }
 
 // EndTransaction drops the values of SET LOCAL, and reports whether there were any.
@@ -188,7 +221,7 @@ func (v *Variables) EndTransaction() bool {
 		return false
 	}
 	v.local = map[string]string{}
-	v.rebuild()
+	v.recount()
 	return true
 }
 
@@ -207,6 +240,7 @@ func (v *Variables) Save() Snapshot {
 // Restore returns to a saved state, and reports whether a parameter was set since.
 func (v *Variables) Restore(s Snapshot) bool {
 	v.session, v.local, v.shared = s.session, s.local, true
+	v.size = s.values.bytes
 	return v.publish(s.values)
 }
 
@@ -220,11 +254,12 @@ func (v *Variables) RestoreLocal(s Snapshot, name string) {
 	} else {
 		delete(v.local, key)
 	}
-	v.rebuild()
+	v.recount()
 }
 
 func (v *Variables) unshare() {
 	if v.shared {
+		v.allocated += entryBytes * int64(len(v.session)+len(v.local))
 		v.session, v.local, v.shared = maps.Clone(v.session), maps.Clone(v.local), false
 	}
 }
