@@ -5,7 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/agg"
 	"github.com/dejaq/fasti/executor/ddl"
-	"github.com/dejaq/fasti/executor/filter"
+	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/gapfill"
 	"github.com/dejaq/fasti/executor/join"
 	"github.com/dejaq/fasti/executor/limit"
@@ -31,7 +31,9 @@ import (
 // that needs to be closed before they are. The plan is not changed, and may be
 // built many times.
 func Build(n physical.Node, env *Env) (op.Operator, error) {
-	b := &builder{env: env, ctes: map[int]*values.CTE{}}
+	own := *env
+	own.analysis = demand.Analyze(n, env.Demand)
+	b := &builder{env: &own, ctes: map[int]*values.CTE{}}
 	root, err := b.build(n)
 	for _, t := range b.written {
 		if t.writers > 1 {
@@ -80,6 +82,10 @@ type builder struct {
 	inputs map[*physical.Input]op.Operator
 	// missing is set while the builder makes the operators for one range of a continuous aggregate.
 	missing missingBounds
+	// kept has operators from earlier runs of an Apply's right side. It is nil elsewhere.
+	kept map[physical.Node]op.Operator
+	// checks are the queries with which the plan's writes test new rows.
+	checks write.CheckQueries
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -87,6 +93,9 @@ type builder struct {
 func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if s := b.shared[n]; s != nil {
 		return s.rows.Reader(), nil // it is measured where it is computed
+	}
+	if o := b.kept[n]; op.CanReuse(o) {
+		return o, nil
 	}
 	o, err := b.operator(n)
 	if err != nil {
@@ -102,6 +111,7 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if invariants.Enabled {
 		o = op.Watch(o)
 	}
+	b.keep(n, o)
 	return o, nil
 }
 
@@ -160,7 +170,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		return b.env.Input, nil
 	case *physical.Values:
-		return values.New(n.Rows, typesOf(n.Out)), nil
+		v := values.New(n.Rows, typesOf(n.Out))
+		v.Follow(b.env.analysis.On(n))
+		return v, nil
 	case *physical.Append:
 		all, err := b.all(b.missing.prune(n.All))
 		if err != nil {
@@ -174,17 +186,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		return limit.NewSingle(in, values.Kinds(inputTypes(n))), nil
 	case *physical.Filter:
-		in, err := b.build(n.Input)
-		if err != nil {
-			return nil, err
-		}
-		return made(filter.New(in, inputTypes(n), n.Conds))
+		return b.filter(n)
 	case *physical.Project:
-		in, err := b.build(n.Input)
-		if err != nil {
-			return nil, err
-		}
-		return made(project.New(in, inputTypes(n), n.Exprs))
+		return b.project(n)
 	case *physical.Limit:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -193,7 +197,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if len(n.Ties) > 0 {
 			return ties(in, inputTypes(n), n), nil
 		}
-		return limit.New(in, n.Count, n.Offset), nil
+		l := limit.New(in, n.Count, n.Offset)
+		l.Follow(b.env.analysis.On(n), b.env.analysis.On(n.Input))
+		return l, nil
 	case *physical.Fetch:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -205,13 +211,17 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		return lock.New(in, b.env.Txn, n), nil
+		l := lock.New(in, b.env.Txn, n, b.env.analysis.On(n))
+		if b.env.Cursor != nil {
+			l.ResumeAfterConflicts(b.env.Cursor, func() (op.Operator, error) { return b.build(n.Input) })
+		}
+		return l, nil
 	case *physical.ProjectSet:
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
 		}
-		return made(project.NewSet(in, inputTypes(n), n))
+		return made(project.NewSet(b.paced(n, in), inputTypes(n), n))
 	case *physical.Join:
 		return b.join(n)
 	case *physical.Apply:
@@ -258,6 +268,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
+		if b.kept != nil && onlyCounts(n) {
+			return limit.NewCount(in), nil
+		}
 		if n.Mode == physical.Final {
 			return made(agg.NewFinal(in, n))
 		}
@@ -279,6 +292,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		b.writes(n.Table, c)
+		c.UseQueries(b.checks)
 		return c, c.Fire(b.env.Triggers)
 	case *physical.Upsert:
 		in, err := b.build(n.Input)
@@ -354,7 +368,11 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return made(join.New(left, build, !shared, n))
+	j, err := join.New(b.paced(n, left), build, !shared, n)
+	if err == nil && b.awaitsLeftRow(n) {
+		j.AwaitLeftRow()
+	}
+	return made(j, err)
 }
 
 func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
@@ -370,10 +388,18 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 			return forRange.build(n.Right)
 		}, n), nil
 	}
-	return made(join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, n))
+	right.kept = map[physical.Node]op.Operator{}
+	a, err := join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, n)
+	if err == nil {
+		a.Follow(b.env.analysis.On(n), b.env.analysis.On(n.Right))
+	}
+	return made(a, err)
 }
 
 func (b *builder) with(n *physical.With) (op.Operator, error) {
+	if rows := physical.InputOf(n.Query); rows != nil {
+		return b.withCheck(n, rows)
+	}
 	query, err := b.build(n.Query)
 	if err != nil {
 		return nil, err
@@ -444,6 +470,7 @@ type writer interface {
 	op.Operator
 	write.Sharer
 	Watch(k write.Keys)
+	UseQueries(all write.CheckQueries)
 	Fire(queue *trigger.Queue, plan *physical.Triggers) error
 }
 
@@ -464,6 +491,7 @@ func (b *builder) writer(t *schema.Table, triggers *physical.Triggers, w writer,
 	if err != nil {
 		return nil, err
 	}
+	w.UseQueries(b.checks)
 	if err := w.Fire(b.env.Triggers, triggers); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/ddl"
+	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/trigger"
@@ -37,6 +39,13 @@ type Env struct {
 	// Pushdown runs parts of the plan on the nodes that lead their shards. If it is nil, the whole
 	// plan runs here and scans fetch raw columns.
 	Pushdown *fragment.Coordinator
+	// Demand is set by a caller that may not take all rows of the plan.
+	Demand *op.Demand
+	// Cursor is set if the plan cannot restart after a conflict. The plan must be lock.Resumable.
+	Cursor lock.Snapshot
+
+	// analysis is that of the plan, in the copy of the Env that Build makes.
+	analysis demand.Analysis
 }
 
 // build is Build in the same surroundings.

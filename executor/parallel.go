@@ -14,6 +14,9 @@ import (
 // scans, each reading other rows, and the right sides of joins, which are built
 // once. A part that cannot be cut so runs in place, as one.
 func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
+	if b.env.analysis.ForbidsReadAhead(n) {
+		return b.build(n.Input)
+	}
 	if branches := b.branches(n); branches != nil {
 		return b.union(branches)
 	}

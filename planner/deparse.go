@@ -206,7 +206,7 @@ func (d *deparser) aggregate(n, out *physical.Aggregate, i int) string {
 	name := string(a.Func)
 	sig := function.ByID(a.Func)
 	if sig != nil {
-		name = sig.Name
+		name = sig.DisplayName()
 	}
 	args := d.list(a.Args, n.Input)
 	if len(a.Args) == 0 {
@@ -253,7 +253,7 @@ func (d *deparser) windowCall(n *physical.Window, i int) string {
 	c := n.Calls[i]
 	name := string(c.Func)
 	if sig := function.ByID(c.Func); sig != nil {
-		name = sig.Name
+		name = sig.DisplayName()
 	}
 	s := name + "(" + d.list(c.Args, n.Input) + ")"
 	if name == "count" && len(c.Args) == 0 {

@@ -305,7 +305,7 @@ func (x *explainer) projectSet(n *physical.ProjectSet) *block {
 		}
 		sig := function.ByID(c.Func)
 		args := c.Args
-		if name = sig.Name; sig.Untyped() {
+		if name = sig.DisplayName(); sig.Untyped() {
 			args = args[:len(sig.Args)] // without the names of the columns
 		}
 		calls[i] = name + "(" + x.d.list(args, n.Input) + ")"

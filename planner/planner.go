@@ -98,6 +98,8 @@ type Prepared struct {
 	Calls bool
 	// Routines reports that it calls user-defined functions or fires triggers.
 	Routines bool
+	// Effect is the greatest effect of computing its rows.
+	Effect expr.Effect
 	// Procedure is set for a CALL of a user-defined procedure. Plan then returns one row with the
 	// input arguments, and Fields are the output parameters.
 	Procedure *bound.Procedure
@@ -179,7 +181,7 @@ func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.Plan = lower.Plan(root, st.Out)
+		p.Plan, p.Effect = lower.Plan(root, st.Out), logical.EffectOf(root)
 	}
 	if st.Input != nil {
 		*st.Input, p.Plan = p.Plan, st.Plan
@@ -240,7 +242,12 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	for _, c := range st.Out {
 		need.Add(c.ID)
 	}
-	return rules.Apply(st.Root, need, rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check})
+	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check}
+	root, err := rules.Apply(st.Root, need, options)
+	if err != nil {
+		return nil, err
+	}
+	return rules.KeepSmallTables(root, options), nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

@@ -84,7 +84,7 @@ func TestNotify(t *testing.T) {
 	})
 }
 
-// A statement first makes open cursors read their rows. Its restart must keep their notifications,
+// A statement first makes cursors WITH HOLD read their rows. Its restart must keep their notifications,
 // because the cursors do not run again.
 func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 	dsn := serverWith(t, "--memory")
@@ -92,7 +92,7 @@ func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 	a.exec(t, "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN c")
 	other.expect("BEGIN; UPDATE counter SET n = 1", "UPDATE 1")
 	// A recursive query may scan again at any time, so it has to finish before the next statement.
-	a.exec(t, `BEGIN; DECLARE unread CURSOR FOR WITH RECURSIVE r(i) AS (SELECT 0 UNION ALL SELECT id FROM r, counter WHERE id = i + 1)
+	a.exec(t, `BEGIN; DECLARE unread CURSOR WITH HOLD FOR WITH RECURSIVE r(i) AS (SELECT 0 UNION ALL SELECT id FROM r, counter WHERE id = i + 1)
 		SELECT pg_notify('c', 'cursor') FROM r`)
 	done := make(chan error, 1)
 	go func() {

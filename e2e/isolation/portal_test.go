@@ -62,3 +62,24 @@ func send(t *testing.T, c *pgx.Conn, messages ...pgproto3.FrontendMessage) (code
 		}
 	}
 }
+
+// A portal with a row limit locks rows and calls functions only for the rows that it has sent. A
+// second connection counts the rows that are still free.
+func TestPortalRunsOnDemand(t *testing.T) {
+	s := fastitest.StartSuite(t, "--memory")
+	a, b := s.Connect(t), s.Connect(t)
+	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 10) n;
+		CREATE FUNCTION take(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN pg_try_advisory_xact_lock(n); END'`)
+	for _, query := range []string{"SELECT n FROM t FOR UPDATE SKIP LOCKED", "SELECT n FROM t WHERE take(n)"} {
+		exec(t, a, "BEGIN")
+		require.Empty(t, send(t, a, &pgproto3.Parse{Query: query}, &pgproto3.Bind{DestinationPortal: "p"}))
+		for _, want := range []int{7, 4} {
+			require.Empty(t, send(t, a, &pgproto3.Execute{Portal: "p", MaxRows: 3}))
+			exec(t, a, "SELECT count(*) FROM t")
+			var free int
+			require.NoError(t, b.QueryRow(t.Context(), "SELECT count(*) FROM ("+query+") s").Scan(&free))
+			require.Equal(t, want, free, query)
+		}
+		exec(t, a, "COMMIT")
+	}
+}

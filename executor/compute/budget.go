@@ -89,6 +89,10 @@ func (e *runner) wrote(r *register, before int) error {
 	return nil
 }
 
+// DeferErrors makes Next return the rows before a failing row, and the error only after them. It
+// evaluates rows again to find that row, so it does nothing for a program with side effects.
+func (p *Program) DeferErrors() { p.defersErrors = true }
+
 // Feed hands b to the program, whose Next evaluates it. It must stay valid as long
 // as rows of it are left.
 func (p *Program) Feed(b *vector.Batch) { p.fed = b }
@@ -138,6 +142,10 @@ func (p *Program) some(q *op.Context, b *vector.Batch) (n int, err error) {
 		err = p.run(q, part, n > 1 && !p.effects)
 		if err == kernel.ErrBatchTooLarge { //nolint:errorlint // never wrapped
 			p.fit = max(1, n/4)
+			continue
+		}
+		if err != nil && p.defersErrors && !p.effects && n > 1 {
+			p.fit = n / 2
 			continue
 		}
 		if p.fit > 0 && p.env.Text.Made <= p.env.Text.Limit/3 {

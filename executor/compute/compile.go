@@ -87,7 +87,7 @@ func (p *Program) ready(q *op.Context) error {
 	}
 	made, err := p.source.compile(q.Check)
 	if err == nil {
-		made.fed = p.fed
+		made.fed, made.defersErrors = p.fed, p.defersErrors
 		*p = *made
 	}
 	return err

@@ -36,6 +36,8 @@ type Program struct {
 	fed   *vector.Batch // what Next takes rows of; nil: none are left
 	left  vector.Batch  // rows of a fed batch
 	given vector.Batch  // what Next has returned
+
+	defersErrors bool // see DeferErrors
 }
 
 // runner calls kernels. It handles NULL for them and accounts for the text that they make.

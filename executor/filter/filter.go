@@ -28,6 +28,12 @@ type Filter struct {
 	dense  vector.Window
 
 	removed int64 // rows
+
+	defersErrors bool
+	// failed is a batch for which the condition has failed. Its rows in retry are tested one by one.
+	failed *vector.Batch
+	retry  []uint16
+	oneRow vector.Window
 }
 
 // New returns a Filter over input, whose columns have the types in; conds are
@@ -40,6 +46,10 @@ func New(input op.Operator, in []types.Type, conds []expr.Expr) (*Filter, error)
 	}
 	return &Filter{input: input, cond: cond}, nil
 }
+
+// DeferErrors makes f return the rows before a failing row, and the error only after them. The
+// condition must have no side effects.
+func (f *Filter) DeferErrors() { f.defersErrors = true }
 
 // Open opens the input.
 func (f *Filter) Open(q *op.Context) error {
@@ -58,11 +68,15 @@ func (f *Filter) Next() (*vector.Batch, error) {
 		if err := f.q.Check(); err != nil {
 			return nil, err
 		}
-		b, err := f.input.Next()
+		b, err := f.nextInput()
 		if b == nil || err != nil {
 			return nil, err
 		}
 		f.sel, err = f.cond.Filter(f.q, b, f.sel[:0])
+		if err != nil && f.defersErrors && b.Count() > 1 {
+			f.failed, f.retry = b, b.Rows().Selection()
+			continue
+		}
 		f.removed += int64(b.Count() - len(f.sel))
 		if err != nil {
 			return nil, err
@@ -71,6 +85,15 @@ func (f *Filter) Next() (*vector.Batch, error) {
 			return out, nil
 		}
 	}
+}
+
+func (f *Filter) nextInput() (*vector.Batch, error) {
+	if len(f.retry) == 0 {
+		return f.input.Next()
+	}
+	b := f.oneRow.Select(f.failed, f.retry[:1])
+	f.retry = f.retry[1:]
+	return b, nil
 }
 
 // Narrow returns the rows of b in sel: b itself when it keeps all, narrow with
@@ -94,5 +117,6 @@ func (f *Filter) Reusable() bool { return f.cond.Text() <= op.ReusedBytes && op.
 // Close closes the input.
 func (f *Filter) Close() error {
 	f.dense = vector.Window{} // it refers to the text of the input
+	f.failed, f.retry, f.oneRow = nil, nil, vector.Window{}
 	return f.input.Close()
 }

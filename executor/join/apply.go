@@ -31,6 +31,8 @@ type Apply struct {
 	residual *compute.Program // nil for none
 	lkinds   []vector.Kind
 	rkinds   []vector.Kind
+	// wanted is the demand on the Apply, and wantedRight its own demand on the right side.
+	wanted, wantedRight *op.Demand
 
 	q       *op.Context
 	account *op.Account
@@ -101,6 +103,9 @@ func kindsOf(ts []types.Type) []vector.Kind {
 
 func (a *Apply) filters() bool { return a.kind == physical.Semi || a.kind == physical.Anti }
 
+// Follow makes a stop when it has the rows that are wanted, and tell its right side how many it lacks.
+func (a *Apply) Follow(wanted, right *op.Demand) { a.wanted, a.wantedRight = wanted, right }
+
 // Open opens the left side.
 func (a *Apply) Open(q *op.Context) error {
 	a.q, a.account = q, q.Memory.Child("nested loop")
@@ -119,7 +124,10 @@ func (a *Apply) Next() (*vector.Batch, error) {
 		}
 		a.out.Reset()
 		a.sent = 0
-		for a.out.Len() < a.q.BatchRows {
+		for rows := a.wanted.Of(a.q.BatchRows); a.out.Len() < rows; {
+			if !a.filters() {
+				a.wantedRight.Set(int64(rows - a.out.Len()))
+			}
 			if err := a.q.Check(); err != nil {
 				return nil, err
 			}
@@ -240,6 +248,9 @@ func (a *Apply) step() error {
 func (a *Apply) keep(b *vector.Batch) error {
 	if err := a.kept.Append(b); err != nil {
 		return err
+	}
+	if len(a.params) == 0 && a.kept.Len() == 1 {
+		return a.account.Set(a.kept.Bytes()) // an uncorrelated subquery must not run a second time
 	}
 	if n := a.kept.Bytes() + int64(len(a.known))*64; n > memoBytesMax || a.account.Set(n) != nil {
 		a.forget()

@@ -81,6 +81,9 @@ func fieldTypes(n physical.Node) []types.Type {
 	return ts
 }
 
+// AwaitLeftRow makes the join read its right side only after the left side has returned a row.
+func (j *Join) AwaitLeftRow() { j.left = &lookahead{Operator: j.left} }
+
 // Open opens both sides.
 func (j *Join) Open(q *op.Context) error {
 	j.q = q
@@ -135,6 +138,12 @@ func (j *Join) Next() (*vector.Batch, error) {
 // start reads the right side.
 func (j *Join) start() error {
 	j.ready = true
+	if left, ok := j.left.(*lookahead); ok {
+		if found, err := left.peek(); !found || err != nil {
+			j.ended = true
+			return err
+		}
+	}
 	if err := j.build.Read(j.q); err != nil {
 		return err
 	}
@@ -164,6 +173,8 @@ func (j *Join) start() error {
 	switch j.kind {
 	case physical.Inner, physical.Right, physical.Semi:
 		j.ended = b.count == 0
+	case physical.Anti:
+		j.ended = b.count > 0 && j.keys == nil && j.residual == nil
 	case physical.AntiNull:
 		j.ended = b.null && j.wild == nil
 	}

@@ -18,6 +18,7 @@ type Limit struct {
 	input         op.Operator
 	count, offset expr.Expr
 	skip, left    int64 // rows still to skip, and then to give
+	above, below  *op.Demand
 
 	sel []uint16
 	out vector.Batch
@@ -28,6 +29,10 @@ type Limit struct {
 func New(input op.Operator, count, offset expr.Expr) *Limit {
 	return &Limit{input: input, count: count, offset: offset}
 }
+
+// Follow makes l derive the demand on its input, below, from its numbers and from the demand on its
+// own rows, above.
+func (l *Limit) Follow(above, below *op.Demand) { l.above, l.below = above, below }
 
 // Open evaluates both numbers and opens the input. A negative one is 2201W or
 // 2201X.
@@ -66,6 +71,9 @@ func number(q *op.Context, e expr.Expr, absent int64) (int64, error) {
 	if e == nil {
 		return absent, nil
 	}
+	if c, ok := e.(expr.Const); ok && !c.Value.Null {
+		return c.Value.I, nil
+	}
 	d, err := compute.Eval(q, e)
 	if err != nil || d.Null {
 		return absent, err
@@ -76,6 +84,7 @@ func number(q *op.Context, e expr.Expr, absent int64) (int64, error) {
 // Next returns the next rows inside the limits.
 func (l *Limit) Next() (*vector.Batch, error) {
 	for l.left > 0 {
+		l.below.Set(min(l.skip, vector.MaxRows) + min(l.left, int64(l.above.Of(vector.MaxRows))))
 		b, err := l.input.Next()
 		if b == nil || err != nil {
 			return nil, err

@@ -27,9 +27,11 @@ type chooser interface {
 // Lock gives the rows of its input that it could lock. It locks no more rows than the
 // LIMIT above asks for, and reads no more of its input.
 type Lock struct {
-	input op.Operator
-	store Store
-	node  *physical.Lock
+	input  op.Operator
+	store  Store
+	node   *physical.Lock
+	wanted *op.Demand
+	resume *resumption // nil unless it runs under a cursor
 
 	q    *op.Context
 	left int64         // rows still to be given
@@ -42,14 +44,17 @@ type Lock struct {
 	out   vector.Batch
 }
 
-// New returns a Lock over input.
-func New(input op.Operator, store Store, n *physical.Lock) *Lock {
-	return &Lock{input: input, store: store, node: n}
+// New returns a Lock over input, which locks only the rows that are wanted.
+func New(input op.Operator, store Store, n *physical.Lock, wanted *op.Demand) *Lock {
+	return &Lock{input: input, store: store, node: n, wanted: wanted}
 }
 
 // Open opens the input.
 func (l *Lock) Open(q *op.Context) (err error) {
 	l.q, l.b, l.spare = q, nil, 0
+	if l.resume != nil {
+		l.resume.memory = q.Memory.Child("locked rows of a cursor")
+	}
 	if l.left, err = limit.Wanted(q, l.node.Count, l.node.Offset); err != nil {
 		return err
 	}
@@ -68,8 +73,15 @@ func (l *Lock) Next() (*vector.Batch, error) {
 				return nil, err
 			}
 			l.b, l.at, l.all = b, 0, b.Rows().Selection()
+			if l.resume != nil {
+				l.all = slices.DeleteFunc(slices.Clone(l.all), l.wasReturned)
+				continue
+			}
 		}
 		rows, err := l.lockNext()
+		if err == nil && l.resume != nil {
+			rows, err = l.confirm(rows)
+		}
 		if err != nil {
 			return nil, l.q.Explain(err)
 		}
@@ -87,7 +99,7 @@ func (l *Lock) Next() (*vector.Batch, error) {
 // lockNext tries the next rows of the batch, and returns those that it has locked.
 func (l *Lock) lockNext() (rows []uint16, err error) {
 	rows = l.all[l.at:]
-	wanted := int(min(int64(len(rows)), l.left))
+	wanted := int(min(int64(l.wanted.Of(len(rows))), l.left))
 	if c, ok := l.store.(chooser); ok && len(l.node.Rows) == 1 && l.node.Rows[0].Wait == physical.SkipLocked {
 		r, offered := &l.node.Rows[0], rows[:min(wanted+l.spare, len(rows))]
 		held, tried, err := c.LockFirst(l.q.Go, r.Table, l.b.Cols[r.Locator], offered, replica.Strength(r.Strength), wanted, make([]uint16, 0, wanted))
@@ -105,7 +117,12 @@ func (l *Lock) lockNext() (rows []uint16, err error) {
 }
 
 // Reusable reports whether the input is.
-func (l *Lock) Reusable() bool { return op.CanReuse(l.input) }
+func (l *Lock) Reusable() bool { return l.resume == nil && op.CanReuse(l.input) }
 
 // Close closes the input.
-func (l *Lock) Close() error { return l.input.Close() }
+func (l *Lock) Close() error {
+	if l.resume != nil {
+		l.resume.memory.Close()
+	}
+	return l.input.Close()
+}

@@ -51,6 +51,9 @@ func (p *Project) Choose(column int, keep op.Keep) {
 	}
 }
 
+// DeferErrors makes p return the rows before a failing row, and the error only after them.
+func (p *Project) DeferErrors() { p.exprs.DeferErrors() }
+
 // Open opens the input.
 func (p *Project) Open(q *op.Context) error {
 	p.q = q

@@ -212,6 +212,9 @@ func (s *CTEScan) Next() (*vector.Batch, error) {
 	return s.window.Slice(s.piece.Columns(), from, s.given), nil
 }
 
+// Reusable implements op.Reusable.
+func (*CTEScan) Reusable() bool { return true }
+
 // Close forgets the rows.
 func (s *CTEScan) Close() error {
 	s.piece, s.file = nil, nil

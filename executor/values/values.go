@@ -12,17 +12,21 @@ import (
 
 // Values gives rows of expressions without columns.
 type Values struct {
-	rows [][]expr.Expr
-	q    *op.Context
-	next int // row
-	row  []vector.Datum
-	out  *vector.Builder
+	rows   [][]expr.Expr
+	q      *op.Context
+	next   int // row
+	row    []vector.Datum
+	out    *vector.Builder
+	wanted *op.Demand
 }
 
 // New returns a Values of rows of these types.
 func New(rows [][]expr.Expr, out []types.Type) *Values {
 	return &Values{rows: rows, row: make([]vector.Datum, len(out)), out: vector.NewBuilder(Kinds(out)...)}
 }
+
+// Follow makes v evaluate only the rows that are in demand.
+func (v *Values) Follow(d *op.Demand) { v.wanted = d }
 
 // Kinds returns the kinds of columns of these types.
 func Kinds(ts []types.Type) []vector.Kind {
@@ -46,7 +50,7 @@ func (v *Values) Reusable() bool {
 
 // Next evaluates the next rows.
 func (v *Values) Next() (*vector.Batch, error) {
-	n := min(v.q.BatchRows, len(v.rows)-v.next)
+	n := min(v.wanted.Of(v.q.BatchRows), len(v.rows)-v.next)
 	if n == 0 {
 		return nil, nil
 	}

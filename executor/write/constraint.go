@@ -13,10 +13,13 @@ import (
 
 // constraints are what rows must fulfil before they are stored.
 type constraints struct {
-	table  *schema.Table
-	checks []physical.Check
-	conds  *compute.Program // of checks, nil for none
-	row    vector.Batch
+	table   *schema.Table
+	checks  []physical.Check
+	conds   *compute.Program // of checks, nil for none
+	row     vector.Batch
+	queries CheckQueries
+	// locators are those of the rows that an Upsert verifies. They are NULL for inserted rows.
+	locators *vector.Vector
 }
 
 func newConstraints(t *schema.Table, checks []physical.Check) (constraints, error) {
@@ -53,7 +56,11 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 			if int(r) >= row {
 				break
 			}
-			if holds := v.IsNull(int(r)) && !c.checks[k].View && !c.checks[k].Policy || !v.IsNull(int(r)) && v.Bool(int(r)); !holds {
+			holds, err := c.holds(&c.checks[k], v, cols, r)
+			if err != nil {
+				return err
+			}
+			if !holds {
 				row, check = int(r), k
 				break
 			}
@@ -76,4 +83,17 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 	}
 	e.Cause = failingRow{t, row}
 	return e.WithDetail("Failing row contains (%s).", rowText(t, cols, row, q.Values))
+}
+
+// holds reports whether a row passes a check, whose Cond has the values cond.
+func (c *constraints) holds(k *physical.Check, cond *vector.Vector, cols []*vector.Vector, row uint16) (bool, error) {
+	switch r := int(row); {
+	case k.Only != 0 && c.locators.IsNull(r) != (k.Only == schema.OnInsert):
+		return true, nil
+	case cond.IsNull(r):
+		return !k.View && !k.Policy, nil
+	case k.Query == 0 || !cond.Bool(r):
+		return cond.Bool(r), nil
+	}
+	return c.queries[k.Query].passes(cols, row)
 }

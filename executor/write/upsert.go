@@ -55,6 +55,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 		return b, err
 	}
 	cols := b.Cols[1 : 1+len(u.table.Columns)]
+	u.rules.locators = b.Cols[0]
 	if err := u.rules.verify(u.q, cols, b.Rows()); err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ type readers struct {
 // enter holds for t what it may read from now on. A transaction that has written keeps
 // the timestamp that it held before: its writes are checked at it.
 func (r *readers) enter(t *Txn) {
-	if t.hold != 0 && (len(t.lists) > 0 || t.nesting.depth > 0) {
+	if t.hold != 0 && (len(t.lists) > 0 || t.nesting.needsOldSnapshot()) {
 		return
 	}
 	r.mu.Lock()
@@ -46,7 +46,7 @@ func (r *readers) read(t *Txn, at schema.Timestamp) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.newest = max(r.newest, at)
-	if len(t.lists) == 0 && t.nesting.depth == 0 { // a suspended statement still needs its snapshot
+	if len(t.lists) == 0 && !t.nesting.needsOldSnapshot() {
 		t.hold = at
 	}
 }

@@ -29,6 +29,8 @@ type Suspended struct {
 type nesting struct {
 	// depth counts the suspended statements, and writers those that may yet update or delete rows.
 	depth, writers int
+	// cursors counts the open Cursors.
+	cursors int
 	// While writers > 0, log records the rows that are updated or deleted. newest maps a locator to
 	// the length of the log after its last entry. The current statement began at log[firstChange].
 	log         []rowChange
@@ -121,6 +123,9 @@ func (n *nesting) beginStatement() {
 	n.begun++
 	n.statement = n.begun
 }
+
+// needsOldSnapshot reports whether a statement that began earlier may go on reading.
+func (n *nesting) needsOldSnapshot() bool { return n.depth > 0 || n.cursors > 0 }
 
 // noteWriter records that the current statement writes a table.
 func (n *nesting) noteWriter(storage schema.TableID) {

@@ -225,7 +225,7 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 		return nil, err
 	}
 	collides := expr.IsNull{X: conflict.Locator.Ref(), Not: true}
-	node, err := security.checkStoredRows(conflict, old, "new row", rowClass{collides, security.storedRowTests(schema.Update | schema.Select)})
+	node, err := security.checkStoredRows(conflict, old, "new row", rowClass{collides, security.storedRowTests(schema.Update | schema.Select), schema.OnUpdate})
 	if err != nil {
 		return nil, err
 	}
@@ -304,7 +304,7 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 		return nil, err
 	}
 	u.Input, err = security.checkNewRows(u.Input, u.Row, &u.Checks,
-		rowClass{isNew, security.newRowTests(schema.Insert | schema.Select)}, rowClass{collides, security.newRowTests(schema.Update | schema.Select)})
+		rowClass{isNew, security.newRowTests(schema.Insert | schema.Select), schema.OnInsert}, rowClass{collides, security.newRowTests(schema.Update | schema.Select), schema.OnUpdate})
 	return u, err
 }
 

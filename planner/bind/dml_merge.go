@@ -142,7 +142,7 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 			if err != nil {
 				return when, err
 			}
-			fails = fails || partial(more)
+			fails = fails || expr.EffectOf(more) != expr.Pure
 			cond = expr.And{Args: []expr.Expr{cond, clean(more, sc.level)}}
 		}
 		last[w.Matched] = w.Cond == nil

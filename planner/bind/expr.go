@@ -168,6 +168,7 @@ func (b *Binder) booleans(list []ast.Expr, what string, sc *scope) ([]expr.Expr,
 			return nil, err
 		}
 		if what == "OR" || sc.clause != inOn { // the conjuncts of ON, as those of WHERE, have no order
+			out[i] = pinVolatile(b, out[i], sc, list[i+1:]...)
 			sc = sc.unless(out[i], what == "OR")
 		}
 	}
@@ -244,7 +245,7 @@ func (b *Binder) apply(sig *function.Signature, args []expr.Expr, pos int) (expr
 	if populatesRow(sig) {
 		return b.CheckDomains(expr.Call{Func: sig.ID, Args: args, T: t}, t)
 	}
-	return expr.Call{Func: sig.ID, Args: args, T: t}, nil
+	return immutableConcat(expr.Call{Func: sig.ID, Args: args, T: t}), nil
 }
 
 // arguments casts the arguments of a call to what the signature takes, and
@@ -654,7 +655,7 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			}
 		}
 	}
-	arg, let := evaluateOnce(arg)
+	arg, let := evaluateOnce(pinVolatile(b, arg, sc, e))
 	whens := make([]expr.When, len(e.Whens))
 	branches := make([]expr.Expr, len(e.Whens)+1)
 	for i, w := range e.Whens {
@@ -670,6 +671,9 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if arg == nil {
+			cond = pinVolatile(b, cond, sc, e)
 		}
 		whens[i].Cond = cond
 		guard := let(cond) // a guard is evaluated outside the CASE, so it needs its own Let

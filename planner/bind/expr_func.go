@@ -304,6 +304,7 @@ func (b *Binder) keywordCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr
 			return nil, err
 		}
 		if name == "coalesce" && args[i].Type().ID != types.Unknown {
+			args[i] = pinVolatile(b, args[i], sc, list[i+1:]...)
 			sc = sc.where(expr.IsNull{X: args[i]})
 		}
 	}

@@ -3,8 +3,6 @@ package bind
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -42,11 +40,16 @@ func (sc *scope) guards() []expr.Expr {
 		conds = append(conds, g.cond)
 	}
 	slices.Reverse(conds)
+	return askable(conds, sc.lateColumns(), sc.level)
+}
+
+// lateColumns returns the columns that are computed after the subqueries of the clause.
+func (sc *scope) lateColumns() []logical.Col {
 	later := slices.Concat(sc.windows.columns(), sc.sets.columns())
 	if sc.gaps != nil {
 		later = append(later, sc.gaps.out...)
 	}
-	return askable(conds, later, sc.level)
+	return later
 }
 
 // askable returns guards without those that read one of missing or cannot be asked twice, and
@@ -66,49 +69,46 @@ func askable(guards []expr.Expr, missing []logical.Col, level int) (conds []expr
 // protect spares the left rows of j, the join with a, what may fail of it where a's guards do
 // not hold. fix is that of attach.
 func (a attachment) protect(j *logical.Join, sc *scope, fix func(expr.Expr) (expr.Expr, error)) error {
-	all := expr.Case{Else: logical.True(), T: expr.Bool} // AND would not keep their order
-	for _, c := range a.guards {
-		c, err := fix(c)
-		if err != nil {
+	guards := make([]expr.Expr, len(a.guards))
+	for i, c := range a.guards {
+		var err error
+		if guards[i], err = fix(c); err != nil {
 			return err
 		}
-		refused := expr.IsTruth{X: c, Want: true, Not: true}
-		all.Whens = append(all.Whens, expr.When{Cond: refused, Then: expr.Const{Value: vector.BoolDatum(false), T: expr.Bool}})
 	}
+	all := inOrder(guards)
 	own := logical.Columns(a.node)
 	for i, c := range j.On { // it is evaluated once for all rows, which look their keys up
 		sides := slices.Clone(expr.Children(c))
 		for k, x := range sides {
-			if !own.Covers(x) && !expr.IsTotal(x) {
+			if len(guards) > 0 && !own.Covers(x) && !expr.IsTotal(x) {
 				sides[k] = onlyIf(all, x)
 			}
 		}
 		j.On[i] = expr.WithChildren(c, sides)
 	}
-	// One that is the same for all rows is cheaper without, and a volatile one has to stay so.
-	// But a subquery that changes a table must not run where its guards do not hold.
-	if a.on == nil && !harmless(a.node) && (!a.of(nil, sc) || mayFail(a.node) && !logical.Volatile(a.node) || changesTables(a.node)) {
+	if a.needsGuard(sc) {
 		j.Kind, j.On, j.Lateral, j.Guard = physical.Left, []expr.Expr{all}, true, a.asked
 	}
 	return nil
 }
 
-// changesTables reports whether n's tree calls a function such as create_hypertable.
-func changesTables(n logical.Node) (is bool) {
-	changes := func(id function.ID) bool {
-		sig := function.ByID(id)
-		return sig != nil && sig.ChangesTables
+// inOrder returns the conjunction of guards. It is a CASE, because AND would not keep their order.
+func inOrder(guards []expr.Expr) expr.Expr {
+	if len(guards) == 0 {
+		return logical.True()
 	}
-	if set, ok := n.(*logical.ProjectSet); ok {
-		is = slices.ContainsFunc(set.Calls, func(c logical.SetCall) bool { return changes(c.Func) })
+	all := expr.Case{Else: logical.True(), T: expr.Bool}
+	for _, c := range guards {
+		all.Whens = append(all.Whens, expr.When{Cond: expr.IsTruth{X: c, Want: true, Not: true}, Then: boolean(false)})
 	}
-	logical.Exprs(n, func(e expr.Expr) {
-		is = is || expr.Any(e, func(e expr.Expr) bool {
-			c, ok := e.(expr.Call)
-			return ok && changes(c.Func)
-		})
-	})
-	return is || slices.ContainsFunc(n.Inputs(), changesTables)
+	return all
+}
+
+// mayReturnTooMany reports whether n's tree has a scalar subquery that may fail with a second row.
+func mayReturnTooMany(n logical.Node) bool {
+	s, ok := n.(*logical.SingleRow)
+	return ok && !atMostOne(s.Input) || slices.ContainsFunc(n.Inputs(), mayReturnTooMany)
 }
 
 // harmless reports whether n is a row of expressions that cannot fail, which becomes a projection.
@@ -119,37 +119,6 @@ func harmless(n logical.Node) bool {
 	}
 	v, ok := p.Input.(*logical.Values)
 	return ok && len(v.Out) == 0 && !slices.ContainsFunc(p.Exprs, func(e expr.Expr) bool { return !expr.IsTotal(e) }) && !logical.Volatile(p)
-}
-
-// mayFail reports whether n's tree has a partial function, or a subquery that may give a
-// row too many.
-func mayFail(n logical.Node) bool {
-	s, is := n.(*logical.SingleRow)
-	is = is && !atMostOne(s.Input)
-	logical.Exprs(n, func(e expr.Expr) { is = is || partial(e) })
-	return is || slices.ContainsFunc(n.Inputs(), mayFail)
-}
-
-// partial reports whether e calls a function that refuses ordinary values, which statements
-// take care to keep from it. Not being total says too little: sums overflow and texts grow
-// too long, but a subquery with one is not worth evaluating row by row.
-func partial(e expr.Expr) bool {
-	return expr.Any(e, func(e expr.Expr) bool {
-		c, _ := e.(expr.Call)
-		sig := function.ByID(c.Func)
-		if sig == nil || sig.Total {
-			return false
-		}
-		switch sig.Name {
-		case "cast":
-			return c.Args[0].Type().IsString() && !c.T.IsString() || sig.Args[0] == types.JSONB
-		case "/", "%", "div", "mod":
-			return !logical.Constant(c.Args[1]) || logical.Constant(c.Args[0])
-		case "sqrt", "ln", "log", "log10", "asin", "acos", "to_date", "to_number", "json_array_length", "jsonb_array_length":
-			return true
-		}
-		return false
-	})
 }
 
 // atMostOne reports whether n gives no second row by its form: it ends in LIMIT 1, or asks

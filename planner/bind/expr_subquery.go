@@ -25,6 +25,8 @@ type attachment struct {
 	// whether they hold.
 	guards []expr.Expr
 	asked  logical.Col
+	// perRow marks an operand that pinVolatile has made a column.
+	perRow bool
 }
 
 // of reports whether the subquery uses columns of cols only, beside its own.
@@ -125,7 +127,7 @@ func attach(n logical.Node, subs []attachment, sc *scope, fix func(expr.Expr) (e
 		fix = func(e expr.Expr) (expr.Expr, error) { return clean(e, sc.level), nil }
 	}
 	for _, s := range subs {
-		j := &logical.Join{Kind: physical.Inner, Left: n, Right: s.node}
+		j := &logical.Join{Kind: physical.Inner, Left: n, Right: s.node, Lateral: s.perRow, PerRow: s.perRow}
 		if len(logical.Free(s.node)) > 0 {
 			right, err := logical.MapExprs(s.node, fix)
 			if err != nil {
@@ -143,7 +145,7 @@ func attach(n logical.Node, subs []attachment, sc *scope, fix func(expr.Expr) (e
 			}
 			j.On = append(j.On, c)
 		}
-		if len(s.guards) > 0 {
+		if s.asked.ID != 0 {
 			if err := s.protect(j, sc, fix); err != nil {
 				return nil, err
 			}
@@ -190,7 +192,7 @@ func (b *Binder) scalar(a attachment, sc *scope, pos int) error {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "row comparison operator must not return a set").At(pos)
 		}
 	}
-	if sc.guard != nil {
+	if sc.guard != nil || logical.EffectOf(a.node) == expr.Acts {
 		a.guards, a.asked = sc.guards(), b.col("asked", expr.Bool)
 	}
 	*sc.scalars = append(*sc.scalars, a)
@@ -311,9 +313,9 @@ func (b *Binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 		return nil, false, nil
 	}
 	// Aggregates and sort keys would be computed for rows that no outer row asks for.
-	fails := slices.ContainsFunc(order, func(k physical.SortKey) bool { return partial(k.Expr) })
+	fails := slices.ContainsFunc(order, func(k physical.SortKey) bool { return failsForSomeRows(k.Expr) })
 	if aggregates {
-		logical.Exprs(agg, func(e expr.Expr) { fails = fails || partial(e) })
+		logical.Exprs(agg, func(e expr.Expr) { fails = fails || failsForSomeRows(e) })
 		n = agg.Input
 	}
 	if fails {
@@ -437,6 +439,7 @@ func (b *Binder) existsValue(e *ast.Exists, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.node = withoutSelectList(r.node)
 	if free := logical.Free(r.node); len(free) > 0 {
 		in, conds := logical.Pull(r.node, free, logical.AnyMatters)
 		keys, on, ok := b.correlation(conds, logical.Columns(in), free)
@@ -483,8 +486,13 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	large := b.entered-before > maxCopiedQuery // binding it twice would double with each nested IN
+	effect := logical.EffectOf(r[0].node)
+	large = large || effect == expr.Acts // a second copy would act again
+	// A guard cannot hold back the hash table. It is given up if the subquery acts, or if only one
+	// value would be looked up in it.
+	guarded := sc.guard != nil && (effect == expr.Acts || effect != expr.Pure && expr.IsConstant(x))
 	switch {
-	case len(logical.Free(r[0].node)) > 0, large && readsWork(r[0].node, nil):
+	case len(logical.Free(r[0].node)) > 0, guarded, large && readsWork(r[0].node, nil):
 		return b.anyOf([]expr.Expr{x}, "=", false, e.Not, r[0], sc, e.Pos)
 	case large:
 		r = b.scanTwice(r[0])
@@ -522,7 +530,9 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		}
 		count.Aggs = append(count.Aggs, logical.Agg{Func: sig.ID, Args: args, T: int8})
 	}
-	if err := b.scalar(attachment{node: count}, sc, e.Pos); err != nil {
+	unguarded := *sc
+	unguarded.guard = nil // the hash table has run the subquery anyway
+	if err := b.scalar(attachment{node: count}, &unguarded, e.Pos); err != nil {
 		return nil, err
 	}
 	zero := expr.Const{Value: vector.IntDatum(0), T: int8}
@@ -574,6 +584,7 @@ func (b *Binder) anyValue(x ast.Expr, op string, all, not bool, q ast.Query, sc 
 // anyOf is anyValue over what is bound: for each outer row the comparisons with
 // the rows of the subquery are counted.
 func (b *Binder) anyOf(xs []expr.Expr, op string, all, not bool, r result, sc *scope, pos int) (expr.Expr, error) {
+	r = runOnce(b, r)
 	test, err := b.compareRows(op, xs, r, pos)
 	if err != nil {
 		return nil, err

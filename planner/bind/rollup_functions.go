@@ -22,7 +22,7 @@ func (c rollupCalls) check(id function.ID, args []expr.Expr) error {
 	switch sig := function.ByID(id); {
 	case id.IsRoutine():
 		// A refresh runs outside any session, so it cannot call a function that was not inlined.
-		return sqlerr.NotSupported("function %s in a continuous aggregate", sig.Name).
+		return sqlerr.NotSupported("function %s in a continuous aggregate", sig.DisplayName()).
 			WithHint("Only an SQL function whose body is one immutable expression can be used there.")
 	case id == "time_bucket(interval,timestamptz,interval)" && !c.isFixedLength(args[2]):
 		return invalidRollup("An offset of days or months depends on the session's time zone.").WithHint("Pass a time zone to time_bucket.")

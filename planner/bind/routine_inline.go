@@ -214,7 +214,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 		declared = c.result
 	}
 	x, ok, err := b.Coerce(x, declared, function.Assignment, -1)
-	if !ok || err != nil || changesTables(&logical.Project{Input: oneRow(), Exprs: []expr.Expr{x}}) {
+	if !ok || err != nil || expr.Any(x, changesTables) {
 		return in
 	}
 	// A SET clause is not in force when the inlined body runs, so only an immutable body may lose it.
@@ -354,4 +354,11 @@ func onlyReads(q ast.Query) bool {
 		return reads
 	})
 	return reads
+}
+
+// changesTables reports whether e is a call of a function such as create_hypertable.
+func changesTables(e expr.Expr) bool {
+	c, ok := e.(expr.Call)
+	sig := function.ByID(c.Func)
+	return ok && sig != nil && sig.ChangesTables
 }

@@ -19,6 +19,8 @@ type rowClass struct {
 	// when selects the rows. It is nil for all rows.
 	when  expr.Expr
 	tests []policyTest
+	// event says whether the rows are inserted or updated, in a statement that does both.
+	event schema.TriggerEvent
 }
 
 // enforce returns the rows of n, and fails the statement if row fails a test of its class. The
@@ -75,25 +77,61 @@ func (s *rowSecurity) checkNewRows(n logical.Node, ids []int, checks *[]physical
 	if !slices.ContainsFunc(s.table.Triggers, changesRows) {
 		return s.enforce(n, row, "new row", "", classes...)
 	}
-	for _, class := range classes[1:] {
-		if !slices.EqualFunc(class.tests, classes[0].tests, policyTest.equal) {
-			return nil, sqlerr.NotSupported("inserting and updating under different policies in one statement on table \"%s\", which has a BEFORE trigger,", s.table.Name)
-		}
-	}
 	var first []physical.Check
-	for _, t := range classes[0].tests {
-		var subs []attachment
-		passes, err := s.bindTest(t, row, nil, &subs)
-		if err != nil {
-			return nil, err
+	for _, class := range classes {
+		for _, t := range class.tests {
+			check, err := s.bindCheck(t)
+			if err != nil {
+				return nil, err
+			}
+			check.Only = class.event
+			first = append(first, check)
 		}
-		if len(subs) > 0 {
-			return nil, sqlerr.NotSupported("a subquery in a policy for new rows of table \"%s\", which has a BEFORE trigger,", s.table.Name)
-		}
-		first = append(first, physical.Check{Name: t.name, Policy: true, Cond: overRow(passes, row)})
 	}
 	*checks = append(first, *checks...)
 	return n, nil
+}
+
+// bindCheck binds a test as a check that the write applies.
+func (s *rowSecurity) bindCheck(t policyTest) (physical.Check, error) {
+	b, check := s.b, physical.Check{Name: t.name, Policy: true, Cond: boolean(true)}
+	input, ids := &logical.Input{}, make([]int, len(s.table.Columns))
+	for i, c := range s.table.Columns {
+		input.Out = append(input.Out, b.col(c.Name, c.Type))
+		ids[i] = input.Out[i].ID
+	}
+	row := itemFor(s.table, ids)
+	var subs []attachment
+	passes, err := s.bindTest(t, row, nil, &subs)
+	if err != nil {
+		return check, err
+	}
+	if len(subs) == 0 {
+		check.Cond = overRow(passes, row)
+		return check, nil
+	}
+
+	// Each condition is bound again as SELECT WHERE condition. The values of the row become parameters
+	// of that query, so its subqueries can look them up in indexes.
+	either := &logical.Append{In: make([][]int, len(t.conditions))}
+	for _, c := range t.conditions {
+		err := s.inside(c, row, func(tree ast.Expr, sc *scope) error {
+			n, err := b.filter(oneRow(), tree, sc)
+			either.All = append(either.All, n)
+			return err
+		})
+		if err != nil {
+			return check, err
+		}
+	}
+	out, always := []logical.Col{b.col("passes", expr.Bool)}, []expr.Expr{boolean(true)}
+	query := &logical.Join{
+		Kind: physical.Left, Left: input, Right: &logical.Project{Input: firstRow(either), Exprs: always, Out: out},
+		On: always, Lateral: true, PerRow: true, Guard: b.col("asked", expr.Bool),
+	}
+	check.Query = b.id()
+	b.ctes = append(b.ctes, &sharedCTE{with: logical.With{ID: check.Query, Name: "policy", Query: query, Out: out}, checks: true})
+	return check, nil
 }
 
 // reveal applies the policies to the rows that the statement may change. It must be called when the
@@ -116,13 +154,13 @@ func (m *merging) checkTargetRows(when logical.Col, whens []ast.MergeWhen) (newR
 		case err != nil:
 			return nil, err
 		case slices.Contains(m.gone, i):
-			targets = append(targets, rowClass{own, s.storedRowTests(schema.Delete)})
+			targets = append(targets, rowClass{own, s.storedRowTests(schema.Delete), schema.OnDelete})
 		case values == nil: // DO NOTHING
 		case whens[i].Action == "INSERT":
-			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Insert)})
+			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Insert), schema.OnInsert})
 		default:
-			targets = append(targets, rowClass{own, s.storedRowTests(schema.Update)})
-			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Update | schema.Select)})
+			targets = append(targets, rowClass{own, s.storedRowTests(schema.Update), schema.OnUpdate})
+			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Update | schema.Select), schema.OnUpdate})
 		}
 	}
 	m.node, err = s.checkStoredRows(m.node, itemOf(m.target.scan), "target row", targets...)

@@ -214,6 +214,11 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 			return result{}, err
 		}
 	}
+	postpones := len(order) > 0 && !s.Distinct && len(s.DistinctOn) == 0
+	var afterSort []attachment
+	if postpones && !grouped && len(w.calls)+len(sets.calls) == 0 {
+		subs, afterSort = splitAtSort(subs, targets, order)
+	}
 	subs, late := ready(subs, w.columns())
 	if node, err = attach(node, subs, sc, outer); err != nil {
 		return result{}, err
@@ -288,7 +293,7 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		r.node = d
 	}
 	if lateSets {
-		r.node = postpone(r.node, p, readsSets, sets.calls)
+		r.node = postpone(r.node, p, readsSets, sets.calls, logical.Set{})
 	}
 	if r.node, err = b.lockRows(lock, s, r.node, p, grouped, len(w.calls) > 0, len(sets.calls) > 0); err != nil {
 		return result{}, err
@@ -296,24 +301,36 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if r.node, err = b.limit(r.node, &s.Tail, sc); err != nil {
 		return result{}, err
 	}
-	if len(order) > 0 && !s.Distinct && len(s.DistinctOn) == 0 && lock == nil {
+	if postpones {
 		below := &r.node
 		if l, ok := r.node.(*logical.Limit); ok && l.Offset != nil {
 			below = &l.Input // rows that are skipped count
 		}
-		// nextval must number the rows of the result, in their order.
+		read, joined := logical.Set{}, []logical.Col(nil)
+		for _, a := range afterSort {
+			a.reads(read)
+			joined = append(joined, a.node.Cols()...)
+		}
+		// nextval must number the rows of the result, in their order. Other functions with side
+		// effects must not be called for the rows that LIMIT drops.
 		*below = postpone(*below, p, func(i int) bool {
-			return expr.VolatilityOf(p.Exprs[i]) == function.Volatile &&
-				!slices.ContainsFunc(order, func(o orderKey) bool { return o.target == i })
-		}, nil)
+			e := p.Exprs[i]
+			waits := lock == nil && expr.VolatilityOf(e) == function.Volatile || len(joined) > 0 && ReadsAny(e, joined) ||
+				expr.HasRowEffect(e) && (s.Tail.Limit != nil || lock != nil)
+			return waits && !slices.ContainsFunc(order, func(o orderKey) bool { return o.target == i })
+		}, nil, read)
+		if above, ok := (*below).(*logical.Project); ok {
+			above.Input, err = attach(above.Input, afterSort, sc, nil)
+		}
 	}
-	return r, nil
+	return r, err
 }
 
 // postpone moves the late outputs of p, and the set-returning calls that they read, above n, which
-// sorts and drops p's rows. It follows PostgreSQL's make_sort_input_target.
-func postpone(n logical.Node, p *logical.Project, late func(output int) bool, calls []logical.SetCall) logical.Node {
-	above, below, needed := &logical.Project{Input: projectSets(n, calls), Out: p.Out}, logical.Project{Input: p.Input}, logical.Set{}
+// sorts and drops p's rows. It follows PostgreSQL's make_sort_input_target. The columns in needed
+// are passed through n too.
+func postpone(n logical.Node, p *logical.Project, late func(output int) bool, calls []logical.SetCall, needed logical.Set) logical.Node {
+	above, below := &logical.Project{Input: projectSets(n, calls), Out: p.Out}, logical.Project{Input: p.Input}
 	for _, e := range argumentsOf(calls) {
 		needed.AddExpr(e)
 	}

@@ -5,8 +5,6 @@ import (
 
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -18,6 +16,8 @@ type sharedCTE struct {
 	fixed bool
 	// writes: it runs whether or not something refers to it.
 	writes bool
+	// checks says that a physical.Check refers to it, and no scan does.
+	checks bool
 }
 
 // share makes the bound query r of c one that all references share, unless each
@@ -25,7 +25,7 @@ type sharedCTE struct {
 // MATERIALIZED asks for it and that changes no result.
 func (b *Binder) share(c *cteScope, r result) {
 	_, query := c.cte.Stmt.(ast.Query)
-	volatile := isVolatile(r.node)
+	volatile := logical.Volatile(r.node) || locksRows(r.node)
 	m := c.cte.Materialized
 	switch {
 	case len(logical.Free(r.node)) > 0 || readsWork(r.node, nil):
@@ -46,6 +46,9 @@ func (b *Binder) share(c *cteScope, r result) {
 func (b *Binder) scanCTE(c *cteScope, alias string) *logical.CTEScan {
 	w := &c.shared.with
 	s := &logical.CTEScan{ID: w.ID, Name: w.Name, Alias: alias, Out: w.Out}
+	if !c.shared.writes { // a query that writes runs whether or not it is scanned
+		s.Effect = logical.EffectOf(w.Query)
+	}
 	if c.scanned {
 		s.Out = b.renewed(w.Out)
 	}
@@ -58,7 +61,7 @@ func (b *Binder) scanTwice(r result) (scans [2]result) {
 	w := logical.With{ID: b.id(), Name: "subquery", Query: r.node, Out: r.cols}
 	b.ctes = append(b.ctes, &sharedCTE{with: w})
 	for i := range scans {
-		s := &logical.CTEScan{ID: w.ID, Name: w.Name, Out: b.renewed(w.Out)}
+		s := &logical.CTEScan{ID: w.ID, Name: w.Name, Out: b.renewed(w.Out), Effect: logical.EffectOf(r.node)}
 		scans[i] = result{s, s.Out}
 	}
 	return scans
@@ -72,7 +75,7 @@ func (b *Binder) placeCTEs(root logical.Node) logical.Node {
 	scans := map[int]int{}
 	countScans(root, scans)
 	for i := len(b.ctes) - 1; i >= 0; i-- { // later ones refer to earlier ones
-		if c := b.ctes[i]; c.writes || scans[c.with.ID] > 0 {
+		if c := b.ctes[i]; c.writes || c.checks || scans[c.with.ID] > 0 {
 			countScans(c.with.Query, scans)
 		}
 	}
@@ -80,7 +83,7 @@ func (b *Binder) placeCTEs(root logical.Node) logical.Node {
 	var kept []*sharedCTE
 	for _, c := range b.ctes {
 		switch n := scans[c.with.ID]; {
-		case c.writes || n > 1 || n == 1 && c.fixed:
+		case c.writes || c.checks || n > 1 || n == 1 && c.fixed:
 			c.with.Query = inlineCTEs(c.with.Query, inline)
 			kept = append(kept, c)
 		case n == 1:
@@ -134,22 +137,6 @@ func inlineCTEs(n logical.Node, inline map[int]*logical.With) logical.Node {
 		return n
 	}
 	return n.With(out)
-}
-
-// isVolatile reports whether n's tree calls a volatile function.
-func isVolatile(n logical.Node) bool {
-	_, is := n.(*logical.Lock)
-	if s, ok := n.(*logical.ProjectSet); ok {
-		for _, c := range s.Calls {
-			sig := function.ByID(c.Func)
-			is = is || sig != nil && sig.Volatility == function.Volatile
-		}
-	}
-	logical.Exprs(n, func(e expr.Expr) { is = is || expr.VolatilityOf(e) == function.Volatile })
-	for _, in := range n.Inputs() {
-		is = is || isVolatile(in)
-	}
-	return is
 }
 
 // readsWork reports whether n's tree reads the working table of a recursive query
@@ -211,4 +198,10 @@ func (b *Binder) visibleCTEs() *cteScope {
 // HasWritingCTEs reports whether the statement has a data-modifying WITH query.
 func (b *Binder) HasWritingCTEs() bool {
 	return slices.ContainsFunc(b.ctes, func(c *sharedCTE) bool { return c.writes })
+}
+
+// locksRows reports whether n's tree has FOR UPDATE or one of its relatives.
+func locksRows(n logical.Node) bool {
+	_, ok := n.(*logical.Lock)
+	return ok || slices.ContainsFunc(n.Inputs(), locksRows)
 }

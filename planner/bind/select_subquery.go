@@ -108,7 +108,11 @@ func (b *Binder) exists(n logical.Node, e *ast.Exists, not bool, sc *scope, fix 
 	if not {
 		kind = physical.Anti
 	}
-	return testJoin(kind, n, r.node, nil, sc, fix)
+	sub := withoutSelectList(r.node)
+	if logical.EffectOf(sub) != expr.Pure && len(logical.Free(sub)) == 0 {
+		sub = firstRow(sub) // the join would read all rows
+	}
+	return testJoin(kind, n, sub, nil, sc, fix)
 }
 
 // testJoin joins n to a subquery that rows of it pass or fail. fix is the grouping
@@ -163,10 +167,12 @@ func (b *Binder) inQuery(n logical.Node, x ast.Expr, op string, all, not bool, q
 		return nil, err
 	}
 	kind, on := physical.Semi, []expr.Expr{test}
+	// A plain anti join decides a constant before it reads n.
+	gates := expr.IsConstant(xs[0]) && logical.EffectOf(n) >= expr.Raises
 	switch {
 	case !all && !not:
 		on = logical.Conjuncts(nil, test)
-	case !all && op == "=" && len(xs) == 1 && len(logical.Free(r.node)) == 0:
+	case !all && op == "=" && len(xs) == 1 && len(logical.Free(r.node)) == 0 && !gates:
 		kind = physical.AntiNull
 	case !all:
 		kind, on[0] = physical.Anti, expr.IsTruth{X: test, Not: true}

@@ -42,7 +42,7 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, ok := x.(expr.Call); ok && c.Func.IsRoutine() && err == nil {
 			sig := function.ByID(c.Func)
-			err = sqlerr.NotSupported("function %s in an index or generated column", sig.Name).
+			err = sqlerr.NotSupported("function %s in an index or generated column", sig.DisplayName()).
 				WithHint("Only an SQL function whose body is one immutable expression can be used there.")
 			if b.View().ObjectByID(schema.ObjectID(sig.Routine)).Function.Volatility != 'i' {
 				err = mutable

@@ -196,7 +196,7 @@ func (f *formatter) keys(keys []physical.SortKey) string {
 // callText prints the call of a set-returning function, or a value alone.
 func callText(id function.ID, args string) string {
 	if sig := function.ByID(id); sig != nil {
-		return sig.Name + "(" + args + ")"
+		return sig.DisplayName() + "(" + args + ")"
 	}
 	return args
 }

@@ -126,6 +126,8 @@ type (
 		// PerRange marks the inner lateral join that reads a continuous aggregate. Left gives a few
 		// ranges of time, and Right must be evaluated for each so that its scans are bounded.
 		PerRange bool
+		// PerRow says that Right is evaluated for each left row even if it reads no left column.
+		PerRow bool
 		// Param is the parameter of a physical.Feed that the join may have, 0 if none.
 		Param int
 		// LeftOrder and RightOrder, columns that On finds equal in pairs, are the orders

@@ -129,6 +129,11 @@ func Exprs(n Node, f func(expr.Expr)) {
 // each time.
 func Volatile(n Node) bool {
 	is := false
+	if s, ok := n.(*ProjectSet); ok {
+		for _, c := range s.Calls {
+			is = is || c.Func != "" && expr.VolatilityOf(expr.Call{Func: c.Func}) == function.Volatile
+		}
+	}
 	Exprs(n, func(e expr.Expr) { is = is || expr.VolatilityOf(e) == function.Volatile })
 	for _, in := range n.Inputs() {
 		is = is || Volatile(in)

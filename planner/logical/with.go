@@ -1,5 +1,9 @@
 package logical
 
+import (
+	"github.com/dejaq/fasti/sql/expr"
+)
+
 type (
 	// With gives the rows of Input, in which CTEScan ID stands for those of Query.
 	// It stands above all else in a statement.
@@ -16,6 +20,8 @@ type (
 		ID          int
 		Name, Alias string
 		Out         []Col
+		// Effect is that of the query, which runs as far as it is scanned.
+		Effect expr.Effect
 	}
 )
 

@@ -14,6 +14,8 @@ func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
 	}
 	left := narrow(gather(lower(n.Left, bound), bound), bound)
 	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right)}
+	// An uncorrelated subquery has one value for all rows, even if it is volatile.
+	a.Memo = a.Memo || n.Guard.ID != 0 && len(n.Binds) == 0 && !n.PerRow
 	a.PerRange = n.PerRange && len(n.On) == 0
 	for i, b := range n.Binds {
 		if i == 0 {

@@ -37,6 +37,9 @@ func lowerLimitedChange(l *logical.Limit) (r rel, ok bool) {
 	if !ok || !n.Target || l.Count == nil || n.Table.Sliced() || len(keyPrefix(n)) > 0 || keyIn(n, 0) != nil {
 		return r, false
 	}
+	if slices.ContainsFunc(n.Filter, expr.HasRowEffect) {
+		return r, false
+	}
 	tested := plus(nil, n.Filter...)
 	entries, rows := *n, &logical.Fetch{Table: n.Table, Alias: n.Alias}
 	entries.Ordinals, entries.Out = nil, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -12,6 +13,13 @@ import (
 
 // lowerScan makes a Scan with its conditions, or a VirtualScan below a Filter.
 func lowerScan(n *logical.Scan) rel {
+	if early, late := splitEffects(n); len(late) > 0 {
+		c := *n
+		c.Filter, c.Groups = early, 0
+		r := lowerScan(&c)
+		r.node = &physical.Filter{Input: r.node, Conds: r.exprs(late)}
+		return r
+	}
 	conds := cheapFirst(n.Filter)
 	if n.Virtual {
 		r := newRel(&physical.VirtualScan{Namespace: n.Table.Namespace, Name: n.Table.Name, Alias: n.Alias, Columns: n.Ordinals, Out: fields(n.Out)}, n.Out)
@@ -93,3 +101,27 @@ func cost(e expr.Expr) int {
 
 // wide reports whether e is a value of bytes.
 func wide(e expr.Expr) bool { return vector.KindOf(e.Type()) == vector.Bytes }
+
+// splitEffects separates the conditions with side effects from those that a scan may test on whole
+// batches. They belong in a Filter, which the executor can run on demand.
+func splitEffects(n *logical.Scan) (early, late []expr.Expr) {
+	if !slices.ContainsFunc(n.Filter, expr.HasRowEffect) {
+		return n.Filter, nil
+	}
+	// An index over a user-defined function can only serve conditions that stay in the scan.
+	indexed := expr.EffectOf(n.Derived...) == expr.Raises
+	for _, c := range n.Filter {
+		// The cast in is_number(t) AND t::int > 0 has to stay after the function.
+		guarded := len(late) > 0 && expr.Any(c, func(e expr.Expr) bool {
+			call, ok := e.(expr.Call)
+			sig := function.ByID(call.Func)
+			return ok && sig != nil && !sig.Total && call.T.ID != types.Bool && !expr.IsConstant(call)
+		})
+		if guarded || expr.HasRowEffect(c) && (!indexed || expr.EffectOf(c) == expr.Acts) {
+			late = append(late, c)
+		} else {
+			early = append(early, c)
+		}
+	}
+	return early, late
+}

@@ -1,6 +1,7 @@
 package physical
 
 import (
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -497,6 +498,8 @@ func (c *coder) checks(v *[]Check) {
 		c.string(&k.Name)
 		c.bool(&k.View)
 		c.bool(&k.Policy)
+		small(c, &k.Query)
+		enum(c, &k.Only, schema.OnTruncate)
 		c.expr(&k.Cond)
 	})
 }

@@ -183,15 +183,15 @@ func (g *gen) node(depth int) Node {
 	case kindGather:
 		return &Gather{Input: in()}
 	case kindInsert:
-		return &Insert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1)} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Insert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindConflict:
 		return &Conflict{Input: in(), Table: g.table(), Arbiters: drawList(g, g.tableID), Update: g.bool(), Lock: ForUpdate, Old: g.ints(), Out: g.fields()}
 	case kindCreateIndex:
 		return &CreateIndex{Table: g.table()}
 	case kindUpsert:
-		return &Upsert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1)} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Upsert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindUpdate:
-		return &Update{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1)} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Update{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindDelete:
 		return &Delete{Input: in(), Table: g.table(), Returning: g.exprs(1), Out: g.fields()}
 	case kindRecursive:
@@ -296,7 +296,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:
-				*x = []Check{{"c", true, true, one}}
+				*x = []Check{{"c", true, true, one, 7, schema.OnUpdate}}
 			case **schema.Change:
 				*x = &schema.Change{At: 1, Tables: testTables(), Drop: []schema.ObjectID{3}}
 			case *[]schema.TableID:

@@ -76,3 +76,14 @@ func (n *Fetch) Fields() []Field { return n.Out }
 
 // Inputs implements Node.
 func (n *Fetch) Inputs() []Node { return []Node{n.Input} }
+
+// InputOf returns the leftmost leaf of n if that is an Input, and otherwise nil.
+func InputOf(n Node) *Input {
+	if in, ok := n.(*Input); ok {
+		return in
+	}
+	if below := n.Inputs(); len(below) > 0 {
+		return InputOf(below[0])
+	}
+	return nil
+}

@@ -436,6 +436,11 @@ type (
 		// restrictive policy, or "" for the permissive ones.
 		Policy bool
 		Cond   expr.Expr
+		// Query, if not 0, is the ID of a With whose query tests the rows in addition to Cond. That
+		// query reads them from an Input, and returns one value for each: NULL if the row fails.
+		Query int
+		// Only, if not 0, limits the check to the rows that an Upsert inserts, or to those that it updates.
+		Only schema.TriggerEvent
 	}
 	// CreateTable creates a table.
 	CreateTable struct {

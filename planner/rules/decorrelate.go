@@ -26,7 +26,7 @@ func decorrelate(j *logical.Join) logical.Node {
 		return &c
 	}
 	outer := logical.Columns(j.Left)
-	if !logical.Free(j.Right).Meets(outer) {
+	if !j.PerRow && !logical.Free(j.Right).Meets(outer) {
 		c := *j
 		c.Lateral = false
 		return &c

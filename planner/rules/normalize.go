@@ -244,7 +244,7 @@ func columnLeft(e expr.Call) expr.Expr {
 		return e
 	}
 	sig := function.ByID(e.Func)
-	if sig == nil {
+	if sig == nil || len(sig.Args) != 2 { // a variadic or user-defined function declares fewer
 		return e
 	}
 	com := function.ByID(function.MakeID(commutator(sig.Name), []types.ID{sig.Args[1], sig.Args[0]}, false))

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -40,6 +42,8 @@ type cursor struct {
 	begun, atEnd bool
 	// running is set during a call of root.Next, which may call functions.
 	running bool
+	// onDemand is set if the query has side effects and outlives its statement.
+	onDemand *onDemand
 }
 
 // held is the result of a statement that has come to its end before its client has
@@ -74,7 +78,9 @@ func (s *Session) open(ctx context.Context, p *planner.Prepared, params []vector
 func (s *Session) openLasting(ctx context.Context, p *planner.Prepared, params []vector.Datum) (*cursor, error) {
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer (&cursor{cancel: cancel}).link(ctx)()
+	s.nest.partial = p.Effect != expr.Pure && !p.Writes
 	c, err := s.open(own, p, params, nil)
+	s.nest.partial = false
 	if err != nil {
 		cancel(nil)
 		return nil, err
@@ -89,7 +95,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	if err := s.permitted(p); err != nil {
 		return nil, err
 	}
-	if err := checkPopulated(p); err != nil {
+	if err := cmp.Or(checkPopulated(p), checkNotFetched(s, p)); err != nil {
 		return nil, err
 	}
 	if !p.DDL {
@@ -199,6 +205,9 @@ func (c *cursor) took(n int) {
 // batch from at on; 0 at the end.
 func (c *cursor) advance(limit int64) (n int, err error) {
 	if c.batch == nil || c.at == c.batch.Count() {
+		if c.demand.Set(limit); limit < 0 {
+			c.demand.Set(vector.MaxRows)
+		}
 		if err := c.next(); c.batch == nil || err != nil {
 			return 0, err
 		}
@@ -221,7 +230,11 @@ func (c *cursor) next() (err error) {
 		return nil
 	}
 	c.running = true
-	c.batch, err = c.root.Next()
+	if c.onDemand != nil {
+		c.batch, err = c.onDemand.next(c)
+	} else {
+		c.batch, err = c.root.Next()
+	}
 	c.running = false
 	if c.past != nil && c.batch != nil && err == nil {
 		c.batch, err = c.past.add(c.batch)
@@ -272,6 +285,7 @@ func (c *cursor) end() error {
 	}
 	root := c.root
 	c.root = nil
+	c.onDemand.close()
 	return root.Close()
 }
 

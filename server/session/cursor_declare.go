@@ -82,11 +82,15 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error
 	return nil
 }
 
-// openDeclared starts the plan of a cursor. One that locks rows takes them all at once: when one of them has changed it
-// has to begin again, which it cannot after a FETCH. So does one that calls functions or that a
-// function opens, because FETCH does not bring back the cursor's snapshot.
-func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *ast.Declare) (*cursor, error) {
-	c, err := s.openLasting(ctx, plan.Prepared, p.params)
+// openDeclared starts the plan of a cursor. A query with side effects runs on demand if it can, and
+// otherwise takes all its rows at once, while it can still restart. A cursor WITH HOLD computes all its
+// rows in any case. A query without side effects is read at once only if a function opens it.
+func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *ast.Declare) (c *cursor, err error) {
+	if !st.Hold && fetchesOnDemand(plan.Prepared) {
+		c, err = openOnDemand(ctx, s, plan.Prepared, p.params)
+	} else {
+		c, err = s.openLasting(ctx, plan.Prepared, p.params)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +98,7 @@ func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *a
 	if st.Scroll || st.Hold {
 		c.past = &past{memory: c.q.Memory.Child("cursor")}
 	}
-	if plan.Locks != "" || plan.Routines || s.nest.frame != nil {
+	if c.onDemand == nil && (plan.Locks != "" || plan.Routines || s.nest.frame != nil) {
 		if err := c.keepAll(ctx); err != nil {
 			c.close()
 			return nil, err
@@ -401,7 +405,7 @@ func (s *Session) keepHeld(ctx context.Context) error {
 // nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
 func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 	for _, p := range s.portals {
-		if c := p.cursor; c != nil && c.root != nil && c.held == nil && !c.running && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
+		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.onDemand == nil && !c.running && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
 			before := s.notifications.Mark()
 			if err := c.keepAll(ctx); err != nil {
 				p.close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
@@ -16,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -39,6 +39,9 @@ type nesting struct {
 	batchRows int
 	// serial keeps the plan that starts next on the session's goroutine.
 	serial bool
+	// partial says that not all rows of the next plan may be read. onDemand is set if a cursor reads them.
+	partial  bool
+	onDemand *onDemand
 	// portal and writer are those of the client's statement, and nil between statements.
 	portal *portal
 	writer *pgwire.Writer
@@ -225,8 +228,9 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 	// The body of a loop uses the transaction between two rows. A worker that began a scan meanwhile,
 	// as for the right side of a join, would race with the body and see its writes.
 	s.nest.serial = r.streams() && countScans(plan.Plan) > 1
+	s.nest.partial = plan.Effect != expr.Pure && !plan.Writes && (r.limit > 0 || r.streams())
 	c, err := s.open(ctx, plan.Prepared, params, nil)
-	s.nest.batchRows, s.nest.serial = 0, false
+	s.nest.batchRows, s.nest.serial, s.nest.partial = 0, false, false
 	if err != nil {
 		return err
 	}
@@ -271,16 +275,14 @@ func (s *Session) mayRunNested(p *plan) error {
 	}
 	// A suspended statement was planned for the old definition of its tables.
 	storages := changes(p.Plan, s.view())
-	disturbsReaders := slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE", "CREATE INDEX", "DROP INDEX"}, p.Tag)
-	command := strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1)
 	for outer := s.nest.statement.outer; outer != nil; outer = outer.outer {
 		if outer.plan == nil {
 			continue
 		}
 		for _, a := range outer.plan.Access {
 			t := s.view().TableByID(schema.TableID(a.Relation))
-			if t != nil && (disturbsReaders || writesRows(a)) && slices.Contains(storages, t.Storage()) {
-				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", command, t.Name)
+			if t != nil && (disturbsReaders(p.Tag) || writesRows(a)) && slices.Contains(storages, t.Storage()) {
+				return errTableInUse(p.Tag, t)
 			}
 		}
 	}
@@ -291,6 +293,7 @@ func (s *Session) mayRunNested(p *plan) error {
 func (s *Session) drainNested(c *cursor, r *nestedRun) error {
 	defer c.close()
 	for more := true; more; {
+		c.demand.Set(r.wanted())
 		b, err := c.root.Next()
 		if err != nil {
 			return err

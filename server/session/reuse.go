@@ -21,11 +21,15 @@ const (
 type operators struct {
 	root op.Operator
 	txn  *executor.Bound
+	// demand is nil if the operators were built for a caller that reads all rows.
+	demand *op.Demand
 }
 
 // build makes the operators of a plan, or takes those that its last run has left.
 func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, profile *executor.Profile) (operators, error) {
-	if o, ok := s.resting[p]; ok && profile == nil {
+	partial, cursor := s.nest.partial, s.nest.onDemand
+	s.nest.partial, s.nest.onDemand = false, nil // functions that the plan calls must not inherit them
+	if o, ok := s.resting[p]; ok && profile == nil && cursor == nil && partial == (o.demand != nil) {
 		delete(s.resting, p)
 		o.txn.Rebind(t)
 		return o, nil
@@ -33,6 +37,13 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 	o := operators{txn: executor.Over(t)}
 	env := s.env(o.txn, input)
 	env.Profile = profile
+	if partial {
+		o.demand = new(op.Demand)
+		env.Demand = o.demand
+	}
+	if cursor != nil {
+		env.Cursor = cursor
+	}
 	if p.Routines || s.nest.serial {
 		env.Pushdown = nil // its goroutines would use the transaction while a function does
 	}

@@ -207,7 +207,9 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return s.callStatement(ctx, p, plan, last, w)
 	}
 	columns := columnsOf(plan)
-	if limit > 0 && columns != nil {
+	if limit > 0 && columns != nil && fetchesOnDemand(plan.Prepared) && !endsWithin(plan.Plan, p.params, int64(limit)) {
+		p.cursor, err = openOnDemand(ctx, s, plan.Prepared, p.params)
+	} else if limit > 0 && columns != nil {
 		if plan.Writes || plan.Routines { // its commit comes behind its rows, too late to hear of conflicts
 			s.tx.alone, s.tx.again = false, false
 		}
@@ -224,7 +226,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			return err
 		}
 	}
-	if columns != nil && (plan.Writes || plan.Locks != "" || plan.Routines && limit > 0) {
+	if columns != nil && p.cursor.onDemand == nil && (plan.Writes || plan.Locks != "" || plan.Routines && limit > 0) {
 		// It runs to its end now, whatever the client takes of its rows, and may have to
 		// begin again until then.
 		if err := p.cursor.hold(ctx); err != nil {

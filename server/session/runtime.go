@@ -473,8 +473,7 @@ func (f *frame) OpenCursor(name string, scroll bool, st *routine.Statement, vars
 	return name, nil
 }
 
-// declare opens st as a cursor with the name and options of d. The cursor takes all its rows at
-// once, because its snapshot ends when the outer statement resumes.
+// declare opens st as a cursor with the name and options of d.
 func (f *frame) declare(st *statement, d *ast.Declare, vars variables) error {
 	s := f.s
 	return s.nested(func() error {

@@ -236,7 +236,7 @@ func (f *formatter) call(e Call) {
 		}
 		f.joined(before+"VARIADIC ", e.Args[last:], "", ")")
 	case !isSymbol(s.Name):
-		f.joined(s.Name+"(", e.Args, ", ", ")")
+		f.joined(s.DisplayName()+"(", e.Args, ", ", ")")
 	case len(e.Args) == 1:
 		f.joined("("+s.Name+" ", e.Args, "", ")")
 	default:

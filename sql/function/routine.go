@@ -34,7 +34,8 @@ func RoutineID(oid uint32, name string, v Volatility, strict, returnsSet bool) I
 func (id ID) IsRoutine() bool { return strings.HasPrefix(string(id), routinePrefix) }
 
 // routineSignature returns the signature of an ID from RoutineID, or nil if the ID is malformed.
-// The signature accepts any arguments, because the binder has already cast them.
+// The signature accepts any arguments, because the binder has already cast them. Its Name has a
+// prefix, so that no rule mistakes a user's date_trunc for the built-in one.
 func routineSignature(id ID) *Signature {
 	parts := strings.SplitN(string(id[len(routinePrefix):]), " ", 3)
 	if len(parts) != 3 || len(parts[1]) != 3 {
@@ -45,7 +46,7 @@ func routineSignature(id ID) *Signature {
 		return nil
 	}
 	s := &Signature{
-		ID: id, Name: parts[2], Routine: uint32(oid), Args: []types.ID{Any}, Variadic: true,
+		ID: id, Name: routinePrefix + parts[2], Routine: uint32(oid), Args: []types.ID{Any}, Variadic: true,
 		Volatility: Stable, Strict: parts[1][1] == 's',
 	}
 	if parts[1][0] == 'v' {
@@ -56,3 +57,6 @@ func routineSignature(id ID) *Signature {
 	}
 	return s
 }
+
+// DisplayName returns the name that users know the function by.
+func (s *Signature) DisplayName() string { return strings.TrimPrefix(s.Name, routinePrefix) }

@@ -68,7 +68,7 @@ func callRoutine(q *op.Context, sig *function.Signature, site *RoutineSite, args
 		caller, _ = q.System.(RoutineCaller)
 	}
 	if caller == nil {
-		return vector.Datum{}, sqlerr.NotSupported("calling function %s in this context", sig.Name)
+		return vector.Datum{}, sqlerr.NotSupported("calling function %s in this context", sig.DisplayName())
 	}
 	values := make([]vector.Datum, len(args))
 	for i, a := range args {

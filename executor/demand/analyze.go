@@ -1,0 +1,117 @@
+package demand
+
+import (
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// Analysis has the effects of a plan's nodes and the demands on them. Operators change the demands
+// while they run, so an Analysis serves one tree of operators. The zero value stands for a plan
+// without effects.
+type Analysis struct {
+	// effects includes the effects of a node's inputs. It lacks the pure nodes.
+	effects map[physical.Node]expr.Effect
+	demands map[physical.Node]*op.Demand
+	// queries has the WITH queries by ID, and partlyRead those of which a reader may stop early.
+	queries    map[int]physical.Node
+	partlyRead map[int]bool
+}
+
+// Analyze examines a plan. wanted is the demand of its consumer.
+func Analyze(plan physical.Node, wanted *op.Demand) Analysis {
+	var a Analysis
+	if a.findEffects(plan, false); a.effects != nil {
+		a.assign(plan, wanted)
+	}
+	return a
+}
+
+// Effect returns the greatest effect of n and its inputs.
+func (a *Analysis) Effect(n physical.Node) expr.Effect { return a.effects[n] }
+
+// On returns the demand for the rows of n. It is nil if n is pure or all its rows are read.
+func (a *Analysis) On(n physical.Node) *op.Demand { return a.demands[n] }
+
+// ForbidsReadAhead reports whether n must compute its rows only when it is asked for them.
+func (a *Analysis) ForbidsReadAhead(n physical.Node) bool {
+	return a.demands[n] != nil && a.effects[n] >= expr.Raises
+}
+
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
+}
+
+func (a *Analysis) findEffects(n physical.Node, inWithQuery bool) expr.Effect {
+	effect := physical.OwnEffect(n)
+	switch n := n.(type) {
+	case *physical.With:
+		put(&a.queries, n.ID, n.Query)
+		effect = max(a.findEffects(n.Query, true), a.findEffects(n.Input, false))
+	case *physical.CTEScan:
+		effect = a.effects[a.queries[n.ID]]
+	case *physical.Input:
+		if inWithQuery { // the query of a physical.Check, whose next row does not exist yet
+			effect = expr.Acts
+		}
+	default:
+		for _, in := range n.Inputs() {
+			effect = max(effect, a.findEffects(in, inWithQuery))
+		}
+	}
+	if effect != expr.Pure {
+		put(&a.effects, n, effect)
+	}
+	return effect
+}
+
+// assign records the demand d on n, and derives the demands on its inputs.
+func (a *Analysis) assign(n physical.Node, d *op.Demand) {
+	if a.effects[n] == expr.Pure {
+		return
+	}
+	if d != nil {
+		put(&a.demands, n, d)
+	}
+	partial := d != nil
+	switch n := n.(type) {
+	case *physical.With:
+		a.assign(n.Input, d)
+		a.assign(n.Query, newIf(a.partlyRead[n.ID] || physical.InputOf(n.Query) != nil))
+	case *physical.CTEScan:
+		if partial {
+			put(&a.partlyRead, n.ID, true)
+		}
+	case *physical.Limit:
+		a.assign(n.Input, newIf(partial || n.Count != nil))
+	case *physical.Apply:
+		a.assign(n.Left, newIf(partial))
+		a.assign(n.Right, newIf(partial && !n.PerRange || n.Kind >= physical.Semi))
+	case *physical.Join:
+		a.assign(n.Left, newIf(partial))
+		a.assign(n.Right, newIf(partial && n.Merge != physical.NotMerged))
+	case *physical.Filter, *physical.Project, *physical.Lock, *physical.Fetch, *physical.Gather, *physical.Append, *physical.DistinctOn:
+		a.assignInputs(n, d)
+	case *physical.ProjectSet, *physical.Recursive:
+		a.assignInputs(n, newIf(partial))
+	default:
+		a.assignInputs(n, nil)
+	}
+}
+
+func (a *Analysis) assignInputs(n physical.Node, d *op.Demand) {
+	for _, in := range n.Inputs() {
+		a.assign(in, d)
+	}
+}
+
+// newIf returns a demand for one row at a time, which a Limit or an Apply may raise, or else nil.
+func newIf(partial bool) *op.Demand {
+	if !partial {
+		return nil
+	}
+	return new(op.Demand)
+}

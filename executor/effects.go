@@ -1,0 +1,99 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/executor/demand"
+	"github.com/dejaq/fasti/executor/filter"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/project"
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// This file builds the operators whose expressions may have side effects; see package demand.
+
+// paced limits the batches that n gets from its input, if n has side effects and its consumer may
+// stop early.
+func (b *builder) paced(n physical.Node, input op.Operator) op.Operator {
+	d := b.env.analysis.On(n)
+	if d == nil || physical.OwnEffect(n) < expr.Raises {
+		return input
+	}
+	switch n.(type) {
+	case *physical.ProjectSet, *physical.Join:
+		d = new(op.Demand) // a single input row may satisfy the whole demand
+	}
+	return demand.Pace(input, d)
+}
+
+// defersErrors reports whether n has to return the rows before a failing row first, because its
+// consumer may be satisfied with them.
+func (b *builder) defersErrors(n physical.Node) bool {
+	return b.env.analysis.On(n) != nil && physical.OwnEffect(n) == expr.Fails
+}
+
+func (b *builder) filter(n *physical.Filter) (op.Operator, error) {
+	in, err := b.build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	conds := n.Conds
+	if b.env.analysis.Effect(n.Input) >= expr.Raises && slices.ContainsFunc(conds, expr.IsConstant) {
+		in = demand.Gate(in, slices.DeleteFunc(slices.Clone(conds), func(c expr.Expr) bool { return !expr.IsConstant(c) }))
+		if conds = slices.DeleteFunc(slices.Clone(conds), expr.IsConstant); len(conds) == 0 {
+			return in, nil
+		}
+	}
+	f, err := filter.New(b.paced(n, in), inputTypes(n), conds)
+	if err == nil && b.defersErrors(n) {
+		f.DeferErrors()
+	}
+	return made(f, err)
+}
+
+func (b *builder) project(n *physical.Project) (op.Operator, error) {
+	in, err := b.build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	p, err := project.New(b.paced(n, in), inputTypes(n), n.Exprs)
+	if err == nil && b.defersErrors(n) {
+		p.DeferErrors()
+	}
+	return made(p, err)
+}
+
+// awaitsLeftRow reports whether a hash join must leave its right side alone unless the left side has
+// a row. Either side can make the other unnecessary, so the side with the lesser effect goes first.
+func (b *builder) awaitsLeftRow(n *physical.Join) bool {
+	right := b.env.analysis.Effect(n.Right)
+	if right < expr.Raises || n.Feed != nil || n.Kind == physical.Right || n.Kind == physical.Full {
+		return false
+	}
+	// PostgreSQL tests an uncorrelated EXISTS before it reads the rest of the query.
+	isUncorrelatedTest := n.Kind >= physical.Semi && len(n.LeftKeys)+len(n.Residual) == 0
+	return !isUncorrelatedTest && right >= b.env.analysis.Effect(n.Left)
+}
+
+// withCheck builds a With whose query belongs to a physical.Check, and reads the new rows from rows.
+func (b *builder) withCheck(n *physical.With, rows *physical.Input) (op.Operator, error) {
+	check, err := write.NewCheckQuery(func(source op.Operator) (op.Operator, error) {
+		inner := b.alone()
+		inner.inputs = map[*physical.Input]op.Operator{rows: source}
+		return inner.build(n.Query)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if b.checks == nil {
+		b.checks = write.CheckQueries{}
+	}
+	b.checks[n.ID] = check
+	statement, err := b.build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	return check.Around(statement), nil
+}

@@ -1,0 +1,110 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// The binder turns subqueries into joins, which run before the expression around them. This file and
+// expr_guard.go keep that from changing how often side effects happen.
+
+// needsGuard reports whether the join with a subquery has to run it only for the rows that reach it.
+func (a attachment) needsGuard(sc *scope) bool {
+	if a.on != nil || harmless(a.node) {
+		return false
+	}
+	effect := logical.EffectOf(a.node)
+	if len(a.guards) == 0 {
+		// A condition keeps its plain join, so that a scan can look the subquery's value up.
+		return effect == expr.Acts && sc.clause != inWhere && sc.clause != inOn
+	}
+	return effect != expr.Pure || !a.of(nil, sc) || mayReturnTooMany(a.node)
+}
+
+// pinVolatile returns a column with the value of x, if x is volatile and decides whether a subquery
+// in the later operands runs. Both the subquery's guard and the expression itself read that value,
+// and x must be evaluated only once. Otherwise it returns x.
+func pinVolatile(b *Binder, x expr.Expr, sc *scope, later ...ast.Expr) expr.Expr {
+	if x == nil || sc.scalars == nil || sc.clause == inOn || expr.VolatilityOf(x) != function.Volatile ||
+		!slices.ContainsFunc(later, hasQuery) || ReadsAny(clean(x, sc.level), sc.lateColumns()) {
+		return x
+	}
+	guards, all := sc.guards(), 0
+	for g := sc.guard; g != nil; g = g.before {
+		all++
+	}
+	if len(guards) < all {
+		return x // the column would be computed for rows that do not reach x
+	}
+	col := b.col("operand", b.declared(x))
+	if all > 0 {
+		x = onlyIf(inOrder(guards), x)
+	}
+	*sc.scalars = append(*sc.scalars, attachment{
+		node: &logical.Project{Input: oneRow(), Exprs: []expr.Expr{x}, Out: []logical.Col{col}}, perRow: true,
+	})
+	return col.Ref()
+}
+
+// runOnce turns an uncorrelated subquery that acts into a WITH query, for a caller that reads its rows
+// again for each outer row. It returns other subqueries unchanged.
+func runOnce(b *Binder, r result) result {
+	if logical.EffectOf(r.node) != expr.Acts || len(logical.Free(r.node)) > 0 || readsWork(r.node, nil) {
+		return r
+	}
+	scan := b.scanTwice(r)[0]
+	b.ctes[len(b.ctes)-1].fixed = true
+	return scan
+}
+
+// withoutSelectList drops the select list of a simple query under EXISTS, as PostgreSQL does, if
+// evaluating it could be noticed.
+func withoutSelectList(n logical.Node) logical.Node {
+	switch n := n.(type) {
+	case *logical.Limit:
+		if n.Offset == nil && len(n.Ties) == 0 {
+			return logical.MapInputs(n, withoutSelectList)
+		}
+	case *logical.Project:
+		switch n.Input.(type) {
+		case *logical.Aggregate, *logical.Window, *logical.ProjectSet:
+		default:
+			if expr.EffectOf(n.Exprs...) == expr.Acts {
+				return &logical.Project{Input: n.Input}
+			}
+		}
+	}
+	return n
+}
+
+func firstRow(n logical.Node) logical.Node {
+	return &logical.Limit{Input: n, Count: expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}}
+}
+
+// splitAtSort separates the subqueries of a select list that have to wait until ORDER BY and LIMIT
+// have chosen the rows.
+func splitAtSort(subs []attachment, targets []target, order []orderKey) (before, after []attachment) {
+	if len(subs) == 0 {
+		return nil, nil
+	}
+	keys := make([]expr.Expr, len(order))
+	for i, o := range order {
+		keys[i] = targets[o.target].e
+	}
+	before, after = needed(subs, keys)
+	if !slices.ContainsFunc(after, func(a attachment) bool { return logical.EffectOf(a.node) == expr.Acts }) {
+		return subs, nil
+	}
+	return before, after
+}
+
+// failsForSomeRows reports whether it is unsafe to evaluate e for rows that the query does not need.
+func failsForSomeRows(e expr.Expr) bool {
+	return expr.EffectOf(e) != expr.Pure && !expr.IsConstant(e)
+}
