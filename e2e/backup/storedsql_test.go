@@ -32,3 +32,22 @@ func TestStoredSQLOfEarlierRelease(t *testing.T) {
 		"CALL note('B')", "SELECT * FROM notes() ORDER BY 1", "TABLE source"))
 	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
 }
+
+// TestStoredSQLSurvivesDump dumps definitions that need objects which pg_dump creates late, or whose
+// names have changed.
+func TestStoredSQLSurvivesDump(t *testing.T) {
+	t.Parallel()
+	node := startNode(t)
+	psql(t, node, `
+		CREATE TABLE t (id int PRIMARY KEY, v int);
+		CREATE VIEW sums AS SELECT id + 1 AS k, sum(v) FROM t GROUP BY k ORDER BY k;
+		CREATE FUNCTION ignore() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+		CREATE TRIGGER ignore INSTEAD OF UPDATE ON sums FOR EACH ROW EXECUTE FUNCTION ignore();
+		CREATE PROCEDURE put() BEGIN ATOMIC INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET v = 1; UPDATE sums SET k = 1; END;
+		CREATE PROCEDURE keep() BEGIN ATOMIC INSERT INTO t VALUES (1) ON CONFLICT ON CONSTRAINT t_pkey DO NOTHING; END;
+		CREATE FUNCTION grouped() RETURNS int RETURN (SELECT v FROM t WHERE EXISTS (SELECT * FROM t a JOIN t b ON true) GROUP BY id);
+		CREATE POLICY whole ON t USING (t IS NOT NULL);
+		ALTER VIEW sums RENAME k TO next;
+		ALTER TABLE t RENAME TO u`)
+	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+}

@@ -119,7 +119,7 @@ func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnCo
 			ids = append(ids, x.ID)
 		}
 	}
-	if len(ids) == 0 {
+	if len(ids) == 0 && b.naming == nil { // pg_dump creates a function before the indexes that its body needs
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 	}
 	return ids, nil

@@ -278,6 +278,12 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 		return ViewAsTable(o), nil, nil
 	}
 	v, no := throughView(b.View(), o)
+	if b.naming.skipsLateChecks() && (v == nil || slices.Contains(v.places, -1)) {
+		// The body is only analyzed, and pg_dump creates the view's triggers after the function.
+		t := ViewAsTable(o)
+		t.Triggers = []schema.Trigger{{Timing: schema.InsteadOf}}
+		return t, nil, nil
+	}
 	for w := v; w != nil; w = w.below {
 		if hasInsteadTrigger(w.view, verb) {
 			return nil, nil, sqlerr.NotSupported("writing through view \"%s\" to a view with an INSTEAD OF trigger", o.Name)

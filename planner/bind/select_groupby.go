@@ -217,6 +217,9 @@ func (g *groupCheck) depends(id int, t types.Type) bool {
 			return false
 		}
 	}
+	if n := g.b.naming; n != nil {
+		n.Constraints[new(o.scan.Table.KeyName)] = o.scan.Table
+	}
 	if v := g.b.viewing; v != nil && !slices.Contains(v.groupedKeys, o.scan.Table.ID) {
 		v.groupedKeys = append(v.groupedKeys, o.scan.Table.ID)
 	}

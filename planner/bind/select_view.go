@@ -161,7 +161,7 @@ func (b *Binder) spelled(list []ast.Target, sc *scope) []ast.Target {
 			continue
 		}
 		if !ok {
-			if _, column := t.Expr.(*ast.ColumnRef); t.Alias == "" && !column && (b.body == nil || outputName(t.Expr) != "?column?") {
+			if t.Alias == "" && needsAlias(t.Expr, b.body != nil) {
 				t.Alias = outputName(t.Expr)
 			}
 			out = append(out, t)
@@ -183,12 +183,26 @@ func (b *Binder) spelled(list []ast.Target, sc *scope) []ast.Target {
 				ref := &ast.ColumnRef{Node: ast.Node{Pos: star.Pos}, Parts: []string{c.name}}
 				if it.name != "" && (len(sc.items) > 1 || len(star.Qualifier) > 0) {
 					ref.Parts = []string{it.name, c.name}
+				} else if _, n := sc.lookup(c.name); n > 1 && sc.tableOf(c.id) != "" { // both sides of a join have the name
+					ref.Parts = []string{sc.tableOf(c.id), c.name}
 				}
 				out = append(out, ast.Target{Pos: t.Pos, Expr: ref})
 			}
 		}
 	}
 	return out
+}
+
+// needsAlias reports whether the stored text of an output column must state its name. A body leaves
+// a nameless column alone, unless it is a literal, which a cast would name after its type.
+func needsAlias(e ast.Expr, inBody bool) bool {
+	switch e := e.(type) {
+	case *ast.ColumnRef:
+		return false
+	case *ast.Const:
+		return !inBody || e.Kind == ast.String || e.Kind == ast.Null
+	}
+	return !inBody || outputName(e) != "?column?"
 }
 
 // usedColumns adds the columns that the expressions of n and below read.

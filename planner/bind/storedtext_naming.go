@@ -27,6 +27,15 @@ func namedTable(t *schema.Table) stored.Object {
 	return stored.Object{ID: schema.ObjectID(t.ID), Namespace: t.Namespace, Name: t.Name}
 }
 
+// skipsLateChecks reports whether the analyzed text is stored already or comes from a dump.
+func (n *naming) skipsLateChecks() bool {
+	if n == nil || n.b.Stored != nil || n.b.Options.Setting == nil {
+		return n != nil
+	}
+	checks, _ := n.b.Options.Setting("check_function_bodies")
+	return checks == "off"
+}
+
 // noteRelation records a relation in FROM. access is nil for a system table.
 func (n *naming) noteRelation(ref *ast.TableRef, o stored.Object, access *privilege.Access) {
 	if n == nil {

@@ -32,7 +32,8 @@ type Uses struct {
 	// Columns has the columns for which no alias can stand: those of a target, and those of the row
 	// that an expression reads. Fields has the fields that are selected from values of a row type.
 	Columns, Fields map[*string]schema.Dependency
-	// Constraints has the names in ON CONFLICT ON CONSTRAINT, with their tables.
+	// Constraints has the names in ON CONFLICT ON CONSTRAINT, and those of the primary keys on which
+	// GROUP BY relies, with their tables.
 	Constraints map[*string]*schema.Table
 	// Parameters has the names that stand for parameters of the function.
 	Parameters map[*ast.ColumnRef]Parameter

@@ -94,6 +94,9 @@ func (r *Reader) routineDependencies(e *emitter) {
 			e.add(procedures, uint32(o.ID), 0, r.catalogOID(catalog), oid, 0, "n")
 		}
 		needs("pg_namespace", r.namespaceOID(o.Namespace))
+		for _, oid := range r.constraintsOfBody(o) {
+			needs("pg_constraint", oid)
+		}
 		o.Function.EachType(func(t *types.Type) {
 			if t.OID() >= firstUserOID {
 				needs("pg_type", t.OID())

@@ -218,6 +218,7 @@ func withNames(query string, cols []schema.Column, pretty bool) string {
 	if !ok || len(s.Targets) != len(cols) {
 		return format.View(tree, pretty)
 	}
+	numberRenamedOutputs(tree, s, cols)
 	for i := range s.Targets {
 		t := &s.Targets[i]
 		if ref, ok := t.Expr.(*ast.ColumnRef); ok && ref.Parts[len(ref.Parts)-1] == cols[i].Name {
@@ -227,6 +228,59 @@ func withNames(query string, cols []schema.Column, pretty bool) string {
 		}
 	}
 	return format.View(tree, pretty)
+}
+
+// numberRenamedOutputs makes the clauses of a query refer by number to the output columns that cols
+// renames. first is the SELECT that names those columns.
+func numberRenamedOutputs(query ast.Query, first *ast.Select, cols []schema.Column) {
+	number := func(e *ast.Expr) {
+		ref, ok := (*e).(*ast.ColumnRef)
+		if !ok || len(ref.Parts) > 1 { // the stored text qualifies input columns
+			return
+		}
+		for i, t := range first.Targets {
+			name := t.Alias
+			if column, ok := t.Expr.(*ast.ColumnRef); ok && name == "" {
+				name = column.Parts[len(column.Parts)-1]
+			}
+			if name == ref.Parts[0] && name != cols[i].Name {
+				*e = &ast.Const{Kind: ast.Integer, Raw: strconv.Itoa(i + 1)}
+			}
+		}
+	}
+	for _, list := range [][]ast.Expr{first.GroupBy, first.DistinctOn} {
+		for i := range list {
+			number(&list[i])
+		}
+	}
+	for i := range first.Tail.OrderBy {
+		number(&first.Tail.OrderBy[i].Expr)
+	}
+	for op, ok := query.(*ast.SetOp); ok; op, ok = op.Left.(*ast.SetOp) {
+		for i := range op.Tail.OrderBy {
+			number(&op.Tail.OrderBy[i].Expr)
+		}
+	}
+}
+
+// constraintsOfBody returns the OIDs of the constraints that must exist before a function is created.
+func (r *Reader) constraintsOfBody(o *schema.Object) (oids []uint32) {
+	if f := o.Function; !f.Standard || !strings.Contains(f.Body, "GROUP BY") && !strings.Contains(f.Body, "ON CONSTRAINT") {
+		return nil
+	}
+	uses, err := bind.Analyzer{Options: r.storedOptions()}.Analyze(stored.OfBody(o))
+	if err != nil {
+		return nil // a broken body must not make the catalog unreadable
+	}
+	for name, t := range uses.Constraints {
+		for _, w := range r.find("pg_constraint", "conrelid", tableOID(t)) {
+			if w.text("conname") == *name {
+				oids = append(oids, w.oid("oid"))
+			}
+		}
+	}
+	slices.Sort(oids)
+	return slices.Compact(oids)
 }
 
 // namedValues returns VALUES whose columns have the names of cols, not column1 and so on.
