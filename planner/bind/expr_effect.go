@@ -97,6 +97,11 @@ func splitAtSort(subs []attachment, targets []target, order []orderKey) (before,
 	for i, o := range order {
 		keys[i] = targets[o.target].e
 	}
+	for _, a := range subs {
+		if a.on != nil { // a hash join loses the order of its rows when it spills
+			keys = append(keys, a.node.Cols()[0].Ref())
+		}
+	}
 	before, after = needed(subs, keys)
 	if !slices.ContainsFunc(after, func(a attachment) bool { return logical.EffectOf(a.node) == expr.Acts }) {
 		return subs, nil
