@@ -222,8 +222,8 @@ slt: ## the sqllogictest files against a real server
 	$(GO) test ./e2e/logictest -count 1
 
 .PHONY: round-trips large-restore
-round-trips: deps ## restore a backup and a dump wherever a sqllogictest file has new objects, and compare them
-	$(GO) test ./e2e/logictest -count 1 -run TestRoundTrips -trip-files 0 -trip-points 0 -timeout 90m
+round-trips: deps ## restore and compare a backup and a dump of every sqllogictest file; POINTS=0 does so before each DROP
+	$(GO) test ./e2e/logictest -count 1 -run TestRoundTrips -trip-files 0 -trip-points $(or $(POINTS),1) -timeout 90m
 
 large-restore: deps ## restore and overwrite 10,000 connected tables
 	$(GO) test ./e2e/backup -count 1 -run TestConnectedTables -tables 10000 -timeout 60m

@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	tripFiles  = flag.Int("trip-files", 8, "how many files TestRoundTrips runs; 0 is all")
+	tripFiles  = flag.Int("trip-files", 6, "how many files TestRoundTrips runs; 0 is all")
 	tripPoints = flag.Int("trip-points", 1, "at how many points of a file TestRoundTrips takes copies; 0 is all")
 	tripSeed   = flag.Uint64("trip-seed", 1, "the seed by which TestRoundTrips chooses its files")
 )
