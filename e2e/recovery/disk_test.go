@@ -78,7 +78,9 @@ func TestFullDisk(t *testing.T) {
 	require.Empty(t, run("DELETE FROM keep WHERE id > 500"))
 	require.EqualValues(t, 500, count(t, c, "SELECT count(*) FROM keep"))
 	require.Contains(t, health(t, s), "the disk is nearly full")
+	hog.pause() // only the truncated rows can make room
 	require.Empty(t, run("TRUNCATE fill"))
+	require.Eventually(t, func() bool { return s.Metrics(t)[`fasti_store_disk_bytes{store="data"}`] < 64<<20 }, time.Minute, 100*time.Millisecond)
 	hog.release()
 	writable := func() bool { return run("INSERT INTO probe VALUES (1)") == "" }
 	require.Eventually(t, writable, 30*time.Second, 100*time.Millisecond)

@@ -284,24 +284,14 @@ func (m *machine) eachChunk(txn TxnID, f func(chunk uint32, ws []byte) error) (e
 	return nil
 }
 
-// deleteChunks removes the staged chunks of a transaction, one by one: they are few.
+// deleteChunks removes the staged chunks of a transaction. It deletes a range, because the store can
+// then drop their files without a compaction, even on a full disk.
 func (m *machine) deleteChunks(txn TxnID) error {
-	c := m.staged[txn]
-	if c == nil {
+	if m.staged[txn] == nil {
 		return nil
 	}
-	for i := range c.max + 1 {
-		if c.bits[i/64]&(1<<(i%64)) == 0 {
-			continue
-		}
-		op := m.batch.DeleteDeferred(5 + keys.TxnLen + 4 + 1)
-		k := append(keys.AppendPrefix(op.Key[:0], m.gid, keys.KindChunk), txn[:]...)
-		keys.AppendEnd(binary.BigEndian.AppendUint32(k, i))
-		if err := op.Finish(); err != nil {
-			return err
-		}
-	}
-	return nil
+	from, to := keys.ChunkBounds(m.gid, txn)
+	return m.batch.DeleteRange(from, to, nil)
 }
 
 // prepWrites returns the writes inside a PREP, valid until closer is called.

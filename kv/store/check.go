@@ -34,7 +34,7 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 			return ctx.Err()
 		}
 		path := s.fs.PathJoin(s.opts.Dir, name)
-		if err := s.checkTable(ctx, path); err != nil {
+		if err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); err != nil {
 			sound = false
 			report(damageAt(path, err))
 		}
@@ -50,8 +50,8 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 	return nil
 }
 
-// checkTable verifies the checksums of all blocks of a file.
-func (s *Store) checkTable(ctx context.Context, path string) error {
+// readTable calls read with a reader of a file that bypasses the cache.
+func (s *Store) readTable(ctx context.Context, path string, read func(*sstable.Reader) error) error {
 	f, err := s.fs.Open(path)
 	if err != nil {
 		return err
@@ -64,5 +64,5 @@ func (s *Store) checkTable(ctx context.Context, path string) error {
 	if err != nil {
 		return errors.Join(err, readable.Close())
 	}
-	return errors.Join(r.ValidateBlockChecksums(), r.Close())
+	return errors.Join(read(r), r.Close())
 }

@@ -220,9 +220,9 @@ func (w *writeBuffer) sorted() (order []sortKey, size int) {
 }
 
 // apply writes the buffer to Pebble as one batch, and empties it.
-func (w *writeBuffer) apply(db *pebble.DB) (err error) {
+func (w *writeBuffer) apply(s *Store) (err error) {
 	order, size := w.sorted()
-	b := db.NewBatchWithSize(size + 1<<10)
+	b := s.db.NewBatchWithSize(size + 1<<10)
 	// The ranges come first. The keys that they should have removed are gone already.
 	for _, r := range w.ranges {
 		err = errors.Join(err, b.DeleteRange(w.keyOf(r), w.valueOf(r), nil))
@@ -235,7 +235,7 @@ func (w *writeBuffer) apply(db *pebble.DB) (err error) {
 		}
 	}
 	if err == nil {
-		err = db.Apply(b, pebble.NoSync)
+		err = s.write(b, pebble.NoSync)
 	}
 	w.forgetSets()
 	w.arena, w.points, w.ranges = w.arena[:0], w.points[:0], w.ranges[:0]
@@ -298,7 +298,7 @@ func (s *Store) settle() {
 	d.filling, d.writer = d.spare, false
 	d.mu.Unlock()
 	if d.spare = w; w != nil && w.size() > 0 && s.Failed() == nil {
-		if err := w.apply(s.db); err != nil {
+		if err := w.apply(s); err != nil {
 			s.fail(err)
 		}
 	}

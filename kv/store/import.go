@@ -40,14 +40,32 @@ func (i *Import) Set(key, value []byte) error {
 	return i.w.Set(key, value)
 }
 
-func (i *Import) begin() error {
-	fs := i.s.fs
-	dir := fs.PathJoin(i.s.opts.Dir, importDir)
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
-		return err
+// createScratchFile creates a file that the next Open removes.
+func (s *Store) createScratchFile(extension string) (f File, path string, err error) {
+	dir := s.fs.PathJoin(s.opts.Dir, importDir)
+	if err := s.fs.MkdirAll(dir, 0o755); err != nil {
+		return nil, "", err
 	}
-	path := fs.PathJoin(dir, fmt.Sprintf("%06d.sst", i.s.imports.Add(1)))
-	f, err := fs.Create(path, "import")
+	path = s.fs.PathJoin(dir, fmt.Sprintf("%06d.%s", s.imports.Add(1), extension))
+	f, err = s.fs.Create(path, "import")
+	return f, path, err
+}
+
+// NewTempFile creates a file without a name on the store's disk. Its space is freed when it is closed
+// or garbage-collected.
+func (s *Store) NewTempFile() (File, error) {
+	f, path, err := s.createScratchFile("tmp")
+	if err != nil {
+		return nil, err
+	}
+	if err := s.fs.Remove(path); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func (i *Import) begin() error {
+	f, path, err := i.s.createScratchFile("sst")
 	if err != nil {
 		return err
 	}

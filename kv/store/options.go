@@ -126,6 +126,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, memTableMost))
 		p.Experimental.NumDeletionsThreshold = denseDeletions
 		p.Experimental.TombstoneDenseCompactionThreshold = denseShare
+		p.Experimental.SpanPolicyFunc = s.busy.fileEnd
 		p.Comparer = &cockroachkvs.Comparer
 		p.KeySchema = cockroachkvs.KeySchema.Name
 		p.KeySchemas = sstable.MakeKeySchemas(&cockroachkvs.KeySchema)

@@ -34,6 +34,8 @@ func (s *Store) replace(from, to []byte, f func() error) error {
 	if err := s.beforeWrite(); err != nil {
 		return err
 	}
+	s.writes.RLock()
+	defer s.writes.RUnlock()
 	s.installing.Lock()
 	defer s.installing.Unlock()
 	// Publish the record first, so that a reader who sees any effect of f also sees the record.
@@ -99,7 +101,7 @@ func (s *Snapshot) take() {
 		}
 		store.installing.RLock()
 		defer store.installing.RUnlock()
-		s.snap = store.db.NewSnapshot()
+		s.snap = store.snapshots.take(store.db)
 	})
 }
 
@@ -152,5 +154,29 @@ func (s *Snapshot) Close() error {
 	if s.taken.Do(func() { s.err = ErrClosed }); s.snap == nil {
 		return nil
 	}
-	return s.snap.Close()
+	return s.mark.s.snapshots.release(s.snap)
+}
+
+// openSnapshots lists Pebble's snapshots, so that exciseIfEmpty can check what they see.
+type openSnapshots struct {
+	mu   sync.Mutex
+	open map[*pebble.Snapshot]struct{}
+}
+
+func (o *openSnapshots) take(db *pebble.DB) *pebble.Snapshot {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.open == nil {
+		o.open = map[*pebble.Snapshot]struct{}{}
+	}
+	snapshot := db.NewSnapshot()
+	o.open[snapshot] = struct{}{}
+	return snapshot
+}
+
+func (o *openSnapshots) release(snapshot *pebble.Snapshot) error {
+	o.mu.Lock()
+	delete(o.open, snapshot)
+	o.mu.Unlock()
+	return snapshot.Close()
 }

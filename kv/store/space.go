@@ -40,9 +40,9 @@ type compactionGuard struct {
 	// manual has the cancel function of each running call of Store.Compact.
 	manual map[context.Context]context.CancelCauseFunc
 
-	// abandoned wakes applyDeletionsWhenFull, and background waits for it.
-	abandoned  chan struct{}
-	background sync.WaitGroup
+	// stuck wakes applyDeletionsWhenFull, and reclaim wakes serveReclaim. background waits for both.
+	stuck, reclaim chan struct{}
+	background     sync.WaitGroup
 	// applyingDeletions is set while Store.applyDeletions runs.
 	applyingDeletions atomic.Bool
 }
@@ -56,10 +56,7 @@ func (g *compactionGuard) abandon(err error) {
 	for _, cancel := range g.manual {
 		cancel(err)
 	}
-	select {
-	case g.abandoned <- struct{}{}:
-	default:
-	}
+	wake(g.stuck)
 }
 
 func (g *compactionGuard) remainingPause() time.Duration {

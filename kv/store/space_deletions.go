@@ -9,18 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// applyDeletionsWhenFull calls applyDeletions a pause after each abandoned compaction, until the
-// store closes.
-func (s *Store) applyDeletionsWhenFull(comparer *pebble.Comparer) {
+// startReclaiming starts the goroutines that free space on a nearly full disk. They end with the store.
+func (s *Store) startReclaiming(comparer *pebble.Comparer) {
 	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	s.compactions.background.Go(func() {
 		<-s.closing
 		cancel()
 	})
+	s.compactions.background.Go(func() { s.applyDeletionsWhenFull(ctx, comparer) })
+	s.compactions.background.Go(func() { s.serveReclaim(ctx) })
+}
+
+// applyDeletionsWhenFull calls applyDeletions a pause after each abandoned compaction and each excision.
+func (s *Store) applyDeletionsWhenFull(ctx context.Context, comparer *pebble.Comparer) {
 	for {
 		select {
-		case <-s.compactions.abandoned:
+		case <-s.compactions.stuck:
 		case <-ctx.Done():
 			return
 		}
@@ -35,7 +39,7 @@ func (s *Store) applyDeletionsWhenFull(comparer *pebble.Comparer) {
 
 // applyDeletions compacts the files of level 0 that have deletions, together with the data that they
 // delete. An automatic compaction may take only older files of that level. It then has to keep their
-// deleted data, does not fit, and is picked again for ever, so even a TRUNCATE would free no space.
+// deleted data, does not fit, and is picked again for ever, so a DELETE would free no space.
 //
 // Pebble prefers automatic compactions to manual ones. It skips a failed one only if that had input
 // from the level below, so this does not help where that level has no files yet.
@@ -44,7 +48,10 @@ func (s *Store) applyDeletions(ctx context.Context, comparer *pebble.Comparer) {
 	if err != nil || s.Failed() != nil {
 		return // the next abandoned compaction leads to another try
 	}
-	tables := slices.DeleteFunc(levels[0], func(t pebble.SSTableInfo) bool { return t.TableStats.NumDeletions == 0 })
+	tables := slices.DeleteFunc(levels[0], func(t pebble.SSTableInfo) bool {
+		// A virtual table is what an excision has left of a file. It keeps the whole file on the disk.
+		return t.TableStats.NumDeletions == 0 && !t.Virtual
+	})
 	// The newest deletions are the most likely ones to have been made in order to free space.
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return cmp.Compare(b.LargestSeqNum, a.LargestSeqNum) })
 

@@ -66,6 +66,10 @@ type Store struct {
 	live      live
 	deferred  deferred
 	lazy      lazySnapshots
+	snapshots openSnapshots
+	// writes is held shared by every write to a Data store, and exclusively by exciseIfEmpty.
+	writes sync.RWMutex
+	busy   busyTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
 	// beside is what Beside has opened.
@@ -100,7 +104,7 @@ func Open(o Options) (*Store, error) {
 	if o.CheckCompactionSpace != nil {
 		// This wrapper is the outermost, because its pauses must not count as stalls of the disk.
 		p.FS = compactionFS{p.FS, s}
-		s.compactions.abandoned = make(chan struct{}, 1)
+		s.compactions.stuck, s.compactions.reclaim = make(chan struct{}, 1), make(chan struct{}, 1)
 	}
 	if _, ok := s.fs.(*overlay); ok {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
@@ -117,8 +121,7 @@ func Open(o Options) (*Store, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	if o.CheckCompactionSpace != nil {
-		comparer := cmp.Or(p.Comparer, pebble.DefaultComparer)
-		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(comparer) })
+		s.startReclaiming(cmp.Or(p.Comparer, pebble.DefaultComparer))
 	}
 	return s, nil
 }
@@ -146,10 +149,20 @@ func (s *Store) Apply(b *Batch, sync bool) error {
 	if sync {
 		o = pebble.Sync
 	}
-	if err := s.db.Apply(b, o); err != nil {
+	if err := s.write(b, o); err != nil {
 		return err
 	}
 	return s.Failed()
+}
+
+// write hands a batch to Pebble.
+func (s *Store) write(b *Batch, o *pebble.WriteOptions) error {
+	if s.kind == Data {
+		s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
+		s.writes.RLock()
+		defer s.writes.RUnlock()
+	}
+	return s.db.Apply(b, o)
 }
 
 // ApplyNoSyncWait applies b so that readers see it, and begins to make it

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"log/slog"
 	"sync"
 	"sync/atomic"
 
@@ -65,14 +64,11 @@ func (h *health) setStores(stores ...*store.Store) {
 	h.stores = stores
 }
 
-// reclaim has the stores give back space: what was deleted goes from the disk, and logs can
-// be cut, behind a flush alone.
-func (h *health) reclaim(log *slog.Logger) {
+// reclaim has the stores give back the space of deleted data.
+func (h *health) reclaim() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.stores {
-		if _, err := s.FlushAsync(); err != nil {
-			log.Warn("failed to flush a store", slog.Any("store", s.Kind()), slog.Any("error", err))
-		}
+		s.Reclaim()
 	}
 }

@@ -211,7 +211,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	if !c.Memory && n.opts.inspect == nil {
 		w, err := disk.Watch(disk.Options{
-			Dir: dir.Path(), Stop: n.opts.OnStop, Reclaim: func() { n.health.reclaim(n.log) }, Logger: n.log,
+			Dir: dir.Path(), Stop: n.opts.OnStop, Reclaim: n.health.reclaim, Logger: n.log,
 			Ballast: c.Reserve, Stores: []string{dir.Sub("raft"), dir.Sub("data")},
 		})
 		if err != nil {

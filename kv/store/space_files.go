@@ -1,0 +1,77 @@
+package store
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/kv/keys"
+)
+
+const (
+	// tablePrefixLen is the length of the group, the kind and the table with which a row's key begins.
+	tablePrefixLen = 9
+	// A store samples samplesPerMemTable keys while a memtable fills, and remembers two memtables' worth.
+	samplesPerMemTable = 64
+	// busySamples is how many samples make a table busy. So at most 16 tables are busy at a time.
+	busySamples = 8
+	// minSampleBytes keeps a store with small memtables from writing tiny files.
+	minSampleBytes = 128 << 10
+)
+
+// busyTables finds the tables that take a large share of the recent writes, so that flushes can give
+// them files of their own. When such a table is dropped, its files can be deleted. A shared file would
+// have to be rewritten, which a full disk may have no room for.
+type busyTables struct {
+	written atomic.Uint64
+
+	mu      sync.Mutex
+	samples [2 * samplesPerMemTable][tablePrefixLen]byte
+	next    int
+}
+
+// sample records the table of every key that covers a multiple of interval in the stream of all
+// written bytes. Most small batches contain no such byte and are not read.
+func (t *busyTables) sample(b *Batch, interval uint64) {
+	end := t.written.Add(uint64(b.Len()))
+	wanted := ((end-uint64(b.Len()))/interval + 1) * interval
+	if wanted > end {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for r := b.Reader(); wanted <= end; {
+		_, key, _, ok, err := r.Next()
+		if !ok || err != nil {
+			return
+		}
+		for ; wanted <= end-uint64(len(r)); wanted += interval {
+			t.samples[t.next] = [tablePrefixLen]byte{}
+			copy(t.samples[t.next][:], key)
+			t.next = (t.next + 1) % len(t.samples)
+		}
+	}
+}
+
+// fileEnd implements pebble.SpanPolicyFunc. It returns the next bound of a busy table after a key.
+func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
+	t.mu.Lock()
+	samples := t.samples
+	t.mu.Unlock()
+	slices.SortFunc(samples[:], func(a, b [tablePrefixLen]byte) int { return bytes.Compare(a[:], b[:]) })
+	for i := busySamples - 1; i < len(samples); i++ {
+		if samples[i] != samples[i-busySamples+1] || samples[i] == [tablePrefixLen]byte{} {
+			continue
+		}
+		from, to := keys.Bounds(samples[i][:])
+		for _, bound := range [][]byte{from, to} {
+			if compareKeys(bound, start) > 0 {
+				return pebble.SpanPolicy{}, bound, nil
+			}
+		}
+	}
+	return pebble.SpanPolicy{}, nil, nil
+}
