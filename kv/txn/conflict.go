@@ -103,7 +103,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			seek.want(first[0].Group, locators[i])
 		}
 	}
-	if err := lookUpOwn(tbl.Storage(), own); err != nil {
+	if err := lookUpOwn(ctx, tbl.Storage(), own); err != nil {
 		return err
 	}
 	if err := seek.run(ctx); err != nil {

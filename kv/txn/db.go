@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -77,6 +78,9 @@ type Options struct {
 	// index builds and large updates in that group return it, and no segments are written there.
 	// Deletes and commits go on. Default: there is always room.
 	Room func(schema.GroupID) error
+	// CheckTempSpace returns an error while this node's disk has no room for temporary files.
+	// Default: there is always room.
+	CheckTempSpace func() error
 	// Terms appends the terms of a value that is not NULL in a key of an inverted index. It is
 	// needed only if a table has such an index. The formats of the values belong to the SQL layer.
 	Terms func(dst []int64, t *schema.Table, x *schema.Index, key int, value []byte) []int64
@@ -176,6 +180,9 @@ func (o *Options) setDefaults() error {
 	if o.Doubt == nil {
 		o.Doubt = func() {}
 	}
+	if o.CheckTempSpace == nil {
+		o.CheckTempSpace = func() error { return nil }
+	}
 	if o.Room == nil {
 		o.Room = func(schema.GroupID) error { return nil }
 	}
@@ -213,10 +220,10 @@ type DB struct {
 	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
-	sorted      atomic.Int64 // bytes of the sortedWrites of all transactions
-	pieces      atomic.Int64 // bytes of the pieceCaches of all scans
-	sparePieces sync.Pool    // of *piece; see Txn.newPiece
-	morsels     sync.Pool    // of *Morsel, with the memory they have grown to
+	sorted      writeindex.Space // for the sortedWrites of all transactions
+	pieces      atomic.Int64     // bytes of the pieceCaches of all scans
+	sparePieces sync.Pool        // of *piece; see Txn.newPiece
+	morsels     sync.Pool        // of *Morsel, with the memory they have grown to
 	resolver    resolver
 	states      stateKeeper
 	sealer      *seal.Sealer
@@ -235,6 +242,7 @@ func New(o Options) (*DB, error) {
 	}
 	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), changes: newChangeCache(o.Data)}
 	db.halted, db.halt = context.WithCancel(context.Background())
+	db.sorted = writeindex.Space{MaxBytes: o.Data.CacheBytes() / sortedPart, NewFile: o.Data.NewTempFile, CheckDisk: o.CheckTempSpace}
 	db.readers.open = make(map[*Txn]struct{})
 	if db.opts.TableWaits == nil {
 		db.opts.TableWaits = new(replica.WaitCounter)

@@ -102,8 +102,8 @@
 //
 // A savepoint records the length of each buffer. So does the start of a statement, because a
 // statement sees only the chunks written before it began; scans overlay those chunks on the stored
-// rows. After several scans have read the chunks, the transaction sorts them (sortedWrites). The
-// sorted writes of all transactions together may use a sixteenth of the cache size.
+// rows. After several scans have read the chunks, the transaction indexes them (sortedWrites). The
+// indexes of all transactions may use a sixteenth of the cache size, and temporary files beyond that.
 //
 // # Locks
 //

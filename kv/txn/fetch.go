@@ -32,7 +32,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	if t.db.shared() {
 		return t.fetchRemote(ctx, tbl, columns, locators, sel, dst, all)
 	}
-	written, err := t.written(tbl.Storage())
+	written, err := t.written(ctx, tbl.Storage())
 	if err != nil {
 		return 0, err
 	}
@@ -96,7 +96,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 }
 
 func (t *Txn) fetchRemote(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (count int, err error) {
-	f, err := t.newRowFetcher(tbl, columns)
+	f, err := t.newRowFetcher(ctx, tbl, columns)
 	if err != nil {
 		return 0, err
 	}
@@ -181,8 +181,8 @@ func (o *ownVersions) overlay(locator []byte, number int) *mvcc.Overlay {
 
 // seen fills o with what the statement sees of the transaction's own writes to a
 // table.
-func (t *Txn) seen(id schema.TableID, o *ownVersions) error {
-	all, err := t.written(id)
+func (t *Txn) seen(ctx context.Context, id schema.TableID, o *ownVersions) error {
+	all, err := t.written(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,11 @@ func (t *Txn) seen(id schema.TableID, o *ownVersions) error {
 func (o *ownVersions) fill(all map[schema.GroupID]*written) error {
 	for _, w := range all {
 		for key, at := range o.places {
-			if value, ok := w.older([]byte(key)); ok {
+			value, ok, err := w.older.Get([]byte(key))
+			if err != nil {
+				return err
+			}
+			if ok {
 				o.values[at] = ownVersion{value: value, found: true}
 			}
 		}

@@ -26,8 +26,8 @@ type rowFetcher struct {
 	own     map[schema.GroupID]*written
 }
 
-func (t *Txn) newRowFetcher(tbl *schema.Table, columns []int) (*rowFetcher, error) {
-	own, err := t.written(tbl.Storage())
+func (t *Txn) newRowFetcher(ctx context.Context, tbl *schema.Table, columns []int) (*rowFetcher, error) {
+	own, err := t.written(ctx, tbl.Storage())
 	return &rowFetcher{t.db, t.readPoint(tbl.Storage()), tbl, columns, own}, err
 }
 

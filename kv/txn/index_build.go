@@ -33,7 +33,7 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 	x.State = schema.IndexReady
 	b.tbl.Indexes = []schema.Index{x}
 	defer b.announce()()
-	if err := b.findOwn(); err != nil {
+	if err := b.findOwn(ctx); err != nil {
 		return 0, err
 	}
 	// Rows that an old snapshot shows may have been changed since by others.
@@ -112,19 +112,22 @@ func (b *builder) announce() (over func()) {
 }
 
 // findOwn looks through the writes of the transaction.
-func (b *builder) findOwn() error {
-	all, err := b.t.written(b.tbl.Storage())
+func (b *builder) findOwn(ctx context.Context) error {
+	all, err := b.t.written(ctx, b.tbl.Storage())
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	b.own = newKeySet()
 	for group, w := range all {
-		for _, run := range w.runs {
-			for _, e := range run.Within(keys.KindBounds(group, keys.KindRow)).Entries() {
-				b.own.set(e.Key, true)
-			}
+		from, to := keys.KindBounds(group, keys.KindRow)
+		err := w.older.Scan(from, to, false, func(key, _ []byte) bool {
+			b.own.set(key, true)
+			return true
+		})
+		if err != nil {
+			return err
 		}
-		err := w.each(func(key []byte, k *mvcc.Write) {
+		err = w.each(func(key []byte, k *mvcc.Write) {
 			if !k.Index {
 				b.own.set(key, true)
 			}

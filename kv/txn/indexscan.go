@@ -108,10 +108,10 @@ func (t *Txn) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 	if err := t.readFrom(ctx, sc, homes); err != nil {
 		return false, err
 	}
-	if sc.own, err = t.written(tbl.Storage()); err != nil {
+	if sc.own, err = t.written(ctx, tbl.Storage()); err != nil {
 		return false, err
 	}
-	if sc.index.own, err = t.written(tbl.Storage()); err != nil {
+	if sc.index.own, err = t.written(ctx, tbl.Storage()); err != nil {
 		return false, err
 	}
 	for _, w := range sc.index.own {
@@ -337,8 +337,8 @@ func (r *Reader) ownRow(g schema.GroupID, locator []byte) (_ *mvcc.Overlay, err 
 	}
 	value, ok := newer.Get(locator)
 	if !ok {
-		if value, ok = w.older(locator); !ok {
-			return nil, nil
+		if value, ok, err = w.older.Get(locator); !ok {
+			return nil, err
 		}
 	}
 	return mvcc.NewOverlay([]mvcc.OverlayEntry{{Key: locator, Value: value}}), nil

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/writeindex"
 )
 
 const (
@@ -41,10 +42,11 @@ type merge struct {
 
 // stream is one range of a merge.
 type stream struct {
-	from, to []byte        // what has not been read; from is nil at the end
-	edge     []byte        // memory of the one of them that moves
-	own      *mvcc.Overlay // of the whole range, nil for none
-	skip     int           // bytes of a key that have no part in the order
+	from, to []byte          // what has not been read; from is nil at the end
+	edge     []byte          // memory of the one of them that moves
+	own      *mvcc.Overlay   // the transaction's newer writes in the whole range, nil for none
+	older    writeindex.View // its older writes
+	skip     int             // bytes of a key that have no part in the order
 	arena    []byte
 	ends     []int // in arena, of keys and values in turn
 	at       int   // in ends, of the next key
@@ -65,8 +67,8 @@ func newMerge(rows *mvcc.Scanner, desc bool, n, wanted int) *merge {
 
 // add adds a range of store keys, unless it is empty. Keys are compared without their
 // first skip bytes; own is as Scanner.Seek takes it. When all are there, order begins.
-func (m *merge) add(from, to []byte, skip int, own *mvcc.Overlay) error {
-	s := stream{from: from, to: to, own: own, skip: skip, want: m.first}
+func (m *merge) add(from, to []byte, skip int, own *mvcc.Overlay, older writeindex.View) error {
+	s := stream{from: from, to: to, own: own, older: older, skip: skip, want: m.first}
 	if err := m.read(&s); err != nil {
 		return err
 	}
@@ -85,13 +87,31 @@ func (m *merge) order() {
 // read reads the next keys of a stream; there are none at its end.
 func (m *merge) read(s *stream) error {
 	s.arena, s.ends, s.at, s.leaps = s.arena[:0], s.ends[:0], 0, 0
-	if s.from == nil || bytes.Compare(s.from, s.to) >= 0 {
-		return nil
+	for len(s.ends) == 0 && s.from != nil && bytes.Compare(s.from, s.to) < 0 {
+		if err := m.readWindow(s); err != nil {
+			return err
+		}
 	}
-	if own := s.own.Within(s.from, s.to); m.desc {
-		m.rows.SeekLast(s.from, s.to, own)
+	return nil
+}
+
+// readWindow reads keys of a stream, but stops after a few of the transaction's own writes. A
+// statement with a LIMIT thus does not pay for all of them.
+func (m *merge) readWindow(s *stream) error {
+	older, stop, err := readSorted(s.older, s.from, s.to, m.desc, max(s.want, 1))
+	if err != nil {
+		return err
+	}
+	from, to := s.from, s.to
+	if stop != nil && m.desc {
+		from = stop
+	} else if stop != nil {
+		to = stop
+	}
+	if own := s.own.Within(from, to).Over(older); m.desc {
+		m.rows.SeekLast(from, to, own)
 	} else {
-		m.rows.Seek(s.from, s.to, own)
+		m.rows.Seek(from, to, own)
 	}
 	for len(s.ends) < 2*s.want && len(s.arena) < streamBytes {
 		key, value, ok, err := m.filter.next(m.rows, m.desc)
@@ -99,7 +119,11 @@ func (m *merge) read(s *stream) error {
 			return err
 		}
 		if !ok {
-			s.from = nil
+			if s.want = min(4*s.want, m.most); m.desc && stop != nil {
+				s.to = stop
+			} else {
+				s.from = stop // nil ends the stream
+			}
 			return nil
 		}
 		if !m.entries && mvcc.IsStub(value) {
@@ -258,11 +282,16 @@ func (r *Reader) openMerge(from, to int) error {
 	for i := from; i < to; i++ {
 		u := &r.units[i]
 		s.begun.Add(int64(u.count))
-		o, err := own[u.group].overlay(&s.cache, s.snap, u.first, u.last, u.from, u.to)
-		if err != nil {
-			return err
+		var newer *mvcc.Overlay
+		var older writeindex.View
+		if w := own[u.group]; w != nil {
+			var err error
+			if newer, err = w.newer(&s.cache, s.snap, u.first, u.last, u.from, u.to); err != nil {
+				return err
+			}
+			older = w.older
 		}
-		if err := r.merge.add(u.from, u.to, u.skip, o); err != nil {
+		if err := r.merge.add(u.from, u.to, u.skip, newer, older); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"context"
 	"maps"
 	"slices"
 
@@ -145,12 +146,12 @@ func (t *Txn) WrittenByFunction(tbl *schema.Table) bool {
 
 // latest is seen for all of the transaction's writes, including those that the statement does not
 // see. It marks the keys that have got their present value since the statement began.
-func (t *Txn) latest(id schema.TableID, o *ownVersions) error {
+func (t *Txn) latest(ctx context.Context, id schema.TableID, o *ownVersions) error {
 	seen := make([]position, len(t.lists))
 	for i, l := range t.lists {
 		seen[i], l.seen = l.seen, l.end()
 	}
-	err := t.seen(id, o)
+	err := t.seen(ctx, id, o)
 	for i, l := range t.lists {
 		l.seen = seen[i]
 	}
@@ -158,7 +159,7 @@ func (t *Txn) latest(id schema.TableID, o *ownVersions) error {
 		return err
 	}
 	before := ownVersions{places: o.places, values: make([]ownVersion, len(o.values))}
-	if err := t.seen(id, &before); err != nil {
+	if err := t.seen(ctx, id, &before); err != nil {
 		return err
 	}
 	for i := range o.values {

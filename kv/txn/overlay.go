@@ -2,13 +2,17 @@ package txn
 
 import (
 	"bytes"
+	"context"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -26,16 +30,17 @@ type written struct {
 	// codec is the unpacker of the table as the transaction has written it last.
 	codec *mvcc.Codec
 	// index: nobody asks for rows, only for entries of indexes.
-	index bool
-	runs  []sortedRun // the older writes
-	parts []part      // the newer ones
+	index  bool
+	older  writeindex.View // the older writes
+	parts  []part          // the newer ones
+	walked *atomic.Int64   // sortedWrites.walked
 }
 
 // part is the seen piece of a list, or what is seen of it.
 type part struct {
 	piece *piece
 	chunk int
-	from  int    // bytes that runs have
+	from  int    // bytes that the index has
 	end   int    // bytes seen; 0: all
 	ws    []byte // the seen bytes, when they were in memory as the scan began
 
@@ -44,7 +49,7 @@ type part struct {
 
 // written returns what the current statement sees of the transaction's writes to a
 // table, by group. Groups without any are not in it.
-func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
+func (t *Txn) written(ctx context.Context, id schema.TableID) (map[schema.GroupID]*written, error) {
 	if t.tables[id] == nil {
 		return nil, nil
 	}
@@ -54,11 +59,11 @@ func (t *Txn) written(id schema.TableID) (map[schema.GroupID]*written, error) {
 	}
 	var all map[schema.GroupID]*written
 	for _, l := range t.lists {
-		w, err := l.written(id, codec)
+		w, err := l.written(ctx, id, codec)
 		if err != nil {
 			return nil, err
 		}
-		if len(w.runs)+len(w.parts) > 0 {
+		if w.older.Runs()+len(w.parts) > 0 {
 			if all == nil {
 				all = make(map[schema.GroupID]*written)
 			}
@@ -81,24 +86,16 @@ func (w *table) unpacker() (_ *mvcc.Codec, err error) {
 }
 
 // written is Txn.written for one group.
-func (l *list) written(id schema.TableID, codec *mvcc.Codec) (*written, error) {
+func (l *list) written(ctx context.Context, id schema.TableID, codec *mvcc.Codec) (*written, error) {
 	s := l.sorted[id]
 	if s == nil {
-		if s = new(sortedWrites); l.sorted == nil {
+		if s = (&sortedWrites{index: writeindex.New(&l.txn.db.sorted)}); l.sorted == nil {
 			l.sorted = make(map[schema.TableID]*sortedWrites)
 		}
 		l.sorted[id] = s
 	}
-	// An inner statement may have sorted writes that this statement must not see.
-	ahead := s.end().after(l.seen)
-	if ahead {
-		s = &sortedWrites{runs: s.runs}
-		for s.end().after(l.seen) {
-			s.runs = s.runs[:len(s.runs)-1]
-		}
-	}
-	w := &written{list: l, codec: codec, runs: s.runs}
-	for at := s.end(); l.seen.after(at); at = (position{piece: at.piece + 1}) {
+	w := &written{list: l, codec: codec, walked: &s.walked}
+	for at := s.end; l.seen.after(at); at = (position{piece: at.piece + 1}) {
 		p := part{piece: l.pieces[at.piece], chunk: at.piece, from: at.offset}
 		if at.piece == l.seen.piece {
 			p.end = l.seen.offset
@@ -118,10 +115,16 @@ func (l *list) written(id schema.TableID, codec *mvcc.Codec) (*written, error) {
 			w.parts = append(w.parts, p)
 		}
 	}
-	if s.walks++; ahead || s.walks < l.txn.db.opts.sortWalks {
-		return w, nil
+	// After an inner statement, the index may reach beyond what this statement sees.
+	if l.seen.after(s.end) {
+		if s.walks++; s.worthExtending(w, l.txn.tables[id].part != nil) {
+			if err := s.extend(ctx, w); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return w, s.take(w)
+	w.older = s.index.View(l.seen.inIndex())
+	return w, nil
 }
 
 // find lists the blocks of a table.
@@ -213,10 +216,11 @@ func (w *written) overlay(c *pieceCache, r store.Reader, first, last schema.Shar
 		return nil, nil
 	}
 	o, err := w.newer(c, r, first, last, from, to)
-	for _, run := range slices.Backward(w.runs) {
-		o = o.Over(run.Within(from, to))
+	if err != nil {
+		return nil, err
 	}
-	return o, err
+	older, _, err := readSorted(w.older, from, to, false, math.MaxInt)
+	return o.Over(older), err
 }
 
 // value returns the newest write of one row of a shard. w may be nil.
@@ -225,34 +229,28 @@ func (w *written) value(locator []byte, shard schema.ShardID) (value []byte, ok 
 		return nil, false, nil
 	}
 	from, to := keys.Bounds(locator)
-	o, err := w.overlay(nil, nil, shard, shard, from, to)
+	o, err := w.newer(nil, nil, shard, shard, from, to)
 	if err != nil {
 		return nil, false, err
 	}
-	value, ok = o.Get(locator)
-	return value, ok, nil
-}
-
-// older returns the newest write of a key that the runs have.
-func (w *written) older(key []byte) (value []byte, ok bool) {
-	for i := len(w.runs) - 1; i >= 0 && !ok; i-- {
-		value, ok = w.runs[i].Get(key)
+	if value, ok = o.Get(locator); ok {
+		return value, true, nil
 	}
-	return value, ok
+	return w.older.Get(locator)
 }
 
-// newer is overlay without the runs.
+// newer is overlay without the indexed writes.
 func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardID, from, to []byte) (*mvcc.Overlay, error) {
 	from, to = from[:len(from)-1], to[:len(to)-1] // as locators are: without an end
 	var all gathered
 	for i := range w.parts {
-		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, k *mvcc.Write) bool {
+		err := w.walk(&w.parts[i], c, r, first, last, func(key []byte, it *mvcc.Writes) bool {
 			switch {
 			case bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0:
 			case w.parts[i].ws == nil: // else each overlay might hold a copy of the whole piece
-				all.add(key, all.keep(k.Value))
+				all.add(key, all.keep(it.Write.Value))
 			default:
-				all.add(key, k.Value)
+				all.add(key, it.Write.Value)
 			}
 			return true
 		})
@@ -263,11 +261,11 @@ func (w *written) newer(c *pieceCache, r store.Reader, first, last schema.ShardI
 	return all.overlay(), nil
 }
 
-// each calls f with all writes that the runs do not have, as walk does.
+// each calls f with all writes that the index lacks, as walk does.
 func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
 	for i := 0; i < len(w.parts) && err == nil; i++ {
-		err = w.walk(&w.parts[i], nil, nil, leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
-			f(key, k)
+		err = w.walk(&w.parts[i], nil, nil, leastShard, greatestShard, func(key []byte, it *mvcc.Writes) bool {
+			f(key, &it.Write)
 			return true
 		})
 	}
@@ -276,7 +274,7 @@ func (w *written) each(f func(key []byte, k *mvcc.Write)) (err error) {
 
 // walk calls f with the writes of a part to the shards first … last, oldest first, and with their store keys without
 // a version, which are valid until f returns; false ends it.
-func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schema.ShardID, f func(key []byte, k *mvcc.Write) bool) (err error) {
+func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schema.ShardID, f func(key []byte, it *mvcc.Writes) bool) (err error) {
 	var ws, key []byte
 	for _, b := range p.blocks {
 		if b.shard.Compare(first) < 0 || b.shard.Compare(last) > 0 {
@@ -294,11 +292,12 @@ func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schem
 		}
 		for it.Next() && it.Write.Shard == b.shard {
 			if k := &it.Write; k.Kind != mvcc.Lock && (k.Index || !w.index) {
-				if key = k.AppendLocator(key[:0], w.list.group.ID()); !f(key, k) {
+				if key = k.AppendLocator(key[:0], w.list.group.ID()); !f(key, it) {
 					return nil
 				}
 			}
 		}
+		w.walked.Add(int64(it.Offset() - b.offset))
 		if err := it.Err(); err != nil {
 			return err
 		}
@@ -310,7 +309,6 @@ func (w *written) walk(p *part, c *pieceCache, r store.Reader, first, last schem
 type gathered struct {
 	entries []mvcc.OverlayEntry
 	arena   []byte
-	bytes   int // of all arenas
 }
 
 // add copies the key, not the value.
@@ -322,7 +320,6 @@ func (g *gathered) add(key, value []byte) {
 func (g *gathered) keep(b []byte) []byte {
 	if cap(g.arena)-len(g.arena) < len(b) {
 		g.arena = make([]byte, 0, max(128, min(32<<10, 2*cap(g.arena)), len(b)))
-		g.bytes += cap(g.arena)
 	}
 	n := len(g.arena)
 	g.arena = append(g.arena, b...)

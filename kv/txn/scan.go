@@ -226,7 +226,7 @@ func (t *Txn) readFrom(ctx context.Context, sc *Scan, shards []schema.Shard) err
 // prepareScan finds the units of a scan without an index.
 func (t *Txn) prepareScan(ctx context.Context, sc *Scan) error {
 	var err error
-	if sc.own, err = t.written(sc.spec.Table.Storage()); err != nil {
+	if sc.own, err = t.written(ctx, sc.spec.Table.Storage()); err != nil {
 		return err
 	}
 	if sc.spec.KeyIn != nil {

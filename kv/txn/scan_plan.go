@@ -129,7 +129,7 @@ func (t *Txn) scanCluster(ctx context.Context, s Spec) (*Scan, error) {
 // scanKeys opens a scan of whole primary keys.
 func (t *Txn) scanKeys(ctx context.Context, sc *Scan) error {
 	s := &sc.spec
-	fetcher, err := t.newRowFetcher(s.Table, s.Columns)
+	fetcher, err := t.newRowFetcher(ctx, s.Table, s.Columns)
 	if err != nil {
 		return err
 	}

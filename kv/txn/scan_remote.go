@@ -75,7 +75,7 @@ func (t *Txn) scanSites(ctx context.Context, p *scanPlan) (err error) {
 		s.sources = []batchSource{mergeSlices(s.streams)}
 		return err
 	}
-	fetcher, err := t.newRowFetcher(sc.spec.Table, sc.spec.Columns)
+	fetcher, err := t.newRowFetcher(ctx, sc.spec.Table, sc.spec.Columns)
 	if err == nil {
 		err = t.openStreams(s, p, sendLocators, false)
 	}

@@ -111,7 +111,7 @@ func (s *testSite) probe() ([]version, error) {
 }
 
 func (s *testSite) fetch() ([]row, error) {
-	f, err := s.tx.newRowFetcher(s.tbl, siteColumns)
+	f, err := s.tx.newRowFetcher(bg, s.tbl, siteColumns)
 	s.must(err)
 	f.db, f.point = s.caller, s.point
 	pending := s.locators()

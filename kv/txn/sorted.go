@@ -2,42 +2,34 @@ package txn
 
 import (
 	"cmp"
+	"context"
+	"log/slog"
 	"math"
 	"slices"
+	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
-	// sortedPart is which part of the size of the cache the sorted writes of all transactions may take, and
-	// a piece more.
+	// The sorted writes of all transactions may take one part in sortedPart of the cache size.
 	sortedPart = 16
-	// entryBytes is what a write takes there beside its key and its value.
-	entryBytes = 48
-	// sortWrites and sortBytes bound what one piece may be when its parts are unpacked; a scan begins no other
-	// when it has sorted a quarter of that.
-	sortWrites = 128 << 10
-	sortBytes  = 2 * maxRow
+	// postponedWalks is how many scans pass before sorting is tried again after it has failed, or is
+	// done although it seems too costly.
+	postponedWalks = 1024
 )
 
-// sortedWrites has the older writes of a list to one table in the order of their keys. Statements search them
-// there and walk through the newer ones only: else a transaction of many statements would take time by the
-// square of their number. Runs never change, and each has more than twice the writes of the next: the
-// logarithmic method of Bentley and Saxe, "Decomposable searching problems I", 1980.
+// sortedWrites indexes the older writes of a list to one table. Statements search the index, and walk
+// only through the writes after it.
 type sortedWrites struct {
-	runs  []sortedRun // oldest first; scans keep the slice, so it is replaced when it changes
-	walks int         // through the newer writes, since some were sorted
-	stuck bool        // at a piece that is too large: it and all behind it are walked through
-}
-
-// sortedRun has the newest write of each row and entry from the end of the run before it.
-type sortedRun struct {
-	*mvcc.Overlay // nil without writes
-
-	end    position
-	writes int
-	bytes  int64 // of DB.sorted
+	index *writeindex.Index
+	end   position // where the writes begin that the index lacks
+	// walks counts the scans since the index was extended, and walked the bytes that they have decoded.
+	walks  int
+	walked atomic.Int64
 }
 
 // position is a place in a list between two blocks: behind so many bytes of a piece.
@@ -47,72 +39,95 @@ func (p position) after(q position) bool {
 	return cmp.Or(cmp.Compare(p.piece, q.piece), cmp.Compare(p.offset, q.offset)) > 0
 }
 
-// end returns where the writes begin that are not sorted.
-func (s *sortedWrites) end() position {
-	if len(s.runs) == 0 {
-		return position{}
-	}
-	return s.runs[len(s.runs)-1].end
+func (p position) inIndex() writeindex.Position {
+	return writeindex.Position(p.piece)<<32 | writeindex.Position(p.offset)
 }
 
-// take sorts the parts of w, as far as there is memory for it, and has w search them instead.
-func (s *sortedWrites) take(w *written) error {
-	db := w.list.txn.db
-	most := db.opts.Data.CacheBytes() / sortedPart
-	writes, bytes := 0, 0
-	for ; len(w.parts) > 0 && !s.stuck && db.sorted.Load() < most; w.parts = w.parts[1:] {
-		if writes > sortWrites/4 || bytes > sortBytes/4 {
-			break // the next scan goes on
-		}
-		p := &w.parts[0]
-		var all gathered
-		err := w.walk(p, nil, nil, leastShard, greatestShard, func(key []byte, k *mvcc.Write) bool {
-			all.add(key, all.keep(k.Value))
-			s.stuck = len(all.entries) > sortWrites || all.bytes > sortBytes
-			return !s.stuck
-		})
-		if err != nil {
-			return err
-		}
-		if s.stuck {
-			break
-		}
-		writes, bytes = writes+len(all.entries), bytes+all.bytes
-		r := sortedRun{end: position{p.chunk, p.end}, writes: len(all.entries), bytes: int64(all.bytes + entryBytes*cap(all.entries))}
-		if r.Overlay = all.overlay(); p.end == 0 {
-			r.end.piece++
-		}
-		db.sorted.Add(r.bytes)
-		s.push(r)
+// worthExtending reports whether walking through the parts of w has cost about as much as sorting them
+// would. packed says that the transaction has written rows in columnar form.
+func (s *sortedWrites) worthExtending(w *written, packed bool) bool {
+	walks := w.list.txn.db.opts.sortWalks
+	if len(w.parts) > 1 {
+		walks = max(walks/4, 2) // a walk then reads whole pieces, perhaps from the store
 	}
-	if len(w.parts) == 0 {
-		if s.walks = 0; w.list.seen.after(s.end()) { // the rest is of other tables
-			s.push(sortedRun{end: w.list.seen})
-		}
+	if s.walks < walks {
+		return false
 	}
-	w.runs = s.runs
+	if !packed || s.walks >= postponedWalks {
+		return true
+	}
+	// Packed rows take many times the space in the index. Scans of other shards skip them cheaply.
+	size := 0
+	for _, p := range w.parts {
+		size += cmp.Or(p.end, p.piece.size) - p.from
+	}
+	return s.walked.Load() >= int64(size)
+}
+
+// extend moves the parts of w into the index. If that fails, for example on a full disk, scans go on
+// walking through them.
+func (s *sortedWrites) extend(ctx context.Context, w *written) error {
+	if err := s.addParts(ctx, w); err != nil {
+		s.index.Truncate(s.end.inIndex())
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		s.walks = -postponedWalks
+		w.list.txn.db.opts.Logger.Warn("failed to index the writes of a transaction", slog.Any("error", err))
+		return nil
+	}
+	s.end, s.walks, w.parts = w.list.seen, 0, nil
+	s.walked.Store(0)
 	return nil
 }
 
-// push adds the newest run.
-func (s *sortedWrites) push(r sortedRun) {
-	n := len(s.runs)
-	for ; n > 0 && s.runs[n-1].writes <= 2*r.writes; n-- {
-		old := &s.runs[n-1]
-		r = sortedRun{r.Over(old.Overlay), r.end, r.writes + old.writes, r.bytes + old.bytes}
-	}
-	s.runs = append(slices.Clip(s.runs[:n]), r)
-}
-
-// unsort drops the runs that have writes behind a position.
-func (l *list) unsort(at position) {
-	for _, s := range l.sorted {
-		for s.end().after(at) {
-			n := len(s.runs) - 1
-			l.txn.db.sorted.Add(-s.runs[n].bytes)
-			s.runs = slices.Clone(s.runs[:n])
+func (s *sortedWrites) addParts(ctx context.Context, w *written) error {
+	for i := range w.parts {
+		p := &w.parts[i]
+		var addErr error
+		err := w.walk(p, nil, nil, leastShard, greatestShard, func(key []byte, it *mvcc.Writes) bool {
+			addErr = s.index.Add(ctx, key, it.Write.Value, position{p.chunk, it.Offset()}.inIndex())
+			return addErr == nil
+		})
+		if err := cmp.Or(err, addErr); err != nil {
+			return err
 		}
 	}
+	return s.index.Flush(ctx)
+}
+
+// unsort removes the writes after a position from the indexes.
+func (l *list) unsort(at position) {
+	for _, s := range l.sorted {
+		if s.end.after(at) {
+			s.end = at
+			s.index.Truncate(at.inIndex())
+		}
+	}
+}
+
+// readSorted returns the first writes in the range [from, to) of store keys, or the last ones if desc
+// is set, up to a limit. If there are more, stop is the bound up to which the overlay is complete.
+func readSorted(v writeindex.View, from, to []byte, desc bool, limit int) (o *mvcc.Overlay, stop []byte, err error) {
+	var entries []mvcc.OverlayEntry
+	err = v.Scan(from[:len(from)-1], to[:len(to)-1], desc, func(key, value []byte) bool {
+		if len(entries) < limit {
+			entries = append(entries, mvcc.OverlayEntry{Key: key, Value: value})
+			return true
+		}
+		if desc {
+			key = entries[len(entries)-1].Key // a lower bound is inclusive
+		}
+		stop = keys.AppendEnd(slices.Clip(key))
+		return false
+	})
+	if len(entries) == 0 || err != nil {
+		return nil, nil, err
+	}
+	if desc {
+		slices.Reverse(entries)
+	}
+	return mvcc.NewOverlay(entries), stop, nil
 }
 
 // All shards lie between these.

@@ -11,11 +11,11 @@ import (
 )
 
 // A statement of a long transaction has few writes to walk through and few runs to search, whether there is a
-// savepoint before each or not, and finds what was not rolled back. Without memory for runs it finds the same.
+// savepoint before each or not, and finds what was not rolled back. That also holds without memory for runs.
 func TestLongTransaction(t *testing.T) {
 	e := newEnv(t, nil)
-	for _, others := range []int64{0, e.data.CacheBytes()} {
-		e.db.sorted.Store(others)
+	for _, memory := range []int64{e.data.CacheBytes(), 0} {
+		e.db.sorted.MaxBytes = memory
 		tbl := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
 		tx := e.begin(ReadCommitted)
 		find := func(id int64) []found {
@@ -40,15 +40,12 @@ func TestLongTransaction(t *testing.T) {
 		require.Equal(t, want, rowsOf(scan(t, tx, Spec{Table: tbl})))
 		l := tx.lists[0]
 		require.Len(t, l.pieces, 1)
-		if s := l.sorted[tbl.Storage()]; others == 0 {
-			require.Less(t, len(s.runs), 10)
-			require.Less(t, l.seen.offset-s.end().offset, 200)
-		} else {
-			require.Empty(t, s.runs)
-		}
+		s := l.sorted[tbl.Storage()]
+		require.Less(t, s.index.View(l.seen.inIndex()).Runs(), 10)
+		require.Less(t, l.seen.offset-s.end.offset, 200)
 		require.NoError(t, tx.Commit(bg))
 		require.Equal(t, want, e.all(tbl))
-		require.Equal(t, others, e.db.sorted.Load(), "memory is given back")
+		require.Zero(t, e.db.sorted.Used(), "memory is given back")
 	}
 }
 
@@ -74,7 +71,7 @@ func TestOwnPartsKeepColumns(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, &less, b))
 		for range scans {
 			require.NoError(t, tx.Statement(bg))
-			_, err := tx.written(tbl.Storage())
+			_, err := tx.written(bg, tbl.Storage())
 			require.NoError(t, err)
 		}
 		require.NoError(t, tx.RollbackTo(mark))
@@ -98,5 +95,5 @@ func TestLoadStaysPacked(t *testing.T) {
 		require.NoError(t, tx.Statement(bg))
 		require.Empty(t, scan(t, tx, Spec{Table: tbl, Lo: 5e6, Hi: 6e6}))
 	}
-	require.Zero(t, e.db.sorted.Load())
+	require.Zero(t, e.db.sorted.Used())
 }

@@ -207,7 +207,8 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		},
 		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes,
 		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal, TableWaits: &n.counters.TableWaits,
-		Logger: n.log.With(slog.String("component", "txn")),
+		CheckTempSpace: n.health.disk.Load().Room,
+		Logger:         n.log.With(slog.String("component", "txn")),
 	})
 	if err != nil {
 		return fmt.Errorf("open transactions: %w", err)
