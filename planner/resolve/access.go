@@ -14,7 +14,7 @@ import (
 // are read by everybody.
 var secretTables = [...]string{
 	"pg_authid", "pg_backend_memory_contexts", "pg_config", "pg_file_settings", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_largeobject",
-	"pg_replication_origin_status", "pg_shadow", "pg_shmem_allocations", "pg_statistic", "pg_statistic_ext_data", "pg_subscription", "pg_user_mapping",
+	"pg_replication_origin_status", "pg_shadow", "pg_shmem_allocations", "pg_statistic", "pg_statistic_ext_data", "pg_user_mapping",
 }
 
 // RequireTable records that the statement needs a privilege on a table. The caller adds the
