@@ -46,6 +46,11 @@ func (t *Txn) worthLookup(sc *Scan) bool {
 	if len(s.Key)+1 == len(s.Table.Key) && len(s.KeyIn) <= shortKeyList {
 		return true
 	}
+	if s.Table.Sliced() && len(s.Key)+1 < len(s.Table.Key) {
+		// Each value is looked up in each shard. The alternative reads rows one by one, for their locators.
+		all := t.rowShards(s)
+		return len(s.KeyIn)*len(all) <= maxUnits && t.db.lookupCost(s)*int64(len(all))/versionedShare <= t.rowsIn(all)
+	}
 	shards := 1
 	if all := t.view.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true); len(all) <= countedShards {
 		if t.db.lookupCost(s) > t.rowsIn(all) {

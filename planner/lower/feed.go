@@ -96,15 +96,23 @@ func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
 // canSeek reports whether s can be given values to seek in the column with that ordinal.
 func canSeek(s *physical.Scan, ordinal int) bool {
 	t := s.Table
-	byKey := len(t.Key) > 0 && t.Key[0] == ordinal && (!t.Sliced() || len(t.Key) == 1)
+	byKey := len(t.Key) > 0 && t.Key[0] == ordinal && feedsKey(s)
 	return t.Searched() && t.SortedBy()[0] == ordinal && !byKey && s.Lead == nil && s.BucketLimit == nil &&
 		s.Index == 0 && s.KeyIn == nil && len(s.Key) == 0 && s.Order.By != physical.KeyOrder
+}
+
+// feedsKey reports whether values of the first column of the primary key are best looked up by that key.
+// For a partial key of a time-partitioned table, an index on the column comes first.
+func feedsKey(s *physical.Scan) bool {
+	t := s.Table
+	indexed := slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Keys[0].Column == t.Key[0] })
+	return looksUpKeys(t, 1, s.Columns) && (!t.Sliced() || len(t.Key) == 1 || !indexed)
 }
 
 // lookUp makes s look up the values of a column that cond leaves, if it can.
 func lookUp(s *physical.Scan, column int, cond physical.KeyCond) bool {
 	t := s.Table
-	if len(t.Key) > 0 && t.Key[0] == column && (!t.Sliced() || len(t.Key) == 1) {
+	if len(t.Key) > 0 && t.Key[0] == column && feedsKey(s) {
 		s.KeyIn = &cond
 		return true
 	}

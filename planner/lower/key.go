@@ -1,6 +1,9 @@
 package lower
 
 import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -42,11 +45,17 @@ func lead(n *logical.Scan) *physical.KeyCond {
 	return nil
 }
 
+// looksUpKeys reports whether a scan of some columns should look up a list of key prefixes of a length.
+// In a time-partitioned table, a partial key has to be looked up in every slice. A query does better by
+// searching the sorted segments, but a scan for rows to change or lock cannot read those.
+func looksUpKeys(t *schema.Table, length int, columns []int) bool {
+	return length == len(t.Key) || length < len(t.Key) && (!t.Sliced() || slices.Contains(columns, physical.LocatorColumn))
+}
+
 // keyIn finds a condition that leaves some values of the column of the primary key
-// behind the first so many: IN or ANY. In a table of many shards it must leave one row of
-// each, lest all are looked through for each.
+// behind the first so many: IN or ANY.
 func keyIn(n *logical.Scan, fixed int) *physical.KeyCond {
-	if fixed >= len(n.Table.Key) || n.Table.Sliced() && fixed+1 < len(n.Table.Key) {
+	if !looksUpKeys(n.Table, fixed+1, n.Ordinals) {
 		return nil
 	}
 	ord := n.Table.Key[fixed]

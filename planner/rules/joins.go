@@ -108,7 +108,7 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 	for len(inputs) > 1 {
 		step := o.nextStep(inputs, conds, keepFirst)
 		left, right := inputs[step.a], inputs[step.b]
-		if !keepFirst && o.shouldStream(right, left) {
+		if !keepFirst && !o.isListLookup(left, right, conds) && o.shouldStream(right, left) {
 			left, right = right, left
 		}
 		maps.Copy(left.columns, right.columns)
@@ -125,6 +125,23 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 		inputs = slices.Delete(inputs, step.b, step.b+1)
 	}
 	return filter(inputs[0].node, conds)
+}
+
+// isListLookup reports whether a list of unknown length, such as unnest($1), is joined to a key of a
+// table. The list is then built, and its values are looked up, however small the table seems. The
+// table's count lacks the transaction's own rows, so each check of a foreign key would otherwise
+// read all rows that the transaction has loaded.
+func (o *joinOrder) isListLookup(table, list joinInput, conds []expr.Expr) bool {
+	scan, ok := table.node.(*logical.Scan)
+	return ok && !scan.Virtual && !readsTable(list.node) && o.est.of(list.node) == unknownRows &&
+		slices.ContainsFunc(conds, func(c expr.Expr) bool {
+			return looksUp(scan, c) && slices.ContainsFunc(expr.Columns(c), list.columns.Has)
+		})
+}
+
+func readsTable(n logical.Node) bool {
+	_, isScan := n.(*logical.Scan)
+	return isScan || slices.ContainsFunc(n.Inputs(), readsTable)
 }
 
 // streamBias is how many times smaller than the other side a join's result must be before it is built.

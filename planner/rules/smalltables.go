@@ -63,7 +63,11 @@ func (k *tableKeeper) suits(n *logical.Scan) bool {
 // looksUp reports whether c is an equality on a column that leads the primary key or an index.
 func looksUp(n *logical.Scan, c expr.Expr) bool {
 	return equality(c) && slices.ContainsFunc(expr.Columns(c), func(id int) bool {
-		ordinal := n.Ordinals[slices.IndexFunc(n.Out, func(o logical.Col) bool { return o.ID == id })]
+		i := slices.IndexFunc(n.Out, func(o logical.Col) bool { return o.ID == id })
+		if i < 0 {
+			return false
+		}
+		ordinal := n.Ordinals[i]
 		return slices.Index(n.Table.Key, ordinal) == 0 ||
 			slices.ContainsFunc(n.Table.Indexes, func(x schema.Index) bool { return x.Keys[0].Column == ordinal })
 	})
