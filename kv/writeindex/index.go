@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"weak"
 
 	"github.com/dejaq/fasti/kv/store"
 )
@@ -45,6 +46,9 @@ type Index struct {
 	spans []span
 	// unmerged counts the newest spans, which merge has not considered yet.
 	unmerged int
+	// retired has the files that were merged away. An open scan may still read them, so they are closed
+	// by the garbage collector, or at the latest when the index is emptied.
+	retired []weak.Pointer[run]
 
 	batch     []entry
 	batchSize int
@@ -125,8 +129,11 @@ func (x *Index) merge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	x.retired = slices.DeleteFunc(x.retired, func(p weak.Pointer[run]) bool { return p.Value() == nil })
 	for _, s := range inputs {
-		// An open scan may still read the run, so the garbage collector has to close its file.
+		if s.file != nil {
+			x.retired = append(x.retired, weak.Make(s.run))
+		}
 		x.space.used.Add(-s.memory)
 	}
 	x.spans = append(slices.Clip(x.spans[:from]), span{r, inputs[0].first, inputs[len(inputs)-1].last})
@@ -176,7 +183,14 @@ func (x *Index) Truncate(at Position) {
 	}
 	if x.spans = slices.Clone(x.spans[:n]); n > 0 {
 		x.spans[n-1].last = min(x.spans[n-1].last, at)
+		return
 	}
+	for _, p := range x.retired {
+		if r := p.Value(); r != nil {
+			r.closeFile()
+		}
+	}
+	x.retired = nil
 }
 
 // View returns the writes up to and including a position.
