@@ -21,9 +21,9 @@ type readers struct {
 	// open are the transactions that hold a timestamp, Txn.hold.
 	open map[*Txn]struct{}
 	// newest is the highest timestamp at which anything has been read: all that comes
-	// reads above it, except QueryStatements.
+	// reads above it, except AutocommitStatements.
 	newest schema.Timestamp
-	// released is the highest horizon so far. A QueryStatement may read below newest, but not below
+	// released is the highest horizon so far. An AutocommitStatement may read below newest, but not below
 	// released, nor below floor, which was taken after the catalog had these definitions.
 	released, floor schema.Timestamp
 	definitions     int64

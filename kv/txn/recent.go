@@ -6,13 +6,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// QueryStatement is Statement for a statement that neither writes nor locks rows. definitions is the
+// AutocommitStatement is Statement for the only statement of a transaction. definitions is the
 // catalog revision of the definitions that it was planned with.
 //
 // A new timestamp lies above the commits that are waiting for the disk, so a reader at that timestamp
 // has to wait for them too. During a load that is most of the time. On a single node the statement
 // reads just below those commits instead. It still sees every commit that any client knows of.
-func (t *Txn) QueryStatement(ctx context.Context, definitions int64) error {
+// If it writes a row of one of those commits, it hits a write conflict like any other, and restarts.
+func (t *Txn) AutocommitStatement(ctx context.Context, definitions int64) error {
 	first := t.readTS == 0
 	if err := t.Statement(ctx); err != nil {
 		return err

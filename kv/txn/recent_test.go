@@ -16,7 +16,7 @@ func TestQueryReadsBelowPendingCommits(t *testing.T) {
 	e.insert(tbl, want...)
 	query := func(definitions int64) *Txn {
 		tx := e.db.Begin(ReadCommitted)
-		require.NoError(t, tx.QueryStatement(bg, definitions))
+		require.NoError(t, tx.AutocommitStatement(bg, definitions))
 		return tx
 	}
 	// pend starts the commit of a new row, and returns the function that lets it finish.

@@ -244,9 +244,9 @@ func (s *Session) take(ctx context.Context, p *plan) (bool, error) {
 	t, err := s.transaction()
 	switch {
 	case err != nil:
-	case s.tx.alone && !p.Writes && p.Locks == "" && p.AsOf == nil && t.ReadTS() == 0:
+	case s.tx.alone && (!p.Writes || !p.Routines) && p.AsOf == nil && t.ReadTS() == 0:
 		// No cursor reads in a transaction that has had no statement, so nextStatement has nothing to do.
-		err = t.QueryStatement(ctx, p.definitions)
+		err = t.AutocommitStatement(ctx, p.definitions)
 		s.advanceExpiry()
 	default:
 		err = s.nextStatement(ctx, t)
