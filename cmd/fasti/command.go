@@ -36,7 +36,7 @@ func fail(code int, err error) int {
 
 // execute runs the command that args name, and returns its exit code.
 func execute(root *cobra.Command, args []string) int {
-	root.SetArgs(withDoubleDashes(root, args))
+	root.SetArgs(withDoubleDashes(root, config.JoinMemorySize(args)))
 	cmd, err := root.ExecuteC()
 	if err == nil {
 		return 0

@@ -42,7 +42,7 @@ func runDemo(sql, http string) int {
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	ignoreProxy()
-	limitHeap()
+	limitHeap(new(config.Config).MemoryBudget().Runtime)
 	err := demo.Run(ctx, demo.Options{
 		SQL: sql, HTTP: http, Out: os.Stdout,
 		Logger:  slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),

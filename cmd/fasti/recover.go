@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/recovery"
 )
@@ -44,7 +45,7 @@ It can be run again after an interruption.`
 func recoverCluster(o recovery.Options, yes bool) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	limitHeap()
+	limitHeap(new(config.Config).MemoryBudget().Runtime)
 	o.Out = os.Stdout
 	o.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	o.OnFatal = func(err error) { os.Exit(fail(exitFailure, err)) }

@@ -50,7 +50,7 @@ func start(flags *config.Flags) int {
 		return failStart(&c, exitUsage, err)
 	}
 	ignoreProxy()
-	limitHeap()
+	limitHeap(c.MemoryBudget().Runtime)
 	// The garbage collector runs whenever the heap has doubled. A small heap would double many
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
@@ -107,8 +107,8 @@ func start(flags *config.Flags) int {
 // limitHeap makes the garbage collector run before the process exceeds its memory. Without cgo,
 // as the binary is shipped, the stores' cache is on the Go heap, and the heap would otherwise
 // grow to twice the cache plus twice what statements use. GOMEMLIMIT overrides the limit.
-func limitHeap() {
-	if memory := config.AvailableMemory(); memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory / 10 * 8) // the rest is for code, socket buffers and the page cache
+func limitHeap(limit int64) {
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
 	}
 }

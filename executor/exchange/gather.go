@@ -107,8 +107,16 @@ func (g *Gather) Open(q *op.Context) error {
 	}
 	g.left.Store(int32(n))
 	g.running.Add(n)
-	for _, o := range all {
-		go g.work(o)
+	// Workers take their work from a shared source. So when the first has ended, those that are still
+	// waiting for a core have little left to do.
+	firstDone := make(chan struct{})
+	for i, o := range all {
+		go q.Task.RunWorker(i, firstDone, func() {
+			if i == 0 {
+				defer close(firstDone)
+			}
+			g.work(o)
+		})
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/executor/agg"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/planner/physical"
@@ -37,6 +38,8 @@ type Site struct {
 	Spool  *spool.Dir
 	// Workers is how many goroutines one fragment may use.
 	Workers int
+	// Admission makes long fragments give way. It may be nil.
+	Admission *admission.Controller
 	// Zones caches time zones. It may be nil.
 	Zones *value.Zones
 	// Version is the release of this node. A coordinator with another one gets ErrVersion.
@@ -84,7 +87,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	out := &sender{pipe: pipe, paced: m.paced}
 	o := m.options
 	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), s.Workers, out.notice
-	q := op.NewContext(ctx, o)
+	q := op.NewContext(s.Admission.Ensure(ctx), o)
 	q.Rows = s.Rows
 	defer q.Close()
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/function"
@@ -58,6 +59,8 @@ type Context struct {
 	// CallsRoutines says that the statement may call user-defined functions, which can read and
 	// write tables between any two rows. Workers is 1 then.
 	CallsRoutines bool
+	// Task makes Check wait while long work has to give way. It comes from Go, and may be nil.
+	Task *admission.Task
 
 	checks atomic.Int64 // calls of Check left before CancelAt cancels, below 0 when it has; 0 without
 }
@@ -157,6 +160,7 @@ func NewContext(ctx context.Context, o Options) *Context {
 		Go: ctx, BatchRows: o.BatchRows, Workers: o.Workers, Memory: NewAccount(o.Memory, o.MemoryLimit), WorkMem: o.WorkMem, Spool: o.Spool, Pool: new(Pool),
 		Values: o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
 	}
+	q.Task = admission.TaskOf(ctx)
 	q.Memory.statement = true
 	q.Text = NewAccount(q.Memory, math.MaxInt64)
 	q.TextBudget = int(min(max(o.MemoryLimit/64, textBudgetMin), textBudgetMax))
@@ -167,7 +171,7 @@ func NewContext(ctx context.Context, o Options) *Context {
 // all of q, but for Go, which must descend from q.Go. The caller closes it.
 func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
-		Go: ctx, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
+		Go: ctx, Task: q.Task, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
 		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
 		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines,
 	}
@@ -200,8 +204,9 @@ func (q *Context) Keep(a *Account, n int64) (spill bool, err error) {
 func (q *Context) Close() { q.Text.drain() }
 
 // Check returns the reason when the statement has been cancelled, else nil. It
-// costs two atomic loads.
+// costs a reading of the clock, unless a long statement has to wait for its turn.
 func (q *Context) Check() error {
+	q.Task.Pace(q.Go)
 	if q.Go.Err() == nil && !q.expired() {
 		return nil
 	}

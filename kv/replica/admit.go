@@ -10,17 +10,35 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// admission is a request that holds its locks and has passed its checks.
-type admission struct {
+// admitted is a request that holds its locks and has passed its checks.
+type admitted struct {
 	o *rowlock.Owner
 	// extra is what the request had to reserve beyond what Reserve gave it.
 	extra []*shard
 	rows  []int64
+	// releaseBudget ends admitBulk. The caller of admit calls it when it has the outcome.
+	releaseBudget func()
 }
 
-// admit locks the keys of a request, validates them under the locks and makes sure
+// admit returns when a request may be proposed. On an error nothing is held.
+func (l *leader) admit(ctx context.Context, r *Write) (*admitted, error) {
+	// The locks come first. A request that waited for them with a part of the budget could block their holder.
+	a, err := l.lockAndValidate(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if a.releaseBudget, err = l.g.admitBulk(ctx, len(r.WriteSet)); err != nil {
+		l.g.m.mu.Lock()
+		defer l.g.m.mu.Unlock()
+		l.giveBack(a)
+		return nil, err
+	}
+	return a, nil
+}
+
+// lockAndValidate locks the keys of a request, validates them under the locks and makes sure
 // of room in the shards. On an error nothing is held.
-func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
+func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, error) {
 	if r.LockTerm != 0 && r.LockTerm != l.term {
 		return nil, ErrLocksLost
 	}
@@ -30,7 +48,7 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 		return nil, err
 	}
 	w.sum()
-	a := &admission{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
+	a := &admitted{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
 	if err := l.lock(ctx, a.o, r); err != nil {
 		return nil, err
 	}
@@ -55,7 +73,7 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admission, error) {
 }
 
 // giveBack undoes admit, unless that has ended with the term; mu is held.
-func (l *leader) giveBack(a *admission) {
+func (l *leader) giveBack(a *admitted) {
 	if !l.alive() {
 		return
 	}
@@ -148,7 +166,7 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 
 // room checks that the shards take writes and have been promised the inserts; mu is
 // held.
-func (l *leader) room(a *admission, w *writes) error {
+func (l *leader) room(a *admitted, w *writes) error {
 	for _, u := range w.shards {
 		id := u.id
 		s := l.g.m.shards[id]

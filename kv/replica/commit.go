@@ -23,7 +23,7 @@ const (
 type commitRequest struct {
 	l     *leader
 	w     *Write
-	a     *admission
+	a     *admitted
 	d     *deciding
 	leave func()
 	done  chan commitResult // of capacity 1
@@ -59,6 +59,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		g.leave(leave)
 		return 0, l.refuse(ctx, err)
 	}
+	defer a.releaseBudget()
 	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
 	if !l.alive() {

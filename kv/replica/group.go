@@ -74,9 +74,9 @@ type Group struct {
 	// shared says that Local must use the log: there are other replicas, and all are alike. The applier
 	// writes it.
 	shared atomic.Bool
-	// budget bounds the proposals in flight, in bytes.
-	budget *semaphore.Weighted
-	reads  sync.Map // of ReadIndex: number → chan struct{}
+	// budget bounds the proposals in flight, in bytes, and bulkBudget the large ones among them.
+	budget, bulkBudget *semaphore.Weighted
+	reads              sync.Map // of ReadIndex: number → chan struct{}
 
 	commits    []*commitRequest // each of a caller that waits
 	commitWake chan struct{}
@@ -87,7 +87,7 @@ type Group struct {
 // openGroup recovers a group: its state from the data store, its log behind it.
 func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, voters []uint64) (*Group, error) {
 	g := &Group{
-		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes),
+		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes), bulkBudget: semaphore.NewWeighted(bulkBudgetBytes),
 		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	g.applyq.init()

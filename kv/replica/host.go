@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
@@ -23,6 +24,8 @@ type Options struct {
 	// Log is the raft log store of the node, Data its data store. The caller closes
 	// them after the Host.
 	Log, Data *store.Store
+	// Admission is told of small commits, and paces snapshots. Default: nothing gives way.
+	Admission *admission.Controller
 	// Node is this node, Epoch its boot: above that of every earlier boot.
 	Node  schema.NodeID
 	Epoch uint64
@@ -386,3 +389,6 @@ func (h *Host) closeMachines() (err error) {
 	}
 	return err
 }
+
+// Admission returns the controller of the node's long work, which may be nil.
+func (h *Host) Admission() *admission.Controller { return h.opts.Admission }

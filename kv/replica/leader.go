@@ -320,8 +320,7 @@ func (w *writes) add(l *leader, ws []byte) error {
 	it := mvcc.ReadWrites(ws)
 	for it.Next() {
 		if u == nil || it.Write.Shard != u.id {
-			w.shards = append(w.shards, shardUse{id: it.Write.Shard})
-			u = &w.shards[len(w.shards)-1]
+			u = w.recentUse(it.Write.Shard)
 		}
 		u.inserts += max(0, it.Write.Delta())
 		u.ids.add(&it.Write)
@@ -335,6 +334,19 @@ func (w *writes) add(l *leader, ws []byte) error {
 		}
 	}
 	return it.Err()
+}
+
+// recentUse returns a record for a shard. Writes often alternate between a table's partitions, so it
+// looks among the last few records before it adds one. sum merges the duplicates that remain.
+func (w *writes) recentUse(id schema.ShardID) *shardUse {
+	const searched = 32
+	for i := len(w.shards) - 1; i >= max(0, len(w.shards)-searched); i-- {
+		if w.shards[i].id == id {
+			return &w.shards[i]
+		}
+	}
+	w.shards = append(w.shards, shardUse{id: id})
+	return &w.shards[len(w.shards)-1]
 }
 
 // sum brings hashes and shards in order, each once.

@@ -9,6 +9,20 @@ import (
 // proposes waits for room; a longer one has all of it.
 const budgetBytes = 8 << 20
 
+// A request of more than bulkBytes is a bulk write. Those may take only bulkBudgetBytes of the budget,
+// so a small commit never queues behind more than that, however many loads are running.
+const bulkBytes, bulkBudgetBytes = 64 << 10, 4<<20 + 64<<10
+
+// admitBulk waits until a request of so many bytes may be proposed. The caller calls done after
+// its entry has been applied.
+func (g *Group) admitBulk(ctx context.Context, bytes int) (done func(), err error) {
+	if bytes <= bulkBytes {
+		return func() {}, nil
+	}
+	n := min(int64(bytes), bulkBudgetBytes)
+	return func() { g.bulkBudget.Release(n) }, g.bulkBudget.Acquire(ctx, n)
+}
+
 // cost is what a proposal takes of the budget.
 func cost(bytes int) int64 { return min(budgetBytes, int64(bytes)+256) }
 
@@ -46,6 +60,11 @@ func (l *leader) propose(ctx context.Context, cmd command, size int, encode func
 // refusal of the command, in the result, wraps ErrUnknown when the entry may still
 // be applied.
 func (l *leader) submit(ctx context.Context, cmd command, size int, encode func([]byte) []byte) (*result, error) {
+	done, err := l.g.admitBulk(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	ch := make(chan *result, 1)
 	if err := l.propose(ctx, cmd, size, encode, func(r *result) { ch <- r }); err != nil {
 		return nil, err

@@ -100,6 +100,8 @@ func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	sum := xxhash.New()
+	task := g.h.opts.Admission.NewTask()
+	defer task.Finish()
 	block := make([]byte, blockHeader, blockHeader+blockTarget)
 	flush := func() error {
 		_, _ = sum.Write(block[blockHeader:])
@@ -119,6 +121,7 @@ func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
 		if len(block) < blockTarget {
 			continue
 		}
+		task.Pace(g.ctx)
 		if err := errors.Join(flush(), g.ctx.Err()); err != nil {
 			return err
 		}

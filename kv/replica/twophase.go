@@ -36,6 +36,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		g.leave(leave)
 		return l.refuse(ctx, err)
 	}
+	defer a.releaseBudget()
 	p := prep{
 		txn: r.Txn, readTS: r.ReadTS, attemptTS: r.AttemptTS, anchor: r.Anchor,
 		participants: r.Participants, tables: r.Tables, staged: r.Staged,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -227,6 +228,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (small *replica.
 	}
 	from, end := keys.ShardBounds(p.group.ID(), x.ID)
 	x.Done, err = p.packRange(from, end, func(from, to []byte, parts []replica.Repacked, whole bool) (bool, error) {
+		admission.TaskOf(ctx).Pace(ctx)
 		if whole {
 			small = &replica.Exchange{ID: x.ID, Last: x.Last, In: parts}
 			return false, nil

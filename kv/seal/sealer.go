@@ -104,7 +104,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[schema.ShardID]hotShard{}
 	s.reordered = map[segment.ID]bool{}
 	if o.Quiet >= 0 {
-		s.wg.Go(func() { s.run(ctx, o.Quiet) })
+		s.wg.Go(func() { s.run(o.Admission.Ensure(ctx), o.Quiet) })
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -204,7 +205,7 @@ func (b *sealBuffer) write(ctx context.Context, read rowSource) (n uint32, sorte
 	counted := func(visit func(*vector.Batch) error) error {
 		n = 0 // the sorter's last pass reads all rows
 		return read(func(batch *vector.Batch) error {
-			if err := ctx.Err(); err != nil {
+			if err := admission.Pace(ctx); err != nil {
 				return err
 			}
 			n += uint32(batch.Len)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -346,3 +347,6 @@ func (db *DB) stampWithRev(ctx context.Context, n int) (schema.Timestamp, int64,
 	v, err := db.awaitViews(ctx, rev)
 	return ts, rev, v, err
 }
+
+// Admission returns the controller of the node's long work, which may be nil.
+func (db *DB) Admission() *admission.Controller { return db.opts.Host.Admission() }

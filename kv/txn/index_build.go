@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -207,8 +208,8 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
 	for done := 0; own || done < most && w.t.bytes < min(fillBytes, w.t.db.opts.MaxTxnBytes/8); {
-		if ctx.Err() != nil {
-			return false, context.Cause(ctx)
+		if err := admission.Pace(ctx); err != nil {
+			return false, err
 		}
 		m, err := r.Next()
 		if m == nil || err != nil {

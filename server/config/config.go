@@ -69,6 +69,9 @@ type Config struct {
 	// changed since segments were written. Statements may use as much again. Default a quarter
 	// of the machine's memory, at most 4 GiB.
 	Cache int64
+	// MaxMemory is the memory in bytes that the cache, statements and ingest share; see MemoryBudget.
+	// Default, and for 0: the memory of the container or the machine.
+	MaxMemory int64
 	// Reserve is the disk space in bytes that the node sets aside to start on a full disk. By default,
 	// and for 0, it grows with the data from 64 MiB to at most 608 MiB.
 	Reserve int64
@@ -96,7 +99,7 @@ type Config struct {
 func Default() Config {
 	return Config{
 		Data: "fasti-data", SQL: "127.0.0.1:5433", HTTP: "127.0.0.1:8433", RPC: "127.0.0.1:7433",
-		Roles: []string{RoleData, RoleMeta}, Cache: defaultCache(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
+		Roles: []string{RoleData, RoleMeta}, Cache: CacheFor(AvailableMemory()), Groups: 8, MaxTxnBytes: 1 << 30,
 		RepairAfter: DefaultRepairAfter,
 	}
 }
@@ -154,6 +157,11 @@ func (c *Config) Validate() error {
 	}
 	if c.Cache < 8<<20 {
 		complain("--cache=%d: must be at least 8MiB", c.Cache)
+	}
+	if c.MaxMemory != 0 && c.MaxMemory < minMemoryLimit {
+		complain("--memory=%d: must be at least 256MiB", c.MaxMemory)
+	} else if c.MaxMemory != 0 && c.Cache > c.MaxMemory/2 {
+		complain("--cache=%d: must be at most half of --memory", c.Cache)
 	}
 	if c.Reserve < 0 {
 		complain("--reserve=%d: must not be negative", c.Reserve)

@@ -91,7 +91,7 @@ func TestDefaultCache(t *testing.T) {
 		{memlimit.Limit(64 << 30), memlimit.Limit(1 << 30), 256 << 20},
 		{memlimit.Limit(1 << 30), memlimit.Limit(1 << 62), 256 << 20},
 	} {
-		require.Equal(t, c.want, defaultCache(lowestLimit(c.machine, c.cgroup)), "case %d", i)
+		require.Equal(t, c.want, CacheFor(lowestLimit(c.machine, c.cgroup)), "case %d", i)
 	}
 }
 

@@ -181,8 +181,8 @@ func scalarText(node *yaml.Node) (string, error) {
 // trySet sets a flag. It replaces the "parse error" of package flag with what the flag expects.
 func trySet(option *flag.Flag, value string) error {
 	err := option.Value.Set(value)
-	if err == nil {
-		return nil
+	if _, explainsItself := option.Value.(memoryFlag); err == nil || explainsItself {
+		return err
 	}
 	switch currentValue(option).(type) {
 	case bool:

@@ -28,7 +28,7 @@ func StartFlags() *Flags {
 	set, c := f.Set, &f.config
 	set.StringVar(&f.file, "config", "", "YAML `file` whose keys are these flags; flags and variables override it")
 	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
-	set.BoolVar(&c.Memory, "memory", false, "keep all data in memory; it is lost when the process ends")
+	set.Var(memoryFlag{c}, "memory", "with a size, as in --memory=2GiB: limit the node's memory; without one: keep all data in memory and lose it when the process ends")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
 	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
 	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
@@ -88,7 +88,7 @@ func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (C
 
 func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
 	f.Set.SetOutput(tokenHider{out})
-	if err := f.Set.Parse(args); err != nil {
+	if err := f.Set.Parse(JoinMemorySize(args)); err != nil {
 		return f.config, WithoutTokens(err)
 	}
 	if f.Set.NArg() > 0 {
@@ -118,6 +118,9 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 		if lines, err = f.applyFile(given); err != nil {
 			return f.config, WithoutTokens(errors.Join(append(errs, err)...))
 		}
+	}
+	if c := &f.config; c.MaxMemory > 0 && !given["cache"] && lines["cache"] == 0 {
+		c.Cache = min(c.Cache, CacheFor(c.MaxMemory))
 	}
 	if f.tokenFile != "" {
 		errs = append(errs, f.locate(f.config.readToken(f.tokenFile), lines))

@@ -22,8 +22,8 @@ func lowestLimit(providers ...memlimit.Provider) int64 {
 	return int64(min(lowest, math.MaxInt64))
 }
 
-// defaultCache returns a quarter of the available memory, within [64 MiB, 4 GiB].
-func defaultCache(memory int64) int64 {
+// CacheFor returns the default cache size: a quarter of the available memory, within [64 MiB, 4 GiB].
+func CacheFor(memory int64) int64 {
 	if memory == 0 {
 		return 256 << 20
 	}

@@ -16,8 +16,12 @@ const defaultCache = 128 << 20
 // Options says how a database runs. The zero value is a single node that listens on no port and
 // logs nothing.
 type Options struct {
-	// Cache is the size of the data cache in bytes, at least 8 MiB. Statements may use as much
-	// memory again. Default 128 MiB.
+	// Memory is the memory in bytes that the cache and the statements share, at least 256 MiB. The
+	// program decides how much garbage may add to it, with debug.SetMemoryLimit. Default: the memory
+	// of the container or the machine.
+	Memory int64
+	// Cache is the size of the data cache in bytes, at least 8 MiB. Default: a quarter of Memory if
+	// that is set, and otherwise 128 MiB.
 	Cache int64
 	// Logger receives the messages that an operator should see.
 	Logger *slog.Logger
@@ -46,6 +50,9 @@ func (o *Options) nodeConfig(dir string) (config.Config, error) {
 	c.Data, c.Memory = dir, dir == ""
 	c.SQL, c.HTTP, c.RPC = "", "", o.RPC
 	c.Cache = cmp.Or(o.Cache, defaultCache)
+	if c.MaxMemory = o.Memory; o.Memory > 0 && o.Cache == 0 {
+		c.Cache = config.CacheFor(o.Memory)
+	}
 	c.Join, c.Token = o.Join, o.Token
 	if o.Gateway {
 		c.Roles = []string{config.RoleGateway}

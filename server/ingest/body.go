@@ -16,10 +16,6 @@ import (
 const (
 	// maxBody bounds the body of a request, both before and after decompression.
 	maxBody = 32 << 20
-	// maxRequestMemory bounds the body and the decoded points of a request, and maxMemory those of
-	// all requests together.
-	maxRequestMemory = 384 << 20
-	maxMemory        = 512 << 20
 	// maxPooledBytes is the size of the largest request whose buffers are reused.
 	maxPooledBytes = 32 << 20
 )
@@ -30,20 +26,21 @@ type buffers struct {
 	batch point.Batch
 }
 
-// reservation is one request's share of maxMemory.
+// reservation is one request's share of Options.MaxMemory.
 type reservation struct {
-	total *atomic.Int64
-	bytes int64
+	total        *atomic.Int64
+	bytes, limit int64
 }
 
 // grow reserves more memory. It refuses instead of waiting, because requests that each hold a part
 // of the memory would wait for each other forever.
 func (r *reservation) grow(bytes int) error {
 	r.bytes += int64(bytes)
+	maxRequestMemory := r.limit / 4 * 3 // leaves room for small requests
 	switch total := r.total.Add(int64(bytes)); {
 	case r.bytes > maxRequestMemory:
 		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; send smaller batches", maxRequestMemory>>20)
-	case total > maxMemory:
+	case total > r.limit:
 		return refuse(http.StatusServiceUnavailable, "too many large requests are in progress")
 	}
 	return nil

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const maxMemory = 512 << 20
+
 func gzipped(t *testing.T, data []byte) []byte {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
@@ -46,7 +48,7 @@ func TestBodyRefusals(t *testing.T) {
 	} {
 		var total atomic.Int64
 		total.Store(c.inUse)
-		memory := reservation{total: &total}
+		memory := reservation{total: &total, limit: maxMemory}
 		_, err := readBody(httptest.NewRequest(http.MethodPost, "/write", c.body), c.encoding, nil, &memory)
 		require.Error(t, err, name)
 		require.Equal(t, c.status, asRefusal(err).status, name)

@@ -41,6 +41,8 @@ type Options struct {
 	IsReady func() bool
 	// Strict refuses the requests that name an unknown database or retention policy.
 	Strict bool
+	// MaxMemory bounds the bodies and the decoded points of all requests together.
+	MaxMemory int64
 	// IsEncrypted reports whether a request came over TLS.
 	IsEncrypted func(*http.Request) bool
 	Metrics     prometheus.Registerer
@@ -126,7 +128,7 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 		return err
 	}
 
-	memory := reservation{total: &h.memory}
+	memory := reservation{total: &h.memory, limit: h.opts.MaxMemory}
 	defer memory.release()
 	buf, ok := h.buffers.Get().(*buffers)
 	if !ok {

@@ -63,6 +63,7 @@ func New(o Options) *Collector {
 	c := newCollector()
 	c.addStatements(o.Statements)
 	c.addClients(o.Clients)
+	c.addAdmission(o.Host.Admission())
 	c.addLocks(o.Host, &o.Counters.TableWaits)
 	c.addQueues(o.Queues, o.Counters.dueDelay)
 	c.addJobs(&o.Counters.Jobs)

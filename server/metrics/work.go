@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/due"
@@ -84,5 +85,15 @@ func (c *Collector) addJobs(counters *jobs.Counters) {
 			s.add(running, float64(k.Running.Load()), name)
 			s.add(failing, float64(k.Failing.Load()), name)
 		}
+	})
+}
+
+func (c *Collector) addAdmission(controller *admission.Controller) {
+	waiting := c.gauge("fasti_admission_waiting", "Long statements and background jobs that wait for their turn.")
+	waited := c.counter("fasti_admission_wait_seconds_total", "Time that long work has waited for its turns.")
+	c.addReader(func(s *samples) {
+		tasks, total := controller.Stats()
+		s.add(waiting, float64(tasks))
+		s.add(waited, total.Seconds())
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -37,6 +38,8 @@ type Backend struct {
 	// Interrupt cancels the running statement, or ends the session. Any goroutine may call it.
 	Interrupt func(end bool)
 	Advisory  *txn.Advisory // nil for a job
+	// Task admits the long work of the session's statements. It may be nil.
+	Task *admission.Task
 
 	mu          sync.Mutex // guards the fields below
 	application string
@@ -66,6 +69,8 @@ type Session struct {
 	// Executing means that a statement is being executed. The memory figures are that statement's.
 	Executing              bool
 	MemoryUsed, MemoryPeak int64
+	// AwaitsAdmission means that the statement is long and waits for its turn.
+	AwaitsAdmission bool
 }
 
 // Add registers a session.
@@ -107,7 +112,7 @@ func (b *Backend) State() BackendState {
 func (b *Backend) session() Session {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s := Session{Identity: b.Identity, BackendState: b.state, Application: b.application}
+	s := Session{Identity: b.Identity, BackendState: b.state, Application: b.application, AwaitsAdmission: b.Task.IsWaiting()}
 	if m := b.state.Memory; m != nil {
 		s.Executing, s.MemoryUsed, s.MemoryPeak = true, m.Used(), m.Peak()
 	}

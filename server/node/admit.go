@@ -57,7 +57,7 @@ func hostOf(address string) string {
 
 // admit registers a node. Repeating the application has the same result. The new node starts as a
 // client of the metadata store; the manager decides later whether it becomes a member.
-func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
+func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	switch _, _, err := net.SplitHostPort(a.Address); {
 	case n.opts.Config.Memory:
 		return nil, refuse("this one is in memory, and stays alone")
@@ -86,7 +86,7 @@ func (n *Node) admit(ctx context.Context, a application) (*admission, error) {
 	}
 	members, err := n.meta.Members(ctx)
 	secrets := n.self.Secrets()
-	admitted := &admission{Node: id, Members: members, Retired: secrets.Retired}
+	admitted := &joinGrant{Node: id, Members: members, Retired: secrets.Retired}
 	if key := n.self.DecoyKey(); !secrets.Current.Equal(key) {
 		admitted.DecoyKey = key
 	}

@@ -1,12 +1,10 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -232,9 +230,9 @@ func (n *Node) openEngine(c *coordinator) {
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
 		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
-		Memory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), Spool: n.spool,
-		StateMemory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)), PlanMemory: op.NewAccount(nil, queryMemory(n.opts.Config.Cache)/2),
-		Workers: cmp.Or(n.opts.Workers, runtime.GOMAXPROCS(0)), Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
+		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
+		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
+		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")),
 	}
 	if d := n.opts.Config.LogMinDuration; d != nil {
@@ -314,7 +312,3 @@ const indexesEvery = 2 * time.Second
 
 // skeletonBytes bounds the cache of parsed statement shapes.
 const skeletonBytes = 16 << 20
-
-// queryMemory is the budget of all running statements in bytes: as much as the
-// cache has, and at least 256 MiB.
-func queryMemory(cache int64) int64 { return max(cache, 256<<20) }

@@ -16,7 +16,7 @@ import (
 // its own statements. The returned function ends the running ones and takes no more.
 func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 	site := &fragment.Site{
-		Build: executor.VisitsOf(e.DB).Build, Memory: e.Memory, Spool: e.Spool, Workers: e.Workers,
+		Build: executor.VisitsOf(e.DB).Build, Memory: e.Memory, Spool: e.Spool, Workers: e.Workers, Admission: e.DB.Admission(),
 		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments, Rows: &n.stats.Fragments,
 		Logger: n.log.With(slog.String("component", "fragment")),
 	}

@@ -22,7 +22,7 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 			}
 			return nil
 		},
-		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict,
+		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict, MaxMemory: n.memory.Ingest,
 		IsEncrypted: admin.IsEncrypted, Metrics: metrics, Logger: n.log.With(slog.String("component", "ingest")),
 	})
 }

@@ -105,5 +105,5 @@ func (n *Node) found(ctx context.Context) (err error) {
 		return errors.New("it is not in its own --join list, so the other nodes would not find it")
 	}
 	n.log.Info("this node founds a new cluster")
-	return n.becomeNode(admission{Node: founder})
+	return n.becomeNode(joinGrant{Node: founder})
 }

@@ -118,7 +118,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 		case err == nil && other.Node == 0:
 			err = errors.New("it waits for a cluster too")
 		case err == nil:
-			var a admission
+			var a joinGrant
 			if err = ask(ctx, n.port.ClientTLS(), http.MethodPost, other.address, joinPath, request, &a); err == nil {
 				return n.becomeNode(a)
 			} else if isRefusal(err) {
@@ -135,7 +135,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 }
 
 // becomeNode stores the identity that the node keeps from now on.
-func (n *Node) becomeNode(a admission) error {
+func (n *Node) becomeNode(a joinGrant) error {
 	err := n.self.Update(n.dir, func() {
 		n.self.Node, n.self.Members, n.self.Retired, n.self.FirstSecret = a.Node, a.Members, a.Retired, a.DecoyKey
 	})

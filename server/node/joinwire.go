@@ -21,7 +21,7 @@ import (
 // A refusal has the status 409 and is final; any other failure may be retried.
 const (
 	statusPath = "/fasti/status" // returns a nodeStatus
-	joinPath   = "/fasti/join"   // takes an application and returns an admission
+	joinPath   = "/fasti/join"   // takes an application and returns a joinGrant
 	initPath   = "/fasti/init"   // returns an initResult
 
 	// levelHeader is in every answer, except those of the releases that have no levels.
@@ -51,8 +51,8 @@ type application struct {
 	Replace schema.NodeID  `json:"replace,omitempty"` // the lost node whose place it takes
 }
 
-// admission is the answer to an application.
-type admission struct {
+// joinGrant is the answer to an application.
+type joinGrant struct {
 	Node    schema.NodeID `json:"node"`
 	Members []etcd.Member `json:"members"`
 	// Retired lets the new node vouch for the secret to a node that has missed a rotation.

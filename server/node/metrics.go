@@ -91,7 +91,7 @@ func (n *Node) registerMetrics(reg *prometheus.Registry, raft *store.Store) {
 }
 
 func (n *Node) clients() metrics.Clients {
-	clients := metrics.Clients{MaxSessions: n.files.Sessions, MaxMemory: queryMemory(n.opts.Config.Cache)}
+	clients := metrics.Clients{MaxSessions: n.files.Sessions, MaxMemory: n.memory.Statements}
 	if c := n.coordinator.Load(); c != nil {
 		clients.Sessions, clients.Memory = c.wire.Sessions(), c.engine.Memory.Used()
 	}

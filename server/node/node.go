@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/balancer"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
@@ -46,7 +49,7 @@ const Version = "0.1.0"
 type Options struct {
 	// Config says how the node runs. Its addresses may have port 0.
 	Config config.Config
-	// Workers is the most goroutines that share a scan. Default GOMAXPROCS.
+	// Workers is the most goroutines that share a scan, and that run long work at once. Default GOMAXPROCS.
 	Workers int
 	// Logger gets what an operator should know. Default: nothing is logged.
 	Logger *slog.Logger
@@ -101,6 +104,7 @@ type Node struct {
 	dueTimers      *due.Service
 	counters       *metrics.Counters
 	spool          *spool.Dir
+	memory         config.MemoryBudget
 	stats          *stats.Node
 
 	coordinator atomic.Pointer[coordinator] // nil while none runs
@@ -150,7 +154,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if o.OnStop == nil {
 		o.OnStop = o.OnFatal
 	}
-	n := &Node{opts: o, log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	o.Workers = cmp.Or(o.Workers, runtime.GOMAXPROCS(0))
+	n := &Node{opts: o, memory: o.Config.MemoryBudget(), log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
 	n.stats = stats.New(func(id schema.TableID) bool { return n.catalog.View().TableByID(id) != nil })
 	n.closing, n.close = context.WithCancel(context.Background())
 	if err := n.start(ctx); err != nil {
@@ -262,7 +267,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(),
-		Room:   n.health.disk.Load().Reserve,
+		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers),
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
 	n.routing.setHooks(&host)

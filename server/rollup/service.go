@@ -252,7 +252,7 @@ func (c *change) query(ctx context.Context, plan physical.Node, emit func(*vecto
 	if err != nil {
 		return err
 	}
-	q := op.NewContext(ctx, op.Options{
+	q := op.NewContext(s.DB.Admission().Ensure(ctx), op.Options{
 		Memory: s.Memory, WorkMem: workMem, Spool: s.Spool.Space(-1), Workers: c.workers, Values: s.Values, Params: params,
 		System: Functions{Txn: c.tx, Catalog: c.catalog, Service: s}, Expiry: s.Clock(),
 	})

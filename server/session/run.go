@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -122,8 +123,9 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.tx.taken, s.tx.shown = false, nil
 	began := s.active(p.statement.text)
 	measured := s.beginExecution(p)
-	ctx, done := s.withStatementTimeout(ctx)
+	ctx, done := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
 	defer done()
+	defer s.backend.Task.Finish()
 	defer s.sendNotices(w)
 	s.nest.portal, s.nest.writer, s.nest.statement = p, w, statementState{}
 	defer func() { s.nest.portal, s.nest.writer, s.nest.statement = nil, nil, statementState{} }()

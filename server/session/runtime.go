@@ -583,6 +583,7 @@ func (f *frame) Setting(name string) (string, bool) { return f.s.setting(name) }
 
 // Check implements routine.Runtime.
 func (f *frame) Check() error {
+	f.s.backend.Task.Pace(f.ctx)
 	if f.ctx.Err() == nil {
 		return nil
 	}

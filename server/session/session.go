@@ -196,7 +196,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	}
 	s.backend = &monitor.Backend{
 		Identity:  monitor.Identity{PID: s.pid, User: s.user, Database: s.database, DatabaseID: s.databaseID, Client: st.Client, Start: e.Clock()},
-		Interrupt: st.Interrupt, Advisory: s.advisory,
+		Interrupt: st.Interrupt, Advisory: s.advisory, Task: e.DB.Admission().NewTask(),
 	}
 	s.server = st.Server
 	s.vars.Watch(func(v *settings.Values) {
@@ -312,6 +312,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		System: functions{s.system(), s},
 	})
 	q.Rows = &s.recorder.Rows
+	q.Task = s.backend.Task // the context of a cursor does not descend from a statement's
 	s.nest.batchRows = 0
 	if s.nest.frame == nil {
 		s.holds(q.Memory)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -92,8 +93,8 @@ func visit(ctx context.Context, x *txn.Txn, s *sample, w window, budget int) (us
 	}
 	defer func() { err = errors.Join(err, reader.Close()) }()
 	for used < budget {
-		if ctx.Err() != nil {
-			return used, false, context.Cause(ctx)
+		if err := admission.Pace(ctx); err != nil {
+			return used, false, err
 		}
 		m, err := reader.Next()
 		if m == nil || err != nil {

@@ -41,8 +41,12 @@ func (r *Reader) activityRows(e *emitter) error {
 			user = w.oid("oid")
 		}
 		if !r.watches(s.User) {
-			e.add(r.databaseOID(s.Database), s.Database, s.PID, user, s.User, s.Application, nil, nil, nil, nil, nil, nil, nil, hiddenQuery, nil)
+			e.add(r.databaseOID(s.Database), s.Database, s.PID, user, s.User, s.Application, nil, nil, nil, nil, nil, nil, nil, nil, nil, hiddenQuery, nil)
 			continue
+		}
+		var waitType, waitEvent any
+		if s.AwaitsAdmission {
+			waitType, waitEvent = "IPC", "Admission"
 		}
 		var from, port any = nil, int32(-1)
 		kind := "client backend"
@@ -52,7 +56,7 @@ func (r *Reader) activityRows(e *emitter) error {
 			from, port = value.InetOf(s.Client.Addr()).Datum(), int32(s.Client.Port())
 		}
 		e.add(r.databaseOID(s.Database), s.Database, s.PID, user, s.User, s.Application, from, port, timestamp(s.Start),
-			timestamp(s.Transaction), timestamp(s.Begin), timestamp(s.Changed), s.State, s.Query, kind)
+			timestamp(s.Transaction), timestamp(s.Begin), timestamp(s.Changed), waitType, waitEvent, s.State, s.Query, kind)
 	}
 	return nil
 }

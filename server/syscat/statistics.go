@@ -14,7 +14,7 @@ import (
 func statisticSources() map[string]source {
 	sources := map[string]source{
 		"pg_stat_activity": {
-			columns: "datid datname pid usesysid usename application_name client_addr client_port backend_start xact_start query_start state_change state query backend_type",
+			columns: "datid datname pid usesysid usename application_name client_addr client_port backend_start xact_start query_start state_change wait_event_type wait_event state query backend_type",
 			rows:    (*Reader).activityRows, live: true,
 		},
 		"pg_stat_progress_create_index": {

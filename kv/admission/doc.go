@@ -1,0 +1,20 @@
+// Package admission makes long work give way to short statements.
+//
+// Go's scheduler has no priorities. If long work keeps all its processors busy, a small commit waits
+// up to 10 ms at each of its hand-overs between goroutines. A Controller therefore bounds the long
+// work that runs at once to the number of cores, and to fewer while small commits are arriving.
+//
+// Each statement and each background job is a Task, and calls Pace wherever it checks for
+// cancellation. A task runs freely for its first 10 ms of work. After that it is long, and runs in turns
+// of 20 ms. Between two turns it waits behind the other long tasks.
+//
+// # Invariants
+//
+//   - A1: a turn ends by the clock, whatever its task does. A task that waits for a lock, a client
+//     or the disk therefore never blocks the queue, and admission cannot cause a deadlock.
+//   - A2: no task starves. Tasks that have had few turns go first, but only tasks that arrive within
+//     maxHandicap can overtake a waiting one.
+//   - A3: cores do not stay idle. If the tasks that have turns are blocked, more tasks are admitted.
+//
+// The package changes no setting of the Go runtime, so it also works in an embedded node.
+package admission

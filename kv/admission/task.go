@@ -1,0 +1,128 @@
+package admission
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// Go has no clock for the CPU time of a goroutine. A task's work is therefore estimated by counting the
+// intervals of stepLength in which it calls Pace. A wait for a lock counts as one step, however long it is.
+const (
+	stepLength = 500 * time.Microsecond
+	freeSteps  = 20
+)
+
+// Task is a statement or a background job. All its goroutines may use it at once. A nil Task never waits.
+type Task struct {
+	controller *Controller
+	// runUntil is the end of the current step or turn.
+	runUntil atomic.Int64
+	steps    atomic.Int64
+	// extraWorkers counts the task's parallel goroutines beyond the first.
+	extraWorkers atomic.Int64
+
+	// The Controller's mutex guards these fields.
+	admitted       chan struct{} // nil unless the task is in the queue
+	queuedAt, rank time.Duration
+	served         time.Duration // the length of its turns so far
+}
+
+// NewTask returns a task that has done no work yet.
+func (c *Controller) NewTask() *Task {
+	if c == nil {
+		return nil
+	}
+	return &Task{controller: c}
+}
+
+// Pace returns when the task may go on, or when ctx ends. It usually costs one reading of the clock.
+// The caller must not hold a mutex that short statements need.
+func (t *Task) Pace(ctx context.Context) {
+	if t == nil {
+		return
+	}
+	now := t.controller.now()
+	if int64(now) < t.runUntil.Load() {
+		return
+	}
+	if t.steps.Add(1) <= freeSteps {
+		t.runUntil.Store(int64(now + stepLength))
+		return
+	}
+	if admitted := t.controller.request(t); admitted != nil {
+		select {
+		case <-admitted:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Finish passes the rest of the task's turn on, and resets the task for its next use.
+func (t *Task) Finish() {
+	if t != nil && t.steps.Swap(0) > freeSteps {
+		t.controller.remove(t)
+	}
+}
+
+// IsWaiting reports whether the task is waiting for a turn.
+func (t *Task) IsWaiting() bool {
+	if t == nil {
+		return false
+	}
+	t.controller.mu.Lock()
+	defer t.controller.mu.Unlock()
+	return t.admitted != nil
+}
+
+// RunWorker calls work as the task's parallel worker with a number, which counts from 0. A worker for
+// which there is no core starts only when there is one, or when finishing is closed.
+func (t *Task) RunWorker(number int, finishing <-chan struct{}, work func()) {
+	if t == nil || number == 0 {
+		work()
+		return
+	}
+	for waiting := true; waiting && number >= t.controller.capacity(); {
+		select {
+		case <-time.After(commitCredit):
+		case <-finishing:
+			waiting = false
+		}
+	}
+	t.extraWorkers.Add(1)
+	defer t.extraWorkers.Add(-1)
+	work()
+}
+
+func (t *Task) width() int { return 1 + int(t.extraWorkers.Load()) }
+
+type taskKey struct{}
+
+// WithTask returns a context that carries a task to the code that does its work.
+func WithTask(ctx context.Context, t *Task) context.Context {
+	return context.WithValue(ctx, taskKey{}, t)
+}
+
+// TaskOf returns the task of a context, or nil.
+func TaskOf(ctx context.Context) *Task {
+	if t, ok := ctx.Value(taskKey{}).(*Task); ok {
+		return t
+	}
+	return nil
+}
+
+// Pace is Task.Pace for the task of a context. It returns the cause if the context has ended.
+func Pace(ctx context.Context) error {
+	if TaskOf(ctx).Pace(ctx); ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}
+
+// Ensure returns ctx with a new task, unless it has one. The task needs no Finish, because turns expire.
+func (c *Controller) Ensure(ctx context.Context) context.Context {
+	if c == nil || TaskOf(ctx) != nil {
+		return ctx
+	}
+	return WithTask(ctx, c.NewTask())
+}
