@@ -21,7 +21,7 @@ const (
 	groupShare    = 0.1   // groups per row
 	minRangeShare = 0.001 // rows may have arrived beyond the sampled range
 	cteRows       = 1000  // of a WITH query that is computed once
-	setRows       = 1000  // of one call of a set-returning function, as in PostgreSQL
+	SetRows       = 1000  // of one call of a set-returning function, as in PostgreSQL
 	recursions    = 10    // as in PostgreSQL
 	maxRows       = 1e100 // keeps the product of many tables finite
 )
@@ -273,14 +273,14 @@ func callRows(f function.ID, args []expr.Expr) float64 {
 		return 1
 	}
 	if sig.Name != "generate_series" {
-		return setRows
+		return SetRows
 	}
 	series := [3]float64{2: 1} // start, stop and step
 	for i, arg := range args {
 		c, _ := arg.(expr.Const)
 		at, ok := Position(c.T.ID, c.Value)
 		if !ok || i >= len(series) || i == 2 && at == 0 {
-			return setRows
+			return SetRows
 		}
 		series[i] = at
 	}

@@ -133,7 +133,7 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 // read all rows that the transaction has loaded.
 func (o *joinOrder) isListLookup(table, list joinInput, conds []expr.Expr) bool {
 	scan, ok := table.node.(*logical.Scan)
-	return ok && !scan.Virtual && !readsTable(list.node) && o.est.of(list.node) == unknownRows &&
+	return ok && !scan.Virtual && !readsTable(list.node) && o.est.of(list.node) == estimate.SetRows &&
 		slices.ContainsFunc(conds, func(c expr.Expr) bool {
 			return looksUp(scan, c) && slices.ContainsFunc(expr.Columns(c), list.columns.Has)
 		})
