@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,13 +17,12 @@ import (
 func simulate(t *testing.T, blocked bool, other func(*Controller)) (total, least float64) {
 	synctest.Test(t, func(t *testing.T) {
 		const length = 10 * time.Second
-		var computing atomic.Int64
 		c := New(4)
 		c.busy = func() int {
 			if blocked {
 				return 0
 			}
-			return int(computing.Load())
+			return 8 - len(c.queue)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), length)
 		defer cancel()
@@ -32,12 +30,9 @@ func simulate(t *testing.T, blocked bool, other func(*Controller)) (total, least
 		var wg sync.WaitGroup
 		for i := range shares {
 			wg.Go(func() {
-				// The odd duration keeps the steps from coinciding with the Controller's polls.
-				const step = time.Millisecond + 7
+				const step = time.Millisecond
 				for ctx := c.Ensure(ctx); Pace(ctx) == nil; {
-					computing.Add(1)
 					time.Sleep(step)
-					computing.Add(-1)
 					shares[i] += step.Seconds() / length.Seconds()
 				}
 			})
