@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -32,6 +34,8 @@ const (
 	// claimSilence is how long a living coordinator may fail to answer before the lock fails. It is
 	// longer than a lease, so a node that has died is waited out.
 	claimSilence = live.LeaseTTL + 5*time.Second
+	// claimDeletions bounds the claims that a transaction deletes concurrently.
+	claimDeletions = 16
 	// claimYield is how long a claim is withdrawn to let a transaction pass that it would deadlock with.
 	claimYield = 100 * time.Millisecond
 )
@@ -158,11 +162,18 @@ func (db *DB) unlockTables(o *tablelock.Holder, wanted func(tablelock.Held) bool
 		}
 		return is
 	})
-	var all sync.WaitGroup
+	// Hundreds of deletions at once would time out together, and make etcd seem unreachable.
+	var all errgroup.Group
+	all.SetLimit(claimDeletions)
+	began := time.Now()
 	for _, number := range claims {
-		all.Go(func() { db.endClaim(number) })
+		if time.Since(began) > claimSilence {
+			db.claims.end(number) // tendClaims deletes it later
+			continue
+		}
+		all.Go(func() error { db.endClaim(number); return nil })
 	}
-	all.Wait()
+	_ = all.Wait()
 }
 
 // endClaim deletes a claim. If that fails, tendClaims tries again.
