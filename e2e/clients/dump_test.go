@@ -173,3 +173,18 @@ func TestDumpRollupWithoutHistory(t *testing.T) {
 	restore(t, second, dump(t, first))
 	require.Equal(t, lines(dump(t, first)), lines(dump(t, second)))
 }
+
+// TestDumpRollupOfAnotherOwner: a dump restores a continuous aggregate over one whose owner reads the
+// source by a privilege, although the dump grants that privilege later.
+func TestDumpRollupOfAnotherOwner(t *testing.T) {
+	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	restore(t, first, `
+		CREATE ROLE analyst;
+		CREATE TABLE ticks (ts timestamptz);
+		GRANT SELECT ON ticks TO analyst;
+		CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', ts) AS ts, count(*) FROM ticks GROUP BY 1;
+		CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), sum(count) FROM hourly GROUP BY 1;
+		ALTER MATERIALIZED VIEW hourly OWNER TO analyst;`)
+	restore(t, second, "CREATE ROLE analyst;"+dump(t, first))
+	require.Equal(t, lines(dump(t, first)), lines(dump(t, second)))
+}

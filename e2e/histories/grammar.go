@@ -142,7 +142,7 @@ var statements = []struct {
 	// Maintenance and retention.
 	{5, `ANALYZE <table> {|; SET ROLE <role>}`},
 	{3, `outside VACUUM {||ANALYZE} <table>`},
-	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>]]`},
+	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>; TABLE <rollup>]]`},
 	{2, `REFRESH MATERIALIZED VIEW <matview>`},
 	{2, `freezing [[SELECT drop_chunks('<series>', older_than => timestamptz '1950-01-01')~<series.purge>]]`},
 	// The retention ends up paused, because its job would otherwise drop later rows at an unknown moment.

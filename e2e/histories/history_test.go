@@ -229,7 +229,8 @@ func (h *history) compare(s session, sql, line string) bool {
 		line += " -- " + got.code + " " + got.message
 	}
 	h.script = append(h.script, line)
-	if got.documented() {
+	// 54001 is the documented refusal of a definition over a view that reads itself.
+	if got.documented() || got.code == "54001" && strings.HasPrefix(sql, "CREATE") && strings.Contains(sql, "view") {
 		return false
 	}
 	want := ask(h.ctx, s.postgres, forPostgres)
@@ -253,7 +254,9 @@ func (h *history) freeze(statements string) {
 	for _, r := range rollups {
 		before = append(before, ask(h.ctx, superuser, "TABLE "+r.qualified()))
 	}
-	if !h.exec(statements) {
+	// The manual says that slices stay while a rollup cannot be computed, which PostgreSQL cannot mirror.
+	isDenied := func(o outcome) bool { return o.code == "42501" }
+	if slices.ContainsFunc(before, isDenied) || !h.exec(statements) {
 		return
 	}
 	h.frozen, h.earlier = true, nil

@@ -62,8 +62,9 @@ func (o outcome) beyond(other outcome) string {
 // documented matches the refusals that the manual lists as differences from PostgreSQL. PostgreSQL
 // skips such a statement, so that both servers keep the same state.
 var documented = regexp.MustCompile(strings.Join([]string{
-	`^0A000 .* CASCADE`,
-	`^0A000 renaming a value`,
+	// From docs/stored-sql.md.
+	`^0A000 .* CASCADE to column`,
+	`^0A000 a policy of a permanent table that reads a temporary one`,
 	// From docs/compatibility.md.
 	`^0A000 writing through view .* which has a subquery`,
 	// From docs/rollups.md and docs/security.md.

@@ -36,7 +36,9 @@ func (c *Catalog) DropTemporary(ctx context.Context, database schema.ObjectID, n
 		if len(drop) == 0 {
 			return nil, nil
 		}
-		return &schema.Change{Drop: drop}, nil
+		change, more := v.withPermanentReaders(drop)
+		storages = append(storages, more...)
+		return change, nil
 	})
 	return storages, err
 }
@@ -73,6 +75,51 @@ func (v *View) temporaries(namespace string, which func(schema.ObjectID) bool) (
 	return drop, storages
 }
 
+// withPermanentReaders returns the change that drops temporary objects together with the functions,
+// views and policies that depend on them, as PostgreSQL does. Those could never run again, and no
+// dump of them would restore. It also returns the storages of the materialized views among them.
+func (v *View) withPermanentReaders(drop []schema.ObjectID) (change *schema.Change, storages []schema.TableID) {
+	gone := map[schema.ObjectID]bool{}
+	for _, id := range drop {
+		gone[id] = true
+	}
+	isGone := func(d schema.Dependency) bool { return gone[d.ID] }
+	objects := slices.Concat(v.Objects(schema.FunctionObject), v.Objects(schema.ViewObject))
+	for known := 0; known < len(drop); {
+		known = len(drop)
+		for _, o := range objects {
+			if !gone[o.ID] && o.Rollup() == nil && slices.ContainsFunc(o.Depends, isGone) {
+				drop, gone[o.ID] = append(drop, o.ID), true
+			}
+		}
+		for _, t := range v.Tables() {
+			id := schema.ObjectID(t.ID)
+			if t.Materialized == nil || gone[id] || !slices.ContainsFunc(t.Depends, isGone) {
+				continue
+			}
+			// A continuous aggregate may hold the only copy of its rows, so it stays, with what it joins.
+			joins := func(o *schema.Object) bool {
+				return o.Rollup() != nil && slices.ContainsFunc(o.Depends, func(d schema.Dependency) bool { return d.ID == id })
+			}
+			if !slices.ContainsFunc(objects, joins) {
+				drop, storages, gone[id] = append(drop, id), append(storages, t.Storage()), true
+			}
+		}
+	}
+	change = &schema.Change{Drop: drop}
+	isBroken := func(p schema.RowPolicy) bool {
+		return slices.ContainsFunc(slices.Concat(p.Using.Depends, p.Check.Depends), isGone)
+	}
+	for _, t := range v.Tables() {
+		if !gone[schema.ObjectID(t.ID)] && slices.ContainsFunc(t.RowSecurity.Policies, isBroken) {
+			t = t.Clone()
+			t.RowSecurity.Policies = slices.DeleteFunc(t.RowSecurity.Policies, isBroken)
+			change.Tables = append(change.Tables, t)
+		}
+	}
+	return change, storages
+}
+
 // SweepTemporary removes the temporary objects of the sessions that have ended without doing so.
 // ended judges a session as of a revision or later. The rows of the tables are the caller's
 // business, afterwards.
@@ -91,7 +138,8 @@ func (c *Catalog) SweepTemporary(ctx context.Context, ended func(session uint64,
 				return nil, nil
 			}
 			drop, _ := v.temporaries(name, nil)
-			return &schema.Change{Drop: append(drop, o.ID)}, nil
+			change, _ := v.withPermanentReaders(append(drop, o.ID))
+			return change, nil
 		})
 		if err != nil {
 			return err

@@ -59,6 +59,8 @@ type Analyzer struct {
 	Options resolve.Options
 	// IsNew says that the texts are being defined, so that the search path of Options counts.
 	IsNew bool
+	// IsRetyped says that a column has a new type, so the text may imply casts that it does not show.
+	IsRetyped bool
 }
 
 // Store writes the stored form of a new expression into text, and adds its dependencies.
@@ -95,7 +97,7 @@ func WithFixedBody(options resolve.Options, o *schema.Object) *schema.Function {
 func (a Analyzer) Analyze(text stored.Text) (*stored.Uses, error) {
 	// Earlier releases spelled out everything but bodies. Some constructs have no spelled-out text, such
 	// as a * over columns of one name, so each attempt spells out less than the one before.
-	if a.IsNew || text.Kind == stored.Body {
+	if a.IsNew || a.IsRetyped || text.Kind == stored.Body {
 		for _, detail := range []spelling{spellCasts, spellColumns, spellLiterals} {
 			uses, err := a.bindText(text, detail)
 			if err != nil {

@@ -68,6 +68,10 @@ func freeName(name string, taken func(string) bool) string {
 
 // setGenerated makes column i of t GENERATED ALWAYS AS (tree) STORED.
 func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
+	if t.ID == 0 { // A new table has no rows, so the expression needs no privileges yet.
+		needed := b.Access
+		defer func() { b.Access = needed }()
+	}
 	mutable := sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
 	e, err := b.bindDerived(&t.Columns[i].Depends, mutable, func() (expr.Expr, error) { return b.NewGeneratedColumn(tree, t, i) })
 	if err != nil {

@@ -221,6 +221,12 @@ func (b *binder) chooseOverloadsAgain(t *schema.Table) error {
 	isBroken := func(text stored.Text) bool { _, err := b.analyze(text); return err != nil }
 	for _, texts := range definitions {
 		if !slices.ContainsFunc(texts, isBroken) {
+			// The text spells out its implicit casts, which depend on the column's type.
+			for _, text := range texts {
+				if _, err := (bind.Analyzer{Options: b.Options, IsRetyped: true}).Fix(text); err != nil {
+					return err
+				}
+			}
 			continue
 		}
 		*texts[0].Depends = nil

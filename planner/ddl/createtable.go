@@ -213,7 +213,9 @@ func (b *binder) columnValue(c *bound.Change, t *schema.Table, i int, d ast.Colu
 // setDefault sets the default of column i, which it binds for its errors and for
 // what it names.
 func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
+	needed := b.Access
 	e, err := b.DefaultExpr(tree, t, i)
+	b.Access = needed // only the role that uses a default needs its privileges
 	if err != nil {
 		return bind.AsDefaultError(err)
 	}

@@ -65,6 +65,7 @@ func (b *binder) statement(stmt ast.Stmt) (st *bound.Statement, ok bool, err err
 		st, err = b.refresh(s)
 	case *ast.CreateType:
 		st, err = b.createType(s)
+		b.Access = nil // a domain's default and checks do not run now
 	case *ast.CreateFunction:
 		st, err = b.createFunction(s)
 	case *ast.AlterFunction:

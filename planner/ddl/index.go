@@ -488,8 +488,8 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 			continue
 		case t == nil:
 			return nil, noIndex(n)
-		case b.CheckOwner("index", n.Parts[len(n.Parts)-1], t.Owner) != nil:
-			return nil, b.CheckOwner("index", n.Parts[len(n.Parts)-1], t.Owner)
+		case b.CheckDrop("index", n.Parts[len(n.Parts)-1], t.Namespace, t.Owner) != nil:
+			return nil, b.CheckDrop("index", n.Parts[len(n.Parts)-1], t.Namespace, t.Owner)
 		case x == nil || x.Constraint:
 			name := format.Ident(n.Parts[len(n.Parts)-1])
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", name, n.Parts[len(n.Parts)-1], t.Name).

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -99,6 +100,11 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 		return nil, err
 	}
 	o.Depends = withCalls(o.Depends, used)
+	if isDumped {
+		// A dump grants privileges last, so the owner of a continuous aggregate below this one may not
+		// have them yet. Every read and refresh checks them.
+		needed = slices.DeleteFunc(needed, func(a *privilege.Access) bool { return a.As != 0 })
+	}
 	b.Access = needed
 	for _, a := range needed { // a dump fills its materialized views last
 		a.Unpopulated = a.Unpopulated && s.WithData

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -33,6 +34,10 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
 	ns, name, err := b.TargetName(s.Name, s.Temp)
+	isTemporary := func(a *privilege.Access) bool { return b.readsTemporary([]schema.Dependency{{ID: a.Relation}}) }
+	if err != nil && len(s.Name.Parts) == 1 && slices.ContainsFunc(b.Access, isTemporary) {
+		ns, name, err = b.TargetName(s.Name, true) // The view will be temporary, so it needs no other schema.
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +60,7 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 			return nil, sqlerr.New(sqlerr.InvalidTableDefinition, "cannot create temporary relation in non-temporary schema")
 		}
 		ns = b.Options.Temporary.Namespace
-		o.Namespace = ns
+		o.Namespace, o.ACL = ns, acl.Default(b.Resolver, "TABLES", b.User(), ns)
 		st.Notice("view \"%s\" will be a temporary view", name)
 	}
 	b.temporary(st, ns, name, ast.NoOnCommit, b.relationExists(ns, name))

@@ -67,6 +67,9 @@ func DeclaredPath(f *schema.Function) (path []string, ok bool) {
 // search path. It replaces "$user", and leaves out the schemas that the role may not use.
 func (r *Resolver) UsablePath(entries []string) []string {
 	path := []string{}
+	if temporary := r.Options.Temporary.Namespace; r.View().HoldsTables(temporary) && !slices.Contains(entries, "pg_temp") {
+		path = append(path, temporary) // it comes first unless the path names it
+	}
 	for _, name := range entries {
 		// The schema fasti belongs to the system, and not to the role of that name.
 		if role := r.View().ObjectByID(r.User()); name == "$user" && role != nil && role.Name != catalog.Fasti {
