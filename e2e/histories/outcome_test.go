@@ -72,7 +72,7 @@ var documented = regexp.MustCompile(strings.Join([]string{
 	`^0A000 row level security on a table that continuous aggregate`,
 	`^0A000 invalid continuous aggregate query.*emporary`,
 	// From "Functions in indexes" in docs/functions.md.
-	`^2BP01 cannot change function`,
+	`^2BP01 cannot (change|rename or move) function`,
 }, "|"))
 
 func (o outcome) documented() bool { return documented.MatchString(o.code + " " + o.message) }

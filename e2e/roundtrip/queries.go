@@ -72,11 +72,13 @@ var databaseQueries = []query{
 		FROM pg_description LEFT JOIN pg_class c ON c.oid = objoid AND classoid = 'pg_class'::regclass
 		WHERE objoid >= 16384 AND classoid <> 'pg_namespace'::regclass AND relpersistence IS DISTINCT FROM 't'
 		AND (classoid <> 'pg_constraint'::regclass OR objoid IN (SELECT oid FROM pg_constraint WHERE connamespace IN ` + userSchemas + `))`},
-	{"table options", both, `SELECT table_schema, table_name, time_column, slice, max_rows, partitions, partition_by, order_by, primary_key,
+	{"table options", both, `SELECT table_schema, table_name, time_column, slice, max_rows, partitions, partition_by, primary_key,
 		retention, gc_ttl, due_column, due_by, due_unit, ttl_column, ttl_unit FROM fasti.tables WHERE table_schema !~ '^pg_'`},
+	// A dump keeps an order through its option or its index, and not the order that a dropped index has left.
+	{"sort order", backup, `SELECT table_schema, table_name, order_by FROM fasti.tables WHERE table_schema !~ '^pg_'`},
 	// An origin that nobody chose is the time of creation. Only a chosen one is among the options.
 	{"table option", both, `SELECT oid::regclass, item FROM pg_class, unnest(reloptions) item
-		WHERE item ~ '^(origin|time_unit|retention_paused)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
+		WHERE item ~ '^(origin|order_by|time_unit|retention_paused)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
 	{"hypertable", both, `SELECT hypertable_schema, hypertable_name FROM timescaledb_information.hypertables WHERE hypertable_schema !~ '^pg_'`},
 	{"job", backup, `SELECT hypertable_schema, hypertable_name, proc_name, scheduled, schedule_interval, max_retries,
 		config - 'hypertable_id' - 'mat_hypertable_id' AS config FROM timescaledb_information.jobs WHERE hypertable_schema !~ '^pg_'`},

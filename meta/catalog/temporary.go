@@ -88,7 +88,11 @@ func (v *View) withPermanentReaders(drop []schema.ObjectID) (change *schema.Chan
 	for known := 0; known < len(drop); {
 		known = len(drop)
 		for _, o := range objects {
-			if !gone[o.ID] && o.Rollup() == nil && slices.ContainsFunc(o.Depends, isGone) {
+			isBroken := slices.ContainsFunc(o.Depends, isGone)
+			if o.Function != nil { // Its signature may have the row type of a temporary table.
+				o.Needs(func(d schema.Dependency) { isBroken = isBroken || isGone(d) })
+			}
+			if isBroken && !gone[o.ID] && o.Rollup() == nil {
 				drop, gone[o.ID] = append(drop, o.ID), true
 			}
 		}
