@@ -40,19 +40,28 @@ type Window struct {
 	Start, End *int64
 }
 
-// Refresh stores the stale buckets that lie wholly in the window, and reports whether there were
-// any. Frozen buckets count as stale if their rows have been loaded again. With force it computes all
-// buckets again, from the rows that the source has now.
-func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, force bool) (refreshed bool, err error) {
+// Outcome says what a refresh has done. It also holds for a refresh that has failed halfway.
+type Outcome struct {
+	// Refreshed says that there were stale buckets.
+	Refreshed bool
+	// Replaced says that frozen buckets have given way to new rows, without force.
+	Replaced bool
+}
+
+// Refresh stores the stale buckets that lie wholly in the window. Frozen buckets count as stale if their
+// rows have been loaded again. With force it computes all buckets again, from the rows that the source
+// has now.
+func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, force bool) (done Outcome, err error) {
 	times := span{math.MinInt64, math.MaxInt64}
 	if w.Start != nil && w.End != nil && *w.Start >= *w.End {
-		return false, sqlerr.New(sqlerr.InvalidParameterValue, "invalid refresh window").WithHint("The start of the window must be before the end.")
+		return done, sqlerr.New(sqlerr.InvalidParameterValue, "invalid refresh window").WithHint("The start of the window must be before the end.")
 	}
 	if w.Start != nil {
 		times.from = *w.Start
 	}
-	err = s.update(ctx, id, s.Workers, func(c *change) error {
-		if w.End != nil && *w.End < c.buckets.all.to {
+	err = s.update(ctx, id, s.Workers, func(c *change) (err error) {
+		hasStart, hasEnd := w.Start != nil && *w.Start > c.buckets.all.from, w.End != nil && *w.End < c.buckets.all.to
+		if hasEnd {
 			times.to = addSaturating(*w.End, -1)
 		}
 		whole := c.buckets.inside(times)
@@ -68,12 +77,14 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 		if times = whole; force {
 			return c.thaw(ctx, spans{whole})
 		}
-		return c.thawReloaded(ctx, whole, w.Start != nil && *w.Start > c.buckets.all.from)
+		done.Replaced, err = c.thawReloaded(ctx, whole, hasStart && hasEnd)
+		return err
 	})
 	if err != nil {
-		return false, err
+		return Outcome{}, err
 	}
-	return s.refreshAll(ctx, id, times, false)
+	done.Refreshed, err = s.refreshAll(ctx, id, times, false)
+	return done, err
 }
 
 // invalidate stores a span of whole buckets as stale, also in the continuous aggregates above.

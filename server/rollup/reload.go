@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/lex"
@@ -63,29 +62,23 @@ func (c *change) logDrop(ctx context.Context, dropped *drop) error {
 	return c.writeRecord(ctx, c.rollup, dropLogKey, d.encode())
 }
 
-// thawReloaded makes the frozen buckets of a window stale if their rows have been loaded again. A
-// window without a start leaves downsampled history alone, where a new row is more likely a stray one.
-func (c *change) thawReloaded(ctx context.Context, window span, hasStart bool) error {
+// thawReloaded makes the frozen buckets of a window stale if they have new rows, and reports whether
+// there are any. A window with an open end leaves downsampled history alone: it names no particular
+// time, and a new row there is more likely a stray one.
+func (c *change) thawReloaded(ctx context.Context, window span, isBounded bool) (bool, error) {
 	d, err := c.readDropLog(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
-	frozen := c.now.frozen.intersect(spans{window})
-	// A hole is replaced by whole slices, so that a bucket that had only wrong rows disappears.
-	place := layout.Of(c.source)
-	reloaded, err := c.timesWithRows(ctx, d.holes.intersect(frozen), func(t int64) span {
-		start := c.source.SliceStart(place.Micros(t))
-		return c.buckets.covering(timesOf(c.source, start, c.source.SliceEnd(start)))
-	})
-	if err == nil && hasStart {
-		var more spans
-		more, err = c.timesWithRows(ctx, d.all.minus(d.holes).intersect(frozen), func(t int64) span { return c.buckets.covering(span{t, t}) })
-		reloaded = reloaded.union(more...)
+	frozen, dropped := c.now.frozen.intersect(spans{window}), d.holes
+	if isBounded {
+		dropped = d.all
 	}
+	reloaded, err := c.bucketsWithRows(ctx, dropped.intersect(frozen))
 	if reloaded = reloaded.intersect(frozen); len(reloaded) == 0 || err != nil {
-		return err
+		return false, err
 	}
-	return c.thaw(ctx, reloaded)
+	return true, c.thaw(ctx, reloaded)
 }
 
 // thaw makes whole buckets stale, whether they are frozen or not.
@@ -102,8 +95,8 @@ func (c *change) thaw(ctx context.Context, times spans) error {
 	return c.writeRecord(ctx, c.rollup, dropLogKey, d.encode())
 }
 
-// timesWithRows returns the union of widen(t) for the time t of each row that the source has in some spans.
-func (c *change) timesWithRows(ctx context.Context, in spans, widen func(t int64) span) (found spans, err error) {
+// bucketsWithRows returns the buckets of the rows that the source has in some spans.
+func (c *change) bucketsWithRows(ctx context.Context, in spans) (found spans, err error) {
 	if len(in) == 0 {
 		return nil, nil
 	}
@@ -114,7 +107,7 @@ func (c *change) timesWithRows(ctx context.Context, in spans, widen func(t int64
 	collect := func(b *vector.Batch) error {
 		for _, row := range b.Rows().Selection() {
 			if t := vector.At(b.Cols[0], int(row)).I; len(found) == 0 || t > found[len(found)-1].to {
-				found = append(found, widen(t))
+				found = append(found, c.buckets.covering(span{t, t}))
 			}
 		}
 		if found = found.union(); len(found) > maxStoredSpans {

@@ -62,8 +62,12 @@ func (s *Session) refreshRollup(q *op.Context, c *ddl.Call) ([][]vector.Datum, e
 	if w.End, err = windowEnd(q, rows, c.Arg("window_end")); err != nil {
 		return nil, err
 	}
-	refreshed, err := s.engine.Rollups.Refresh(q.Go, o.ID, w, c.Bool("force"))
-	if err == nil && !refreshed {
+	done, err := s.engine.Rollups.Refresh(q.Go, o.ID, w, c.Bool("force"))
+	if done.Replaced {
+		s.notice(warning(sqlerr.Warning, fmt.Sprintf("replaced frozen buckets of continuous aggregate \"%s\"", o.Name)).
+			WithDetail("Buckets that got rows after their chunks were dropped now count only those rows."))
+	}
+	if err == nil && !done.Refreshed {
 		s.notice(&sqlerr.Error{
 			Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: fmt.Sprintf("continuous aggregate \"%s\" is already up-to-date", o.Name),
 		})
