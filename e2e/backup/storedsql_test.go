@@ -3,6 +3,7 @@ package backup
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/roundtrip"
@@ -31,6 +32,30 @@ func TestStoredSQLOfEarlierRelease(t *testing.T) {
 		"ALTER TYPE app.mood RENAME VALUE 'ok' TO 'fine'", "ALTER SCHEMA app RENAME TO shop",
 		"CALL note('B')", "SELECT * FROM notes() ORDER BY 1", "TABLE source"))
 	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
+}
+
+// TestNamesakesInEarlierBodies checks that the bodies of an earlier release neither take a stranger's
+// table nor choose between equal ones, and that their literals keep their time zone and date order.
+func TestNamesakesInEarlierBodies(t *testing.T) {
+	t.Parallel()
+	node := startNode(t)
+	succeeds(t, restoreArgs(node, "testdata/namesakes")...)
+	psql(t, node, "SET ROLE u", "CREATE TABLE public.sec (n int); CREATE TABLE u.sec (n int); CREATE TABLE public.gone (n int)", "CALL sd()")
+	assert.Equal(t, "1|0", psql(t, node, "SELECT count(*), (SELECT count(*) FROM public.sec) FROM a.sec"))
+	assert.Equal(t, "2|3 4", psql(t, node, "CALL plain()", "CALL api.declared()", "CALL api.reads()",
+		"SELECT (SELECT sum(n) FROM public.log), string_agg(n::text, ' ' ORDER BY n) FROM a.log"))
+	assert.Equal(t, "2024-01-31 15:00:00+00|2024-02-01 05:00:00+00|2024-01-01 22:00:00+00",
+		psql(t, node, "SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'", "SELECT by_database(), by_owner(), by_function()"))
+
+	for _, name := range []string{"api.w", "copies", "orphan"} {
+		psql(t, node, "DO $$ BEGIN CALL "+name+"(); RAISE 'it ran'; EXCEPTION WHEN ambiguous_alias THEN NULL; END $$")
+	}
+	// Only the three bodies that are in doubt cannot be created from a dump.
+	for _, problem := range roundtrip.Check(t, node, roundtrip.Options{}) {
+		assert.Regexp(t, `(?s)^pg_dump: .*\b(w|copies|orphan)\b`, problem)
+	}
+	psql(t, node, "CREATE OR REPLACE PROCEDURE api.w() BEGIN ATOMIC INSERT INTO a.log VALUES (1); END", "CALL api.w()",
+		"CREATE TABLE a.gone (n int)", "CALL orphan()", "DROP PROCEDURE copies")
 }
 
 // TestStoredSQLSurvivesDump dumps definitions that need objects which pg_dump creates late, or whose

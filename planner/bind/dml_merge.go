@@ -29,11 +29,15 @@ type merging struct {
 // merge binds MERGE. The source is joined with the target; for each row of that the first
 // WHEN that holds is found, and a Project takes the columns from its values.
 func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
-	if o := b.FindObject(b.RelationName(s.Table.Name), schema.ViewObject); o != nil {
+	targetName, err := b.RelationName(s.Table.Name)
+	if err != nil {
+		return nil, err
+	}
+	if o := b.FindObject(targetName, schema.ViewObject); o != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", o.Name).
 			WithDetail("This operation is not supported for views.")
 	}
-	if t, _, err := b.LookupTable(b.RelationName(s.Table.Name)); err == nil && t.Materialized != nil {
+	if t, _, err := b.LookupTable(targetName); err == nil && t.Materialized != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute MERGE on relation \"%s\"", t.Name).
 			WithDetail("This operation is not supported for materialized views.")
 	}

@@ -268,7 +268,10 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 	if err := b.CheckSchemaUsage(n); err != nil {
 		return nil, nil, resolve.WithPosition(err, n.Pos)
 	}
-	n = b.RelationName(n)
+	n, err := b.RelationName(n)
+	if err != nil {
+		return nil, nil, err
+	}
 	o := b.FindObject(n, schema.ViewObject, schema.SequenceObject)
 	if o == nil || o.Kind != schema.ViewObject {
 		t, err := b.LookupWritableTable(n)

@@ -112,7 +112,7 @@ func (b *Binder) serialSequence(e ast.Expr) (o *schema.Object, ok bool, err erro
 		}
 		texts[i] = k.Raw
 	}
-	r, err := b.LookupRelation(b.RelationName(ast.Name{Pos: e.Offset(), Parts: resolve.SplitName(texts[0])}))
+	r, err := b.LookupStoredRelation(ast.Name{Pos: e.Offset(), Parts: resolve.SplitName(texts[0])})
 	if err != nil {
 		return nil, true, resolve.WithoutPosition(err)
 	}
@@ -156,7 +156,7 @@ func (b *Binder) sequenceOf(e ast.Expr) (o *schema.Object, ok bool, err error) {
 	if len(n.Parts) > 1 && !b.NamespaceExists(n.Parts[len(n.Parts)-2]) {
 		return nil, false, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", n.Parts[len(n.Parts)-2])
 	}
-	r, err := b.LookupRelation(b.RelationName(n))
+	r, err := b.LookupStoredRelation(n)
 	if err != nil {
 		return nil, false, resolve.WithoutPosition(err)
 	}

@@ -157,13 +157,15 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		}
 	} else if tab = b.SystemTableOfView(t.Name); tab != nil {
 		virtual = true
-	} else if o := b.FindObject(b.RelationName(t.Name), schema.ViewObject, schema.SequenceObject); o != nil {
+	} else if name, nameErr := b.RelationName(t.Name); nameErr != nil {
+		err = nameErr
+	} else if o := b.FindObject(name, schema.ViewObject, schema.SequenceObject); o != nil {
 		if t.Sample != nil {
 			return nil, nil, errNoSample(t)
 		}
 		return b.viewRef(o, t, sc, nil)
 	} else {
-		tab, virtual, err = b.LookupTable(b.RelationName(t.Name))
+		tab, virtual, err = b.LookupTable(name)
 	}
 	if err != nil {
 		return nil, nil, err

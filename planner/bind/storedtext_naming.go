@@ -138,7 +138,7 @@ func (n *naming) noteTargets(s ast.Stmt) (err error) {
 }
 
 func (n *naming) noteTarget(name *ast.Name, alias, constraint *string, written writtenColumns) error {
-	r, err := n.b.LookupRelation(n.b.RelationName(*name))
+	r, err := n.b.LookupStoredRelation(*name)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package resolve
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -83,88 +82,56 @@ func (r *Resolver) UsablePath(entries []string) []string {
 }
 
 // RelationName returns the name under which to look up a relation. That is n itself, except in stored
-// SQL, where the result always has a schema.
-func (r *Resolver) RelationName(n ast.Name) ast.Name {
+// SQL, where the result always has a schema. It fails if the meaning of a stored name is in doubt.
+func (r *Resolver) RelationName(n ast.Name) (ast.Name, error) {
 	s, name := r.Stored, n.Parts[len(n.Parts)-1]
 	if s == nil {
-		return n
+		return n, nil
 	}
 	in := func(namespace string) ast.Name { return ast.Name{Pos: n.Pos, Parts: []string{namespace, name}} }
 	if len(n.Parts) > 1 {
 		// A function can outlive a temporary table, and a later session can get the same schema.
 		if ns := r.SearchedNamespaces(n.Parts)[0]; s.Function != nil && schema.TemporaryNamespace(ns) && !s.dependsOn(r.View().Relation(ns, name)) {
-			return in("pg_catalog")
+			return in("pg_catalog"), nil
 		}
-		return n
+		return n, nil
 	}
 	isSystem := func(ns string) bool { _, virtual := r.Options.Catalog.Table(ns, name); return virtual }
 	if isSystem("pg_catalog") {
-		return in("pg_catalog")
+		return in("pg_catalog"), nil
 	}
-	if ns := r.homeOf(func(ns string) schema.ObjectID { return r.View().Relation(ns, name) }); ns != "" {
-		return in(ns)
+	if ns, err := r.homeOf(name, func(ns string) schema.ObjectID { return r.View().Relation(ns, name) }); ns != "" || err != nil {
+		return in(ns), err
 	}
 	if all := r.View().Namespaces(); slices.ContainsFunc(all, isSystem) {
-		return in(all[slices.IndexFunc(all, isSystem)])
+		return in(all[slices.IndexFunc(all, isSystem)]), nil
 	}
-	return in(s.Namespace)
+	return in(s.Namespace), nil
 }
 
-// homeOf returns the schema of an object that an earlier release has stored without one, or "". find
-// returns the ID of the object of that name in a schema, or 0.
-//
-// The search path of the text's author is not known. Objects that are older than the definition come
-// first, so that creating a namesake changes nothing. Temporary objects of a reader never count.
-func (r *Resolver) homeOf(find func(namespace string) schema.ObjectID) string {
-	s := r.Stored
-	var near, far []string
-	for _, ns := range s.homePath() {
-		if id := find(ns); id != 0 && id <= s.ID {
-			return ns
-		} else if id != 0 {
-			near = append(near, ns)
-		}
+// LookupStoredRelation is LookupRelation for a name that may be part of stored SQL.
+func (r *Resolver) LookupStoredRelation(n ast.Name) (rel Relation, err error) {
+	if n, err = r.RelationName(n); err != nil {
+		return rel, err
 	}
-	for _, ns := range r.View().Namespaces() {
-		if find(ns) != 0 && !schema.TemporaryNamespace(ns) {
-			far = append(far, ns)
-		}
-	}
-	own := slices.DeleteFunc(slices.Clone(far), func(ns string) bool {
-		return find(ns) > s.ID || cmp.Or(r.ownerOf(find(ns)), schema.BootstrapRole) != cmp.Or(s.Owner, schema.BootstrapRole)
-	})
-	switch {
-	case len(own) == 1:
-		return own[0]
-	case len(near) > 0:
-		return near[0]
-	case len(far) == 1:
-		return far[0]
-	}
-	return ""
-}
-
-func (r *Resolver) ownerOf(id schema.ObjectID) schema.ObjectID {
-	if t := r.View().TableByID(schema.TableID(id)); t != nil {
-		return t.Owner
-	}
-	if o := r.View().ObjectByID(id); o != nil {
-		return o.Owner
-	}
-	return 0
+	return r.LookupRelation(n)
 }
 
 // storedTypeDef finds a type that a stored text names without its schema.
-func (r *Resolver) storedTypeDef(name string) *types.Def {
+func (r *Resolver) storedTypeDef(name string) (*types.Def, error) {
 	if _, err := BuiltinType(ast.TypeName{Name: ast.Name{Parts: []string{name}}}); err == nil {
-		return nil
+		return nil, nil
 	}
-	return r.View().TypeDef(r.homeOf(func(ns string) schema.ObjectID {
+	home, err := r.homeOf(name, func(ns string) schema.ObjectID {
 		if d := r.View().TypeDef(ns, name); d != nil {
 			return schema.ObjectID(d.OID)
 		}
 		return 0
-	}), name)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.View().TypeDef(home, name), nil
 }
 
 // CatalogNames is a value.Names that can also work outside its session.
@@ -192,6 +159,8 @@ func (r *Resolver) LiteralValues() *value.Settings {
 	values := *r.Options.Values
 	if r.Stored.Function != nil { // earlier releases stored the literals of a body as they were written
 		values = *r.FixedValues(r.View())
+		values.Zones = r.Options.Values.Zones
+		applyTimeSettings(&values, r.authorSettings())
 	}
 	if names, ok := values.Names.(CatalogNames); ok {
 		values.Names = storedNames{names.Within(r.View(), r.Stored.homePath()), r}
@@ -208,7 +177,11 @@ type storedNames struct {
 // NameOID implements value.Names.
 func (n storedNames) NameOID(reg types.ID, text string) (uint32, error) {
 	if parts := SplitName(text); reg == types.Regclass && len(parts) == 1 {
-		if oid, err := n.Names.NameOID(reg, format.Name(n.r.RelationName(ast.Name{Parts: parts}))); err == nil {
+		name, err := n.r.RelationName(ast.Name{Parts: parts})
+		if err != nil {
+			return 0, err
+		}
+		if oid, err := n.Names.NameOID(reg, format.Name(name)); err == nil {
 			return oid, nil
 		}
 	}

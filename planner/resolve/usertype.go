@@ -75,7 +75,7 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 
 // temporaryRowType returns the row type of the temporary table or view that n names, or nil.
 func (r *Resolver) temporaryRowType(n ast.Name) *types.Def {
-	rel, err := r.LookupRelation(r.RelationName(n))
+	rel, err := r.LookupStoredRelation(n)
 	switch {
 	case err != nil || rel.Virtual:
 	case rel.Table != nil && schema.TemporaryNamespace(rel.Table.Namespace):
@@ -104,7 +104,7 @@ func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
 		return r.View().TypeDef(ns, name), nil
 	}
 	if r.Stored != nil {
-		return r.storedTypeDef(name), nil
+		return r.storedTypeDef(name)
 	}
 	for _, ns := range r.Options.SearchPath {
 		if d := r.View().TypeDef(ns, name); d != nil {
