@@ -102,7 +102,7 @@ func (r *Reader) routineDependencies(e *emitter) {
 				needs("pg_type", t.OID())
 			}
 		})
-		for _, d := range o.Depends {
+		for _, d := range r.dependenciesOfFunction(o) {
 			e.add(procedures, uint32(o.ID), 0, r.catalogOID(r.catalogOf(d.ID)), uint32(d.ID), int(d.Column), "n")
 		}
 	}

@@ -263,6 +263,18 @@ func numberRenamedOutputs(query ast.Query, first *ast.Select, cols []schema.Colu
 	}
 }
 
+// dependenciesOfFunction returns what a function depends on, including the targets of writes and the
+// sequences that an earlier release has not recorded.
+func (r *Reader) dependenciesOfFunction(o *schema.Object) []schema.Dependency {
+	if o.Function.Standard {
+		fixed := o.Clone()
+		if _, err := (bind.Analyzer{Options: r.storedOptions()}).Fix(stored.OfBody(fixed)); err == nil {
+			return fixed.Depends
+		}
+	}
+	return o.Depends
+}
+
 // constraintsOfBody returns the OIDs of the constraints that must exist before a function is created.
 func (r *Reader) constraintsOfBody(o *schema.Object) (oids []uint32) {
 	if f := o.Function; !f.Standard || !strings.Contains(f.Body, "GROUP BY") && !strings.Contains(f.Body, "ON CONSTRAINT") {
