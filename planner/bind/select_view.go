@@ -208,7 +208,15 @@ func needsAlias(e ast.Expr, inBody bool) bool {
 // usedColumns adds the columns that the expressions of n and below read.
 func usedColumns(n logical.Node, used logical.Set) {
 	switch n := n.(type) {
-	case *logical.Scan, *logical.Values, *logical.Input, *logical.SingleRow, *logical.Limit, *logical.Filter, *logical.Project,
+	case *logical.Project:
+		// A select list begins with a named column. A projection that only adds an unnamed one, as below
+		// an outer join, passes the others on without reading them.
+		for i, e := range n.Exprs {
+			if c, ok := e.(expr.Column); !ok || c.Index != n.Out[i].ID || n.Out[0].Name != "" {
+				used.AddExpr(e)
+			}
+		}
+	case *logical.Scan, *logical.Values, *logical.Input, *logical.SingleRow, *logical.Limit, *logical.Filter,
 		*logical.Aggregate, *logical.Join, *logical.Sort, *logical.DistinctOn:
 		logical.Exprs(n, used.AddExpr)
 	case *logical.Append:
