@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/dejaq/fasti/kv/keys"
 )
 
 const (
@@ -66,8 +64,10 @@ func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
 		if samples[i] != samples[i-busySamples+1] || samples[i] == [tablePrefixLen]byte{} {
 			continue
 		}
-		from, to := keys.Bounds(samples[i][:])
-		for _, bound := range [][]byte{from, to} {
+		// The zero byte ends a key without a version. The upper bound need not be exact, because
+		// it only decides where files end.
+		prefix := samples[i][:]
+		for _, bound := range [][]byte{slices.Concat(prefix, []byte{0}), slices.Concat(prefix, []byte{0xff, 0xff, 0xff, 0})} {
 			if compareKeys(bound, start) > 0 {
 				return pebble.SpanPolicy{}, bound, nil
 			}

@@ -17,11 +17,12 @@ const (
 	OtherShare = 0.3
 	// LimitRows is the value of a LIMIT that is not a constant.
 	LimitRows = 100
+	// SetRows is the number of rows from one call of a set-returning function, as in PostgreSQL.
+	SetRows = 1000
 
 	groupShare    = 0.1   // groups per row
 	minRangeShare = 0.001 // rows may have arrived beyond the sampled range
 	cteRows       = 1000  // of a WITH query that is computed once
-	SetRows       = 1000  // of one call of a set-returning function, as in PostgreSQL
 	recursions    = 10    // as in PostgreSQL
 	maxRows       = 1e100 // keeps the product of many tables finite
 )
