@@ -310,12 +310,22 @@ func TestCommitStalled(t *testing.T) {
 		loads.Go(func() { _ = n.g(1).Stage(ctx, txn, uint32(i), ws) })
 	}
 	eventually(t, "no more may wait", func() bool {
-		if !n.g(1).budget.TryAcquire(cost(MaxInline)) {
+		if !n.g(1).bulkBudget.TryAcquire(MaxInline) {
 			return true
 		}
-		n.g(1).budget.Release(cost(MaxInline))
+		n.g(1).bulkBudget.Release(MaxInline)
 		return false
 	})
+	// The loads leave the rest of the budget to small commits. Here it is taken too.
+	const rest = budgetBytes - bulkBudgetBytes
+	require.True(t, n.g(1).budget.TryAcquire(rest))
+	defer n.g(1).budget.Release(rest)
+	loads.Go(func() { // a waiter keeps later requests from taking the last bytes
+		if n.g(1).budget.Acquire(ctx, budgetBytes) == nil {
+			n.g(1).budget.Release(budgetBytes)
+		}
+	})
+	eventually(t, "the budget is used up", func() bool { return !n.g(1).budget.TryAcquire(0) })
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
 	done := make(chan error, 1)
