@@ -25,8 +25,8 @@ type declared struct {
 // isPinned reports whether the portal has to stay open for a loop.
 func (p *portal) isPinned() bool { return p.declared != nil && p.declared.pinned }
 
-// PinCursor implements routine.Runtime. The cursor of a function has all its rows already, so it
-// does not need its transaction.
+// PinCursor implements routine.Runtime. A pinned cursor outlives its transaction; see
+// finishPinnedCursors.
 func (f *frame) PinCursor(name string) (unpin func()) {
 	d := f.s.portals[name].declared
 	d.pinned = true

@@ -147,6 +147,9 @@ func (f *frame) EndTransaction(commit, chain bool) (err error) {
 	case f.subtransactions > 0:
 		return sqlerr.New(invalidTransactionTermination, "cannot roll back while a subtransaction is active")
 	}
+	if err := f.finishPinnedCursors(); err != nil {
+		return err
+	}
 	// The client's statement cannot be run again once a part of it has been committed.
 	s.nest.portal.committed = true
 	old := s.tx
@@ -162,6 +165,19 @@ func (f *frame) EndTransaction(commit, chain bool) (err error) {
 	}
 	s.flushNotices()
 	return err
+}
+
+// finishPinnedCursors computes the remaining rows of the cursors that loops are reading. The loops go
+// on after the transaction has ended, when the cursors' plans can no longer run.
+func (f *frame) finishPinnedCursors() error {
+	for _, p := range f.s.portals {
+		if c := p.cursor; p.isPinned() && c != nil && c.root != nil && c.onDemand != nil {
+			if err := c.keepAll(f.ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Try implements routine.Runtime.

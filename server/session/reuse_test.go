@@ -18,7 +18,7 @@ func TestLongParametersAreNotKept(t *testing.T) {
 	for size, kept := range map[int]int{100: 1, 1 << 20: 0} {
 		s, of := &Session{}, &plan{Prepared: &planner.Prepared{}, ran: true}
 		q := op.NewContext(t.Context(), op.Options{Params: []vector.Datum{vector.StringDatum(strings.Repeat("x", size))}})
-		c := &cursor{operators: operators{values.New(nil, nil), executor.Over(nil)}, plan: of.Prepared, q: q}
+		c := &cursor{operators: operators{root: values.New(nil, nil), txn: executor.Over(nil)}, plan: of.Prepared, q: q}
 		s.finish(&portal{statement: &statement{plan: of}, cursor: c})
 		require.Len(t, s.resting, kept, "%d bytes", size)
 	}
