@@ -39,6 +39,7 @@ func TestAwkwardBackup(t *testing.T) {
 		"SELECT sum FROM daily_doubled": "14",
 		"SELECT count(*), count(*) FILTER (WHERE r = 'm'::regclass) FROM watched":                          "3|1",
 		"SELECT string_agg(indexname, ' ' ORDER BY indexname) FROM pg_indexes WHERE schemaname = 'public'": "of_words sound watched_pkey",
+
 		"SELECT count(*) FROM pg_policies":                            "0",
 		"SELECT length(doc #>> '{}') FROM long":                       "12000000",
 		"SELECT rolcanlogin FROM pg_roles WHERE rolname = 'postgres'": "f",

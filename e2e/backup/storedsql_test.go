@@ -3,7 +3,6 @@ package backup
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/roundtrip"
@@ -41,10 +40,10 @@ func TestNamesakesInEarlierBodies(t *testing.T) {
 	node := startNode(t)
 	succeeds(t, restoreArgs(node, "testdata/namesakes")...)
 	psql(t, node, "SET ROLE u", "CREATE TABLE public.sec (n int); CREATE TABLE u.sec (n int); CREATE TABLE public.gone (n int)", "CALL sd()")
-	assert.Equal(t, "1|0", psql(t, node, "SELECT count(*), (SELECT count(*) FROM public.sec) FROM a.sec"))
-	assert.Equal(t, "2|3 4", psql(t, node, "CALL plain()", "CALL api.declared()", "CALL api.reads()",
+	require.Equal(t, "1|0", psql(t, node, "SELECT count(*), (SELECT count(*) FROM public.sec) FROM a.sec"))
+	require.Equal(t, "2|3 4", psql(t, node, "CALL plain()", "CALL api.declared()", "CALL api.reads()",
 		"SELECT (SELECT sum(n) FROM public.log), string_agg(n::text, ' ' ORDER BY n) FROM a.log"))
-	assert.Equal(t, "2024-01-31 15:00:00+00|2024-02-01 05:00:00+00|2024-01-01 22:00:00+00",
+	require.Equal(t, "2024-01-31 15:00:00+00|2024-02-01 05:00:00+00|2024-01-01 22:00:00+00",
 		psql(t, node, "SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'", "SELECT by_database(), by_owner(), by_function()"))
 
 	for _, name := range []string{"api.w", "copies", "orphan"} {
@@ -52,7 +51,7 @@ func TestNamesakesInEarlierBodies(t *testing.T) {
 	}
 	// Only the three bodies that are in doubt cannot be created from a dump.
 	for _, problem := range roundtrip.Check(t, node, roundtrip.Options{}) {
-		assert.Regexp(t, `(?s)^pg_dump: .*\b(w|copies|orphan)\b`, problem)
+		require.Regexp(t, `(?s)^pg_dump: .*\b(w|copies|orphan)\b`, problem)
 	}
 	psql(t, node, "CREATE OR REPLACE PROCEDURE api.w() BEGIN ATOMIC INSERT INTO a.log VALUES (1); END", "CALL api.w()",
 		"CREATE TABLE a.gone (n int)", "CALL orphan()", "DROP PROCEDURE copies")
