@@ -92,6 +92,17 @@ func (a *Account) grow(n int64) (over *Account) {
 	return nil
 }
 
+// crowdsNode reports whether a large operator, by growing to n bytes, would take memory from the last
+// quarter of the node's budget. An operator that can spill leaves that quarter alone. Otherwise one
+// heavy query would make the short statements of a queue fail.
+func (a *Account) crowdsNode(n int64) bool {
+	node := a
+	for node.parent != nil {
+		node = node.parent
+	}
+	return !node.statement && n > node.limit/64 && node.total.Load()+n-a.reserved > node.limit/4*3
+}
+
 // Shrink gives n bytes back.
 func (a *Account) Shrink(n int64) {
 	a.used -= n

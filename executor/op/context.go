@@ -197,7 +197,7 @@ func (q *Context) Keep(a *Account, n int64) (spill bool, err error) {
 		a.Shrink(a.used - n)
 		return false, nil
 	}
-	return q.WorkMem > 0 && n > q.WorkMem || !a.Grow(n-a.used), nil
+	return q.WorkMem > 0 && n > q.WorkMem || a.crowdsNode(n) || !a.Grow(n-a.used), nil
 }
 
 // Close gives back what expressions hold. Check stays callable.
