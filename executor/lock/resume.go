@@ -82,7 +82,7 @@ type resumption struct {
 	memory   *op.Account
 }
 
-// ResumeAfterConflicts prepares the Lock of a Resumable plan for a cursor. rebuild makes its input anew.
+// ResumeAfterConflicts prepares the Lock of a Resumable plan for a cursor. rebuild recreates its input.
 func (l *Lock) ResumeAfterConflicts(s Snapshot, rebuild func() (op.Operator, error)) {
 	if waits(l.node) {
 		l.resume = &resumption{snapshot: s, rebuild: rebuild, returned: map[string]struct{}{}}

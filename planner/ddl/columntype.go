@@ -206,7 +206,7 @@ func (b *binder) rebind(t *schema.Table, i int) error {
 	return err
 }
 
-// chooseOverloadsAgain defines the checks and indexes of t anew whose functions do not accept the new
+// chooseOverloadsAgain redefines the checks and indexes of t whose functions do not accept the new
 // type of a column. As in PostgreSQL, other overloads may then take their place.
 func (b *binder) chooseOverloadsAgain(t *schema.Table) error {
 	var definitions [][]stored.Text
