@@ -29,6 +29,9 @@ const level4 = "testdata/level4"
 // level5 has the objects of cluster level 5, such as databases, functions and gin indexes.
 const level5 = "testdata/level5"
 
+// level6 has a single node and a cluster of level 6, which were killed right after many small commits.
+const level6 = "testdata/level6"
+
 func unpack(t *testing.T, fixture, archive string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -128,11 +131,52 @@ func TestUpgradeFromLevel5(t *testing.T) {
 	requireOldAnswers(t, level5, fastitest.Start(t, "--data", dir, "--cache", "16MiB"))
 }
 
-func TestUpgradeCluster(t *testing.T) {
-	dir := unpack(t, format1, "cluster.tar.gz")
+// TestUpgradeFromLevel6 recovers a killed node of level 6, rewrites its rows, and kills it again.
+func TestUpgradeFromLevel6(t *testing.T) {
+	dir := filepath.Join(unpack(t, level6, "single.tar.gz"), "single")
+	for range 2 {
+		s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+		requireOldAnswers(t, level6, s)
+		rewriteLevel6(t, s)
+		s.Kill()
+	}
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+}
+
+// TestUpgradeClusterFromLevel6 recovers a killed cluster of level 6, rewrites its rows, and fails over.
+func TestUpgradeClusterFromLevel6(t *testing.T) {
+	t.Parallel()
+	nodes := startOldCluster(t, level6, "127.83.6.%d:21099")
+	rewriteLevel6(t, nodes[1])
+	nodes[0].Kill()
+	fastitest.AwaitValue(t, nodes[2].DSN(), "SELECT sum(balance) FROM accounts", "2000")
+	requireOldAnswers(t, level6, nodes[2])
+}
+
+// rewriteLevel6 puts new versions over old rows and index entries, without changing any answer.
+func rewriteLevel6(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	c := s.Connect(t)
+	for _, values := range []string{"(560, 'new')", "(1000, 'late60')"} {
+		_, err := c.Exec(t.Context(), "INSERT INTO jobs VALUES "+values)
+		require.ErrorContains(t, err, "23505")
+	}
+	for range 2 {
+		_, err := c.Exec(t.Context(), `UPDATE jobs SET id = -id, attempts = -attempts WHERE id % 5 = 0;
+			UPDATE accounts SET balance = -balance; UPDATE cpu SET usage = -usage WHERE usage = 100 OR usage < 0`)
+		require.NoError(t, err)
+	}
+	requireOldAnswers(t, level6, s)
+}
+
+// startOldCluster starts the three nodes of a fixture, and checks the answers of each.
+func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.Server {
+	t.Helper()
+	dir := unpack(t, fixture, "cluster.tar.gz")
 	// The nodes find each other at the loopback addresses that their metadata names. Another run of
 	// this test may be using them.
-	address := func(node int) string { return fmt.Sprintf("127.83.1.%d:7433", node) }
+	address := func(node int) string { return fmt.Sprintf(addressFormat, node) }
 	require.Eventually(t, func() bool {
 		turn, err := net.Listen("tcp", address(4))
 		if err == nil {
@@ -150,9 +194,13 @@ func TestUpgradeCluster(t *testing.T) {
 	fastitest.AwaitReplicas(t, nodes[0].DSN())
 	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.nodes WHERE state = 'active' AND level >= 2 AND metadata = 'voter'", "3")
 	for _, n := range nodes {
-		requireOldAnswers(t, format1, n)
+		requireOldAnswers(t, fixture, n)
 	}
+	return nodes
+}
 
+func TestUpgradeCluster(t *testing.T) {
+	nodes := startOldCluster(t, format1, "127.83.1.%d:7433")
 	nodes[0].Kill()
 	fastitest.AwaitValue(t, nodes[1].DSN(), "SELECT count(*) FROM readings", "1983")
 	requireOldAnswers(t, format1, nodes[1])
