@@ -226,7 +226,7 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 	}
 	var err error
 	switch g := v.Group(beside); {
-	case beside != 0 && g != nil && g.State == GroupOpen:
+	case beside != 0 && v.takesShards(g):
 	case spread != nil:
 		beside, err = spread.choose(e, p, nil)
 	case unpartitioned(t):

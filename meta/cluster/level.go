@@ -20,10 +20,15 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 6
+	MaxLevel = 7
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
+	// LevelTableBarrier allows asking a leader for the read barrier of a single table.
+	LevelTableBarrier = 7
+	// LevelFullFollowers lets a group grow although a follower's disk is nearly full. A follower of an
+	// earlier release would go on taking log entries until it had to stop.
+	LevelFullFollowers = 7
 	// LevelRollups allows continuous aggregates. An earlier release would read one as a plain view.
 	LevelRollups = 4
 	// LevelHiddenBuckets allows continuous aggregates that do not select their bucket.

@@ -144,7 +144,24 @@ func (p *metaPlan) appoint() MetaStep {
 			return p.step(MetaDismiss, n)
 		}
 	}
+	if n := p.redundantVoter(best); settled && n != nil {
+		return p.step(MetaDismiss, n)
+	}
 	return MetaStep{}
+}
+
+// redundantVoter returns a voter that shares its zone with another, if the spare would add a zone in
+// its place. It returns nil while a voter is down, because etcd adds no member then.
+func (p *metaPlan) redundantVoter(spare *Node) *Node {
+	if spare.Zone == "" || slices.ContainsFunc(p.wanted, func(n *Node) bool { return n.Down || n.Zone == spare.Zone }) {
+		return nil
+	}
+	for _, n := range slices.Backward(p.wanted) {
+		if n.Zone != "" && slices.ContainsFunc(p.wanted, func(other *Node) bool { return other != n && other.Zone == n.Zone }) {
+			return n
+		}
+	}
+	return nil
 }
 
 // bestCandidate returns the node to appoint next, or nil. It prefers a zone that has no member yet,
@@ -157,7 +174,8 @@ func (p *metaPlan) bestCandidate() *Node {
 		return nil
 	}
 	sharesZone := func(n *Node) uint64 {
-		return bit(slices.ContainsFunc(p.wanted, func(w *Node) bool { return w.Zone == n.Zone }))
+		// A node without a zone may be anywhere, so it is not known to add one.
+		return bit(n.Zone == "" || slices.ContainsFunc(p.wanted, func(w *Node) bool { return w.Zone == n.Zone }))
 	}
 	return slices.MinFunc(candidates, func(a, b *Node) int {
 		return cmp.Or(cmp.Compare(sharesZone(a), sharesZone(b)), cmp.Compare(bit(a.Data), bit(b.Data)), cmp.Compare(a.ID, b.ID))

@@ -131,7 +131,8 @@ func TestMetaMembersProperties(t *testing.T) {
 			n := rapid.SampledFrom(w.nodes).Draw(t, "node")
 			switch state := rapid.SampledFrom([]NodeState{NodeActive, NodeDecommissioning, NodeDead}).Draw(t, "state"); {
 			case rapid.Bool().Draw(t, "joins"):
-				w.add(Node{Data: true, Meta: rapid.IntRange(0, 3).Draw(t, "meta") > 0})
+				zone := rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "zone")
+				w.add(Node{Zone: zone, Data: true, Meta: rapid.IntRange(0, 3).Draw(t, "meta") > 0})
 			case state == NodeDead && n.State == NodeDecommissioning: // it has no replicas left
 				n.State = state
 			case checkTransition(w.nodes, n, state) == nil:
@@ -152,4 +153,19 @@ func TestMetaMembersProperties(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Nodes join zone by zone, so that the first three voters are in two zones. The votes end up in three.
+func TestMetaMembersSpreadOverZones(t *testing.T) {
+	w := newMetaWorld(t)
+	w.nodes[0].Zone = "a"
+	for _, zone := range []string{"a", "b", "b", ""} {
+		w.add(Node{Data: true, Meta: true, Zone: zone})
+		w.settle()
+	}
+	w.add(Node{Data: true, Meta: true, Zone: "c"})
+	w.nodes[2].Down = true
+	require.Equal(t, []schema.NodeID{1, 2, 3}, w.settle(), "nothing moves while a voter is down")
+	w.nodes[2].Down = false
+	require.Equal(t, []schema.NodeID{1, 3, 6}, w.settle())
 }

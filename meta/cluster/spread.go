@@ -55,6 +55,32 @@ func (v *View) FullNode(id schema.GroupID) schema.NodeID {
 	return 0
 }
 
+// HasMajority reports whether most of a group's voters are on nodes for which fit returns true.
+func (g *Group) HasMajority(fit func(schema.NodeID) bool) bool {
+	balance := 0
+	for _, r := range g.Replicas {
+		switch {
+		case !r.Voter():
+		case fit(r.Node):
+			balance++
+		default:
+			balance--
+		}
+	}
+	return balance > 0
+}
+
+// Up reports whether a node exists and is neither down nor dead.
+func (v *View) Up(id schema.NodeID) bool {
+	n := v.Node(id)
+	return n != nil && !n.Down && n.State != NodeDead
+}
+
+// takesShards reports whether a group exists, is open, and has not lost its majority.
+func (v *View) takesShards(g *Group) bool {
+	return g != nil && g.State == GroupOpen && g.HasMajority(v.Up)
+}
+
 // unpartitioned reports whether all shards of a table belong in one group, its home.
 func unpartitioned(t *schema.Table) bool { return !t.Sliced() && len(t.PartitionBy) == 0 }
 
@@ -195,6 +221,7 @@ func (s *spreader) choose(e *runEdit, p placement, full *Group) (schema.GroupID,
 		// Earlier entries take precedence. The partitions of a run are written at the same time,
 		// so they are kept apart before the table as a whole is evened out.
 		cost := []float64{
+			float64(bit(!g.HasMajority(v.Up))), // its last reported leader may well be up
 			float64(bit(v.FullNode(g.ID) != 0)),
 			float64(bit(leader == nil || leader.Down || leader.State != NodeActive)),
 			float64(overlap(v, g, full)),
@@ -242,7 +269,7 @@ func overlap(v *View, g, full *Group) int {
 func (s *spreader) overflow(e *runEdit, p placement, full schema.GroupID) (schema.GroupID, error) {
 	v := s.view
 	if peer, ok := e.find(func(x *schema.Shard) bool { return x.ID.Partition == p.partition && x.ID.Sequence == p.sequence }); ok {
-		if g := v.Group(peer.Group); g != nil && g.State == GroupOpen && v.FullNode(g.ID) == 0 && overlap(v, g, v.Group(full)) < sharesLeader {
+		if g := v.Group(peer.Group); v.takesShards(g) && v.FullNode(g.ID) == 0 && overlap(v, g, v.Group(full)) < sharesLeader {
 			return g.ID, nil
 		}
 	}

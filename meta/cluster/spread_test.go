@@ -135,3 +135,17 @@ func TestSpreadRegularTables(t *testing.T) {
 	}
 	require.Len(t, leaders, 5)
 }
+
+// The followers of a group are down. Neither the next slice of a day in that group nor a new day goes there.
+func TestNoShardWithoutMajority(t *testing.T) {
+	w := newWorld(t)
+	w.grow(t)
+	table := w.sliced(t, "readings", 1)
+	for _, r := range w.View().Group(w.create(t, table, schema.ShardID{})).Replicas[1:] {
+		require.NoError(t, w.UpdateNode(t.Context(), r.Node, func(n *Node) { n.Down = true }))
+	}
+	for day := range int64(10) {
+		id := w.create(t, table, schema.ShardID{Start: (day*runSlices + 1) * 10})
+		require.True(t, w.View().Group(id).HasMajority(w.View().Up), "day %d", day)
+	}
+}

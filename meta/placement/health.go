@@ -60,6 +60,9 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
 			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: writes that make its data grow are refused", n.ID))
 		}
 	}
+	if zone := dominantZone(nodes); zone != "" {
+		lines = append(lines, fmt.Sprintf("zone %s has a majority of the metadata's voters: to survive its loss, run meta nodes in three zones", zone))
+	}
 	short, lost := DegradedGroups(nodes, groups)
 	if len(short) > 0 {
 		lines = append(lines, "groups with fewer than three live replicas: "+listGroups(short))
@@ -68,6 +71,27 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
 		lines = append(lines, "groups that have lost their majority and are unavailable: "+listGroups(lost))
 	}
 	return lines
+}
+
+// dominantZone returns the zone that has most of the metadata's voters, or "". A cluster in a single
+// zone, or with a single voter, is not meant to survive the loss of a zone, and has none.
+func dominantZone(nodes []*cluster.Node) string {
+	zones, votes, voters := map[string]bool{}, map[string]int{}, 0
+	for _, n := range nodes {
+		if n.Zone != "" && !n.Leaving() {
+			zones[n.Zone] = true
+		}
+		if n.MetaVoter {
+			votes[n.Zone]++
+			voters++
+		}
+	}
+	for zone := range zones {
+		if len(zones) > 1 && voters >= Replicas && 2*votes[zone] > voters {
+			return zone
+		}
+	}
+	return ""
 }
 
 // maxListed limits the groups that one warning names.
