@@ -176,7 +176,7 @@ func AwaitReplicas(t testing.TB, dsn string) {
 		var bad string
 		err = conn.QueryRow(ctx, `SELECT coalesce(min(group_id || ': ' || coalesce(replicas, 'no leader')), '') FROM fasti.groups
 			WHERE CASE WHEN group_id = 0 THEN $1::bool ELSE $2::bool END
-			AND (replicas IS NULL OR replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%')`, meta >= 3, data >= 3).Scan(&bad)
+			AND (leader IS NULL OR replicas NOT LIKE '%;%;%' OR replicas LIKE '%learner%' OR replicas LIKE '%dead%')`, meta >= 3, data >= 3).Scan(&bad)
 		if err == nil && bad != "" {
 			err = fmt.Errorf("group %s", bad)
 		}

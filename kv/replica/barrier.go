@@ -20,7 +20,16 @@ import (
 // proof is in docs/commit-protocol.md). It never waits for a transaction that nobody has
 // decided.
 func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
-	return g.barrier(ctx, ts, nil, nil)
+	return g.barrier(ctx, ts, &barrierScope{})
+}
+
+// TableBarrier is ReadBarrier for the versions of one storage, or of all for 0. It ignores the
+// transactions that write only other tables, so it also passes while their anchors are unavailable.
+// whole reports that there were none, and that the barrier therefore holds for all tables.
+func (g *Group) TableBarrier(ctx context.Context, ts schema.Timestamp, storage schema.TableID) (whole bool, err error) {
+	scope := barrierScope{reads: Reads{Table: storage}}
+	err = g.barrier(ctx, ts, &scope)
+	return !scope.skipped, err
 }
 
 // Settled reports whether ReadBarrier would return at once: nothing is being committed, and no other
@@ -36,12 +45,22 @@ func (g *Group) Settled(ts schema.Timestamp) bool {
 // KeyBarrier is ReadBarrier for the versions of one key, which key names as a write of it
 // would. It does not wait for transactions that write others.
 func (g *Group) KeyBarrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write) error {
-	return g.barrier(ctx, ts, key, nil)
+	return g.barrier(ctx, ts, &barrierScope{key: key})
 }
 
-// barrier waits for the transactions that write a key, or those that may write what a validator has
-// read. If both are nil it waits for all.
-func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write, validated *Reads) error {
+// barrierScope selects the transactions that a barrier waits for. The zero value selects all.
+type barrierScope struct {
+	// key selects the writers of one key, and reads those of a table.
+	key   *mvcc.Write
+	reads Reads
+	// validating is set for a ValidationBarrier.
+	validating bool
+	// skipped is set by the barrier if reads has left a transaction out.
+	skipped bool
+}
+
+// barrier waits for the transactions within a scope that may commit at or below ts.
+func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrierScope) error {
 	if g.Settled(ts) {
 		return nil
 	}
@@ -55,8 +74,12 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	if err := l.confirm(ctx); err != nil {
 		return err
 	}
-	matters := func(txn TxnID, o *rowlock.Owner) bool { return validated == nil || l.mayWrite(txn, o, validated) }
-	if key != nil {
+	matters := func(txn TxnID, o *rowlock.Owner) bool {
+		selected := scope.reads.Table == 0 || l.mayWrite(txn, o, &scope.reads)
+		scope.skipped = scope.skipped || !selected
+		return selected
+	}
+	if key := scope.key; key != nil {
 		h := l.locks.Hash(key)
 		matters = func(_ TxnID, o *rowlock.Owner) bool { return o == nil || o.Writes(key.Shard, h) }
 	}
@@ -90,9 +113,10 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Writ
 	// All at once: each may wait for an entry of the log, and those share its syncs.
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(pushes)
+	validating := scope.validating // a copy, so that scope stays on the stack
 	for _, p := range preps {
 		all.Go(func() error {
-			return l.push(ctx, p, ts, validated != nil)
+			return l.push(ctx, p, ts, validating)
 		})
 	}
 	return all.Wait()

@@ -20,7 +20,7 @@ type Reads struct {
 // commit timestamp. It considers only the transactions that may write what was read. It never waits
 // for a transaction whose commit timestamp is above ts, so two validators cannot wait for each other.
 func (g *Group) ValidationBarrier(ctx context.Context, ts schema.Timestamp, reads Reads) error {
-	return g.barrier(ctx, ts, nil, &reads)
+	return g.barrier(ctx, ts, &barrierScope{reads: reads, validating: true})
 }
 
 // mayWrite reports whether an admitted or prepared transaction may write what was read. owner has its

@@ -13,23 +13,24 @@ import (
 // local replica first, and serve.go has its other end.
 
 const (
-	methodLeader     = "group.leader"
-	methodCommit     = "group.commit"
-	methodPrepare    = "group.prepare"
-	methodDecide     = "group.decide"
-	methodResolve    = "group.resolve"
-	methodStatus     = "group.status"
-	methodForget     = "group.forget"
-	methodStage      = "group.stage"
-	methodChunk      = "group.chunk"
-	methodReserve    = "group.reserve"
-	methodLock       = "group.lock"
-	methodUnlock     = "group.unlock"
-	methodUnlockKeys = "group.unlock-keys"
-	methodConfirm    = "group.confirm"
-	methodOpenShards = "group.open-shards"
-	methodBarrier    = "group.barrier"
-	methodLastCommit = "group.last-commit"
+	methodLeader       = "group.leader"
+	methodCommit       = "group.commit"
+	methodPrepare      = "group.prepare"
+	methodDecide       = "group.decide"
+	methodResolve      = "group.resolve"
+	methodStatus       = "group.status"
+	methodForget       = "group.forget"
+	methodStage        = "group.stage"
+	methodChunk        = "group.chunk"
+	methodReserve      = "group.reserve"
+	methodLock         = "group.lock"
+	methodUnlock       = "group.unlock"
+	methodUnlockKeys   = "group.unlock-keys"
+	methodConfirm      = "group.confirm"
+	methodOpenShards   = "group.open-shards"
+	methodBarrier      = "group.barrier"
+	methodTableBarrier = "group.table-barrier"
+	methodLastCommit   = "group.last-commit"
 )
 
 func once(name string) Method       { return Method{Name: name} }
@@ -286,6 +287,19 @@ func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
 		}
 	}
 	return g.Call(ctx, Reading(methodBarrier), func(w *wire.Writer) { w.Uint(uint64(ts)) }, nil)
+}
+
+// TableBarrier is ReadBarrier for one storage. It needs cluster.LevelTableBarrier.
+func (g *Group) TableBarrier(ctx context.Context, ts schema.Timestamp, storage schema.TableID) error {
+	if local := g.Local(); local != nil {
+		if _, err := local.TableBarrier(ctx, ts, storage); !g.Moved(err) {
+			return err
+		}
+	}
+	return g.Call(ctx, Reading(methodTableBarrier), func(w *wire.Writer) {
+		w.Uint(uint64(ts))
+		w.Uint(uint64(storage))
+	}, nil)
 }
 
 // LastCommit returns the timestamp of the newest commit that the leader has applied to a storage.

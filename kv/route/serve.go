@@ -30,6 +30,7 @@ func (r *Router) serve() {
 		r.Handle(Reading(methodConfirm), serveConfirm),
 		r.Handle(repeatable(methodOpenShards), serveOpenShards),
 		r.Handle(Reading(methodBarrier), serveBarrier),
+		r.Handle(Reading(methodTableBarrier), serveTableBarrier),
 		r.Handle(Reading(methodLastCommit), serveLastCommit),
 	}
 }
@@ -186,6 +187,15 @@ func serveBarrier(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wir
 		return err
 	}
 	return g.ReadBarrier(ctx, ts)
+}
+
+func serveTableBarrier(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {
+	ts, storage := ReadTimestamp(in), ReadTableID(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	_, err := g.TableBarrier(ctx, ts, storage)
+	return err
 }
 
 func serveLastCommit(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {

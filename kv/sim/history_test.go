@@ -239,7 +239,7 @@ func (w *world) decide(ctx context.Context, rng *rand.Rand, id schema.GroupID, a
 // read returns a key as of a timestamp.
 func (w *world) read(ctx context.Context, rng *rand.Rand, k key, at schema.Timestamp) (v string, err error) {
 	err = w.at(ctx, k.group, rng, func(ctx context.Context, g led) error {
-		if err := g.ReadBarrier(ctx, at); err != nil {
+		if _, err := g.TableBarrier(ctx, at, shard.Table); err != nil {
 			return err
 		}
 		s, err := mvcc.NewSeeker(g.data.Reader())

@@ -53,6 +53,12 @@ var allMutants = []struct {
 	{"readers do not wait for what is being decided", [2]string{}, []edit{
 		{"kv/replica/barrier.go", "		wait = append(wait, d)\n", "		_ = d\n"},
 	}},
+	{"the barrier of a table waits for none of its writers", [2]string{}, []edit{
+		{"kv/replica/barrier.go", "scope.reads.Table == 0 || l.mayWrite(txn, o, &scope.reads)", "scope.reads.Table == 0"},
+	}},
+	{"the barrier of one table counts for all", [2]string{"kv/replica", "TestTableBarrier"}, []edit{
+		{"kv/replica/barrier.go", "return !scope.skipped, err", "return true, err"},
+	}},
 	{"a new leader serves before it has applied what earlier ones left", [2]string{}, []edit{
 		{"kv/replica/leader.go", "	g.leader = l\n", "	g.leader = l\n	l.serve()\n"},
 	}},

@@ -88,7 +88,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		case len(rows) == 1 && at < 0:
 			err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
 		default:
-			err = t.barrier(ctx, first[0].Group)
+			err = t.barrier(ctx, first[0].Group, tbl.Storage())
 		}
 		if err != nil {
 			return err

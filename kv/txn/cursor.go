@@ -2,8 +2,6 @@ package txn
 
 import (
 	"context"
-
-	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Cursor is the snapshot of a query that continues after later statements have begun. It keeps the
@@ -24,7 +22,7 @@ func (t *Txn) OpenCursor() *Cursor {
 func (c *Cursor) record() {
 	c.state = c.t.Suspend(false)
 	c.t.Resume(&c.state)
-	c.state.barriers = map[schema.GroupID]struct{}{} // the transaction reuses its map for newer snapshots
+	c.state.barriers = map[barrierKey]struct{}{} // the transaction reuses its map for newer snapshots
 }
 
 // Enter makes the cursor's query the current statement. The caller must have suspended the statement

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -75,7 +76,7 @@ func (db *DB) empty(ctx context.Context, id schema.TableID) error {
 		ids[i] = s.ID
 	}
 	groups := db.groupsOf(id)
-	if err := db.settle(ctx, groups); err != nil {
+	if err := db.settleStorage(ctx, groups, id); err != nil {
 		return err
 	}
 	db.states.forget(id)
@@ -111,6 +112,11 @@ func (db *DB) CatchUp(ctx context.Context) error { return db.settle(ctx, db.allG
 // settle waits until what was committed is carried out in groups: a commit that
 // came after the end of its table would bring rows into the next shard of that name.
 func (db *DB) settle(ctx context.Context, groups []*route.Group) error {
+	return db.settleStorage(ctx, groups, 0)
+}
+
+// settleStorage is settle for the commits that write one storage, or any for 0.
+func (db *DB) settleStorage(ctx context.Context, groups []*route.Group, storage schema.TableID) error {
 	var t Txn // holds the timestamp, which would be too old when it has been collected at
 	db.readers.enter(&t)
 	defer db.readers.leave(&t)
@@ -118,11 +124,16 @@ func (db *DB) settle(ctx context.Context, groups []*route.Group) error {
 	if err != nil {
 		return err
 	}
-	return readBarriers(ctx, groups, ts)
+	return db.readBarriers(ctx, groups, storage, ts)
 }
 
-func readBarriers(ctx context.Context, groups []*route.Group, ts schema.Timestamp) error {
-	return groupError(inParallel(ctx, len(groups), func(ctx context.Context, i int) error { return groups[i].ReadBarrier(ctx, ts) }))
+func (db *DB) readBarriers(ctx context.Context, groups []*route.Group, storage schema.TableID, ts schema.Timestamp) error {
+	return groupError(inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		if db.opts.Cluster.View().Level() < cluster.LevelTableBarrier {
+			return groups[i].ReadBarrier(ctx, ts)
+		}
+		return groups[i].TableBarrier(ctx, ts, storage)
+	}))
 }
 
 // gone remembers the storages that were dropped last: a statement that was planned before

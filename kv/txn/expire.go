@@ -171,7 +171,7 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 	if name := t.TimelessIndex(); name != "" { // it has entries of all slices together
 		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s does not include the time column", t.Name, name)
 	}
-	if err := db.settle(ctx, db.groupsOf(id)); err != nil {
+	if err := db.settleStorage(ctx, db.groupsOf(id), id); err != nil {
 		return nil, err
 	}
 	if err := db.callDropHook(ctx, t, ids, true); err != nil {

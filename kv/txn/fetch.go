@@ -46,7 +46,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 		if len(sel) == 1 {
 			err = t.keyBarrier(ctx, g, shard, key)
 		} else {
-			err = t.barrier(ctx, g)
+			err = t.barrier(ctx, g, shard.Table)
 		}
 		if err != nil {
 			return 0, err

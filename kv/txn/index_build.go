@@ -42,7 +42,7 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 		if err := b.entries(ctx, false); err != nil {
 			return 0, err
 		}
-		if err := t.db.settle(ctx, t.db.groupsOf(tbl.Storage())); err != nil { // own entries are compared with them
+		if err := t.db.settleStorage(ctx, t.db.groupsOf(tbl.Storage()), tbl.Storage()); err != nil { // own entries are compared with them
 			return 0, err
 		}
 	}

@@ -49,7 +49,7 @@ func (b *builder) pass(ctx context.Context) error {
 		return err
 	}
 	// Entries may be where no row is.
-	if err := readBarriers(ctx, b.t.db.groupsOf(b.tbl.Storage()), b.t.present); err != nil {
+	if err := b.t.db.readBarriers(ctx, b.t.db.groupsOf(b.tbl.Storage()), b.tbl.Storage(), b.t.present); err != nil {
 		return err
 	}
 	return b.entries(ctx, false)

@@ -357,7 +357,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{}) error {
 	if w.t.isolation == ReadCommitted {
 		for g := range groups {
-			if err := w.t.barrier(ctx, g); err != nil {
+			if err := w.t.barrier(ctx, g, 0); err != nil {
 				return err
 			}
 		}

@@ -18,7 +18,7 @@ import (
 type Suspended struct {
 	readTS, present schema.Timestamp
 	moment, changes uint64
-	barriers        map[schema.GroupID]struct{}
+	barriers        map[barrierKey]struct{}
 	seen            []position // by list
 	arbiters        map[schema.TableID]map[schema.TableID]bool
 	firstChange     int

@@ -197,7 +197,8 @@ func (db *DB) barrierFor(ctx context.Context, g *replica.Group, p *readPoint, li
 	if len(list) == 1 && isRowKey(list[0]) {
 		return g.KeyBarrier(ctx, p.present, &mvcc.Write{Shard: shardOfKey(list[0]), Key: list[0][keys.RowOffset:]})
 	}
-	return g.ReadBarrier(ctx, p.present)
+	_, err := g.TableBarrier(ctx, p.present, p.storage)
+	return err
 }
 
 // probed returns what a probe of a list of keys answers for the value of one. Only a lookup of a

@@ -68,7 +68,7 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *se
 		return nil, err
 	}
 	mark := db.opts.Data.Mark()
-	if err := t.barrier(ctx, g); err != nil {
+	if err := t.barrier(ctx, g, 0); err != nil {
 		return nil, err
 	}
 	snap := mark.NewSnapshot(func(id schema.GroupID) bool { return id == g })

@@ -185,7 +185,7 @@ func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeS
 		for _, id := range groups {
 			g, err := t.db.group(id)
 			if err == nil {
-				err = t.barrier(ctx, id)
+				err = t.barrier(ctx, id, q.point.storage)
 			}
 			if err != nil {
 				return set, err
@@ -226,7 +226,7 @@ func (db *DB) changesHere(ctx context.Context, g *replica.Group, q *changeQuery)
 	mark := db.opts.Data.Mark()
 	view, err := db.awaitViews(ctx, q.point.rev)
 	if err == nil {
-		err = g.ReadBarrier(ctx, q.point.present)
+		_, err = g.TableBarrier(ctx, q.point.present, q.point.storage)
 	}
 	if err != nil {
 		return set, err

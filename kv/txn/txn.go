@@ -64,7 +64,7 @@ type Txn struct {
 	// moment and changes are when the statement began, for DB.emptied and tablelock.Manager.Changed.
 	moment   uint64
 	changes  uint64
-	barriers map[schema.GroupID]struct{}
+	barriers map[barrierKey]struct{}
 	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
 	// wait for one below their horizon.
 	present schema.Timestamp
@@ -295,35 +295,54 @@ func (t *Txn) remembered(storage schema.TableID) error {
 	return nil
 }
 
-// barrier makes sure that a snapshot taken afterwards has everything of a group that
-// was committed at the read timestamp.
-func (t *Txn) barrier(ctx context.Context, id schema.GroupID) error {
-	if _, ok := t.barriers[id]; ok {
+// barrierKey names a read barrier that a statement has passed. The storage 0 stands for all tables.
+type barrierKey struct {
+	group   schema.GroupID
+	storage schema.TableID
+}
+
+// hasPassed reports whether the statement has passed a barrier that covers a storage in a group.
+func (t *Txn) hasPassed(id schema.GroupID, storage schema.TableID) bool {
+	_, ok := t.barriers[barrierKey{group: id}]
+	if !ok {
+		_, ok = t.barriers[barrierKey{id, storage}]
+	}
+	return ok
+}
+
+// barrier makes sure that a snapshot taken afterwards has everything of a storage in a group that
+// was committed at the read timestamp. The storage 0 stands for all tables.
+func (t *Txn) barrier(ctx context.Context, id schema.GroupID, storage schema.TableID) error {
+	if t.hasPassed(id, storage) {
 		return nil
 	}
 	g, err := t.db.group(id)
 	if err != nil {
 		return err
 	}
-	if err := g.ReadBarrier(ctx, t.present); err != nil {
+	whole, err := g.TableBarrier(ctx, t.present, storage)
+	if err != nil {
 		return groupError(err)
 	}
-	t.passed(id)
+	t.passed(id, storage, whole)
 	return nil
 }
 
-// passed notes that a group has all that the statement sees.
-func (t *Txn) passed(id schema.GroupID) {
-	if t.barriers == nil {
-		t.barriers = make(map[schema.GroupID]struct{})
+// passed notes that a group has all that the statement sees of a storage, or with whole of all.
+func (t *Txn) passed(id schema.GroupID, storage schema.TableID, whole bool) {
+	if whole {
+		storage = 0
 	}
-	t.barriers[id] = struct{}{}
+	if t.barriers == nil {
+		t.barriers = make(map[barrierKey]struct{})
+	}
+	t.barriers[barrierKey{id, storage}] = struct{}{}
 }
 
 // keyBarrier is barrier for one key of a shard, which does not wait for transactions that
 // write others.
 func (t *Txn) keyBarrier(ctx context.Context, group schema.GroupID, shard schema.ShardID, key []byte) error {
-	if _, ok := t.barriers[group]; ok {
+	if t.hasPassed(group, shard.Table) {
 		return nil
 	}
 	g, err := t.db.group(group)
@@ -333,7 +352,7 @@ func (t *Txn) keyBarrier(ctx context.Context, group schema.GroupID, shard schema
 	return groupError(g.KeyBarrier(ctx, t.present, &mvcc.Write{Shard: shard, Key: key}))
 }
 
-// catchUp is barrier for the groups of all shards, at once.
+// catchUp is barrier for the groups of some shards of one storage, at once.
 func (t *Txn) catchUp(ctx context.Context, shards []schema.Shard) error {
 	var missing []*replica.Group
 	for i := range shards {
@@ -341,7 +360,7 @@ func (t *Txn) catchUp(ctx context.Context, shards []schema.Shard) error {
 		if i > 0 && id == shards[i-1].Group {
 			continue
 		}
-		if _, ok := t.barriers[id]; ok || slices.ContainsFunc(missing, func(g *replica.Group) bool { return g.ID() == id }) {
+		if t.hasPassed(id, shards[i].ID.Table) || slices.ContainsFunc(missing, func(g *replica.Group) bool { return g.ID() == id }) {
 			continue
 		}
 		g, err := t.db.group(id)
@@ -349,7 +368,7 @@ func (t *Txn) catchUp(ctx context.Context, shards []schema.Shard) error {
 			return err
 		}
 		if g.Settled(t.present) {
-			t.passed(id)
+			t.passed(id, 0, true)
 			continue
 		}
 		missing = append(missing, g)
@@ -358,17 +377,21 @@ func (t *Txn) catchUp(ctx context.Context, shards []schema.Shard) error {
 	case 0:
 		return nil
 	case 1:
-		return t.barrier(ctx, missing[0].ID())
+		return t.barrier(ctx, missing[0].ID(), shards[0].ID.Table)
 	}
 	all, ctx := errgroup.WithContext(ctx)
-	for _, g := range missing {
-		all.Go(func() error { return g.ReadBarrier(ctx, t.present) })
+	storage, whole := shards[0].ID.Table, make([]bool, len(missing))
+	for i, g := range missing {
+		all.Go(func() (err error) {
+			whole[i], err = g.TableBarrier(ctx, t.present, storage)
+			return err
+		})
 	}
 	if err := all.Wait(); err != nil {
 		return groupError(err)
 	}
-	for _, g := range missing {
-		t.passed(g.ID())
+	for i, g := range missing {
+		t.passed(g.ID(), storage, whole[i])
 	}
 	return nil
 }
@@ -561,7 +584,7 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 		return err
 	}
 	groups := t.db.groupsOf(storage)
-	if err := t.db.settle(ctx, groups); err != nil {
+	if err := t.db.settleStorage(ctx, groups, storage); err != nil {
 		return err
 	}
 	return inParallel(ctx, len(groups), func(ctx context.Context, i int) error {

@@ -36,7 +36,7 @@ func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed
 	defer db.unlockTables(locks, tablelock.All)
 	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
 	// with committed rows looks unwritten.
-	if err := db.settle(ctx, db.groupsOf(storage)); err != nil {
+	if err := db.settleStorage(ctx, db.groupsOf(storage), storage); err != nil {
 		return 0, err
 	}
 	ids, err := db.unwrittenShards(ctx, storage)

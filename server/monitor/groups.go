@@ -37,6 +37,8 @@ type Query struct {
 	After schema.Timestamp
 	// Shards asks for Usage.Shards, and Disk for the sizes on disk.
 	Shards, Disk bool
+	// Partial lists unavailable groups in Usage.Missing, instead of failing. It is not sent to leaders.
+	Partial bool
 }
 
 // Totals are the figures of a table, or of all tables. Replicas do not count.
@@ -70,9 +72,13 @@ type Usage struct {
 	// Tables is keyed by storage. The key 0 has the sum of what the query selects.
 	Tables map[schema.TableID]Totals
 	Shards map[schema.ShardID]Shard
+	// Missing are the groups that a partial query could not count.
+	Missing []schema.GroupID
 }
 
-func newUsage() Usage { return Usage{map[schema.TableID]Totals{}, map[schema.ShardID]Shard{}} }
+func newUsage() Usage {
+	return Usage{Tables: map[schema.TableID]Totals{}, Shards: map[schema.ShardID]Shard{}}
+}
 
 // Usage asks the leaders of the groups that store the selected tables.
 func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
@@ -84,7 +90,9 @@ func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
 	calls.SetLimit(maxGroupCalls)
 	for i, id := range groups {
 		calls.Go(func() (err error) {
-			parts[i], err = m.groupUsage(ctx, id, q)
+			if parts[i], err = m.groupUsage(ctx, id, q); q.Partial && errors.Is(err, replica.ErrNotLeader) {
+				parts[i], err = Usage{Missing: []schema.GroupID{id}}, nil
+			}
 			return err
 		})
 	}
@@ -97,6 +105,7 @@ func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
 			all.Tables[id] = all.Tables[id].plus(t)
 		}
 		maps.Copy(all.Shards, part.Shards)
+		all.Missing = append(all.Missing, part.Missing...)
 	}
 	return all, nil
 }
@@ -144,7 +153,7 @@ func serveUsage(ctx context.Context, g *replica.Group, in *wire.Reader, out *wir
 
 func localUsage(ctx context.Context, g *replica.Group, q Query) (u Usage, err error) {
 	if q.After != 0 {
-		err = g.ReadBarrier(ctx, q.After)
+		_, err = g.TableBarrier(ctx, q.After, q.Storage)
 	} else {
 		_, err = g.Lead(ctx)
 	}

@@ -106,7 +106,7 @@ func (m *Monitor) serveSlices(ctx context.Context, g *replica.Group, in *wire.Re
 }
 
 func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (map[int64]Slice, error) {
-	if err := g.ReadBarrier(ctx, q.After); err != nil {
+	if _, err := g.TableBarrier(ctx, q.After, q.Storage); err != nil {
 		return nil, err
 	}
 	type packedShard struct {

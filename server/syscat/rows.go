@@ -2,6 +2,7 @@ package syscat
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -121,7 +122,7 @@ func deadlineOptions(t *schema.Table, p schema.IndexPurpose) (column, by, unit v
 }
 
 func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
-	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Disk: true})
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Disk: true, Partial: true})
 	if err != nil {
 		return nil, err
 	}
@@ -132,6 +133,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 		}
 		shards := r.cluster.View().Shards(d.Storage(), minTime, maxTime, true)
 		totals := usage.Tables[d.Storage()]
+		unknown := slices.ContainsFunc(shards, func(s schema.Shard) bool { return slices.Contains(usage.Missing, s.Group) })
 		timeColumn := vector.NullDatum
 		if d.Sliced() {
 			timeColumn = text(d.Columns[d.Time].Name)
@@ -144,7 +146,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 			orNull(d.MaxRows == 0, number(d.MaxRows)), number(d.Partitions),
 			columnNames(d, d.PartitionBy), columnNames(d, d.OrderBy), columnNames(d, d.Key),
 			number(d.Replicas), retentionOf(d), orNull(d.History == 0, micros(d.History)),
-			number(len(shards)), number(totals.Rows), number(totals.Size()),
+			number(len(shards)), orNull(unknown, number(totals.Rows)), orNull(unknown, number(totals.Size())),
 			dueColumn, dueBy, dueUnit, ttlColumn, ttlUnit,
 		})
 	}
@@ -158,13 +160,13 @@ const (
 )
 
 func (r *Reader) shardRows(ts schema.Timestamp) ([][]vector.Datum, error) {
-	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Shards: true})
+	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Shards: true, Partial: true})
 	if err != nil {
 		return nil, err
 	}
 	groups := map[schema.GroupID]group{}
 	for _, info := range r.monitor.Groups(r.q.Go) {
-		groups[info.ID] = describeGroup(info)
+		groups[info.ID] = describeGroup(info, r.cluster.View())
 	}
 	var rows [][]vector.Datum
 	view := r.cluster.View()
@@ -179,12 +181,12 @@ func (r *Reader) shardRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 				state = stat.State
 			}
 			unbounded := !d.Sliced() || s.ID.Partition == schema.NullPartition
-			g := groups[s.Group]
+			g, unknown := groups[s.Group], slices.Contains(usage.Missing, s.Group)
 			rows = append(rows, []vector.Datum{
 				text(d.Namespace), text(d.Name),
 				orNull(unbounded, number(s.ID.Start)), orNull(unbounded, number(s.End)),
 				orNull(s.ID.Partition == schema.NullPartition, number(s.ID.Partition)), number(s.ID.Sequence),
-				number(s.Group), text(state.String()), number(stat.Rows), number(stat.Bytes),
+				number(s.Group), text(state.String()), orNull(unknown, number(stat.Rows)), orNull(unknown, number(stat.Bytes)),
 				g.leader, g.replicas,
 			})
 		}
@@ -196,8 +198,18 @@ func (r *Reader) shardRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 type group struct{ leader, replicas vector.Datum }
 
 // describeGroup describes the replicas of a group: "node 1: leader at 42; node 2: insync, 3 behind".
-func describeGroup(info replica.GroupInfo) group {
+func describeGroup(info replica.GroupInfo, view *cluster.View) group {
 	var parts []string
+	if g := view.Group(info.ID); g != nil && len(info.Replicas) == 0 {
+		// The group has no leader to ask, but the metadata tells which nodes it is waiting for.
+		for _, r := range g.Replicas {
+			state := cluster.ReplicaDead.String()
+			if view.Up(r.Node) {
+				state = "unknown"
+			}
+			parts = append(parts, fmt.Sprintf("node %d: %s", r.Node, state))
+		}
+	}
 	for _, r := range info.Replicas {
 		part := fmt.Sprintf("node %d: ", schema.ReplicaNode(r.ID))
 		switch behind := int64(info.Last) - int64(r.Match); {
@@ -230,7 +242,7 @@ func (r *Reader) groupRows() [][]vector.Datum {
 			have, want := placement.LiveVoters(view.Nodes(), g)
 			state, live, short = g.State, number(have), vector.BoolDatum(have < want)
 		}
-		g := describeGroup(info)
+		g := describeGroup(info, r.cluster.View())
 		row := []vector.Datum{
 			number(info.ID), text(state.String()), g.leader, number(info.Term), number(info.Last), number(info.Committed),
 			number(info.Applied), number(info.Durable), number(info.LogBytes), number(info.Shards), number(info.Prepared), g.replicas,
