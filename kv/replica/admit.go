@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
@@ -118,6 +119,9 @@ func (l *leader) validate(r *Write, w *writes) error {
 		}
 	}
 	l.g.m.mu.Unlock()
+	if !slices.ContainsFunc(w.shards, func(u shardUse) bool { return u.lastTS > w.oldestCheck }) {
+		return nil // this saves reading the staged chunks again
+	}
 	k := lookup{m: l.g.m, view: l.g.h.cache.View()}
 	return k.close(l.eachWrite(r, func(ws []byte) error { return l.validateSet(&k, w, ws) }))
 }

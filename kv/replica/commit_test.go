@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -394,7 +395,7 @@ func TestCommitSeries(t *testing.T) {
 		if i == 900 {
 			var load []write
 			for host := range endsNoted + 1 {
-				load = append(load, blind(fmt.Sprintf("other %d at %08d", host, i), "1"))
+				load = append(load, blind(fmt.Sprintf("other %d at %08d", host, i/5+19), "1"))
 			}
 			n.mustCommit(1, load...)
 			key = load[endsNoted].key
@@ -404,7 +405,7 @@ func TestCommitSeries(t *testing.T) {
 			n.mustCommit(1, remove(key))
 			there[key] = false
 		}
-		if n.g(1).m.shards[sh(1, 0)].ends > 0 {
+		if n.g(1).Free(sh(1, 0), fmt.Appendf(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a new host at %08d\x00", i/5+10)) {
 			known++
 		}
 		_, err := n.commit(1, 0, insert(key, "1"))
@@ -415,5 +416,5 @@ func TestCommitSeries(t *testing.T) {
 		}
 		there[key] = true
 	}
-	require.Equal(t, 899, known, "from the second commit to the load")
+	require.Equal(t, 949, known, "from the second commit to the load, and after the time of the load")
 }

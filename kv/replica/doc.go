@@ -197,7 +197,8 @@
 //
 //   - I1: the effects of a log entry, including its applied index, are one batch in the data store.
 //   - I2: as an exception to I1, the versions of a large transaction may be written in earlier
-//     batches. They stay invisible until the entry is published, because readers wait for a
+//     batches, or ingested as files, which can survive a crash that earlier entries do not
+//     (bulk.go). They stay invisible until the entry is published, because readers wait for a
 //     transaction that is deciding or prepared. Applying the entry again writes the same data.
 //   - I3: a transaction has one outcome, the first decision in the log, and it never changes. The
 //     commit timestamp is taken after the transaction holds all its locks and is marked as deciding.

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/maphash"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/hashtable"
@@ -10,37 +12,48 @@ import (
 )
 
 const (
-	// endsMost bounds the series of a group: 6 MiB.
-	endsMost = 1 << 16
+	// A group tracks one series, of about 100 bytes, for each cachePerSeries bytes of the cache.
+	cachePerSeries = 16 << 10
 	// endsKept is how many ends of a series are known. Clients that write at once overtake each other, so that
 	// readings of one host come a little out of order.
 	endsKept = 8
-	// endsNoted bounds the keys of one entry: a load of more is not followed.
+	// endsNoted bounds the keys of one entry that are tracked.
 	endsNoted = 1 << 13
 	// endLen is how many bytes of a key are its end: a time, or a number that counts up. Of a short key
 	// it is half: both may be an int4.
 	endLen = 8
 	// endsInVain is how many more entries than not had all their keys behind the top of a shard when
-	// its ends are given up: the top is enough.
+	// such keys are no longer tracked: the top is enough.
 	endsInVain = 16
 )
 
-// ends knows of each series of row keys, which differ in their ends alone, the greatest: what lies behind
-// them or between them is free, and so is the first key of a series. Readings of many hosts come so when their
-// keys begin with the host. It has all keys of the shards whose epoch is its own: which were empty when the
-// machine opened. The machine's mu guards it.
+// ends lets an insert skip the lookup for a duplicate key. It splits a row key into a series (say, a
+// host) and an end (say, a timestamp), and keeps the greatest ends of each series. A key is certainly new
+// if its series is unknown, or if its end is above the smallest one kept and not among them.
+//
+// Keys that are not tracked, such as those of a load, raise their shard's floor instead. Only shards
+// that were empty when the machine opened are covered. The machine's mu guards it.
 type ends struct {
-	seed   maphash.Seed
-	series hashtable.Table[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
-	newest []newestEnds
-	epoch  uint32 // from 1; it changes when there are too many series, and all begin anew
+	seed      maphash.Seed
+	series    hashtable.Table[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
+	newest    []newestEnds
+	epoch     uint32 // from 1; it changes when there are too many series, and all begin anew
+	maxSeries int
 
 	added []ended // by the entry being applied: the applier's
 }
 
-type ended struct {
-	shard       *shard
-	series, end uint64
+type ended struct{ series, end uint64 }
+
+// shardEnds is what ends knows about one shard.
+type shardEnds struct {
+	// No key has an end above greatest. Those above floor are all tracked, as long as epoch is current.
+	greatest, floor uint64
+	epoch           uint32
+	// scattered is how many entries more than not had a key that was not behind top, within ±endsInVain.
+	scattered int8
+
+	addGreatest, addFloor uint64 // with the entry being applied: the applier's
 }
 
 // newestEnds are the greatest ends of a series, rising, with zeros before them if there are few. All that are
@@ -60,35 +73,57 @@ func (n *newestEnds) add(end uint64) {
 
 func (n *newestEnds) free(end uint64) bool { return end > n[0] && !slices.Contains(n[1:], end) }
 
-func newEnds() ends {
-	return ends{seed: maphash.MakeSeed(), epoch: 1}
+func newEnds(cacheBytes int64) ends {
+	return ends{seed: maphash.MakeSeed(), epoch: 1, maxSeries: int(max(cacheBytes/cachePerSeries, 2*endsNoted))}
 }
 
-// split returns the series and the end of a row's locator.
-func (e *ends) split(locator []byte) (series, end uint64) {
+func (e *ends) seriesOf(locator []byte) uint64 {
 	n := min(endLen, (len(locator)-keys.RowOffset+1)/2)
-	// What the last bytes have of the series is the same in all of it.
-	return maphash.Bytes(e.seed, locator[:len(locator)-n]), binary.BigEndian.Uint64(locator[len(locator)-endLen:])
+	return maphash.Bytes(e.seed, locator[:len(locator)-n])
+}
+
+// endOf returns the end of a row's locator. That of a short key includes some bytes of its series.
+func endOf(locator []byte) uint64 { return binary.BigEndian.Uint64(locator[len(locator)-endLen:]) }
+
+// floor returns the end above which all keys of a shard are tracked.
+func (e *ends) floor(s *shard) uint64 {
+	if s.ends.epoch != e.epoch {
+		return s.ends.greatest
+	}
+	return s.ends.floor
 }
 
 // note takes in what an entry writes.
 func (e *ends) note(s *shard, locator []byte) {
+	end := endOf(locator)
+	s.ends.addGreatest = max(s.ends.addGreatest, end)
 	switch {
-	case s.lastTS > 0 && s.ends != e.epoch:
-	case len(e.added) == endsNoted:
-		s.addUnnoted = true
+	case s.lastTS > 0 && !s.topped, end <= e.floor(s):
+	case len(e.added) == endsNoted, s.ends.scattered == -endsInVain && bytes.Compare(locator[keys.RowOffset:], s.top) > 0:
+		s.ends.addFloor = max(s.ends.addFloor, end)
 	default:
-		series, end := e.split(locator)
-		e.added = append(e.added, ended{s, series, end})
+		e.added = append(e.added, ended{e.seriesOf(locator), end})
 	}
 }
 
-// publish takes over what was noted, when the shards know whether they are in it.
+// publishShard takes over what was noted about a shard. It comes before publish.
+func (e *ends) publishShard(s *shard) {
+	x := &s.ends
+	if s.addUnnoted {
+		x.addFloor, x.addGreatest = math.MaxUint64, math.MaxUint64
+	}
+	x.floor = max(e.floor(s), x.addFloor)
+	x.greatest, x.epoch = x.addGreatest, e.epoch
+	if s.addInside {
+		x.scattered = min(x.scattered+1, endsInVain)
+	} else {
+		x.scattered = max(x.scattered-1, -endsInVain)
+	}
+}
+
+// publish takes over the keys that were noted.
 func (e *ends) publish() {
 	for _, a := range e.added {
-		if a.shard.ends != e.epoch {
-			continue
-		}
 		at := e.series.Get(a.series)
 		if at == 0 {
 			e.newest = append(e.newest, newestEnds{})
@@ -98,7 +133,7 @@ func (e *ends) publish() {
 		e.newest[at-1].add(a.end)
 	}
 	e.added = e.added[:0]
-	if len(e.newest) > endsMost {
+	if len(e.newest) > e.maxSeries {
 		e.series, e.newest = hashtable.Table[uint32]{}, e.newest[:0]
 		e.epoch++
 	}
@@ -107,10 +142,13 @@ func (e *ends) publish() {
 // free reports whether a shard has never had the row with a locator. It may have been without it all the
 // same when that is false.
 func (e *ends) free(s *shard, locator []byte) bool {
-	if s == nil || s.ends != e.epoch {
+	end := endOf(locator)
+	if s == nil || !s.topped || end <= e.floor(s) {
 		return false
 	}
-	series, end := e.split(locator)
-	at := e.series.Get(series)
+	if end > s.ends.greatest {
+		return true
+	}
+	at := e.series.Get(e.seriesOf(locator))
 	return at == 0 || e.newest[at-1].free(end)
 }

@@ -293,6 +293,8 @@ func (g *Group) prepGone(txn TxnID) {
 // writes is what a leader needs to know of the writes of a transaction.
 type writes struct {
 	hashes []uint64 // of the keys to be locked
+	// oldestCheck is the lowest check timestamp of those keys.
+	oldestCheck schema.Timestamp
 	// strength is the greatest that one of the keys needs: NoKeyUpdate or Update.
 	strength Strength
 	shards   []shardUse // sorted and distinct after sum
@@ -327,6 +329,12 @@ func (w *writes) add(l *leader, ws []byte) error {
 		if it.Write.Check == mvcc.None && it.Write.Kind != mvcc.Lock {
 			u.blind = true
 		} else {
+			if len(w.hashes) == 0 || it.Write.CheckTS < w.oldestCheck {
+				w.oldestCheck = it.Write.CheckTS
+			}
+			if len(w.hashes) == cap(w.hashes) {
+				w.hashes = slices.Grow(w.hashes, len(w.hashes)) // append would copy a long list five times over
+			}
 			w.hashes = append(w.hashes, l.locks.Hash(&it.Write))
 			if it.Write.Kind != mvcc.Replace {
 				w.strength = Update
@@ -351,8 +359,7 @@ func (w *writes) recentUse(id schema.ShardID) *shardUse {
 
 // sum brings hashes and shards in order, each once.
 func (w *writes) sum() {
-	slices.Sort(w.hashes)
-	w.hashes = slices.Compact(w.hashes)
+	w.hashes = rowlock.SortHashes(w.hashes)
 	if len(w.shards) < 2 {
 		return
 	}

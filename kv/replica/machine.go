@@ -62,8 +62,9 @@ type machine struct {
 	batch   *store.Batch
 	key     []byte
 	taken   versions
-	touched []*shard   // with a delta not yet published
-	over    superseded // keys not yet in collector.list
+	bulk    *bulkVersions // replaces taken while a staged transaction is applied
+	touched []*shard      // with a delta not yet published
+	over    superseded    // keys not yet in collector.list
 	// deferrable says that the entry being applied removes nothing that a scan could need.
 	deferrable bool
 
@@ -141,7 +142,7 @@ func (c *chunkSet) complete(n uint32) bool {
 // newMachine loads the state of a group from the data store; index and term are those of
 // the empty state that it begins with.
 func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
-	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(), replicated: replicated{
+	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(data.CacheBytes()), replicated: replicated{
 		applied: index, appliedTerm: term,
 		shards: map[schema.ShardID]*shard{}, preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},

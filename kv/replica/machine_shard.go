@@ -26,10 +26,7 @@ type shard struct {
 	// shards that were empty when the machine opened.
 	top    []byte
 	topped bool
-	// ends is the epoch of machine.ends if that has all row keys of the shard, else another number.
-	// scattered is how many entries more than not had a key that was not behind top, within ±endsInVain.
-	ends      uint32
-	scattered int8
+	ends   shardEnds
 	// untoldTS is the newest commit whose rows newestRows was not told of.
 	untoldTS schema.Timestamp
 
@@ -314,7 +311,7 @@ func (m *machine) publishShards() {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
 		m.logged.publish(s)
 		n := s.after()
-		s.follow(m.ends.epoch)
+		m.ends.publishShard(s)
 		if s.topped = s.topped || s.lastTS == 0; s.topped && bytes.Compare(s.addTop, s.top) > 0 {
 			s.top, s.addTop = s.addTop, s.top
 		}
@@ -327,20 +324,4 @@ func (m *machine) publishShards() {
 	m.touched = m.touched[:0]
 	m.ends.publish()
 	m.collector.take(&m.over)
-}
-
-// follow decides whether machine.ends, whose epoch it is, goes on having the keys of the shard.
-func (s *shard) follow(epoch uint32) {
-	switch {
-	case s.addUnnoted:
-		s.ends = 0
-	case s.lastTS == 0:
-		s.ends, s.scattered = epoch, 0
-	case s.addInside:
-		s.scattered = min(s.scattered+1, endsInVain)
-	default:
-		if s.scattered = max(s.scattered-1, -endsInVain); s.scattered == -endsInVain {
-			s.ends = 0
-		}
-	}
 }

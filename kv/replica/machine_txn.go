@@ -241,12 +241,9 @@ func (m *machine) dropPrep(txn TxnID) {
 // putTxn adds all versions of a transaction: of its chunks, then of ws.
 func (m *machine) putTxn(txn TxnID, staged uint32, ws []byte, ts schema.Timestamp) error {
 	if staged > 0 {
-		err := m.eachChunk(txn, func(_ uint32, chunk []byte) error { return m.putVersions(chunk, ts, false) })
-		if err != nil {
-			return err
-		}
+		return m.putStaged(txn, ws, ts)
 	}
-	return m.putVersions(ws, ts, staged == 0)
+	return m.putVersions(ws, ts, true)
 }
 
 // prepKey returns the key of a PREP, valid until the next call.

@@ -130,7 +130,12 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error
 		if s.cached != nil {
 			value.cached, s.cachedTS = s, max(s.cachedTS, ts)
 		}
-		key := m.taken.add(m.gid, w, value)
+		var key []byte
+		if m.bulk != nil && s.cached == nil {
+			key = m.bulk.add(w)
+		} else {
+			key = m.taken.add(m.gid, w, value)
+		}
 		locator := key[:len(key)-keys.VersionLen]
 		m.gaps.Cut(key)
 		m.watches.report(w)

@@ -37,6 +37,8 @@ type Table struct {
 	holders hashtable.Table[*Owner]
 	sharers map[uint64][]*Owner
 	queues  map[uint64][]*Waiter // waiting for a key, first come first
+	// large are the requests whose locks are in neither holders nor sharers; see large.go.
+	large []*Owner
 	// lasting has the locks that transactions took by Lock, and taken counts them.
 	lasting map[txnid.ID][]*Owner
 	taken   int
@@ -91,12 +93,18 @@ func NewTable() *Table {
 	}
 }
 
-// Held returns the number of keys that are locked.
-func (t *Table) Held() int { return t.holders.Len() }
+// Held returns the number of keys that are locked. A key that a large request shares counts twice.
+func (t *Table) Held() int {
+	n := t.holders.Len()
+	for _, o := range t.large {
+		n += len(o.Hashes)
+	}
+	return n
+}
 
 // Idle reports whether no trace of any lock or waiter is left.
 func (t *Table) Idle() bool {
-	return t.holders.Len()+len(t.sharers)+len(t.queues)+len(t.lasting)+t.taken == 0
+	return t.Held()+len(t.sharers)+len(t.queues)+len(t.lasting)+t.taken == 0
 }
 
 // Hash returns what stands for the key of a write.
@@ -108,9 +116,12 @@ func (t *Table) Hash(w *mvcc.Write) uint64 {
 // Take gives a request all its locks, or returns the hash of one that it must wait
 // for. w is o's place in a line, nil if it has none.
 func (t *Table) Take(o *Owner, w *Waiter) (blocked uint64, ok bool) {
+	if len(o.Hashes) >= largeLocks && len(t.large) < maxLarge {
+		return t.takeLarge(o, w)
+	}
 	held := false
 	for _, h := range o.Hashes {
-		if len(t.queues) == 0 && t.holders.Get(h) == nil {
+		if len(t.queues)+len(t.large) == 0 && t.holders.Get(h) == nil {
 			continue
 		}
 		if !t.Free(o, h, w) {
@@ -137,6 +148,9 @@ func (t *Table) Any(h uint64, f func(*Owner) bool) bool { return t.Find(h, f) !=
 
 // Find returns the first of those who hold a key for whom f holds, nil for none.
 func (t *Table) Find(h uint64, f func(*Owner) bool) *Owner {
+	if o := t.findLarge(h, f); o != nil {
+		return o
+	}
 	if first := t.holders.Get(h); first == nil || f(first) {
 		return first
 	}
@@ -148,7 +162,7 @@ func (t *Table) Find(h uint64, f func(*Owner) bool) *Owner {
 
 // Free reports whether o may have a key now; w is its place in the line.
 func (t *Table) Free(o *Owner, h uint64, w *Waiter) bool {
-	if t.holders.Get(h) == nil {
+	if !t.Any(h, func(*Owner) bool { return true }) {
 		return t.turn(o, h, w)
 	}
 	// A transaction has waited for what its writes need when it locked the key.
@@ -182,14 +196,19 @@ func (t *Table) turn(o *Owner, h uint64, w *Waiter) bool {
 // hold gives a free key to o. A request takes the place of its transaction.
 func (t *Table) hold(o *Owner, h uint64) {
 	if !o.Lasting {
-		for x := t.Find(h, o.passes); x != nil; x = t.Find(h, o.passes) {
-			t.drop(x, h)
-		}
+		t.takeOver(o, h)
 	}
 	if t.holders.Get(h) == nil {
 		t.holders.Put(h, o)
 	} else {
 		t.sharers[h] = append(t.sharers[h], o)
+	}
+}
+
+// takeOver drops the lasting locks that a request's transaction has on a key.
+func (t *Table) takeOver(o *Owner, h uint64) {
+	for x := t.Find(h, o.passes); x != nil; x = t.Find(h, o.passes) {
+		t.drop(x, h)
 	}
 }
 
@@ -218,6 +237,13 @@ const manyLocks = 4096
 
 // Release frees all locks of o.
 func (t *Table) Release(o *Owner) {
+	if i := slices.Index(t.large, o); i >= 0 {
+		t.large = slices.Delete(t.large, i, i+1)
+		for h := range t.queues {
+			t.wake(h)
+		}
+		return
+	}
 	if n := len(o.Hashes); n >= manyLocks && n >= t.holders.Len()/4*3 {
 		t.releaseMost(o)
 		return

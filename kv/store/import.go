@@ -22,7 +22,7 @@ type Import struct {
 	paths []string
 }
 
-// NewImport begins an import, which ends with Install or Drop.
+// NewImport begins an import, which ends with Install, Ingest or Drop.
 func (s *Store) NewImport() *Import { return &Import{s: s} }
 
 // Set adds a pair; keys come in ascending order.
@@ -109,3 +109,30 @@ func (i *Import) Drop() error {
 	}
 	return err
 }
+
+// Ingest adds what was set in some imports to the store, whose other keys stay. The key ranges of the
+// imports must not overlap each other. After an error the caller drops them.
+//
+// The pairs are durable no later than the next batch. Unlike a batch (S2), they may survive a crash
+// that earlier batches do not.
+func (s *Store) Ingest(imports []*Import) error {
+	var paths []string
+	for _, i := range imports {
+		if err := i.finish(); err != nil {
+			return err
+		}
+		paths = append(paths, i.paths...)
+	}
+	if err := s.usable(); err != nil {
+		return err
+	}
+	if err := s.beforeWrite(); err != nil {
+		return err
+	}
+	s.writes.RLock()
+	defer s.writes.RUnlock()
+	return errors.Join(s.db.Ingest(context.Background(), paths), s.Failed())
+}
+
+// MemTableBytes returns the size of a full memtable.
+func (s *Store) MemTableBytes() int { return int(s.opts.MemTableSize) }

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -65,6 +66,11 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	own, remote := &ownVersions{}, t.db.shared()
 	seek := t.newProber(tbl.Storage(), t.readTS, remote)
 	locators := make([][]byte, len(rows))
+	var arena []byte // of the locators
+	// Neighbouring rows mostly share their uniqueness shard, which is then looked up once.
+	var home layout.Place
+	var first []schema.Shard
+	var local *replica.Group
 	for i, row := range rows {
 		p := w.route.placeOf(w.enc.Columns(), int(row), layout.Place{}, 0)
 		var key []byte
@@ -79,26 +85,34 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			key = w.entryKey(at, row)
 			h = w.entries.list[at].place(&w.route.Layout, p, key)
 		}
-		first := t.view.Slice(tbl.Storage(), h.Start, h.Partition)
+		moved := first == nil || h != home
+		if moved {
+			home, first = h, t.view.Slice(tbl.Storage(), h.Start, h.Partition)
+		}
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
 		}
-		switch {
-		case remote: // the probe passes the barrier
-		case len(rows) == 1 && at < 0:
-			err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
-		default:
-			err = t.barrier(ctx, first[0].Group, tbl.Storage())
+		if moved && !remote { // a probe passes the barrier itself
+			if len(rows) == 1 && at < 0 {
+				err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
+			} else {
+				err = t.barrier(ctx, first[0].Group, tbl.Storage())
+			}
+			if err != nil {
+				return err
+			}
+			local = t.db.leader(first[0].Group).Local()
 		}
-		if err != nil {
-			return err
+		if size := keys.RowOffset + len(key); cap(arena) < size {
+			arena = make([]byte, 0, max(size, min(size*(len(rows)-i), 16<<10)))
 		}
-		locators[i] = keys.AppendRowPrefix(nil, first[0].Group, first[0].ID)
-		if at >= 0 {
-			locators[i] = keys.AppendIndexPrefix(nil, first[0].Group, first[0].ID)
+		locator := (&mvcc.Write{Shard: first[0].ID, Index: at >= 0, Key: key}).AppendLocator(arena, first[0].Group)
+		if t.bytes > 0 {
+			own.want(locator, i)
+		} else if at < 0 && local != nil && local.Free(first[0].ID, locator) {
+			continue
 		}
-		locators[i] = append(locators[i], key...)
-		own.want(locators[i], i)
+		locators[i], arena = locator, locator[len(locator):]
 		if remote {
 			seek.want(first[0].Group, locators[i])
 		}

@@ -77,6 +77,12 @@
 // if the indexed values keep their bytes. A scan intersects and unites the entries of its terms, shard
 // by shard, in the order of the row keys (inverted_scan.go).
 //
+// # Building an index
+//
+// BuildIndex writes the entries in transactions of a few MiB while the table is locked. The replicas
+// sort such transactions and ingest them as files. The entries of an index that is not unique are
+// sorted in longer runs first (index_sort.go). Unique entries are checked as they are made.
+//
 // # Building an index concurrently
 //
 // CREATE INDEX CONCURRENTLY first adds an empty index in the state schema.IndexBuilding. Readers

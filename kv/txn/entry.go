@@ -215,6 +215,9 @@ type entries struct {
 	loaded          []*vector.Vector
 	terms, oldTerms []int64
 	rowKey          []byte
+
+	// divert, if set, takes the entries instead of the transaction. An index build sorts them first.
+	divert func(group schema.GroupID, shard schema.ShardID, key, value []byte) error
 }
 
 func (w *table) initEntries() {
@@ -460,6 +463,9 @@ func (w *table) appendRowKey(dst []byte, row int, ids []uint64) []byte {
 func (w *table) putEntry(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
 	if len(key) > maxKey {
 		return &TooLargeError{What: "key", Size: len(key), Limit: maxKey}
+	}
+	if w.entries.divert != nil {
+		return w.entries.divert(l.group.ID(), shard, key, value)
 	}
 	p, err := l.room(len(key) + len(value))
 	if err != nil {

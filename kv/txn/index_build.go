@@ -16,9 +16,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// buildRows is how many rows get their entries in one transaction of BuildIndex.
-const buildRows = 1 << 13
-
 // Derive puts behind the columns of a table what an index of it needs beside them, as
 // schema.Table.Derived lists it.
 type Derive func(b *vector.Batch) (*vector.Batch, error)
@@ -173,6 +170,9 @@ func (b *builder) entries(ctx context.Context, own bool) (err error) {
 		_, err = b.some(ctx, w, r, cols, true)
 		return err
 	}
+	if !b.concurrent && !b.tbl.Indexes[0].Unique {
+		return b.sortedEntries(ctx, r, cols)
+	}
 	for more := true; more && err == nil; {
 		more, err = b.apart(ctx, r, cols)
 	}
@@ -203,11 +203,11 @@ func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (m
 
 // some makes the entries of the next rows of a reader, in w; of own rows of all.
 func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.Vector, own bool) (more bool, err error) {
-	most := buildRows
+	most := math.MaxInt
 	if b.concurrent {
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
-	for done := 0; own || done < most && w.t.bytes < min(fillBytes, w.t.db.opts.MaxTxnBytes/8); {
+	for done := 0; own || done < most && w.t.bytes < w.t.db.buildBytes(); {
 		if err := admission.Pace(ctx); err != nil {
 			return false, err
 		}

@@ -17,9 +17,9 @@ import (
 // The building of an index ends at the next morsel when its context does, with the cause, and a
 // rollback leaves nothing of it, however far it has come.
 func TestBuildIndexCancelled(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet = -1, -1 })
+	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet, o.MaxTxnBytes = -1, -1, 1<<20 }) // a morsel fills a run
 	tbl := e.table(func(t *schema.Table) { t.Time = -1 })
-	rows := make([]row, buildRows+2*vector.MaxRows)
+	rows := make([]row, 5*vector.MaxRows)
 	for i := range rows {
 		rows[i] = row{id: int64(i)}
 	}
@@ -29,12 +29,12 @@ func TestBuildIndexCancelled(t *testing.T) {
 
 	entries := func() int { return e.count(keys.KindIndex) }
 	for name, c := range map[string]struct {
-		cancelAt int // morsel, from 1; 0 for none
-		entries  int // before the rollback
+		cancelAt    int // morsel, from 1; 0 for none
+		least, most int // entries before the rollback
 	}{
-		"soon":  {1, 0},
-		"late":  {buildRows/vector.MaxRows + 1, buildRows},
-		"never": {0, len(rows)},
+		"soon":  {1, 0, 0},
+		"late":  {4, vector.MaxRows, 3 * vector.MaxRows},
+		"never": {0, len(rows), len(rows)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enough := errors.New("enough")
@@ -59,7 +59,8 @@ func TestBuildIndexCancelled(t *testing.T) {
 			} else {
 				require.NoError(t, err)
 			}
-			require.Equal(t, c.entries, entries())
+			require.GreaterOrEqual(t, entries(), c.least)
+			require.LessOrEqual(t, entries(), c.most)
 			require.NoError(t, tx.Rollback(bg))
 			require.Len(t, e.all(tbl), len(rows)) // nobody reads what was before any more
 			_, err = e.db.Collect(bg)

@@ -221,7 +221,7 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 	for i, key := range list {
 		v := &found[i]
 		if isRowKey(key) {
-			if p.at == mvcc.MaxTimestamp && g.Free(shardOfKey(key), key) {
+			if g.Free(shardOfKey(key), key) {
 				continue
 			}
 			if p.at != mvcc.MaxTimestamp {

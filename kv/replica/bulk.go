@@ -1,0 +1,154 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/keysort"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	// tablePrefixLen is the length of the group, the kind and the table with which a version's key begins.
+	tablePrefixLen = keys.RowOffset - keys.ShardLen + 4
+	// fileWriters is how many files a group sorts and writes at once. Its other commits wait meanwhile.
+	fileWriters = 2
+)
+
+// bulkVersions sorts the versions of a staged transaction and hands them to the store as finished
+// files. That saves inserting each of them into a memtable, and reading it again for the flush. It holds
+// up to half a memtable's size and one chunk.
+//
+// A crash may keep the files but lose this entry and earlier ones (I2). The replay then writes the same
+// versions again, also if an earlier entry has removed their key range in between.
+type bulkVersions struct {
+	m      *machine
+	ts     schema.Timestamp
+	sorter keysort.Sorter
+	key    []byte
+}
+
+// putStaged adds the versions of a transaction's chunks, and then those of its last write set.
+func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
+	m.bulk = &bulkVersions{m: m, ts: ts}
+	share, _ := m.data.Share()
+	defer func() {
+		m.bulk = nil
+		share.Hold(0)
+	}()
+	err := m.eachChunk(txn, func(_ uint32, chunk []byte) error {
+		size := m.bulk.sorter.Bytes()
+		share.Hold(int64(size))
+		if size >= m.data.MemTableBytes()/2 {
+			if err := m.bulk.flush(); err != nil {
+				return err
+			}
+		}
+		return m.putVersions(chunk, ts, false)
+	})
+	if err != nil {
+		return err
+	}
+	if err := m.putVersions(last, ts, false); err != nil {
+		return err
+	}
+	return m.bulk.flush()
+}
+
+// add copies a write. It returns the version's store key, which is valid until the next call.
+func (b *bulkVersions) add(w *mvcc.Write) []byte {
+	b.key = w.AppendKey(b.key[:0], b.m.gid, b.ts)
+	b.sorter.Add(b.key[:keys.RowOffset], w.Key, w.Value)
+	return b.key
+}
+
+// flush puts the collected versions into the store or the machine's batch.
+func (b *bulkVersions) flush() error {
+	m := b.m
+	// A small file is not worth its syncs.
+	files, rest := planFiles(b.sorter.Take(), min(1<<20, m.data.MemTableBytes()/8))
+	if len(files) > 0 {
+		// The batch may have the transaction's earlier writes of the same keys, which must not win.
+		if err := m.applyBatch(); err != nil {
+			return err
+		}
+		// Ingesting reads the neighbouring files. Their corruption must not stop the replica, so the
+		// batch takes over. If the disk itself has failed, the batch or its flush reports that.
+		if b.ingest(files) != nil {
+			rest = append(rest, slices.Concat(files...)...)
+		}
+	}
+	return b.write(rest, func(key, value []byte) error {
+		if err := m.makeRoom(); err != nil {
+			return err
+		}
+		return m.batch.Set(key, value, nil)
+	})
+}
+
+// planFiles divides sorted buckets into files of at least minBytes, and the rest. No file spans two
+// tables or kinds of keys, because it would overlap all that is stored between them.
+func planFiles(buckets []*keysort.Bucket, minBytes int) (files [][]*keysort.Bucket, rest []*keysort.Bucket) {
+	for len(buckets) > 0 {
+		n, size := 0, 0
+		for ; n < len(buckets) && bytes.HasPrefix(buckets[n].Prefix, buckets[0].Prefix[:tablePrefixLen]); n++ {
+			size += buckets[n].Bytes
+		}
+		table := buckets[:n]
+		buckets = buckets[n:]
+		// Two halves can be written concurrently.
+		half, halfSize := 0, 0
+		for ; halfSize+table[half].Bytes/2 < size/2; half++ {
+			halfSize += table[half].Bytes
+		}
+		switch {
+		case size < minBytes:
+			rest = append(rest, table...)
+		case min(halfSize, size-halfSize) < minBytes:
+			files = append(files, table)
+		default:
+			files = append(files, table[:half], table[half:])
+		}
+	}
+	return files, rest
+}
+
+func (b *bulkVersions) ingest(files [][]*keysort.Bucket) error {
+	imports := make([]*store.Import, len(files))
+	var writers errgroup.Group
+	writers.SetLimit(fileWriters)
+	for i, buckets := range files {
+		imports[i] = b.m.data.NewImport()
+		writers.Go(func() error { return b.write(buckets, imports[i].Set) })
+	}
+	err := writers.Wait()
+	if err == nil {
+		err = b.m.data.Ingest(imports)
+	}
+	if err != nil {
+		for _, i := range imports {
+			_ = i.Drop() // the next start removes any file that is left
+		}
+	}
+	return err
+}
+
+// write calls set with the versions of some buckets in order.
+func (b *bulkVersions) write(buckets []*keysort.Bucket, set func(key, value []byte) error) error {
+	var storeKey []byte
+	for _, bucket := range buckets {
+		storeKey = append(storeKey[:0], bucket.Prefix...)
+		for key, value := range bucket.Sorted() {
+			storeKey = keys.AppendVersion(append(storeKey[:keys.RowOffset], key...), b.ts)
+			if err := set(storeKey, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package txn
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/keysort"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// buildBytes returns the size of an index build's transactions. They are large enough for the replicas
+// to ingest them as files, but hold up the other commits of their group only briefly.
+func (db *DB) buildBytes() int64 { return min(4<<20, db.opts.MaxTxnBytes/8) }
+
+// entrySorter sorts the entries of a new index that is not unique, in runs that fit into memory. A
+// goroutine commits each run in key order while the scan collects the next one. The files that the
+// replicas ingest therefore overlap only if one shard has several runs; compactions merge those.
+type entrySorter struct {
+	db  *DB
+	tbl *schema.Table
+
+	run keysort.Sorter
+	// maxRun bounds a run. Two runs exist at a time, and share takes their memory out of the cache.
+	maxRun int
+	share  *store.Share
+	// prefix is that of the store keys of shard, which has the last entry.
+	shard  schema.ShardID
+	prefix []byte
+
+	committer errgroup.Group
+}
+
+// sortedEntries makes the entries of all rows of a reader through an entrySorter.
+func (b *builder) sortedEntries(ctx context.Context, r *Reader, cols []vector.Vector) (err error) {
+	db := b.t.db
+	tx := db.Begin(ReadCommitted) // it only encodes the entries
+	tx.guarded = true
+	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
+	w, err := tx.writes(ctx, b.tbl)
+	if err != nil {
+		return err
+	}
+	share, limit := db.opts.Data.Share()
+	defer share.Hold(0)
+	s := &entrySorter{db: db, tbl: b.tbl, share: share, maxRun: int(min(limit/2, 32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
+	w.entries.divert = func(group schema.GroupID, shard schema.ShardID, key, value []byte) error {
+		return s.add(ctx, group, shard, key, value)
+	}
+	if _, err = b.some(ctx, w, r, cols, false); err == nil {
+		err = s.endRun(ctx)
+	}
+	if commitErr := s.committer.Wait(); err == nil {
+		err = commitErr
+	}
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+func (s *entrySorter) add(ctx context.Context, group schema.GroupID, shard schema.ShardID, key, value []byte) error {
+	limit := s.maxRun
+	if shard != s.shard {
+		// Runs of different shards do not overlap, so a longer run would only delay the committer.
+		limit = min(limit, 2*int(s.db.buildBytes()))
+		s.shard, s.prefix = shard, keys.AppendIndexPrefix(s.prefix[:0], group, shard)
+	}
+	if s.run.Bytes() >= limit {
+		if err := s.endRun(ctx); err != nil {
+			return err
+		}
+	}
+	s.run.Add(s.prefix, key, value)
+	return nil
+}
+
+// endRun starts to commit the current run, as soon as the one before it is committed.
+func (s *entrySorter) endRun(ctx context.Context) error {
+	if err := s.committer.Wait(); err != nil {
+		return err
+	}
+	s.share.Hold(2 * int64(s.run.Bytes()))
+	run := s.run.Take()
+	s.committer.Go(func() (err error) {
+		defer s.db.survivePanic(&err)
+		return s.commit(ctx, run)
+	})
+	return nil
+}
+
+// commit stores a run. Each transaction stays in one group, so that it commits in one phase.
+func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) (err error) {
+	out := entryWriter{db: s.db, tbl: s.tbl}
+	defer func() {
+		if out.tx != nil {
+			err = errors.Join(err, out.tx.Rollback(ctx))
+		}
+	}()
+	for _, bucket := range run {
+		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), shardOfKey(bucket.Prefix)
+		for key, value := range bucket.Sorted() {
+			if out.tx == nil || out.list.group.ID() != group || out.tx.bytes >= s.db.buildBytes() {
+				if err := out.restart(ctx, group); err != nil {
+					return err
+				}
+			}
+			// The index is new, so the entry supersedes nothing that would have to be collected.
+			if err := out.table.putEntry(out.list, shard, mvcc.Insert, mvcc.None, key, value); err != nil {
+				return err
+			}
+		}
+	}
+	return out.commit(ctx)
+}
+
+// entryWriter is the current transaction of a run.
+type entryWriter struct {
+	db    *DB
+	tbl   *schema.Table
+	tx    *Txn // nil before the first
+	table *table
+	list  *list
+}
+
+// restart commits the current transaction and begins one in a group.
+func (w *entryWriter) restart(ctx context.Context, group schema.GroupID) (err error) {
+	if err := w.commit(ctx); err != nil {
+		return err
+	}
+	if err := admission.Pace(ctx); err != nil {
+		return err
+	}
+	w.tx = w.db.Begin(ReadCommitted)
+	w.tx.guarded = true
+	if w.table, err = w.tx.writes(ctx, w.tbl); err != nil {
+		return err
+	}
+	if w.list, err = w.tx.list(group); err != nil {
+		return err
+	}
+	return w.tx.checkRoom()
+}
+
+func (w *entryWriter) commit(ctx context.Context) error {
+	if w.tx == nil {
+		return nil
+	}
+	return w.tx.Commit(ctx)
+}
