@@ -174,8 +174,8 @@ fuzz: ## each fuzz target for FUZZTIME
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep ^Fuzz); do \
 	    echo "$$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 50x || exit 1; done; done
 
-crashes: ## 1,000 cuts of the power each, of replication groups and of tables
-	$(GO) test ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
+crashes: ## 1,000 cuts of the power each, of the log files, of replication groups and of tables
+	$(GO) test ./kv/raftlog ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
 
 HISTORIES ?= 300
 histories: ## HISTORIES fresh random histories of tables against a model, some over 2,000 slices

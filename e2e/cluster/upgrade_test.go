@@ -95,7 +95,7 @@ func TestUpgradeSingleNode(t *testing.T) {
 	require.Equal(t, "fasti 1\n", readFile(t, dir, "FASTI"), "fasti check changes nothing")
 
 	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
-	require.Equal(t, "fasti 2\n", readFile(t, dir, "FASTI"), "older releases must refuse the directory from now on")
+	require.Equal(t, "fasti 3\n", readFile(t, dir, "FASTI"), "older releases must refuse the directory from now on")
 	requireOldAnswers(t, format1, s)
 	s.Kill()
 	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")

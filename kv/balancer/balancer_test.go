@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
@@ -115,7 +116,7 @@ func (w *world) start(id schema.NodeID) {
 		w.disks[id] = store.MemFS()
 		require.NoError(t, w.manager.UpdateNode(t.Context(), id, func(n *cluster.Node) { n.MetaMember = id == 1 }))
 	}
-	log, err := store.Open(store.Options{Dir: "raft", FS: w.disks[id], Kind: store.RaftLog})
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: w.disks[id]})
 	require.NoError(t, err)
 	data, err := store.Open(store.Options{Dir: "data", FS: w.disks[id], Kind: store.Data})
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
@@ -48,13 +49,13 @@ func startNode(t testing.TB) *node {
 	registry, err := live.Open(t.Context(), meta)
 	require.NoError(t, err)
 	t.Cleanup(registry.Close)
-	open := func(kind store.Kind) *store.Store {
-		s, err := store.Open(store.Options{Dir: "store", FS: store.MemFS(), Kind: kind})
-		require.NoError(t, err)
-		closeLater(s)
-		return s
-	}
-	host, err := replica.Open(replica.Options{Log: open(store.RaftLog), Data: open(store.Data), Node: 1, Epoch: 1, Groups: []schema.GroupID{schema.SystemGroup}})
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: store.MemFS()})
+	require.NoError(t, err)
+	closeLater(log)
+	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
+	require.NoError(t, err)
+	closeLater(data)
+	host, err := replica.Open(replica.Options{Log: log, Data: data, Node: 1, Epoch: 1, Groups: []schema.GroupID{schema.SystemGroup}})
 	require.NoError(t, err)
 	closeLater(host)
 	router := route.New(route.Options{Host: host, Self: 1})

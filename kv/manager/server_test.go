@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
@@ -83,14 +84,14 @@ func startNode(t testing.TB, voters ...uint64) *node {
 		require.NoError(t, err)
 		*c = session.Coordinator
 	}
-	open := func(kind store.Kind) *store.Store {
-		s, err := store.Open(store.Options{Dir: "store", FS: store.MemFS(), Kind: kind})
-		require.NoError(t, err)
-		closeLater(s)
-		return s
-	}
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: store.MemFS()})
+	require.NoError(t, err)
+	closeLater(log)
+	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
+	require.NoError(t, err)
+	closeLater(data)
 	host, err := replica.Open(replica.Options{
-		Log: open(store.RaftLog), Data: open(store.Data), Node: 1, Epoch: 1, Groups: []schema.GroupID{schema.SystemGroup},
+		Log: log, Data: data, Node: 1, Epoch: 1, Groups: []schema.GroupID{schema.SystemGroup},
 		Members: func(schema.GroupID) (uint64, []uint64) { return voters[0], voters },
 	})
 	require.NoError(t, err)

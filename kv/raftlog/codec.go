@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"github.com/dejaq/fasti/kv/store"
 )
 
 // EncodeMembers encodes the ID of a replica and the members of its group.
@@ -52,13 +50,6 @@ func DecodeMembers(b []byte) (replica uint64, c *pb.ConfState, err error) {
 	return replica, c, nil
 }
 
-func appendUint64s(dst []byte, vs ...uint64) []byte {
-	for _, v := range vs {
-		dst = binary.LittleEndian.AppendUint64(dst, v)
-	}
-	return dst
-}
-
 // takeUint64s splits the exact encoding of len(out) integers.
 func takeUint64s(b []byte, out ...*uint64) error {
 	if len(b) != 8*len(out) {
@@ -68,14 +59,4 @@ func takeUint64s(b []byte, out ...*uint64) error {
 		*p = binary.LittleEndian.Uint64(b[8*i:])
 	}
 	return nil
-}
-
-// getCopy returns a copy of a value, or store.ErrNotFound.
-func getCopy(s store.Reader, key []byte) ([]byte, error) {
-	v, c, err := s.Get(key)
-	if err != nil {
-		return nil, err
-	}
-	out := append([]byte(nil), v...)
-	return out, c.Close()
 }

@@ -28,26 +28,24 @@ func entry(index, term uint64, size int) *pb.Entry {
 // group in the same store is not disturbed.
 func TestLogMatchesModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		db, err := store.Open(store.Options{Dir: "l", FS: store.MemFS(), Kind: store.RaftLog, MemTableSize: 64 << 10})
+		db, err := OpenStore(Options{Dir: "l", FS: store.MemFS()})
 		require.NoError(rt, err)
 		defer func() { require.NoError(rt, db.Close()) }()
 		cache := rapid.IntRange(1, 4000).Draw(rt, "cache")
 		open := func(gid schema.GroupID) *Log {
-			b := db.NewBatch()
-			defer b.Close()
+			b := &Batch{}
 			l, err := Open(db, gid, cache, b, 1, []uint64{1, 2})
 			require.NoError(rt, err)
-			require.NoError(rt, db.Apply(b, true))
+			require.NoError(rt, db.Commit(b))
 			return l
 		}
-		apply := func(f func(b *store.Batch) error) {
-			b := db.NewBatch()
-			defer b.Close()
+		apply := func(f func(b *Batch) error) {
+			b := &Batch{}
 			require.NoError(rt, f(b))
-			require.NoError(rt, db.Apply(b, true))
+			require.NoError(rt, db.Commit(b))
 		}
 		l, other := open(1), open(2)
-		apply(func(b *store.Batch) error { return other.Append(b, []*pb.Entry{entry(11, 1, 3)}, nil) })
+		apply(func(b *Batch) error { other.Append(b, []*pb.Entry{entry(11, 1, 3)}, nil); return nil })
 		// model[i] is entry i+10; the first one stands for what was truncated.
 		model := []*pb.Entry{entry(10, 1, 0)}
 		first := uint64(10)
@@ -67,14 +65,14 @@ func TestLogMatchesModel(t *testing.T) {
 					ents = append(ents, entry(from+uint64(i), term, rapid.IntRange(0, 300).Draw(rt, "size")))
 				}
 				hard := &pb.HardState{Term: &term, Vote: &term, Commit: &from}
-				apply(func(b *store.Batch) error { return l.Append(b, ents, hard) })
+				apply(func(b *Batch) error { l.Append(b, ents, hard); return nil })
 				model = append(model, ents...)
 			case 3:
 				to := uint64(rapid.IntRange(int(first), int(last)).Draw(rt, "truncate"))
 				if to == first {
 					continue
 				}
-				apply(func(b *store.Batch) error { return l.Truncate(b, to) })
+				apply(func(b *Batch) error { return l.Truncate(b, to) })
 				model, first = model[to-first:], to
 			case 4:
 				l = open(1)
@@ -123,19 +121,17 @@ func TestLogMatchesModel(t *testing.T) {
 // The log knows, to a megabyte, how much of it lies behind an entry, after a truncation and
 // after its end was replaced too.
 func TestLogBytes(t *testing.T) {
-	db, err := store.Open(store.Options{Dir: "l", FS: store.MemFS(), Kind: store.RaftLog})
+	db, err := OpenStore(Options{Dir: "l", FS: store.MemFS()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
-	b := db.NewBatch()
-	defer b.Close()
+	b := &Batch{}
 	l, err := Open(db, 1, 1<<10, b, 1, []uint64{1, 2})
 	require.NoError(t, err)
 	write := func(from, to uint64) {
 		for i := from; i <= to; i++ {
-			require.NoError(t, l.Append(b, []*pb.Entry{entry(i, from, 1<<20)}, nil))
+			l.Append(b, []*pb.Entry{entry(i, from, 1<<20)}, nil)
 		}
-		require.NoError(t, db.Apply(b, true))
-		b.Reset()
+		require.NoError(t, db.Commit(b))
 	}
 	write(11, 30)
 	require.Equal(t, uint64(10), l.Behind(32<<20))
@@ -154,18 +150,16 @@ func TestLogBytes(t *testing.T) {
 
 // After a restart as much of the log stays for others as before.
 func TestLogKeptAfterRestart(t *testing.T) {
-	db, err := store.Open(store.Options{Dir: "l", FS: store.MemFS(), Kind: store.RaftLog})
+	db, err := OpenStore(Options{Dir: "l", FS: store.MemFS()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
-	b := db.NewBatch()
-	defer b.Close()
+	b := &Batch{}
 	l, err := Open(db, 1, 1, b, 1, []uint64{1, 2})
 	require.NoError(t, err)
 	for i := range uint64(100) {
-		require.NoError(t, l.Append(b, []*pb.Entry{entry(BootIndex+1+i, 1, bytesStep/10)}, nil))
+		l.Append(b, []*pb.Entry{entry(BootIndex+1+i, 1, bytesStep/10)}, nil)
 	}
-	require.NoError(t, db.Apply(b, true))
-	require.NoError(t, db.Flush())
+	require.NoError(t, db.Commit(b))
 	before := l.Behind(5 * bytesStep)
 	l, err = Open(db, 1, 1, nil, 1, nil)
 	require.NoError(t, err)
@@ -174,17 +168,16 @@ func TestLogKeptAfterRestart(t *testing.T) {
 
 // A tombstone replaces the log of one group, and survives a later replica of that group.
 func TestErase(t *testing.T) {
-	db, err := store.Open(store.Options{Dir: "l", FS: store.MemFS(), Kind: store.RaftLog})
+	db, err := OpenStore(Options{Dir: "l", FS: store.MemFS()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
 	create := func(gid schema.GroupID, replica uint64) {
-		b := db.NewBatch()
-		defer b.Close()
+		b := &Batch{}
 		l, err := Open(db, gid, 1, b, replica, []uint64{replica})
 		require.NoError(t, err)
 		require.EqualValues(t, BootIndex, l.Last())
-		require.NoError(t, l.Append(b, []*pb.Entry{entry(BootIndex+1, 1, 3)}, nil))
-		require.NoError(t, db.Apply(b, true))
+		l.Append(b, []*pb.Entry{entry(BootIndex+1, 1, 3)}, nil)
+		require.NoError(t, db.Commit(b))
 	}
 	ids := func(gid schema.GroupID) []uint64 {
 		stored, removed, err := Replicas(db, gid)

@@ -64,13 +64,13 @@ func (q *applyQueue) pop() (msgs []*pb.Message, calls []func(), ok bool) {
 
 // takeBrief takes messages, until release, if nobody applies and all of them are brief. Else they
 // are the applier's.
-func (q *applyQueue) takeBrief() []*pb.Message {
+func (q *applyQueue) takeBrief(maxBytes int) []*pb.Message {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case q.taken || q.closed || len(q.msgs) == 0:
 		return nil
-	case len(q.calls) > 0 || slices.ContainsFunc(q.msgs, func(m *pb.Message) bool { return !brief(m) }):
+	case len(q.calls) > 0 || slices.ContainsFunc(q.msgs, func(m *pb.Message) bool { return !brief(m, maxBytes) }):
 		q.cond.Signal()
 		return nil
 	}
@@ -105,10 +105,10 @@ func (q *applyQueue) close() {
 const briefBytes = 8 << 10
 
 // brief reports whether a message has nothing but small commits.
-func brief(m *pb.Message) bool {
+func brief(m *pb.Message, maxBytes int) bool {
 	size := 0
 	for _, e := range m.Entries {
-		if size += len(e.Data); size > briefBytes || e.GetType() != pb.EntryNormal || len(e.Data) == 0 {
+		if size += len(e.Data); size > maxBytes || e.GetType() != pb.EntryNormal || len(e.Data) == 0 {
 			return false
 		}
 		cmd, _, _, body, err := decodeHeader(e.Data)
@@ -142,8 +142,8 @@ func (g *Group) runApply() {
 
 // applyBrief applies what has just been committed if that is soon done: who waits for it need not wait
 // until the applier wakes up.
-func (g *Group) applyBrief() {
-	if msgs := g.applyq.takeBrief(); msgs != nil {
+func (g *Group) applyBrief(maxBytes int) {
+	if msgs := g.applyq.takeBrief(maxBytes); msgs != nil {
 		g.applyAll(msgs, g.in.leave) // raft has time to hear of it: it has handed out all that it has
 	}
 }

@@ -17,13 +17,10 @@ const checkBytes = 4 << 20
 // Check reads the groups of two stores that nobody else uses: the logs from end to end and
 // the states behind which they must begin. It calls report with what does not fit, and
 // returns the groups that have a log here and the number of entries.
-func Check(log, data *store.Store, report func(error)) (groups []schema.GroupID, entries uint64, err error) {
-	ids, err := groupsIn(log)
-	if err != nil {
-		return nil, 0, err
-	}
+func Check(log *raftlog.Store, data *store.Store, report func(error)) (groups []schema.GroupID, entries uint64, err error) {
+	ids := log.Groups()
 	for _, id := range ids {
-		if replica, err := storedReplica(log, id); err == nil && replica == 0 {
+		if replica, _, err := raftlog.Replicas(log, id); err == nil && replica == 0 {
 			continue // removed; the next start deletes any data that is left
 		}
 		groups = append(groups, id)
@@ -49,7 +46,7 @@ func Check(log, data *store.Store, report func(error)) (groups []schema.GroupID,
 	return groups, entries, nil
 }
 
-// groupsIn returns the groups that have a key in a store; keys of both begin with theirs.
+// groupsIn returns the groups that have a key in the data store.
 func groupsIn(s *store.Store) (ids []schema.GroupID, err error) {
 	it, err := s.NewIter(nil)
 	if err != nil {
@@ -69,9 +66,8 @@ func groupsIn(s *store.Store) (ids []schema.GroupID, err error) {
 }
 
 // checkGroup returns how many entries the log of a group has.
-func checkGroup(log, data *store.Store, id schema.GroupID) (entries uint64, err error) {
-	boot := log.NewBatch()
-	defer func() { err = errors.Join(err, boot.Close()) }()
+func checkGroup(log *raftlog.Store, data *store.Store, id schema.GroupID) (entries uint64, err error) {
+	boot := &raftlog.Batch{}
 	l, err := raftlog.Open(log, id, 0, boot, 0, nil)
 	if err != nil {
 		return 0, err

@@ -69,10 +69,14 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	}
 	l.deciding[c.d] = struct{}{}
 	g.commits = append(g.commits, c)
-	due := g.commitsDue()
+	due, alone := g.commitsDue(), len(l.deciding) == 1 && r.Staged == 0 && len(r.WriteSet) <= bulkBytes
 	g.m.mu.Unlock()
 	if due {
-		g.driveCommits(ctx)
+		g.driveCommits(ctx, alone)
+	}
+	if len(c.done) > 0 { // a known outcome counts, even if ctx has ended during the sync
+		res := <-c.done
+		return res.ts, res.err
 	}
 	select {
 	case res := <-c.done:
@@ -127,7 +131,10 @@ func (g *Group) wakeCommitter() {
 
 // driveCommits does the committer's work if that rests and nothing keeps the caller waiting: other
 // replicas might, and a disk that is behind. Else it wakes the committer.
-func (g *Group) driveCommits(ctx context.Context) {
+//
+// The caller of a small commit that is alone also syncs the log and applies the entry, so that no
+// other goroutine has to wake up. It cannot be cancelled during that one sync.
+func (g *Group) driveCommits(ctx context.Context, alone bool) {
 	if !g.sole.Load() || !g.budget.TryAcquire(cost(MaxInline)) {
 		g.wakeCommitter()
 		return
@@ -139,8 +146,17 @@ func (g *Group) driveCommits(ctx context.Context) {
 		g.wakeCommitter()
 		return
 	}
-	defer func() { <-g.committing }()
-	g.commitSome(ctx)
+	claimed := false
+	defer func() {
+		<-g.committing // later commits need not wait for the sync
+		if claimed {
+			g.w.syncer.serveAsCaller()
+		}
+	}()
+	if p := g.nextCommitEntry(ctx); p != nil {
+		claimed = alone && g.w.syncer.claim()
+		g.driveProposal(p)
+	}
 }
 
 // runCommitter is the goroutine that turns waiting commits into entries.
@@ -152,19 +168,28 @@ func (g *Group) runCommitter() {
 			return
 		}
 		g.committing <- struct{}{}
-		g.commitSome(g.ctx)
+		if p := g.nextCommitEntry(g.ctx); p != nil {
+			g.driveProposal(p)
+		}
 		<-g.committing
 	}
 }
 
-// commitSome proposes an entry with commits that are due. The caller has g.committing, so that entries
-// have their timestamps in order. When ctx ends first, all wait again.
-func (g *Group) commitSome(ctx context.Context) {
-	if batch := g.takeCommits(); len(batch) > 0 && !g.commitBatch(ctx, batch) {
+// nextCommitEntry returns a proposal with the commits that are due, or nil. The caller holds
+// g.committing until it has driven the proposal, so that entries have their timestamps in order.
+// When ctx ends first, the commits wait again.
+func (g *Group) nextCommitEntry(ctx context.Context) *proposal {
+	batch := g.takeCommits()
+	if len(batch) == 0 {
+		return nil
+	}
+	p := g.commitBatch(ctx, batch)
+	if p == nil {
 		g.m.mu.Lock()
 		defer g.m.mu.Unlock()
 		g.landed()
 	}
+	return p
 }
 
 // takeCommits returns the commits that are due and fit into one entry, which has a place in flight then. One with
@@ -199,9 +224,9 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 	return batch
 }
 
-// commitBatch takes timestamps for a batch and proposes its entry. It reports
-// whether an entry was proposed, whose application frees the place in flight.
-func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
+// commitBatch takes timestamps for a batch and returns its proposal, or nil if there is nothing to
+// propose. Applying the proposal frees the place in flight.
+func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *proposal {
 	l := batch[0].l
 	first, rev, err := g.h.now(ctx, len(batch))
 	switch {
@@ -211,10 +236,10 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 		g.m.mu.Lock()
 		g.commits = append(batch, g.commits...)
 		g.m.mu.Unlock()
-		return false
+		return nil
 	default:
 		l.endCommits(batch, func(int) commitResult { return commitResult{err: err} })
-		return false
+		return nil
 	}
 	g.m.mu.Lock()
 	for i, c := range batch {
@@ -225,13 +250,13 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 	raise(&g.h.commits.stamped, first+schema.Timestamp(len(batch)-1))
 	batch = l.checkGuard(ctx, rev, batch)
 	if len(batch) == 0 {
-		return false
+		return nil
 	}
 	size := binary.MaxVarintLen32
 	for _, c := range batch {
 		size += commitItemSize + binary.MaxVarintLen32 + len(c.w.WriteSet)
 	}
-	err = l.propose(ctx, cmdCommit, size, func(b []byte) []byte {
+	p, err := l.newProposal(ctx, cmdCommit, size, func(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(len(batch)))
 		for _, c := range batch {
 			b = appendCommitItem(b, &commitItem{c.w.Txn, c.d.ts, c.w.Staged, c.w.WriteSet})
@@ -248,9 +273,9 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) bool {
 	})
 	if err != nil {
 		l.endCommits(batch, func(int) commitResult { return commitResult{err: err} })
-		return false
+		return nil
 	}
-	return true
+	return p
 }
 
 // checkGuard ends the commits that the Guard refuses and returns the others.

@@ -12,7 +12,7 @@
 //	   ▼        them into one log entry
 //	worker      runs Raft for its groups and writes their logs as one      GOMAXPROCS/2
 //	   ▼        batch
-//	syncer      waits for the fsync and reports it to Raft                 one per worker
+//	syncer      writes and syncs the log, and tells Raft                   one per worker
 //	   ▼
 //	worker      learns from Raft that the entry is committed
 //	   ▼
@@ -22,7 +22,7 @@
 //
 // Waking a goroutine takes as long as some of these steps. A goroutine therefore runs the next step
 // itself if that step is short and the goroutine that normally runs it is idle. On a single node
-// without other load, a commit passes only from the caller to the syncer and back.
+// without other load, the caller runs all steps of a small commit.
 //
 // A transaction can take row locks earlier, with Lock; its commit request then takes them over.
 // Locks exist only in the leader's memory and are lost when its term ends.

@@ -16,7 +16,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -85,7 +84,7 @@ type Group struct {
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.
-func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, voters []uint64) (*Group, error) {
+func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, voters []uint64) (*Group, error) {
 	g := &Group{
 		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes), bulkBudget: semaphore.NewWeighted(bulkBudgetBytes),
 		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), done: make(chan struct{}),
@@ -109,9 +108,7 @@ func openGroup(h *Host, id schema.GroupID, boot *store.Batch, replica uint64, vo
 		default:
 		}
 	}
-	if err := g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm); err != nil {
-		return nil, fmt.Errorf("log of group %d: %w", id, err)
-	}
+	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
 		g.log.Conf = g.m.members
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -23,7 +24,8 @@ import (
 type Options struct {
 	// Log is the raft log store of the node, Data its data store. The caller closes
 	// them after the Host.
-	Log, Data *store.Store
+	Log  *raftlog.Store
+	Data *store.Store
 	// Admission is told of small commits, and paces snapshots. Default: nothing gives way.
 	Admission *admission.Controller
 	// Node is this node, Epoch its boot: above that of every earlier boot.
@@ -99,9 +101,6 @@ type Options struct {
 func (o *Options) setDefaults() error {
 	if o.Log == nil || o.Data == nil {
 		return errors.New("replica: Log and Data are required")
-	}
-	if o.Log.Kind() != store.RaftLog || o.Data.Kind() != store.Data {
-		return errors.New("replica: Log or Data is a store of the other kind")
 	}
 	def := func(d *time.Duration, v time.Duration) {
 		if *d == 0 {
@@ -235,8 +234,7 @@ func (h *Host) openGroups() error {
 	}
 	ids := slices.AppendSeq(slices.Clone(h.opts.Groups), maps.Keys(stored))
 	slices.Sort(ids)
-	boot := h.opts.Log.NewBatch()
-	defer boot.Close()
+	boot := &raftlog.Batch{}
 	for _, id := range slices.Compact(ids) {
 		var voters []uint64
 		replica, ok := stored[id]
@@ -250,7 +248,7 @@ func (h *Host) openGroups() error {
 		h.publish(id, g)
 	}
 	if !boot.Empty() {
-		if err := h.opts.Log.Apply(boot, true); err != nil {
+		if err := h.opts.Log.Commit(boot); err != nil {
 			return err
 		}
 	}
@@ -261,13 +259,14 @@ func (h *Host) openGroups() error {
 func (h *Host) run() {
 	for _, w := range h.workers {
 		h.wg.Go(func() { w.run(h.ctx.Done()) })
-		h.wg.Go(w.runSync)
+		h.wg.Go(w.syncer.run)
 	}
 	for _, g := range h.list() {
 		g.run()
 	}
 	h.wg.Go(h.runClock)
 	h.wg.Go(h.runReclaimer)
+	h.wg.Go(h.runLogCleaner)
 	h.wg.Go(h.runSweeper)
 	h.wg.Go(h.runCollector)
 	h.wg.Go(h.runCacheSweeper)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -50,11 +51,12 @@ func (o *testOracle) now() schema.Timestamp { return schema.Timestamp(o.last.Add
 // node is a host with its stores and an oracle.
 type node struct {
 	*Host
-	t         testing.TB
-	fs        store.FS
-	oracle    *testOracle
-	ids       *TxnIDs
-	log, data *store.Store
+	t      testing.TB
+	fs     store.FS
+	oracle *testOracle
+	ids    *TxnIDs
+	log    *raftlog.Store
+	data   *store.Store
 }
 
 type nodeOptions struct {
@@ -89,7 +91,7 @@ func openAt(t testing.TB, fs store.FS, dir string, o nodeOptions) *node {
 		o.edit(&opts)
 	}
 	var err error
-	n.log, err = store.Open(store.Options{Dir: dir + "raft", FS: fs, Kind: store.RaftLog, OnFatal: func(error) {}})
+	n.log, err = raftlog.OpenStore(raftlog.Options{Dir: dir + "raft", FS: fs, FileSize: 256 << 10})
 	require.NoError(t, err)
 	n.data, err = store.Open(store.Options{Dir: dir + "data", FS: fs, Kind: store.Data, MemTableSize: o.memtable, OnFatal: func(error) {}})
 	require.NoError(t, err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -68,13 +67,12 @@ func (h *Host) Add(id schema.GroupID, replica uint64, voters []uint64) (*Group, 
 	case g != nil:
 		return nil, fmt.Errorf("replica: group %d already has replica %d here", id, g.Replica())
 	}
-	boot := h.opts.Log.NewBatch()
-	defer boot.Close()
+	boot := &raftlog.Batch{}
 	g, err := h.openReplica(id, replica, voters, boot)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.opts.Log.Apply(boot, true); err != nil {
+	if err := h.opts.Log.Commit(boot); err != nil {
 		g.cancel()
 		return nil, errors.Join(err, g.m.close())
 	}
@@ -85,7 +83,7 @@ func (h *Host) Add(id schema.GroupID, replica uint64, voters []uint64) (*Group, 
 
 // openReplica loads the replica of a group. If there is none, it adds the first state of a new
 // one to boot.
-func (h *Host) openReplica(id schema.GroupID, replica uint64, voters []uint64, boot *store.Batch) (*Group, error) {
+func (h *Host) openReplica(id schema.GroupID, replica uint64, voters []uint64, boot *raftlog.Batch) (*Group, error) {
 	if len(h.list()) >= MaxReplicas {
 		return nil, fmt.Errorf("replica: a node holds at most %d replicas", MaxReplicas)
 	}
@@ -224,17 +222,14 @@ func (h *Host) eraseData(id schema.GroupID) error {
 // storedReplicas returns the ID of the replica of each group in the log store. It first removes
 // the replicas that Options.Struck names, and finishes interrupted removals.
 func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
-	logged, err := groupsIn(h.opts.Log)
-	if err != nil {
-		return nil, err
-	}
+	logged := h.opts.Log.Groups()
 	withData, err := groupsIn(h.opts.Data)
 	if err != nil {
 		return nil, err
 	}
 	stored := map[schema.GroupID]uint64{}
 	for _, id := range logged {
-		replica, err := storedReplica(h.opts.Log, id)
+		replica, _, err := raftlog.Replicas(h.opts.Log, id)
 		switch {
 		case err != nil:
 		case replica == 0 && slices.Contains(withData, id):
@@ -250,14 +245,4 @@ func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
 		}
 	}
 	return stored, nil
-}
-
-// storedReplica returns the ID of the replica of a group that has keys in the log store, or 0 if
-// only a tombstone is left.
-func storedReplica(log *store.Store, id schema.GroupID) (uint64, error) {
-	stored, erased, err := raftlog.Replicas(log, id)
-	if err == nil && stored == 0 && erased == 0 {
-		err = errors.New("the log has no beginning")
-	}
-	return stored, err
 }

@@ -59,16 +59,13 @@ func TestOpenRefusesMismatch(t *testing.T) {
 	eventually(t, "truncated", func() bool { return n.g(1).Info().First > raftlog.BootIndex+5 })
 	n.close()
 	for _, lost := range []string{"raft", "data"} {
-		open := func(dir string, kind store.Kind) *store.Store {
-			if dir == lost {
-				dir = "new " + dir
-			}
-			s, err := store.Open(store.Options{Dir: dir, FS: fs, Kind: kind})
-			require.NoError(t, err)
-			return s
-		}
-		log, data := open("raft", store.RaftLog), open("data", store.Data)
-		_, err := Open(Options{Log: log, Data: data, Node: 1, Epoch: 2, Groups: []schema.GroupID{0, 1}})
+		dirs := map[string]string{"raft": "raft", "data": "data"}
+		dirs[lost] = "new " + lost
+		log, err := raftlog.OpenStore(raftlog.Options{Dir: dirs["raft"], FS: fs})
+		require.NoError(t, err)
+		data, err := store.Open(store.Options{Dir: dirs["data"], FS: fs})
+		require.NoError(t, err)
+		_, err = Open(Options{Log: log, Data: data, Node: 1, Epoch: 2, Groups: []schema.GroupID{0, 1}})
 		require.ErrorContains(t, err, "is lost or of another node")
 		require.NoError(t, log.Close())
 		require.NoError(t, data.Close())

@@ -30,15 +30,24 @@ func cost(bytes int) int64 { return min(budgetBytes, int64(bytes)+256) }
 // has not happened, and else done will be called. encode appends the command's
 // body; size is about its length.
 func (l *leader) propose(ctx context.Context, cmd command, size int, encode func([]byte) []byte, done func(*result)) error {
+	p, err := l.newProposal(ctx, cmd, size, encode, done)
+	if err == nil {
+		l.g.driveProposal(p)
+	}
+	return err
+}
+
+// newProposal is the part of propose that may wait. The caller passes its result to driveProposal.
+func (l *leader) newProposal(ctx context.Context, cmd command, size int, encode func([]byte) []byte, done func(*result)) (*proposal, error) {
 	g := l.g
 	p := &proposal{l: l, term: l.term, number: g.h.proposals.Add(1)}
 	p.data = encode(appendHeader(make([]byte, 0, headerSize+size), cmd, p.term, p.number))
 	if len(p.data) > maxEntry {
-		return ErrTooLarge
+		return nil, ErrTooLarge
 	}
 	n := cost(len(p.data))
 	if err := g.budget.Acquire(ctx, n); err != nil {
-		return err
+		return nil, err
 	}
 	p.done = func(r *result) {
 		g.budget.Release(n)
@@ -48,12 +57,15 @@ func (l *leader) propose(ctx context.Context, cmd command, size int, encode func
 	if !l.alive() {
 		g.m.mu.Unlock()
 		g.budget.Release(n)
-		return g.h.closedOr(ErrNotLeader)
+		return nil, g.h.closedOr(ErrNotLeader)
 	}
 	l.proposals[p.number] = p
 	g.m.mu.Unlock()
+	return p, nil
+}
+
+func (g *Group) driveProposal(p *proposal) {
 	g.drive(func(in *letters) { in.props = append(in.props, p) })
-	return nil
 }
 
 // submit proposes an entry and waits until it is applied. An error that is not the

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"log/slog"
 	"time"
 )
@@ -20,7 +21,7 @@ const (
 func (h *Host) runReclaimer() {
 	t := time.NewTicker(max(h.opts.FlushIdle/quietChecks, h.opts.Tick))
 	defer t.Stop()
-	var written uint64
+	var written int64
 	quietFor, shrunkAt := 0, int64(-1)
 	for {
 		select {
@@ -29,7 +30,7 @@ func (h *Host) runReclaimer() {
 		case <-t.C:
 		}
 		before := written
-		written = h.opts.Log.Metrics().WAL.BytesIn
+		written = h.opts.Log.Written()
 		if quietFor++; written-before >= quietBytes {
 			quietFor, shrunkAt = 0, -1
 		}
@@ -48,10 +49,27 @@ func (h *Host) runReclaimer() {
 			err = h.opts.Data.Flush() // the workers truncate the logs before the next check
 		case shrunkAt < 0 || max(live-shrunkAt, shrunkAt-live) >= truncateBytes:
 			shrunkAt = live
-			err = h.opts.Log.Shrink(h.ctx, live)
+			h.opts.Log.Shrink()
 		}
 		if err != nil && h.ctx.Err() == nil {
 			h.logger.Warn("failed to reclaim the disk space of the logs", slog.Any("error", err))
+		}
+	}
+}
+
+// runLogCleaner is the goroutine that releases the log files that truncations have emptied.
+func (h *Host) runLogCleaner() {
+	t := time.NewTicker(2 * h.opts.Tick)
+	defer t.Stop()
+	for {
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-t.C:
+		}
+		if err := h.opts.Log.Clean(h.ctx); err != nil {
+			h.fatal(fmt.Errorf("release log files: %w", err))
+			return
 		}
 	}
 }

@@ -41,11 +41,8 @@ type Salvage struct {
 
 // FindSalvage returns the replicas in the stores of a stopped node. It and the methods of Salvage
 // write to the stores, so the caller opens them on a store.Overlay to keep the files as they are.
-func FindSalvage(log, data *store.Store) (found []*Salvage, err error) {
-	ids, err := groupsIn(log)
-	if err != nil {
-		return nil, err
-	}
+func FindSalvage(log *raftlog.Store, data *store.Store) (found []*Salvage, err error) {
+	ids := log.Groups()
 	for _, id := range ids {
 		s, err := findSalvage(log, data, id)
 		if err != nil {
@@ -59,12 +56,11 @@ func FindSalvage(log, data *store.Store) (found []*Salvage, err error) {
 }
 
 // findSalvage returns nil for a replica that was removed.
-func findSalvage(log, data *store.Store, id schema.GroupID) (_ *Salvage, err error) {
-	if replica, err := storedReplica(log, id); err != nil || replica == 0 {
+func findSalvage(log *raftlog.Store, data *store.Store, id schema.GroupID) (_ *Salvage, err error) {
+	if replica, _, err := raftlog.Replicas(log, id); err != nil || replica == 0 {
 		return nil, err
 	}
-	b := log.NewBatch()
-	defer b.Close()
+	b := &raftlog.Batch{}
 	l, err := raftlog.Open(log, id, 0, b, 0, nil)
 	if err != nil {
 		return nil, err
@@ -75,7 +71,8 @@ func findSalvage(log, data *store.Store, id schema.GroupID) (_ *Salvage, err err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
-	if err := errors.Join(l.FinishInstall(b, m.applied, m.appliedTerm), log.Apply(b, false)); err != nil {
+	l.FinishInstall(b, m.applied, m.appliedTerm)
+	if err := log.Commit(b); err != nil {
 		return nil, err
 	}
 	if m.applied+1 < l.First() || m.applied > l.Last() {
@@ -276,7 +273,7 @@ type Refounding struct {
 // Refound writes the groups into a new log store, and brings their keys in the data store up to
 // date. It deletes the keys of all other groups. It is not atomic: after a failure the caller
 // discards both stores.
-func Refound(ctx context.Context, log, data *store.Store, groups []Refounding) error {
+func Refound(ctx context.Context, log *raftlog.Store, data *store.Store, groups []Refounding) error {
 	present, err := groupsIn(data)
 	if err != nil {
 		return err
@@ -296,7 +293,7 @@ func Refound(ctx context.Context, log, data *store.Store, groups []Refounding) e
 	return data.Flush()
 }
 
-func (r *Refounding) write(ctx context.Context, log, data *store.Store) (err error) {
+func (r *Refounding) write(ctx context.Context, log *raftlog.Store, data *store.Store) (err error) {
 	var m *machine
 	if r.From != nil {
 		m, err = r.From.replay(ctx, data)
@@ -326,14 +323,12 @@ func (r *Refounding) write(ctx context.Context, log, data *store.Store) (err err
 		return err
 	}
 
-	b := log.NewBatch()
-	defer b.Close()
+	b := &raftlog.Batch{}
 	l, err := raftlog.Open(log, r.Group, 0, b, r.Replica, voters)
 	if err != nil {
 		return err
 	}
-	return errors.Join(
-		l.Reset(b, &pb.SnapshotMetadata{Index: &m.applied, Term: &term}),
-		l.Append(b, nil, &pb.HardState{Term: &term, Vote: new(uint64(0)), Commit: &m.applied}),
-		log.Apply(b, true))
+	l.Reset(b, &pb.SnapshotMetadata{Index: &m.applied, Term: &term})
+	l.Append(b, nil, &pb.HardState{Term: &term, Vote: new(uint64(0)), Commit: &m.applied})
+	return log.Commit(b)
 }

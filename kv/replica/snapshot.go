@@ -174,9 +174,7 @@ func (g *Group) offer(t *turn, s *incoming) error {
 	}
 	g.incoming = s
 	_ = g.raft.Step(s.m)
-	if err := g.takeReadies(t); err != nil {
-		return err
-	}
+	g.takeReadies(t)
 	if len(g.held) == 0 {
 		g.incoming = nil
 		return s.refuse()
@@ -192,20 +190,15 @@ func (s *incoming) refuse() error {
 
 // goOn begins the log behind a snapshot that is installed, and writes what raft wanted
 // written since.
-func (g *Group) goOn(t *turn) error {
+func (g *Group) goOn(t *turn) {
 	held := g.held
 	g.held = nil
-	if err := g.log.Reset(t.batch, held[0].GetSnapshot().GetMetadata()); err != nil {
-		return err
-	}
+	g.log.Reset(&t.batch, held[0].GetSnapshot().GetMetadata())
 	for _, m := range held {
-		if err := g.write(t, m); err != nil {
-			return err
-		}
+		g.write(t, m)
 	}
 	g.incoming.done <- nil
 	g.incoming = nil
-	return nil
 }
 
 // incoming is a snapshot that has arrived here.

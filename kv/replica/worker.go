@@ -9,18 +9,16 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/wal"
 )
 
 const (
 	// turnGroups bounds the groups whose writes share one batch of the log.
 	turnGroups = 64
 	// turnBytes is when a turn writes what it has and goes on with another batch, so
-	// that a load does not build batches of half a memtable.
+	// that a load does not build batches that are larger than a log file.
 	turnBytes = 4 << 20
-	// syncQueue bounds the batches on their way to the disk; a worker that is so
-	// far ahead waits, and the next batch holds more.
-	syncQueue = 128
 )
 
 // worker drives the raft state machines of some groups, which it alone touches, so
@@ -32,32 +30,23 @@ const (
 // When it rests, whoever has something for one group takes the turn himself (Group.drive), and applies
 // what that has committed: a commit that is alone waits for fewer goroutines to wake up.
 type worker struct {
-	h     *Host
-	ready chan *Group // each group at most once
-	syncs chan syncRequest
-	busy  chan struct{} // holds a token while somebody takes a turn
+	h      *Host
+	ready  chan *Group // each group at most once
+	syncer syncer
+	busy   chan struct{} // holds a token while somebody takes a turn
 	// failed: a turn has, and what groups wanted written then is lost. Who has the token writes it.
 	failed bool
 	// driven: who takes the turn calls applyBrief after it. Who has the token writes it.
 	driven bool
+	// collected is the output of the current turn, and written the position after the worker's last
+	// batch. Both belong to the holder of the token.
+	collected turn
+	written   wal.Position
 }
 
 func newWorker(h *Host) *worker {
 	// Removed replicas may still be queued, hence the spare room.
-	return &worker{h: h, ready: make(chan *Group, 2*MaxReplicas), syncs: make(chan syncRequest, syncQueue), busy: make(chan struct{}, 1)}
-}
-
-// syncRequest is a batch whose durability answers wait for; batch is nil when
-// there is nothing to write.
-type syncRequest struct {
-	batch   *store.Batch
-	answers []answer
-}
-
-// answer has the messages that a group's raft wants sent then, most of them back to itself.
-type answer struct {
-	g    *Group
-	msgs []*pb.Message
+	return &worker{h: h, ready: make(chan *Group, 2*MaxReplicas), syncer: syncer{h: h, wake: make(chan struct{}, 1)}, busy: make(chan struct{}, 1)}
 }
 
 // inbox is what waits for a group's worker.
@@ -92,20 +81,23 @@ func (g *Group) post(add func(*letters)) {
 
 // drive is post for those who hold no mutex: if the worker rests, the caller does its work.
 func (g *Group) drive(add func(*letters)) {
+	if g.takeTurn(add) {
+		g.applyBrief(briefBytes)
+	}
+}
+
+// takeTurn adds to the inbox, and takes the worker's turn if the worker is idle. If it returns true,
+// the caller must call applyBrief.
+func (g *Group) takeTurn(add func(*letters)) bool {
 	if !g.in.put(add) {
-		return
+		return false
 	}
 	w := g.w
 	select {
 	case w.busy <- struct{}{}:
 	default:
 		w.ready <- g
-		return
-	}
-	if len(w.syncs) == cap(w.syncs) { // the syncer itself may be here
-		w.ready <- g
-		<-w.busy
-		return
+		return false
 	}
 	w.driven = true
 	err := w.turn([]*Group{g})
@@ -113,9 +105,8 @@ func (g *Group) drive(add func(*letters)) {
 	<-w.busy
 	if err != nil {
 		w.h.fatal(err)
-		return
 	}
-	g.applyBrief()
+	return err == nil
 }
 
 // put adds to the inbox and reports whether the caller has to see to it.
@@ -162,7 +153,6 @@ func (in *inbox) take() letters {
 func (w *worker) run(stop <-chan struct{}) {
 	defer func() {
 		w.busy <- struct{}{} // for ever: nobody takes a turn any more
-		close(w.syncs)
 	}()
 	groups := make([]*Group, 0, turnGroups)
 	for {
@@ -202,98 +192,39 @@ func (w *worker) turn(groups []*Group) (err error) {
 		}
 		w.failed = err != nil
 	}()
-	t := turn{batch: w.h.opts.Log.NewBatch()}
+	t := &w.collected
 	for i, g := range groups {
-		if err := g.step(&t); err != nil {
+		if err := g.step(t); err != nil {
 			return fmt.Errorf("group %d: %w", g.id, err)
 		}
 		if t.batch.Len() > turnBytes && i < len(groups)-1 {
 			if err := w.write(t); err != nil {
 				return err
 			}
-			t = turn{batch: w.h.opts.Log.NewBatch()}
 		}
 	}
 	return w.write(t)
 }
 
 // write writes what a turn has collected and has it synced if someone waits for it.
-func (w *worker) write(t turn) error {
-	switch {
-	case t.batch.Empty():
-		if err := t.batch.Close(); err != nil {
-			return err
-		}
-		t.batch = nil
-	case len(t.answers) > 0:
-		if err := w.h.opts.Log.ApplyNoSyncWait(t.batch); err != nil {
-			return err
-		}
-	default:
-		// Nobody relies on a batch that nobody waits for, such as a new commit
-		// index: syncing those too costs a factor of five.
-		if err := w.h.opts.Log.Apply(t.batch, false); err != nil {
-			return err
-		}
-		if err := t.batch.Close(); err != nil {
+// A batch that nobody waits for, such as a truncation, reaches the disk with the next sync.
+func (w *worker) write(t *turn) (err error) {
+	if !t.batch.Empty() {
+		if w.written, err = w.h.opts.Log.Write(&t.batch); err != nil {
 			return err
 		}
 	}
 	if len(t.answers) > 0 {
-		w.syncs <- syncRequest(t)
+		w.syncer.add(t.answers, w.written)
+		clear(t.answers)
+		t.answers = t.answers[:0]
 	}
 	return nil
 }
 
-// runSync is the goroutine that waits for the disk; it ends after the worker. After
-// a failure it only drains: what was not answered will never be.
-func (w *worker) runSync() {
-	failed := false
-	for r := range w.syncs {
-		if r.batch != nil && !failed {
-			err := r.batch.SyncWait()
-			if err == nil {
-				err = w.h.opts.Log.Failed()
-			}
-			if err != nil {
-				failed = true
-				w.h.fatal(fmt.Errorf("sync the log: %w", err))
-			}
-		}
-		if r.batch != nil {
-			r.batch.Close()
-		}
-		if failed {
-			continue
-		}
-		for _, a := range r.answers {
-			a.g.answer(a.msgs, len(r.answers) == 1)
-		}
-	}
-}
-
-// answer sends messages that have waited for the disk; alone says that no other group has any.
-func (g *Group) answer(msgs []*pb.Message, alone bool) {
-	own := msgs[:0]
-	for _, m := range msgs {
-		if m.GetTo() == g.log.Replica {
-			own = append(own, m)
-		} else {
-			g.send(m)
-		}
-	}
-	switch add := func(in *letters) { in.msgs = append(in.msgs, own...) }; {
-	case len(own) == 0:
-	case alone:
-		g.drive(add)
-	default:
-		g.post(add)
-	}
-}
-
 // turn collects what the groups of one turn want written.
 type turn struct {
-	batch   *store.Batch
+	batch   raftlog.Batch
 	answers []answer
 }
 
@@ -327,9 +258,7 @@ func (g *Group) step(t *turn) error {
 		g.stepProposals(in.props)
 	}
 	if in.installed {
-		if err := g.goOn(t); err != nil {
-			return err
-		}
+		g.goOn(t)
 	}
 	offered := append(g.offered, in.snapshots...)
 	g.offered = nil
@@ -343,23 +272,18 @@ func (g *Group) step(t *turn) error {
 			return err
 		}
 	}
-	if err := g.takeReadies(t); err != nil {
-		return err
-	}
+	g.takeReadies(t)
 	if len(g.held) > 0 || in.ticks == 0 {
 		return nil
 	}
 	g.log.SetCacheBytes(cacheBytes / max(1, len(g.h.list()))) // replicas come and go
-	return g.truncateLog(t.batch)
+	return g.truncateLog(&t.batch)
 }
 
-func (g *Group) takeReadies(t *turn) error {
+func (g *Group) takeReadies(t *turn) {
 	for g.raft.HasReady() {
-		if err := g.takeReady(t, g.raft.Ready()); err != nil {
-			return err
-		}
+		g.takeReady(t, g.raft.Ready())
 	}
-	return nil
 }
 
 // stepProposals appends proposals to the log if this replica still leads in the
@@ -387,7 +311,7 @@ func (g *Group) stepProposals(props []*proposal) {
 }
 
 // takeReady does what one Ready asks for.
-func (g *Group) takeReady(t *turn, rd raft.Ready) error {
+func (g *Group) takeReady(t *turn, rd raft.Ready) {
 	if rd.SoftState != nil || rd.HardState != nil {
 		g.takeState(rd)
 	}
@@ -404,9 +328,7 @@ func (g *Group) takeReady(t *turn, rd raft.Ready) error {
 			case len(g.held) > 0:
 				g.held = append(g.held, m)
 			default:
-				if err := g.write(t, m); err != nil {
-					return err
-				}
+				g.write(t, m)
 			}
 		case raft.LocalApplyThread:
 			if g.w.driven {
@@ -418,11 +340,10 @@ func (g *Group) takeReady(t *turn, rd raft.Ready) error {
 			g.send(m)
 		}
 	}
-	return nil
 }
 
 // write writes what an append message wants in the log, and has its answers wait for that.
-func (g *Group) write(t *turn, m *pb.Message) error {
+func (g *Group) write(t *turn, m *pb.Message) {
 	hard := g.hard
 	if m.Term != nil {
 		hard = &pb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
@@ -431,13 +352,10 @@ func (g *Group) write(t *turn, m *pb.Message) error {
 	if hard != nil && !raft.MustSync(hard, &g.log.Hard, len(m.Entries)) {
 		g.hard, hard = hard, nil
 	}
-	if err := g.log.Append(t.batch, m.Entries, hard); err != nil {
-		return err
-	}
+	g.log.Append(&t.batch, m.Entries, hard)
 	if len(m.Responses) > 0 {
-		t.answers = append(t.answers, answer{g, m.Responses})
+		t.answers = append(t.answers, answer{g: g, msgs: m.Responses})
 	}
-	return nil
 }
 
 // takeState follows raft's state: term, leader, and whether that is this replica.
@@ -471,8 +389,8 @@ const (
 )
 
 // truncateLog drops what the last flush of the data store made superfluous, if
-// that is worth a range deletion.
-func (g *Group) truncateLog(b *store.Batch) error {
+// that is worth a record.
+func (g *Group) truncateLog(b *raftlog.Batch) error {
 	to := g.durable.Load()
 	g.log.SetFlushed(to)
 	if to = min(to, g.raft.BasicStatus().Applied); g.worthTruncating(to) && g.followed.Load() {

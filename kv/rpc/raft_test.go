@@ -21,6 +21,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc/rpctest"
 	"github.com/dejaq/fasti/kv/store"
@@ -30,11 +31,12 @@ import (
 // member is a node with real sockets; its replicas have its id in all groups.
 type member struct {
 	*replica.Host
-	c         *cluster
-	id        schema.NodeID
-	log, data *store.Store
-	server    *Server
-	peers     *Peers
+	c      *cluster
+	id     schema.NodeID
+	log    *raftlog.Store
+	data   *store.Store
+	server *Server
+	peers  *Peers
 }
 
 // cluster is three members and the network between them.
@@ -111,7 +113,7 @@ func (c *cluster) start(id schema.NodeID) {
 	if c.dir != "" {
 		dir = fmt.Sprintf("%s/%d-", c.dir, id)
 	}
-	m.log, err = store.Open(store.Options{Dir: dir + "raft", FS: c.disks[id], Kind: store.RaftLog})
+	m.log, err = raftlog.OpenStore(raftlog.Options{Dir: dir + "raft", FS: c.disks[id]})
 	require.NoError(t, err)
 	m.data, err = store.Open(store.Options{Dir: dir + "data", FS: c.disks[id], Kind: store.Data})
 	require.NoError(t, err)

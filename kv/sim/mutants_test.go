@@ -87,7 +87,52 @@ var allMutants = []struct {
 		{"kv/replica/repack.go", "s == nil || s.lastTS != last {", "s == nil {"},
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replica", "TestCrashBeforeInstall"}, []edit{
-		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				if err := g.goOn(t); err != nil {\n					return err\n				}\n"},
+		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				g.goOn(t)\n"},
+	}},
+
+	// The rules of the log files.
+	{"a caller takes on the log's sync before it has its timestamp", [2]string{"kv/replica", "TestCallerSyncs"}, []edit{
+		{"kv/replica/commit.go", "claimed := false", "claimed := alone && g.w.syncer.claim()"},
+		{"kv/replica/commit.go", "claimed = alone && g.w.syncer.claim()", ""},
+	}},
+	{"raft is answered before the log is synced", [2]string{"kv/replica", "TestCallerSyncs"}, []edit{
+		{"kv/replica/syncer.go", "Sync(a.after)", "Sync(0)"},
+	}},
+	{"the old records of a reused file count", [2]string{"kv/wal", "TestReusedFile"}, []edit{
+		{"kv/wal/format.go", " || le.Uint32(b) != at.File()", ""},
+	}},
+	{"corruption in the last file is taken for a torn end", [2]string{"kv/wal", "TestCorruption"}, []edit{
+		{"kv/wal/open.go", " || l.salt.wasSynced(content, end)", ""},
+	}},
+	{"an earlier file may end too soon", [2]string{"kv/wal", "TestCorruption"}, []edit{
+		{"kv/wal/open.go", "end.offset() != want", "end.offset() > want"},
+	}},
+	{"the log goes on after a failed sync", [2]string{"kv/wal", "TestFailedOperation"}, []edit{
+		{"kv/wal/log.go", "l.Fail(err)", "_ = err"},
+	}},
+	{"half of a batch is replayed", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/wal/open.go", "if continues {", "if continues && false {"},
+	}},
+	{"a file is started before the previous one is durable", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/wal/log.go", "l.syncFile(); err != nil { // W4", "l.writer.flush(); err != nil {"},
+	}},
+	{"a file is used before its name is durable", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/wal/log.go", "l.syncDir(l.opts.Dir)", "l.Err()"},
+	}},
+	{"what a killed process has written counts without a sync", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/wal/open.go", "f.SyncData)", "l.Err)"},
+	}},
+	{"a file is reused before its release is durable", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/wal/files.go", "l.syncMarker() // W5", "l.err"},
+	}},
+	{"the entries of an idle group are not copied forward", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/raftlog/clean.go", "s.entriesBefore(first)", "s.entriesBefore(0)"},
+	}},
+	{"the state of an idle group is not copied forward", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/raftlog/clean.go", "s.rewriteStates(); err", "ctx.Err(); err"},
+	}},
+	{"a replaced entry is copied forward", [2]string{"kv/raftlog", "TestCrash"}, []edit{
+		{"kv/raftlog/clean.go", " && now.at == e.at", ""},
 	}},
 
 	// The rules of a cluster.

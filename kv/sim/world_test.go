@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tso"
@@ -90,11 +91,12 @@ type node struct {
 
 // boot is one run of a node's process.
 type boot struct {
-	id        schema.NodeID
-	log, data *store.Store
-	host      *replica.Host
-	tso       *tso.Oracle // of a world without metadata
-	dead      atomic.Bool // crashed: nobody hears of it any more
+	id   schema.NodeID
+	log  *raftlog.Store
+	data *store.Store
+	host *replica.Host
+	tso  *tso.Oracle // of a world without metadata
+	dead atomic.Bool // crashed: nobody hears of it any more
 	// The next three fields are for a world with metadata. started is set when the boot is complete.
 	roles   *roles
 	mux     wire.Mux
@@ -183,7 +185,7 @@ func (w *world) openBoot(n *node) *boot {
 	n.epoch++
 	b := &boot{id: n.id}
 	var err error
-	b.log, err = store.Open(store.Options{Dir: "raft", FS: n.disk, Kind: store.RaftLog, MemTableSize: 256 << 10})
+	b.log, err = raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: n.disk, FileSize: 8 << 10})
 	require.NoError(w.t, err)
 	b.data, err = store.Open(store.Options{Dir: "data", FS: n.disk, Kind: store.Data, MemTableSize: 256 << 10})
 	require.NoError(w.t, err)

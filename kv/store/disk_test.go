@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,7 +25,7 @@ var badOps = map[string][]errorfs.OpKind{
 	"sync":   {errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo},
 }
 
-// Whatever write fails on a bad or full disk, of the log, of a flush, a compaction or the
+// Whatever write fails on a bad or full disk, of a flush, a compaction or the
 // manifest, the process ends at once with the reason, and what it had acknowledged is
 // there afterwards (S4).
 func TestBadDisk(t *testing.T) {
@@ -32,34 +33,28 @@ func TestBadDisk(t *testing.T) {
 		writeToBadDisk(t, spec)
 		return
 	}
-	for _, kind := range []Kind{Data, RaftLog} {
-		for _, file := range []string{".sst", ".log", "MANIFEST"} {
-			for op := range badOps {
-				if kind == Data && file == ".log" || file == "MANIFEST" && op == "create" {
-					continue // there is no log; manifests are made at Open
-				}
-				for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO} {
-					t.Run(fmt.Sprintf("%s/%s/%s/%d", kind, file, op, errno), func(t *testing.T) {
-						t.Parallel()
-						dir := t.TempDir()
-						cmd := exec.Command(os.Args[0], "-test.run=^TestBadDisk$")
-						cmd.Env = append(os.Environ(), fmt.Sprintf("FASTI_TEST_BAD_DISK=%d %s %s %d %s", kind, file, op, errno, dir))
-						var out, log strings.Builder
-						cmd.Stdout, cmd.Stderr = &out, &log
-						require.Error(t, cmd.Run())
-						require.Contains(t, log.String(), errno.Error())
-						lines := strings.Fields(out.String())
-						s, err := Open(Options{Dir: dir, Kind: kind})
-						require.NoError(t, err)
-						require.NotEmpty(t, lines)
-						for i := range lines {
-							if kind == RaftLog || i == 0 { // the first one was flushed
-								require.True(t, has(t, s, i), "%d of %d", i, len(lines))
-							}
-						}
-						require.NoError(t, s.Close())
-					})
-				}
+	for _, file := range []string{".sst", "MANIFEST"} {
+		for op := range badOps {
+			if file == "MANIFEST" && op == "create" {
+				continue // manifests are made at Open
+			}
+			for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO} {
+				t.Run(fmt.Sprintf("%s/%s/%d", file, op, errno), func(t *testing.T) {
+					t.Parallel()
+					dir := t.TempDir()
+					cmd := exec.Command(os.Args[0], "-test.run=^TestBadDisk$")
+					cmd.Env = append(os.Environ(), fmt.Sprintf("FASTI_TEST_BAD_DISK=%s %s %d %s", file, op, errno, dir))
+					var out, log strings.Builder
+					cmd.Stdout, cmd.Stderr = &out, &log
+					require.Error(t, cmd.Run())
+					require.Contains(t, log.String(), errno.Error())
+					lines := strings.Fields(out.String())
+					s, err := Open(Options{Dir: dir})
+					require.NoError(t, err)
+					require.NotEmpty(t, lines)
+					require.True(t, has(t, s, 0), "it was flushed")
+					require.NoError(t, s.Close())
+				})
 			}
 		}
 	}
@@ -67,10 +62,9 @@ func TestBadDisk(t *testing.T) {
 
 // writeToBadDisk is the process of TestBadDisk: it prints what was acknowledged.
 func writeToBadDisk(t *testing.T, spec string) {
-	var kind Kind
 	var file, op, dir string
 	var errno syscall.Errno
-	_, err := fmt.Sscan(spec, &kind, &file, &op, &errno, &dir)
+	_, err := fmt.Sscan(spec, &file, &op, &errno, &dir)
 	require.NoError(t, err)
 	var bad atomic.Bool
 	fs := errorfs.Wrap(DiskFS(), errorfs.InjectorFunc(func(o errorfs.Op) error {
@@ -83,12 +77,12 @@ func writeToBadDisk(t *testing.T, spec string) {
 		_, _ = fmt.Fprintln(os.Stderr, err)
 		os.Exit(3)
 	}
-	s, err := Open(Options{Dir: dir, FS: fs, Kind: kind, MemTableSize: 64 << 10, OnFatal: end})
+	s, err := Open(Options{Dir: dir, FS: fs, MemTableSize: 64 << 10, OnFatal: end})
 	require.NoError(t, err)
 	for i := range 100_000 {
 		b := s.NewBatch()
 		require.NoError(t, b.Set(key(i), make([]byte, 1000), nil))
-		if err := s.Apply(b, kind == RaftLog); err != nil {
+		if err := s.Apply(b, false); err != nil {
 			end(err)
 		}
 		if i == 0 {
@@ -113,7 +107,7 @@ func TestStalledDisk(t *testing.T) {
 			return nil
 		}))
 		fatal := make(chan error, 1)
-		s, err := Open(Options{Dir: dir, FS: fs, Kind: RaftLog, OnFatal: func(err error) { fatal <- err }})
+		s, err := Open(Options{Dir: dir, FS: fs, OnFatal: func(err error) { fatal <- err }})
 		require.NoError(t, err)
 		for _, fails := range []bool{false, true} {
 			c := make(chan struct{})
@@ -121,7 +115,7 @@ func TestStalledDisk(t *testing.T) {
 			b := s.NewBatch()
 			require.NoError(t, b.Set(key(1), nil, nil))
 			done := make(chan error, 1)
-			go func() { done <- s.Apply(b, true) }()
+			go func() { done <- errors.Join(s.Apply(b, false), s.Flush()) }()
 			time.Sleep(9 * time.Second)
 			require.False(t, s.Stalled())
 			time.Sleep(6 * time.Second)

@@ -1,13 +1,7 @@
-// Package store wraps Pebble and is the only package that imports it. A node has two stores, which
-// are configured very differently:
-//
-//	Kind     contents                key order                durability
-//	Data     the state of all        cockroachkvs: prefixes   no write-ahead log; a crash keeps
-//	         groups (package keys)   bytewise, then versions  a prefix of the applied batches,
-//	                                 newest first             and the Raft log has the rest
-//	RaftLog  the log entries and     bytewise                 write-ahead log, synced on demand
-//	         hard states of all
-//	         groups
+// Package store wraps Pebble and is the only package that imports it. A node has one store, which
+// holds the state of all groups (package keys). Keys are ordered by their prefixes, and then by
+// version, newest first. The store has no write-ahead log: a crash keeps a prefix of the applied
+// batches, and the Raft log has the rest.
 //
 // A Data store can also defer writes, so that those which are soon undone never reach Pebble
 // (deferred.go). Deferred batches count as applied in the invariants below.
@@ -20,12 +14,12 @@
 //     crash, so do all batches applied before it.
 //   - S3: everything that an iterator with IterOptions.OnlyReadGuaranteedDurable sees survives a
 //     crash.
-//   - S4: after a failed write to the log or the manifest, or a failed background write, the store
+//   - S4: after a failed write to the manifest, or a failed background write, the store
 //     accepts no more writes. It calls OnFatal once, and every later Apply returns the error. A
 //     failed fsync is never retried. A disk operation that takes more than 30 s counts as failed.
-//     The process may go on after OnFatal; see guardedLog and Options.Park.
+//     The process may go on after OnFatal; see Options.Park.
 //   - S5: corruption in a Data store fails only the reads that need the corrupt bytes, and Damage
-//     describes such an error. Corruption in a RaftLog store is fatal, as in S4.
+//     describes such an error.
 //
 // # Concurrency
 //

@@ -39,7 +39,7 @@ const failedRetryPause = 100 * time.Millisecond
 func (s *Store) listener() *pebble.EventListener {
 	l := &pebble.EventListener{}
 	l.BackgroundError = func(err error) {
-		if s.kind == Data && pebble.IsCorruptionError(err) {
+		if pebble.IsCorruptionError(err) {
 			return // a compaction has met what DataCorruption tells of: its tables stay
 		}
 		// A compaction gives way to an excise, a Close or a full disk; that is no failure.
@@ -54,10 +54,6 @@ func (s *Store) listener() *pebble.EventListener {
 	}
 	l.DataCorruption = func(i pebble.DataCorruptionInfo) {
 		d := damageAt(i.Path, i.Details)
-		if s.kind == RaftLog {
-			s.fail(d)
-			return
-		}
 		// Who reads gets it as an error; what other files hold is as good as ever.
 		if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
 			s.opts.Logger.Error("found a corrupt file; stop the node and run fasti check",
@@ -80,18 +76,18 @@ func (s *Store) listener() *pebble.EventListener {
 }
 
 const (
-	// stallWarn and stallMost are how long one operation of the disk may take before the
-	// store counts as stalled, and before it gives up: nothing can be acknowledged
-	// meanwhile, and a process that ends lets others take over or the disk be replaced.
-	stallWarn = 10 * time.Second
-	stallMost = 30 * time.Second
+	// StallWarning is how long one disk operation may take before the disk counts as stalled.
+	StallWarning = 10 * time.Second
+	// StallLimit is how long it may take before the node gives up. Nothing can be acknowledged
+	// meanwhile, and a process that ends lets other nodes take over.
+	StallLimit = 30 * time.Second
 	// stallTick is how long a stall counts after it was last seen: Pebble looks each 2 s.
 	stallTick = 5 * time.Second
 )
 
 // slow hears of an operation of the disk that is not over after 5 s, again each 2 s.
 func (s *Store) slow(i pebble.DiskSlowInfo) {
-	if i.Duration < stallWarn {
+	if i.Duration < StallWarning {
 		return
 	}
 	s.stalled.Store(time.Now().UnixNano())
@@ -100,7 +96,7 @@ func (s *Store) slow(i pebble.DiskSlowInfo) {
 			slog.String("store", s.kind.String()), slog.String("path", i.Path),
 			slog.String("operation", i.OpType.String()), slog.Duration("for", i.Duration))
 	}
-	if i.Duration >= stallMost {
+	if i.Duration >= StallLimit {
 		s.fail(fmt.Errorf("disk is stalled: %s of %s has not finished after %v", i.OpType, i.Path, i.Duration.Round(time.Second)))
 	}
 }

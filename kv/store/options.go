@@ -14,12 +14,10 @@ import (
 // the same at every Open of a directory.
 type Kind uint8
 
-const (
-	Data Kind = iota
-	RaftLog
-)
+// Data is the kind of the store that holds the state of all groups.
+const Data Kind = 0
 
-func (k Kind) String() string { return [...]string{"data", "raftlog"}[k] }
+func (k Kind) String() string { return [...]string{"data"}[k] }
 
 // Options opens a Store. Dir is required.
 type Options struct {
@@ -135,10 +133,6 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 			// case, and readers that want it set UseL6Filters.
 			p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 		}
-	case RaftLog:
-		p.WALBytesPerSync = writeAhead
-		// Entries are seldom read, and most are truncated a moment after they were flushed.
-		p.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	default:
 		return nil, fmt.Errorf("store: kind %d", o.Kind)
 	}

@@ -9,29 +9,27 @@ import (
 // A store on an overlay has all that is in the files below, takes writes, and leaves the files
 // as they are.
 func TestOverlay(t *testing.T) {
-	for _, kind := range []Kind{Data, RaftLog} {
-		fs := NewCrashableMem()
-		s, err := Open(Options{Dir: "d", FS: fs, Kind: kind})
-		require.NoError(t, err)
-		set(t, s, kind == RaftLog, 1, 2)
-		require.NoError(t, s.Flush())
-		set(t, s, kind == RaftLog, 3)
-		require.NoError(t, s.Close())
-		before, err := fs.List("d")
-		require.NoError(t, err)
+	fs := NewCrashableMem()
+	s, err := Open(Options{Dir: "d", FS: fs})
+	require.NoError(t, err)
+	set(t, s, false, 1, 2)
+	require.NoError(t, s.Flush())
+	set(t, s, false, 3)
+	require.NoError(t, s.Close())
+	before, err := fs.List("d")
+	require.NoError(t, err)
 
-		for range 2 {
-			s, err = Open(Options{Dir: "d", FS: Overlay(fs), Kind: kind})
-			require.NoError(t, err)
-			require.True(t, has(t, s, 1) && has(t, s, 3))
-			require.False(t, has(t, s, 4))
-			set(t, s, kind == RaftLog, 4)
-			require.NoError(t, s.Flush())
-			require.NoError(t, s.Check(t.Context(), func(_, _ uint64) {}, func(err error) { t.Error(err) }))
-			require.NoError(t, s.Close())
-		}
-		after, err := fs.List("d")
+	for range 2 {
+		s, err = Open(Options{Dir: "d", FS: Overlay(fs)})
 		require.NoError(t, err)
-		require.ElementsMatch(t, before, after)
+		require.True(t, has(t, s, 1) && has(t, s, 3))
+		require.False(t, has(t, s, 4))
+		set(t, s, false, 4)
+		require.NoError(t, s.Flush())
+		require.NoError(t, s.Check(t.Context(), func(_, _ uint64) {}, func(err error) { t.Error(err) }))
+		require.NoError(t, s.Close())
 	}
+	after, err := fs.List("d")
+	require.NoError(t, err)
+	require.ElementsMatch(t, before, after)
 }

@@ -60,9 +60,7 @@ type Store struct {
 	closed  atomic.Bool
 	closing chan struct{} // closed with closed
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
-	stalled atomic.Int64
-	// shrinking is set while Shrink replaces the files of the write-ahead log.
-	shrinking atomic.Bool
+	stalled   atomic.Int64
 	live      live
 	deferred  deferred
 	lazy      lazySnapshots
@@ -97,8 +95,8 @@ func Open(o Options) (*Store, error) {
 	if s.fs = o.FS; s.fs == nil {
 		s.fs = vfs.Default
 	}
-	if _, memory := vfs.Root(s.fs).(*vfs.MemFS); !memory {
-		p.FS = logFS{s.fs, s}
+	if !InMemory(s.fs) {
+		p.FS = guardedFS{s.fs, s}
 		p.WithFSDefaults() // tells of operations that take long
 	}
 	if o.CheckCompactionSpace != nil {
@@ -135,9 +133,8 @@ func (s *Store) NewBatch() *Batch { return s.db.NewBatch() }
 // NewBatchSize is NewBatch with room for so many bytes of keys and values.
 func (s *Store) NewBatchSize(bytes int) *Batch { return s.db.NewBatchWithSize(bytes) }
 
-// Apply applies b atomically. With sync it returns after the batch is durable,
-// which only a RaftLog store can promise; without, readers see the batch at once
-// and S2 says what a crash leaves of it.
+// Apply applies b atomically. Readers see the batch at once, and S2 says what a crash leaves of it.
+// With sync it fails, because the store has no write-ahead log.
 func (s *Store) Apply(b *Batch, sync bool) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -165,19 +162,6 @@ func (s *Store) write(b *Batch, o *pebble.WriteOptions) error {
 	return s.db.Apply(b, o)
 }
 
-// ApplyNoSyncWait applies b so that readers see it, and begins to make it
-// durable. The caller must call b.SyncWait before b.Close. It may rely on the batch
-// only if Failed returns nil after that.
-func (s *Store) ApplyNoSyncWait(b *Batch) error {
-	if err := s.usable(); err != nil {
-		return err
-	}
-	if err := s.db.ApplyNoSyncWait(b, pebble.Sync); err != nil {
-		return err
-	}
-	return s.Failed()
-}
-
 // Get returns the value of key or ErrNotFound. The value is valid until the
 // caller closes the closer, which it must.
 func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.live.Get(key) }
@@ -189,8 +173,7 @@ func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.live.NewIt
 // closed.
 func (s *Store) Reader() Reader { return &s.live }
 
-// Flush makes everything applied so far durable (in a Data store; in a RaftLog
-// store it only shortens recovery) and returns when it is.
+// Flush makes everything applied so far durable and returns when it is.
 func (s *Store) Flush() error {
 	if err := s.settled(); err != nil {
 		return err

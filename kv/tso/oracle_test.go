@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -34,15 +35,16 @@ func (c *wallClock) add(d time.Duration) { c.ns.Add(int64(d)) }
 // node is a host with the system group on a file system, and an oracle over it.
 type node struct {
 	*Oracle
-	host      *replica.Host
-	log, data *store.Store
+	host *replica.Host
+	log  *raftlog.Store
+	data *store.Store
 }
 
 func open(t testing.TB, fs store.FS, epoch uint64, now func() time.Time) *node {
 	t.Helper()
 	n := &node{}
 	var err error
-	n.log, err = store.Open(store.Options{Dir: "raft", FS: fs, Kind: store.RaftLog})
+	n.log, err = raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: fs})
 	require.NoError(t, err)
 	n.data, err = store.Open(store.Options{Dir: "data", FS: fs, Kind: store.Data})
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
@@ -46,7 +47,7 @@ type env struct {
 	registry *live.Registry
 	router   *route.Router
 	cluster  *cluster.Cluster
-	log      *store.Store
+	log      *raftlog.Store
 	data     *store.Store
 	host     *replica.Host
 	oracle   *tso.Oracle
@@ -99,7 +100,7 @@ func (e *env) start() {
 	if e.disk != nil {
 		dir, fs = "", store.HoldSyncs(e.disk, &e.syncs)
 	}
-	e.log, err = store.Open(store.Options{Dir: filepath.Join(dir, "log"), FS: fs, Kind: store.RaftLog, Cache: e.cache})
+	e.log, err = raftlog.OpenStore(raftlog.Options{Dir: filepath.Join(dir, "log"), FS: fs, FileSize: 1 << 20})
 	require.NoError(e.t, err)
 	e.data, err = store.Open(store.Options{Dir: filepath.Join(dir, "data"), FS: fs, Kind: store.Data, Cache: e.cache})
 	require.NoError(e.t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
@@ -79,13 +80,13 @@ func newTestSite(t testing.TB, seed uint64) *testSite {
 	s.point.txn = replica.NewTxnIDs(session.Node, session.Epoch).Next()
 	s.db.peers.shared.Store(true)
 
-	open := func(kind store.Kind) *store.Store {
-		st, err := store.Open(store.Options{Dir: "store", FS: store.MemFS(), Kind: kind})
-		s.must(err)
-		t.Cleanup(func() { s.must(st.Close()) })
-		return st
-	}
-	host, err := replica.Open(replica.Options{Log: open(store.RaftLog), Data: open(store.Data), Node: session.Node, Epoch: 1})
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: store.MemFS()})
+	s.must(err)
+	t.Cleanup(func() { s.must(log.Close()) })
+	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
+	s.must(err)
+	t.Cleanup(func() { s.must(data.Close()) })
+	host, err := replica.Open(replica.Options{Log: log, Data: data, Node: session.Node, Epoch: 1})
 	s.must(err)
 	t.Cleanup(func() { s.must(host.Close()) })
 	s.network = &tap{Network: s.db.Network(), requests: map[string][]byte{}, answers: map[string][]byte{}}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/etcd"
 )
@@ -16,7 +17,7 @@ import (
 const (
 	formatFile    = "FASTI"
 	lockFile      = "LOCK"
-	formatVersion = 2
+	formatVersion = 3
 )
 
 // Dir is a locked data directory.
@@ -174,22 +175,20 @@ func (d *Dir) CheckStores(hadStores bool) error {
 // CheckMetadata refuses a directory that has logs or rows but has lost its metadata. etcd would
 // start empty, and new tables would get the ids, and so the rows, of the old ones. The stores exist
 // before the metadata does, so empty ones only mean that the first start was interrupted.
-func (d *Dir) CheckMetadata(stores ...*store.Store) error {
+func (d *Dir) CheckMetadata(log *raftlog.Store, data *store.Store) error {
 	if etcd.HasStore(d.Sub("etcd")) {
 		return nil
 	}
-	for _, s := range stores {
-		it, err := s.NewIter(nil)
-		if err != nil {
-			return err
-		}
-		used := it.First()
-		if err := it.Close(); err != nil {
-			return err
-		}
-		if used {
-			return fmt.Errorf("data directory %s has lost its folder etcd: restore the directory from a backup; in a cluster, --join with --replace and a new directory takes the node's place", d.path)
-		}
+	it, err := data.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	used := it.First() || len(log.Groups()) > 0
+	if err := it.Close(); err != nil {
+		return err
+	}
+	if used {
+		return fmt.Errorf("data directory %s has lost its folder etcd: restore the directory from a backup; in a cluster, --join with --replace and a new directory takes the node's place", d.path)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestDirectory(t *testing.T) {
 	format := filepath.Join(path, formatFile)
 	require.NoError(t, os.WriteFile(format, []byte("fasti 99\n"), 0o600))
 	_, err = Open(path)
-	require.EqualError(t, err, "data directory "+path+" has format 99, but this version of Fasti reads formats up to 2; use a newer version")
+	require.EqualError(t, err, "data directory "+path+" has format 99, but this version of Fasti reads formats up to 3; use a newer version")
 	require.NoError(t, os.WriteFile(format, []byte("xyz"), 0o600))
 	_, err = Open(path)
 	require.ErrorContains(t, err, "is damaged")

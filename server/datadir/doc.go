@@ -13,5 +13,7 @@
 //	recover.tmp/, recover.ready/  the new content during a recovery (replace.go)
 //
 // In format 1, every node had the folder etcd. Format 2 reads all files of format 1 as they are, but
-// writes records that the releases of format 1 cannot read.
+// writes records that the releases of format 1 cannot read. Up to format 2, raft was a Pebble store.
+// Package raftlog converts it after the format has been raised, so that no older release can change
+// the store between an interrupted conversion and the next attempt.
 package datadir

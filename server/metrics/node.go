@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/server/disk"
@@ -36,9 +37,10 @@ func (c *Counters) ObserveDueDelay(delay time.Duration) { c.dueDelay.Observe(del
 
 // Options are the parts of a node that a Collector reads. All but Disk are required.
 type Options struct {
-	Counters   *Counters
-	Host       *replica.Host
-	Raft, Data *store.Store
+	Counters *Counters
+	Host     *replica.Host
+	Raft     *raftlog.Store
+	Data     *store.Store
 	// Disk is nil for a node in memory.
 	Disk *disk.Watcher
 	// Statements returns the counts of the node's statements.
@@ -70,6 +72,6 @@ func New(o Options) *Collector {
 	c.addCluster(o.Cluster)
 	c.addReplicas(o.Host)
 	c.addDisk(o.Disk)
-	c.addStores(map[string]*store.Store{"raft": o.Raft, "data": o.Data})
+	c.addStores(o.Raft, o.Data)
 	return c
 }

@@ -3,6 +3,7 @@ package metrics
 import (
 	"context"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/server/disk"
 )
@@ -21,14 +22,14 @@ func (c *Collector) addDisk(w *disk.Watcher) {
 	})
 }
 
-func (c *Collector) addStores(stores map[string]*store.Store) {
+func (c *Collector) addStores(log *raftlog.Store, data *store.Store) {
 	stalled := c.gauge("fasti_store_stalled", "1 while the store waits for a disk that does not answer.", "store")
 	corrupt := c.gauge("fasti_store_corruptions", "Corruptions that reads have found in the store's files.", "store")
 	c.addReader(func(s *samples) {
-		for name, st := range stores {
-			s.add(stalled, oneIf(st.Stalled()), name)
-			s.add(corrupt, float64(len(st.Damaged())), name)
-		}
+		s.add(stalled, oneIf(data.Stalled()), "data")
+		s.add(corrupt, float64(len(data.Damaged())), "data")
+		s.add(stalled, oneIf(log.Stalled()), "raft")
+		s.add(corrupt, 0, "raft") // corruption of the log stops the node
 	})
 
 	files := c.gauge("fasti_store_disk_bytes", "Bytes of the store's files.", "store")
@@ -37,13 +38,17 @@ func (c *Collector) addStores(stores map[string]*store.Store) {
 	debt := c.gauge("fasti_store_compaction_debt_bytes", "Bytes that compactions still have to rewrite.", "store")
 	// Pebble takes locks for its metrics that it also holds while it writes its manifest.
 	c.addProbe("stores", func(_ context.Context, s *samples) error {
-		for name, st := range stores {
-			m := st.Metrics()
-			s.add(files, float64(m.DiskSpaceUsage()), name)
-			s.add(memtables, float64(m.MemTable.Size), name)
-			s.add(amplification, float64(m.ReadAmp()), name)
-			s.add(debt, float64(m.Compact.EstimatedDebt), name)
-		}
-		return nil
+		m := data.Metrics()
+		s.add(files, float64(m.DiskSpaceUsage()), "data")
+		s.add(memtables, float64(m.MemTable.Size), "data")
+		s.add(amplification, float64(m.ReadAmp()), "data")
+		s.add(debt, float64(m.Compact.EstimatedDebt), "data")
+		// The log has no memtables or compactions, and knows the file of each entry.
+		logBytes, err := log.DiskBytes()
+		s.add(files, float64(logBytes), "raft")
+		s.add(memtables, 0, "raft")
+		s.add(amplification, 1, "raft")
+		s.add(debt, 0, "raft")
+		return err
 	})
 }

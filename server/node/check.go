@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
@@ -94,26 +95,27 @@ func (k *check) report(err error) {
 func (k *check) stores(ctx context.Context) (err error) {
 	fs, cache := store.Overlay(store.DiskFS()), store.NewCache(k.config.Cache)
 	defer cache.Close()
-	var open [2]*store.Store
-	for i, kind := range []store.Kind{store.RaftLog, store.Data} {
-		name := [...]string{"raft", "data"}[i]
-		open[i], err = store.Open(store.Options{
-			Dir: filepath.Join(k.config.Data, name), FS: fs, Kind: kind, Cache: cache, Logger: k.logger, OnFatal: k.report,
-		})
-		if err != nil {
-			k.report(err)
-			return nil
-		}
-		defer func() { err = errors.Join(err, open[i].Close()) }()
-		k.say("files of %s", name)
-		if err := open[i].Check(ctx, k.progress, k.report); err != nil {
-			return err
-		}
+	k.say("files of raft") // opening the logs verifies all their checksums
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: filepath.Join(k.config.Data, "raft"), FS: fs, Logger: k.logger})
+	if err != nil {
+		k.report(err)
+	} else {
+		defer func() { err = errors.Join(err, log.Close()) }()
+	}
+	data, err := store.Open(store.Options{Dir: filepath.Join(k.config.Data, "data"), FS: fs, Cache: cache, Logger: k.logger, OnFatal: k.report})
+	if err != nil {
+		k.report(err)
+		return nil
+	}
+	defer func() { err = errors.Join(err, data.Close()) }()
+	k.say("files of data")
+	if err := data.Check(ctx, k.progress, k.report); err != nil {
+		return err
 	}
 	if k.findings > 0 {
 		return nil
 	}
-	groups, entries, err := replica.Check(open[0], open[1], k.report)
+	groups, entries, err := replica.Check(log, data, k.report)
 	k.say("logs of %d groups: %d entries", len(groups), entries)
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -16,8 +17,10 @@ type health struct {
 	disk    atomic.Pointer[disk.Watcher]    // nil in memory
 	cluster atomic.Pointer[cluster.Cluster] // nil while the node starts
 
-	mu     sync.Mutex
-	stores []*store.Store // those that are open
+	mu sync.Mutex
+	// log and data are nil unless both are open.
+	log  *raftlog.Store
+	data *store.Store
 }
 
 // troubles returns a line for each problem of this node's disk.
@@ -27,13 +30,17 @@ func (h *health) troubles() (lines []string) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, s := range h.stores {
-		if s.Stalled() {
-			lines = append(lines, "the disk stalls: the "+s.Kind().String()+" store waits for it")
-		}
-		for _, d := range s.Damaged() {
-			lines = append(lines, d.Error())
-		}
+	if h.data == nil {
+		return lines
+	}
+	if h.log.Stalled() {
+		lines = append(lines, "the disk stalls: the raftlog store waits for it")
+	}
+	if h.data.Stalled() {
+		lines = append(lines, "the disk stalls: the data store waits for it")
+	}
+	for _, d := range h.data.Damaged() {
+		lines = append(lines, d.Error())
 	}
 	return lines
 }
@@ -58,17 +65,18 @@ func (h *health) room(id schema.GroupID) error {
 }
 
 // setStores says which stores are open; those of before may be closed then.
-func (h *health) setStores(stores ...*store.Store) {
+func (h *health) setStores(log *raftlog.Store, data *store.Store) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.stores = stores
+	h.log, h.data = log, data
 }
 
 // reclaim has the stores give back the space of deleted data.
 func (h *health) reclaim() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, s := range h.stores {
-		s.Reclaim()
+	if h.data != nil {
+		h.log.Shrink()
+		h.data.Reclaim()
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/config"
 )
 
 // openMetadata opens the metadata store, as a member or as a client, and records this boot in it.
-func (n *Node) openMetadata(ctx context.Context, raft *store.Store) (err error) {
+func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error) {
 	c, name, members := &n.opts.Config, nodeName(n.self.Node), n.self.KnownMembers()
 	// A node that knows other members can do without a copy of its own.
 	if !slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Name != name }) {

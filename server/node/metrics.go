@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/server/metrics"
 )
 
@@ -77,7 +77,7 @@ func (n *Node) registerHealthMetrics(reg *prometheus.Registry) {
 }
 
 // registerMetrics registers the metrics of the node's layers, which must all have started.
-func (n *Node) registerMetrics(reg *prometheus.Registry, raft *store.Store) {
+func (n *Node) registerMetrics(reg *prometheus.Registry, raft *raftlog.Store) {
 	if n.opts.inspect != nil {
 		return
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
@@ -235,27 +236,22 @@ func (n *Node) start(ctx context.Context) error {
 
 	cache := store.NewCacheWithFiles(c.Cache, n.files.StoreFiles)
 	n.onClose(func(context.Context) error { cache.Close(); return nil })
-	open := func(name string, kind store.Kind) (*store.Store, error) {
-		s, err := store.Open(store.Options{
-			Dir: n.storePath(dir, name), FS: fs, Kind: kind, Cache: cache,
-			Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
-			CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace,
-		})
-		if err != nil {
-			return nil, fmt.Errorf("open %s store: %w", name, err)
-		}
-		n.onClose(func(context.Context) error { return s.Close() })
-		return s, nil
-	}
-	raft, err := open("raft", store.RaftLog)
+	raft, err := raftlog.OpenStore(raftlog.Options{Dir: n.storePath(dir, "raft"), FS: fs, Logger: n.log, OnFatal: n.opts.OnFatal})
 	if err != nil {
-		return err
+		return fmt.Errorf("open raft store: %w", err)
 	}
-	if n.data, err = open("data", store.Data); err != nil {
-		return err
+	n.onClose(func(context.Context) error { return raft.Close() })
+	n.data, err = store.Open(store.Options{
+		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
+		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
+		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace,
+	})
+	if err != nil {
+		return fmt.Errorf("open data store: %w", err)
 	}
+	n.onClose(func(context.Context) error { return n.data.Close() })
 	n.health.setStores(raft, n.data)
-	n.onClose(func(context.Context) error { n.health.setStores(); return nil })
+	n.onClose(func(context.Context) error { n.health.setStores(nil, nil); return nil })
 
 	if err := n.openMetadata(ctx, raft); err != nil {
 		return err

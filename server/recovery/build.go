@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
@@ -97,12 +97,12 @@ func (p *plan) signNotices() (notices []peer.Notice, err error) {
 }
 
 func (p *plan) writeGroups(ctx context.Context, staged *datadir.Dir, groups []replica.Refounding) (err error) {
-	data, err := p.openStore(staged.Sub("data"), store.Data, nil)
+	data, err := p.openStore(staged.Sub("data"), nil)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, data.Close()) }()
-	log, err := p.openStore(staged.Sub("raft"), store.RaftLog, nil)
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: staged.Sub("raft"), Logger: p.Logger, OnFatal: p.OnFatal})
 	if err != nil {
 		return err
 	}

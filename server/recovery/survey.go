@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -160,12 +161,12 @@ func (p *plan) read(ctx context.Context, dir *datadir.Dir) (*survivor, error) {
 		return nil, errors.New("it lacks the folder raft or data")
 	}
 	overlay := store.Overlay(store.DiskFS())
-	log, err := p.openStore(dir.Sub("raft"), store.RaftLog, overlay)
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: dir.Sub("raft"), FS: overlay, Logger: p.Logger, OnFatal: p.OnFatal})
 	if err != nil {
 		return nil, err
 	}
 	p.closers = append(p.closers, log.Close)
-	data, err := p.openStore(dir.Sub("data"), store.Data, overlay)
+	data, err := p.openStore(dir.Sub("data"), overlay)
 	if err != nil {
 		return nil, err
 	}
@@ -175,8 +176,8 @@ func (p *plan) read(ctx context.Context, dir *datadir.Dir) (*survivor, error) {
 }
 
 // openStore opens a store on a file system, or on the disk for nil.
-func (p *plan) openStore(path string, kind store.Kind, fs store.FS) (*store.Store, error) {
-	return store.Open(store.Options{Dir: path, FS: fs, Kind: kind, Cache: p.cache, Logger: p.Logger, OnFatal: p.OnFatal})
+func (p *plan) openStore(path string, fs store.FS) (*store.Store, error) {
+	return store.Open(store.Options{Dir: path, FS: fs, Cache: p.cache, Logger: p.Logger, OnFatal: p.OnFatal})
 }
 
 // checkSameCluster refuses directories that cannot be combined.

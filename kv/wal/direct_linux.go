@@ -1,8 +1,8 @@
-package store
+package wal
 
 import "syscall"
 
-// direct has a file written past the page cache, or not. File systems that cannot do that leave it as it is.
+// direct turns O_DIRECT on or off. A file system without O_DIRECT keeps using the page cache.
 func direct(fd uintptr, on bool) {
 	flags, _, err := syscall.Syscall(syscall.SYS_FCNTL, fd, syscall.F_GETFL, 0)
 	if err != 0 {

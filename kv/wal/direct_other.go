@@ -1,6 +1,6 @@
 //go:build !linux
 
-package store
+package wal
 
 // direct does nothing: files are written through the page cache.
 func direct(uintptr, bool) {}
