@@ -77,7 +77,7 @@ func parseInventory(rows [][][]byte) (objects []*object) {
 // and shows what a statement has changed beyond the objects that it names.
 const auditQuery = `WITH s AS (SELECT oid, nspname, nspowner, nspacl FROM pg_namespace WHERE nspname ~ '^<prefix>'),
  r AS (SELECT c.oid, nspname, relname, relowner, relacl, relkind FROM pg_class c JOIN s ON s.oid = relnamespace)
- SELECT nspname, name, owner::regrole, (SELECT string_agg(a::text, ',' ORDER BY a::text) FROM unnest(acl) a) FROM (
+ SELECT nspname, name, owner::regrole, unnest(array_append(acl::text[], '')) FROM (
  SELECT nspname, '', nspowner, coalesce(nspacl, acldefault('n', nspowner)) FROM s
  UNION ALL SELECT nspname, relname::text, relowner, coalesce(relacl, acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner)) FROM r
  UNION ALL SELECT nspname, concat_ws(' ', relname, attname, atthasdef), relowner, attacl FROM r JOIN pg_attribute ON attrelid = r.oid

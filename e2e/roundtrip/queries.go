@@ -20,14 +20,16 @@ const (
 		WHERE relkind IN ('r', 'm', 'v', 'S') AND n.oid IN ` + userSchemas
 )
 
-// privileges returns the expression for a sorted list of privileges. A dump keeps neither their
+// privileges returns the expression for the items of a list of privileges. A dump keeps neither their
 // order, nor whether the default privileges were spelled out.
 func privileges(list, kind, owner string) string {
-	return sorted("coalesce(" + list + ", acldefault((" + kind + `)::"char", ` + owner + "))")
+	return itemsOf("coalesce(" + list + ", acldefault((" + kind + `)::"char", ` + owner + "))")
 }
 
-func sorted(list string) string {
-	return "(SELECT string_agg(item::text, ',' ORDER BY item::text) FROM unnest(" + list + ") item) AS list"
+// itemsOf returns the expression that repeats a fact for each item of an array, and once without any.
+// That ignores their order, and is much cheaper than a subquery that sorts each array.
+func itemsOf(list string) string {
+	return "unnest(array_append(" + list + "::text[], NULL)) AS item"
 }
 
 var clusterQueries = []query{
@@ -48,7 +50,7 @@ var databaseQueries = []query{
 	{"option", both, `SELECT oid::regclass, unnest(reloptions) FROM pg_class WHERE relkind <> 'r' AND relnamespace IN ` + userSchemas},
 	// A dump leaves out dropped columns, so the position of a column is its rank and not its attnum.
 	{"column", both, `SELECT attrelid::regclass, attname, rank() OVER (PARTITION BY attrelid ORDER BY attnum),
-		format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid), ` + sorted("attacl") + `
+		format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid), ` + itemsOf("attacl") + `
 		FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
 		WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'i' AND relnamespace IN ` + userSchemas},
 	{"constraint", both, `SELECT conrelid::regclass, contypid::regtype, conname, pg_get_constraintdef(oid)
@@ -64,9 +66,9 @@ var databaseQueries = []query{
 	{"function", both, `SELECT pg_get_functiondef(oid), proowner::regrole, ` + privileges("proacl", "'f'", "proowner") + `
 		FROM pg_proc WHERE pronamespace IN ` + userSchemas},
 	{"trigger", both, `SELECT pg_get_triggerdef(oid), tgenabled FROM pg_trigger WHERE tgrelid IN ` + userRelations},
-	{"policy", both, `SELECT schemaname, tablename, policyname, permissive, cmd, qual, with_check, ` + sorted("roles") + `
+	{"policy", both, `SELECT schemaname, tablename, policyname, permissive, cmd, qual, with_check, ` + itemsOf("roles") + `
 		FROM pg_policies WHERE schemaname !~ '^pg_'`},
-	{"default privileges", both, `SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclobjtype, ` + sorted("defaclacl") + `
+	{"default privileges", both, `SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclobjtype, ` + itemsOf("defaclacl") + `
 		FROM pg_default_acl`},
 	{"comment", both, `SELECT classoid::regclass, c.oid::regclass, description
 		FROM pg_description LEFT JOIN pg_class c ON c.oid = objoid AND classoid = 'pg_class'::regclass
