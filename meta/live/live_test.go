@@ -113,7 +113,7 @@ func FuzzParseLock(f *testing.F) {
 
 // During a rolling upgrade, a coordinator of level 2 has no lease key, and must not be expired for that.
 func TestEarlierReleaseDoesNotLapse(t *testing.T) {
-	v, err := newView(map[string]etcd.Event{"/live/2": {Value: []byte("shared"), CreateRev: 5}}, 5)
+	v, err := newView(map[string]etcd.Event{"/live/2": {Value: []byte("shared"), CreateRev: 5}}, nil, 5)
 	require.NoError(t, err)
 	require.Len(t, v.Coordinators(), 1)
 	require.False(t, v.Lapsed(v.Coordinators()[0]))

@@ -68,11 +68,18 @@ func (l *Lock) value() []byte {
 	return fmt.Appendf(nil, "%d %d %d %x", l.Storage, l.Mode, l.Session, l.Txn[:])
 }
 
-func parseLock(key string, value []byte) (l Lock, err error) {
-	var txn string
-	if _, err := fmt.Sscanf(key, lockPrefix+"%d/%d/%d", &l.Node, &l.Epoch, &l.Number); err != nil {
-		return l, schema.ErrCorrupt
+func parseLockID(key string) (id LockID, err error) {
+	if _, err := fmt.Sscanf(key, lockPrefix+"%d/%d/%d", &id.Node, &id.Epoch, &id.Number); err != nil {
+		return id, schema.ErrCorrupt
 	}
+	return id, nil
+}
+
+func parseLock(key string, value []byte) (l Lock, err error) {
+	if l.LockID, err = parseLockID(key); err != nil {
+		return l, err
+	}
+	var txn string
 	if _, err := fmt.Sscanf(string(value), "%d %d %d %s", &l.Storage, &l.Mode, &l.Session, &txn); err != nil {
 		return l, schema.ErrCorrupt
 	}
@@ -97,7 +104,7 @@ func DecisionKey(text string) string {
 // View is the registry at one revision. It is immutable, and so are the slices that it returns.
 type View struct {
 	rev, changed int64
-	values       map[string]etcd.Event
+	values       map[string]etcd.Event // without the locks
 
 	coordinators []Coordinator
 	alone        bool
@@ -150,11 +157,11 @@ func (v *View) OrphanedLocks() []Lock { return v.orphans }
 func (v *View) Decisions() []Decision { return v.decisions }
 
 func reset(kvs []etcd.KV, rev int64) (*View, error) {
-	values := make(map[string]etcd.Event, len(kvs))
-	for _, kv := range kvs {
-		values[kv.Key] = etcd.Event{Key: kv.Key, Value: kv.Value, ModRev: kv.ModRev, CreateRev: kv.CreateRev}
+	events := make([]etcd.Event, len(kvs))
+	for i, kv := range kvs {
+		events[i] = etcd.Event{Key: kv.Key, Value: kv.Value, ModRev: kv.ModRev, CreateRev: kv.CreateRev}
 	}
-	return newView(values, rev)
+	return (&View{values: map[string]etcd.Event{}}).with(events, rev)
 }
 
 func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
@@ -163,19 +170,38 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		v.rev = rev
 		return &v, nil
 	}
-	// The registry is small, so each change rebuilds the view.
-	values := maps.Clone(old.values)
-	for _, e := range events {
-		if values[e.Key] = e; e.Deleted {
-			delete(values, e.Key)
-		}
-	}
-	return newView(values, rev)
+	return old.with(events, rev)
 }
 
-func newView(values map[string]etcd.Event, rev int64) (*View, error) {
-	v := &View{rev: rev, changed: rev, values: values}
-	var locks []Lock
+// with returns the view after some events. One transaction can release a thousand locks in a row. If
+// each event parsed all of them again, the view would lag for so long that the node refused clients.
+func (v *View) with(events []etcd.Event, rev int64) (*View, error) {
+	values, locks := maps.Clone(v.values), slices.Concat(v.orphans, v.locks)
+	for _, e := range events {
+		if !strings.HasPrefix(e.Key, lockPrefix) {
+			if values[e.Key] = e; e.Deleted {
+				delete(values, e.Key)
+			}
+			continue
+		}
+		id, err := parseLockID(e.Key)
+		locks = slices.DeleteFunc(locks, func(l Lock) bool { return l.LockID == id })
+		if !e.Deleted {
+			var l Lock
+			l, err = parseLock(e.Key, e.Value)
+			l.Rev = e.CreateRev
+			locks = append(locks, l)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("live: %s: %w", e.Key, err)
+		}
+	}
+	return newView(values, locks, rev)
+}
+
+// newView takes over values and locks.
+func newView(values map[string]etcd.Event, locks []Lock, rev int64) (*View, error) {
+	v := &View{rev: rev, changed: rev, values: values, locks: locks[:0]}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		e := values[key]
 		switch {
@@ -187,13 +213,6 @@ func newView(values map[string]etcd.Event, rev int64) (*View, error) {
 			v.coordinators = append(v.coordinators, Coordinator{schema.NodeID(node), firstEpoch + uint64(e.CreateRev)})
 			v.alone = v.alone || string(e.Value) == valueAlone
 		case strings.HasPrefix(key, leasePrefix): // Lapsed looks it up
-		case strings.HasPrefix(key, lockPrefix):
-			l, err := parseLock(key, e.Value)
-			if err != nil {
-				return nil, fmt.Errorf("live: %s: %w", key, err)
-			}
-			l.Rev = e.CreateRev
-			locks = append(locks, l)
 		default:
 			v.decisions = append(v.decisions, Decision{key, string(e.Value)})
 		}
