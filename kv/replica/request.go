@@ -12,7 +12,7 @@ const (
 	MaxInline = 1 << 20
 	// MaxChunk is the most bytes of a chunk, for a row that is longer: an entry of the log is this
 	// plus a small header. All commits of the group wait behind it.
-	MaxChunk = 16<<20 + 64<<10
+	MaxChunk = 24<<20 + 64<<10
 )
 
 // Oracle hands out timestamps; kv/tso implements it.

@@ -222,9 +222,10 @@ type DB struct {
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
 	sorted      writeindex.Space // for the sortedWrites of all transactions
-	pieces      atomic.Int64     // bytes of the pieceCaches of all scans
-	sparePieces sync.Pool        // of *piece; see Txn.newPiece
-	morsels     sync.Pool        // of *Morsel, with the memory they have grown to
+	siteIndexes siteIndexes
+	pieces      atomic.Int64 // bytes of the pieceCaches of all scans
+	sparePieces sync.Pool    // of *piece; see Txn.newPiece
+	morsels     sync.Pool    // of *Morsel, with the memory they have grown to
 	resolver    resolver
 	states      stateKeeper
 	sealer      *seal.Sealer

@@ -215,7 +215,7 @@ func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mv
 	for len(rows) > 0 {
 		_, need := w.enc.Fit(rows[:1], math.MaxInt)
 		switch {
-		case need > maxRow:
+		case need > maxRow && (!w.t.restores || need > maxRestoredRow):
 			return &TooLargeError{What: "row", Size: need, Limit: maxRow}
 		case need > maxKey && len(w.tbl.Key) > 0 && len(w.enc.Key(int(rows[0]))) > maxKey:
 			return &TooLargeError{What: "key", Size: len(w.enc.Key(int(rows[0]))), Limit: maxKey}

@@ -43,6 +43,8 @@ type part struct {
 	from  int    // bytes that the index has
 	end   int    // bytes seen; 0: all
 	ws    []byte // the seen bytes, when they were in memory as the scan began
+	// omitted is how many bytes of earlier blocks a coordinator has cut out of ws.
+	omitted int
 
 	blocks []block // of the table, in order
 }
@@ -87,15 +89,30 @@ func (w *table) unpacker() (_ *mvcc.Codec, err error) {
 
 // written is Txn.written for one group.
 func (l *list) written(ctx context.Context, id schema.TableID, codec *mvcc.Codec) (*written, error) {
-	s := l.sorted[id]
-	if s == nil {
-		if s = (&sortedWrites{index: writeindex.New(&l.txn.db.sorted)}); l.sorted == nil {
-			l.sorted = make(map[schema.TableID]*sortedWrites)
-		}
-		l.sorted[id] = s
+	if l.indexed != nil {
+		return &written{list: l, codec: codec, older: *l.indexed}, nil
 	}
-	w := &written{list: l, codec: codec, walked: &s.walked}
-	for at := s.end; l.seen.after(at); at = (position{piece: at.piece + 1}) {
+	s := l.sortedOf(id)
+	parts, err := l.partsAfter(s.end, id)
+	if err != nil {
+		return nil, err
+	}
+	w := &written{list: l, codec: codec, walked: &s.walked, parts: parts}
+	// After an inner statement, the index may reach beyond what this statement sees.
+	if l.seen.after(s.end) {
+		if s.walks++; s.worthExtending(w, l.txn.tables[id].part != nil) {
+			if err := s.extend(ctx, w); err != nil {
+				return nil, err
+			}
+		}
+	}
+	w.older = s.index.View(l.seen.inIndex())
+	return w, nil
+}
+
+// partsAfter returns the writes to a table that the statement sees after a position.
+func (l *list) partsAfter(from position, id schema.TableID) (parts []part, err error) {
+	for at := from; l.seen.after(at); at = (position{piece: at.piece + 1}) {
 		p := part{piece: l.pieces[at.piece], chunk: at.piece, from: at.offset}
 		if at.piece == l.seen.piece {
 			p.end = l.seen.offset
@@ -112,19 +129,10 @@ func (l *list) written(ctx context.Context, id schema.TableID, codec *mvcc.Codec
 			return nil, err
 		}
 		if len(p.blocks) > 0 {
-			w.parts = append(w.parts, p)
+			parts = append(parts, p)
 		}
 	}
-	// After an inner statement, the index may reach beyond what this statement sees.
-	if l.seen.after(s.end) {
-		if s.walks++; s.worthExtending(w, l.txn.tables[id].part != nil) {
-			if err := s.extend(ctx, w); err != nil {
-				return nil, err
-			}
-		}
-	}
-	w.older = s.index.View(l.seen.inIndex())
-	return w, nil
+	return parts, nil
 }
 
 // find lists the blocks of a table.

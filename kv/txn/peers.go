@@ -105,6 +105,10 @@ func (db *DB) startPeers() {
 		}))
 	p.loops.Go(func() { db.whileShared(ctx, manager.BeatEvery, func() { _ = db.beat(ctx, p.heartbeat.Tick) }) })
 	p.loops.Go(func() { db.whileShared(ctx, claimsEvery, func() { db.tendClaims(ctx) }) })
+	p.loops.Go(func() {
+		db.whileShared(ctx, time.Second, func() { db.siteIndexes.evict(siteIndexIdle) })
+		db.siteIndexes.evict(0)
+	})
 }
 
 func (db *DB) whileShared(ctx context.Context, interval time.Duration, f func()) {

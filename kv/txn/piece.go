@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -20,7 +21,10 @@ const (
 	maxPieces = 1<<16 - 1
 	// maxRow bounds the bytes of a row as it is written: a value of 16 MiB and what usually stands beside
 	// it. One that does not fit into a piece with others has its own, which is always staged.
-	maxRow = replica.MaxChunk - blockRoom
+	maxRow = 16<<20 + 64<<10 - blockRoom
+	// maxRestoredRow also has room for the defaults of columns that were added after the row was written.
+	// They are part of the descriptor, so they take less than 8 MiB.
+	maxRestoredRow = replica.MaxChunk - blockRoom
 	// maxKey bounds the bytes of a row key or an entry of an index.
 	maxKey = replica.MaxInline
 )
@@ -58,6 +62,8 @@ type list struct {
 	// seen is up to where the current statement sees the writes.
 	seen   position
 	sorted map[schema.TableID]*sortedWrites
+	// indexed replaces the pieces at a site that keeps an index of the writes.
+	indexed *writeindex.View
 	// reserved: the group may have promised rows to the transaction.
 	reserved bool
 

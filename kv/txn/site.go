@@ -28,14 +28,15 @@ var errForgotten = errors.New("txn: old versions have been collected")
 // Errors returns the errors of this package and those below it that keep their identity between nodes.
 func Errors() wire.Errors {
 	return manager.MetadataErrors().With(wire.Errors{
-		Sentinels: []error{ErrConflict, ErrNoGroup, ErrLost, ErrTableGone, ErrIndexNewer, ErrClosed, errForgotten, ErrBusy},
+		Sentinels: []error{ErrConflict, ErrNoGroup, ErrLost, ErrTableGone, ErrIndexNewer, ErrClosed, errForgotten, ErrBusy, errNoSiteIndex},
 		Details: []wire.Detail{
 			wire.DetailOf(
 				func(w *wire.Writer, e *PastError) {
 					route.WriteTable(w, e.Table)
 					w.Bool(e.Newer)
 				},
-				func(r *wire.Reader) *PastError { return &PastError{route.ReadTable(r), r.Bool()} }),
+				func(r *wire.Reader) *PastError { return &PastError{route.ReadTable(r), r.Bool()} },
+			),
 			wire.DetailOf(
 				func(w *wire.Writer, e *DamagedError) {
 					route.WriteTable(w, e.Table)
@@ -45,15 +46,17 @@ func Errors() wire.Errors {
 				},
 				func(r *wire.Reader) *DamagedError {
 					return &DamagedError{route.ReadTable(r), route.ReadShardID(r), route.ReadShardID(r), errors.New(r.String())}
-				}),
+				},
+			),
 		},
 	})
 }
 
 // Misrouted reports whether a read failed because the site could not be reached or does not lead
-// the groups, so that it may succeed at their new leaders.
+// the groups, so that it may succeed at their new leaders. A site that lacks the transaction's writes
+// counts too, because the next attempt sends them.
 func Misrouted(err error) bool {
-	return route.Misrouted(err) || errors.Is(err, wire.ErrBroken) || errors.Is(err, ErrClosed)
+	return route.Misrouted(err) || errors.Is(err, wire.ErrBroken) || errors.Is(err, ErrClosed) || errors.Is(err, errNoSiteIndex)
 }
 
 func siteRead(name string) route.Method {

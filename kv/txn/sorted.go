@@ -30,6 +30,19 @@ type sortedWrites struct {
 	// walks counts the scans since the index was extended, and walked the bytes that they have decoded.
 	walks  int
 	walked atomic.Int64
+	// sent describes the index that a site keeps of the same writes.
+	sent sentWrites
+}
+
+func (l *list) sortedOf(id schema.TableID) *sortedWrites {
+	s := l.sorted[id]
+	if s == nil {
+		if s = (&sortedWrites{index: writeindex.New(&l.txn.db.sorted)}); l.sorted == nil {
+			l.sorted = make(map[schema.TableID]*sortedWrites)
+		}
+		l.sorted[id] = s
+	}
+	return s
 }
 
 // position is a place in a list between two blocks: behind so many bytes of a piece.
@@ -86,7 +99,7 @@ func (s *sortedWrites) addParts(ctx context.Context, w *written) error {
 		p := &w.parts[i]
 		var addErr error
 		err := w.walk(p, nil, nil, leastShard, greatestShard, func(key []byte, it *mvcc.Writes) bool {
-			addErr = s.index.Add(ctx, key, it.Write.Value, position{p.chunk, it.Offset()}.inIndex())
+			addErr = s.index.Add(ctx, key, it.Write.Value, position{p.chunk, p.omitted + it.Offset()}.inIndex())
 			return addErr == nil
 		})
 		if err := cmp.Or(err, addErr); err != nil {
@@ -99,6 +112,9 @@ func (s *sortedWrites) addParts(ctx context.Context, w *written) error {
 // unsort removes the writes after a position from the indexes.
 func (l *list) unsort(at position) {
 	for _, s := range l.sorted {
+		if s.sent.end.after(at) {
+			s.sent.end = at
+		}
 		if s.end.after(at) {
 			s.end = at
 			s.index.Truncate(at.inIndex())

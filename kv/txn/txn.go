@@ -48,7 +48,9 @@ type Txn struct {
 	// guarded: who runs the transaction holds the lock of the table that it writes, or
 	// nobody else knows the table.
 	guarded bool
-	locks   tablelock.Holder
+	// restores allows rows up to maxRestoredRow.
+	restores bool
+	locks    tablelock.Holder
 	// kept are the storages whose locks outlast the transaction; see KeepTables.
 	kept []schema.TableID
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by

@@ -38,6 +38,14 @@ func (db *DB) disuse(list []tableIndex) {
 	}
 }
 
+// ReleaseDroppedIndexes frees the entries of those indexes of an earlier descriptor that have been
+// dropped outside a transaction.
+func (db *DB) ReleaseDroppedIndexes(earlier *schema.Table) {
+	for _, x := range earlier.Indexes {
+		db.disuse([]tableIndex{{earlier.Storage(), x.ID}})
+	}
+}
+
 // removeUnused removes the entries of the indexes that nobody reads who reads at or above a timestamp.
 func (db *DB) removeUnused(ctx context.Context, horizon schema.Timestamp) error {
 	db.unused.mu.Lock()

@@ -21,6 +21,9 @@ type visit struct {
 	// witnesses has the groups that the site is to read.
 	witnesses map[schema.GroupID]replica.Witness
 	mode      scanMode
+	// updates came with the read, and indexes are those that they have been applied to.
+	updates []*indexUpdate
+	indexes []*siteIndex
 }
 
 // only leaves out the shards that a visiting transaction is not to read. It reuses shards.
@@ -48,15 +51,26 @@ func (t *Txn) encodeRead(point *readPoint, groups []*route.Group) ([]byte, error
 		return w.B, nil
 	}
 	route.WriteTable(&w, written.tbl)
+	var updates []*indexUpdate
 	for _, l := range t.lists {
-		if slices.Contains(groups, l.group) {
+		if !slices.Contains(groups, l.group) {
+			continue
+		}
+		u, err := l.nextIndexUpdate(point.storage)
+		if u != nil {
+			updates = append(updates, u)
+		} else if err == nil {
 			w.Bool(true)
-			if err := l.writeSeen(&w, point.storage); err != nil {
-				return nil, err
-			}
+			err = l.writeSeen(&w, point.storage)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 	w.Bool(false)
+	if len(updates) > 0 { // an earlier release expects the read to end here
+		wire.WriteList(&w, updates, func(u *indexUpdate) { u.write(&w) })
+	}
 	return w.B, nil
 }
 
@@ -134,6 +148,12 @@ func (db *DB) Visit(ctx context.Context, read []byte) (*Txn, error) {
 	if t.view, err = db.awaitViews(ctx, t.visit.point.rev); err != nil {
 		return nil, err
 	}
+	for _, u := range t.visit.updates {
+		if err := t.applyIndexUpdate(ctx, u); err != nil {
+			t.endVisit()
+			return nil, err
+		}
+	}
 	return t, nil
 }
 
@@ -153,6 +173,13 @@ func (db *DB) decodeRead(read []byte) (*Txn, error) {
 		for r.Bool() {
 			t.lists = append(t.lists, t.readSeen(r))
 		}
+		if rest := r.Rest(); len(rest) > 0 && r.Err() == nil {
+			r = wire.NewReader(rest)
+			v.updates = wire.ReadList(r, func() *indexUpdate { return readIndexUpdate(r) })
+			if len(v.updates) == 0 {
+				r.Fail("no updates")
+			}
+		}
 		if r.Err() == nil {
 			codec, err := db.codec(tbl)
 			if err != nil {
@@ -170,6 +197,10 @@ func (db *DB) decodeRead(read []byte) (*Txn, error) {
 // endVisit is Rollback of a visiting transaction, which holds nothing but memory.
 func (t *Txn) endVisit() {
 	t.done = true
+	for _, x := range t.visit.indexes {
+		t.db.siteIndexes.release(x)
+	}
+	t.visit.indexes = nil
 	for _, l := range t.lists {
 		l.unsort(position{})
 	}
@@ -247,6 +278,7 @@ func (t *Txn) atSites(ctx context.Context, point *readPoint, groups []*route.Gro
 		if groups = again; len(groups) == 0 {
 			break
 		}
+		t.forgetSiteIndexes(point.storage, groups)
 		_ = inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 			groups[i].Refresh(ctx)
 			return nil

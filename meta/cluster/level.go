@@ -35,6 +35,10 @@ const (
 	LevelHiddenBuckets = 6
 	// LevelTimeChoice allows a table to record whether the user has declared its time column.
 	LevelTimeChoice = 6
+	// LevelSiteIndexes lets a scan on another node send only the transaction's newest writes.
+	LevelSiteIndexes = 7
+	// LevelLongRestoredRows lets a restore write rows that the defaults of added columns have made too long.
+	LevelLongRestoredRows = 7
 	// LevelLockLimit lets a request for row locks name more rows than it wants.
 	LevelLockLimit = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
