@@ -11,17 +11,20 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // Derived returns what t.Derived lists as expressions over the ordinals of t, which is a table of the
-// view or one with fewer indexes.
-func Derived(view *catalog.View, t *schema.Table) ([]expr.Expr, error) {
+// view or one with fewer indexes. names reads the literals of regclass and similar types.
+func Derived(view *catalog.View, t *schema.Table, names value.Names) ([]expr.Expr, error) {
 	if len(t.Derived()) == 0 {
 		return nil, nil
 	}
 	// A statement that would change the indexes has them bound.
 	stmt := &ast.Delete{Table: &ast.TableRef{Name: ast.Name{Parts: []string{t.Namespace, t.Name}}}}
-	p, err := Plan(stmt, Options{Catalog: oneTable{t}, View: view.In(t.Database)})
+	values := *value.Default()
+	values.Names = names
+	p, err := Plan(stmt, Options{Values: &values, Catalog: oneTable{t}, View: view.In(t.Database)})
 	if err != nil {
 		return nil, err
 	}

@@ -168,15 +168,38 @@ func TestDumpKeepsWhatComesLate(t *testing.T) {
 	require.Empty(t, roundtrip.Check(t, node, roundtrip.Options{}))
 }
 
-// TestSkipRows copies a server on which one table has a value whose text cannot be read back.
+// TestExtremeRows restores rows whose text is huge or unreadable, a row that a later default has made
+// too long, and indexes that fail on the new number of an object.
+func TestExtremeRows(t *testing.T) {
+	t.Parallel()
+	source, target, place := startNode(t), startNode(t), t.TempDir()
+	psql(t, source, `\i testdata/extreme.sql`)
+	backUp(t, source, place)
+	succeeds(t, "backup", "--to", place, "--verify")
+	// The target has other numbers for the labels and for all new objects.
+	psql(t, target, "CREATE TYPE mood AS ENUM ('glad')", "ALTER TYPE mood ADD VALUE 'sad' BEFORE 'glad'", "CREATE TABLE other (id serial UNIQUE)")
+	out := succeeds(t, restoreArgs(target, place)...)
+	for _, query := range []string{
+		"SELECT to_jsonb(v) FROM deep", "TABLE shortest", "SELECT md5(body), md5(added) FROM long",
+		"SELECT cardinality(a), md5(a[70000]::text), md5(j::text) FROM zeros", "SELECT name FROM names WHERE name::oid::int8 + n > 0",
+	} {
+		require.Equal(t, psql(t, source, query), psql(t, target, query), query)
+	}
+	for _, index := range []string{"fails", "collides", "inlined"} {
+		require.Regexp(t, `index "`+index+`" .* was left out`, out)
+	}
+	require.Equal(t, "works|t", psql(t, target, "SELECT indexrelid::regclass, indisvalid FROM pg_index WHERE indrelid = 'names'::regclass"))
+}
+
+// TestSkipRows copies a server on which one table has a row that is too long for the target.
 func TestSkipRows(t *testing.T) {
 	t.Parallel()
 	node, place := startNode(t), t.TempDir()
-	psql(t, node, "CREATE TABLE good AS SELECT 1", "CREATE TABLE bad AS SELECT interval '-9223372036854775808 us'")
+	psql(t, node, "CREATE TABLE good AS SELECT 1", "CREATE TABLE bad AS SELECT repeat('x', 3000000)")
 	full, _ := backUp(t, node, place)
 	fails(t, "does not name exactly one table", "backup", "--dsn", node, "--to", place, "--skip-rows", "bad")
 	backUp(t, node, place, "--skip-rows", "fasti.public.bad")
-	fails(t, `--skip-rows with the name "fasti.public.bad"`, restoreArgs(node, place, "--overwrite", "--backup", full)...)
+	fails(t, `--skip-rows with the name "fasti.public.bad"`, restoreArgs(startNode(t, "--max-txn-bytes", "2MiB"), place, "--backup", full)...)
 	for _, extra := range [][]string{nil, {"--backup", full, "--skip-rows", "fasti.public.bad"}} {
 		psql(t, node, "DROP TABLE good, bad")
 		require.Contains(t, succeeds(t, restoreArgs(node, place, extra...)...), "were left out by --skip-rows")

@@ -18,7 +18,8 @@
 //
 // A restore adds the descriptors to the catalog of its transaction and fills the tables as drafts,
 // whose size is not limited. Other sessions see nothing until the commit. A catalog change that is
-// too large for one etcd request is divided into parts, with one transaction each.
+// too large for one etcd request is divided into parts, with one transaction each. If there is
+// a [LateIndex], one more StepDefine follows and builds it.
 //
 // # Planning a restore
 //

@@ -30,7 +30,9 @@ type Target struct {
 type Restore struct {
 	// Parts are applied in order, one in each transaction.
 	Parts []*Part
-	Notes []string
+	// LateIndexes are built after the last part.
+	LateIndexes []LateIndex
+	Notes       []string
 }
 
 // Part is what one transaction restores. All IDs are those of the target, unless stated otherwise.
@@ -106,11 +108,11 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 		return nil, err
 	}
 	stored = append(stored, p.lockLeftoverSuperusers()...)
-	final, err := p.preview(stored)
+	final, late, err := p.preview(stored)
 	if err != nil {
 		return nil, err
 	}
-	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), Notes: p.notes}, nil
+	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), LateIndexes: late, Notes: p.notes}, nil
 }
 
 // lockLeftoverSuperusers returns the built-in superusers that must no longer log in. They have no

@@ -40,6 +40,7 @@ type column struct {
 	rounds           bool // timestamp(p), p < 6
 	forceNotNull     bool
 	forceNull        bool
+	compact          bool // values may be in the compact form
 }
 
 // spareSlots has the slots of released columns, by kind. Allocating them would dominate a small COPY.
@@ -268,6 +269,13 @@ func (c *column) putText(row int, text []byte) error {
 		}
 		c.putBytes(row, text[:keep])
 		return nil
+	}
+	if c.compact && len(text) > 0 && text[0] == compactMark {
+		d, err := parseCompact(c.typ, text, c.settings)
+		if err == nil {
+			c.put(row, d)
+		}
+		return err
 	}
 	// A view of the bytes is enough: a datum that keeps the string is copied by put,
 	// and errors copy what they show.

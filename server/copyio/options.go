@@ -47,6 +47,9 @@ type Options struct {
 	ForceQuote, ForceNotNull, ForceNull Names
 	// Freeze asks PostgreSQL to spare a later vacuum; it changes nothing here.
 	Freeze bool
+	// Compact allows a short form for values with a huge text (compact.go). Only backups may set it,
+	// because the reader trusts that form.
+	Compact bool
 	// Encoding is that of the data, nil for UTF-8: the one that the option ENCODING names, or
 	// else the client's. Text in the binary format always has the client's, as in PostgreSQL.
 	Encoding *charset.Encoding

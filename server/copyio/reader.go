@@ -103,7 +103,9 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 		r.special[o.Quote], r.special[o.Escape] = true, true
 	}
 	for _, c := range columns {
-		r.columns = append(r.columns, newColumn(c, s))
+		col := newColumn(c, s)
+		col.compact = o.Compact && mayBeCompact(c.Type)
+		r.columns = append(r.columns, col)
 	}
 	r.batch.Cols = make([]*vector.Vector, len(columns))
 	for _, list := range [2]struct {

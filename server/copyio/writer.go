@@ -22,6 +22,7 @@ type Writer struct {
 	batch   *vector.Batch // whose values fields gives
 	row     int           // last row appended
 	scratch []byte
+	budget  textBudget
 }
 
 // NewWriter returns a writer of rows of these columns. The settings are copied.
@@ -40,6 +41,7 @@ func NewWriter(o Options, columns []Column, s *value.Settings) (*Writer, error) 
 		return nil, err
 	}
 	w := &Writer{options: o, columns: columns, fields: f, forceQuote: make([]bool, len(columns)), plain: make([]bool, len(columns))}
+	w.budget.settings = new(*s)
 	for i := range w.forceQuote {
 		w.forceQuote[i] = o.ForceQuote.All
 	}
@@ -139,6 +141,16 @@ func (w *Writer) AppendRow(dst []byte, b *vector.Batch, i int) ([]byte, error) {
 	for j := range w.columns {
 		if j > 0 {
 			dst = append(dst, w.options.Delimiter)
+		}
+		if t := w.columns[j].Type; w.options.Compact && mayBeCompact(t) {
+			if stored, null := w.fields.Bytes(j, row); !null && !w.budget.fits(t, stored) {
+				text, err := formatCompact(t, stored, w.budget.settings)
+				if err != nil {
+					return dst, err
+				}
+				dst = appendEscaped(dst, text, w.options.Delimiter)
+				continue
+			}
 		}
 		dst = w.appendField(dst, j, row)
 	}

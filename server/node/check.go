@@ -22,6 +22,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
+	"github.com/dejaq/fasti/server/syscat"
 )
 
 // inspector looks into a node instead of letting it serve. Unless Options.inspectInPlace is set,
@@ -159,7 +160,7 @@ func deriveOf(ctx context.Context, view *catalog.View, t *schema.Table) (derive 
 	if len(t.Derived()) == 0 {
 		return nil, func() {}, nil
 	}
-	derived, err := planner.Derived(view, t)
+	derived, err := planner.Derived(view, t, syscat.NamesIn(view.In(t.Database)))
 	if err != nil {
 		return nil, nil, err
 	}

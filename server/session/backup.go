@@ -223,6 +223,7 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	if err != nil {
 		return 0, err
 	}
+	options.Compact = true
 	p, params, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) { return s.tx.backup.RowsQuery(now, t, r.Range) })
 	if err != nil {
 		return 0, err

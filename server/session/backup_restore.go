@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -71,11 +72,16 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		return nil, err
 	}
 	restore := s.restorePlan
+	if restore != nil && len(restore.Parts) == 0 && len(restore.LateIndexes) > 0 {
+		s.restorePlan = nil
+		notes, err := s.engine.buildLateIndexes(ctx, restore.LateIndexes)
+		return &backup.Defined{Notes: notes}, s.translate(err)
+	}
 	if restore == nil || len(restore.Parts) == 0 {
 		return nil, errBackupProtocol("there is no plan")
 	}
 	part := restore.Parts[0]
-	answer := &backup.Defined{Tables: slices.Sorted(maps.Keys(part.Tables)), More: len(restore.Parts) > 1, Notes: restore.Notes}
+	answer := &backup.Defined{Tables: slices.Sorted(maps.Keys(part.Tables)), More: len(restore.Parts)+len(restore.LateIndexes) > 1, Notes: restore.Notes}
 	restore.Parts, restore.Notes = restore.Parts[1:], nil
 
 	t, err := s.transaction()
@@ -126,6 +132,25 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	return answer, nil
 }
 
+// buildLateIndexes completes the indexes of a restore. It drops those that the rows do not allow, and
+// returns a note for each. After an error, it leaves the remaining ones to FinishIndexes.
+func (e *Engine) buildLateIndexes(ctx context.Context, list []backup.LateIndex) (notes []string, err error) {
+	for _, x := range list {
+		work := indexWork{table: x.Table, index: x.ID}
+		if err == nil {
+			err = e.finishLeft(ctx, txn.Locking{}, work)
+			if work.drop = err != nil && hopeless(err); work.drop {
+				notes = append(notes, fmt.Sprintf("%s cannot be computed and was left out: %v", x.Description, err))
+				err = e.finishLeft(ctx, txn.Locking{}, work)
+			}
+		}
+		if err != nil {
+			e.indexes.add(work)
+		}
+	}
+	return notes, err
+}
+
 func restoreError(err error) error {
 	switch {
 	case errors.Is(err, catalog.ErrTableExists), errors.Is(err, catalog.ErrObjectExists):
@@ -165,11 +190,13 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	if err != nil {
 		return 0, err
 	}
+	options.Compact = true
 	var columns []copyio.Column
 	for _, c := range table.Columns {
 		columns = append(columns, copyio.Column{Name: c.Name, Type: c.Type})
 	}
 	values := *s.valuesNow()
+	values.Restoring = true
 	values.Names = &backup.LenientNames{
 		Names: s.engine.System.Names(func() *catalog.View { return part.Final.In(table.Database) }, s.path(), s.userName()),
 		Unresolved: func(cause error) (schema.ObjectID, error) {
@@ -190,7 +217,8 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 		return 0, err
 	}
 	rows := newLookahead(table, source.reader)
-	return t.Fill(ctx, table, func() (*vector.Batch, error) {
+	t.AllowRestoredRows()
+	return t.Fill(ctx, backup.WithoutLateIndexes(table), func() (*vector.Batch, error) {
 		if err := q.Check(); err != nil {
 			return nil, err
 		}

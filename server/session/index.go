@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -156,7 +157,8 @@ func (e *Engine) finishIndex(q *op.Context, locking txn.Locking, work indexWork)
 	if !work.drop {
 		only := tbl.Clone()
 		only.Indexes = []schema.Index{*tbl.Index(work.index)}
-		derived, err := planner.Derived(e.Catalog.View(), only)
+		view := e.Catalog.View()
+		derived, err := planner.Derived(view, only, syscat.NamesIn(view.In(tbl.Database)))
 		if err != nil {
 			return err
 		}

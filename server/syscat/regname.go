@@ -4,10 +4,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -53,13 +55,22 @@ func (t *Tables) Names(view func() *catalog.View, path []string, user string) *N
 	return &Names{t, view, path, user}
 }
 
+// NamesIn returns what finds the objects that stored SQL names in one database. It needs no running node.
+func NamesIn(view *catalog.View) *Names {
+	return &Names{view: func() *catalog.View { return view }, path: []string{"pg_catalog"}}
+}
+
 // Within implements resolve.CatalogNames.
 func (n *Names) Within(view *catalog.View, path []string) value.Names {
 	return n.tables.Names(func() *catalog.View { return view }, path, "")
 }
 
 func (n *Names) reader() *Reader {
-	r := n.tables.Reader(n.view(), nil)
+	tables := n.tables
+	if tables == nil { // most callers of NamesIn never look anything up
+		tables = New(nil, nil, nil, nil, &statistics.Store{}, nil, time.Time{})
+	}
+	r := tables.Reader(n.view(), nil)
 	r.search, r.user = n.path, n.user
 	return r
 }

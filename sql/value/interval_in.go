@@ -22,6 +22,9 @@ const (
 	precisionFull = 0xffff
 )
 
+// leastTime is the text of -2⁶³ µs, whose absolute value overflows.
+const leastTime = "-2562047788:00:54.775808"
+
 // intervalRange returns the fields that t's modifier allows.
 func intervalRange(t types.Type) int {
 	if t.Mod < 0 {
@@ -36,7 +39,7 @@ func ParseInterval(t types.Type, text string, s *Settings) (vector.Interval, err
 	fields := intervalRange(t)
 	var buf [maxFields]field
 	fs, ok := splitFields(buf[:0], text, maxIntervalChars)
-	var sum intervalSum
+	sum := intervalSum{readsLeastTime: s.Restoring}
 	p := badFormat
 	if ok {
 		p = sum.decode(fs, fields, s.IntervalStyle)
@@ -88,6 +91,7 @@ func intervalTypmod(t types.Type, iv vector.Interval) (vector.Interval, error) {
 type intervalSum struct {
 	years, months, days int32
 	micros              int64
+	readsLeastTime      bool
 }
 
 func (v *intervalSum) interval() (iv vector.Interval, ok bool) {
@@ -145,7 +149,7 @@ func (v *intervalSum) addMicros(n int64, frac float64, scale int64) bool {
 	return addInt64(&v.micros, product) && addInt64(&v.micros, whole)
 }
 
-func (v *intervalSum) addDays(frac float64, scale float64) bool {
+func (v *intervalSum) addDays(frac, scale float64) bool {
 	frac *= scale
 	whole := int64(frac)
 	return addScaled(&v.days, whole, 1) && v.addMicros(0, frac-float64(whole), Day)
@@ -207,6 +211,8 @@ func (v *intervalSum) decode(fs []field, allowed int, style string) problem {
 		default:
 			if f.kind == signedField && strings.IndexByte(f.text, ':') > 0 {
 				switch p := v.setTime(f.text[1:], minutesFirst); {
+				case v.readsLeastTime && f.text == leastTime:
+					v.micros, unit, got = math.MinInt64, unitDay, maskTime
 				case p == fine && f.text[0] == '-':
 					v.micros = -v.micros
 					fallthrough
@@ -240,7 +246,7 @@ func (v *intervalSum) decode(fs []field, allowed int, style string) problem {
 		if v.micros == math.MinInt64 || v.days == math.MinInt32 || v.months == math.MinInt32 || v.years == math.MinInt32 {
 			return fieldRange
 		}
-		*v = intervalSum{-v.years, -v.months, -v.days, -v.micros}
+		*v = intervalSum{years: -v.years, months: -v.months, days: -v.days, micros: -v.micros}
 	}
 	return fine
 }

@@ -22,6 +22,8 @@ type Settings struct {
 	ExtraFloatDigits int
 	// ByteaEscape prints bytea in the escape format instead of hex.
 	ByteaEscape bool
+	// Restoring accepts an interval of -2⁶³ µs, which PostgreSQL 15 prints but does not read.
+	Restoring bool
 	// Zones finds the time zones named in values; nil loads them uncached.
 	Zones *Zones
 	// Now is what the words now, today, tomorrow and yesterday in dates and

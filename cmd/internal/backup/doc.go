@@ -14,7 +14,8 @@
 // A manifest lists the files with the catalog, which are the JSON of a server/backup.Catalog, and
 // the chunks of each table. A chunk has the rows of consecutive slices in the text format of COPY,
 // written with the parameters in sessionSettings. The content of a chunk or of the catalog is the
-// concatenation of its files, which may end within a row.
+// concatenation of its files, which may end within a row. A value with a huge text has the form that
+// server/copyio/compact.go describes.
 //
 // Every manifest lists all its files, so a backup never depends on another manifest. Files are named
 // by their content and the manifest is written last, so neither an interrupted backup nor a

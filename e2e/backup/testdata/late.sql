@@ -43,3 +43,13 @@ INSERT INTO calls VALUES ('2024-01-01', 'a');
 CREATE INDEX ON calls (ts) WHERE status IN ('a', 'b');
 CREATE MATERIALIZED VIEW closed WITH (timescaledb.continuous) AS
   SELECT time_bucket('1 day', ts), count(*) FROM calls WHERE status IN ('a', 'b') GROUP BY 1;
+
+-- Definitions that name an index in a literal.
+CREATE TABLE indexed (id int PRIMARY KEY, n int);
+CREATE INDEX indexed_n ON indexed (n);
+CREATE VIEW index_names AS SELECT 'indexed_n'::regclass AS plain, 'indexed_pkey'::regclass AS key;
+CREATE MATERIALIZED VIEW stored_index_name AS SELECT 'indexed_n'::regclass::text AS name;
+CREATE FUNCTION index_size() RETURNS int8 RETURN pg_relation_size('indexed_n');
+CREATE TABLE index_checks (name text CHECK (name <> 'indexed_pkey'::regclass::text), id oid);
+CREATE INDEX CONCURRENTLY a_first_by_name ON index_checks (name) WHERE id <> 'indexed_n'::regclass;
+INSERT INTO index_checks DEFAULT VALUES;
