@@ -84,6 +84,14 @@ func (b *Binder) routinesNamed(e *ast.FuncCall) (list []*schema.Object) {
 			list = append(list, d)
 		}
 	}
+	// PostgreSQL binds a RETURN or BEGIN ATOMIC body before its function exists. A new function must
+	// therefore not take a call away from an older namesake.
+	if d := b.defining; d != nil && d.Function.Standard && b.View().ObjectByID(d.ID) == nil {
+		isRival := func(o *schema.Object) bool { return o != d && len(o.Function.Inputs()) == len(e.Args) }
+		if slices.ContainsFunc(list, isRival) {
+			list = slices.DeleteFunc(list, func(o *schema.Object) bool { return o == d })
+		}
+	}
 	return list
 }
 
@@ -321,9 +329,9 @@ func (b *Binder) assignDefault(x expr.Expr, t types.Type) (expr.Expr, error) {
 // dependencies of what the statement defines.
 func (b *Binder) noteRoutine(o *schema.Object, e *ast.FuncCall, sc *scope) {
 	// Every reader of a table binds the expressions of its indexes, and needs no privilege for that.
-	// The same holds for the query of a continuous aggregate.
+	// In a continuous aggregate it is the owner who needs one; see rollupPart.
 	implicit := sc.clause == inIndex || sc.clause == inPredicate || b.inRollup
-	if !implicit && !slices.ContainsFunc(b.Access, func(a *privilege.Access) bool { return a.Relation == o.ID }) {
+	if !implicit && !slices.ContainsFunc(b.Access, func(a *privilege.Access) bool { return a.Relation == o.ID && a.As == 0 }) {
 		kind := "function"
 		if o.Function.Procedure {
 			kind = "procedure"

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -86,6 +87,11 @@ func (b *Binder) RollupRefresh(o *schema.Object) (*bound.Statement, error) {
 func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (result, error) {
 	if err := b.countView(); err != nil {
 		return result{}, err
+	}
+	for _, d := range o.Depends {
+		if f := b.View().ObjectByID(d.ID); f != nil && f.Function != nil {
+			b.Access = append(b.Access, &privilege.Access{Relation: f.ID, Kind: "function", Name: f.Name, As: ViewRole(o), Need: schema.Execute})
+		}
 	}
 	// The bucket may come from a function, which must be inlined wherever the statement reads the view.
 	defer saved(&b.naming)()

@@ -94,7 +94,7 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 		case locked:
 			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, d, own) })
 		case !own:
-			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past)), true)
+			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past)), t)
 		}
 		if err != nil && !errors.Is(err, errDropped) {
 			return err
@@ -132,6 +132,7 @@ func (s *Service) invalidateJoiners(ctx context.Context, view *catalog.View, t *
 // freeze makes the stored rows final for the past times of a drop. If its table has the continuous
 // aggregate's own rows, they need no refresh: the frozen buckets will be empty.
 func (c *change) freeze(ctx context.Context, d *drop, own bool) error {
+	c.dropping = d.table
 	align := c.buckets.covering
 	if own {
 		align = c.buckets.startingIn

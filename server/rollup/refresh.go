@@ -71,7 +71,7 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 				WithHint("Align the refresh window with the bucket time zone or use at least two buckets.")
 		}
 		// A refresh that lacks privileges must fail before it thaws anything.
-		if _, err := planner.PlanRollupRefresh(c.view, c.planOptions()); err != nil {
+		if _, err := planner.PlanRollupRefresh(c.view, nil, c.planOptions()); err != nil {
 			return err
 		}
 		if times = whole; force {
@@ -83,7 +83,7 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 	if err != nil {
 		return Outcome{}, err
 	}
-	done.Refreshed, err = s.refreshAll(ctx, id, times, false)
+	done.Refreshed, err = s.refreshAll(ctx, id, times, nil)
 	return done, err
 }
 
@@ -97,9 +97,9 @@ func (c *change) invalidate(ctx context.Context, times span) error {
 }
 
 // refreshAll stores the stale buckets in a span of whole buckets. It passes over the span once, so
-// it ends even while the source keeps changing. forDrop says that the caller is dropping slices, and so
-// may hold the lock of the source.
-func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span, forDrop bool) (refreshed bool, err error) {
+// it ends even while the source keeps changing. A caller that passes dropping is dropping slices of
+// that table, and so may hold the lock of the source.
+func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span, dropping *schema.Table) (refreshed bool, err error) {
 	for !times.empty() && err == nil {
 		var rest span
 		err = s.update(ctx, id, s.Workers, func(c *change) error {
@@ -107,7 +107,7 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 			if piece, rest = c.nextPiece(times, nil); len(piece) == 0 {
 				return nil
 			}
-			if !forDrop {
+			if c.dropping = dropping; dropping == nil {
 				if err := c.awaitDrop(ctx, lockTimeout); err != nil {
 					return err
 				}

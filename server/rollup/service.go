@@ -73,6 +73,8 @@ type change struct {
 	tx      *txn.Txn
 	catalog *catalog.View
 	workers int
+	// dropping is the table whose slices wait for the change, or nil.
+	dropping *schema.Table
 	// now is the state at the snapshot.
 	now state
 }
@@ -149,7 +151,7 @@ func (c *change) save(ctx context.Context, stale spans) error {
 	if err != nil {
 		return err
 	}
-	insert, err := planner.PlanRollupRefresh(c.view, c.planOptions())
+	insert, err := planner.PlanRollupRefresh(c.view, c.dropping, c.planOptions())
 	if err != nil {
 		return err
 	}
