@@ -218,7 +218,9 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 		st, ok, err = ddl.Bind(b, stmt)
 	}
 	if !ok {
-		st, err = b.Statement(stmt)
+		if st, err = b.Statement(stmt); err == nil {
+			err = bind.CheckSQLResult(b, stmt, st)
+		}
 	}
 	if err != nil {
 		return nil, err

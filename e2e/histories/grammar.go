@@ -66,6 +66,8 @@ var macros = map[string]string{
 // privileges, policies and triggers.
 const oracleFunctions = `
 CREATE FUNCTION pg_catalog.time_bucket(interval, timestamptz) RETURNS timestamptz IMMUTABLE RETURN date_bin($1, $2, '1800-01-01 00:00+00');
+-- A refresh needs the owner's privileges on the tables of the view, but none on the view itself.
+CREATE FUNCTION pg_catalog.read_all(v regclass) RETURNS void LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN EXECUTE 'TABLE ' || v; END $$;
 CREATE FUNCTION pg_catalog.purge(t regclass, ts text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET session_replication_role = replica
 AS $$ BEGIN EXECUTE format('DELETE FROM %s WHERE %s < ''1950-01-01''', t, ts); END $$`
 
@@ -142,7 +144,7 @@ var statements = []struct {
 	// Maintenance and retention.
 	{5, `ANALYZE <table> {|; SET ROLE <role>}`},
 	{3, `outside VACUUM {||ANALYZE} <table>`},
-	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>; TABLE <rollup>]]`},
+	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>; SELECT read_all('<rollup>')]]`},
 	{2, `REFRESH MATERIALIZED VIEW <matview>`},
 	{2, `freezing [[SELECT drop_chunks('<series>', older_than => timestamptz '1950-01-01')~<series.purge>]]`},
 	// The retention ends up paused, because its job would otherwise drop later rows at an unknown moment.

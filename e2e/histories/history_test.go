@@ -237,6 +237,10 @@ func (h *history) compare(s session, sql, line string) bool {
 	if got.code != want.code && want.failed() {
 		h.script[len(h.script)-1] += " (PostgreSQL: " + want.beyond(got) + ")"
 	}
+	// The manual says that an invalid body fails only when it is called. PostgreSQL's planner sees it earlier.
+	if !got.failed() && want.code == "42P01" && strings.HasSuffix(want.context, "during inlining") && strings.HasPrefix(sql, "REFRESH") {
+		return false
+	}
 	// A random statement often has several faults, and either server may report any of them. An
 	// equivalent statement returns other rows.
 	if got.internal() || got.failed() != want.failed() || forFasti == forPostgres && !slices.Equal(got.lines, want.lines) {

@@ -18,12 +18,14 @@ type outcome struct {
 	lines []string
 	// code is an SQLSTATE, or "" after success. A broken connection counts as an internal error.
 	code, message string
+	// context says where the error arose.
+	context string
 }
 
 func ask(ctx context.Context, conn *pgconn.PgConn, sql string) (o outcome) {
 	results, err := conn.Exec(ctx, sql).ReadAll()
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return outcome{code: refusal.Code, message: strings.Join(strings.Fields(refusal.Message+" "+refusal.Detail), " ")}
+		return outcome{code: refusal.Code, context: refusal.Where, message: strings.Join(strings.Fields(refusal.Message+" "+refusal.Detail), " ")}
 	} else if err != nil {
 		return outcome{code: "XX000", message: err.Error()}
 	}

@@ -55,6 +55,11 @@ func (*program) Conflict() routine.Conflict { return routine.UseColumn }
 // FunctionOID tells the planner whose body it binds; see routine.Binding.SQLFunction.
 func (p *program) FunctionOID() uint32 { return p.function.OID }
 
+// ResultOf tells the planner what the last statement must return; see routine.Binding.SQLResult.
+func (p *program) ResultOf(stmt ast.Stmt) (types.Type, bool) {
+	return p.function.Result, p.statements[len(p.statements)-1].Tree == stmt
+}
+
 // Call implements routine.Program.
 func (p *program) Call(rt routine.Runtime, c *routine.Call) (vector.Datum, error) {
 	f := p.function

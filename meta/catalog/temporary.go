@@ -75,9 +75,9 @@ func (v *View) temporaries(namespace string, which func(schema.ObjectID) bool) (
 	return drop, storages
 }
 
-// withPermanentReaders returns the change that drops temporary objects together with the functions,
-// views and policies that depend on them, as PostgreSQL does. Those could never run again, and no
-// dump of them would restore. It also returns the storages of the materialized views among them.
+// withPermanentReaders returns the change that drops temporary objects together with the stored SQL
+// that depends on them, as PostgreSQL does. That SQL could never run again, and no
+// dump of it would restore. It also returns the storages of the dropped materialized views.
 func (v *View) withPermanentReaders(drop []schema.ObjectID) (change *schema.Change, storages []schema.TableID) {
 	gone := map[schema.ObjectID]bool{}
 	for _, id := range drop {
@@ -111,17 +111,62 @@ func (v *View) withPermanentReaders(drop []schema.ObjectID) (change *schema.Chan
 		}
 	}
 	change = &schema.Change{Drop: drop}
-	isBroken := func(p schema.RowPolicy) bool {
-		return slices.ContainsFunc(slices.Concat(p.Using.Depends, p.Check.Depends), isGone)
-	}
+	pruner := textPruner{isGone: isGone}
 	for _, t := range v.Tables() {
-		if !gone[schema.ObjectID(t.ID)] && slices.ContainsFunc(t.RowSecurity.Policies, isBroken) {
-			t = t.Clone()
-			t.RowSecurity.Policies = slices.DeleteFunc(t.RowSecurity.Policies, isBroken)
-			change.Tables = append(change.Tables, t)
+		if !gone[schema.ObjectID(t.ID)] && pruner.reaches(t.Needs) {
+			change.Tables = append(change.Tables, pruner.table(t))
+		}
+	}
+	for _, o := range slices.Concat(v.Objects(schema.ViewObject), v.Objects(schema.TypeObject)) {
+		if !gone[o.ID] && pruner.reaches(o.Needs) {
+			change.Objects = append(change.Objects, pruner.object(o))
 		}
 	}
 	return change, storages
+}
+
+// textPruner copies descriptors without the parts whose SQL names a dropped object.
+type textPruner struct{ isGone func(schema.Dependency) bool }
+
+func (p textPruner) reaches(needs func(func(schema.Dependency))) (found bool) {
+	needs(func(d schema.Dependency) { found = found || p.isGone(d) })
+	return found
+}
+
+func (p textPruner) breaksCheck(k schema.Check) bool { return slices.ContainsFunc(k.Depends, p.isGone) }
+
+func (p textPruner) breaksTrigger(g schema.Trigger) bool { return p.reaches(g.Needs) }
+
+// pruneDefault also makes a generated column an ordinary one, which keeps its values.
+func (p textPruner) pruneDefault(c *schema.Column) {
+	if slices.ContainsFunc(c.Depends, p.isGone) || p.isGone(schema.Dependency{ID: c.Sequence}) {
+		c.Default, c.Depends, c.Sequence, c.Generated = "", nil, 0, false
+	}
+}
+
+func (p textPruner) table(t *schema.Table) *schema.Table {
+	t = t.Clone()
+	for i := range t.Columns {
+		p.pruneDefault(&t.Columns[i])
+	}
+	t.Checks = slices.DeleteFunc(t.Checks, p.breaksCheck)
+	t.Triggers = slices.DeleteFunc(t.Triggers, p.breaksTrigger)
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return slices.ContainsFunc(x.Depends, p.isGone) })
+	t.RowSecurity.Policies = slices.DeleteFunc(t.RowSecurity.Policies, func(r schema.RowPolicy) bool { return p.reaches(r.Needs) })
+	return t
+}
+
+func (p textPruner) object(o *schema.Object) *schema.Object {
+	o = o.Clone()
+	o.Triggers = slices.DeleteFunc(o.Triggers, p.breaksTrigger)
+	if d := o.Domain; d != nil {
+		p.pruneDefault(&d.Value)
+		d.Checks, o.Depends = slices.DeleteFunc(d.Checks, p.breaksCheck), nil
+		for _, k := range d.Checks {
+			o.Depends = append(o.Depends, k.Depends...)
+		}
+	}
+	return o
 }
 
 // SweepTemporary removes the temporary objects of the sessions that have ended without doing so.

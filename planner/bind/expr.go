@@ -740,6 +740,8 @@ func (b *Binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {
 	pos := e.Pos
 	if c, ok := x.(expr.Const); ok && c.T.ID == types.Unknown {
 		pos = loc(e.X) // it is the literal that is wrong
+	} else if b.naming != nil && t.Def != nil && (x.Type().Def == t.Def || x.Type().IsString()) {
+		b.naming.ShapelessCasts[e] = true
 	}
 	return b.cast(x, t, pos)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
@@ -83,6 +84,29 @@ func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (err error) {
 		err = resultMismatch(f.Result).WithDetail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
 	case result.ID != types.Record || result.Def != nil:
 		_, err = b.resultValues(result, columns)
+	}
+	return err
+}
+
+// CheckSQLResult refuses the last statement of a running function if its columns do not fit the
+// declared result. The tables that a quoted body names may have changed since CheckSQLBody.
+func CheckSQLResult(b *Binder, stmt ast.Stmt, st *bound.Statement) error {
+	result, isLast := b.Options.Variables.SQLResult(stmt)
+	if !isLast || !st.Rows || result.ID == types.Void {
+		return nil
+	}
+	if result.ID == types.Record && (result.Def == nil || len(st.Out) == 1 && st.Out[0].T.ID == types.Record && st.Out[0].T.Def == nil) {
+		return nil // only the values tell the fields
+	}
+	// A new binder keeps the trial conversions out of the statement.
+	trial, result := New(b.Options), b.current(result)
+	if _, err := trial.resultValues(result, st.Out); err == nil {
+		return nil
+	}
+	// The statement has made text of its literals, which fit any type.
+	columns, _, err := trial.bodyColumns(stmt)
+	if err == nil {
+		_, err = trial.resultValues(result, columns)
 	}
 	return err
 }

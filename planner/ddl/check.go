@@ -36,7 +36,7 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 		if len(c.Columns) == 1 {
 			name = t.Name + "_" + t.Columns[t.ColumnByID(c.Columns[0])].Name
 		}
-		c.Name = freeName(objectName(name, "check"), func(n string) bool { return HasConstraint(t, n) })
+		c.Name = b.freeConstraintName(t, objectName(name, "check"))
 	} else if HasConstraint(t, c.Name) {
 		if t.ID == 0 && slices.ContainsFunc(t.Checks, func(k schema.Check) bool { return k.Name == c.Name }) {
 			return nil, sqlerr.New(sqlerr.DuplicateObject, "check constraint \"%s\" already exists", c.Name)

@@ -191,7 +191,11 @@ func generatedActions(t *schema.Table, k *schema.ForeignKey) error {
 
 // constraintName is ChooseConstraintName: no other constraint of the namespace has it.
 func (b *binder) constraintName(t *schema.Table, columns []string, label string) string {
-	name := relationName(t.Name, strings.Join(columns, "_"), label)
+	return b.freeConstraintName(t, relationName(t.Name, strings.Join(columns, "_"), label))
+}
+
+// freeConstraintName numbers a name if a constraint in the schema of t has it.
+func (b *binder) freeConstraintName(t *schema.Table, name string) string {
 	return freeName(name, func(n string) bool {
 		return HasConstraint(t, n) || slices.ContainsFunc(b.View().Tables(), func(o *schema.Table) bool {
 			return o.Namespace == t.Namespace && o.ID != t.ID && HasConstraint(o, n)

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
@@ -77,6 +78,10 @@ func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error)
 		replaced := c.Object(old)
 		replaced.Function, replaced.Depends = f, o.Depends
 		o = replaced
+	}
+	// As in PostgreSQL, validating a body needs the privilege to run it, which an owner can have revoked.
+	if have, _ := privilege.Rights(b.View(), b.User(), privilege.Object(o)); have&schema.Execute == 0 {
+		return nil, privilege.Denied("function", name)
 	}
 	if err := b.checkBody(o); err != nil {
 		return nil, err

@@ -110,6 +110,8 @@ func (d *dependentTexts) follow(change *schema.Change) error {
 		if lost, ok := errors.AsType[stored.LostFieldError](err); ok {
 			return sqlerr.NotSupported("changing column \"%s\" of %s while %s uses it as a field",
 				lost.Field, d.b.DisplayName(lost.RowType.Namespace, lost.RowType.Name), d.describe(old))
+		} else if cast, ok := errors.AsType[stored.RowCastError](err); ok {
+			return d.errRowType(cast.RowType, old)
 		} else if err != nil {
 			return err
 		}
@@ -139,39 +141,41 @@ func withoutNewParts(view *catalog.View, change *schema.Change) *schema.Change {
 	return known
 }
 
-// checkRowShapes refuses to change the columns of a row type whose fields a text lists in a cast, or
-// from whose whole rows a text has computed stored values.
+// checkRowShapes refuses to change the columns of a row type from whose rows a text has computed
+// stored values.
 func (d *dependentTexts) checkRowShapes(u *stored.Uses) (err error) {
-	refuse := func(def *types.Def) {
-		err = sqlerr.NotSupported("changing the columns of %s while %s uses its row type", d.b.DisplayName(def.Namespace, def.Name), d.describe(u.Text))
-	}
-	var check func(t types.Type)
-	check = func(t types.Type) {
-		if t.Def == nil {
-			return
-		}
-		if d.change.Reshapes(schema.ObjectID(t.Def.OID)) {
-			refuse(t.Def)
-		}
-		for _, f := range t.Def.Fields {
-			check(f.Type)
-		}
-	}
+	var changed *types.Def
 	ast.Walk(u.Tree, func(n any) bool {
 		if cast, ok := n.(*ast.Cast); ok && u.Types[&cast.Type] != nil {
 			if k, ok := cast.X.(*ast.Const); !ok || k.Kind != ast.Null {
-				check(u.Types[&cast.Type].Type())
+				changed = cmp.Or(changed, d.change.ReshapedIn(u.Types[&cast.Type].Type()))
 			}
 		}
 		return true
 	})
-	storesValues := u.Text.Kind == stored.Index || u.Text.Kind == stored.Generated || u.Text.Object.Rollup() != nil
 	for _, id := range u.WholeRows {
-		if storesValues && (d.change.Reshapes(id) || d.change.RenamesColumns(id)) {
-			refuse(d.b.View().TypeDefByID(id))
+		if d.change.Reshapes(id) || d.change.RenamesColumns(id) {
+			changed = d.b.View().TypeDefByID(id)
 		}
 	}
-	return err
+	if changed == nil {
+		return nil
+	}
+	refusal := d.errRowType(changed, u.Text)
+	if u.Text.Kind == stored.Index || u.Text.Kind == stored.Generated || u.Text.Object.Rollup() != nil {
+		return refusal
+	}
+	// Those may also call a function that has the text.
+	return d.b.eachDerivedDependency(func(called schema.Dependency, _ string) error {
+		if o := u.Text.Object; o != nil && o.Function != nil && called.ID == o.ID {
+			return refusal
+		}
+		return nil
+	})
+}
+
+func (d *dependentTexts) errRowType(def *types.Def, text stored.Text) error {
+	return sqlerr.NotSupported("changing the columns of %s while %s uses its row type", d.b.DisplayName(def.Namespace, def.Name), d.describe(text))
 }
 
 func (d *dependentTexts) describe(text stored.Text) string {

@@ -166,7 +166,11 @@ func (c *Change) Affected() (list []Text) {
 // Reshapes reports whether a relation or a composite type gains, loses or retypes a column.
 func (c *Change) Reshapes(id schema.ObjectID) bool {
 	now := c.altered[id]
-	return !slices.EqualFunc(now.oldColumns, now.columns, func(a, b schema.Column) bool { return a.ID == b.ID && a.Type == b.Type })
+	return !sameShape(now.oldColumns, now.columns)
+}
+
+func sameShape(x, y []schema.Column) bool {
+	return slices.EqualFunc(x, y, func(a, b schema.Column) bool { return a.ID == b.ID && a.Type == b.Type })
 }
 
 // RenamesColumns reports whether the list of a relation's column names changes.

@@ -27,7 +27,7 @@ func (e LostFieldError) Error() string {
 // references of a Query. It changes u.Tree, so it can be called only once.
 func (u *Uses) Rewrite(c *Change) (sql string, refs []schema.ViewRef, err error) {
 	before, outputs := u.Text.Format(u.Tree), outputNames(u.Tree)
-	if err := cmp.Or(u.keepSourceNames(c), u.renameFields(c)); err != nil {
+	if err := cmp.Or(u.keepSourceNames(c), u.renameFields(c), u.padRowCasts(c)); err != nil {
 		return "", nil, err
 	}
 	u.printLiterals(c)

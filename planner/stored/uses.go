@@ -39,6 +39,9 @@ type Uses struct {
 	Parameters map[*ast.ColumnRef]Parameter
 	// Literals has, by position, the literals that can contain enum labels or names of objects.
 	Literals map[int]Literal
+	// ShapelessCasts has the casts of a string, or of a value that has the target type already. They
+	// do not depend on the fields of a row type.
+	ShapelessCasts map[*ast.Cast]bool
 	// WholeRows lists the relations whose whole rows the text reads as values.
 	WholeRows []schema.ObjectID
 }
@@ -79,7 +82,7 @@ func NewUses(text Text, tree *Tree) *Uses {
 		Objects: map[*ast.Name]Object{}, Types: map[*ast.TypeName]*types.Def{}, Sequences: map[*ast.Arg]Object{},
 		Sources: map[*ast.TableAlias]Source{}, Targets: map[*string]Object{}, Constraints: map[*string]*schema.Table{},
 		Columns: map[*string]schema.Dependency{}, Fields: map[*string]schema.Dependency{},
-		Parameters: map[*ast.ColumnRef]Parameter{}, Literals: map[int]Literal{},
+		Parameters: map[*ast.ColumnRef]Parameter{}, Literals: map[int]Literal{}, ShapelessCasts: map[*ast.Cast]bool{},
 	}
 }
 

@@ -124,9 +124,15 @@ func (s *Session) dropTemporary(ctx context.Context, ids []schema.ObjectID) erro
 // dropTemporaries drops temporary objects and their rows; all, and the namespace, when
 // which is nil.
 func (s *Session) dropTemporaries(ctx context.Context, which func(schema.ObjectID) bool) error {
+	before := s.engine.Catalog.View().In(s.databaseID)
 	tables, err := s.engine.Catalog.DropTemporary(ctx, s.databaseID, s.temporary.namespace, which)
 	if err != nil {
 		return err
+	}
+	for _, t := range before.Tables() { // an index may have called a temporary function
+		if s.engine.Catalog.Table(t.ID) != t {
+			s.engine.DB.ReleaseDroppedIndexes(t)
+		}
 	}
 	for _, id := range tables {
 		if err := s.engine.DB.DropTable(ctx, id); err != nil {

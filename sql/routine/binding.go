@@ -187,3 +187,16 @@ func (b *Binding) SQLFunction() uint32 {
 	}
 	return 0
 }
+
+// SQLResult returns the result type of a function in the language SQL if stmt is its last statement.
+// b may be nil.
+func (b *Binding) SQLResult(stmt ast.Stmt) (t types.Type, ok bool) {
+	if b != nil {
+		if body, ok := b.scope.(interface {
+			ResultOf(ast.Stmt) (types.Type, bool)
+		}); ok {
+			return body.ResultOf(stmt)
+		}
+	}
+	return t, false
+}
