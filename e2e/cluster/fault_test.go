@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"os"
@@ -20,13 +19,11 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 )
 
-// While a third node sees both ends of a cut link, no node leaves its clients waiting unnoticed:
-// writes that open a slice go on, or they fail and /healthz says so. The third node always goes on.
+// While a third node sees both ends of a cut link, writes that open a slice go on at all three nodes.
 func TestFaultCutLink(t *testing.T) {
 	skipUnlessStorm(t)
 	for _, link := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
 		t.Run(fmt.Sprintf("nodes %d and %d", link[0]+1, link[1]+1), func(t *testing.T) {
-			t.Parallel() // it mostly waits for timeouts
 			c := fastitest.StartCluster(t)
 			// The first node leads etcd, because it was its only member. A drain makes another node
 			// the manager, so one of the three links is that between the manager and etcd's leader.
@@ -44,26 +41,15 @@ func TestFaultCutLink(t *testing.T) {
 			for i, n := range c.Nodes {
 				writers.Go(func() {
 					// Each day goes to another leader, so nine writes in a row need all of them.
-					giveUp := time.Now().Add(hangAfter)
-					for inRow := 0; inRow < 9; inRow++ {
-						ctx, cancel := context.WithTimeout(t.Context(), hangAfter)
-						_, err := sessions[i].Exec(ctx, fmt.Sprintf("INSERT INTO m VALUES ('2001-01-01'::timestamp + interval '%d days')", days.Add(1)))
-						cancel()
-						if err == nil {
-							continue
+					var longest time.Duration
+					for range 9 {
+						began := time.Now()
+						_, err := sessions[i].try("INSERT INTO m VALUES ('2001-01-01'::timestamp + interval '%d days')", days.Add(1))
+						if longest = max(longest, time.Since(began)); err != nil {
+							t.Errorf("node %d: %v", n.ID, err)
 						}
-						health := healthz(t, n)
-						t.Logf("node %d: %v; /healthz: %s", n.ID, err, health)
-						if sqlstate(err) != "" && n != a && n != b && time.Now().Before(giveUp) {
-							inRow = -1 // leaders may have to move before the third node can go on
-							continue
-						}
-						if sqlstate(err) == "" || health == "ok\n" || n != a && n != b {
-							t.Errorf("node %d must go on, or refuse and warn", n.ID)
-						}
-						return
 					}
-					t.Logf("node %d goes on", n.ID)
+					t.Logf("node %d waited at most %v", n.ID, longest)
 				})
 			}
 			writers.Wait()

@@ -46,6 +46,7 @@ type pool struct {
 // channel is a gRPC stream or a direct connection. It carries one call after the other.
 type channel struct {
 	stream packetStream
+	path   *path
 	cancel context.CancelFunc
 	direct context.Context // ends with the direct connection; nil for a gRPC stream
 }
@@ -90,6 +91,7 @@ func (p *Peers) Stream(ctx context.Context, node schema.NodeID, method string, r
 
 // start sends a request on an idle channel, or on a new one.
 func (p *pool) start(ctx context.Context, method string, request []byte) (*call, error) {
+	p.remote.waiting.Store(true)
 	for {
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w: %w", wire.ErrUnreachable, context.Cause(ctx))
@@ -98,7 +100,7 @@ func (p *pool) start(ctx context.Context, method string, request []byte) (*call,
 		reused := ch != nil
 		if !reused {
 			var err error
-			if ch, err = p.open(ctx); err != nil {
+			if ch, err = p.open(ctx, p.remote.path.Load()); err != nil {
 				return nil, p.unreachable(err)
 			}
 		}
@@ -140,30 +142,35 @@ func (p *pool) takeIdle() *channel {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := len(p.idle)
-	if n == 0 {
-		return nil
+	for n := len(p.idle); n > 0; n-- {
+		ch := p.idle[n-1]
+		if p.idle = p.idle[:n-1]; ch.path == p.remote.path.Load() {
+			return ch
+		}
+		ch.cancel()
 	}
-	ch := p.idle[n-1]
-	p.idle = p.idle[:n-1]
-	return ch
+	return nil
 }
 
-func (p *pool) open(ctx context.Context) (*channel, error) {
+func (p *pool) open(ctx context.Context, on *path) (*channel, error) {
 	r := p.remote
 	if p.conn.GetState() == connectivity.TransientFailure && r.urgent.isOpen() {
 		// Raft's connection shows that the node is back, so this one need not sit out its backoff.
 		p.conn.ResetConnectBackoff()
 	}
-	life, cancel := context.WithCancel(r.p.ctx)
+	conn, greeting, err := p.firstHop(on.via)
+	if err != nil {
+		return nil, err
+	}
+	life, cancel := context.WithCancel(on.ctx)
 	defer context.AfterFunc(ctx, cancel)()
-	life = metadata.AppendToOutgoingContext(life, r.greeting()...)
-	stream, err := p.conn.NewStream(life, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+raftService.ServiceName+"/"+methodCall)
+	life = metadata.AppendToOutgoingContext(life, greeting...)
+	stream, err := conn.NewStream(life, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+serviceName+"/"+methodCall)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
-	return &channel{stream: stream, cancel: cancel}, nil
+	return &channel{stream: stream, path: on, cancel: cancel}, nil
 }
 
 // call is the calling side of a call or stream.
@@ -200,6 +207,10 @@ func (c *call) Recv() ([]byte, error) {
 		return nil, c.broken(err)
 	}
 	c.pool.traffic.bytes.Add(int64(len(body)))
+	if r := c.pool.remote; kind != kindRefusal || c.channel.path.via == 0 { // a relay refuses when it is cut off too
+		r.waiting.Store(false)
+		r.answers.Add(1)
+	}
 	switch kind {
 	case kindMessage:
 		return body, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// eachNetwork runs a test over the loopback, gRPC and a direct connection, which must behave alike.
-// Node 2 serves mux.
+// eachNetwork runs a test over the loopback, gRPC, a relay and a direct connection, which must behave
+// alike. Node 2 serves mux.
 func eachNetwork(t *testing.T, test func(t *testing.T, mux *wire.Mux, network wire.Network)) {
 	t.Helper()
 	t.Run("loopback", func(t *testing.T) {
@@ -32,6 +32,11 @@ func eachNetwork(t *testing.T, test func(t *testing.T, mux *wire.Mux, network wi
 			return map[schema.NodeID]string{2: l.Addr().String()}[id]
 		}})
 		defer func() { require.NoError(t, errors.Join(peers.Close(), server.Close())) }()
+		test(t, mux, peers)
+	})
+	t.Run("relayed", func(t *testing.T) {
+		mux := new(wire.Mux)
+		peers, _ := connectThroughRelay(t, mux)
 		test(t, mux, peers)
 	})
 	t.Run("direct", func(t *testing.T) {

@@ -101,6 +101,9 @@ type directPool struct {
 
 // take returns an idle connection, or nil. It never waits for a new one.
 func (d *directPool) take() *channel {
+	if d.remote.path.Load().via != 0 {
+		return nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for len(d.idle) > 0 {
@@ -150,7 +153,10 @@ func (d *directPool) run(ctx context.Context) {
 }
 
 func (d *directPool) dial(ctx context.Context) (*channel, error) {
-	r := d.remote
+	r, on := d.remote, d.remote.path.Load()
+	if on.via != 0 {
+		return nil, wire.ErrUnreachable
+	}
 	timeout, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := r.p.opts.DialDirect(timeout, r.p.opts.Address(r.id))
@@ -160,7 +166,9 @@ func (d *directPool) dial(ctx context.Context) (*channel, error) {
 	d.open.Add(1)
 	r.p.direct.Add(1)
 	life, end := context.WithCancel(ctx)
+	detach := context.AfterFunc(on.ctx, end)
 	context.AfterFunc(life, func() {
+		detach()
 		closeNow(conn)
 		d.open.Add(-1)
 		r.p.direct.Add(-1)
@@ -182,7 +190,7 @@ func (d *directPool) dial(ctx context.Context) (*channel, error) {
 		end()
 		return nil, err
 	}
-	return &channel{stream: stream, cancel: end, direct: life}, nil
+	return &channel{stream: stream, path: on, cancel: end, direct: life}, nil
 }
 
 // acceptDirect serves the direct connections of l until ctx ends.

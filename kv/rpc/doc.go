@@ -35,6 +35,13 @@
 // without gRPC (direct.go). Its first packet names the cluster and the destination node. A node
 // opens a few of them on demand, and uses gRPC when they are busy.
 //
+// # Relays
+//
+// When a node answers no call for a moment, the caller probes it directly and through other nodes
+// (relay.go). If only a relay gets an answer, new calls go through that relay until the direct path
+// works again, and the calls that hang fail with wire.ErrBroken. Raft's messages are not relayed,
+// because a group of three keeps its majority without any one link.
+//
 // # Security
 //
 // The listener passed to Serve decides whether connections use TLS. With TLS, a Raft stream

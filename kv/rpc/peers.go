@@ -61,6 +61,8 @@ type PeersOptions struct {
 	// DialDirect connects to the ServerOptions.Direct of the node at an address. Default: all calls
 	// use gRPC.
 	DialDirect func(ctx context.Context, address string) (net.Conn, error)
+	// Relays returns a new slice of the nodes that may relay calls when a link is cut. Default: none.
+	Relays func() []schema.NodeID
 	// SnapshotRate bounds in bytes per second what snapshots send. Default 64 MiB.
 	SnapshotRate int
 	// Logger hears of nodes that come and go. Default: nothing.
@@ -92,6 +94,12 @@ type remote struct {
 	urgent, log    *lane
 	calls, streams pool
 	direct         directPool
+
+	// path takes new calls. answers counts the messages that calls have received, and waiting is set
+	// if a call has begun since the last of them.
+	path    atomic.Pointer[path]
+	answers atomic.Uint64
+	waiting atomic.Bool
 }
 
 // ErrClosed is returned after Close.
@@ -133,6 +141,10 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 		}
 	}
 	r.urgent, r.log = newLane(r, methodUrgent), newLane(r, methodLog)
+	r.path.Store(newPath(p.ctx, 0))
+	if p.opts.Relays != nil {
+		p.wg.Go(r.watchPath)
+	}
 	p.wg.Go(r.urgent.run)
 	p.wg.Go(r.log.run)
 	p.nodes[id] = r
@@ -289,7 +301,7 @@ func (r *remote) greeting() []string {
 // open begins a stream and returns when the node has agreed.
 func (r *remote) open(ctx context.Context, method string, wait grpc.CallOption) (grpc.ClientStream, error) {
 	ctx = metadata.AppendToOutgoingContext(ctx, r.greeting()...)
-	st, err := r.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+raftService.ServiceName+"/"+method, wait)
+	st, err := r.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+serviceName+"/"+method, wait)
 	if err != nil {
 		return nil, err
 	}

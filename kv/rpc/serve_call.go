@@ -14,6 +14,9 @@ import (
 
 // serveCalls runs the calls that arrive on one gRPC stream, one after the other.
 func (s *Server) serveCalls(stream grpc.ServerStream) error {
+	if incoming(stream.Context(), keyRelay) != "" {
+		return s.relay(stream)
+	}
 	if _, err := s.welcome(stream.Context()); err != nil {
 		return refuse(stream, err)
 	}

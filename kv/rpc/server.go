@@ -49,6 +49,7 @@ type Server struct {
 	calls  sync.WaitGroup           // goroutines of serveCalls and of direct connections
 	stop   context.CancelFunc       // ends the direct connections
 	raft   atomic.Pointer[attached] // nil before Attach
+	peers  atomic.Pointer[Peers]    // nil before RelayThrough
 }
 
 type attached struct {
@@ -107,6 +108,7 @@ func (s *Server) Close() error {
 }
 
 const (
+	serviceName    = "fasti.Raft"
 	methodUrgent   = "Urgent"
 	methodLog      = "Log"
 	methodSnapshot = "Snapshot"
@@ -115,7 +117,7 @@ const (
 
 // raftService is described by hand: its payloads are not of protobuf.
 var raftService = grpc.ServiceDesc{
-	ServiceName: "fasti.Raft",
+	ServiceName: serviceName,
 	HandlerType: (*any)(nil),
 	Streams: []grpc.StreamDesc{
 		stream(methodUrgent, (*Server).receive),
@@ -150,19 +152,28 @@ func node(id schema.NodeID) string { return strconv.Itoa(int(id)) }
 
 // welcome refuses a stream that is not for this node, or not from one of its cluster.
 func (s *Server) welcome(ctx context.Context) (*attached, error) {
+	if err := authenticate(ctx); err != nil {
+		return nil, err
+	}
+	return s.addressee(incoming(ctx, keyCluster), incoming(ctx, keyTo))
+}
+
+// authenticate refuses a stream over TLS whose client has shown no certificate of the cluster.
+func authenticate(ctx context.Context) error {
 	if p, _ := peer.FromContext(ctx); p != nil {
 		if t, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(t.State.VerifiedChains) == 0 {
-			return nil, status.Error(codes.Unauthenticated, "rpc: nodes need a certificate of their cluster")
+			return status.Error(codes.Unauthenticated, "rpc: nodes need a certificate of their cluster")
 		}
 	}
-	md, _ := metadata.FromIncomingContext(ctx)
-	get := func(key string) string {
-		if v := md.Get(key); len(v) == 1 {
-			return v[0]
-		}
-		return ""
+	return nil
+}
+
+// incoming returns a value of a stream's metadata, or "" unless the key has exactly one.
+func incoming(ctx context.Context, key string) string {
+	if v := metadata.ValueFromIncomingContext(ctx, key); len(v) == 1 {
+		return v[0]
 	}
-	return s.addressee(get(keyCluster), get(keyTo))
+	return ""
 }
 
 // addressee returns this node's replicas if it is the node and in the cluster that a caller names.

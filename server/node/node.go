@@ -271,6 +271,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.port != nil {
 		n.openPeers()
 		host.Transport = n.peers
+		server.RelayThrough(n.peers)
 	}
 	n.openClock(ctx)
 	if n.host, err = replica.Open(host); err != nil {

@@ -58,7 +58,7 @@ func (n *Node) openPeers() {
 	n.peers = rpc.NewPeers(rpc.PeersOptions{
 		Cluster: n.cluster.ID(), Self: n.self.Node, Secure: n.port.SecureGRPC, Address: n.addressOf,
 		NodeOf:     func(_ schema.GroupID, replica uint64) (schema.NodeID, bool) { return schema.ReplicaNode(replica), true },
-		DialDirect: n.port.DialDirect, Logger: n.log.With(slog.String("component", "rpc")),
+		DialDirect: n.port.DialDirect, Relays: n.nodesUp, Logger: n.log.With(slog.String("component", "rpc")),
 	})
 	n.onClose(func(context.Context) error { return n.peers.Close() })
 }
@@ -85,4 +85,15 @@ func (n *Node) addressOf(id schema.NodeID) string {
 		return x.RPC
 	}
 	return ""
+}
+
+// nodesUp returns the nodes that are neither down nor dead.
+func (n *Node) nodesUp() (ids []schema.NodeID) {
+	view := n.cluster.View()
+	for _, x := range view.Nodes() {
+		if view.Up(x.ID) {
+			ids = append(ids, x.ID)
+		}
+	}
+	return ids
 }
