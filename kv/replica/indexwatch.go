@@ -10,26 +10,25 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// indexWatches lists the callers of WatchIndex. The applier reads the list without a lock.
+// indexWatches lists the callers of WatchIndexes. The applier reads the list without a lock.
 type indexWatches struct {
 	mu   sync.Mutex // held while list is replaced
 	list atomic.Pointer[[]*indexWatch]
 }
 
 type indexWatch struct {
-	index schema.TableID
-	added func(schema.ShardID, []byte)
+	added func(schema.TableID, schema.ShardID, []byte)
 }
 
-// WatchIndex calls added for each entry that a committed transaction adds to an index in this
+// WatchIndexes calls added for each entry that a committed transaction adds to an index in this
 // group, until stop is called. The key begins with the index's ID and is valid only during the call.
 //
 // The applier calls added before the entry is in the data store, so added must return at once, and
 // a reader must pass ReadBarrier with a later timestamp to find the entry. The same transaction may
 // remove the entry again. Entries that arrive in a snapshot are not reported, but a leader never
 // receives one.
-func (g *Group) WatchIndex(index schema.TableID, added func(shard schema.ShardID, key []byte)) (stop func()) {
-	x, watch := &g.m.watches, &indexWatch{index, added}
+func (g *Group) WatchIndexes(added func(index schema.TableID, shard schema.ShardID, key []byte)) (stop func()) {
+	x, watch := &g.m.watches, &indexWatch{added}
 	x.change(func(list []*indexWatch) []*indexWatch { return append(list, watch) })
 	return func() {
 		x.change(func(list []*indexWatch) []*indexWatch {
@@ -50,15 +49,13 @@ func (x *indexWatches) change(edit func([]*indexWatch) []*indexWatch) {
 	x.list.Store(&list)
 }
 
-// report passes a write to the watches of its index, if it adds an index entry.
+// report passes a write to the watches, if it adds an index entry.
 func (x *indexWatches) report(w *mvcc.Write) {
 	list := x.list.Load()
 	if list == nil || !w.Index || w.Kind.Tombstone() || len(w.Key) < 4 {
 		return
 	}
 	for _, watch := range *list {
-		if watch.index == schema.TableID(binary.BigEndian.Uint32(w.Key)) {
-			watch.added(w.Shard, w.Key)
-		}
+		watch.added(schema.TableID(binary.BigEndian.Uint32(w.Key)), w.Shard, w.Key)
 	}
 }

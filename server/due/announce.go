@@ -91,20 +91,6 @@ func (a *announcer) flush(ctx context.Context) error {
 	return a.timer.opts.Publish(a.timer.index.channel, payloads)
 }
 
-// keepCatchingUp catches up now and after each LISTEN. Those during a catch-up share the next one.
-func (t *timer) keepCatchingUp(ctx context.Context) error {
-	for {
-		if err := t.catchUp(ctx); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-t.catchUpWanted:
-		}
-	}
-}
-
 // catchUp announces each due_by value that has a due row.
 func (t *timer) catchUp(ctx context.Context) error {
 	missing, known := t.announced.take()

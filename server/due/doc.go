@@ -1,9 +1,12 @@
 // Package due notifies the listeners of the channel <table>_due when rows of a table with the option
-// due_column fall due.
+// due_column fall due. It also tells package expiry which tables have expired rows.
 //
 // Such a table has an index on its due time and its due_by value, whose entries are stored in the
-// shards of their rows. A node runs one timer for each of these tables that has a listener, and for
-// each group that the node leads. A timer reads only index entries, and keeps nothing on disk.
+// shards of their rows. A node runs one timer for each of these tables that has a listener, in each
+// group that it leads and that has shards of the table. A timer reads only index entries, and keeps
+// nothing on disk. While it waits, it is just an entry in the timer heap of Go's runtime. Timers
+// start and stop on events: a change of the catalog, of the listeners or of a leader, or a table's
+// first entry in a group. So an idle table costs no goroutine and no CPU time.
 //
 // # The timer
 //
@@ -12,7 +15,7 @@
 // have fallen due, notifies, and seeks the next entry of those shards. Its memory and its work for a
 // wake-up therefore do not depend on how many rows are waiting.
 //
-// The group's applier reports each new entry (replica.Group.WatchIndex). An entry in the future moves
+// The group's applier reports each new entry (replica.Group.WatchIndexes). An entry in the future moves
 // the time of its shard forward if necessary. An entry that is already due is looked up at once.
 //
 // Removed entries are not reported. Instead the timer reads the clock first, then takes a timestamp,
@@ -28,4 +31,9 @@
 //
 // The first catch-up reads all due entries. The timer then knows which values can have due rows,
 // because it has announced each of them, and a later catch-up stops as soon as it has found those.
+//
+// # Expired rows
+//
+// A ttl_column has the same kind of index. Removal need not be punctual, so there is no timer. The
+// leader keeps only the earliest time of the index, and Service.Expired compares it with the clock.
 package due

@@ -31,25 +31,27 @@ const (
 // dueIndex is what a timer uses of a table's descriptor. It is comparable. Due times are values of
 // the due column throughout this package, unless their name says otherwise.
 type dueIndex struct {
-	storage, id schema.TableID
-	channel     string
-	clock       schema.Deadline // only its Unit is set
-	timeType    types.Type
-	hasBy       bool
-	byType      types.Type
+	table, storage, id schema.TableID
+	purpose            schema.IndexPurpose
+	channel            string
+	clock              schema.Deadline // only its Unit is set
+	timeType           types.Type
+	hasBy              bool
+	byType             types.Type
 }
 
-// dueIndexOf returns the due index of t, if t is not nil and has one.
-func dueIndexOf(t *schema.Table) (dueIndex, bool) {
+// indexOf returns the index of t's due_column or ttl_column, if t is not nil and has that option.
+func indexOf(t *schema.Table, purpose schema.IndexPurpose) (dueIndex, bool) {
 	if t == nil {
 		return dueIndex{}, false
 	}
-	d, ok := t.Due()
+	d, ok := t.Deadline(purpose)
 	if !ok {
 		return dueIndex{}, false
 	}
 	x := dueIndex{
-		storage: t.Storage(), id: d.Index.ID, clock: schema.Deadline{Unit: d.Unit}, timeType: t.Columns[d.Column].Type,
+		table: t.ID, storage: t.Storage(), id: d.Index.ID, purpose: purpose,
+		clock: schema.Deadline{Unit: d.Unit}, timeType: t.Columns[d.Column].Type,
 		channel: notify.ChannelPrefix(t.Database) + truncate(t.Name+"_due", maxChannel), // as LISTEN truncates the identifier
 	}
 	if d.By >= 0 {

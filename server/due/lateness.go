@@ -2,11 +2,9 @@ package due
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -23,7 +21,7 @@ type Lateness struct {
 func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 	groups := s.opts.Host.Groups()
 	for _, table := range s.opts.Catalog.View().Tables() {
-		index, ok := dueIndexOf(table)
+		index, ok := indexOf(table, schema.DueIndex)
 		if !ok || table.Temporary != 0 {
 			continue
 		}
@@ -32,13 +30,13 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 			if g.Serving() == 0 || len(g.Shards(index.storage)) == 0 {
 				continue
 			}
-			oldest, failure := newTimer(&s.opts, timerKey{index: index, group: g}).oldestDue(ctx)
+			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx)
 			switch {
 			case failure == nil:
 				late.Oldest, measured = max(late.Oldest, oldest), true
 			case ctx.Err() != nil:
 				return list, failure
-			case !errors.Is(failure, errTableChanged) && !errors.Is(failure, replica.ErrNotLeader):
+			case !isRoutine(failure):
 				err = failure
 			}
 		}
@@ -49,20 +47,20 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 	return list, err
 }
 
-// oldestDue returns how long ago the earliest entry in the timer's group fell due, or 0.
-func (t *timer) oldestDue(ctx context.Context) (oldest time.Duration, err error) {
+// oldestDue returns how long ago the earliest entry in the reader's group fell due, or 0.
+func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error) {
 	// The clock is read before the snapshot is taken. Otherwise a slow read would count a row as
 	// late although it was deleted in time.
 	now := time.Now().UnixMicro()
-	reached := t.index.clock.Reached(now)
-	err = t.read(ctx, func(s *snapshot) error {
-		for _, shard := range t.group.Shards(t.index.storage) {
+	reached := r.index.clock.Reached(now)
+	err = r.read(ctx, func(s *snapshot) error {
+		for _, shard := range r.group.Shards(r.index.storage) {
 			at, err := s.first(shard.ID, math.MinInt64, reached+1)
 			if err != nil {
 				return err
 			}
 			if at != never {
-				oldest = max(oldest, time.Duration(now-t.index.clock.UnixMicros(at))*time.Microsecond)
+				oldest = max(oldest, time.Duration(now-r.index.clock.UnixMicros(at))*time.Microsecond)
 			}
 		}
 		return ctx.Err()

@@ -2,9 +2,9 @@ package due
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -14,11 +14,13 @@ import (
 )
 
 const (
-	// superviseEvery is how often a node checks which groups it leads, and which tables have a
-	// due_column. Both are in memory.
+	// superviseEvery is how often a node checks which groups it leads, and whether the catalog has
+	// changed. The cost of that does not depend on the number of tables.
 	superviseEvery = 50 * time.Millisecond
 	// failurePause delays the replacement of a timer that has failed for an unexpected reason.
 	failurePause = time.Second
+	// minClockStep is the least jump of the system clock after which all timers are set again.
+	minClockStep = 50 * time.Millisecond
 )
 
 // Options are the parts of a node that a Service uses. All are required.
@@ -43,29 +45,31 @@ type Service struct {
 	wg     sync.WaitGroup
 	wake   chan struct{}
 
+	// indexes maps the IDs of all due and TTL indexes to their state. The appliers read the map, so
+	// the supervisor replaces it as a whole. byChannel has the due indexes, and is the supervisor's own.
+	indexes   atomic.Pointer[map[schema.TableID]*trackedIndex]
+	byChannel map[string][]*trackedIndex
+
 	mu sync.Mutex
-	// listened holds the channels with a LISTEN that the supervisor has not handled yet.
-	listened map[string]bool
+	// changed holds the channels whose listeners have changed since the supervisor last looked.
+	changed map[string]bool
+	// led is modified only by the supervisor, which therefore reads it without mu.
+	led map[*replica.Group]*leadership
 }
 
-// timerKey identifies a timer. A timer is replaced when any part of its key changes.
-type timerKey struct {
-	index dueIndex
-	group *replica.Group
-	term  uint64
-}
-
-// running is the supervisor's handle of a timer.
-type running struct {
-	timer *timer
-	stop  context.CancelFunc
-	ended chan struct{}
+// trackedIndex is a due or TTL index of the catalog. It is replaced when its dueIndex changes.
+type trackedIndex struct {
+	dueIndex
+	// wanted is set while the index must be watched: a due index needs a listener for that.
+	wanted atomic.Bool
 }
 
 // Start starts a Service. The caller closes it before anything in the options.
 func Start(o Options) *Service {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Service{opts: o, cancel: cancel, wake: make(chan struct{}, 1), listened: map[string]bool{}}
+	s := &Service{opts: o, cancel: cancel, wake: make(chan struct{}, 1), changed: map[string]bool{}, led: map[*replica.Group]*leadership{}}
+	s.byChannel = map[string][]*trackedIndex{}
+	s.indexes.Store(new(map[schema.TableID]*trackedIndex))
 	s.wg.Go(func() { s.supervise(ctx) })
 	return s
 }
@@ -76,102 +80,113 @@ func (s *Service) Close() {
 	s.wg.Wait()
 }
 
-// Listened tells the Service that a session on any node has begun to listen on a channel, and that
-// Publish reaches that session now. It returns at once.
-func (s *Service) Listened(channel string) {
+// ListenersChanged tells the Service that a channel has lost its last listener, or that a session on
+// any node has begun to listen on it and Publish reaches that session now. It returns at once.
+func (s *Service) ListenersChanged(channel string) {
 	s.mu.Lock()
-	s.listened[channel] = true
+	s.changed[channel] = true
 	s.mu.Unlock()
-	signal(s.wake)
-}
-
-// signal wakes the goroutine that waits on a channel of capacity 1.
-func signal(c chan struct{}) {
 	select {
-	case c <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
 func (s *Service) supervise(ctx context.Context) {
-	timers := map[timerKey]running{}
-	var view *catalog.View
-	var indexes []dueIndex
+	defer s.followLeaders(ctx) // stops all timers, because ctx has ended
 	tick := time.NewTicker(superviseEvery)
 	defer tick.Stop()
-	for {
+	for rev, clockSet := int64(-1), time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
 		case <-tick.C:
 		}
-		if v := s.opts.Catalog.View(); view == nil || v.TablesRev() != view.TablesRev() {
-			view, indexes = v, indexes[:0]
-			for _, t := range v.Tables() {
-				if x, ok := dueIndexOf(t); ok {
-					indexes = append(indexes, x)
-				}
+		s.followLeaders(ctx)
+		s.followListeners()
+		if v := s.opts.Catalog.View(); v.TablesRev() != rev {
+			rev = v.TablesRev()
+			s.followCatalog(v)
+		}
+		// Timers sleep by the monotonic clock, and rows fall due by the wall clock, which Round(0) selects.
+		if now := time.Now(); (now.Round(0).Sub(clockSet) - now.Sub(clockSet)).Abs() > minClockStep {
+			clockSet = now
+			for _, l := range s.led {
+				l.wakeAll()
 			}
 		}
-		s.reconcile(ctx, timers, indexes)
 	}
 }
 
-// reconcile makes timers hold exactly the timers that this node must run.
-func (s *Service) reconcile(ctx context.Context, timers map[timerKey]running, indexes []dueIndex) {
+// followLeaders keeps one leadership for each data group that this node leads.
+func (s *Service) followLeaders(ctx context.Context) {
 	s.mu.Lock()
-	listened := s.listened
-	s.listened = map[string]bool{}
-	s.mu.Unlock()
-
-	wanted := map[timerKey]bool{}
-	for _, x := range indexes {
-		if !s.opts.HasListener(x.channel) {
-			continue
-		}
-		for _, g := range s.opts.Host.Groups() {
-			if term := g.Serving(); term != 0 && g.ID() != schema.SystemGroup {
-				wanted[timerKey{x, g, term}] = true
-			}
+	defer s.mu.Unlock()
+	for g, l := range s.led {
+		if g.Serving() != l.term || ctx.Err() != nil {
+			l.stop()
+			delete(s.led, g)
 		}
 	}
-	for key, r := range timers {
-		keep := wanted[key]
-		select {
-		case <-r.ended:
-			keep = false
-		default:
-		}
-		if !keep {
-			r.stop()
-			delete(timers, key)
-		} else if listened[key.index.channel] {
-			signal(r.timer.catchUpWanted)
-		}
-	}
-	for key := range wanted {
-		if _, ok := timers[key]; !ok {
-			timers[key] = s.startTimer(ctx, key)
+	for _, g := range s.opts.Host.Groups() {
+		if term := g.Serving(); term != 0 && g.ID() != schema.SystemGroup && s.led[g] == nil && ctx.Err() == nil {
+			s.led[g] = startLeadership(ctx, s, g, term)
 		}
 	}
 }
 
-func (s *Service) startTimer(ctx context.Context, key timerKey) running {
-	ctx, cancel := context.WithCancel(ctx)
-	r := running{timer: newTimer(&s.opts, key), stop: cancel, ended: make(chan struct{})}
-	s.wg.Go(func() {
-		defer close(r.ended)
-		err := r.timer.run(ctx)
-		if ctx.Err() != nil || errors.Is(err, errTableChanged) || errors.Is(err, replica.ErrNotLeader) {
-			return
+// followListeners starts, stops or catches up the timers of the channels that have changed.
+func (s *Service) followListeners() {
+	s.mu.Lock()
+	changed := s.changed
+	s.changed = map[string]bool{}
+	s.mu.Unlock()
+	for channel := range changed {
+		for _, x := range s.byChannel[channel] {
+			s.setWanted(x, s.opts.HasListener(channel))
 		}
-		s.opts.Logger.Warn("failed to announce due rows; trying again", slog.String("channel", key.index.channel),
-			slog.Uint64("group", uint64(key.group.ID())), slog.Any("error", err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(failurePause):
+	}
+}
+
+// followCatalog tracks the indexes of a view. It leaves the timers of unchanged indexes alone.
+func (s *Service) followCatalog(view *catalog.View) {
+	old := *s.indexes.Load()
+	indexes := make(map[schema.TableID]*trackedIndex, len(old))
+	clear(s.byChannel)
+	var added []*trackedIndex
+	for _, t := range view.Tables() {
+		for _, purpose := range []schema.IndexPurpose{schema.DueIndex, schema.TTLIndex} {
+			index, ok := indexOf(t, purpose)
+			if !ok || purpose == schema.TTLIndex && t.Temporary != 0 {
+				continue
+			}
+			x := old[index.id]
+			if x == nil || x.dueIndex != index {
+				x = &trackedIndex{dueIndex: index}
+				added = append(added, x)
+			}
+			if indexes[x.id] = x; purpose == schema.DueIndex {
+				s.byChannel[x.channel] = append(s.byChannel[x.channel], x)
+			}
 		}
-	})
-	return r
+	}
+	s.indexes.Store(&indexes)
+	for id, x := range old {
+		if indexes[id] != x {
+			s.setWanted(x, false)
+		}
+	}
+	for _, x := range added {
+		s.setWanted(x, x.purpose == schema.TTLIndex || s.opts.HasListener(x.channel))
+	}
+}
+
+// setWanted starts or stops watching an index in all groups. The flag is set before the groups are
+// searched for shards, so the first entry of a shard that the search misses finds the flag set.
+func (s *Service) setWanted(x *trackedIndex, wanted bool) {
+	x.wanted.Store(wanted)
+	for _, l := range s.led {
+		l.update(x)
+	}
 }

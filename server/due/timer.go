@@ -2,15 +2,9 @@ package due
 
 import (
 	"context"
-	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -18,8 +12,8 @@ const (
 	// maxOverdueBytes bounds the keys of entries that were committed already due and wait to be
 	// looked up. Beyond it, their shards are read from the earliest such entry on.
 	maxOverdueBytes = 256 << 10
-	// maxSleep bounds a sleep, so that the timer notices when the system clock is set forward.
-	maxSleep = time.Second
+	// maxSleep keeps the time until a distant alarm within the range of a time.Duration.
+	maxSleep = 24 * time.Hour
 	// The search for a shard's next entry looks at windows of time that begin with firstWindow and
 	// grow eightfold. Beyond lastWindow it looks at all that remains. See nextAlarm.
 	firstWindow  = 16 * time.Millisecond
@@ -27,18 +21,20 @@ const (
 	searchBudget = 250 * time.Microsecond
 )
 
-var errTableChanged = errors.New("the table's due index has changed")
-
-// timer announces the due rows of one table in one group, during one term of its leader.
+// timer announces the due rows of one table in one group, during one term of its leader. It has
+// goroutines only while it works.
 type timer struct {
-	opts *Options
-	timerKey
-	wake, catchUpWanted chan struct{}
-	announced           valueSet
-	// codec is required by a scanner, although index entries are read without it.
-	codec atomic.Pointer[mvcc.Codec]
+	reader
+	owner     *leadership
+	announced valueSet
+	// ctx ends when the timer is stopped or has failed.
+	ctx    context.Context
+	cancel context.CancelFunc
 
-	mu sync.Mutex // guards the following fields, which the group's applier writes too
+	mu                 sync.Mutex // guards the following fields, which the group's applier writes too
+	firing, catchingUp task
+	// wakeUp triggers firing at the earliest alarm. It is nil before the first one.
+	wakeUp *time.Timer
 	// reached is the time up to which the timer has read the index, or is reading it.
 	reached  int64
 	schedule schedule
@@ -52,88 +48,124 @@ type overdueEntry struct {
 	key   []byte
 }
 
-func newTimer(o *Options, key timerKey) *timer {
-	return &timer{opts: o, timerKey: key, wake: make(chan struct{}, 1), catchUpWanted: make(chan struct{}, 1)}
+// task is one of a timer's two activities. The triggers that arrive during a run share the next run.
+type task struct {
+	run             func(context.Context) error
+	wanted, running bool
+}
+
+// startTimer starts a timer. The caller must pass it all entries that are reported from now on. Each
+// entry is then either passed to the timer or in the store by the time of its first read barrier.
+func startTimer(l *leadership, index dueIndex) *timer {
+	t := &timer{reader: reader{opts: &l.service.opts, index: index, group: l.group}, owner: l}
+	t.ctx, t.cancel = context.WithCancel(l.ctx)
+	// Rows that are due by now are left to the first catch-up.
+	t.reached = t.now()
+	scheduled := false
+	t.firing.run = func(ctx context.Context) error {
+		var err error
+		if !scheduled {
+			scheduled, err = true, l.inTurn(ctx, t.scheduleShards)
+		}
+		for err == nil && t.dueOrSleep() {
+			err = t.fire(ctx)
+		}
+		return err
+	}
+	t.catchingUp.run = func(ctx context.Context) error { return l.inTurn(ctx, t.catchUp) }
+	t.trigger(&t.firing)
+	t.trigger(&t.catchingUp)
+	return t
+}
+
+// stop ends the timer without waiting for its tasks. No task starts after it has returned.
+func (t *timer) stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.cancel()
+	if t.wakeUp != nil {
+		t.wakeUp.Stop()
+	}
+}
+
+// trigger makes sure that a run of a task begins after the call.
+func (t *timer) trigger(k *task) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.triggerLocked(k)
+}
+
+func (t *timer) triggerLocked(k *task) {
+	if k.wanted = true; k.running || t.ctx.Err() != nil {
+		return
+	}
+	k.running = true
+	t.owner.service.wg.Go(func() {
+		for t.takeTrigger(k) {
+			if err := k.run(t.ctx); err != nil {
+				t.owner.replace(t, err)
+				return
+			}
+		}
+	})
+}
+
+// takeTrigger reports whether a task has to run again. If not, its goroutine must end.
+func (t *timer) takeTrigger(k *task) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	k.running, k.wanted = k.wanted, false
+	return k.running
 }
 
 // now returns the greatest due time that has been reached.
 func (t *timer) now() int64 { return t.index.clock.Reached(time.Now().UnixMicro()) }
 
-// run works until ctx ends or something fails. It always returns an error.
-func (t *timer) run(ctx context.Context) error {
-	// Rows due up to start are left to the first catch-up. The watch begins before anything is read,
-	// so each entry is either reported or in the store by the time of the first read barrier.
-	start := t.now()
-	t.reached = start
-	defer t.group.WatchIndex(t.index.id, t.entryAdded)()
-	all, ctx := errgroup.WithContext(ctx)
-	all.Go(func() error { return t.keepCatchingUp(ctx) })
-	all.Go(func() error {
-		if err := t.scheduleShards(ctx, start); err != nil {
-			return err
-		}
-		for t.sleep(ctx) {
-			if err := t.fire(ctx); err != nil {
+// scheduleShards sets the first alarm of each shard that exists. It runs before the first fire.
+func (t *timer) scheduleShards(ctx context.Context) error {
+	return t.read(ctx, func(s *snapshot) error {
+		for _, shard := range t.group.Shards(t.index.storage) {
+			next, err := t.nextAlarm(s, shard.ID, t.reached)
+			if err != nil {
 				return err
 			}
-		}
-		return ctx.Err()
-	})
-	return all.Wait()
-}
-
-// scheduleShards sets an alarm just after start for each shard that exists.
-func (t *timer) scheduleShards(ctx context.Context, start int64) error {
-	return t.read(ctx, func(*snapshot) error {
-		shards := t.group.Shards(t.index.storage)
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		for i := range shards {
-			t.schedule.lower(shards[i].ID, start+1)
+			t.setAlarm(shard.ID, next)
 		}
 		return nil
 	})
 }
 
 // entryAdded runs in the group's applier.
-func (t *timer) entryAdded(shard schema.ShardID, key []byte) {
-	at, _, err := t.index.dueTime(key)
-	if err != nil || shard.Table != t.index.storage {
-		return // the table is being rewritten, and its new storage gets a new timer
-	}
+func (t *timer) entryAdded(shard schema.ShardID, key []byte, at int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if at <= t.reached && len(t.overdueKeys) < maxOverdueBytes {
 		t.overdueKeys = append(t.overdueKeys, key...)
 		t.overdue = append(t.overdue, overdueEntry{shard, t.overdueKeys[len(t.overdueKeys)-len(key):]})
-		signal(t.wake)
+		t.triggerLocked(&t.firing)
 		return
 	}
 	if at < t.schedule.earliest() {
-		signal(t.wake)
+		t.triggerLocked(&t.firing)
 	}
 	t.schedule.lower(shard, at)
 }
 
-// sleep waits until there is something to announce, and reports whether ctx is still live.
-func (t *timer) sleep(ctx context.Context) bool {
-	for ctx.Err() == nil {
-		t.mu.Lock()
-		next, overdue := t.schedule.earliest(), len(t.overdue) > 0
-		t.mu.Unlock()
-		micros := t.index.clock.UnixMicros(next) - time.Now().UnixMicro()
-		if overdue || micros <= 0 {
-			return true
-		}
-		var alarm <-chan time.Time
-		if next != never {
-			alarm = time.After(time.Duration(min(micros, maxSleep.Microseconds())) * time.Microsecond)
-		}
-		select {
-		case <-ctx.Done():
-		case <-t.wake:
-		case <-alarm:
-		}
+// dueOrSleep reports whether there is something to announce. If not, it schedules the next wake-up.
+func (t *timer) dueOrSleep() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := t.schedule.earliest()
+	micros := t.index.clock.UnixMicros(next) - time.Now().UnixMicro()
+	switch wait := time.Duration(min(micros, maxSleep.Microseconds())) * time.Microsecond; {
+	case t.ctx.Err() != nil:
+	case len(t.overdue) > 0 || micros <= 0:
+		return true
+	case next == never:
+	case t.wakeUp == nil:
+		t.wakeUp = time.AfterFunc(wait, func() { t.trigger(&t.firing) })
+	default:
+		t.wakeUp.Reset(wait)
 	}
 	return false
 }
@@ -216,52 +248,4 @@ func (t *timer) nextAlarm(s *snapshot, shard schema.ShardID, reached int64) (int
 		}
 	}
 	return s.first(shard, from, never)
-}
-
-// read calls f with a snapshot that has every commit which was acknowledged before the call.
-func (t *timer) read(ctx context.Context, f func(*snapshot) error) error {
-	for {
-		ts, rev, err := t.opts.Oracle.Now(ctx, 1)
-		if err != nil {
-			return err
-		}
-		// The rows of a table that was dropped or truncated are removed only later.
-		view, err := t.opts.Catalog.WaitRev(ctx, rev)
-		if err != nil {
-			return err
-		}
-		table := view.Stored(t.index.storage)
-		if x, ok := dueIndexOf(table); !ok || x != t.index {
-			return errTableChanged
-		}
-		if err := t.group.ReadBarrier(ctx, ts); errors.Is(err, replica.ErrTooOld) {
-			continue
-		} else if err != nil {
-			return err
-		}
-		if t.codec.Load() == nil {
-			codec, err := mvcc.NewCodec(table)
-			if err != nil {
-				return err
-			}
-			t.codec.Store(codec)
-		}
-		// No transaction holds the horizon back for the timer. The store's snapshot keeps what is there
-		// now, so it is enough that no version at ts has been collected yet. It is lazy because taking
-		// it would wait for a busy queue's deferred writes.
-		stored := t.opts.Data.Mark().NewLazySnapshot(func(id schema.GroupID) bool { return id == t.group.ID() }, ts)
-		if t.group.Horizon() > ts {
-			if err := stored.Close(); err != nil {
-				return err
-			}
-			continue
-		}
-		scanner, err := mvcc.NewCachedScanner(stored, t.opts.Host.ShardCache().View(), t.codec.Load(), ts, false)
-		if err != nil {
-			return errors.Join(err, stored.Close())
-		}
-		scanner.StepOver(t.opts.Host.Gaps())
-		err = f(&snapshot{index: &t.index, group: t.group.ID(), scanner: scanner})
-		return errors.Join(err, scanner.Close(), stored.Close())
-	}
 }

@@ -58,12 +58,17 @@ type Remover struct {
 	// Clock returns the present, or an error if it is too uncertain to delete by.
 	Clock func() (time.Time, error)
 	Log   *slog.Logger
-	// InCharge reports whether this node removes the rows of a table. If two nodes briefly both
-	// do, they skip each other's rows.
+	// Expired returns the permanent tables that have expired rows in the groups led by this node. If
+	// several nodes work on one table, they skip each other's rows.
+	Expired func(ctx context.Context, now time.Time) []schema.TableID
+	// InCharge reports whether a temporary table belongs to this node. Only that node can lock it.
 	InCharge func(*schema.Table) bool
 
 	// failing has the tables whose last batch failed, so that a lasting failure is logged once.
 	failing map[schema.TableID]bool
+	// temporary has this node's temporary tables with a ttl_column, as of the revision listedRev.
+	temporary []schema.TableID
+	listedRev int64
 }
 
 // Run removes expired rows until none is left that it can lock. Tables take turns batch by batch,
@@ -72,7 +77,7 @@ func (r *Remover) Run(ctx context.Context) {
 	var pending []schema.TableID
 	for listed := (time.Time{}); ctx.Err() == nil; {
 		if time.Since(listed) >= Interval {
-			pending, listed = r.tables(), time.Now()
+			pending, listed = r.tables(ctx), time.Now()
 		}
 		if pending = slices.DeleteFunc(pending, func(id schema.TableID) bool { return !r.removeSome(ctx, id) }); len(pending) == 0 {
 			return
@@ -81,14 +86,25 @@ func (r *Remover) Run(ctx context.Context) {
 }
 
 // tables lists the tables to look at, and forgets the failures of all others.
-func (r *Remover) tables() (ids []schema.TableID) {
+func (r *Remover) tables(ctx context.Context) (ids []schema.TableID) {
+	now, err := r.Clock()
+	if err != nil {
+		now = time.Now() // removeBatch deletes nothing then, and reports why
+	}
+	ids = r.Expired(ctx, now)
+	if view := r.Catalog.View(); view.TablesRev() != r.listedRev {
+		r.temporary, r.listedRev = nil, view.TablesRev()
+		for _, t := range view.Tables() {
+			if _, ok := t.TTL(); ok && t.Temporary != 0 && r.InCharge(t) {
+				r.temporary = append(r.temporary, t.ID)
+			}
+		}
+	}
+	ids = append(ids, r.temporary...)
 	failed := r.failing
 	r.failing = map[schema.TableID]bool{}
-	for _, t := range r.Catalog.View().Tables() {
-		if _, ok := t.TTL(); ok && r.InCharge(t) {
-			ids = append(ids, t.ID)
-			r.failing[t.ID] = failed[t.ID]
-		}
+	for _, id := range ids {
+		r.failing[id] = failed[id]
 	}
 	return ids
 }

@@ -124,7 +124,10 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).dropUnwrittenShards))
 	n.startJobs(c)
-	remover := &expiry.Remover{Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log, InCharge: n.expires}
+	remover := &expiry.Remover{
+		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log,
+		Expired: n.dueTimers.Expired, InCharge: n.expires,
+	}
 	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
 	return nil

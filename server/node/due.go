@@ -26,10 +26,6 @@ func (n *Node) startDueTimers() {
 		OnAnnounced: n.counters.ObserveDueDelay, Logger: n.log.With(slog.String("component", "due")),
 	})
 	n.dueTimers = timers
-	stopWatching := hub.Watch(func(channel string, listened bool) {
-		if listened {
-			timers.Listened(channel)
-		}
-	})
+	stopWatching := hub.Watch(func(channel string, _ bool) { timers.ListenersChanged(channel) })
 	n.onClose(func(context.Context) error { stopWatching(); timers.Close(); return nil })
 }
