@@ -208,6 +208,7 @@ storm: ## each test that kills the server while clients work, for LENGTH: nothin
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added and removed while clients work: nothing lost, no stale read
+	$(GO) test ./server/node -run Fault -faults -count 1 -v
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h
 
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -87,4 +89,19 @@ func TestFaultLostGroups(t *testing.T) {
 		WHERE table_name LIKE 'quiet%%' AND rows IS NULL AND leader IS NULL AND replicas LIKE '%%node 4%%'`))
 	retry(t, func(r require.TestingT) { require.Contains(r, healthz(r, c.Nodes[0]), "lost their majority") })
 	admin.run("INSERT INTO busy SELECT '2002-01-01'::timestamp + i * interval '1 day' FROM generate_series(1, 20) i")
+}
+
+// A node that starts from an old copy of its directory exits, and tells the operator what to do.
+func TestFaultOldDirectory(t *testing.T) {
+	skipUnlessStorm(t)
+	c := fastitest.StartCluster(t)
+	n, old := c.Nodes[2], filepath.Join(t.TempDir(), "old")
+	n.Kill()
+	require.NoError(t, os.CopyFS(old, os.DirFS(n.Dir)))
+	n.Restart(t)
+	connectAll(t, c)[2].run("CREATE TABLE later (id int)")
+	n.Kill()
+	n.Launch(t, "--data", old)
+	require.Error(t, n.AwaitReady())
+	require.Contains(t, n.Log(), "with an empty one and --replace 3")
 }

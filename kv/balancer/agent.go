@@ -33,7 +33,9 @@ type AgentOptions struct {
 	// Mux gets the handlers that the manager calls.
 	Mux *wire.Mux
 	// Room returns how many bytes fit on the disk before it is nearly full. It is negative then.
-	Room   func() int64
+	Room func() int64
+	// Health says what is wrong with the node.
+	Health func() placement.Health
 	Logger *slog.Logger
 }
 
@@ -130,8 +132,12 @@ func members(g *cluster.Group) (m replica.Members) {
 // syncReplicas deletes the replicas that the descriptors have struck, and creates those they list.
 func (a *Agent) syncReplicas(ctx context.Context) (errs error) {
 	view, host := a.opts.Cluster.View(), a.opts.Host
+	if err := host.DiscardDamaged(view.Struck); err != nil {
+		return err
+	}
+	damaged := host.Damaged()
 	for _, g := range host.Groups() {
-		if ctx.Err() != nil || !view.Struck(g.ID(), g.Replica()) {
+		if ctx.Err() != nil || damaged[g.ID()] != 0 || !view.Struck(g.ID(), g.Replica()) {
 			continue
 		}
 		if err := host.Remove(g.ID()); err != nil {
@@ -141,7 +147,7 @@ func (a *Agent) syncReplicas(ctx context.Context) (errs error) {
 	}
 	for _, desc := range view.Groups() {
 		r, listed := desc.ReplicaOn(a.opts.Cluster.Node())
-		if !listed || r.Leaving || ctx.Err() != nil {
+		if !listed || r.Leaving || damaged[desc.ID] != 0 || ctx.Err() != nil {
 			continue
 		}
 		g := host.Group(desc.ID)
@@ -164,7 +170,11 @@ func (a *Agent) syncReplicas(ctx context.Context) (errs error) {
 func groupAttr(id schema.GroupID) slog.Attr { return slog.Uint64("group", uint64(id)) }
 
 func (a *Agent) serveReport(context.Context, []byte) ([]byte, error) {
-	report := placement.Report{Room: a.opts.Room()}
+	report := placement.Report{Room: a.opts.Room(), Health: a.opts.Health()}
+	if report.Stalled {
+		// The manager then marks the node as down, and rebuilds its replicas if the stall lasts.
+		return nil, errors.New("the disk is stalled")
+	}
 	report.Full = report.Room < 0
 	for _, g := range a.opts.Host.Groups() {
 		if g.Serving() == 0 {

@@ -125,7 +125,10 @@ func (w *world) start(id schema.NodeID) {
 	n := &node{}
 	n.host, err = replica.Open(o)
 	require.NoError(t, err)
-	agent := StartAgent(AgentOptions{Cluster: c, Host: n.host, Mux: &n.mux, Room: func() int64 { return 1 << 40 }, Logger: quiet})
+	agent := StartAgent(AgentOptions{
+		Cluster: c, Host: n.host, Mux: &n.mux, Room: func() int64 { return 1 << 40 }, Logger: quiet,
+		Health: func() placement.Health { return placement.Health{} },
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { NewReporter(c, n.host, quiet).Run(ctx) })

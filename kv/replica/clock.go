@@ -88,31 +88,38 @@ func (f *flushes) check() error {
 // readDurable learns how far each group is applied on disk.
 func (h *Host) readDurable() error {
 	for _, g := range h.list() {
-		from, to := keys.KindBounds(g.id, keys.KindApplied)
-		it, err := h.opts.Data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to, OnlyReadGuaranteedDurable: true})
-		if err != nil {
+		if err := h.readDurableOf(g); err != nil && !h.survives(g.id, err) {
 			return err
 		}
-		if it.First() {
-			v, err := it.ValueAndErr()
-			if err != nil {
-				return errors.Join(err, it.Close())
-			}
-			if len(v) == 16 {
-				g.durable.Store(binary.LittleEndian.Uint64(v))
-			}
-		}
-		if err := it.Close(); err != nil {
-			return err
-		}
-		if !g.followed.Load() {
-			continue
-		}
-		size, err := h.opts.Data.DiskUsage(keys.GroupBounds(g.id))
-		if err != nil {
-			return err
-		}
-		g.size.Store(int64(size))
 	}
+	return nil
+}
+
+func (h *Host) readDurableOf(g *Group) error {
+	from, to := keys.KindBounds(g.id, keys.KindApplied)
+	it, err := h.opts.Data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to, OnlyReadGuaranteedDurable: true})
+	if err != nil {
+		return err
+	}
+	if it.First() {
+		v, err := it.ValueAndErr()
+		if err != nil {
+			return errors.Join(err, it.Close())
+		}
+		if len(v) == 16 {
+			g.durable.Store(binary.LittleEndian.Uint64(v))
+		}
+	}
+	if err := it.Close(); err != nil {
+		return err
+	}
+	if !g.followed.Load() {
+		return nil
+	}
+	size, err := h.opts.Data.DiskUsage(keys.GroupBounds(g.id))
+	if err != nil {
+		return err
+	}
+	g.size.Store(int64(size))
 	return nil
 }

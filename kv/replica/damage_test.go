@@ -107,3 +107,23 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 	require.NoError(t, errors.Join(n.g(1).Local().Apply(b), b.Close()))
 	require.ErrorIs(t, pass(), full)
 }
+
+// A verification finds a corrupt block that nobody has read. The file and its replicas stay until their
+// groups have dropped them, and the same holds for a replica that has failed to apply an entry.
+func TestDiscardDamaged(t *testing.T) {
+	n, _, _ := damagedRows(t)
+	x := n.nodes[1]
+	require.NoError(t, x.data.Verify(t.Context(), store.GroupRange{First: 1, Last: 1}, nil))
+	require.Contains(t, x.Damaged(), schema.GroupID(1))
+	g := x.g(1)
+	g.stopDamaged(g.writeState(io.Discard, x.data.Reader()))
+	eventually(t, "the quarantine", func() bool { return x.Group(1) == nil })
+
+	require.NoError(t, x.DiscardDamaged(func(id schema.GroupID, _ uint64) bool { return id != 1 }))
+	require.Contains(t, x.Damaged(), schema.GroupID(1))
+	require.NoError(t, x.DiscardDamaged(func(schema.GroupID, uint64) bool { return true }))
+	require.Empty(t, x.Damaged())
+	require.NoError(t, x.data.Check(t.Context(), func(_, _ uint64) {}, func(err error) { t.Error(err) }))
+	_, err := x.Add(1, 1, nil)
+	require.ErrorIs(t, err, ErrReplicaRemoved)
+}

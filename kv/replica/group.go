@@ -67,6 +67,7 @@ type Group struct {
 	looking atomic.Bool // the applier is asked for a gap
 	// resigned is set when the group was handed over because a snapshot met corruption here.
 	resigned atomic.Bool
+	silent   atomic.Bool // see SetSilent
 	// durable is the applied index that a crash cannot undo.
 	durable atomic.Uint64
 	size    atomic.Int64 // of the group in the data store, in bytes; 0 for the only replica

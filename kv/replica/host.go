@@ -37,6 +37,9 @@ type Options struct {
 	// Struck reports whether a group has dropped a replica for good. Open removes such replicas
 	// before it starts any. Default: none is dropped.
 	Struck func(g schema.GroupID, replica uint64) bool
+	// HasOtherVoters reports whether a group has voters on other nodes. A damaged replica of such a
+	// group does not stop the Host. Default: none has.
+	HasOtherVoters func(schema.GroupID) bool
 	// Members returns, for a group that Log does not know yet, the id of the replica here
 	// and the ids of the group's first members. Without members the replica waits to be
 	// brought in by Group.Change. Default: replica 1, alone.
@@ -141,6 +144,9 @@ func (o *Options) setDefaults() error {
 	if o.Deadlock == nil {
 		o.Deadlock = func(context.Context, SessionID) (bool, error) { return false, nil }
 	}
+	if o.HasOtherVoters == nil {
+		o.HasOtherVoters = func(schema.GroupID) bool { return false }
+	}
 	if o.Room == nil {
 		o.Room = func() error { return nil }
 	}
@@ -168,6 +174,8 @@ type Host struct {
 	// order to deal them out to the workers.
 	changing sync.Mutex
 	opened   int
+	// quarantined maps a schema.GroupID to the ID of its damaged replica that does not run.
+	quarantined sync.Map
 
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.
@@ -236,12 +244,19 @@ func (h *Host) openGroups() error {
 	slices.Sort(ids)
 	boot := &raftlog.Batch{}
 	for _, id := range slices.Compact(ids) {
+		if _, damaged := h.quarantined.Load(id); damaged {
+			continue
+		}
 		var voters []uint64
 		replica, ok := stored[id]
 		if !ok {
 			replica, voters = h.opts.Members(id)
 		}
 		g, err := h.openReplica(id, replica, voters, boot)
+		if h.survives(id, err) {
+			h.quarantine(id, replica, err)
+			continue
+		}
 		if err != nil {
 			return err
 		}

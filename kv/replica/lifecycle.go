@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -196,9 +197,14 @@ func (g *Group) halt(refusal error) {
 	}
 }
 
-// fatal stops the Host, unless the error merely comes from stopping this replica.
+// fatal stops the Host, unless the error merely comes from stopping this replica, or from damage
+// that the other replicas can repair.
 func (g *Group) fatal(err error) {
-	if g.ctx.Err() == nil {
+	switch {
+	case g.ctx.Err() != nil:
+	case g.h.survives(g.id, err):
+		g.stopDamaged(err)
+	default:
 		g.h.fatal(fmt.Errorf("group %d: %w", g.id, err))
 	}
 }
@@ -224,12 +230,14 @@ func (h *Host) eraseData(id schema.GroupID) error {
 func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
 	logged := h.opts.Log.Groups()
 	withData, err := groupsIn(h.opts.Data)
-	if err != nil {
+	if store.Damage(err) != nil {
+		withData = logged // any of them may have some
+	} else if err != nil {
 		return nil, err
 	}
 	stored := map[schema.GroupID]uint64{}
 	for _, id := range logged {
-		replica, _, err := raftlog.Replicas(h.opts.Log, id)
+		replica, erased, err := raftlog.Replicas(h.opts.Log, id)
 		switch {
 		case err != nil:
 		case replica == 0 && slices.Contains(withData, id):
@@ -240,7 +248,9 @@ func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
 		default:
 			stored[id] = replica
 		}
-		if err != nil {
+		if h.survives(id, err) {
+			h.quarantine(id, max(replica, erased), err)
+		} else if err != nil {
 			return nil, fmt.Errorf("group %d: %w", id, err)
 		}
 	}

@@ -160,6 +160,22 @@ func (g *Group) Bytes() (total int64) {
 	return total
 }
 
+// Voters returns Raft's voters as far as this replica has applied its log. It returns nil during a
+// change of the voters. The caller must not modify the result.
+func (g *Group) Voters() []uint64 {
+	if voters := g.voters.Load(); voters != nil {
+		return *voters
+	}
+	return nil
+}
+
+// Applied returns the index of the last applied entry. Unlike Info it does not wait for Raft.
+func (g *Group) Applied() uint64 {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return g.m.applied
+}
+
 // Transfer hands the leadership over to another replica, and returns when this one has
 // lost it.
 func (g *Group) Transfer(ctx context.Context, to uint64) error {
@@ -200,11 +216,14 @@ func (h *Host) Leave(ctx context.Context) error {
 
 // successor returns a live voter other than this replica that has the most of the log, or 0. Among
 // equals the choice depends on the group, so that one node does not inherit all groups.
-func (g *Group) successor() uint64 {
+func (g *Group) successor() uint64 { return g.Successor(func(uint64) bool { return true }) }
+
+// Successor returns the best replica to hand the group to among those that are fit, or 0.
+func (g *Group) Successor(fit func(replica uint64) bool) uint64 {
 	var best []uint64
 	var match uint64
 	for _, r := range g.Info().Replicas {
-		if r.ID == g.Replica() || r.Learner || !r.Active || r.Match < match {
+		if r.ID == g.Replica() || r.Learner || !r.Active || r.Match < match || !fit(r.ID) {
 			continue
 		}
 		if r.Match > match {

@@ -69,7 +69,7 @@ const inboxMax = 4096
 // that is not here, or not any more, is dropped.
 func (h *Host) Receive(gid schema.GroupID, m *Message) {
 	g := h.Group(gid)
-	if g == nil || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
+	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
 	g.post(func(in *letters) {
@@ -79,6 +79,13 @@ func (h *Host) Receive(gid schema.GroupID, m *Message) {
 	})
 }
 
+// SetSilent makes the replica drop all messages from and to the others, or ends that. Its log then
+// stops growing. To Raft this is a network partition, so it is safe at any time.
+func (g *Group) SetSilent(silent bool) { g.silent.Store(silent) }
+
+// Silent reports what SetSilent has set.
+func (g *Group) Silent() bool { return g.silent.Load() }
+
 // send passes a message on to where it belongs.
 func (g *Group) send(m *Message) {
 	switch {
@@ -87,6 +94,7 @@ func (g *Group) send(m *Message) {
 	case g.h.opts.Transport == nil:
 	case m.GetType() == pb.MsgSnap:
 		g.h.wg.Go(func() { g.sendSnapshot(m) })
+	case g.silent.Load():
 	case !g.h.opts.Transport.Send(g.id, m):
 		g.post(func(in *letters) {
 			if !slices.Contains(in.unreachable, m.GetTo()) {

@@ -45,6 +45,9 @@ func (r *Router) Handle(m Method, h Handler) (remove func()) {
 		if g := r.opts.Host.Group(id); g != nil && (g.Serving() != 0 || g.Leader() == g.Replica()) {
 			err = h(ctx, g, request, &response)
 		}
+		if m.Repeatable && r.opts.Host.AwaitRelief(err) {
+			err = replica.ErrNotLeader
+		}
 		if err != nil {
 			return nil, m.errors().Encode(err)
 		}

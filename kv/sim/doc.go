@@ -45,7 +45,8 @@
 //   - Just before a commit, a transaction loses its locks, and a rival changes a locked row.
 //   - A node's copy of the metadata stands still for up to two seconds.
 //   - The balancer moves replicas, those of the system group too, because a node reports a full disk,
-//     stays silent, or stops being a member of the metadata store.
+//     stays silent, or stops being a member of the metadata store. A full node also hands its leaders
+//     over and silences its replicas (package heal).
 //
 // # Checks
 //

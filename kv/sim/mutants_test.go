@@ -59,6 +59,12 @@ var allMutants = []struct {
 	{"the barrier of one table counts for all", [2]string{"kv/replica", "TestTableBarrier"}, []edit{
 		{"kv/replica/barrier.go", "return !scope.skipped, err", "return true, err"},
 	}},
+	{"a damaged replica is dropped without a sound copy", [2]string{"meta/placement", "TestRebuildDamaged"}, []edit{
+		{"meta/placement/damage.go", " || !p.hasSoundCopy(g, d)", ""},
+	}},
+	{"a damaged replica is deleted while its group counts on it", [2]string{"kv/replica", "TestDiscardDamaged"}, []edit{
+		{"kv/replica/quarantine.go", "if !struck(id, replica) {", "if !struck(id, replica) && replica == 0 {"},
+	}},
 	{"a new leader serves before it has applied what earlier ones left", [2]string{}, []edit{
 		{"kv/replica/leader.go", "	g.leader = l\n", "	g.leader = l\n	l.serve()\n"},
 	}},

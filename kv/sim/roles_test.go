@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/heal"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/manager"
@@ -131,12 +132,18 @@ func (r *roles) start(clock func() time.Time) {
 	close(r.ready)
 	b.started.Store(true)
 
+	room := func() int64 { return r.w.meta.room(b.id) }
+	healer := heal.New(heal.Options{
+		Cluster: r.cluster, Host: b.host, Data: b.data, Network: r.router.Network(), Mux: &b.mux, Room: room, Logger: discard,
+		SyncDisk: func() error { return nil }, Resign: func(context.Context, []schema.NodeID) {},
+	})
 	r.agent = balancer.StartAgent(balancer.AgentOptions{
 		Cluster: r.cluster, Host: b.host, Mux: &b.mux, Logger: slog.New(moveCounter{slog.DiscardHandler, r.w}),
-		Room: func() int64 { return r.w.meta.room(b.id) },
+		Room: room, Health: healer.Health,
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
+	r.loops.Go(func() { healer.Run(ctx) })
 	r.loops.Go(func() { balancer.NewReporter(r.cluster, b.host, discard).Run(ctx) })
 	r.loops.Go(func() { every(ctx, pollEvery, r.noticeDeaths) })
 	r.loops.Go(func() { every(ctx, pollEvery, r.coordinate) })

@@ -55,10 +55,7 @@ func (s *Store) listener() *pebble.EventListener {
 	l.DataCorruption = func(i pebble.DataCorruptionInfo) {
 		d := damageAt(i.Path, i.Details)
 		// Who reads gets it as an error; what other files hold is as good as ever.
-		if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
-			s.opts.Logger.Error("found a corrupt file; stop the node and run fasti check",
-				slog.String("store", s.kind.String()), slog.Any("error", d))
-		}
+		s.noteDamage(d)
 	}
 	l.FlushEnd = func(i pebble.FlushInfo) {
 		if i.Err == nil && s.opts.OnFlush != nil {

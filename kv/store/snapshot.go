@@ -31,6 +31,11 @@ func (s *Store) replace(from, to []byte, f func() error) error {
 	if last := binary.BigEndian.Uint32(to); last != group && (last != group+1 || len(to) > 5) {
 		return errors.New("store: a replaced range must lie within one group")
 	}
+	return s.replaceGroups(GroupRange{schema.GroupID(group), schema.GroupID(group)}, f)
+}
+
+// replaceGroups is replace for keys of several groups.
+func (s *Store) replaceGroups(groups GroupRange, f func() error) error {
 	if err := s.beforeWrite(); err != nil {
 		return err
 	}
@@ -41,7 +46,9 @@ func (s *Store) replace(from, to []byte, f func() error) error {
 	// Publish the record first, so that a reader who sees any effect of f also sees the record.
 	old := s.replaced.Load()
 	next := &replacements{count: old.count + 1, latest: maps.Clone(old.latest)}
-	next.latest[schema.GroupID(group)] = next.count
+	for id := groups.First; id <= groups.Last; id++ {
+		next.latest[id] = next.count
+	}
 	s.replaced.Store(next)
 	return f()
 }

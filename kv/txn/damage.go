@@ -35,10 +35,16 @@ func (e *DamagedError) Error() string {
 // Unwrap returns what is wrong.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
+// AwaitRelief reports whether err comes from a damaged file whose groups other nodes have taken over.
+func (db *DB) AwaitRelief(err error) bool { return db.opts.Host.AwaitRelief(err) }
+
 // damaged returns an error of reading a unit, as a *DamagedError if it is one.
 func (s *Scan) damaged(n int, err error) error {
 	if err == nil {
 		return nil
+	}
+	if s.db.AwaitRelief(err) {
+		return store.ErrReplaced // the statement runs again, at the new leaders
 	}
 	if d := store.Damage(err); d != nil {
 		err = d

@@ -55,6 +55,23 @@ func (v *View) FullNode(id schema.GroupID) schema.NodeID {
 	return 0
 }
 
+// BlockingNode returns a node whose full disk keeps a group from growing, or 0 if a majority has room.
+// alsoFull, unless 0, is a node that is known to be full although the view may not say so yet.
+func (v *View) BlockingNode(id schema.GroupID, alsoFull schema.NodeID) schema.NodeID {
+	g, full := v.Group(id), v.FullNode(id)
+	if g == nil {
+		return 0
+	}
+	if _, ok := g.ReplicaOn(alsoFull); ok {
+		full = alsoFull
+	}
+	hasRoom := func(n schema.NodeID) bool { return n != alsoFull && v.Up(n) && !v.Node(n).Full }
+	if full != 0 && v.level >= LevelFullFollowers && g.HasMajority(hasRoom) {
+		return 0
+	}
+	return full
+}
+
 // HasMajority reports whether most of a group's voters are on nodes for which fit returns true.
 func (g *Group) HasMajority(fit func(schema.NodeID) bool) bool {
 	balance := 0

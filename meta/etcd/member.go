@@ -116,6 +116,23 @@ func (s *Store) Remove(ctx context.Context, id uint64) error {
 	return nil
 }
 
+// Resign hands the leadership of the store to one of the named members, if this node's member has it.
+// The handover needs no write to this node's disk.
+func (s *Store) Resign(ctx context.Context, heirs []string) {
+	r := s.local.Load()
+	if r == nil || r.server.Server.Lead() != r.id() {
+		return
+	}
+	for _, m := range r.server.Server.Cluster().Members() {
+		if !m.IsLearner && slices.Contains(heirs, m.Name) {
+			ctx, cancel := s.request(ctx)
+			_ = r.server.Server.MoveLeader(ctx, r.id(), uint64(m.ID)) // if the member hangs, the others elect a leader
+			cancel()
+			return
+		}
+	}
+}
+
 // moveLeadership asks a member to hand its leadership over, which spares the store an election
 // timeout when the member is removed. A member that does not lead refuses, and that is fine.
 func (s *Store) moveLeadership(ctx context.Context, from Member, members []Member) {

@@ -57,7 +57,7 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
 		case n.Down:
 			lines = append(lines, fmt.Sprintf("node %d is down", n.ID))
 		case n.Full:
-			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: writes that make its data grow are refused", n.ID))
+			lines = append(lines, fmt.Sprintf("the disk of node %d is nearly full: its replicas fall behind, or their groups refuse to grow", n.ID))
 		}
 	}
 	if zone := dominantZone(nodes); zone != "" {

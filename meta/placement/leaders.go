@@ -53,6 +53,10 @@ func (p *planner) successors(g *group) (nodes []*node) {
 			nodes = append(nodes, n)
 		}
 	}
+	// A sick node takes a group only from a leader that has to go and has no other successor.
+	if g.leader.State == cluster.NodeActive || slices.ContainsFunc(nodes, func(n *node) bool { return !n.Sick }) {
+		nodes = slices.DeleteFunc(nodes, func(n *node) bool { return n.Sick })
+	}
 	slices.SortFunc(nodes, func(a, b *node) int { return cmp.Compare(rank(g, a), rank(g, b)) })
 	return nodes
 }

@@ -44,6 +44,25 @@ type Report struct {
 	Room int64 `json:"room"`
 	// Leads has an entry for each group that the node leads.
 	Leads []Lead `json:"leads,omitempty"`
+	Health
+}
+
+// Health is what is wrong with a node that still answers.
+type Health struct {
+	// Sick is set while the node should get no leaders. It gives away those that it has by itself.
+	Sick bool `json:"sick,omitempty"`
+	// Stalled is set while the node's disk does not answer. The node then counts as silent.
+	Stalled bool `json:"stalled,omitempty"`
+	// Damaged lists the replicas that have to be rebuilt.
+	Damaged []Damage `json:"damaged,omitempty"`
+}
+
+// Damage names a replica that has data in a corrupt file.
+type Damage struct {
+	Group   schema.GroupID `json:"group"`
+	Replica uint64         `json:"replica"`
+	// SoundCopy is another replica whose files have been read without an error since, 0 for none.
+	SoundCopy uint64 `json:"sound_copy,omitempty"`
 }
 
 // Lead is what the leader of a group says about it.
@@ -113,6 +132,7 @@ func Next(s State, policy Policy) Plan {
 	for _, g := range p.groups {
 		p.advance(g)
 	}
+	p.rebuildDamaged()
 	for _, step := range []func(*group){p.repair, p.fill, p.evacuate, p.separateZones} {
 		for _, g := range p.groups {
 			if g.ready() {

@@ -25,6 +25,7 @@ type world struct {
 	silent map[schema.NodeID]time.Duration
 	disk   map[schema.NodeID]int64 // the size of a disk; unlimited if missing
 	groups map[schema.GroupID]*modelGroup
+	health map[schema.NodeID]Health
 
 	usedIDs           map[[2]uint64]bool
 	copied, handovers int64
@@ -167,7 +168,7 @@ func (w *world) state() State {
 			members++
 		}
 		if w.up(n.ID) {
-			s.Reports[n.ID] = &Report{Room: 1 << 50}
+			s.Reports[n.ID] = &Report{Room: 1 << 50, Health: w.health[n.ID]}
 			if size, ok := w.disk[n.ID]; ok {
 				s.Reports[n.ID] = &Report{Room: size - bytes[n.ID], Full: size < bytes[n.ID]}
 			}

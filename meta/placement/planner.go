@@ -26,6 +26,7 @@ type node struct {
 	// live means that the node answers, lost that it has been silent for RepairAfter.
 	live, lost bool
 	room       int64
+	Health
 
 	groups []*group // the data groups with a replica here
 	open   int      // how many of them are open
@@ -87,7 +88,7 @@ func (p *planner) addNode(stored *cluster.Node, s State, hasReplicas bool) *node
 		return n
 	}
 	if r := s.Reports[n.ID]; r != nil {
-		n.live, n.room, n.Down, n.Full = true, r.Room, false, r.Full
+		n.live, n.room, n.Down, n.Full, n.Health = true, r.Room, false, r.Full, r.Health
 	} else if silent := s.Silent[n.ID]; n.Epoch > 0 && silent >= min(downAfter, p.policy.RepairAfter) {
 		n.Down, n.Full, n.lost = true, false, silent >= p.policy.RepairAfter
 	}

@@ -206,6 +206,9 @@ func (p *planner) zoneMates(g *group, from, n *node) (count int) {
 
 // accepts reports whether a node can be given a replica of g now.
 func (n *node) accepts(g *group) bool {
+	if len(n.Damaged) > 0 {
+		return false // the new replica might have to go with the damaged file
+	}
 	if g.system() {
 		return n.live && n.belongs(g) && g.on(n.ID) == nil
 	}
@@ -224,7 +227,8 @@ func (p *planner) destination(g *group, from *node) (best *node) {
 	for _, n := range p.nodes {
 		if n.accepts(g) && (best == nil || cmp.Or(
 			cmp.Compare(p.zoneMates(g, from, n), p.zoneMates(g, from, best)), cmp.Compare(busy(n), busy(best)),
-			cmp.Compare(n.open, best.open), cmp.Compare(n.bytes, best.bytes), cmp.Compare(rank(g, n), rank(g, best))) < 0) {
+			cmp.Compare(n.open, best.open), cmp.Compare(n.bytes, best.bytes), cmp.Compare(rank(g, n), rank(g, best)),
+		) < 0) {
 			best = n
 		}
 	}
@@ -253,7 +257,7 @@ func (p *planner) move(g *group, from, to *node) { p.addLearner(g, to, g.on(from
 func (p *planner) resize() {
 	nodes := 0
 	for _, n := range p.nodes {
-		if n.serving() && !n.Full && n.room > 0 {
+		if n.serving() && !n.Full && n.room > 0 && len(n.Damaged) == 0 {
 			nodes++
 		}
 	}

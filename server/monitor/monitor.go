@@ -41,6 +41,8 @@ type Options struct {
 	Cancel func(pid, secret uint32)
 	// Report publishes the row counts of the groups that this node leads.
 	Report func(context.Context) error
+	// Warnings describes the faults and repairs of this node's replicas.
+	Warnings func() []string
 }
 
 // Monitor is one node's window on the cluster. It is safe for concurrent use.
@@ -53,6 +55,7 @@ type Monitor struct {
 	cancel   *question[cancelKey, struct{}]
 	locks    *question[struct{}, []Lock]
 	builds   *question[struct{}, []Build]
+	health   *question[struct{}, nodeHealth]
 	report   *question[struct{}, int64]
 
 	counters   *question[struct{}, Counters]
@@ -69,6 +72,7 @@ func New(o Options) *Monitor {
 	m.locks = serve(m, "monitor.locks", m.localLocks)
 	m.builds = serve(m, "monitor.builds", m.localBuilds)
 	m.report = serve(m, "monitor.report", m.localReport)
+	m.health = serve(m, "monitor.health", m.localHealth)
 	m.counters = serve(m, "monitor.counters", m.localCounters)
 	m.statements = serve(m, "monitor.statements", m.localStatements)
 	m.reset = serve(m, "monitor.reset", m.localReset)

@@ -224,6 +224,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
 		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
 		Stats:        n.stats,
+		Warnings:     n.healer.Warnings,
 		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })

@@ -18,7 +18,7 @@ func (n *Node) state() cluster.NodeState { return n.cluster.View().Node(n.self.N
 
 // takesClients reports whether the node is ready for new SQL clients.
 func (n *Node) takesClients() bool {
-	return n.started() && n.serves() && n.state() == cluster.NodeActive
+	return n.started() && n.serves() && n.state() == cluster.NodeActive && !n.healer.Health().Stalled
 }
 
 // openSession is the function with which a pgwire.Server begins a session.

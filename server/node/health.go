@@ -26,7 +26,7 @@ type health struct {
 // troubles returns a line for each problem of this node's disk.
 func (h *health) troubles() (lines []string) {
 	if err := h.disk.Load().Room(); err != nil {
-		lines = append(lines, "the disk is nearly full: writes that make data grow are refused")
+		lines = append(lines, "the disk is nearly full: writes that make data grow are refused, unless a majority of their replicas has room")
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -46,22 +46,22 @@ func (h *health) troubles() (lines []string) {
 }
 
 // room returns nil while a group may grow, else the error for a statement that would add to it.
-// A follower's disk counts too, because the follower stops when its disk fills up.
 func (h *health) room(id schema.GroupID) error {
 	c := h.cluster.Load()
-	view := c.View()
 	// This node knows about its own disk before the manager does.
-	if err := h.disk.Load().Room(); err != nil {
-		if g := view.Group(id); g != nil {
-			if _, here := g.ReplicaOn(c.Node()); here {
-				return err
-			}
-		}
+	var self schema.NodeID
+	own := h.disk.Load().Room()
+	if own != nil {
+		self = c.Node()
 	}
-	if full := view.FullNode(id); full != 0 {
+	switch full := c.View().BlockingNode(id, self); full {
+	case 0:
+		return nil
+	case self:
+		return own
+	default:
 		return sqlerr.New(sqlerr.DiskFull, "the disk of node %d is nearly full", full).WithHint("%s", disk.Hint)
 	}
-	return nil
 }
 
 // setStores says which stores are open; those of before may be closed then.

@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/heal"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rpc"
@@ -70,6 +71,8 @@ type Options struct {
 	inspectInPlace bool
 	// clock, unless nil, stands in for the machine's clock.
 	clock func() time.Time
+	// fs, unless nil, stands in for the machine's file system, except for the metadata.
+	fs store.FS
 }
 
 // Node is a running node. Its methods may be called by any number of goroutines.
@@ -97,6 +100,7 @@ type Node struct {
 	metaHandler    etcd.Handler
 	cluster        *cluster.Cluster
 	host           *replica.Host
+	healer         *heal.Healer
 	reporter       *balancer.Reporter
 	catalog        *catalog.Catalog
 	registry       *live.Registry
@@ -157,6 +161,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	o.Workers = cmp.Or(o.Workers, runtime.GOMAXPROCS(0))
 	n := &Node{opts: o, memory: o.Config.MemoryBudget(), log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	n.opts.OnFatal = func(err error) { o.OnFatal(n.explainFatal(err)) }
 	n.stats = stats.New(func(id schema.TableID) bool { return n.catalog.View().TableByID(id) != nil })
 	n.closing, n.close = context.WithCancel(context.Background())
 	if err := n.start(ctx); err != nil {
@@ -217,7 +222,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	if !c.Memory && n.opts.inspect == nil {
 		w, err := disk.Watch(disk.Options{
-			Dir: dir.Path(), Stop: n.opts.OnStop, Reclaim: n.health.reclaim, Logger: n.log,
+			Dir: dir.Path(), FS: fs, Stop: n.opts.OnStop, Reclaim: n.health.reclaim, Logger: n.log,
 			Ballast: c.Reserve, Stores: []string{dir.Sub("raft"), dir.Sub("data")},
 		})
 		if err != nil {
@@ -263,7 +268,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(),
-		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers),
+		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
 	n.routing.setHooks(&host)
@@ -392,7 +397,7 @@ func (n *Node) openDirectory() (*datadir.Dir, store.FS, error) {
 	}
 	if !n.opts.Config.Memory {
 		dir, err := datadir.Open(n.opts.Config.Data)
-		return dir, nil, err
+		return dir, n.opts.fs, err
 	}
 	dir, err := datadir.OpenTemporary()
 	return dir, store.MemFS(), err

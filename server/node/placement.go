@@ -16,12 +16,14 @@ func (n *Node) startAgent() {
 	log := n.log.With(slog.String("component", "balancer"))
 	n.health.cluster.Store(n.cluster)
 	n.reporter = balancer.NewReporter(n.cluster, n.host, log)
+	n.healer = n.newHealer()
 	if n.opts.inspect != nil {
 		return
 	}
 	n.onClose(background(n.reporter.Run))
+	n.onClose(background(n.healer.Run))
 	agent := balancer.StartAgent(balancer.AgentOptions{
-		Cluster: n.cluster, Host: n.host, Mux: &n.mux, Room: n.health.disk.Load().Spare, Logger: log,
+		Cluster: n.cluster, Host: n.host, Mux: &n.mux, Room: n.health.disk.Load().Spare, Health: n.healer.Health, Logger: log,
 	})
 	n.onClose(func(context.Context) error { agent.Close(); return nil })
 }

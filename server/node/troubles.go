@@ -20,6 +20,7 @@ func (n *Node) troubles() []string {
 	if !n.started() {
 		return append(lines, "this node is starting; in a cluster it waits until a majority of the nodes that store the metadata is running")
 	}
+	lines = append(lines, n.healer.Warnings()...)
 	state := n.clusterState()
 	if live, all := n.countVoters(state.Nodes, state.Unreachable); isMinority(live, all) {
 		lines = append(lines, fmt.Sprintf("the quorum is lost: this node reaches %d of the %d nodes that store the metadata", live, all))

@@ -174,5 +174,5 @@ func (s *Session) retryable(err error) bool {
 		return false // a function has raised it, and would do so again
 	}
 	code := sqlerr.Code(s.translate(err))
-	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected || errors.Is(err, txn.ErrLost)
+	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected || errors.Is(err, txn.ErrLost) || s.engine.DB.AwaitRelief(err)
 }

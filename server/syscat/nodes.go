@@ -12,10 +12,10 @@ import (
 )
 
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
-	"zone text, replicas int4, metadata text, disk_full bool, level int4"
+	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text"
 
 func (r *Reader) nodeRows() [][]vector.Datum {
-	groups := r.monitor.Groups(r.q.Go)
+	groups, health := r.monitor.Groups(r.q.Go), r.monitor.Health(r.q.Go)
 	view := r.cluster.View()
 	replicas := map[schema.NodeID]int{}
 	for _, g := range view.Groups() {
@@ -44,13 +44,14 @@ func (r *Reader) nodeRows() [][]vector.Datum {
 		case n.State == cluster.NodeDead:
 		case n.Epoch == 0:
 			state = "joining"
-		case n.Down || listed && !active:
+		case n.Down || listed && !active && health[n.ID] == "": // a node that answers has only paused its replicas
 			state = "down"
 		}
 		rows = append(rows, []vector.Datum{
 			number(n.ID), text(n.Name), text(state), text(n.Version), text(n.SQL), text(n.RPC),
 			text(roleNames(n)), number(n.Epoch), number(led[n.ID]),
 			orNull(n.Zone == "", text(n.Zone)), number(replicas[n.ID]), text(metadataRole(n)), vector.BoolDatum(n.Full), number(n.Level),
+			orNull(health[n.ID] == "", text(health[n.ID])),
 		})
 	}
 	return rows

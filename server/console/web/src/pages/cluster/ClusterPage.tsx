@@ -38,7 +38,15 @@ function nodeFields(ownNode: number): Field<Node>[] {
         </>
       ),
     },
-    healthField(nodeHealth),
+    {
+      ...healthField(nodeHealth),
+      cell: (n) => (
+        <>
+          <Badge tone={nodeHealth(n).tone}>{nodeHealth(n).label}</Badge>
+          {n.health && n.health !== "ok" && <div class="muted">{n.health}</div>}
+        </>
+      ),
+    },
     { title: "SQL address", cell: (n) => <code>{n.sql}</code> },
     { title: "Zone", sortKey: (n) => n.zone, cell: (n) => n.zone || "–" },
     { title: "Roles", cell: (n) => n.roles.replaceAll(",", ", ") },

@@ -13,6 +13,8 @@ export interface Node {
   groups_led: string | null;
   metadata: string | null;
   disk_full: string | null;
+  /** "ok", or the faults and repairs of the node. It is null if the node does not answer. */
+  health: string | null;
 }
 
 /** A row of fasti.groups. Most values are null while the group has no leader. */
@@ -35,6 +37,8 @@ export function nodeHealth(node: Node): Health {
   if (node.state === "down") return { label: "down", tone: "bad" };
   if (node.state === "dead") return { label: "removed", tone: "plain" };
   if (node.disk_full === "t") return { label: "disk full", tone: "bad" };
+  if (node.health?.startsWith("the disk")) return { label: "sick disk", tone: "bad" };
+  if (node.health?.startsWith("repairing")) return { label: "repairing", tone: "bad" };
   return { label: node.state, tone: node.state === "active" ? "good" : "warn" };
 }
 

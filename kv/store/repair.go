@@ -1,0 +1,117 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file finds damaged files and the groups in them, so that a cluster can replace those groups.
+
+// GroupRange is the groups from First to Last, inclusive.
+type GroupRange struct{ First, Last schema.GroupID }
+
+// Contains reports whether a group is in the range.
+func (r GroupRange) Contains(id schema.GroupID) bool { return r.First <= id && id <= r.Last }
+
+// tableFile is a file that the store uses.
+type tableFile struct {
+	groups GroupRange
+	bytes  uint64
+}
+
+// tableFiles returns the store's files by their paths.
+func (s *Store) tableFiles() (map[string]tableFile, error) {
+	levels, err := s.db.SSTables()
+	files := map[string]tableFile{}
+	for _, t := range slices.Concat(levels...) {
+		groups := GroupRange{groupOfBound(t.Smallest.UserKey), groupOfBound(t.Largest.UserKey)}
+		path := s.fs.PathJoin(s.opts.Dir, fmt.Sprintf("%s.sst", t.BackingSSTNum))
+		f, seen := files[path]
+		if seen { // an excision has split the file into several tables
+			groups = GroupRange{min(groups.First, f.groups.First), max(groups.Last, f.groups.Last)}
+		}
+		files[path] = tableFile{groups, f.bytes + t.Size}
+	}
+	return files, err
+}
+
+// groupOfBound returns the group of a file's bound, which may be shorter than a key.
+func groupOfBound(key []byte) schema.GroupID {
+	var id [4]byte
+	copy(id[:], key)
+	return schema.GroupID(binary.BigEndian.Uint32(id[:]))
+}
+
+// noteDamage records a damaged file, and logs it the first time.
+func (s *Store) noteDamage(d *DamageError) {
+	if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
+		s.opts.Logger.Error("found a corrupt file; unless other nodes have copies to repair it from, stop the node and run fasti check",
+			slog.String("store", "data"), slog.Any("error", d))
+	}
+}
+
+// DamagedGroups returns the groups that each damaged file may have keys of. It also forgets the damaged
+// files that the store no longer uses.
+func (s *Store) DamagedGroups() (ranges []GroupRange) {
+	damaged := s.Damaged()
+	if len(damaged) == 0 {
+		return nil
+	}
+	files, err := s.tableFiles()
+	for _, d := range damaged {
+		if f, used := files[d.Path]; used {
+			ranges = append(ranges, f.groups)
+		} else if err == nil {
+			s.damaged.Delete(d.Path)
+		}
+	}
+	return ranges
+}
+
+// Verify reads the files of some groups from the disk, whatever is cached, while the store is in use.
+// Those with wrong checksums appear in Damaged. It calls pace, unless that is nil, after each file.
+func (s *Store) Verify(ctx context.Context, groups GroupRange, pace func(bytes uint64)) error {
+	files, failed := s.tableFiles()
+	for path, f := range files {
+		if f.groups.Last < groups.First || f.groups.First > groups.Last || ctx.Err() != nil {
+			continue
+		}
+		switch err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); {
+		case pebble.IsCorruptionError(err):
+			s.noteDamage(damageAt(path, err))
+		case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it
+			failed = cmp.Or(failed, err)
+		}
+		if pace != nil {
+			pace(f.bytes)
+		}
+	}
+	return cmp.Or(failed, ctx.Err())
+}
+
+// ClearGroups is Clear for whole groups. It removes the files within the range without reading them,
+// whereas clearing one group at a time would have to find that group's bounds in a damaged file.
+func (s *Store) ClearGroups(groups GroupRange) error {
+	if err := s.usable(); err != nil {
+		return err
+	}
+	start := func(id schema.GroupID) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(id)), 0) }
+	err := s.replaceGroups(groups, func() error {
+		return s.db.Excise(context.Background(), pebble.KeyRange{Start: start(groups.First), End: start(groups.Last + 1)})
+	})
+	if err != nil {
+		return err
+	}
+	return s.Flush()
+}
