@@ -338,7 +338,8 @@ func (w *Writer) Finish() (*Header, error) {
 	if err := batch.Set(keys.Segment(w.id.Group, w.id.Table, w.id.Block), w.header.encode(), nil); err != nil {
 		return nil, err
 	}
-	return &w.header, w.apply(batch)
+	header := w.header // the caller keeps it for long, and a pointer into w would keep all buffers too
+	return &header, w.apply(batch)
 }
 
 // clean removes the chunks of older generations that the segment has not taken over.
