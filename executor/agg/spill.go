@@ -101,10 +101,11 @@ func (a *Aggregate) keep() (stop bool, err error) {
 		return false, a.account.Set(a.bytes())
 	}
 	spill, err := a.q.Keep(a.account, a.bytes())
-	switch {
-	case !spill || err != nil:
+	if !spill || err != nil {
 		return false, err
-	case a.gives == physical.Partial:
+	}
+	a.account.Overshoot(a.bytes())
+	if a.gives == physical.Partial {
 		return true, nil // what stands above merges the same group again
 	}
 	a.freeze()

@@ -95,12 +95,27 @@ func (a *Account) grow(n int64) (over *Account) {
 // crowdsNode reports whether a large operator, by growing to n bytes, would take memory from the last
 // quarter of the node's budget. An operator that can spill leaves that quarter alone. Otherwise one
 // heavy query would make the short statements of a queue fail.
+//
+// Operators report their size after they have grown, and their arrays and hash tables grow by doubling.
+// So there must be room for another n bytes.
 func (a *Account) crowdsNode(n int64) bool {
 	node := a
 	for node.parent != nil {
 		node = node.parent
 	}
-	return !node.statement && n > node.limit/64 && node.total.Load()+n-a.reserved > node.limit/4*3
+	return !node.statement && n > node.limit/64 && node.total.Load()+2*n-a.reserved > node.limit/4*3
+}
+
+// Overshoot counts memory that an operator goes on holding although Keep has refused it, n bytes in all,
+// so that other operators do not plan with it. It leaves a quarter of each budget free, and never fails.
+func (a *Account) Overshoot(n int64) {
+	extra := n - a.used
+	for shared := a.parent; shared != nil; shared = shared.parent {
+		extra = min(extra, shared.limit/4*3-shared.total.Load())
+	}
+	if extra > 0 {
+		a.Grow(extra)
+	}
 }
 
 // Shrink gives n bytes back.

@@ -18,10 +18,30 @@ func TestSpillLeavesMemoryForOthers(t *testing.T) {
 		spill, err = heavy.Keep(sort, sort.Used()+1<<20)
 		require.NoError(t, err)
 	}
-	require.EqualValues(t, 48<<20, sort.Used())
+	require.EqualValues(t, 24<<20, sort.Used(), "twice as much is three quarters")
 
 	short := NewContext(t.Context(), Options{Memory: node, Spool: new(spool.Space)})
 	spill, err := short.Keep(short.Memory.Child("sort"), 100<<10)
 	require.NoError(t, err)
 	require.False(t, spill)
+}
+
+// Operators that double their memory, and keep it when they are told to spill, stay within the node's
+// budget together.
+func TestDoublingOperatorsFitTheBudget(t *testing.T) {
+	node := NewAccount(nil, 128<<20)
+	q := NewContext(t.Context(), Options{Memory: node, Spool: new(spool.Space)})
+	held := int64(0)
+	for range 4 {
+		account, size := q.Memory.Child("aggregate"), int64(5<<16)
+		for spill := false; !spill; {
+			size *= 2
+			var err error
+			spill, err = q.Keep(account, size)
+			require.NoError(t, err)
+		}
+		account.Overshoot(size)
+		held += size
+	}
+	require.LessOrEqual(t, held, node.Limit())
 }

@@ -18,6 +18,9 @@ const (
 	tablePrefixLen = keys.RowOffset - keys.ShardLen + 4
 	// fileWriters is how many files a group sorts and writes at once. Its other commits wait meanwhile.
 	fileWriters = 2
+	// partKeys bounds a batch beside partBytes. Pebble reserves about 200 bytes for each key, and starts a
+	// new memtable for every batch that would take half of one.
+	partKeys = 8 << 10
 )
 
 // bulkVersions sorts the versions of a staged transaction and hands them to the store as finished
@@ -151,4 +154,11 @@ func (b *bulkVersions) write(buckets []*keysort.Bucket, set func(key, value []by
 		}
 	}
 	return nil
+}
+
+// trimTaken frees the buffers that a large commit has left, unless they are small for this node.
+func (m *machine) trimTaken() {
+	if cap(m.taken.keys) > m.data.MemTableBytes()/32 {
+		m.taken = versions{}
+	}
 }

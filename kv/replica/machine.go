@@ -385,6 +385,7 @@ func (m *machine) setAlike() error {
 
 // finish adds the applied state to the batch, applies it and publishes (I1).
 func (m *machine) finish(index, term uint64, publish func()) error {
+	m.trimTaken()
 	if err := m.putShards(); err != nil {
 		return err
 	}

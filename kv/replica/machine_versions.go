@@ -211,7 +211,7 @@ func (m *machine) putTaken() error {
 // makeRoom applies the batch if it is full: a version is invisible to readers until the entry is
 // published, and writing it again after a crash changes nothing (I2).
 func (m *machine) makeRoom() error {
-	if m.batch.Len() < partBytes {
+	if m.batch.Len() < partBytes && m.batch.Count() < partKeys {
 		return nil
 	}
 	return m.applyBatch()

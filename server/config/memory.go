@@ -17,6 +17,10 @@ type MemoryBudget struct {
 	Statements, Ingest int64
 }
 
+// WriteChunks returns how many chunks of 1 MiB a transaction may buffer for each group, and how many
+// it may send at once. A large statement often writes to eight groups.
+func (b MemoryBudget) WriteChunks() int { return int(min(max(b.Statements/(96<<20), 1), 4)) }
+
 // MemoryBudget divides MaxMemory, or else the available memory.
 func (c *Config) MemoryBudget() MemoryBudget { return c.memoryBudget(AvailableMemory()) }
 

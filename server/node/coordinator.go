@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
@@ -194,6 +195,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	c.db, err = txn.New(txn.Options{
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
 		Data: n.data, Terms: inverted.AppendTerms,
+		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: func() []*schema.Table { return tables.View().Tables() }, Settle: tables.Settle,
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
