@@ -247,7 +247,7 @@ bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=pat
 BACKLOG ?= 1000000
 SPAN    ?= 8s
 bench-queue: deps ## the part of bench that runs a broker's statements on BACKLOG messages, each workload for SPAN
-	$(GO) test ./e2e/bench -run TestBroker -bench-report -queue-rows $(BACKLOG) -queue-span $(SPAN) -v -count 1 -timeout 30m
+	$(GO) test ./e2e/bench -run 'TestBroker|TestQueueCliffs' -queue-cliffs -bench-report -queue-rows $(BACKLOG) -queue-span $(SPAN) -v -count 1 -timeout 30m
 
 bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
 	$(GO) test ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH) -v -count 1 -timeout 24h

@@ -68,10 +68,10 @@ func newSystem(t *testing.T, name, dsn string) *system {
 
 // start starts both systems: Fasti as a process with its data on disk, and PostgreSQL. Clients
 // come to both by a Unix socket.
-func start(t *testing.T) (*fastitest.Server, string, []*system) {
+func start(t *testing.T, args ...string) (*fastitest.Server, string, []*system) {
 	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	data, socket := t.TempDir(), t.TempDir()
-	server := fastitest.Start(t, "--data", data, "--socket", socket)
+	server := fastitest.Start(t, append([]string{"--data", data, "--socket", socket}, args...)...)
 	_, port, err := net.SplitHostPort(server.SQL)
 	require.NoError(t, err)
 	fasti := newSystem(t, "Fasti", fmt.Sprintf("host=%s port=%s user=postgres dbname=fasti", socket, port))

@@ -137,7 +137,8 @@ type workload struct {
 	t *testing.T
 	s *system
 	// noise is random text from which bodies are cut, so that they do not compress to nothing.
-	noise []byte
+	noise     []byte
+	bodyBytes int
 }
 
 // errExhausted is returned by a step that has found no more work. It ends a run early.
@@ -199,7 +200,7 @@ func (w workload) load(conns []*pgx.Conn, count int64, copyRows func(c *pgx.Conn
 	}
 }
 
-func (w workload) body() []byte { return w.noise[rand.IntN(len(w.noise)-bodyBytes):][:bodyBytes] }
+func (w workload) body() []byte { return w.noise[rand.IntN(len(w.noise)-w.bodyBytes):][:w.bodyBytes] }
 
 func (w workload) count(sql string) (count int64) {
 	w.t.Helper()
@@ -235,12 +236,19 @@ type queue struct {
 }
 
 func newQueue(t *testing.T, s *system, backlog int64) *queue {
-	q := &queue{workload: workload{t: t, s: s, noise: make([]byte, 64<<10)}}
+	return newQueueOf(t, s, queueLayout{bodyBytes: bodyBytes, key: keyByID}, backlog)
+}
+
+func newQueueOf(t *testing.T, s *system, layout queueLayout, backlog int64) *queue {
+	q := &queue{workload: workload{t: t, s: s, noise: make([]byte, 320*layout.bodyBytes), bodyBytes: layout.bodyBytes}}
 	random := rand.New(rand.NewPCG(1, 1))
 	for i := range q.noise {
 		q.noise[i] = '0' + byte(random.IntN(64))
 	}
-	s.exec(t, "CREATE TABLE messages (id text PRIMARY KEY, bucket int NOT NULL, ts bigint NOT NULL, consumer text, body bytea, version int NOT NULL)")
+	if !s.isFasti() {
+		layout.options = ""
+	}
+	s.exec(t, fmt.Sprintf("CREATE TABLE messages (id text, bucket int NOT NULL, ts bigint NOT NULL, consumer text, body bytea, version int NOT NULL, %s) %s", layout.key, layout.options))
 	s.exec(t, "CREATE INDEX ON messages (bucket, ts)")
 	q.fill(q.connect(cycleWorkers), backlog)
 	return q
