@@ -423,6 +423,7 @@ func (w *table) duplicateAt(dup *replica.DuplicateKeyError) error {
 	id := schema.TableID(0)
 	if !dup.Index {
 		e.Key = keyDatums(w.codec, dup.Key)
+		e.Row, e.InBatch = w.uncheckedRow(dup.Key)
 	} else if len(dup.Key) > 4 {
 		id = schema.TableID(binary.BigEndian.Uint32(dup.Key))
 		for i := range w.entries.list {

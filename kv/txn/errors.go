@@ -98,7 +98,7 @@ type DuplicateKeyError struct {
 	Index *schema.Index  // nil for the primary key
 	Key   []vector.Datum // in the order of Table.Key, or of Index.Keys
 	// Row is the row's position in the batch that was being written, if InBatch is set. A
-	// duplicate that only the commit finds has no position.
+	// duplicate that only the commit finds has no position, except after ExpectOnlyInsert.
 	Row     int
 	InBatch bool
 }

@@ -46,7 +46,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 		}
 	}
 	w.load(b, rows)
-	w.inserting, w.unseen = true, t.Again && !t.Early && t.bytes == 0
+	w.inserting, w.unseen = true, t.Again && !t.Early && t.bytes == 0 || w.leaveKeysToCommit(rows)
 	err = w.insert(ctx, b.Cols, rows, ids)
 	w.inserting, w.unseen = false, false
 	if err == nil {
@@ -68,6 +68,7 @@ func (t *Txn) checkRoom() error {
 // load prepares for the rows of a batch, as it is for Insert.
 func (w *table) load(b *vector.Batch, rows []uint16) {
 	n := len(w.tbl.Columns)
+	w.uncheckedRows = nil
 	w.enc.Load(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: b.Cols[:n:n]})
 	w.loadEntries(b.Cols, b.Len, rows)
 }

@@ -187,6 +187,23 @@ func (s *keySet) grow(size int) {
 	}
 }
 
+// keysForDelete is ownKeys for a Delete, or nil if that need not record its keys. Only inserts ask for
+// them, so a long Delete lets the set become stale. It does so once, because alternating deletes and
+// inserts would otherwise rebuild the set again and again.
+func (w *table) keysForDelete() (*keySet, error) {
+	const manyKeys = 1 << 13
+	if w.t.level > 0 || w.keys == nil { // a rollback to a savepoint relies on the recorded changes
+		return w.ownKeys()
+	}
+	if w.keys.n >= manyKeys && !w.keysDropped {
+		w.stale, w.keysDropped = true, true
+	}
+	if w.stale {
+		return nil, nil
+	}
+	return w.ownKeys()
+}
+
 // ownKeys returns the key set of the table, which it rebuilds from the transaction's writes if it
 // is stale.
 func (w *table) ownKeys() (*keySet, error) {

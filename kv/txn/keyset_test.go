@@ -1,12 +1,15 @@
 package txn
 
 import (
+	"errors"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -60,4 +63,39 @@ func TestKeySetRollBack(t *testing.T) {
 	s.atLevel(100)
 	change(maxKeyChanges + 1)
 	require.False(t, s.rollBack(100))
+}
+
+// A long Delete stops recording its keys. Later inserts must still find the deleted keys free, and
+// their own keys taken.
+func TestInsertAfterLongDelete(t *testing.T) {
+	e := newEnv(t, func(*Options) {})
+	tbl := e.table(func(s *schema.Table) { s.Time, s.Key = -1, []int{1} })
+	rows := make([]row, 4*vector.MaxRows)
+	for i := range rows {
+		rows[i].id = int64(i)
+	}
+	for part := range slices.Chunk(rows, vector.MaxRows) {
+		e.insert(tbl, part...)
+	}
+	tx := e.begin(ReadCommitted)
+	defer func() { e.must(tx.Rollback(bg)) }()
+	scan, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{Locator}, Lo: allTimes.Lo, Hi: allTimes.Hi})
+	e.must(err)
+	reader, err := scan.Open()
+	e.must(err)
+	for {
+		m, err := reader.Next()
+		if e.must(err); m == nil {
+			break
+		}
+		var locators vector.Vector
+		e.must(m.Decode(0, 0, m.Rows(), &locators))
+		e.must(tx.Delete(bg, tbl, &locators, vector.Rows{N: m.Rows()}, nil))
+	}
+	e.must(errors.Join(reader.Close(), scan.Close(), tx.Statement(bg)))
+	require.Less(t, tx.tables[tbl.Storage()].keys.n, len(rows))
+	for part := range slices.Chunk(rows, vector.MaxRows) {
+		e.must(tx.Insert(bg, tbl, batchOf(part)))
+	}
+	require.ErrorIs(t, tx.Insert(bg, tbl, batchOf(rows[:1])), ErrDuplicateKey)
 }

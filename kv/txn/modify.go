@@ -66,7 +66,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err := t.nesting.noteChanges(locators, rows.Selection(), true); err != nil {
 		return err
 	}
-	own, err := w.ownKeys()
+	own, err := w.keysForDelete()
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,9 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 	if w.route.KeyCheck == layout.NoKey {
 		return nil
 	}
-	own.set(r.rowKey, false)
+	if own != nil {
+		own.set(r.rowKey, false)
+	}
 	if w.route.ChecksKeys(r.shard) {
 		return nil
 	}

@@ -51,6 +51,8 @@ type Txn struct {
 	// restores allows rows up to maxRestoredRow.
 	restores bool
 	locks    tablelock.Holder
+	// onlyInsert is set by ExpectOnlyInsert.
+	onlyInsert bool
 	// kept are the storages whose locks outlast the transaction; see KeepTables.
 	kept []schema.TableID
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by
@@ -475,6 +477,10 @@ type table struct {
 	inserting bool
 	// unseen: nobody looks whether their keys are taken before Commit does.
 	unseen bool
+	// uncheckedRows are the loaded rows whose keys leaveKeysToCommit has let pass.
+	uncheckedRows []uint16
+	// keysDropped means that keysForDelete has made keys stale once.
+	keysDropped bool
 	// lockedRows means that the transaction has locked rows of the table that it may not write.
 	lockedRows bool
 	// times covers the rows that the transaction has written.

@@ -157,6 +157,9 @@ func notReferenced(option, name string) error {
 	return sqlerr.New(sqlerr.InvalidColumnReference, `%s column "%s" not referenced by COPY`, option, name)
 }
 
+// AtEnd reports whether it is known that neither rows nor an error follow the last batch.
+func (r *Reader) AtEnd() bool { return r.done && r.pending == nil }
+
 // Next returns the next batch of at most vector.MaxRows rows, nil at the end. The
 // batch is valid until the next call. Errors of the data carry PostgreSQL's class,
 // message and CONTEXT; the error of next is passed on as it is. After an error
@@ -168,7 +171,9 @@ func (r *Reader) Next() (*vector.Batch, error) {
 	for _, c := range r.columns {
 		c.begin()
 	}
-	r.sources, r.excerpts = r.sources[:0], r.excerpts[:0]
+	if !r.done { // AtRow still knows the last batch after the end
+		r.sources, r.excerpts = r.sources[:0], r.excerpts[:0]
+	}
 	rows, err := r.read()
 	if err != nil {
 		r.takeBack(rows, len(r.columns)) // what the bad row has put already

@@ -73,13 +73,14 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	s.tx.ran++
 	s.beginStatement()
 	var rows, committed int64
+	source := new(copySource)
 	defer func() {
 		if err != nil && committed > 0 {
 			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
 		}
 	}()
 	if st.From {
-		rows, committed, err = s.copyFrom(ctx, p.statement, plan, options, w)
+		rows, committed, err = s.copyFrom(ctx, p.statement, plan, source, options, w)
 	} else {
 		rows, err = s.copyTo(ctx, plan, nil, options, w)
 	}
@@ -94,7 +95,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	}
 	if last && s.tx.status == txImplicit {
 		if err := s.commit(ctx); err != nil {
-			return err
+			return source.withCommitLine(err)
 		}
 	}
 	s.completeRows(w, "COPY", rows)
@@ -123,9 +124,9 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 // copyFrom feeds the client's rows into the plan, an insert over physical.Input.
 // What is wrong with the options or the table is said before the client is asked
 // for data. Of the rows some may be committed, with copy_from_atomic = off.
-func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, options copyio.Options, w *pgwire.Writer) (rows, committed int64, err error) {
+func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows, committed int64, err error) {
 	values := s.valuesNow()
-	source := &copySource{inPieces: !s.vars.Values().CopyFromAtomic}
+	source.inPieces = !s.vars.Values().CopyFromAtomic
 	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
 		return 0, 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
@@ -165,14 +166,31 @@ func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource,
 			return 0, err
 		}
 	}
+	// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
+	if t := plan.Copy.Table; s.tx.alone && !source.inPieces && !plan.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 {
+		source.autocommit = s.tx.txn
+	}
 	rows, err := c.drain(ctx, w)
+	return rows, source.withLine(err)
+}
+
+// withLine adds the line of the failing row to an error, if it is about a row of the last batch.
+func (s *copySource) withLine(err error) error {
 	var e *sqlerr.Error
 	if row, ok := write.FailingRow(err); ok && errors.As(err, &e) {
 		// The plan passes the reader's batches on with their rows in place. PostgreSQL checks
 		// unique keys after it has forgotten the line's text, and so shows only its number.
-		return rows, source.reader.AtRow(e, row, e.Code != sqlerr.UniqueViolation)
+		return s.reader.AtRow(e, row, e.Code != sqlerr.UniqueViolation)
 	}
-	return rows, err
+	return err
+}
+
+// withCommitLine is withLine for an error of the commit.
+func (s *copySource) withCommitLine(err error) error {
+	if s.autocommit == nil {
+		return err // a failing row would be one that a deferred trigger has written
+	}
+	return s.withLine(err)
 }
 
 func (s *Session) commitPiece(ctx context.Context) error {
@@ -221,6 +239,8 @@ type copySource struct {
 	// size estimates the stored size of this piece's rows, and maxSize ends the piece. Each row
 	// counts rowSize in addition to its values of variable length.
 	size, maxSize, rowSize int
+	// autocommit is the transaction, if nothing happens between the last batch and its commit.
+	autocommit *txn.Txn
 }
 
 // fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
@@ -255,6 +275,9 @@ func (s *copySource) Next() (*vector.Batch, error) {
 	}
 	b, err := s.reader.Next()
 	if b != nil {
+		if s.autocommit != nil && s.reader.AtEnd() {
+			s.autocommit.ExpectOnlyInsert()
+		}
 		s.size += b.Len * s.rowSize
 		for _, column := range b.Cols {
 			s.size += len(column.Arena)
