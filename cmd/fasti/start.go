@@ -55,6 +55,7 @@ func start(flags *config.Flags) int {
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
+	adviseHugePages(c.Cache / 2)
 	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
 	// get one from a scan. With spare ones no core idles during syncs, and small statements pass large ones.
 	cores := runtime.GOMAXPROCS(0)

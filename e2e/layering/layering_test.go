@@ -21,7 +21,7 @@ const module = "github.com/dejaq/fasti/"
 var order = []string{
 	"meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
-	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/shardcache", "kv/segment",
+	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/keysort", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex", "kv/txn", "kv/balancer", "kv/heal", "kv/sim",
 

@@ -15,6 +15,8 @@ const (
 	KindApplied Kind = 0x01
 	KindRow     Kind = 0x10
 	KindIndex   Kind = 0x11
+	KindPage    Kind = 0x14
+	KindBody    Kind = 0x15
 	KindPart    Kind = 0x20
 	KindSegment Kind = 0x31
 	KindColumn  Kind = 0x32

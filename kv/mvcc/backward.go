@@ -12,7 +12,7 @@ import (
 func (s *Scanner) SeekLast(from, to []byte, o *Overlay) {
 	s.last, s.held = s.last[:0], false
 	s.overlay, s.next = o, len(o.Entries())
-	if s.seekCached(from, to, true) || !s.useStore() {
+	if s.seekMerged(from, to, true) || !s.useStore() {
 		return
 	}
 	if to = s.gaps.before(to); bytes.Compare(from, to) > 0 {

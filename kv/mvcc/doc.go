@@ -9,6 +9,9 @@
 // the commit timestamp of the writing transaction. A read at timestamp R sees the newest version at
 // or below R. An empty value is a tombstone. Any other value is a row or a forwarding entry (stub).
 //
+// The recent versions of a busy shard are not under those keys, but in its journal (package
+// directory). Scanners and Seekers merge both, so all reads of versions must go through them.
+//
 // # Row value
 //
 //	offset  bytes   field

@@ -36,6 +36,9 @@ func (s *Scanner) openParts() error {
 	if s.parts != nil {
 		return nil
 	}
+	if err := s.openStore(); err != nil {
+		return err
+	}
 	p, ok := s.codec.packed.Get().(*packed)
 	if !ok {
 		p = &packed{parts: new(Parts)}
@@ -54,7 +57,7 @@ func (s *Scanner) closeParts() error {
 		return nil
 	}
 	err := p.parts.Close()
-	s.parts, s.packed, s.overlay = nil, nil, nil
+	s.parts, s.packed = nil, nil
 	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.sorted)+metBytes*cap(q.met.parts) <= keptBytes {
 		*p = packed{parts: q, u: p.u}
 		s.codec.packed.Put(p)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
@@ -459,6 +460,9 @@ type Parts struct {
 	// iterator, or there is none before the bound until.
 	looked, until []byte
 	more          bool
+	dir           directory.Reader
+	// journaled is where the range of the last Alone begins, if it has shards of the directory.
+	journaled []byte
 }
 
 // bare are shards without parts: those of a group between two, both left out, as keys.AppendShard has them.
@@ -477,6 +481,10 @@ func (b *bare) has(locator []byte) bool {
 
 // NewParts returns a reader of parts over r. The caller closes it before r.
 func NewParts(r store.Reader, at schema.Timestamp) (*Parts, error) {
+	dir, err := directory.NewReader(r)
+	if err != nil {
+		return nil, err
+	}
 	// In this order: what becomes a part meanwhile is in one of them at least.
 	versions, err := r.NewIter(nil)
 	if err != nil {
@@ -486,7 +494,7 @@ func NewParts(r store.Reader, at schema.Timestamp) (*Parts, error) {
 	if err != nil {
 		return nil, errors.Join(err, versions.Close())
 	}
-	p.versions = versions
+	p.versions, p.dir = versions, dir
 	return p, nil
 }
 
@@ -524,6 +532,16 @@ func (p *Parts) Ahead(to []byte) {
 // Alone reports whether no row has a version in the half-open range [from, to) of row keys:
 // then parts have all of them. It is cheap for ranges in order.
 func (p *Parts) Alone(from, to []byte) (bool, error) {
+	if shard, _, _ := p.dir.Overlap(from, to, false); shard != nil {
+		p.journaled = from
+		return false, nil
+	}
+	p.journaled = nil
+	return p.noneStored(from, to)
+}
+
+// noneStored is Alone for a range outside the directory.
+func (p *Parts) noneStored(from, to []byte) (bool, error) {
 	if bytes.Compare(to, p.until) > 0 {
 		p.Ahead(to)
 	}
@@ -539,7 +557,7 @@ func (p *Parts) Alone(from, to []byte) (bool, error) {
 func (p *Parts) Changed(dst []uint16, of *Part) ([]uint16, error) {
 	p.key = keys.AppendEnd(append(p.key[:0], of.Locator...))
 	to := of.end()
-	if alone, err := p.Alone(p.key, to); alone || err != nil {
+	if alone, err := p.noneStored(p.key, to); alone || err != nil {
 		return dst, err
 	}
 	before := len(dst)

@@ -64,7 +64,7 @@ func (p *Parts) Unchanged(v *Preview) (bool, error) {
 		return false, err
 	}
 	p.key = keys.AppendEnd(append(p.key[:0], v.part.Locator...))
-	return p.Alone(p.key, v.end)
+	return p.noneStored(p.key, v.end)
 }
 
 // findEnd sets end to the bound of row keys after the part's last row.
@@ -89,6 +89,9 @@ func (v *Preview) findEnd() error {
 // FirstVersion returns the bound of row keys at which the versions begin, after Alone has found some.
 // A scan that starts there does not step through the deleted versions before it again.
 func (p *Parts) FirstVersion() []byte {
+	if p.journaled != nil {
+		return p.journaled
+	}
 	key := p.versions.Key()
 	return keys.AppendEnd(bytes.Clone(key[:max(0, len(key)-keys.VersionLen)]))
 }

@@ -6,27 +6,28 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Scanner reads the rows of key ranges at one timestamp. It keeps one iterator for
-// all of them and sees the store as it was when it was made.
+// Scanner reads the rows of key ranges at one timestamp. It finds them in the store and in the
+// directory. Unless it reads a snapshot, the caller keeps the versions at that timestamp from being collected.
 type Scanner struct {
 	codec *Codec
 	at    schema.Timestamp
 	keys  bool
-	it    cursor // stored or &cached
-	valid bool   // it stands on a version not yet looked at
+	it    cursor
+	valid bool // it stands on a version not yet looked at
 
-	stored *store.Iterator // nil until it is needed, if there is a view
-	view   *shardcache.View
-	cached cachedCursor
-	// missedShard is the key prefix of the last shard that was not cached. reportedSteps counts the
-	// steps in the store that the cache has been told of.
+	stored *store.Iterator // for the shards outside the directory; nil until it is needed
+	dir    directory.Reader
+	query  directory.Query
+	merged mergedCursor
+	// missedShard is the key prefix of the last shard that was not in the directory. reportedSteps
+	// counts the steps in the store that the directory has been told of.
 	missedShard   []byte
 	reportedSteps int
 
@@ -56,30 +57,65 @@ type Scanner struct {
 // the row keys, for locators and for columns of which Codec.NeedsKey holds. The
 // caller closes it before r.
 func NewScanner(r store.Reader, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
-	it, err := r.NewIter(&filtered) // for SeekKey
+	s := &Scanner{codec: c, at: at, keys: keys, header: noHeader, reader: r, query: directory.Query{At: at, Since: at}}
+	s.merged.scanner, s.it = s, &s.merged
+	var err error
+	if c == nil || !c.RowID() { // tables without a primary key are never in the directory
+		s.dir, err = directory.NewReader(r)
+	}
+	if err == nil && s.dir.Directory() == nil {
+		err = s.openStore()
+	}
 	if err != nil {
 		return nil, err
 	}
-	return &Scanner{codec: c, at: at, keys: keys, it: it, stored: it, header: noHeader, reader: r}, nil
+	return s, nil
+}
+
+// NewKeyScanner returns a Scanner for SeekVersions and NextKey, which works for any table. It may
+// leave out the keys that were deleted at or below since.
+func NewKeyScanner(r store.Reader, at, since schema.Timestamp) (*Scanner, error) {
+	s, err := NewScanner(r, nil, at, true)
+	if err == nil {
+		s.query.Since, s.merged.rest.Tombstones = since, true
+	}
+	return s, err
+}
+
+// NextKey returns the visible version of the next key, which may be a tombstone or a stub. The key
+// has no suffix. Key and value are valid until the next call; ok is false at the end.
+func (s *Scanner) NextKey() (key, value []byte, ts schema.Timestamp, ok bool, err error) {
+	if ok, err = s.nextRow(); !ok {
+		return nil, nil, 0, false, err
+	}
+	key = s.it.Key()
+	s.last = append(s.last[:0], key[:len(key)-keys.VersionLen]...) // nextRow passes it the next time
+	value, err = s.it.ValueAndErr()
+	return s.last, value, schema.Timestamp(binary.BigEndian.Uint64(key[len(s.last)+1:])), err == nil, err
 }
 
 // StepOver makes Seek, SeekLast and NextEntry use gaps, and look for them.
 func (s *Scanner) StepOver(gaps *Gaps) { s.gaps = gaps }
 
 // Close releases the Scanner.
-func (s *Scanner) Close() error {
+func (s *Scanner) Close() error { return errors.Join(s.dir.Close(), s.closeStore()) }
+
+func (s *Scanner) closeStore() error {
 	if s.stored == nil {
 		return nil
 	}
 	s.reportSteps()
-	return errors.Join(s.closeParts(), s.stored.Close())
+	err := errors.Join(s.closeParts(), s.stored.Close())
+	s.stored, s.reportedSteps = nil, 0
+	return err
 }
 
 // Seek begins the half-open range [from, to) of store keys, which end as bounds do
 // (keys.Bounds). The entries of an overlay, which may be nil, lie inside it; they
 // hide what the store has for their keys.
 func (s *Scanner) Seek(from, to []byte, o *Overlay) {
-	if s.packed, s.failed, s.stubs = nil, nil, false; s.codec.Packs() && from[kindOffset] == byte(keys.KindRow) && s.seekParts(from, to, o) {
+	s.packed, s.failed, s.stubs = nil, nil, false
+	if s.codec.Packs() && from[kindOffset] == byte(keys.KindRow) && !s.insideDirectory(from, to) && s.seekParts(from, to, o) {
 		return
 	}
 	s.seek(from, to, o)
@@ -97,7 +133,7 @@ func (s *Scanner) SeekVersions(from, to []byte) {
 func (s *Scanner) seek(from, to []byte, o *Overlay) {
 	s.to, s.last = to, s.last[:0]
 	s.overlay, s.next = o, 0
-	if s.seekCached(from, to, false) || !s.useStore() {
+	if s.seekMerged(from, to, false) || !s.useStore() {
 		return
 	}
 	from = s.gaps.after(from)
@@ -131,7 +167,7 @@ func (s *Scanner) forward(from []byte, move func() bool) {
 
 // pass moves the iterator on from the row in last, whose version was decided.
 func (s *Scanner) pass() {
-	if s.gaps == nil || s.inCache() {
+	if s.gaps == nil || s.it != s.stored {
 		s.valid = s.it.NextPrefix()
 		return
 	}
@@ -146,14 +182,16 @@ func (s *Scanner) pass() {
 // SeekKey begins the range of one row: of the locator key. Bloom filters make it
 // cheap to find that there is none.
 func (s *Scanner) SeekKey(key []byte, o *Overlay) {
-	if !s.seekCachedKey(key) && s.useStore() {
+	s.packed = nil
+	inDirectory := s.seekDirectoryKey(key)
+	if !inDirectory && s.useStore() {
 		s.stored.SetBounds(nil, nil)
 		s.last = keys.AppendVersion(append(s.last[:0], key...), max(s.at, 1))
 		s.valid = (s.parts == nil || !s.parts.parts.unchanged(s.stored, key)) && s.stored.SeekPrefixGE(s.last)
 	}
 	s.last = s.last[:0]
 	s.overlay, s.next, s.packed, s.failed = o, 0, nil, nil
-	if o == nil && s.codec.Packs() {
+	if o == nil && !inDirectory && s.codec.Packs() {
 		s.seekPacked(key)
 	}
 }
@@ -261,12 +299,16 @@ func (s *Scanner) fillMerged(m *Morsel) (more bool, err error) {
 // keys.KindIndex: its store key without the version and its value, both valid until
 // the next call. ok is false at the end.
 func (s *Scanner) NextEntry() (key, value []byte, ok bool, err error) {
-	// A cached shard has only the deciding versions, and they need no copy because they never change.
-	for s.onlyCached() {
-		v := s.cached.batch[s.cached.next]
-		if s.valid = s.cached.Next(); !v.Tombstone() {
-			key = v.Key()
-			return key[:len(key)-keys.VersionLen], v.Value(), true, nil
+	// The directory returns only the deciding versions, and they need no copy because they never change.
+	for s.onlyInMemory() {
+		v := &s.merged.batch[s.merged.next]
+		head, whole := v.Head()
+		if !whole {
+			break
+		}
+		key = v.Key()
+		if s.valid = s.merged.Next(); len(head) > 0 {
+			return key[:len(key)-keys.VersionLen], head, true, nil
 		}
 	}
 	for {

@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -22,16 +22,16 @@ func AppendVersionKey(dst []byte, g schema.GroupID, s schema.ShardID, rowKey []b
 
 // Seeker looks single rows up. It keeps one iterator, so that many look-ups near
 // each other are cheap, and uses bloom filters, so that a missing key costs about a
-// microsecond. It sees the state of the store when it was made.
+// microsecond. It sees at least the commits that were applied when it was made.
 type Seeker struct {
-	it     *store.Iterator // nil until it is needed, if there is a view
+	it     *store.Iterator // nil until it is needed
 	key    []byte
 	reader store.Reader
 	parts  *Parts // nil before one was looked for
 
-	view   *shardcache.View
-	since  schema.Timestamp // see NewCachedSeeker
-	cached bool             // the last answer came from the view
+	dir         directory.Reader
+	since       schema.Timestamp // see NewLiveSeeker
+	inDirectory bool             // the last key's shard is
 }
 
 // filtered has the filters tell that a key is missing wherever it would be.
@@ -39,22 +39,46 @@ var filtered = store.IterOptions{UseL6Filters: true}
 
 // NewSeeker returns a Seeker over r. The caller closes it.
 func NewSeeker(r store.Reader) (*Seeker, error) {
+	dir, err := directory.NewReader(r)
+	if err != nil {
+		return nil, err
+	}
 	it, err := r.NewIter(&filtered)
 	if err != nil {
 		return nil, err
 	}
-	return &Seeker{it: it, reader: r}, nil
+	return &Seeker{it: it, reader: r, dir: dir}, nil
+}
+
+// NewLiveSeeker is NewSeeker for the live store, which it opens only when it needs it. It may report
+// no version for a key that was deleted at or before since.
+func NewLiveSeeker(data *store.Store, since schema.Timestamp) *Seeker {
+	dir, _ := directory.NewReader(data.Reader()) // only a snapshot can be refused
+	return &Seeker{reader: data.Reader(), dir: dir, since: since}
+}
+
+// InDirectory reports whether the shard of the last lookup is in the directory.
+func (s *Seeker) InDirectory() bool { return s.inDirectory }
+
+// Missed counts the last lookup towards adding its shard to the directory. written says that it was for a write.
+func (s *Seeker) Missed(written bool) {
+	if d := s.dir.Directory(); d != nil && !s.inDirectory {
+		d.Missed(s.key, directory.SeekWork, written)
+	}
 }
 
 // Close releases the Seeker.
-func (s *Seeker) Close() error {
-	if s.it == nil {
-		return nil
-	}
+func (s *Seeker) Close() error { return errors.Join(s.dir.Close(), s.closeStore()) }
+
+func (s *Seeker) closeStore() (err error) {
 	if s.parts != nil {
-		return errors.Join(s.parts.Close(), s.it.Close())
+		err = s.parts.Close()
 	}
-	return s.it.Close()
+	if s.it != nil {
+		err = errors.Join(err, s.it.Close())
+	}
+	s.it, s.parts = nil, nil
+	return err
 }
 
 // Newest returns the newest version of a row at or below at: its timestamp and its
@@ -73,7 +97,7 @@ func (s *Seeker) NewestAt(locator []byte, at schema.Timestamp) (ts schema.Timest
 
 // seekRow is seek, but finds rows that lie in parts too.
 func (s *Seeker) seekRow(at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	if ts, value, ok, err = s.seek(at, s.since); ok || err != nil || s.cached || s.key[kindOffset] != byte(keys.KindRow) {
+	if ts, value, ok, err = s.seek(&directory.Query{At: at, Since: s.since}); ok || err != nil || s.inDirectory || s.key[kindOffset] != byte(keys.KindRow) {
 		return ts, value, ok, err
 	}
 	part, err := s.part(at)
@@ -102,44 +126,67 @@ func (s *Seeker) part(at schema.Timestamp) (*Part, error) {
 // Packed reports whether the row that a write goes to, for which NewestOf has just found no
 // version, lies in a part.
 func (s *Seeker) Packed(w *Write) (bool, error) {
-	if w.Index || s.cached {
+	if w.Index || s.inDirectory {
 		return false, nil
 	}
 	part, err := s.part(MaxTimestamp)
 	return part != nil, err
 }
 
-// NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts. With a
-// view it may report no version for a key that was deleted at or before the write's check timestamp.
+// NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts.
 func (s *Seeker) NewestOf(g schema.GroupID, w *Write, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
 	s.key = w.AppendKey(s.key[:0], g, at)
-	return s.seek(at, cmp.Or(w.CheckTS, MaxTimestamp))
+	return s.seek(&directory.Query{At: at})
 }
 
-func (s *Seeker) seek(at, since schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	switch v := s.seekCached(at, since); {
-	case s.cached && v.TS() == 0:
+// Validate is NewestOf for checking a write. If the write has a check timestamp, Validate may report
+// no version for a key that has not changed since. Otherwise it may do so for a deleted key.
+func (s *Seeker) Validate(g schema.GroupID, w *Write) (ts schema.Timestamp, tombstone, ok bool, err error) {
+	s.key = w.AppendKey(s.key[:0], g, MaxTimestamp)
+	q := directory.Query{At: MaxTimestamp, Since: cmp.Or(w.CheckTS, MaxTimestamp), ChangesOnly: w.CheckTS != 0, HeadsOnly: true}
+	ts, value, ok, err := s.seek(&q)
+	return ts, len(value) == 0, ok, err
+}
+
+func (s *Seeker) seek(q *directory.Query) (ts schema.Timestamp, value []byte, ok bool, err error) {
+	prefix := s.key[:len(s.key)-keys.VersionLen]
+	a, err := s.dir.Get(prefix, q)
+	switch s.inDirectory = a.InDirectory; {
+	case err != nil:
+		return 0, nil, false, err
+	case a.Stored != nil:
+		return s.seekStored(a.Stored)
+	case a.Version.TS() != 0 && q.HeadsOnly && !a.Version.Tombstone():
+		return a.Version.TS(), noValue, true, nil
+	case a.Version.TS() != 0:
+		value, err = s.dir.Value(&a.Version)
+		return a.Version.TS(), value, err == nil, err
+	case a.InDirectory:
 		return 0, nil, false, nil
-	case s.cached:
-		return v.TS(), v.Value(), true, nil
-	case s.it == nil:
+	case s.dir.Changed():
+		_ = s.closeStore() // its errors have been returned by the lookups that met them
+	}
+	if s.it == nil {
 		if s.it, err = s.reader.NewIter(&filtered); err != nil {
 			return 0, nil, false, err
 		}
 	}
-	prefix := s.key[:len(s.key)-keys.VersionLen]
 	if s.parts != nil && s.parts.unchanged(s.it, prefix) {
 		return 0, nil, false, nil
 	}
-	if !s.it.SeekPrefixGE(s.key) {
-		return 0, nil, false, s.it.Error()
+	return s.seekStored(s.it)
+}
+
+func (s *Seeker) seekStored(it *store.Iterator) (ts schema.Timestamp, value []byte, ok bool, err error) {
+	if !it.SeekPrefixGE(s.key) {
+		return 0, nil, false, it.Error()
 	}
-	k := s.it.Key()
+	k, prefix := it.Key(), s.key[:len(s.key)-keys.VersionLen]
 	if len(k) != len(s.key) || !bytes.Equal(k[:len(prefix)], prefix) {
 		return 0, nil, false, nil
 	}
 	ts = schema.Timestamp(binary.BigEndian.Uint64(k[len(k)-keys.VersionLen+1:]))
-	value, err = s.it.ValueAndErr()
+	value, err = it.ValueAndErr()
 	return ts, value, err == nil, err
 }
 

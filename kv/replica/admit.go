@@ -122,7 +122,7 @@ func (l *leader) validate(r *Write, w *writes) error {
 	if !slices.ContainsFunc(w.shards, func(u shardUse) bool { return u.lastTS > w.oldestCheck }) {
 		return nil // this saves reading the staged chunks again
 	}
-	k := lookup{m: l.g.m, view: l.g.h.cache.View()}
+	k := lookup{m: l.g.m, bulk: r.Staged > 0}
 	return k.close(l.eachWrite(r, func(ws []byte) error { return l.validateSet(&k, w, ws) }))
 }
 

@@ -135,7 +135,7 @@ func BenchmarkPutVersions(b *testing.B) {
 	const perShard = 190
 	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Kind: store.Data})
 	require.NoError(b, err)
-	m, err := newMachine(1, data, raftlog.BootIndex, raftlog.BootTerm)
+	m, err := newStandaloneMachine(1, data, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(b, err)
 	var w mvcc.WriteSet
 	rows := 0
@@ -151,7 +151,7 @@ func BenchmarkPutVersions(b *testing.B) {
 	b.ReportAllocs()
 	ts := schema.Timestamp(1)
 	for b.Loop() {
-		require.NoError(b, m.putVersions(w.Bytes(), ts, true))
+		require.NoError(b, m.putVersions(w.Bytes(), ts))
 		require.NoError(b, m.applyBatch())
 		ts++
 	}

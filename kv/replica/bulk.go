@@ -34,6 +34,7 @@ type bulkVersions struct {
 	ts     schema.Timestamp
 	sorter keysort.Sorter
 	key    []byte
+	size   int64 // of the whole transaction, about
 }
 
 // putStaged adds the versions of a transaction's chunks, and then those of its last write set.
@@ -45,6 +46,7 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 		share.Hold(0)
 	}()
 	err := m.eachChunk(txn, func(_ uint32, chunk []byte) error {
+		m.bulk.size = max(m.bulk.size, int64(m.staged[txn].count)*int64(len(chunk)))
 		size := m.bulk.sorter.Bytes()
 		share.Hold(int64(size))
 		if size >= m.data.MemTableBytes()/2 {
@@ -52,12 +54,12 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 				return err
 			}
 		}
-		return m.putVersions(chunk, ts, false)
+		return m.putVersions(chunk, ts)
 	})
 	if err != nil {
 		return err
 	}
-	if err := m.putVersions(last, ts, false); err != nil {
+	if err := m.putVersions(last, ts); err != nil {
 		return err
 	}
 	return m.bulk.flush()

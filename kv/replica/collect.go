@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -47,6 +47,19 @@ func (h *Horizons) Of(id schema.TableID) schema.Timestamp {
 		return min(at, h.All)
 	}
 	return h.All
+}
+
+// holdBack lowers the horizons of some storages. It keeps the map, and leaves the old Kept unchanged.
+func (h *Horizons) holdBack(lower map[schema.TableID]schema.Timestamp) {
+	if lower == nil {
+		return
+	}
+	for id, at := range h.Kept {
+		if other, ok := lower[id]; !ok || at < other {
+			lower[id] = at
+		}
+	}
+	h.Kept = lower
 }
 
 // collector removes versions from a replica's store that nobody can read any more.
@@ -101,15 +114,11 @@ type superseded struct {
 type supersededKey struct {
 	by       schema.Timestamp // the commit that superseded it
 	from, to uint32           // in keys
-	// exact says that the commit's garbage is known without a look at the store. It is the version
-	// with the timestamp older, unless that is 0, and the commit's own if that is a tombstone.
-	exact, tombstone bool
-	older            schema.Timestamp
 }
 
 func (l *superseded) key(i supersededKey) []byte { return l.keys[i.from:i.to] }
 
-func (l *superseded) size() int { return len(l.keys) + 32*len(l.items) }
+func (l *superseded) size() int { return len(l.keys) + 16*len(l.items) }
 
 func (l *superseded) append(k supersededKey, key []byte) {
 	k.from = uint32(len(l.keys))
@@ -266,6 +275,7 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 		return 0, ctx.Err()
 	}
 	defer func() { <-c.turn }()
+	h.holdBack(g.h.dir.Pinned(h.All))
 	if uint64(h.All) < c.horizon.Load() || !g.m.due(&h) {
 		return 0, nil
 	}
@@ -273,22 +283,40 @@ func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (re
 		return 0, err
 	}
 	c.raise(h.All)
-	g.h.cache.TrimGroup(g.id, h.All)
 	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
 	defer func() { err = errors.Join(err, r.batch.Close()) }()
-	if err := errors.Join(r.listed(), r.scan()); g.ctx.Err() != nil {
+	if err = r.trimJournals(); err == nil {
+		err = errors.Join(r.listed(), r.scan())
+	}
+	switch {
+	case g.ctx.Err() != nil:
 		return r.removed, g.h.closedOr(ErrNotLeader)
-	} else if err != nil {
+	case errors.Is(err, errPinned):
+		return r.removed, nil // the next collection holds that table back
+	case err != nil:
 		return r.removed, err
 	}
+	// Garbage moves from the directory to the list, so the directory is asked first.
+	clean := h.All
+	for _, garbage := range g.m.journal.Garbage() {
+		clean = min(clean, garbage.Oldest-1)
+	}
+	if g.m.journal.Corrupt() {
+		clean = 0 // its garbage is unknown, and a later replay must not take it for collected
+	}
 	g.m.mu.Lock()
-	c.clean = c.cleanAt(h.All)
+	c.clean = c.cleanAt(clean)
 	g.m.mu.Unlock()
 	return r.removed, r.step(func() (int, error) { return 0, nil })
 }
 
 // due reports whether there may be something to collect.
 func (m *machine) due(h *Horizons) bool {
+	for _, garbage := range m.journal.Garbage() {
+		if garbage.Oldest <= h.Of(garbage.Shard.Table) {
+			return true
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, by := range m.collector.list.oldest {
@@ -312,18 +340,30 @@ type collection struct {
 	batch   *store.Batch
 	logger  *slog.Logger
 	removed int
-	// exact says that the collection has removed versions without reading the store.
-	exact bool
 }
 
-// apply applies the batch. Exact removals must be deferred, where they cancel the writes of their versions.
-func (r *collection) apply() error {
-	if r.exact {
-		// This must follow forget, because a read of the past may begin below the horizon until then.
-		r.m.data.KeepSnapshots(r.All)
-		return r.m.data.ApplyDeferred(r.batch)
+// errPinned ends a collection during which a read of the past has begun in the directory.
+var errPinned = errors.New("replica: a snapshot needs these versions")
+
+// trimJournals collects the garbage in the directory.
+func (r *collection) trimJournals() error {
+	due := slices.DeleteFunc(r.m.journal.Garbage(), func(g directory.Garbage) bool { return g.Oldest > r.Of(g.Shard.Table) })
+	if len(due) == 0 {
+		return nil
 	}
-	return r.m.data.Apply(r.batch, false)
+	// Reads below the horizon are refused before any version goes (I10).
+	err := r.step(func() (_ int, err error) {
+		for i := 0; i < len(due) && err == nil; i++ {
+			err = r.forgetShard(due[i].Shard)
+		}
+		return 0, err
+	})
+	for i := 0; i < len(due) && err == nil; i++ {
+		var n int
+		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table))
+		r.removed += n
+	}
+	return err
 }
 
 // setHorizon stores how far the replica is: horizon and clean.
@@ -358,7 +398,12 @@ func (r *collection) forgetShard(id schema.ShardID) error {
 	}
 	below := min(s.supersededTS, r.Of(id.Table))
 	r.m.mu.Unlock()
-	return r.forget(id.Table, below)
+	err := r.forget(id.Table, below)
+	// This must follow forget, because a read of the past may begin below the horizon until then.
+	if _, pinned := r.m.dir.Pinned(below)[id.Table]; pinned && err == nil {
+		return errPinned
+	}
+	return err
 }
 
 // step applies the removals that f adds to the batch, and counts them. f looks at the store as it is, once more
@@ -377,7 +422,7 @@ func (r *collection) step(f func() (removed int, err error)) error {
 		c.forms.Lock()
 		if applied = c.reshaped == began; applied {
 			r.removed += n
-			err = errors.Join(r.setHorizon(), r.apply())
+			err = errors.Join(r.setHorizon(), r.m.data.Apply(r.batch, false))
 		}
 		c.forms.Unlock()
 		if err != nil {
@@ -414,25 +459,9 @@ func (r *collection) listed() error {
 			c.superseded(i, all.key(i))
 		}
 	}
-	if len(c.missed) > 0 {
-		// The list lacks some garbage of these shards. Removing only a tombstone could uncover it.
-		for n, i := range due {
-			if _, missed := c.missed[shardOf(all.key(i))]; missed {
-				due[n].exact = false
-			}
-		}
-	}
 	mu.Unlock()
-	// Seeks go in key order, so that neighbours find their blocks in the cache. Either way the
-	// commits of a key are in order, so that no tombstone is removed before the versions that it hides.
-	if slices.ContainsFunc(due, func(k supersededKey) bool { return !k.exact }) {
-		slices.SortFunc(due, func(a, b supersededKey) int {
-			if c := bytes.Compare(all.key(a), all.key(b)); c != 0 {
-				return c
-			}
-			return cmp.Compare(a.by, b.by)
-		})
-	}
+	// Seeks go in key order, so that neighbours find their blocks in the cache.
+	slices.SortFunc(due, func(a, b supersededKey) int { return bytes.Compare(all.key(a), all.key(b)) })
 	for len(due) > 0 {
 		at, n := r.Of(shardOf(all.key(due[0])).Table), 1
 		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {
@@ -444,9 +473,6 @@ func (r *collection) listed() error {
 				c.miss(i.by, shardOf(all.key(i)), 0)
 			}
 			mu.Unlock()
-			for i := range due {
-				due[i].exact = false // as for the other missed shards
-			}
 		} else if err != nil {
 			mu.Lock()
 			for _, i := range due {
@@ -464,57 +490,30 @@ func damaged(err error) bool { return store.Damage(err) != nil || errors.Is(err,
 
 // keys collects a part of the list whose storages have one horizon.
 func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timestamp) (removed int, err error) {
-	var c *mvcc.Collector // reading the store ends the deferral of writes, so it is opened only if needed
-	if slices.ContainsFunc(part, func(k supersededKey) bool { return !k.exact }) {
-		if c, err = mvcc.NewCollector(r.m.data.Reader(), at, r.m.collector.clean); err != nil {
-			return 0, err
-		}
-		defer func() { err = errors.Join(err, c.Close()) }()
+	c, err := mvcc.NewCollector(r.m.data.Reader(), at, r.m.collector.clean)
+	if err != nil {
+		return 0, err
 	}
+	defer func() { err = errors.Join(err, c.Close()) }()
 	var shard schema.ShardID
-	for len(part) > 0 {
-		key := l.key(part[0])
+	for i := range part {
+		key := l.key(part[i])
+		if i > 0 && bytes.Equal(key, l.key(part[i-1])) {
+			continue
+		}
 		if id := shardOf(key); id != shard {
 			shard = id
 			if err := r.forgetShard(id); err != nil {
 				return 0, err
 			}
 		}
-		commits, exact := 0, true
-		for ; commits < len(part) && bytes.Equal(l.key(part[commits]), key); commits++ {
-			exact = exact && part[commits].exact
-		}
-		var n int
-		if exact {
-			n, err = r.removeExactly(key, part[:commits])
-		} else {
-			n, err = c.Key(r.batch, key)
-		}
+		n, err := c.Key(r.batch, key)
 		if err != nil {
 			return 0, err
 		}
-		removed, part = removed+n, part[commits:]
+		removed += n
 	}
 	return removed, nil
-}
-
-// removeExactly removes the garbage of a key's commits without reading the store.
-func (r *collection) removeExactly(key []byte, commits []supersededKey) (removed int, err error) {
-	r.exact = true
-	var last schema.Timestamp
-	remove := func(ts schema.Timestamp) {
-		if ts != 0 && ts != last && err == nil { // a superseded tombstone is named twice
-			op := r.batch.SingleDeleteDeferred(len(key) + keys.VersionLen)
-			keys.AppendVersion(append(op.Key[:0], key...), ts)
-			removed, last, err = removed+1, ts, op.Finish()
-		}
-	}
-	for _, k := range commits {
-		if remove(k.older); k.tombstone {
-			remove(k.by)
-		}
-	}
-	return removed, err
 }
 
 // pause returns by how much a horizon has to move until a shard is scanned again.

@@ -104,9 +104,9 @@ func TestCollect(t *testing.T) {
 				m.collector.list = superseded{}
 				m.mu.Unlock()
 			case 10:
-				n.cacheShard(1)
+				n.journalShard(1)
 			case 11:
-				n.ShardCache().DropGroup(1)
+				n.removeShard(1)
 			}
 		}
 		_, err := n.g(1).Collect(context.Background(), Horizons{All: oracle.now()})

@@ -214,6 +214,7 @@ func (h *history) check(n *node, acked map[TxnID]bool, counters [crashGroups + 1
 
 // versions lists the keys of all versions of a group.
 func (n *node) versions(g int) (out []keys.Key) {
+	require.NoError(n.t, n.g(g).Settle(ctx, 0))
 	from, to := keys.KindBounds(schema.GroupID(g), keys.KindRow)
 	it, err := n.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	require.NoError(n.t, err)
@@ -254,7 +255,7 @@ func TestCrash(t *testing.T) {
 			if round > 0 {
 				h.check(n, acked, h.counters)
 			}
-			n.cacheShard(1 + round%crashGroups) // so that some writes are deferred
+			n.journalShard(1 + round%crashGroups) // so that some writes are deferred
 			stop := make(chan struct{})
 			var wg sync.WaitGroup
 			for range crashWriters {

@@ -148,12 +148,12 @@
 // prefix and this key is not among them. Both shortcuts apply only to shards that were empty when
 // the node started.
 //
-// # Cached shards
+// # Journals
 //
-// A busy shard of a regular table is kept in memory whole (package shardcache), and the applier
-// passes its versions there too (cached.go). An entry that writes only to such shards is applied as
-// a deferred batch (store.ApplyDeferred). The cache knows which version each write supersedes, so
-// the collector removes that version without a seek, often before it has reached Pebble.
+// The versions of a busy shard go to its journal instead of their own keys (package directory and
+// journal.go). Each replica decides that by itself, so replicas store the same rows in different
+// ways. The applier takes a shard out of the directory before it changes the shard's keys in any
+// other way. The row cache and the suffix tracker serve only the shards outside the directory.
 //
 // # Change logs
 //
@@ -196,7 +196,7 @@
 // docs/commit-protocol.md has the complete list, I1 to I14. The code of this package cites these:
 //
 //   - I1: the effects of a log entry, including its applied index, are one batch in the data store.
-//   - I2: as an exception to I1, the versions of a large transaction may be written in earlier
+//   - I2: as an exception to I1, pages and the versions of a large transaction are written in earlier
 //     batches, or ingested as files, which can survive a crash that earlier entries do not
 //     (bulk.go). They stay invisible until the entry is published, because readers wait for a
 //     transaction that is deciding or prepared. Applying the entry again writes the same data.

@@ -23,7 +23,9 @@ func (h *Host) look(from, to []byte) {
 		return
 	}
 	g.applyq.ask(func() {
+		g.m.journal.Lock() // the directory stores versions too
 		h.gaps.Watch(from, to)
+		g.m.journal.Unlock()
 		h.wg.Go(func() {
 			defer g.looking.Store(false)
 			if err := h.findGap(from, to); err != nil {

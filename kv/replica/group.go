@@ -101,7 +101,10 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 	if g.m, err = newMachine(id, h.opts.Data, index, term); err != nil {
 		return nil, err
 	}
-	g.m.prepGone, g.m.gaps, g.m.cache = g.prepGone, h.gaps, h.cache
+	g.m.prepGone, g.m.gaps = g.prepGone, h.gaps
+	if err := g.m.openJournal(h.dir); err != nil {
+		return nil, errors.Join(err, g.m.close())
+	}
 	g.m.clock = &h.commits
 	g.m.told = func() {
 		select {
@@ -263,6 +266,10 @@ func (g *Group) DropTable(ctx context.Context, table schema.TableID) error {
 func (g *Group) DropIndex(ctx context.Context, table, index schema.TableID) error {
 	l, err := g.current(ctx)
 	if err != nil {
+		return err
+	}
+	// The entry takes the shards out of the directory, which is quick once they have settled.
+	if err := g.Settle(ctx, table); err != nil {
 		return err
 	}
 	_, err = l.submit(ctx, cmdDropIndex, 2*binary.MaxVarintLen32, func(b []byte) []byte {

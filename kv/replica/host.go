@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -66,6 +66,8 @@ type Options struct {
 	// Room returns an error when the disk takes no more of a snapshot, which lies beside the state that it
 	// replaces. Default: it does.
 	Room func() error
+	// DirectoryBytes bounds the memory of the directory. Default: a quarter of Data's cache.
+	DirectoryBytes int64
 	// Tick is raft's unit of time: an election takes 10. Default 100 ms.
 	Tick time.Duration
 	// LogBytesMax forces a flush of Data when the logs of all groups together hold more
@@ -182,10 +184,12 @@ type Host struct {
 	proposals atomic.Uint64
 	commits   commitClock
 	gaps      *mvcc.Gaps
-	cache     *shardcache.Cache
-	oracle    atomic.Pointer[Oracle]
-	oracleSet chan struct{} // closed when oracle is
-	setOnce   sync.Once
+	dir       *directory.Directory
+	// journalAllowed is the argument of AllowJournals.
+	journalAllowed atomic.Pointer[func(schema.TableID) bool]
+	oracle         atomic.Pointer[Oracle]
+	oracleSet      chan struct{} // closed when oracle is
+	setOnce        sync.Once
 	// collectable says that a group that is led elsewhere has versions to collect.
 	collectable chan struct{}
 	guard       atomic.Pointer[Guard]
@@ -219,7 +223,8 @@ func Open(o Options) (*Host, error) {
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
 	h.collectable, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
-	h.gaps, h.cache = mvcc.NewGaps(h.look), shardcache.New(o.Data, h.loadShard)
+	h.gaps = mvcc.NewGaps(h.look)
+	h.dir = directory.New(o.Data, directory.Options{Limit: o.DirectoryBytes, Wanted: h.admitShard, Logger: o.Logger})
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if err := h.openGroups(); err != nil {
 		h.cancel()
@@ -284,7 +289,7 @@ func (h *Host) run() {
 	h.wg.Go(h.runLogCleaner)
 	h.wg.Go(h.runSweeper)
 	h.wg.Go(h.runCollector)
-	h.wg.Go(h.runCacheSweeper)
+	h.wg.Go(h.runDirectory)
 }
 
 // awaitServing waits for the groups of which this node is the only voter.
@@ -397,8 +402,8 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) closeMachines() (err error) {
+	defer h.dir.Close()
 	for _, g := range h.list() {
-		h.cache.DropGroup(g.id)
 		err = errors.Join(err, g.m.close())
 	}
 	return err

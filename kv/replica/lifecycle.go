@@ -220,9 +220,11 @@ func (h *Host) erase(id schema.GroupID, replica uint64) error {
 // eraseData durably deletes whatever the data store has of a group.
 func (h *Host) eraseData(id schema.GroupID) error {
 	from, to := keys.GroupBounds(id)
-	h.cache.DropGroup(id)
 	defer h.gaps.Forget(from, to)
-	return h.opts.Data.Clear(from, to)
+	if err := h.opts.Data.Clear(from, to); err != nil {
+		return err
+	}
+	return h.dir.ForgetGroup(id)
 }
 
 // storedReplicas returns the ID of the replica of each group in the log store. It first removes

@@ -189,7 +189,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 // look finds out which of the locked rows have a version that is newer than what the
 // request knows.
 func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error) {
-	k := lookup{m: l.g.m, view: l.g.h.cache.View(), shared: !r.Strength.Excludes(NoKeyUpdate)}
+	k := lookup{m: l.g.m, shared: !r.Strength.Excludes(NoKeyUpdate)}
 	defer func() { err = k.close(err) }()
 	var shard schema.ShardID
 	newest, first := schema.Timestamp(0), true

@@ -9,10 +9,10 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -49,10 +49,13 @@ type machine struct {
 	told func()
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
-	gaps    *mvcc.Gaps        // the host's; nil for none
-	cache   *shardcache.Cache // the host's
-	clock   *commitClock      // the host's
+	gaps    *mvcc.Gaps           // the host's; nil for none
+	dir     *directory.Directory // the host's
+	journal *directory.Journal   // locked while an entry is applied; nil before openJournal
+	clock   *commitClock         // the host's
 	watches indexWatches
+	// ownsDirectory is set in a machine without a Host.
+	ownsDirectory bool
 
 	mu sync.Mutex
 	replicated
@@ -65,8 +68,6 @@ type machine struct {
 	bulk    *bulkVersions // replaces taken while a staged transaction is applied
 	touched []*shard      // with a delta not yet published
 	over    superseded    // keys not yet in collector.list
-	// deferrable says that the entry being applied removes nothing that a scan could need.
-	deferrable bool
 
 	rows   newestRows
 	ends   ends
@@ -162,7 +163,7 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 }
 
 // reload takes the state from the data store after a snapshot was put into it. Nobody
-// collects meanwhile.
+// collects meanwhile, and the journal is locked.
 func (m *machine) reload() error {
 	fresh, err := newMachine(m.gid, m.data, 0, 0)
 	if err != nil {
@@ -172,7 +173,7 @@ func (m *machine) reload() error {
 	m.replicated = fresh.replicated
 	m.collector.renew(&fresh.collector)
 	m.mu.Unlock()
-	return fresh.close()
+	return errors.Join(fresh.close(), m.journal.Forget(), m.replayJournal())
 }
 
 func (m *machine) load(kind keys.Kind) (err error) {
@@ -267,6 +268,12 @@ func (m *machine) stage(txn TxnID, chunk uint32) {
 
 // close releases what the applier and the rows in memory hold.
 func (m *machine) close() error {
+	if m.journal != nil {
+		m.journal.Close()
+	}
+	if m.ownsDirectory {
+		m.dir.Close()
+	}
 	m.mu.Lock()
 	m.rows.share.Hold(0)
 	m.rows.share = nil
@@ -301,6 +308,8 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 	if index != m.applied+1 {
 		return fmt.Errorf("replica: entry %d of group %d applied after %d", index, m.gid, m.applied)
 	}
+	m.journal.Lock()
+	defer m.journal.Unlock()
 	res, publish := &result{}, func() {}
 	if len(data) > 0 {
 		cmd, eval, number, body, err := decodeHeader(data)
@@ -308,7 +317,6 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 			return err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
-		m.deferrable = cmd == cmdCommit || cmd == cmdDropRecords || cmd == cmdBound || cmd == cmdCollect
 		if cmd == cmdRewrite || cmd == cmdFencedRewrite {
 			m.collector.forms.Lock()
 			defer m.collector.forms.Unlock()
@@ -395,7 +403,7 @@ func (m *machine) finish(index, term uint64, publish func()) error {
 	if err := op.Finish(); err != nil {
 		return err
 	}
-	if err := m.applyLastBatch(); err != nil {
+	if err := m.applyBatch(); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -35,10 +34,8 @@ type shard struct {
 	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
 	rowWrites int64
 
-	// cached is the shard's copy in memory, or nil. It is the applier's.
-	cached *shardcache.Shard
-	// cachedTS is the newest commit that was applied while the shard was cached. It is the applier's.
-	cachedTS schema.Timestamp
+	// countedTS is the last commit that was reported to the directory. It is the applier's.
+	countedTS schema.Timestamp
 	// changes says which times recent commits have affected, or is nil. It is not replicated.
 	changes *changeLog
 
@@ -144,7 +141,9 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	}
 	var gone []schema.ShardID
 	for _, s := range m.order.ofTable(table) {
-		s.shard.uncache()
+		if err := m.journal.Drop(s.id); err != nil {
+			return nil, err
+		}
 		gone = append(gone, s.id)
 	}
 	m.mu.Lock()
@@ -171,12 +170,16 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	var gone []schema.ShardID
 	for range r.count(keys.ShardLen) {
 		if id := keys.Shard(r.bytes(keys.ShardLen)); m.shards[id] != nil {
-			m.shards[id].uncache()
 			gone = append(gone, id)
 		}
 	}
 	if err := r.done(); err != nil {
 		return nil, err
+	}
+	for _, id := range gone {
+		if err := m.journal.Drop(id); err != nil {
+			return nil, err
+		}
 	}
 	for _, s := range m.spans(gone) {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
@@ -229,7 +232,9 @@ func (m *machine) dropIndex(body []byte) error {
 		return err
 	}
 	for _, s := range m.order.ofTable(table) {
-		s.shard.uncache()
+		if err := m.journal.Remove(s.id); err != nil {
+			return err
+		}
 		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, s.id), index))
 		if err := m.batch.DeleteRange(from, to, nil); err != nil {
 			return err

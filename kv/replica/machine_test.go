@@ -159,7 +159,7 @@ type replicaState struct {
 func openReplica(t require.TestingT, fs store.FS, memtable uint64) *replicaState {
 	s, err := store.Open(store.Options{Dir: "d", FS: fs, Kind: store.Data, MemTableSize: memtable})
 	require.NoError(t, err)
-	m, err := newMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
+	m, err := newStandaloneMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)
 	return &replicaState{fs, s, m}
 }
@@ -207,7 +207,7 @@ func TestShardCounts(t *testing.T) {
 func TestApplyRefusesDamage(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: "d", FS: store.MemFS(), Kind: store.Data})
 	require.NoError(t, err)
-	m, err := newMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
+	m, err := newStandaloneMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)
 	none := func(*result) { t.Fatal("published") }
 	head := func(c command) []byte { return appendHeader(nil, c, 2, 1) }

@@ -39,9 +39,8 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 		raise(&m.clock.visible, c.ts)
 		var err error
 		if c.staged == 0 {
-			err = m.takeVersions(c.ws, c.ts, true)
+			err = m.takeVersions(c.ws, c.ts)
 		} else if err = m.putTxn(c.txn, c.staged, c.ws, c.ts); err == nil {
-			m.deferrable = false
 			staged, err = append(staged, c.txn), m.deleteChunks(c.txn)
 		}
 		if err != nil {
@@ -167,7 +166,7 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := errors.Join(m.putVersions(ws, o.TS, true), closer()); err != nil {
+		if err := errors.Join(m.putVersions(ws, o.TS), closer()); err != nil {
 			return nil, err
 		}
 	}
@@ -243,7 +242,7 @@ func (m *machine) putTxn(txn TxnID, staged uint32, ws []byte, ts schema.Timestam
 	if staged > 0 {
 		return m.putStaged(txn, ws, ts)
 	}
-	return m.putVersions(ws, ts, true)
+	return m.putVersions(ws, ts)
 }
 
 // prepKey returns the key of a PREP, valid until the next call.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
@@ -15,17 +16,8 @@ import (
 // of their keys: a memtable finds the place behind the last key at once, and any other by some thirty comparisons.
 type versions struct {
 	keys   []byte
-	values []versionValue // in the order of their coming
+	values [][]byte // in the order of their coming; they alias write sets
 	order  []version
-}
-
-type versionValue struct {
-	bytes []byte // aliases a write set
-	ts    schema.Timestamp
-	// cached is the version's shard if that is cached. listed says that takeVersions has seen to
-	// the key's garbage collection.
-	cached *shard
-	listed bool
 }
 
 // version has its store key at [from, to) of versions.keys.
@@ -35,11 +27,11 @@ type version struct {
 }
 
 // add returns the store key, valid until the next call.
-func (v *versions) add(g schema.GroupID, w *mvcc.Write, value versionValue) (key []byte) {
+func (v *versions) add(g schema.GroupID, w *mvcc.Write, ts schema.Timestamp) (key []byte) {
 	from := len(v.keys)
-	v.keys = w.AppendKey(v.keys, g, value.ts)
+	v.keys = w.AppendKey(v.keys, g, ts)
 	v.order = append(v.order, version{from: uint32(from), to: uint32(len(v.keys)), value: uint32(len(v.values))})
-	v.values = append(v.values, value)
+	v.values = append(v.values, w.Value)
 	return v.keys[from:]
 }
 
@@ -70,90 +62,83 @@ func (v *versions) sort() {
 	})
 }
 
-// prefetch prepares a cached shard for the next versions of one kind, from a position in order on.
-// It returns the position behind them.
-func (v *versions) prefetch(from int) (end int) {
-	var buffer [32][]byte
-	first, wanted := v.order[from], buffer[:0]
-	for _, x := range v.order[from:min(from+len(buffer), len(v.order))] {
-		key := v.keys[x.from : x.to-keys.VersionLen]
-		if !bytes.HasPrefix(key, v.keys[first.from:first.from+keys.RowOffset]) {
-			break
-		}
-		wanted = append(wanted, key)
-	}
-	if cached := v.values[first.value].cached.cached; cached != nil {
-		cached.Prefetch(wanted)
-	}
-	return from + len(wanted)
-}
-
 func (v *versions) reset() {
 	clear(v.values)
 	v.keys, v.values, v.order = v.keys[:0], v.values[:0], v.order[:0]
 }
 
-// putVersions adds the versions of a write set at ts to the batch. whole is as for takeVersions.
-func (m *machine) putVersions(ws []byte, ts schema.Timestamp, whole bool) error {
-	if err := m.takeVersions(ws, ts, whole); err != nil {
+// putVersions adds the versions of a write set at ts to the batch.
+func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
+	if err := m.takeVersions(ws, ts); err != nil {
 		return err
 	}
 	return m.putTaken()
 }
 
 // takeVersions takes in a write set at ts, which stays as it is until putTaken. Writes to shards that are
-// gone vanish. whole says that the transaction has no other write set in this group.
-func (m *machine) takeVersions(ws []byte, ts schema.Timestamp, whole bool) error {
+// gone vanish.
+func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 	var s *shard
-	late := lateWrites{m: m, ts: ts}
-	defer late.close()
+	var journal *directory.Shard // of s
+	var err error
 	it := mvcc.ReadWrites(ws)
-	for it.Next() {
+	for err == nil && it.Next() {
 		w := &it.Write
 		if s == nil || s.id != w.Shard {
 			s = m.shards[w.Shard]
+			journal, err = m.journalOf(w.Shard)
 		}
-		if s == nil || w.Kind == mvcc.Lock {
+		if s == nil || w.Kind == mvcc.Lock || err != nil {
 			continue
 		}
 		s.noteTimes(it, ts)
 		if w.Kind == mvcc.Pack {
-			if err := m.putPart(s, w, ts); err != nil {
-				return err
-			}
+			s, err = nil, m.putPart(s, w, ts)
 			continue
 		}
-		late.check(s, w)
-		// A later write set could replace a tombstone by a row with the same timestamp, so the
-		// collector must not remove that tombstone without looking at it.
-		value := versionValue{bytes: w.Value, ts: ts, listed: s.cached == nil || !whole}
-		if s.cached != nil {
-			value.cached, s.cachedTS = s, max(s.cachedTS, ts)
-		}
-		var key []byte
-		if m.bulk != nil && s.cached == nil {
-			key = m.bulk.add(w)
-		} else {
-			key = m.taken.add(m.gid, w, value)
-		}
-		locator := key[:len(key)-keys.VersionLen]
-		m.gaps.Cut(key)
 		m.watches.report(w)
-		m.touch(s, w, len(key)+len(w.Value), ts)
-		if !w.Index {
-			m.ends.note(s, locator)
+		m.touch(s, w, keys.RowOffset+len(w.Key)+keys.VersionLen+len(w.Value), ts)
+		if journal != nil {
+			var added bool
+			if added, err = m.addToJournal(journal, s, w, ts); added {
+				continue
+			}
+			journal = nil
 		}
-		switch {
-		case len(ws) > smallSet:
-			s.addUntold = max(s.addUntold, ts)
-		case !w.Index:
-			m.rows.note(s, w, ts, locator)
-		}
-		if w.Kind != mvcc.Insert && value.listed {
-			m.supersede(supersededKey{by: ts}, locator)
-		}
+		m.takeVersion(s, w, ts, len(ws) <= smallSet)
 	}
-	return it.Err()
+	return cmp.Or(err, it.Err())
+}
+
+// takeVersion takes in a version that is stored under its own key. small says that the row cache keeps it.
+func (m *machine) takeVersion(s *shard, w *mvcc.Write, ts schema.Timestamp, small bool) {
+	var key []byte
+	if m.bulk != nil {
+		key = m.bulk.add(w)
+	} else {
+		key = m.taken.add(m.gid, w, ts)
+	}
+	locator := key[:len(key)-keys.VersionLen]
+	m.gaps.Cut(key)
+	if !w.Index {
+		m.ends.note(s, locator)
+	}
+	switch {
+	case !small:
+		s.addUntold = max(s.addUntold, ts)
+	case !w.Index:
+		m.rows.note(s, w, ts, locator)
+	}
+	if w.Kind == mvcc.Insert {
+		return
+	}
+	m.supersede(supersededKey{by: ts}, locator)
+	// Each commit that changes or deletes rows counts once, so that it takes a series of them to make a
+	// shard busy. Followers have no readers, and this is how their shards enter the directory.
+	if m.bulk == nil && s.countedTS != ts && (w.Kind.Tombstone() || w.Check == mvcc.Unchanged) {
+		s.countedTS = ts
+		m.dir.Missed(key, directory.SeekWork, true)
+	}
 }
 
 // supersede lists a key for garbage collection.
@@ -170,42 +155,29 @@ func (m *machine) putPart(s *shard, w *mvcc.Write, ts schema.Timestamp) error {
 	if err := m.makeRoom(); err != nil {
 		return err
 	}
-	s.uncache()
+	if err := m.journal.Remove(s.id); err != nil {
+		return err
+	}
 	key, err := w.Put(m.batch, m.gid, ts)
 	m.touch(s, w, len(key)+len(w.Value), ts)
 	s.addUntold, s.addUnnoted = max(s.addUntold, ts), true
 	return err
 }
 
-// putTaken adds the versions that were taken in to the batch.
+// putTaken adds the versions that were taken in to the batch, and writes the pages of the journaled ones.
 func (m *machine) putTaken() error {
 	v := &m.taken
 	defer v.reset()
 	v.sort()
-	anyCached, prefetched := false, 0
-	for i, x := range v.order {
-		key, value := v.keys[x.from:x.to], &v.values[x.value]
-		if value.cached != nil {
-			if i >= prefetched {
-				prefetched = v.prefetch(i)
-			}
-			if i+1 < len(v.order) && bytes.Equal(key, v.keys[v.order[i+1].from:v.order[i+1].to]) {
-				continue // the transaction has written the key again
-			}
-			anyCached = true
-			m.cacheVersion(value.cached, key, value.bytes, value.ts, value.listed)
-		}
+	for _, x := range v.order {
 		if err := m.makeRoom(); err != nil {
 			return err
 		}
-		if err := m.batch.Set(key, value.bytes, nil); err != nil {
+		if err := m.batch.Set(v.keys[x.from:x.to], v.values[x.value], nil); err != nil {
 			return err
 		}
 	}
-	if anyCached {
-		m.trimCached()
-	}
-	return nil
+	return m.journal.Flush()
 }
 
 // makeRoom applies the batch if it is full: a version is invisible to readers until the entry is

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -206,22 +206,27 @@ func (m *machine) checkFree(w *mvcc.Write) {
 // lookup finds the newest versions of keys that are locked: in memory, else in the store.
 type lookup struct {
 	m    *machine
-	view *shardcache.View
 	seek *mvcc.Seeker // nil before it is needed
 	key  []byte
 	none bool // the last key is known to have no row in a part either
 	// shared: others may change the rows meanwhile, and the store has what they commit before memory does.
 	shared bool
+	// bulk says that the lookups are those of a load, which does not make a shard busy.
+	bulk bool
+	// inDirectory says whether shard, that of the last key, was in the directory.
+	shard       schema.ShardID
+	inDirectory bool
 }
 
 // newest returns the timestamp of the key that a write goes to, and whether it is a tombstone; ok is
 // false when it has no version, and tombstone true.
 func (k *lookup) newest(w *mvcc.Write) (ts schema.Timestamp, tombstone, ok bool, err error) {
 	k.none = false
-	if !w.Index {
-		k.key = append(keys.AppendRowPrefix(k.key[:0], k.m.gid, w.Shard), w.Key...)
+	if k.shard != w.Shard {
+		k.shard, k.inDirectory = w.Shard, k.m.dir.Has(directory.ID{Group: k.m.gid, Shard: w.Shard})
 	}
-	if !w.Index && k.view.Shard(k.key) == nil {
+	if !w.Index && !k.inDirectory {
+		k.key = append(keys.AppendRowPrefix(k.key[:0], k.m.gid, w.Shard), w.Key...)
 		k.m.mu.Lock()
 		var r *newestRow
 		free := k.m.ends.free(k.m.shards[w.Shard], k.key)
@@ -247,15 +252,15 @@ func (k *lookup) newest(w *mvcc.Write) (ts schema.Timestamp, tombstone, ok bool,
 		}
 	}
 	if k.seek == nil {
-		k.seek = mvcc.NewCachedSeeker(k.m.data.Reader(), k.view, 0)
+		k.seek = mvcc.NewLiveSeeker(k.m.data, 0)
 	}
-	ts, value, ok, err := k.seek.NewestOf(k.m.gid, w, mvcc.MaxTimestamp)
+	ts, tombstone, ok, err = k.seek.Validate(k.m.gid, w)
 	// Only primary keys are checked for absence, and their rows are never packed in a shard that
 	// starts at 0 (mvcc.Codec.PacksIn). That is so for all shards of regular tables.
-	if w.Check == mvcc.Absent && !w.Index && w.Shard.Start == 0 && !w.Shard.Index() {
-		k.seek.Missed()
+	if w.Check == mvcc.Absent && !w.Index && w.Shard.Start == 0 && !w.Shard.Index() && !k.bulk {
+		k.seek.Missed(true)
 	}
-	return ts, len(value) == 0, ok, err
+	return ts, tombstone, ok, err
 }
 
 // packed reports whether a row for which newest has found no version lies in a part.

@@ -71,6 +71,11 @@ func (h *Host) retire(g *Group) error {
 // damagedRanges returns the damaged groups, as ranges that do not overlap.
 func (h *Host) damagedRanges() (merged []store.GroupRange) {
 	ranges := h.opts.Data.DamagedGroups()
+	for _, g := range h.list() {
+		if g.m.journal.Corrupt() {
+			ranges = append(ranges, store.GroupRange{First: g.id, Last: g.id})
+		}
+	}
 	for key := range h.quarantined.Range {
 		id, _ := key.(schema.GroupID)
 		ranges = append(ranges, store.GroupRange{First: id, Last: id})

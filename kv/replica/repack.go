@@ -148,6 +148,11 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	case len(w.shards)+len(w.batch) == 0 || ctx.Err() != nil:
 		return ctx.Err()
 	}
+	for _, s := range w.shards {
+		if err := l.g.m.journal.Settle(ctx, s.id); err != nil {
+			return err
+		}
+	}
 	if !l.g.shared.Load() {
 		if err := l.alone(w); err != errShared {
 			return err
@@ -202,6 +207,8 @@ func (l Local) alone(w *rewrite) error {
 			}
 			b := g.m.data.NewBatch()
 			defer func() { err = errors.Join(err, b.Close()) }()
+			g.m.journal.Lock()
+			defer g.m.journal.Unlock()
 			g.m.collector.forms.Lock()
 			defer g.m.collector.forms.Unlock()
 			ok, err := g.m.reshape(b, w)
@@ -308,7 +315,9 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 			return nil, err
 		}
 		if done[i] {
-			m.shards[s.id].uncache()
+			if err := m.journal.Remove(s.id); err != nil {
+				return nil, err
+			}
 			resting, newest = append(resting, s), max(newest, s.last)
 		}
 	}

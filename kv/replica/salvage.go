@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
@@ -158,10 +159,23 @@ func decodeMemberChange(e *pb.Entry) (pb.ConfChangeI, error) {
 	return v2, proto.Unmarshal(e.Data, v2)
 }
 
+// newStandaloneMachine returns a machine that can apply entries without a Host.
+func newStandaloneMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
+	m, err := newMachine(gid, data, index, term)
+	if err != nil {
+		return nil, err
+	}
+	m.ownsDirectory = true
+	if err := m.openJournal(directory.New(data, directory.Options{})); err != nil {
+		return nil, errors.Join(err, m.close())
+	}
+	return m, nil
+}
+
 // replay applies the entries that a data store lacks. The caller closes the machine.
 func (s *Salvage) replay(ctx context.Context, data *store.Store) (*machine, error) {
 	index, term := s.log.Origin()
-	m, err := newMachine(s.Group, data, index, term)
+	m, err := newStandaloneMachine(s.Group, data, index, term)
 	if err != nil {
 		return nil, err
 	}
@@ -298,7 +312,7 @@ func (r *Refounding) write(ctx context.Context, log *raftlog.Store, data *store.
 	if r.From != nil {
 		m, err = r.From.replay(ctx, data)
 	} else {
-		m, err = newMachine(r.Group, data, raftlog.BootIndex, raftlog.BootTerm)
+		m, err = newStandaloneMachine(r.Group, data, raftlog.BootIndex, raftlog.BootTerm)
 	}
 	if err != nil {
 		return err

@@ -150,7 +150,8 @@ func (g *Group) install(m *pb.Message) error {
 	// Nobody knows yet what the sender has collected.
 	g.m.collector.horizon.Store(math.MaxUint64)
 	from, to := keys.GroupBounds(g.id)
-	g.h.cache.DropGroup(g.id)
+	g.m.journal.Lock()
+	defer g.m.journal.Unlock()
 	if err := s.files.Install(context.Background(), from, to); err != nil {
 		return fmt.Errorf("install a snapshot: %w", err)
 	}

@@ -82,7 +82,7 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 		}
 		st, _ := p.group.Shard(id)
 		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
-		if few || !loose(it, p.group.ID(), id, st.Rows) {
+		if few || !p.group.InDirectory(id) && !loose(it, p.group.ID(), id, st.Rows) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
 			}

@@ -421,7 +421,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
-		if rests && quiet > 0 && !t.Sliced() && (sh.Changed || g.Cached(sh.ID)) {
+		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.InDirectory(sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}
 		done = done && rests

@@ -466,6 +466,7 @@ func (w *world) row(id schema.GroupID, k keys.Key, v []byte) (key, string) {
 
 // contents renders what a replica holds of a group, and calls f for each version of a row.
 func contents(w *world, m led, id schema.GroupID, f func(keys.Key, []byte)) (out []string) {
+	require.NoError(w.t, m.Settle(w.t.Context(), 0)) // each replica has other pages
 	from, to := keys.GroupBounds(id)
 	it, err := m.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	require.NoError(w.t, err)

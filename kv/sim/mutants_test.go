@@ -12,6 +12,8 @@ import (
 
 var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they can be made")
 
+var directoryModel = [2]string{"kv/directory", "TestModel"}
+
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
 // clients hardly meet has a test of its own.
 var allMutants = []struct {
@@ -20,6 +22,30 @@ var allMutants = []struct {
 	by    [2]string
 	edits []edit
 }{
+	{"a late commit hides a stored version", directoryModel, []edit{
+		{"kv/directory/journal.go", "s.damage == nil && s.hasNewerStored(w)", "s.damage != nil && s.hasNewerStored(w)"},
+	}},
+	{"a late commit outlives the pages of newer versions", directoryModel, []edit{
+		{"kv/directory/journal.go", "newer.TS > w.TS {", "newer.TS == 0 {"},
+	}},
+	{"the cleaner leaves a tombstone behind", directoryModel, []edit{
+		{"kv/directory/sweep.go", "r.position() != 0; !journaled {", "r.position() != 0; !journaled || r.position() >= s.sweep.cut {"},
+	}},
+	{"a reader keeps an iterator from before an eviction", directoryModel, []edit{
+		{"kv/directory/read.go", " && t.openedAt >= s.changedAt {", " {"},
+	}},
+	{"a tombstone is trimmed above a stored version", directoryModel, []edit{
+		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
+	}},
+	{"a replay keeps a version whose body is gone", directoryModel, []edit{
+		{"kv/directory/shard.go", "h.position < s.first {", "h.position == 0 {"},
+	}},
+	{"validation skips the store after an eviction", directoryModel, []edit{
+		{"kv/directory/read.go", "(!q.ChangesOnly || s.newestStored > q.Since)", "!q.ChangesOnly"},
+	}},
+	{"a collection ignores a snapshot of the directory", [2]string{"kv/replica", "TestSnapshotDuringCollection"}, []edit{
+		{"kv/replica/collect.go", "pinned && err == nil {", "pinned && err != nil {"},
+	}},
 	{"the oracle answers without confirming that it leads", [2]string{}, []edit{
 		{"kv/tso/oracle.go", "if err := o.group.Confirm(ctx, l.term); err != nil {", "if err := ctx.Err(); err != nil {"},
 	}},

@@ -308,17 +308,17 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	return o
 }
 
-// caches reports whether the nodes keep the table in the shard cache, however little it is read.
+// caches reports whether the nodes keep the table in the directory, however little it is read.
 func (w *world) caches() bool { return w.collects && !w.packs }
 
-// cacheShards asks for the shards that a node leads to be loaded into its shard cache.
+// cacheShards asks for the shards that a node leads to be loaded into its directory.
 func (b *boot) cacheShards(tbl *schema.Table) {
 	for _, g := range b.host.Groups() {
 		if g.Serving() == 0 {
 			continue
 		}
 		for _, s := range g.Shards(tbl.Storage()) {
-			b.host.ShardCache().View().Missed(keys.AppendRowPrefix(nil, g.ID(), s.ID), 1<<20)
+			b.host.Directory().Missed(keys.AppendRowPrefix(nil, g.ID(), s.ID), 1<<20, true)
 		}
 	}
 }

@@ -209,8 +209,12 @@ func (w *world) openBoot(n *node) *boot {
 			o.Groups = append(o.Groups, g)
 		}
 	}
+	if n.id%2 == 1 {
+		o.DirectoryBytes = 4 << 10 // a few rows, so that it cleans and evicts constantly
+	}
 	b.host, err = replica.Open(o)
 	require.NoError(w.t, err)
+	b.host.AllowJournals(func(schema.TableID) bool { return !w.packs })
 	clock := func() time.Time { return time.Now().Add(-time.Duration(n.id) * time.Second) } // no clock is right
 	if w.meta != nil {
 		b.roles.start(clock)

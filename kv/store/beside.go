@@ -1,9 +1,6 @@
 package store
 
 import (
-	"context"
-	"io"
-
 	"github.com/cockroachdb/pebble/v2"
 )
 
@@ -13,41 +10,28 @@ type live struct {
 	s *Store
 }
 
-// Get implements Reader.
-func (l *live) Get(key []byte) ([]byte, io.Closer, error) {
-	if err := l.s.settled(); err != nil {
-		return nil, nil, err
+// Of returns the store that a Reader reads.
+func Of(r Reader) *Store {
+	switch r := r.(type) {
+	case *live:
+		return r.s
+	case *Snapshot:
+		return r.mark.s
 	}
-	return l.DB.Get(key)
+	panic("store: a reader of no store")
 }
 
-// NewIter implements Reader.
-func (l *live) NewIter(o *IterOptions) (*Iterator, error) {
-	return l.NewIterWithContext(context.Background(), o)
-}
+// SetDirectory is for package directory. Some rows are found only through that package, so every
+// reader of the store must be able to reach it.
+func (s *Store) SetDirectory(d any) { s.directory.Store(d) }
 
-// NewIterWithContext implements Reader.
-func (l *live) NewIterWithContext(ctx context.Context, o *IterOptions) (*Iterator, error) {
-	if o == nil || !o.OnlyReadGuaranteedDurable { // deferred writes are not durable anyway
-		if err := l.s.settled(); err != nil {
-			return nil, err
-		}
-	}
-	return l.DB.NewIterWithContext(ctx, o)
-}
+// Directory returns the argument of the last SetDirectory, or nil.
+func (s *Store) Directory() any { return s.directory.Load() }
 
 // Beside returns what a package keeps in memory of the values of a Data store that r reads, one for
 // all: open makes it when it is asked for first. Close is called before the store closes.
 func Beside[T interface{ Close() }](r Reader, open func(*Store) T) (beside T) {
-	var s *Store
-	switch r := r.(type) {
-	case *live:
-		s = r.s
-	case *Snapshot:
-		s = r.mark.s
-	default:
-		panic("store: a reader of no store")
-	}
+	s := Of(r)
 	s.besideOnce.Do(func() { s.beside = open(s) })
 	return s.beside.(T)
 }

@@ -50,3 +50,10 @@ func damageAt(path string, err error) *DamageError {
 	}
 	return e
 }
+
+// Corruption wraps an error about a value that has a valid checksum but makes no sense, so that Damage reports it.
+func Corruption(err error) error { return corruptValueError{err} }
+
+type corruptValueError struct{ error }
+
+func (corruptValueError) Unwrap() error { return pebble.ErrCorruption }

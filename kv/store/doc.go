@@ -3,9 +3,6 @@
 // version, newest first. The store has no write-ahead log: a crash keeps a prefix of the applied
 // batches, and the Raft log has the rest.
 //
-// A Data store can also defer writes, so that those which are soon undone never reach Pebble
-// (deferred.go). Deferred batches count as applied in the invariants below.
-//
 // # Invariants
 //
 //   - S1: every key and bound passed to a Data store ends with one of the suffixes that package

@@ -126,9 +126,6 @@ func (s *Store) Ingest(imports []*Import) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.beforeWrite(); err != nil {
-		return err
-	}
 	s.writes.RLock()
 	defer s.writes.RUnlock()
 	return errors.Join(s.db.Ingest(context.Background(), paths), s.Failed())

@@ -138,3 +138,6 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	}
 	return p, nil
 }
+
+// compareKeys is the order of a Data store.
+func compareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }

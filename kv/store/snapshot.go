@@ -36,9 +36,6 @@ func (s *Store) replace(from, to []byte, f func() error) error {
 
 // replaceGroups is replace for keys of several groups.
 func (s *Store) replaceGroups(groups GroupRange, f func() error) error {
-	if err := s.beforeWrite(); err != nil {
-		return err
-	}
 	s.writes.RLock()
 	defer s.writes.RUnlock()
 	s.installing.Lock()
@@ -82,9 +79,9 @@ func (m Mark) Check(reads func(schema.GroupID) bool) error {
 // NewSnapshot returns the present state for reading the groups for which reads returns true. The
 // snapshot fails as Check does. reads must be safe for concurrent use.
 func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
-	s := &Snapshot{mark: m, reads: reads}
-	s.take()
-	return s
+	m.s.installing.RLock()
+	defer m.s.installing.RUnlock()
+	return &Snapshot{mark: m, reads: reads, snap: m.s.snapshots.take(m.s.db)}
 }
 
 // Snapshot is the state of a store when it was taken. It returns ErrReplaced once a group that it
@@ -92,24 +89,18 @@ func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
 type Snapshot struct {
 	mark  Mark
 	reads func(schema.GroupID) bool
+	snap  *pebble.Snapshot
 
-	taken sync.Once
-	snap  *pebble.Snapshot // nil until it is taken, and if err is set
-	err   error
-	lazy  bool
+	// Directory is the state that package directory adds to the snapshot, or nil. It is closed with the snapshot.
+	Directory io.Closer
 }
 
-// take makes sure that Pebble's snapshot has been taken.
-func (s *Snapshot) take() {
-	s.taken.Do(func() {
-		store := s.mark.s
-		if s.err = store.settled(); s.err != nil {
-			return
-		}
-		store.installing.RLock()
-		defer store.installing.RUnlock()
-		s.snap = store.snapshots.take(store.db)
-	})
+// Renew returns a snapshot of the present state, which fails whenever s would.
+func (s *Snapshot) Renew() *Snapshot { return s.mark.NewSnapshot(s.reads) }
+
+// NewLiveIter returns an iterator over the present state. It fails whenever NewIter would.
+func (s *Snapshot) NewLiveIter(o *IterOptions) (*Iterator, error) {
+	return s.checked(s.mark.s.db.NewIter(o))
 }
 
 var _ Reader = (*Snapshot)(nil)
@@ -120,9 +111,6 @@ func (s *Store) NewSnapshot() *Snapshot { return s.Mark().NewSnapshot(nil) }
 
 // Get is that of Store.
 func (s *Snapshot) Get(key []byte) ([]byte, io.Closer, error) {
-	if s.take(); s.err != nil {
-		return nil, nil, s.err
-	}
 	v, c, err := s.snap.Get(key)
 	if e := s.mark.Check(s.reads); e != nil {
 		if err == nil {
@@ -140,10 +128,11 @@ func (s *Snapshot) NewIter(o *IterOptions) (*Iterator, error) {
 
 // NewIterWithContext is NewIter, with a context for the reads that the iterator does.
 func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Iterator, error) {
-	if s.take(); s.err != nil {
-		return nil, s.err
-	}
-	it, err := s.snap.NewIterWithContext(ctx, o)
+	return s.checked(s.snap.NewIterWithContext(ctx, o))
+}
+
+// checked returns a new iterator, unless one of the snapshot's groups has been replaced.
+func (s *Snapshot) checked(it *Iterator, err error) (*Iterator, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -154,14 +143,11 @@ func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Ite
 }
 
 // Close releases the snapshot.
-func (s *Snapshot) Close() error {
-	if s.lazy {
-		s.mark.s.lazy.remove(s)
+func (s *Snapshot) Close() (err error) {
+	if s.Directory != nil {
+		err = s.Directory.Close()
 	}
-	if s.taken.Do(func() { s.err = ErrClosed }); s.snap == nil {
-		return nil
-	}
-	return s.mark.s.snapshots.release(s.snap)
+	return errors.Join(err, s.mark.s.snapshots.release(s.snap))
 }
 
 // openSnapshots lists Pebble's snapshots, so that exciseIfEmpty can check what they see.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -67,6 +68,9 @@ func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
 		// The zero byte ends a key without a version. The upper bound need not be exact, because
 		// it only decides where files end.
 		prefix := samples[i][:]
+		if bytes.HasPrefix(start, prefix) && isJournalKey(start) {
+			return pebble.SpanPolicy{}, journalFileEnd(start), nil
+		}
 		for _, bound := range [][]byte{slices.Concat(prefix, []byte{0}), slices.Concat(prefix, []byte{0xff, 0xff, 0xff, 0})} {
 			if compareKeys(bound, start) > 0 {
 				return pebble.SpanPolicy{}, bound, nil
@@ -74,4 +78,19 @@ func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
 		}
 	}
 	return pebble.SpanPolicy{}, nil, nil
+}
+
+// The keys of a journal's pages and bodies have these kinds (package keys), and a position after the shard.
+const kindPage, kindBody, positionOffset = 0x14, 0x15, 21
+
+func isJournalKey(key []byte) bool {
+	return len(key) > positionOffset+8 && (key[4] == kindPage || key[4] == kindBody)
+}
+
+// journalFileEnd keeps a file to one stretch of one journal. Journals grow at one end and are deleted at
+// the other. A file with two such ends would overlap all pages between them, and compactions would rewrite those.
+func journalFileEnd(start []byte) []byte {
+	const stretch = 16 << 20
+	end := (binary.BigEndian.Uint64(start[positionOffset:])/stretch + 1) * stretch
+	return append(binary.BigEndian.AppendUint64(slices.Clone(start[:positionOffset]), end), 0)
 }

@@ -62,8 +62,7 @@ type Store struct {
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
 	stalled   atomic.Int64
 	live      live
-	deferred  deferred
-	lazy      lazySnapshots
+	directory atomic.Value // see SetDirectory
 	snapshots openSnapshots
 	// writes is held shared by every write to a Data store, and exclusively by exciseIfEmpty.
 	writes sync.RWMutex
@@ -91,7 +90,7 @@ func Open(o Options) (*Store, error) {
 		s.cache.Close()
 		return nil, err
 	}
-	s.opts, s.deferred.share.cache = o, o.Cache
+	s.opts = o
 	if s.fs = o.FS; s.fs == nil {
 		s.fs = vfs.Default
 	}
@@ -139,9 +138,6 @@ func (s *Store) Apply(b *Batch, sync bool) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.beforeWrite(); err != nil {
-		return err
-	}
 	o := pebble.NoSync
 	if sync {
 		o = pebble.Sync
@@ -175,9 +171,6 @@ func (s *Store) Reader() Reader { return &s.live }
 
 // Flush makes everything applied so far durable and returns when it is.
 func (s *Store) Flush() error {
-	if err := s.settled(); err != nil {
-		return err
-	}
 	flushed, err := s.db.AsyncFlush()
 	if err != nil {
 		return err
@@ -191,38 +184,12 @@ func (s *Store) Flush() error {
 
 // FlushAsync is Flush without the waiting: the channel closes when it is done.
 func (s *Store) FlushAsync() (<-chan struct{}, error) {
-	if !s.deferred.waiting.Load() {
-		return s.db.AsyncFlush()
-	}
-	if err := s.usable(); err != nil {
-		return nil, err
-	}
-	// Writing the deferred batches can take a while, and the caller must not wait for that.
-	done := make(chan struct{})
-	s.deferred.writers.Go(func() {
-		defer close(done)
-		if s.settled() != nil {
-			return
-		}
-		flushed, err := s.db.AsyncFlush()
-		if err != nil {
-			s.fail(err)
-			return
-		}
-		select {
-		case <-flushed:
-		case <-s.closing: // a flush never ends if the disk has failed
-		}
-	})
-	return done, nil
+	return s.db.AsyncFlush()
 }
 
 // Compact compacts [from, to) to the last level. It fails with the error of
 // Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
-	if err := s.settled(); err != nil {
-		return err
-	}
 	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.db.Compact(ctx, from, to, false) })
 }
 
@@ -275,9 +242,6 @@ func (s *Store) Close() error {
 	}
 	close(s.closing)
 	s.compactions.background.Wait()
-	s.deferred.writers.Wait()
-	s.settle()
-	s.deferred.share.Hold(0)
 	var err error
 	if s.kind == Data && s.Failed() == nil {
 		// Without a write-ahead log the memtables would have to be replayed.

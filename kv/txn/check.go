@@ -354,32 +354,20 @@ func (c *checker) index(id schema.TableID) *schema.Index {
 // eachNewest calls f with the newest version of each key in a range that is no tombstone,
 // without its timestamp.
 func eachNewest(r store.Reader, from, to []byte, f func(key, value []byte) error) (err error) {
-	it, err := r.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	s, err := mvcc.NewKeyScanner(r, mvcc.MaxTimestamp, mvcc.MaxTimestamp)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	var last []byte
-	for ok := it.First(); ok; ok = it.Next() {
-		n := len(it.Key()) - keys.VersionLen
-		if n < keys.RowOffset {
-			return &keys.FormatError{Reason: "short row key", Bytes: it.Key()}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	for s.SeekVersions(from, to); ; {
+		key, value, _, ok, err := s.NextKey()
+		if ok && len(value) > 0 {
+			err = f(key, value)
 		}
-		if last != nil && string(last) == string(it.Key()[:n]) {
-			continue
-		}
-		last = append(last[:0], it.Key()[:n]...)
-		v, err := it.ValueAndErr()
-		if err != nil {
+		if !ok || err != nil {
 			return err
 		}
-		if len(v) > 0 {
-			if err := f(last, v); err != nil {
-				return err
-			}
-		}
 	}
-	return it.Error()
 }
 
 // compare reports which sets of entries differ, and names some entries that are wrong.
@@ -463,7 +451,7 @@ func (db *DB) CheckStorages(exists func(schema.TableID) bool, report func(error)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for _, g := range db.opts.Host.Groups() {
-		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindSegment, keys.KindColumn} {
+		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn} {
 			prefix := keys.AppendPrefix(nil, g.ID(), kind)
 			next, _ := keys.KindBounds(g.ID(), kind)
 			for it.SeekGE(next) && bytes.HasPrefix(it.Key(), prefix) {

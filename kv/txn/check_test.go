@@ -26,6 +26,8 @@ func (e *env) check(tbl *schema.Table) (findings []string) {
 func TestCheck(t *testing.T) {
 	// Nobody packs a row while it is taken away, and none stays where a segment has it too.
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.packRows = -1, 1 })
+	// The test changes the store directly, which a copy in memory would not follow.
+	e.host.AllowJournals(func(schema.TableID) bool { return false })
 	unique := func(t *schema.Table) {
 		t.Indexes = []schema.Index{
 			{ID: 90, Name: "v", Keys: []schema.IndexKey{{Column: 3}}, State: schema.IndexReady},

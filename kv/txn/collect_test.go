@@ -19,6 +19,7 @@ func (e *env) stored() int { return e.count(keys.KindRow) + e.count(keys.KindInd
 // count counts the keys of a kind in the store.
 func (e *env) count(kind keys.Kind) (n int) {
 	for _, g := range e.host.Groups() {
+		e.must(g.Settle(bg, 0))
 		from, to := keys.KindBounds(g.ID(), kind)
 		it, err := e.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 		require.NoError(e.t, err)

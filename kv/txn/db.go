@@ -252,6 +252,7 @@ func New(o Options) (*DB, error) {
 	db.tables = tablelock.New(tablelock.Options{
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
+	o.Host.AllowJournals(db.mayJournal)
 	db.morsels.New = func() any { return new(Morsel) }
 	if o.Peers != nil {
 		db.router = o.Peers.Router

@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/vector"
 )
 
@@ -82,9 +82,9 @@ func newEntryFilter(s *Scan) *entryFilter {
 	return f
 }
 
-// tailFilter returns the comparisons on the index's last key in the form that cached shards test
+// tailFilter returns the comparisons on the index's last key in the form that the directory tests
 // fastest. It returns nil if there are none, or if the key's values are not eight bytes long.
-func (f *entryFilter) tailFilter() (tails *shardcache.TailFilter) {
+func (f *entryFilter) tailFilter() (tails *directory.TailFilter) {
 	if f == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (f *entryFilter) tailFilter() (tails *shardcache.TailFilter) {
 			continue
 		}
 		if tails == nil {
-			tails = &shardcache.TailFilter{Hi: math.MaxUint64, TailOf: entryTail}
+			tails = &directory.TailFilter{Hi: math.MaxUint64, TailOf: entryTail}
 		}
 		value := binary.BigEndian.Uint64(c.value[1:]) // after the byte that says "not NULL"
 		if !c.wanted[0] {

@@ -58,8 +58,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	if err := own.fill(written); err != nil {
 		return 0, err
 	}
-	view := t.db.cachedShards()
-	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), view, w.codec, t.readTS, true)
+	s, err := mvcc.NewScanner(t.db.opts.Data.Reader(), w.codec, t.readTS, true)
 	if err != nil {
 		return 0, err
 	}
@@ -77,7 +76,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 				for i := range n {
 					ahead[i] = locators.Bytes(int(sel[count+i]))
 				}
-				prefetch(view, ahead[:n])
+				t.db.directory().Prefetch(ahead[:n])
 			}
 			l, before := locators.Bytes(int(sel[count])), m.rows.Rows()
 			s.SeekKey(l, own.overlay(l, count))

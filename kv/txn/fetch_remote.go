@@ -249,7 +249,7 @@ func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, locators [
 	if err != nil {
 		return nil, err
 	}
-	scanner, err := mvcc.NewCachedScanner(db.opts.Data.Reader(), db.cachedShards(), codec, f.point.at, true)
+	scanner, err := mvcc.NewScanner(db.opts.Data.Reader(), codec, f.point.at, true)
 	if err != nil {
 		return nil, err
 	}

@@ -449,10 +449,10 @@ func (w *table) committed(ctx context.Context, seek *prober, tg *target, key []b
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
-	if local != nil && mvcc.Cacheable(w.tbl) {
-		seek.seeker.Missed()
+	if local != nil && regularWithKey(w.tbl) {
+		seek.seeker.Missed(true)
 	}
-	if err == nil && !ok && single && local != nil && !seek.seeker.Cached() {
+	if err == nil && !ok && single && local != nil && !seek.seeker.InDirectory() {
 		local.Found(shard, w.locator, 0, nil, w.t.readTS)
 	}
 	return ok && len(value) > 0, err

@@ -166,7 +166,7 @@ func (t *termReader) intersect(terms []vector.Datum, after, limit []byte) error 
 func (t *termReader) open(terms []vector.Datum, from []byte) ([]termCursor, error) {
 	s, u := t.scan, t.unit
 	for len(t.cursors) < len(terms) {
-		entries, err := mvcc.NewCachedScanner(s.snap, s.cached, s.codec, s.at, true)
+		entries, err := mvcc.NewScanner(s.snap, s.codec, s.at, true)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -127,10 +128,9 @@ func (t *Txn) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err err
 	return worth, err
 }
 
-// countEntries calls count for each entry of a unit, until it returns false. It reads a table that
-// may be cached through the shard cache, because a read of the store would force deferred writes out.
+// countEntries calls count for each entry of a unit, until it returns false.
 func (t *Txn) countEntries(sc *Scan, u *unit, count func() bool) error {
-	if !mvcc.Cacheable(sc.spec.Table) {
+	if !t.db.directory().Has(directory.ID{Group: u.group, Shard: u.first}) {
 		it, err := t.db.opts.Data.NewIter(&store.IterOptions{LowerBound: u.from, UpperBound: u.to})
 		if err != nil {
 			return err
@@ -140,7 +140,7 @@ func (t *Txn) countEntries(sc *Scan, u *unit, count func() bool) error {
 		}
 		return it.Close()
 	}
-	s, err := mvcc.NewCachedScanner(t.db.opts.Data.Reader(), t.db.cachedShards(), sc.codec, sc.at, true)
+	s, err := mvcc.NewScanner(t.db.opts.Data.Reader(), sc.codec, sc.at, true)
 	if err != nil {
 		return err
 	}
@@ -161,6 +161,7 @@ func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 	}
 	kept := make(map[schema.ShardID]struct{})
 	key := sc.spec.Key
+	sc.units = slices.Grow(sc.units, len(sc.spec.KeyIn))
 	for _, v := range sc.spec.KeyIn {
 		sc.spec.Key = append(key[:len(key):len(key)], v)
 		shards, err := t.keep(ctx, sc)
@@ -178,7 +179,50 @@ func (t *Txn) lookUp(ctx context.Context, sc *Scan) error {
 	sc.kept = len(kept)
 	// Neighbours share blocks of the store.
 	slices.SortFunc(sc.units, func(a, b unit) int { return bytes.Compare(a.from, b.from) })
+	sc.lookedUp = sc.joinBusyRanges() && t.visit == nil
 	return nil
+}
+
+// joinBusyRanges joins the units whose shards are in the directory, and reports whether that were all.
+// In a queue with the key (id, created), each of those ranges has one row, which is not worth a morsel.
+func (s *Scan) joinBusyRanges() bool {
+	var busy []unit
+	var shard schema.ShardID
+	inDirectory, unwritten := false, false
+	s.units = slices.DeleteFunc(s.units, func(u unit) bool {
+		if g := s.db.opts.Host.Group(u.group); u.first != shard {
+			if shard, inDirectory, unwritten = u.first, false, false; g != nil {
+				st, ok := g.Shard(shard)
+				inDirectory, unwritten = g.InDirectory(shard), ok && st.LastTS == 0 && s.own[u.group] == nil
+			}
+		}
+		if inDirectory {
+			busy = append(slices.Grow(busy, len(s.units)-len(busy)), u)
+		}
+		return inDirectory || unwritten
+	})
+	all := len(s.units) == 0
+	for part := range slices.Chunk(busy, keysPerUnit) {
+		s.units = append(s.units, unit{first: part[0].first, last: part[len(part)-1].last, count: len(part), ranges: part})
+	}
+	return all
+}
+
+// fillByRanges appends the rows of the unit's next ranges to the morsel; more is false at the unit's end.
+func (r *Reader) fillByRanges() (more bool, err error) {
+	for ; len(r.ranges) > 0; r.ranges = r.ranges[1:] {
+		if u := &r.ranges[0]; !r.inRange {
+			own, err := r.scan.own[u.group].overlay(&r.scan.cache, r.scan.snap, u.first, u.last, u.from, u.to)
+			if err != nil {
+				return false, err
+			}
+			r.rows.Seek(u.from, u.to, own)
+		}
+		if r.inRange, err = r.rows.Fill(&r.m.rows); r.inRange || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // lookUpWholeKeys is lookUp where KeyIn completes the primary key. Each key then has one locator,
@@ -267,7 +311,7 @@ func (s *Scan) LookedUp() bool { return s.lookedUp }
 func (r *Reader) fillByKeys() (more bool, err error) {
 	for i := 0; len(r.keys) > 0 && !r.m.rows.Full(); i, r.keys = i+1, r.keys[1:] {
 		if i%prefetchRows == 0 {
-			prefetch(r.scan.cached, r.keys[:min(prefetchRows, len(r.keys))])
+			r.scan.db.directory().Prefetch(r.keys[:min(prefetchRows, len(r.keys))])
 		}
 		if err := r.addRow(r.keys[0]); err != nil {
 			return false, err

@@ -237,5 +237,10 @@ func (db *DB) Compact(ctx context.Context, storage schema.TableID) error {
 }
 
 func (db *DB) compactHere(ctx context.Context, storage schema.TableID) error {
-	return db.compact(ctx, storage, keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindSegment, keys.KindColumn)
+	for _, g := range db.opts.Host.Groups() {
+		if err := g.Settle(ctx, storage); err != nil {
+			return err
+		}
+	}
+	return db.compact(ctx, storage, keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn)
 }

@@ -87,7 +87,7 @@ func (p *prober) want(group schema.GroupID, key []byte) {
 
 func (p *prober) run(ctx context.Context) error {
 	if !p.remote() {
-		p.seeker = mvcc.NewCachedSeeker(p.db.opts.Data.Reader(), p.db.cachedShards(), p.since)
+		p.seeker = mvcc.NewLiveSeeker(p.db.opts.Data, p.since)
 		return nil
 	}
 	return probeAll(ctx, p.db, p.point, p.wanted, p.found)
@@ -237,7 +237,7 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 			if since == mvcc.MaxTimestamp {
 				since = 0
 			}
-			seeker = mvcc.NewCachedSeeker(db.opts.Data.Reader(), db.cachedShards(), since)
+			seeker = mvcc.NewLiveSeeker(db.opts.Data, since)
 			defer func() { err = errors.Join(err, seeker.Close()) }()
 		}
 		if v.ts, v.value, v.found, err = seeker.NewestAt(key, p.at); err != nil {
@@ -250,7 +250,7 @@ func (db *DB) probeHere(ctx context.Context, g *replica.Group, p *readPoint, lis
 		return nil, err
 	}
 	// A single row is likely to be wanted again, if only by the commit.
-	if len(list) == 1 && seeker != nil && !seeker.Cached() && isRowKey(list[0]) {
+	if len(list) == 1 && seeker != nil && !seeker.InDirectory() && isRowKey(list[0]) {
 		if v := found[0]; !v.found || p.at != mvcc.MaxTimestamp && !mvcc.InPart(v.value) {
 			g.Found(shardOfKey(list[0]), list[0], v.ts, v.value, min(p.at, p.present))
 		}

@@ -42,7 +42,7 @@ func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 	if r.value, ok = g.Newest(sh.ID, r.locator, t.readTS, nil); ok {
 		return nil
 	}
-	seek := mvcc.NewCachedSeeker(t.db.opts.Data.Reader(), t.db.cachedShards(), t.readTS)
+	seek := mvcc.NewLiveSeeker(t.db.opts.Data, t.readTS)
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	ts, v, ok, err := seek.NewestAt(r.locator, t.readTS)
 	if err != nil {
@@ -50,7 +50,7 @@ func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 	}
 	r.value = append(r.value, v...)
 	t.db.noteLookup(seek, sh.ID.Table)
-	if !seek.Cached() && (!ok || !mvcc.InPart(v)) {
+	if !seek.InDirectory() && (!ok || !mvcc.InPart(v)) {
 		g.Found(sh.ID, r.locator, ts, r.value, t.readTS)
 	}
 	return nil
@@ -58,10 +58,10 @@ func (t *Txn) look(r *oneRow, own *written, sh *schema.Shard) (err error) {
 
 // noteLookup counts the Seeker's last lookup towards caching its shard.
 func (db *DB) noteLookup(seek *mvcc.Seeker, storage schema.TableID) {
-	if seek.Cached() {
+	if seek.InDirectory() {
 		return
 	}
-	if tbl := db.opts.Table(storage); tbl != nil && mvcc.Cacheable(tbl) {
-		seek.Missed()
+	if tbl := db.opts.Table(storage); tbl != nil && regularWithKey(tbl) {
+		seek.Missed(false)
 	}
 }

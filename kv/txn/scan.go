@@ -11,7 +11,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/shardcache"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -92,7 +91,6 @@ type Scan struct {
 	cutting sync.Mutex   // guards units, stretches and cutNext from the first Open on
 	next    atomic.Int64 // stretch or unit not taken yet
 	snap    *store.Snapshot
-	cached  *shardcache.View // taken with snap
 	own     map[schema.GroupID]*written
 	cache   pieceCache
 	index   *indexScan  // nil without one
@@ -102,7 +100,7 @@ type Scan struct {
 	groups []*replica.Group
 	// singleSlices keeps each stretch to one slice.
 	singleSlices bool
-	// lookedUp means that Spec.KeyIn completes the primary key, and only those rows are read.
+	// lookedUp means that only rows that have one of Spec.KeyIn are read.
 	lookedUp bool
 
 	closeOnce sync.Once
@@ -178,14 +176,9 @@ func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
 	if sc.groups != nil {
 		reads = sc.reads
 	}
-	switch {
-	case sc.row != nil:
-	case mvcc.Cacheable(s.Table) && s.Table.History == 0:
-		sc.snap = mark.NewLazySnapshot(reads, sc.at)
-	default:
-		sc.snap = mark.NewSnapshot(reads)
+	if sc.row == nil {
+		sc.snap = t.db.directory().NewSnapshot(mark, reads, s.Table.Storage(), sc.at)
 	}
-	sc.cached = t.db.cachedShards()
 	if t.db.shared() {
 		point := t.readPoint(s.Table.Storage())
 		if point.index = 0; indexed {
@@ -200,8 +193,6 @@ func (t *Txn) scanHere(ctx context.Context, s Spec) (*Scan, error) {
 	}
 	return sc, nil
 }
-
-func (db *DB) cachedShards() *shardcache.View { return db.opts.Host.ShardCache().View() }
 
 func (s *Scan) reads(id schema.GroupID) bool {
 	return slices.ContainsFunc(s.groups, func(g *replica.Group) bool { return g.ID() == id })
@@ -300,8 +291,8 @@ func (s *Scan) Small(rows int64) bool {
 	}
 	for i := range s.units {
 		u := &s.units[i]
-		if u.keys != nil {
-			if rows -= int64(len(u.keys)) * s.db.opts.lookupRows; rows < 0 {
+		if u.keys != nil || u.ranges != nil {
+			if rows -= int64(u.count) * s.db.opts.lookupRows; rows < 0 {
 				return false
 			}
 			continue

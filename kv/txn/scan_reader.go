@@ -24,6 +24,9 @@ type Reader struct {
 	keys [][]byte                         // locators of the unit that have not been looked up yet
 	own  map[schema.GroupID]*mvcc.Overlay // for lookups: the transaction's rows, by written.newer
 
+	ranges  []unit // of the unit, that have not been read to their end
+	inRange bool   // rows stands in the first of them
+
 	index    *indexReader // reads entries; nil without an index
 	merge    *merge       // of a scan in the order of keys; nil before it is open
 	want     int          // rows of the next morsel of a merge
@@ -48,7 +51,7 @@ func (s *Scan) Open() (*Reader, error) {
 		r.m.columns = s.spec.Columns
 		return r, nil
 	}
-	rows, err := mvcc.NewCachedScanner(s.snap, s.cached, s.codec, s.at, withKeys)
+	rows, err := mvcc.NewScanner(s.snap, s.codec, s.at, withKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +62,7 @@ func (s *Scan) Open() (*Reader, error) {
 	}
 	switch {
 	case s.index != nil:
-		entries, err := mvcc.NewCachedScanner(s.snap, s.cached, s.codec, s.at, true)
+		entries, err := mvcc.NewScanner(s.snap, s.codec, s.at, true)
 		if err != nil {
 			return nil, errors.Join(err, r.Close())
 		}
@@ -114,6 +117,8 @@ func (r *Reader) next() (*Morsel, error) {
 				r.more, err = r.fillByIndex()
 			case r.merge != nil:
 				r.more, err = r.fillMerged()
+			case len(r.ranges) > 0:
+				r.more, err = r.fillByRanges()
 			case len(r.keys) > 0:
 				r.more, err = r.fillByKeys()
 			default:
@@ -207,7 +212,7 @@ func (r *Reader) give() *Morsel {
 	}
 	r.part++
 	switch u := &r.units[r.unit]; {
-	case r.index != nil || r.merge != nil || u.keys != nil:
+	case r.index != nil || r.merge != nil || u.keys != nil || u.ranges != nil:
 		r.m.table = nil
 	case r.m.window.columnar != nil && r.m.window.source.kind == fromSegment:
 		r.m.table, r.m.first, r.m.last = r.scan.spec.Table, r.m.window.first, r.m.window.last
@@ -221,7 +226,7 @@ func (r *Reader) seek(n int) (err error) {
 	u := &r.units[n]
 	r.unit, r.part, r.more, r.sources = n, 0, true, r.sources[:0]
 	r.scan.begun.Add(int64(u.count))
-	if r.keys = u.keys; r.keys != nil {
+	if r.keys, r.ranges = u.keys, u.ranges; r.keys != nil || r.ranges != nil {
 		return nil
 	}
 	if r.index != nil && r.index.terms != nil {

@@ -22,6 +22,8 @@ type unit struct {
 	count       int  // shards
 	// keys, if not nil, are locators to look up instead of a range. They may be of several groups.
 	keys [][]byte
+	// ranges, if not nil, are short ranges to read instead, whose rows share morsels.
+	ranges []unit
 
 	block  int64            // of the first shard; only a sparse unit goes beyond it
 	sparse bool             // it has few shards in its first block, and goes on in later ones

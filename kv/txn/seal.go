@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -71,7 +72,7 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *se
 	if err := t.barrier(ctx, g, 0); err != nil {
 		return nil, err
 	}
-	snap := mark.NewSnapshot(func(id schema.GroupID) bool { return id == g })
+	snap := db.directory().NewSnapshot(mark, func(id schema.GroupID) bool { return id == g }, directory.AllTables, t.readTS)
 	return &seal.Read{
 		Snapshot: snap, Timestamp: t.readTS, Horizon: horizon,
 		Emptied: func(storage schema.TableID) bool { return db.emptied.Since(storage, t.moment) },

@@ -3,7 +3,6 @@ package txn
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -66,7 +65,7 @@ func (db *DB) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 	}
 	c := spanChecker{
 		data: db.opts.Data, group: g.ID(), since: q.point.present, until: q.point.at,
-		seeker: mvcc.NewCachedSeeker(db.opts.Data.Reader(), db.cachedShards(), q.point.present),
+		seeker: mvcc.NewLiveSeeker(db.opts.Data, q.point.present),
 	}
 	c.answer.changed, err = c.checkGroup(g, view, q)
 	if err = errors.Join(err, c.close()); err != nil {
@@ -90,7 +89,7 @@ type spanChecker struct {
 	group        schema.GroupID
 	since, until schema.Timestamp
 	seeker       *mvcc.Seeker
-	it           *store.Iterator // nil until a range needs it
+	it           *mvcc.Scanner // nil until a range needs it
 	steps        int
 	answer       readAnswer
 }
@@ -176,42 +175,29 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 		return false, nil
 	}
 	if c.it == nil {
-		if c.it, err = c.data.NewIter(&store.IterOptions{}); err != nil {
+		if c.it, err = mvcc.NewKeyScanner(c.data.Reader(), c.until, c.since); err != nil {
 			return false, err
 		}
 	}
-	c.it.SetBounds(from, to)
-	for ok := c.it.First(); ok; {
-		key := c.it.Key()
-		n := len(key) - keys.VersionLen
-		if n <= keys.RowOffset {
-			return false, &keys.FormatError{Reason: "key without a version", Bytes: key}
+	for c.it.SeekVersions(from, to); ; {
+		key, value, ts, ok, err := c.it.NextKey()
+		if !ok {
+			return false, err
 		}
-		c.steps++
-		ts := schema.Timestamp(binary.BigEndian.Uint64(key[n+1:]))
-		switch {
-		case c.steps > maxValidationSteps, c.since < ts && ts <= c.until:
+		if c.steps++; c.steps > maxValidationSteps || ts > c.since {
 			return true, nil
-		case ts > c.until:
-			ok = c.it.Next()
-			continue
-		case span.index != 0:
-			if changed, err = c.checkRowOfEntry(key[:n]); changed || err != nil {
+		}
+		if span.index != 0 && len(value) > 0 {
+			if changed, err = c.checkRowOfEntry(key, value); changed || err != nil {
 				return changed, err
 			}
 		}
-		ok = c.it.NextPrefix()
 	}
-	return false, c.it.Error()
 }
 
-// checkRowOfEntry checks the row that the iterator's index entry names. An update of columns
-// outside the index does not write the entry.
-func (c *spanChecker) checkRowOfEntry(key []byte) (changed bool, err error) {
-	value, err := c.it.ValueAndErr()
-	if err != nil || len(value) == 0 {
-		return false, err
-	}
+// checkRowOfEntry checks the row that an index entry names. An update of columns outside the index
+// does not write the entry.
+func (c *spanChecker) checkRowOfEntry(key, value []byte) (changed bool, err error) {
 	locator, err := appendLocator(nil, key, value)
 	if err != nil {
 		return false, err

@@ -43,6 +43,8 @@ const (
 	LevelLockLimit = 3
 	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
 	LevelPartialFetch = 3
+	// LevelJournal lets replicas store commits as pages, which Raft snapshots carry to other nodes.
+	LevelJournal = 7
 	// LevelDeadlines allows the table options due_column and ttl_column.
 	LevelDeadlines = 3
 	// LevelReorder lets the sealer sort a segment again, which moves the rows that sealed parts point to.

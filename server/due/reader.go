@@ -55,16 +55,16 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 			r.codec.Store(codec)
 		}
 		// No transaction holds the horizon back for the timer. The store's snapshot keeps what is there
-		// now, so it is enough that no version at ts has been collected yet. It is lazy because taking
-		// it would wait for a busy queue's deferred writes.
-		stored := r.opts.Data.Mark().NewLazySnapshot(func(id schema.GroupID) bool { return id == r.group.ID() }, ts)
+		// now, so it is enough that no version at ts has been collected yet.
+		reads := func(id schema.GroupID) bool { return id == r.group.ID() }
+		stored := r.opts.Host.Directory().NewSnapshot(r.opts.Data.Mark(), reads, table.Storage(), ts)
 		if r.group.Horizon() > ts {
 			if err := stored.Close(); err != nil {
 				return err
 			}
 			continue
 		}
-		scanner, err := mvcc.NewCachedScanner(stored, r.opts.Host.ShardCache().View(), r.codec.Load(), ts, false)
+		scanner, err := mvcc.NewScanner(stored, r.codec.Load(), ts, false)
 		if err != nil {
 			return errors.Join(err, stored.Close())
 		}

@@ -70,7 +70,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 	held := c.gauge("fasti_replica_groups", "Groups of which this node has a replica.")
 	led := c.gauge("fasti_replica_groups_led", "Groups that this node leads.")
 	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
-	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the shards of regular tables that are cached whole.")
+	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the rows and index entries of busy shards.")
 	c.addReader(func(s *samples) {
 		groups := host.Groups()
 		var numLed, numLeaderless float64
@@ -108,7 +108,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		for node, entries := range lagOf {
 			s.add(lag, float64(entries), nodeLabel(node))
 		}
-		_, cached := host.ShardCache().Usage()
+		_, cached := host.Directory().Usage()
 		s.add(cache, float64(cached))
 		return nil
 	})

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"math"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,30 +12,37 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// cacheShard loads the first shard of a group into the shard cache.
-func (n *node) cacheShard(g int) {
-	key := keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0))
-	eventually(n.t, "the shard is cached", func() bool {
-		view := n.ShardCache().View()
-		view.Missed(key, 1<<20)
-		return view.Shard(key) != nil
+// journalShard brings the first shard of a group into the directory.
+func (n *node) journalShard(g int) {
+	n.AllowJournals(func(schema.TableID) bool { return true })
+	eventually(n.t, "the shard is in the directory", func() bool {
+		n.Directory().Missed(keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0)), 1<<20, true)
+		return n.g(g).InDirectory(sh(1, 0))
 	})
 }
 
+// removeShard takes it out again.
+func (n *node) removeShard(g int) {
+	j := n.g(g).m.journal
+	j.Lock()
+	defer j.Unlock()
+	require.NoError(n.t, j.Remove(sh(1, 0)))
+}
+
 // Index entries are written without locks, so an entry's deletion can be applied before the
-// two-phase commit that has created it is resolved. The entry must stay deleted, in the cache and
-// in the store, whatever has happened to the cached tombstone meanwhile.
-func TestLateResolveInCachedShard(t *testing.T) {
+// two-phase commit that has created it is resolved. The entry must stay deleted, in memory and
+// in the store, whatever has happened to the tombstone meanwhile.
+func TestLateResolveInDirectory(t *testing.T) {
 	for name, c := range map[string]struct {
 		loadFirst bool
 		meanwhile func(*node)
 	}{
 		"tombstone kept":         {true, func(*node) {}},
-		"tombstone trimmed":      {true, func(n *node) { n.ShardCache().TrimGroup(1, math.MaxUint64) }},
-		"tombstone never loaded": {false, func(n *node) { n.cacheShard(1) }},
+		"tombstone settled":      {true, func(n *node) { require.NoError(n.t, n.g(1).Settle(ctx, 0)) }},
+		"tombstone never loaded": {false, func(n *node) { n.journalShard(1) }},
 		"shard dropped": {true, func(n *node) {
-			n.ShardCache().DropGroup(1)
-			n.mustCommit(1, insert("other", "1")) // the applier notices the drop
+			n.removeShard(1)
+			n.mustCommit(1, insert("other", "1"))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +50,7 @@ func TestLateResolveInCachedShard(t *testing.T) {
 			defer n.close()
 			n.openShards(0, 1, 2)
 			if c.loadFirst {
-				n.cacheShard(1)
+				n.journalShard(1)
 			}
 			txn := n.ids.Next()
 			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 2, insert("row", "1")))
@@ -56,11 +62,11 @@ func TestLateResolveInCachedShard(t *testing.T) {
 			require.NoError(t, n.g(1).Resolve(ctx, txn, o))
 
 			at := n.oracle.now()
-			seeker := mvcc.NewCachedSeeker(n.data.Reader(), n.ShardCache().View(), at)
+			seeker := mvcc.NewLiveSeeker(n.data, at)
 			_, value, _, err := seeker.NewestAt(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "entry\x00"...), at)
 			cached := string(value)
 			require.NoError(t, errors.Join(err, seeker.Close()))
-			require.Empty(t, cached, "in the cache")
+			require.Empty(t, cached, "in memory")
 			// The first horizon lies between the two commits.
 			for _, horizon := range []schema.Timestamp{o.TS, at} {
 				_, err = n.g(1).Collect(ctx, Horizons{All: horizon})
@@ -75,12 +81,12 @@ func TestLateResolveInCachedShard(t *testing.T) {
 }
 
 // A read of the past may begin below the horizon while a collection runs. If Forgot still allows
-// that read, its lazy snapshot must keep the versions that the collection then removes.
-func TestLazySnapshotDuringCollection(t *testing.T) {
+// that read, its snapshot must keep the versions that the collection was about to remove.
+func TestSnapshotDuringCollection(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
-	n.cacheShard(1)
+	n.journalShard(1)
 	g, key := n.g(1), append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
 	past := n.mustCommit(1, insert("a", "old"))
 	n.mustCommit(1, update("a", "new"))
@@ -91,11 +97,8 @@ func TestLazySnapshotDuringCollection(t *testing.T) {
 		_, err := g.Collect(ctx, Horizons{All: n.oracle.now()})
 		collected <- err
 	}()
-	eventually(t, "the collection has trimmed the cache", func() bool {
-		_, ok := n.ShardCache().View().Shard(key).Get(key, past, past)
-		return !ok
-	})
-	snapshot := n.data.Mark().NewLazySnapshot(nil, past)
+	eventually(t, "the collection has begun", func() bool { return g.Horizon() > past })
+	snapshot := n.Directory().NewSnapshot(n.data.Mark(), nil, 1, past)
 	forgot := g.Forgot(1)
 	g.m.collector.forms.Unlock()
 	require.NoError(t, <-collected)

@@ -1,4 +1,4 @@
-package shardcache
+package directory
 
 import (
 	"bytes"
@@ -33,6 +33,9 @@ type tree struct {
 	height        int // 0 if the root is a leaf
 	// hasTails says that leaves may have tails, whose memory counts from then on.
 	hasTails atomic.Bool
+	recent   *recentLeaves // nil in a small tree
+	// written is the leaf of the last insert or remove. Index entries are mostly written in order.
+	written *node
 }
 
 type node struct {
@@ -55,6 +58,18 @@ type branches struct {
 }
 
 func newTree(a *arena) *tree { return &tree{arena: a, root: new(node), leaves: 1} }
+
+// size returns the memory of the tree, without its records and its root.
+func (t *tree) size() int {
+	size := nodeBytes * (t.leaves - 1)
+	if t.hasTails.Load() {
+		size += tailsBytes * (t.leaves - 1)
+	}
+	if t.recent != nil {
+		size += recentBytes
+	}
+	return size
+}
 
 func (t *tree) key(n *node, i int) []byte {
 	if n.branches != nil {
@@ -262,6 +277,7 @@ func (t *tree) merge(n *node, i int) {
 func (t *tree) removeChild(n *node, i int) {
 	if n.branches.children[i].branches == nil {
 		t.leaves--
+		n.branches.children[i].count = 0 // hints may still refer to it
 	}
 	n.removeAt(i)
 }
@@ -277,19 +293,54 @@ func (t *tree) leaf(key []byte) *node {
 
 // get returns the place of a key's ref, or nil. It is valid until the next insert or remove.
 func (t *tree) get(key []byte) *ref {
-	n := t.leaf(key)
-	if i, found := t.search(n, key); found {
+	var n *node
+	var hash uint64
+	if t.recent != nil {
+		hash = hashKey(key)
+		n = t.recent.get(hash)
+	}
+	i, found, right := t.searchLeaf(n, key)
+	if !right {
+		n = t.leaf(key)
+		if i, found = t.search(n, key); t.recent != nil {
+			t.recent.put(hash, n)
+		}
+	}
+	if found {
 		return &n.refs[i]
 	}
 	return nil
 }
 
-// insert adds a key with the record that create returns, and returns nil. If the tree has the key
-// already, insert does the same as get.
-func (t *tree) insert(key []byte, create func() ref) *ref {
+// insert adds a key with the record that create returns, unless the tree has it. It returns the key's place.
+func (t *tree) insert(key []byte, create func() ref) (n *node, i int, found bool) {
+	if t.recent != nil {
+		n = t.recent.get(hashKey(key))
+	}
+	if n == nil {
+		n = t.written
+	}
+	i, found, right := t.searchLeaf(n, key)
+	if !right || !found && n.count == fanout {
+		n = t.leafWithRoom(key)
+		i, found = t.search(n, key)
+	}
+	if t.written = n; !found {
+		n.openAt(i)
+		n.refs[i] = create()
+		t.setHead(n, i, key)
+		t.count++
+	}
+	return n, i, found
+}
+
+// leafWithRoom returns the leaf in which a key belongs, and makes sure that it is not full.
+func (t *tree) leafWithRoom(key []byte) *node {
 	if old := t.root; old.count == fanout {
 		t.root = &node{branches: new(branches), count: 1}
-		t.height++
+		if t.height++; t.height == recentHeight {
+			t.recent = new(recentLeaves)
+		}
 		t.setBranch(t.root, 0, t.key(old, 0), old)
 	}
 	n := t.root
@@ -306,24 +357,27 @@ func (t *tree) insert(key []byte, create func() ref) *ref {
 		}
 		n = n.branches.children[i]
 	}
-	i, found := t.search(n, key)
-	if found {
-		return &n.refs[i]
-	}
-	n.openAt(i)
-	n.refs[i] = create()
-	t.setHead(n, i, key)
-	t.count++
-	return nil
+	return n
 }
 
-// remove removes a key that the tree has. Its record must still be in the arena.
-func (t *tree) remove(key []byte) {
-	t.removeBelow(t.root, key)
+// remove removes a key that the tree has. Its record must still be in the arena. hint is the leaf
+// that probably has it, or nil.
+func (t *tree) remove(key []byte, hint *node) {
 	t.count--
+	if hint == nil {
+		hint = t.written
+	}
+	// The parent is needed only when the leaf becomes small enough for a merge, or empty.
+	if i, found, _ := t.searchLeaf(hint, key); found && hint.count != fanout/4 && hint.count > 2 {
+		hint.removeAt(i)
+		return
+	}
+	t.removeBelow(t.root, key)
 	for t.root.branches != nil && t.root.count == 1 {
 		t.root = t.root.branches.children[0]
-		t.height--
+		if t.height--; t.height < recentHeight {
+			t.recent = nil
+		}
 	}
 }
 
@@ -331,6 +385,7 @@ func (t *tree) removeBelow(n *node, key []byte) {
 	i := t.route(n, key)
 	if n.branches == nil {
 		n.removeAt(i)
+		t.written = n
 		return
 	}
 	children := n.branches.children[:n.count]
@@ -398,7 +453,19 @@ func (t *tree) walk(n *node, from, to []byte, backward bool, visit func(ref) boo
 // step runs for all keys before the next begins, so that their waits for memory overlap.
 //
 //go:noinline
-func (t *tree) fetchAll(wanted [][]byte) (sum uint64) { //nolint:unparam // See fetch.
+func (t *tree) fetchAll(all [][]byte) (sum uint64) { //nolint:unparam // See fetch.
+	if t.recent == nil || len(all) < 2 {
+		return 0
+	}
+	var keyBuffer [fetchAhead][]byte
+	var hashes [fetchAhead]uint64
+	wanted := keyBuffer[:0]
+	for _, key := range all {
+		if hash := hashKey(key); t.recent.get(hash) == nil {
+			hashes[len(wanted)] = hash
+			wanted = append(wanted, key)
+		}
+	}
 	var nodeBuffer [fetchAhead]*node
 	var positions [fetchAhead]int
 	nodes := nodeBuffer[:len(wanted)]
@@ -413,7 +480,7 @@ func (t *tree) fetchAll(wanted [][]byte) (sum uint64) { //nolint:unparam // See 
 			nodes[i] = n.branches.children[positions[i]]
 		}
 		for _, n := range nodes {
-			sum += uint64(n.count) + n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[32] + n.heads[40]
+			sum += n.fetchHeads()
 		}
 	}
 	for i, n := range nodes {
@@ -433,5 +500,13 @@ func (t *tree) fetchAll(wanted [][]byte) (sum uint64) { //nolint:unparam // See 
 			sum += uint64(t.arena.record(x).fetch())
 		}
 	}
+	for i, n := range nodes {
+		t.recent.put(hashes[i], n)
+	}
 	return sum
+}
+
+// fetchHeads reads from the cache lines that a search of a typical node needs.
+func (n *node) fetchHeads() uint64 {
+	return uint64(n.count) + n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[32] + n.heads[40]
 }

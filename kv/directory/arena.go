@@ -1,4 +1,4 @@
-package shardcache
+package directory
 
 import (
 	"encoding/binary"
@@ -29,8 +29,25 @@ type record []byte
 
 // The fields of a record's header.
 const (
-	olderAt, keyLenAt, valueLenAt, stateAt = 0, 8, 12, 16
-	headerBytes                            = 17
+	olderAt, keyLenAt, valueLenAt, stateAt, flagsAt, positionAt = 0, 8, 12, 16, 17, 18
+	headerBytes                                                 = 26
+)
+
+// header has the fields of a record's header that its creator chooses.
+type header struct {
+	older ref
+	// position is that of the oldest page that the version depends on, or 0 for none.
+	position uint64
+	flags    flags
+}
+
+type flags byte
+
+const (
+	stored       flags = 1 << iota // the store has this version under its own key
+	coversStored                   // the store may have other versions of the key, at or below this one
+	hasBody                        // the value ends with a reference to a body
+	listed                         // it is in Shard.untrimmed
 )
 
 // state is the stage that a record has reached.
@@ -50,6 +67,25 @@ func (r record) size() int        { return headerBytes + r.keyLen() + r.valueLen
 func (r record) state() state     { return state(r[stateAt]) }
 func (r record) setState(s state) { r[stateAt] = byte(s) }
 
+func (r record) flags() flags          { return flags(r[flagsAt]) }
+func (r record) setFlags(f flags)      { r[flagsAt] = byte(f) }
+func (r record) position() uint64      { return binary.LittleEndian.Uint64(r[positionAt:]) }
+func (r record) setPosition(at uint64) { binary.LittleEndian.PutUint64(r[positionAt:], at) }
+func (r record) storeKey() []byte      { return r[headerBytes : headerBytes+r.keyLen()] }
+func (r record) value() []byte         { return r[headerBytes+r.keyLen() : r.size()] }
+
+// is reports whether the record has one of some flags.
+func (r record) is(f flags) bool { return r.flags()&f != 0 }
+
+// bodyBytes returns the length of the record's body, or 0.
+func (r record) bodyBytes() int {
+	if !r.is(hasBody) {
+		return 0
+	}
+	_, body := splitValue(r.value())
+	return body.length()
+}
+
 // key returns the store key without its suffix.
 func (r record) key() []byte { return r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen] }
 
@@ -59,7 +95,7 @@ func (r record) ts() schema.Timestamp { return timestampOf(r[headerBytes : heade
 func (r record) fetch() byte { return r[olderAt] + r[min(64, len(r)-1)] }
 
 func (r record) version() Version {
-	return Version{r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen : r.size()], r.ts()}
+	return Version{r[headerBytes : headerBytes+r.keyLen()-keys.VersionLen : r.size()], r.ts(), r.is(hasBody)}
 }
 
 func timestampOf(storeKey []byte) schema.Timestamp {
@@ -93,6 +129,7 @@ type arena struct {
 	open   [streams]uint32
 	// bytes is the capacity of all chunks, and live the part of it in records that are not dead.
 	bytes, live int
+	bodies      int // the length of the bodies of those records
 }
 
 func newArena() *arena { return &arena{chunks: make([]chunk, 1)} }
@@ -101,7 +138,7 @@ func newArena() *arena { return &arena{chunks: make([]chunk, 1)} }
 func (a *arena) record(x ref) record { return a.chunks[x>>32].data[uint32(x):] }
 
 // add stores a version in the state newest.
-func (a *arena) add(to stream, key, value []byte, older ref) ref {
+func (a *arena) add(to stream, key, value []byte, h header) ref {
 	size := headerBytes + len(key) + len(value)
 	id := a.open[to]
 	if data := a.chunks[id].data; size > cap(data)-len(data) {
@@ -109,10 +146,17 @@ func (a *arena) add(to stream, key, value []byte, older ref) ref {
 	}
 	c := &a.chunks[id]
 	x := ref(id)<<32 | ref(len(c.data))
-	c.data = binary.LittleEndian.AppendUint64(c.data, uint64(older))
-	c.data = binary.LittleEndian.AppendUint32(c.data, uint32(len(key)))
-	c.data = binary.LittleEndian.AppendUint32(c.data, uint32(len(value)))
-	c.data = append(append(append(c.data, byte(newest)), key...), value...)
+	c.data = c.data[:len(c.data)+size]
+	r := a.record(x)
+	r.setOlder(h.older)
+	binary.LittleEndian.PutUint32(r[keyLenAt:], uint32(len(key)))
+	binary.LittleEndian.PutUint32(r[valueLenAt:], uint32(len(value)))
+	r.setState(newest)
+	r.setFlags(h.flags)
+	r.setPosition(h.position)
+	copy(r[headerBytes:], key)
+	copy(r[headerBytes+len(key):], value)
+	a.bodies += r.bodyBytes()
 	c.live += int32(size)
 	a.live += size
 	return x
@@ -166,7 +210,18 @@ func (a *arena) free(x ref) {
 	r.setState(dead)
 	a.chunks[x>>32].live -= int32(r.size())
 	a.live -= r.size()
+	a.bodies -= r.bodyBytes()
 	a.releaseIfEmpty(uint32(x >> 32))
+}
+
+// freeChain frees a record and those that it has superseded, and returns their number.
+func (a *arena) freeChain(x ref) (n int) {
+	for ; x != 0; n++ {
+		older := a.record(x).older()
+		a.free(x)
+		x = older
+	}
+	return n
 }
 
 func (a *arena) releaseIfEmpty(id uint32) {
@@ -200,8 +255,7 @@ func (a *arena) evacuate(id uint32, moved func(key []byte, to ref)) {
 	for data, offset := a.chunks[id].data, 0; offset < len(data); {
 		r := record(data[offset:])
 		if r.state() == newest {
-			v := r.version()
-			moved(r.key(), a.add(firstVersions, v.Key(), v.Value(), r.older()))
+			moved(r.key(), a.add(firstVersions, r.storeKey(), r.value(), header{r.older(), r.position(), r.flags()}))
 			a.free(ref(id)<<32 | ref(offset))
 		}
 		offset += r.size()

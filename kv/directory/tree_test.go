@@ -1,4 +1,4 @@
-package shardcache
+package directory
 
 import (
 	"fmt"
@@ -25,7 +25,7 @@ func TestTree(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			random, tr, want := rand.New(rand.NewPCG(1, 2)), newTree(newArena()), map[string]bool{}
-			key := func(i int) []byte { return rowKey(tableID(1), keyOf(i)) }
+			key := func(i int) []byte { return append(ID{Group: 1}.appendPrefix(nil, keys.KindRow), keyOf(i)...) }
 			check := func() {
 				require.Equal(t, len(want), tr.count)
 				from, to, backward := key(random.IntN(size)), key(random.IntN(size)), random.IntN(2) == 0
@@ -47,15 +47,16 @@ func TestTree(t *testing.T) {
 			}
 			set := func(i int, present bool) {
 				k := key(i)
-				tr.fetchAll([][]byte{k})
+				tr.fetchAll([][]byte{k, key(i + 1)})
 				require.Equal(t, want[string(k)], tr.get(k) != nil)
 				if present {
-					require.Equal(t, want[string(k)], tr.insert(k, func() ref {
-						return tr.arena.add(firstVersions, keys.AppendVersion(slices.Clone(k), 1), nil, 0)
-					}) != nil)
+					_, _, found := tr.insert(k, func() ref {
+						return tr.arena.add(firstVersions, keys.AppendVersion(slices.Clone(k), 1), nil, header{})
+					})
+					require.Equal(t, want[string(k)], found)
 					want[string(k)] = true
 				} else if want[string(k)] {
-					tr.remove(k)
+					tr.remove(k, nil)
 					delete(want, string(k))
 				}
 				if random.IntN(1000) == 0 {

@@ -1,4 +1,4 @@
-package shardcache
+package directory
 
 import (
 	"sync/atomic"
@@ -69,7 +69,7 @@ func (s *Shard) readByTails(dst []Version, t *tree, r *Range, to []byte, at sche
 			last = leaf.refs[i]
 			if v := s.visible(last, at); v.ts != 0 && !v.Tombstone() {
 				if tail == 0 {
-					tail = f.TailOf(v.data, v.Value())
+					tail = f.TailOf(v.data, v.value())
 					atomic.StoreUint64(&known[i], tail)
 				}
 				if !f.excludes(tail) || final {

@@ -32,8 +32,15 @@ func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
 }
 
 func (e *env) cachedShards() int {
-	shards, _ := e.host.ShardCache().Usage()
+	shards, _ := e.host.Directory().Usage()
 	return shards
+}
+
+// leaveDirectory takes a table's shards out of the directory, by dropping an index that it never had.
+func (e *env) leaveDirectory(tbl *schema.Table) {
+	for _, g := range e.host.Groups() {
+		e.must(g.DropIndex(bg, tbl.Storage(), math.MaxInt32))
+	}
 }
 
 // change commits a transaction that is given all rows of a table.
@@ -82,10 +89,12 @@ func TestCachedScanContinuesInStore(t *testing.T) {
 					// As with a cursor, the transaction's next statement releases the scan's timestamp.
 					require.NoError(t, tx.Statement(bg))
 					e.collectAll(tbl)
-					require.Zero(t, e.stored())
+					e.leaveDirectory(tbl)
 				}
 			}
 			require.NoError(t, cmp.Or(r.Close(), sc.Close(), tx.Rollback(bg)))
+			e.collectAll(tbl)
+			require.Zero(t, e.stored())
 			if desc {
 				slices.Reverse(got)
 			}
@@ -118,7 +127,7 @@ func TestCachedShardIsCollected(t *testing.T) {
 			e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
 			e.collectAll(tbl)
 			require.Zero(t, e.stored())
-			_, bytes := e.host.ShardCache().Usage()
+			_, bytes := e.host.Directory().Usage()
 			require.Zero(t, bytes)
 		})
 	}
@@ -130,9 +139,10 @@ func TestOldSnapshotOfCachedShard(t *testing.T) {
 	e, tbl, rows := cachedTable(t, 50)
 	old := e.begin(RepeatableRead)
 	e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
-	for _, g := range e.host.Groups() {
-		e.host.ShardCache().TrimGroup(g.ID(), math.MaxUint64)
-	}
+	// The next commit, a minute later, moves the deleted rows from memory to the store.
+	e.still.Store(time.Now().Add(time.Minute).UnixNano())
+	e.insert(tbl, row{0, -1, "a", 0})
+	e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
 	require.Empty(t, e.all(tbl))
 	seen := scan(t, old, Spec{Table: tbl})
 	require.Equal(t, rows, rowsOf(seen))

@@ -1,0 +1,179 @@
+package directory
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"log/slog"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// kindOffset is where a store key has its kind.
+const kindOffset = keys.RowOffset - keys.ShardLen - 1
+
+// ID names a shard in its group.
+type ID struct {
+	Group schema.GroupID
+	Shard schema.ShardID
+}
+
+// idOf returns the shard of a row key, an index key or the key of a page.
+func idOf(key []byte) ID {
+	return ID{schema.GroupID(binary.BigEndian.Uint32(key)), keys.Shard(key[kindOffset+1:])}
+}
+
+func (id ID) appendPrefix(dst []byte, kind keys.Kind) []byte {
+	return keys.AppendShard(keys.AppendPrefix(dst, id.Group, kind), id.Shard)
+}
+
+func (id ID) bounds(kind keys.Kind) (from, to []byte) { return keys.Bounds(id.appendPrefix(nil, kind)) }
+
+// Options configure a Directory. All are optional.
+type Options struct {
+	// Limit bounds the memory of all shards. The default is a quarter of the store's cache. Go's
+	// garbage collector needs as much again, so twice their size is taken from the block cache.
+	Limit int64
+	// Wanted is called for a shard that has become busy. It must not block, and arranges for a call
+	// of Journal.Admit.
+	Wanted func(ID)
+	// Logger is told about corrupt shards.
+	Logger *slog.Logger
+}
+
+// Directory has the busy shards of one data store.
+type Directory struct {
+	opts  Options
+	data  *store.Store
+	share *store.Share
+	bytes atomic.Int64 // of all shards
+	view  atomic.Pointer[view]
+	// clock orders the changes of the store and the creation of iterators (J3).
+	clock atomic.Uint64
+	wake  chan struct{} // asks Run to look for work
+
+	mu   sync.Mutex // also held while view is replaced
+	pins map[*pin]struct{}
+
+	demand demand
+}
+
+// New returns an empty Directory. Readers find it through the store, until New is called again for that store.
+func New(data *store.Store, o Options) *Directory {
+	o.Limit = cmp.Or(o.Limit, data.CacheBytes()/4)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}}
+	d.share, _ = data.Share()
+	d.view.Store(noShards)
+	data.SetDirectory(d)
+	return d
+}
+
+// Close returns the Directory's share of the cache.
+func (d *Directory) Close() { d.share.Hold(0) }
+
+// Usage returns the number of shards in the directory, and their size in bytes.
+func (d *Directory) Usage() (shards int, size int64) {
+	return len(d.view.Load().shards), d.bytes.Load()
+}
+
+// Has reports whether a shard is in the directory.
+func (d *Directory) Has(id ID) bool {
+	var prefix [keys.RowOffset]byte
+	return d.view.Load().shard(id.appendPrefix(prefix[:0], keys.KindRow)) != nil
+}
+
+// Shards lists the shards of a group that are in the directory.
+func (d *Directory) Shards(group schema.GroupID) (ids []schema.ShardID) {
+	for _, s := range d.view.Load().shards {
+		if s.id.Group == group {
+			ids = append(ids, s.id.Shard)
+		}
+	}
+	return ids
+}
+
+// view is the set of shards at one moment. It never changes.
+type view struct {
+	shards   []*Shard
+	byPrefix map[[keys.RowOffset]byte]*Shard
+	spans    []span // ascending
+	tables   map[schema.TableID]bool
+}
+
+var noShards = new(view)
+
+// span is the range of a shard's rows, or of its index entries.
+type span struct {
+	from, to []byte
+	shard    *Shard
+}
+
+func newView(shards []*Shard) *view {
+	v := &view{shards: shards, byPrefix: make(map[[keys.RowOffset]byte]*Shard, 2*len(shards)), tables: map[schema.TableID]bool{}}
+	for _, s := range shards {
+		v.tables[s.id.Shard.Table] = true
+		for _, x := range s.spans {
+			v.spans, v.byPrefix[[keys.RowOffset]byte(x.from)] = append(v.spans, x), s
+		}
+	}
+	slices.SortFunc(v.spans, func(a, b span) int { return bytes.Compare(a.from, b.from) })
+	return v
+}
+
+// shard returns the shard of a row key or an index key, or nil.
+func (v *view) shard(key []byte) *Shard {
+	if len(v.shards) == 0 || len(key) < keys.RowOffset {
+		return nil
+	}
+	return v.byPrefix[[keys.RowOffset]byte(key)]
+}
+
+// overlap returns the first or last span that overlaps [from, to), or nil.
+func (v *view) overlap(from, to []byte, last bool) *span {
+	var i int
+	if last {
+		i = sort.Search(len(v.spans), func(i int) bool { return bytes.Compare(v.spans[i].from, to) >= 0 }) - 1
+	} else {
+		i = sort.Search(len(v.spans), func(i int) bool { return bytes.Compare(v.spans[i].to, from) > 0 })
+	}
+	if i < 0 || i == len(v.spans) || bytes.Compare(v.spans[i].from, to) >= 0 || bytes.Compare(v.spans[i].to, from) <= 0 {
+		return nil
+	}
+	return &v.spans[i]
+}
+
+// add offers a shard to new readers.
+func (d *Directory) add(s *Shard) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s.changedAt = d.clock.Add(1)
+	d.view.Store(newView(append(slices.Clone(d.view.Load().shards), s)))
+}
+
+// remove takes a shard out of the directory, and applies a batch unless it is nil. Readers see both
+// happen at once. Open snapshots keep the shard as it was (J5).
+func (d *Directory) remove(s *Shard, b *store.Batch) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p := range d.pins {
+		p.keep(s)
+	}
+	if b != nil {
+		if err := d.data.Apply(b, false); err != nil {
+			return err
+		}
+	}
+	s.removed, s.changedAt = true, d.clock.Add(1)
+	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
+	d.share.Hold(2 * d.bytes.Add(-s.bytes.Swap(0)))
+	return nil
+}

@@ -1,0 +1,65 @@
+// Package directory stores the recent commits of busy shards as pages, and finds their rows in memory.
+//
+// A queue writes seven versions of each message and its index entry, and all of them are soon
+// garbage. Under their own keys, Pebble would sort, flush, compact and delete each one. So a busy
+// shard has a journal instead: each log entry appends one page with all its versions. Pages are
+// read only when a replica opens. Readers use the directory, which is a pair of B+trees for each shard.
+//
+// # Where a version is
+//
+// A version is journaled if a page has it, and stored if it is under its own key (package mvcc).
+// Memory has all journaled versions that a reader may need, and copies of stored ones. A shard is
+// complete if memory has the newest version of every live key. Readers at or above its floor then
+// never look at the store. All other readers merge memory with the stored versions.
+//
+// A long row keeps only its first bytes in memory. The rest is its body, which has a key of its own
+// beside the page. An update that changes only the first bytes refers to the same body.
+//
+// # Maintenance
+//
+//   - Trimming removes the versions that are garbage at the horizon, and their stored copies (trim.go).
+//     If an old snapshot holds the horizon back, they are stored instead, so that they leave memory.
+//   - A sweep visits all keys of a shard, and then deletes the oldest pages (sweep.go). The cleaner
+//     copies the live versions of those pages forward. Settling stores them, and eviction also
+//     removes them from memory.
+//   - Loading copies the stored rows into memory, which makes the shard complete (load.go).
+//
+// policy.go decides which shards enter the directory, and when each of these runs.
+//
+// # Format 1
+//
+// A page's key is keys.KindPage, the shard, and its position, u64 BE. Positions count the bytes of
+// all earlier pages and bodies. A body's key is keys.KindBody, the shard, the position of its page,
+// and its number in that page, u32 BE. Position 0 is the marker of an unfinished replay (open.go).
+//
+// A page is the byte 1, followed by versions:
+//
+//	bytes    field
+//	1        1: an index entry, 2: it replaces no value, 4: it has a body, 8: a timestamp follows
+//	0 or 8   the commit timestamp, u64 LE; otherwise that of the previous version
+//	uvarint  the length of the key
+//	uvarint  the length of the value; 0 for a tombstone
+//	…        the row key or the entry's key, and the value
+//
+// A value with a body ends with the body's position and number, as in its key, and its length, u32 BE.
+//
+// # Invariants
+//
+//   - J1: the versions of a key in memory are its newest ones. A commit that arrives below a stored
+//     version of its key takes the shard out of the directory first.
+//   - J2: while a shard has pages, all its writes go to pages. If a page has a version, that page or
+//     a later one has each newer version of the key. Pages are deleted oldest first, so replaying
+//     them never brings back a deleted row.
+//   - J3: the store changes before memory does. A reader takes its iterators while it holds the
+//     shard's lock, and replaces those that are older than the shard's last change.
+//   - J4: a tombstone leaves memory only when it is stored, or all stored versions below it are deleted.
+//   - J5: a snapshot reads the shards of the directory from the live store. It therefore holds back
+//     their garbage collection, and gets a snapshot of the store when one of them leaves.
+//   - J6: a shard in the directory has no parts.
+//
+// # Concurrency
+//
+// Whoever changes a shard holds the lock of its group's Journal, and may read the shard without
+// another lock. The order of locks is Journal, Directory, Shard. Keys and values that are returned
+// from memory never change.
+package directory

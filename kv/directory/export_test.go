@@ -1,0 +1,21 @@
+package directory
+
+// These methods let tests choose the maintenance that the policy would otherwise choose.
+
+// Begin starts a sweep over a share of the journal in mode 0, 1 or 2, or a load in mode 3.
+func (s *Shard) Begin(mode int, share float64) {
+	if mode > int(evicting) {
+		s.sweep, s.loading = nil, new(cursor)
+		return
+	}
+	s.beginSweep(sweepMode(mode), s.first+uint64(share*float64(s.next-s.first)))
+}
+
+// Step does one step of maintenance, and reports whether there is more to do.
+func (s *Shard) Step() (bool, error) {
+	err := s.step()
+	return s.sweep != nil || s.loading != nil, err
+}
+
+// Tick lets ten seconds pass.
+func (s *Shard) Tick() error { return s.tick() }

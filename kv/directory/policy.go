@@ -1,0 +1,335 @@
+package directory
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file decides which shards are in the directory, and which maintenance they get.
+
+// The work of using the store is counted in steps from one key to the next. A shard is loaded when
+// that work equals roughly the cost of loading it, so loads take at most a constant share of the time.
+const (
+	// SeekWork is the work of finding a key.
+	SeekWork = 64
+	// rowWork is the work of loading a row with its index entries, and minWork that of any load.
+	rowWork, minWork = 2, 16 * SeekWork
+)
+
+const (
+	tickEvery = 10 * time.Second
+	// A shard settles when it has not been written for settleTicks, so that a restart has little to
+	// replay. It leaves the directory when it has not been used for leaveTicks.
+	settleTicks, leaveTicks = int(time.Minute / tickEvery), int(10 * time.Minute / tickEvery)
+	// maxShards bounds the shards that are admitted, and maxCandidates the others whose work is counted.
+	maxShards, maxCandidates = 1024, 4096
+	// rowOverhead is a guess at the memory that a row takes beyond its size in the store.
+	rowOverhead = 2 * itemBytes
+	// maxSlack is how many bytes of garbage any journal may have. Each cleaning deletes a range of keys,
+	// which slows the store's readers if it happens often.
+	maxSlack = 4 << 20
+	// history is for how long superseded versions stay in memory while an old snapshot holds the
+	// horizon back. A scan at the head of a queue steps over all of them.
+	history = schema.Timestamp(2000) << schema.LogicalBits
+)
+
+// demand counts the work that is done in the store for shards outside the directory.
+type demand struct {
+	mu     sync.Mutex
+	shards map[ID]candidate
+}
+
+type candidate struct {
+	work, needed int64
+	written      bool
+}
+
+// policy is what the decisions remember of a shard.
+type policy struct {
+	unusedTicks, unwrittenTicks int
+	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
+}
+
+// Missed reports work that was done in the store for the shard of a key. written says that a write
+// has caused it.
+func (d *Directory) Missed(key []byte, work int, written bool) {
+	if s := d.view.Load().shard(key); s != nil {
+		s.miss(work)
+	} else if id := idOf(key); d.demand.add(id, int64(work), written) && d.opts.Wanted != nil {
+		d.opts.Wanted(id)
+	}
+}
+
+func (s *Shard) miss(work int) {
+	// Looking at the shard again each time the work has doubled is often enough.
+	if now := s.missed.Add(int64(work)); now >= minWork && now^(now-int64(work)) > now-int64(work) {
+		s.wake()
+	}
+}
+
+// add reports whether the shard has become due for a call of Admit.
+func (d *demand) add(id ID, work int64, written bool) (due bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.shards == nil || len(d.shards) == maxCandidates {
+		d.shards = map[ID]candidate{}
+	}
+	c := d.shards[id]
+	if written && !c.written {
+		c.written, c.needed = true, min(c.needed, c.work+minWork)
+	}
+	c.work += work
+	if due = c.work >= max(c.needed, minWork); due {
+		c.needed = 2 * c.work // in case it is refused
+	}
+	d.shards[id] = c
+	return due
+}
+
+// Admit adds a busy shard to the directory, if it is being written or is worth loading. The applier
+// calls it between two entries.
+func (j *Journal) Admit(id schema.ShardID) {
+	d, size := j.d, j.replica.Size(id)
+	if j.closed || j.shards[id] != nil || len(d.view.Load().shards) >= maxShards {
+		return
+	}
+	s := newShard(j, id, size.Newest)
+	d.demand.mu.Lock()
+	c := d.demand.shards[s.id]
+	d.demand.mu.Unlock()
+	s.missed.Store(c.work)
+	if !c.written && !s.worthLoading() || d.hasKeys(s.id, keys.KindPart) {
+		return
+	}
+	d.demand.mu.Lock()
+	delete(d.demand.shards, s.id)
+	d.demand.mu.Unlock()
+	j.shards[id] = s
+	d.add(s)
+	s.plan()
+}
+
+// Loads stop at loadLimit and eviction begins at evictLimit. The gap keeps a shard that barely fits
+// from being loaded and evicted in turns. Beyond Options.Limit, writers have to evict.
+func (d *Directory) loadLimit() int64  { return d.opts.Limit / 4 * 3 }
+func (d *Directory) evictLimit() int64 { return d.opts.Limit / 8 * 7 }
+
+func (s *Shard) worthLoading() bool {
+	work := s.missed.Load()
+	if s.complete || work < max(minWork, s.policy.loadWork) {
+		return false
+	}
+	d, size := s.j.d, s.j.replica.Size(s.id.Shard)
+	rows := max(size.Rows-int64(s.rows.count), 0)
+	return work >= rowWork*size.Rows && d.bytes.Load()+rows*(size.Bytes/max(size.Rows, 1)+rowOverhead) <= d.loadLimit()
+}
+
+// journalLimits returns how long a journal may be before it is cleaned, and how much of it stays then.
+// The latter is enough for the backlog of a queue and the commits that have consumed as many messages,
+// so a queue that is consumed in order copies almost nothing.
+func (s *Shard) journalLimits() (limit, kept uint64) {
+	kept = uint64(s.arena.live)*7/4 + uint64(s.arena.bodies)*5/4
+	return kept + kept/2 + uint64(min(maxSlack, s.j.d.opts.Limit/8)), kept
+}
+
+// plan starts the maintenance that a shard needs.
+func (s *Shard) plan() {
+	if s.damage != nil {
+		return
+	}
+	if limit, kept := s.journalLimits(); s.sweep == nil && s.next-s.first > limit {
+		s.beginSweep(cleaning, s.next-kept)
+	}
+	if s.sweep == nil && s.loading == nil && s.worthLoading() {
+		s.loading = new(cursor)
+	}
+	if d := s.j.d; s.sweep != nil || s.loading != nil || d.bytes.Load() > d.evictLimit() {
+		s.wake()
+	}
+}
+
+func (s *Shard) wake() {
+	if !s.busy.Swap(true) {
+		select {
+		case s.j.d.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (s *Shard) beginEviction() {
+	if s.damage == nil && (s.sweep == nil || s.sweep.mode != evicting) {
+		s.beginSweep(evicting, s.next)
+	}
+}
+
+// afterWrite bounds the shard's memory and its journal after an entry has added some versions.
+func (s *Shard) afterWrite(versions int) error {
+	s.policy.unusedTicks, s.policy.unwrittenTicks = 0, 0
+	if err := s.survive(s.trimAll(s.newest-min(s.newest, history), storingHistory)); err != nil {
+		return err
+	}
+	s.plan()
+	// A writer that is over a limit sweeps many times as many keys as it has added, so the excess stays small.
+	d := s.j.d
+	for range 1 + 16*versions/stepKeys {
+		// A small shard is left alone, because evicting it would free little.
+		full := d.bytes.Load() > d.opts.Limit && s.bytes.Load() >= d.opts.Limit/int64(4*len(d.view.Load().shards))
+		if full {
+			s.beginEviction()
+		}
+		if limit, _ := s.journalLimits(); s.sweep == nil || !full && (s.sweep.mode == evicting || s.next-s.first <= 2*limit) {
+			break
+		}
+		if err := s.survive(s.sweepSome()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maintain calls f with the Journal locked, unless the shard needs no maintenance any more.
+func (s *Shard) maintain(f func() error) error {
+	s.j.Lock()
+	defer s.j.Unlock()
+	if s.removed || s.j.closed || s.damage != nil {
+		return nil
+	}
+	return s.survive(f())
+}
+
+// step does a short piece of the shard's maintenance.
+func (s *Shard) step() (err error) {
+	d := s.j.d
+	switch {
+	case s.sweep != nil:
+		err = s.sweepSome()
+	case s.loading != nil:
+		loadErr := s.loadSome()
+		if loadErr != nil {
+			d.opts.Logger.Warn("failed to load a shard into memory", slog.Any("shard", s.id.Shard), slog.Any("error", loadErr))
+		}
+		if loadErr != nil || d.bytes.Load() > d.loadLimit() && !s.complete {
+			s.loading, s.policy.loadWork = nil, 4*s.missed.Load()
+		}
+	}
+	s.plan()
+	return err
+}
+
+// tick notes whether the shard has been used, and lets an idle one settle or leave.
+func (s *Shard) tick() error {
+	p := &s.policy
+	if p.unusedTicks, p.unwrittenTicks = p.unusedTicks+1, p.unwrittenTicks+1; s.used.Swap(false) {
+		p.unusedTicks = 0
+	}
+	switch {
+	case s.sweep != nil:
+	case s.first < s.next && (p.unusedTicks >= leaveTicks || p.unwrittenTicks >= settleTicks && s.arena.bodies == 0):
+		s.beginSweep(settling, s.next)
+	case p.unusedTicks >= leaveTicks:
+		return s.j.Remove(s.id.Shard)
+	}
+	s.plan()
+	return nil
+}
+
+// Run maintains the shards until ctx ends or the store fails.
+func (d *Directory) Run(ctx context.Context) error {
+	ticker := time.NewTicker(tickEvery)
+	defer ticker.Stop()
+	var victim *Shard
+	for {
+		ticked := false
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+			ticked = true
+		case <-d.wake:
+		}
+		shards := d.view.Load().shards
+		if d.bytes.Load() > d.evictLimit() && len(shards) > 0 {
+			victim = evictOne(shards, victim)
+		} else {
+			victim = nil
+		}
+		for _, s := range shards {
+			if ticked {
+				if err := s.maintain(s.tick); err != nil {
+					return err
+				}
+			}
+			if s.busy.Swap(false) {
+				if err := s.maintain(s.step); err != nil {
+					return err
+				}
+				runtime.Gosched() // a commit that has waited for the lock goes first
+			}
+		}
+	}
+}
+
+// evictOne begins to evict a shard, unless the previous victim is still being evicted. It prefers
+// large shards, and those that have not been used since the last tick.
+func evictOne(shards []*Shard, previous *Shard) *Shard {
+	if previous != nil {
+		previous.j.Lock()
+		running := previous.sweep != nil && previous.sweep.mode == evicting && !previous.j.closed
+		previous.j.Unlock()
+		if running {
+			return previous
+		}
+	}
+	weight := func(s *Shard) int64 {
+		if s.used.Load() {
+			return s.bytes.Load()
+		}
+		return 16 * s.bytes.Load()
+	}
+	s := slices.MaxFunc(shards, func(a, b *Shard) int { return cmp.Compare(weight(a), weight(b)) })
+	_ = s.maintain(func() error {
+		s.beginEviction()
+		s.wake()
+		return nil
+	})
+	return s
+}
+
+// Settle stores the journaled versions of a shard in short steps, and deletes its pages. A Remove that
+// follows then holds up the group's commits only briefly. Settle takes the lock itself.
+func (j *Journal) Settle(ctx context.Context, id schema.ShardID) error {
+	j.Lock()
+	s, end := j.shards[id], uint64(0)
+	if s != nil {
+		end = s.next
+	}
+	j.Unlock()
+	for more := s != nil; more && ctx.Err() == nil; runtime.Gosched() {
+		more = false
+		err := s.maintain(func() error {
+			if more = s.first < end; !more {
+				return nil
+			}
+			if s.sweep == nil || s.sweep.mode == cleaning {
+				s.beginSweep(settling, s.next)
+			}
+			return s.sweepSome()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// JournalBytes returns the size of the shard's pages and bodies.
+func (s *Shard) JournalBytes() int64 { return int64(s.next - s.first) }

@@ -1,0 +1,123 @@
+package directory_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+)
+
+// commit writes a value to the rows [from, to) of the first shard.
+func (m *model) commit(from, to int, value string) {
+	m.now += millisecond
+	for n := from; n < to; n++ {
+		m.write(shards[0], false, n, value, m.now)
+	}
+	require.NoError(m.t, m.journal.Flush())
+}
+
+// A queue stores no versions, and its journal and memory stay level although some messages never leave.
+func TestQueue(t *testing.T) {
+	m := newModel(t, 2<<20)
+	s, body := m.admit(shards[0]), strings.Repeat("b", 2000)
+	m.commit(0, 200, body)
+	m.commit(0, 200, "leased"+body)
+	require.Equal(t, 200, m.count(keys.KindBody), "an update keeps the body")
+	for n := 0; n < 10000; n += 100 {
+		m.commit(n+200, n+300, body)
+		m.commit(n+1, n+100, "")
+		m.collect(m.now)
+		m.steps(s, all)
+	}
+	_, size := m.dir.Usage()
+	require.Less(t, size, int64(300*500))
+	require.Less(t, m.count(keys.KindBody), 3*300)
+	require.Zero(t, m.count(keys.KindRow))
+	m.restart(2 << 20)
+	m.lookUp(m.now)
+}
+
+// Writers keep the limit by themselves if the background maintenance does not run.
+func TestLimit(t *testing.T) {
+	const limit = 256 << 10
+	m := newModel(t, limit)
+	m.admit(shards[0])
+	for n := 0; n < 10000; n += 50 {
+		m.commit(n, n+50, strings.Repeat("v", 200))
+		_, size := m.dir.Usage()
+		require.Less(t, size, int64(limit*5/4))
+	}
+	m.lookUp(m.now)
+}
+
+func TestAdmissionAndIdleness(t *testing.T) {
+	m := newModel(t, all)
+	row := keys.AppendRowPrefix(nil, group, shards[0])
+	m.dir.Missed(row, directory.SeekWork, false)
+	m.journal.Admit(shards[0])
+	require.Nil(t, m.journal.Shard(shards[0]), "one read is not worth a load")
+	m.set(keys.AppendPart(nil, group, shards[1], []byte("k")), []byte("part"))
+	require.Nil(t, m.admit(shards[1]), "a shard with parts")
+
+	m.dir.Missed(row, 100*directory.SeekWork, false)
+	m.journal.Admit(shards[0])
+	s := m.journal.Shard(shards[0])
+	m.commit(0, 10, "v")
+	ticks := 0
+	for ; m.journal.Shard(shards[0]) != nil && ticks < 100; ticks++ {
+		require.Equal(t, ticks < 6, m.count(keys.KindPage) > 0, "it settles after a minute")
+		require.NoError(t, s.Tick())
+		m.steps(s, all)
+	}
+	require.Equal(t, 61, ticks, "it leaves after ten minutes")
+	m.lookUp(m.now)
+}
+
+// A snapshot keeps the rows of a dropped shard, with their bodies.
+func TestDrop(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(50, 100, "stored")
+	m.admit(shards[0])
+	m.commit(0, 50, strings.Repeat("b", 2000))
+	scan := m.scan(keys.KindRow, m.now, false)
+	require.NoError(t, m.journal.Drop(shards[0]))
+	require.True(t, scan(all))
+	require.Zero(t, m.count(keys.KindRow)+m.count(keys.KindPage)+m.count(keys.KindBody))
+}
+
+// A corrupt page makes its shard unreadable, rather than stale, and does not stop the replica.
+func TestCorruptPage(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 1, "old")
+	m.admit(shards[0])
+	m.commit(0, 1, "new")
+	m.set(append(keys.AppendShard(keys.AppendPrefix(nil, group, keys.KindPage), shards[0]), 0, 0, 0, 0, 0, 0, 0, 1, 0), []byte("\x01\xff"))
+	m.restart(all)
+	m.commit(1, 2, "later")
+	require.NoError(t, m.journal.Remove(shards[0]))
+	_, _, found, err := mvcc.Newest(m.data.Reader(), group, shards[0], []byte("00000"))
+	require.False(t, found)
+	require.NotNil(t, store.Damage(err))
+	require.Equal(t, 2, m.count(keys.KindPage))
+	require.True(t, m.journal.Corrupt())
+}
+
+// A stopped replica's shards take no memory and fail reads, and the next replica does not inherit them.
+func TestClosedJournal(t *testing.T) {
+	m := newModel(t, all)
+	m.admit(shards[0])
+	m.commit(0, 100, "v")
+	m.journal.Close()
+	_, size := m.dir.Usage()
+	require.Zero(t, size)
+	_, _, found, err := mvcc.Newest(m.data.Reader(), group, shards[0], []byte("00000"))
+	require.False(t, found)
+	require.ErrorIs(t, err, store.ErrReplaced)
+	require.NoError(t, m.dir.ForgetGroup(group))
+	require.Empty(t, m.dir.Shards(group))
+}

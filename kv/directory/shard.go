@@ -1,0 +1,245 @@
+package directory
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	// itemBytes is the memory of a version besides its key and value, in half-full tree nodes.
+	itemBytes = headerBytes + 2*nodeBytes/fanout
+	// lockedSteps bounds the keys that a reader visits while the shard is locked once.
+	lockedSteps = 1024
+)
+
+// Shard is a shard in the directory.
+type Shard struct {
+	j     *Journal
+	id    ID
+	spans [2]span // of its rows and its index entries
+	bytes atomic.Int64
+	// used says that the shard has been read or written since the last tick.
+	used atomic.Bool
+	// missed is the work that readers have done in the store since the shard was last complete.
+	missed atomic.Int64
+	// busy says that step has something to do.
+	busy atomic.Bool
+
+	// These fields need only the Journal's lock.
+	first, next uint64 // the positions of the oldest page and of the next one
+	page        pageWriter
+	newest      schema.Timestamp // of all versions
+	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.
+	untrimmed []untrimmed
+	unsorted  bool // untrimmed is not in the order of its timestamps
+	sweep     *sweep
+	loading   *cursor
+	policy    policy
+
+	mu sync.RWMutex
+	// rows and entries have the newest version of each key, which begins a chain of the older ones.
+	rows, entries *tree
+	arena         *arena
+	complete      bool
+	floor         schema.Timestamp
+	newestStored  schema.Timestamp // at or above all stored versions
+	changedAt     uint64           // the Directory's clock after the last change of the shard in the store
+	removed       bool             // it has left the directory
+	damage        error            // why the shard cannot be read, or nil
+}
+
+type untrimmed struct {
+	ref  ref
+	ts   schema.Timestamp
+	leaf *node // probably has the key
+}
+
+// untrimmedBytes is the memory of an item in a list that has just grown.
+const untrimmedBytes = 32
+
+func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
+	s := &Shard{j: j, id: ID{j.group, id}, first: 1, next: 1, newest: newest, newestStored: newest}
+	for i, kind := range []keys.Kind{keys.KindRow, keys.KindIndex} {
+		s.spans[i].from, s.spans[i].to = s.id.bounds(kind)
+		s.spans[i].shard = s
+	}
+	s.used.Store(true)
+	s.clear()
+	return s
+}
+
+// clear empties the shard's memory. mu is held.
+func (s *Shard) clear() {
+	s.arena = newArena()
+	s.rows, s.entries, s.untrimmed = newTree(s.arena), newTree(s.arena), nil
+}
+
+func (s *Shard) treeOf(key []byte) *tree {
+	if keys.Kind(key[kindOffset]) == keys.KindIndex {
+		return s.entries
+	}
+	return s.rows
+}
+
+// visible returns the version that a read at ts sees, among a record and those that it has superseded.
+func (s *Shard) visible(x ref, ts schema.Timestamp) (v Version) {
+	for x != 0 {
+		r := s.arena.record(x)
+		if r.ts() <= ts {
+			return r.version()
+		}
+		x = r.older()
+	}
+	return Version{}
+}
+
+// account publishes the shard's size.
+func (s *Shard) account() {
+	size := int64(s.arena.bytes + untrimmedBytes*len(s.untrimmed) + s.rows.size() + s.entries.size())
+	if old := s.bytes.Swap(size); old != size {
+		d := s.j.d
+		d.share.Hold(2 * d.bytes.Add(size-old))
+	}
+}
+
+// storeChanged makes readers replace their iterators (J3). mu is held.
+func (s *Shard) storeChanged() { s.changedAt = s.j.d.clock.Add(1) }
+
+// index adds the versions of a page to memory.
+func (s *Shard) index(page []byte, position uint64) error {
+	j, r := s.j, readPage(page)
+	defer clear(j.window[:])
+	for more := true; more; {
+		// The lookups of a few versions are prefetched together, so that their waits for memory overlap.
+		var storeKeys, rowBuffer [len(j.window)][]byte
+		n, rows := 0, rowBuffer[:0]
+		for j.keys = j.keys[:0]; n < len(j.window) && len(rows) < fetchAhead; n++ {
+			w := &j.window[n]
+			if more = r.next(w); !more {
+				break
+			}
+			from := len(j.keys)
+			j.keys = keys.AppendVersion(s.appendKey(j.keys, w), w.TS)
+			if storeKeys[n] = j.keys[from:]; !w.Index {
+				rows = append(rows, j.keys[from:len(j.keys)-keys.VersionLen])
+			}
+		}
+		s.rows.fetchAll(rows)
+		s.mu.Lock()
+		for i := range n {
+			s.put(storeKeys[i], &j.window[i], position)
+		}
+		s.mu.Unlock()
+	}
+	s.account()
+	return r.err
+}
+
+// appendKey appends the store key of a write, without a suffix.
+func (s *Shard) appendKey(dst []byte, w *Write) []byte {
+	return append(append(dst, s.spans[w.kind()-keys.KindRow].from[:keys.RowOffset]...), w.Key...)
+}
+
+// put adds a journaled version to memory. mu is held.
+func (s *Shard) put(storeKey []byte, w *Write, position uint64) {
+	key, t, a := storeKey[:len(storeKey)-keys.VersionLen], s.treeOf(storeKey), s.arena
+	s.newest = max(s.newest, w.TS)
+	h := header{position: position}
+	if w.hasBody {
+		_, body := splitValue(w.Value)
+		if h.position, h.flags = body.position(), hasBody; h.position < s.first {
+			// Only a replay meets this. A sweep has deleted the body, so the version was garbage,
+			// or is stored, or has a copy in a later page. The same holds for the older versions.
+			s.evict(key)
+			return
+		}
+	}
+	// The store can have a version with the same timestamp, if the transaction has written the key
+	// before or its entry is applied again after a crash.
+	repeated := w.TS <= s.newestStored
+	if repeated {
+		h.flags |= coversStored
+	}
+	leaf, i, found := t.insert(key, func() ref {
+		if !s.complete {
+			h.flags |= coversStored
+		}
+		if len(w.Value) == 0 {
+			return a.add(laterVersions, storeKey, nil, h)
+		}
+		return a.add(firstVersions, storeKey, w.Value, h)
+	})
+	top := &leaf.refs[i]
+	if !found {
+		if len(w.Value) == 0 || repeated || !s.complete && !w.Insert {
+			s.trimLater(*top, leaf)
+		}
+		return
+	}
+	if old := a.record(*top); old.ts() < w.TS {
+		old.setState(superseded)
+		h.older = *top
+		*top = a.add(laterVersions, storeKey, w.Value, h)
+		s.trimLater(*top, leaf)
+		return
+	}
+	s.insertOlder(leaf, top, storeKey, w.Value, h)
+}
+
+// insertOlder puts a version into the chain that begins at top, in place of one with the same timestamp.
+// The version is a copy that the cleaner has made, or it belongs to a two-phase commit that was resolved
+// late, or its transaction has written the key before.
+func (s *Shard) insertOlder(leaf *node, top *ref, storeKey, value []byte, h header) {
+	a, ts := s.arena, timestampOf(storeKey)
+	var newer ref
+	for h.older = *top; h.older != 0 && a.record(h.older).ts() > ts; h.older = a.record(newer).older() {
+		newer = h.older
+	}
+	if h.older == 0 {
+		h.flags |= a.record(newer).flags() & coversStored
+	} else if replaced := h.older; a.record(replaced).ts() == ts {
+		if a.record(replaced).is(stored | coversStored) {
+			h.flags |= coversStored
+		}
+		h.older = a.record(replaced).older()
+		a.free(replaced)
+	}
+	x := a.add(firstVersions, storeKey, value, h)
+	if h.older != 0 || h.flags&coversStored != 0 || len(value) == 0 {
+		s.trimLater(x, leaf)
+	}
+	if newer == 0 {
+		*top = x
+		return
+	}
+	a.record(x).setState(superseded)
+	a.record(newer).setOlder(x)
+	s.trimLater(newer, leaf)
+}
+
+// trimLater lists a version for trimming, unless it is listed already.
+func (s *Shard) trimLater(x ref, leaf *node) {
+	r := s.arena.record(x)
+	if r.is(listed) {
+		return
+	}
+	r.setFlags(r.flags() | listed)
+	s.arena.pin(x)
+	if n := len(s.untrimmed); n > 0 && s.untrimmed[n-1].ts > r.ts() {
+		s.unsorted = true
+	}
+	s.untrimmed = append(s.untrimmed, untrimmed{x, r.ts(), leaf})
+}
+
+// evict removes all versions of a key from memory. mu is held.
+func (s *Shard) evict(key []byte) {
+	t := s.treeOf(key)
+	if top := t.get(key); top != nil {
+		x := *top
+		t.remove(key, nil)
+		s.arena.freeChain(x)
+	}
+}
