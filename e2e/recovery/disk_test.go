@@ -110,8 +110,8 @@ func TestFullDisk(t *testing.T) {
 	s.Stop(t)
 }
 
-// TestFullDiskOfAnother fills the disk of one node. The other nodes refuse writes that would add data
-// to its replicas, before it has to stop.
+// TestFullDiskOfAnother fills the disk of one node. It pauses its replicas before it has to stop, writes
+// go on without it, and it catches up when it has room again.
 func TestFullDiskOfAnother(t *testing.T) {
 	c := fastitest.StartCluster(t)
 	at := (c.Manager(t) + 1) % len(c.Nodes)
@@ -138,10 +138,13 @@ func TestFullDiskOfAnother(t *testing.T) {
 
 	hog := newHog(t, n.Dir)
 	hog.leave(190 << 20) // between the marks, as above
-	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "53100" }, 30*time.Second, 10*time.Millisecond)
+	fastitest.AwaitValue(t, other.DSN(), "SELECT count(*)::text FROM fasti.nodes WHERE disk_full AND health LIKE '%paused%'", "1")
 	require.Contains(t, health(t, other.Server), fmt.Sprintf("the disk of node %d is nearly full", at+1))
+	require.Empty(t, code("INSERT INTO k VALUES (1)"))
 	require.Empty(t, code("DELETE FROM k"))
 	hog.release()
+	fastitest.AwaitValue(t, other.DSN(), "SELECT count(*)::text FROM fasti.nodes WHERE NOT disk_full AND health = 'ok'", "3")
+	c.Await(t)
 	require.Eventually(t, func() bool { return code("INSERT INTO k VALUES (1)") == "" }, 30*time.Second, 10*time.Millisecond)
 }
 
