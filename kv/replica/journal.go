@@ -119,6 +119,19 @@ func (m *machine) journalOf(id schema.ShardID) (*directory.Shard, error) {
 // bulkShare is the part of the cache that a transaction must exceed to bypass the journal.
 const bulkShare = 16
 
+// favoursJournal reports whether a write would cost less in a journal than in the store. Followers have
+// no readers, so only such writes bring their shards into the directory.
+func (m *machine) favoursJournal(s *shard, w *mvcc.Write, small bool) bool {
+	switch {
+	case m.bulk != nil && m.bulk.size > m.data.CacheBytes()/bulkShare:
+		return false
+	case w.Kind.Tombstone() || w.Check == mvcc.Unchanged:
+		return true
+	}
+	// These are batches of scattered primary keys in a regular table, as when a queue fills.
+	return !small && w.Check == mvcc.Absent && !w.Index && s.id.Start == 0 && (s.addInside || !s.topped)
+}
+
 // addToJournal journals a write. It returns false if the shard has left the directory instead.
 func (m *machine) addToJournal(j *directory.Shard, s *shard, w *mvcc.Write, ts schema.Timestamp) (bool, error) {
 	ok, err := j.Add(&directory.Write{Key: w.Key, Value: w.Value, TS: ts, Index: w.Index, Insert: w.Kind == mvcc.Insert})

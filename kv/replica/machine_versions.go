@@ -129,13 +129,11 @@ func (m *machine) takeVersion(s *shard, w *mvcc.Write, ts schema.Timestamp, smal
 	case !w.Index:
 		m.rows.note(s, w, ts, locator)
 	}
-	if w.Kind == mvcc.Insert {
-		return
+	if w.Kind != mvcc.Insert {
+		m.supersede(supersededKey{by: ts}, locator)
 	}
-	m.supersede(supersededKey{by: ts}, locator)
-	// Each commit that changes or deletes rows counts once, so that it takes a series of them to make a
-	// shard busy. Followers have no readers, and this is how their shards enter the directory.
-	if m.bulk == nil && s.countedTS != ts && (w.Kind.Tombstone() || w.Check == mvcc.Unchanged) {
+	// Each commit counts once, so that it takes a series of them to make a shard busy.
+	if s.countedTS != ts && m.favoursJournal(s, w, small) {
 		s.countedTS = ts
 		m.dir.Missed(key, directory.SeekWork, true)
 	}
