@@ -206,3 +206,17 @@ func TestUpgradeCluster(t *testing.T) {
 	requireOldAnswers(t, format1, nodes[1])
 	requireWritable(t, nodes[2])
 }
+
+// level7 has a killed node of directory format 3, with journal pages, bodies and unapplied log entries.
+const level7 = "testdata/level7"
+
+func TestUpgradeFromLevel7(t *testing.T) {
+	dir := filepath.Join(unpack(t, level7, "single.tar.gz"), "single")
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	requireOldAnswers(t, level7, s)
+	_, err = s.Connect(t).Exec(t.Context(), "VACUUM FULL queue")
+	require.NoError(t, err)
+	requireOldAnswers(t, level7, s)
+}
