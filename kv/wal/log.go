@@ -112,23 +112,30 @@ func (l *Log) syncLocked(upTo Position) error {
 	for l.err == nil && l.synced < upTo {
 		if l.flushing {
 			l.changed.Wait()
-			continue
+		} else {
+			l.flushQueue()
 		}
-		l.flushing = true
-		l.queue, l.taken = l.taken, l.queue
-		end, first := l.end, l.first
+	}
+	return l.err
+}
+
+// flushQueue makes the queued records durable or fails the log. It releases mu meanwhile.
+func (l *Log) flushQueue() {
+	l.flushing = true
+	l.queue, l.taken = l.taken, l.queue
+	end, first := l.end, l.first
+	func() {
 		l.mu.Unlock()
+		defer l.mu.Lock() // also after a panic, which the caller's Unlock would otherwise hide
 		if err := l.flush(first); err != nil {
 			l.Fail(err)
 		}
-		l.mu.Lock()
-		if l.err == nil {
-			l.synced = end
-		}
-		l.flushing = false
-		l.changed.Broadcast()
+	}()
+	if l.err == nil {
+		l.synced = end
 	}
-	return l.err
+	l.flushing = false
+	l.changed.Broadcast()
 }
 
 // syncMarker appends a marker and syncs it, which forces a new flush. The caller holds mu.
