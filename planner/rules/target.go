@@ -134,12 +134,34 @@ func markTarget(n logical.Node, target *logical.Scan, assigned []int) logical.No
 		return &c
 	case *logical.Join:
 		if n.Left == logical.Node(target) {
-			if locked := lockedPartner(n, target); locked != nil {
-				return fetchLocked(n, target, locked)
+			j := *n
+			j.Right = withoutNullRow(j.Right)
+			if locked := lockedPartner(&j, target); locked != nil {
+				return fetchLocked(&j, target, locked)
 			}
 		}
 	}
 	return towards(n, target, func(in logical.Node) logical.Node { return markTarget(in, target, assigned) })
+}
+
+// withoutNullRow removes the SingleRow from a scalar subquery with LIMIT 1. It cannot fail there,
+// and the row of NULLs that it returns for an empty input equals no key.
+func withoutNullRow(n logical.Node) logical.Node {
+	single, ok := n.(*logical.SingleRow)
+	if !ok {
+		return n
+	}
+	for below := single.Input; ; below = below.Inputs()[0] {
+		switch below := below.(type) {
+		case *logical.Project:
+			continue
+		case *logical.Limit:
+			if count, ok := below.Count.(expr.Const); ok && !count.Value.Null && count.Value.I == 1 && len(below.Ties) == 0 {
+				return single.Input
+			}
+		}
+		return n
+	}
 }
 
 // lockedPartner returns the scan on the right side of j if j only finds that scan's rows again, as
