@@ -124,28 +124,6 @@ func flatten(conds []expr.Expr) []expr.Expr {
 	return flat
 }
 
-// Eval returns the value of an expression without columns.
-func Eval(q *op.Context, e expr.Expr) (vector.Datum, error) {
-	switch e := e.(type) {
-	case expr.Const:
-		return e.Value, nil
-	case expr.Param:
-		if e.N <= len(q.Params) {
-			return q.Params[e.N-1], nil
-		}
-	}
-	p, err := Compile([]expr.Expr{e}, nil)
-	if err != nil {
-		return vector.Datum{}, err
-	}
-	out, err := p.Run(q, &vector.Batch{Len: 1})
-	defer p.Release()
-	if err != nil {
-		return vector.Datum{}, err
-	}
-	return vector.At(out[0], 0), nil
-}
-
 // val is a value of the program while it is compiled: what one step computes, a
 // column or a constant.
 type val struct {

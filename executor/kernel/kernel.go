@@ -75,6 +75,7 @@ type Env struct {
 	Q *op.Context
 	// Values are the session's settings, never nil.
 	Values *value.Settings
+	own    *value.Settings // the copy of UseSettings, which each statement overwrites
 
 	Text    TextBudget
 	account *op.Account // of the program; nil until it keeps much text
@@ -100,9 +101,12 @@ func (e *Env) Attach(q *op.Context) {
 
 // UseSettings makes a copy of s the settings. Long work in sql/value then reports to this Env.
 func (e *Env) UseSettings(s *value.Settings) {
-	own := *s
-	own.Progress = e.progress
-	e.Values = &own
+	if e.own == nil {
+		e.own = &value.Settings{Progress: e.progress}
+	}
+	progress := e.own.Progress
+	*e.own = *s
+	e.own.Progress, e.Values = progress, e.own
 }
 
 // SessionZone returns the converter for the session's time zone.

@@ -21,9 +21,13 @@ func NewSingle(input op.Operator, kinds []vector.Kind) *Single {
 
 // Open opens the input.
 func (s *Single) Open(q *op.Context) error {
-	s.q = q
+	s.q, s.done = q, false
+	s.kept.Reset()
 	return s.input.Open(q)
 }
+
+// Reusable reports whether the input is reusable and the row was short.
+func (s *Single) Reusable() bool { return s.kept.Bytes() <= op.ReusedBytes && op.CanReuse(s.input) }
 
 // Next returns the row; a second one of the input is 21000.
 func (s *Single) Next() (*vector.Batch, error) {

@@ -61,6 +61,8 @@ type Context struct {
 	CallsRoutines bool
 	// Task makes Check wait while long work has to give way. It comes from Go, and may be nil.
 	Task *admission.Task
+	// Scalars is the *compute.ScalarCache of the plan, or nil. That package imports this one.
+	Scalars any
 
 	checks atomic.Int64 // calls of Check left before CancelAt cancels, below 0 when it has; 0 without
 }

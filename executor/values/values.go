@@ -64,7 +64,7 @@ func (v *Values) Next() (*vector.Batch, error) {
 			break
 		}
 		for i, e := range exprs {
-			d, err := eval(v.q, e)
+			d, err := compute.Eval(v.q, e)
 			if err != nil {
 				return nil, err
 			}
@@ -86,19 +86,6 @@ func callsRoutine(e expr.Expr) (found bool) {
 		return !found
 	})
 	return found
-}
-
-// eval spares what most values are, constants and parameters, a program.
-func eval(q *op.Context, e expr.Expr) (vector.Datum, error) {
-	switch e := e.(type) {
-	case expr.Const:
-		return e.Value, nil
-	case expr.Param:
-		if e.N <= len(q.Params) {
-			return q.Params[e.N-1], nil
-		}
-	}
-	return compute.Eval(q, e)
 }
 
 // Close has nothing to close.

@@ -1,6 +1,8 @@
 package write
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -31,8 +33,16 @@ func NewUpdate(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	return u, nil
 }
 
-// Reusable reports whether it has kept nothing.
-func (u *Update) Reusable() bool { return u.once.seen == nil && u.reusable() }
+// Reusable reports whether it has kept little, and shares nothing with other writers.
+func (u *Update) Reusable() bool { return u.shared == nil && u.once.isSmall() && u.reusable() }
+
+// Open forgets the rows of the last run, and opens the input.
+func (u *Update) Open(q *op.Context) error {
+	if u.shared == nil {
+		u.once.forget()
+	}
+	return u.writer.Open(q)
+}
 
 func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
 	b, err := u.once.first(b, u.account)
@@ -70,7 +80,7 @@ type Delete struct {
 
 // NewDelete returns a Delete from t. The input's columns, of the types in, are
 // the locator and what returning needs; joined as for NewUpdate.
-func NewDelete(input op.Operator, in []types.Type, store Store, t *schema.Table, derived []expr.Expr, returning []expr.Expr, joined bool) (*Delete, error) {
+func NewDelete(input op.Operator, in []types.Type, store Store, t *schema.Table, derived, returning []expr.Expr, joined bool) (*Delete, error) {
 	w, err := newWriter(input, in, store, t, derived, nil, returning)
 	if err != nil {
 		return nil, err
@@ -80,8 +90,16 @@ func NewDelete(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	return d, nil
 }
 
-// Reusable reports whether it has kept nothing.
-func (d *Delete) Reusable() bool { return d.once.seen == nil && d.reusable() }
+// Reusable reports whether it has kept little, and shares nothing with other writers.
+func (d *Delete) Reusable() bool { return d.shared == nil && d.once.isSmall() && d.reusable() }
+
+// Open forgets the rows of the last run, and opens the input.
+func (d *Delete) Open(q *op.Context) error {
+	if d.shared == nil {
+		d.once.forget()
+	}
+	return d.writer.Open(q)
+}
 
 func (d *Delete) delete(b *vector.Batch) (*vector.Batch, error) {
 	b, err := d.once.first(b, d.account)
@@ -119,7 +137,15 @@ func newOnce(joined bool) once {
 
 // onceIn returns one that lets none through that is in seen.
 func onceIn(seen *hash.Table) once {
-	return once{seen: seen, ids: make([]uint32, vector.MaxRows), sel: []uint16{}} // nil would select all rows
+	return once{seen: seen, sel: []uint16{}} // nil would select all rows
+}
+
+func (o *once) isSmall() bool { return o.seen == nil || o.seen.Bytes() <= op.ReusedRowBytes }
+
+func (o *once) forget() {
+	if o.seen != nil && o.seen.Len() > 0 {
+		o.seen = newLocators()
+	}
 }
 
 func (o *once) first(b *vector.Batch, account *op.Account) (*vector.Batch, error) {
@@ -127,6 +153,7 @@ func (o *once) first(b *vector.Batch, account *op.Account) (*vector.Batch, error
 		return b, nil
 	}
 	used := o.seen.Bytes()
+	o.ids = slices.Grow(o.ids[:0], b.Len)[:b.Len]
 	if err := o.seen.Map(o.ids, b.Cols[:1], b.Rows()); err != nil {
 		return nil, err
 	}

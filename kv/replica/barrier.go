@@ -136,7 +136,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 				left = append(left, d)
 			}
 		}
-		changed, alive := l.changed, l.alive()
+		changed, alive := l.nextChange(), l.alive()
 		l.g.m.mu.Unlock()
 		if !alive { // what was deciding has ended with the term, and the next leader may commit it
 			return l.g.h.closedOr(ErrNotLeader)

@@ -34,7 +34,7 @@ type leader struct {
 	// at a time each; the channel is closed when the request ends.
 	active map[TxnID]chan struct{}
 	// deciding holds what may commit at a timestamp that is not applied yet (I3).
-	// changed is closed, and replaced, when one of them gets its timestamp or ends.
+	// changed is closed when one of them gets its timestamp or ends. It is nil until nextChange is called.
 	deciding map[*deciding]struct{}
 	changed  chan struct{}
 	// prepared holds the locks of the PREPs (I8, I12).
@@ -85,7 +85,7 @@ type proposal struct {
 func (g *Group) elected(term uint64) {
 	l := &leader{
 		g: g, term: term, up: make(chan struct{}), lost: make(chan struct{}),
-		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{}, changed: make(chan struct{}),
+		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
 		writing: map[TxnID][]shardUse{},
@@ -216,8 +216,18 @@ func (l *leader) alive() bool { return l.g.leader == l }
 
 // notify wakes who waits for a change of deciding.
 func (l *leader) notify() {
-	close(l.changed)
-	l.changed = make(chan struct{})
+	if l.changed != nil {
+		close(l.changed)
+		l.changed = nil
+	}
+}
+
+// nextChange returns a channel that the next notify closes. The caller holds mu.
+func (l *leader) nextChange() <-chan struct{} {
+	if l.changed == nil {
+		l.changed = make(chan struct{})
+	}
+	return l.changed
 }
 
 // enter makes a request the only one that works on its transaction, waiting for

@@ -299,7 +299,7 @@ func (g *Group) StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Time
 		o, known := g.m.record(txn)
 		prepared := g.m.preps[txn] != nil
 		forgotten := attempt != 0 && attempt < g.m.floorTwo
-		alive, changed := l.alive(), l.changed
+		alive, changed := l.alive(), l.nextChange()
 		g.m.mu.Unlock()
 		switch {
 		case known && o.Committed:

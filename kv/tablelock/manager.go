@@ -107,7 +107,7 @@ type tableLock struct {
 	holders []tableHolder
 	claims  []*Claim      // granted or not, in the order of their revisions
 	waiting [numModes]int // the number of waiters for each mode
-	changed chan struct{} // closed at the next release
+	changed chan struct{} // closed at the next release; nil until a request waits
 }
 
 type tableHolder struct {
@@ -119,7 +119,7 @@ type tableHolder struct {
 func (l *Manager) lockOf(id schema.TableID) *tableLock {
 	t := l.m[id]
 	if t == nil {
-		t = &tableLock{changed: make(chan struct{})}
+		t = &tableLock{}
 		l.m[id] = t
 	}
 	return t
@@ -181,6 +181,9 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		}
 		o.waits, o.mode = id, m
 		l.waiters[o] = struct{}{}
+		if t.changed == nil {
+			t.changed = make(chan struct{})
+		}
 		changed := t.changed
 		l.mu.Unlock()
 		var err error
@@ -235,8 +238,10 @@ func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
 // wake makes all waiters check a lock again; mu is held.
 func (l *Manager) wake(id schema.TableID, t *tableLock) {
 	t.grantClaims()
-	close(t.changed)
-	t.changed = make(chan struct{})
+	if t.changed != nil {
+		close(t.changed)
+		t.changed = nil
+	}
 	if len(t.holders) == 0 && t.waiting == [numModes]int{} {
 		delete(l.m, id)
 	}

@@ -162,6 +162,9 @@ func (db *DB) unlockTables(o *tablelock.Holder, wanted func(tablelock.Held) bool
 		}
 		return is
 	})
+	if len(claims) == 0 {
+		return
+	}
 	// Hundreds of deletions at once would time out together, and make etcd seem unreachable.
 	var all errgroup.Group
 	all.SetLimit(claimDeletions)

@@ -386,11 +386,12 @@ func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context
 
 // commitError says in this package's words why a group refused.
 func (t *Txn) commitError(err error) error {
+	if err == nil {
+		return nil
+	}
 	var dup *replica.DuplicateKeyError
 	var conflict *replica.ConflictError
 	switch {
-	case err == nil:
-		return nil
 	case errors.As(err, &dup):
 		if tb := t.tables[dup.Shard.Table]; tb != nil {
 			return tb.duplicateAt(dup)

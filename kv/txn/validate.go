@@ -203,8 +203,8 @@ func (t *Txn) protectReads(ctx context.Context) error {
 // against the newest rows, so a key that the transaction has found free may turn out to be taken.
 // The client then has to get a serialization failure, which it retries, as in PostgreSQL.
 func (t *Txn) explainDuplicate(ctx context.Context, err error) error {
-	var duplicate *DuplicateKeyError
-	if t.reads == nil || !errors.As(err, &duplicate) {
+	duplicate, ok := errors.AsType[*DuplicateKeyError](err)
+	if t.reads == nil || !ok {
 		return err
 	}
 	tbl := duplicate.Table

@@ -122,6 +122,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 		c.close()
 		return nil, err
 	}
+	q.Scalars = c.scalars
 	if err := c.root.Open(q); err != nil {
 		c.close()
 		return nil, err

@@ -120,8 +120,11 @@ func (s *Session) translate(err error) error {
 // because returns the reason why ctx has ended in the place of an error that says no more than
 // that it has.
 func (s *Session) because(ctx context.Context, err error) error {
-	var cause *sqlerr.Error
-	if err == nil || !errors.As(context.Cause(ctx), &cause) {
+	if err == nil {
+		return nil
+	}
+	cause, ok := errors.AsType[*sqlerr.Error](context.Cause(ctx))
+	if !ok {
 		return err
 	}
 	code := sqlerr.Code(s.translate(err))

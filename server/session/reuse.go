@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -23,6 +24,8 @@ type operators struct {
 	txn  *executor.Bound
 	// demand is nil if the operators were built for a caller that reads all rows.
 	demand *op.Demand
+	// scalars is nil until the operators are kept for another run.
+	scalars *compute.ScalarCache
 }
 
 // build makes the operators of a plan, or takes those that its last run has left.
@@ -90,5 +93,8 @@ func (s *Session) reuse(p *plan, o operators) {
 		delete(s.resting, old)
 	}
 	o.txn.Txn = nil
+	if o.scalars == nil {
+		o.scalars = new(compute.ScalarCache)
+	}
 	s.resting[p.Prepared] = o
 }

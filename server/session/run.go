@@ -48,15 +48,15 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 
 // read parses a text, which counts as its first statement's time.
 func (s *Session) read(ctx context.Context, text string) (parse.Script, error) {
-	_, done := s.withStatementTimeout(ctx)
-	defer done()
+	_, scope := s.withStatementTimeout(ctx)
+	defer scope.end()
 	return parse.NewScript(text, s.parseOptions())
 }
 
 // withStatementTimeout returns ctx with the deadline that statement_timeout sets. A statement may
-// come in several messages, and its time starts with the first. Until done is called, parsing and
+// come in several messages, and its time starts with the first. Until the scope ends, parsing and
 // planning also end with the returned context.
-func (s *Session) withStatementTimeout(ctx context.Context) (_ context.Context, done func()) {
+func (s *Session) withStatementTimeout(ctx context.Context) (context.Context, timeoutScope) {
 	cancel := func() {}
 	if timeout := s.vars.Values().StatementTimeout; timeout == 0 {
 		s.due = time.Time{}
@@ -68,7 +68,19 @@ func (s *Session) withStatementTimeout(ctx context.Context) (_ context.Context, 
 	}
 	before := s.running
 	s.running = ctx
-	return ctx, func() { s.running = before; cancel() }
+	return ctx, timeoutScope{s, before, cancel}
+}
+
+// timeoutScope undoes withStatementTimeout. A closure would cost an allocation for each message.
+type timeoutScope struct {
+	session *Session
+	before  context.Context
+	cancel  context.CancelFunc
+}
+
+func (t timeoutScope) end() {
+	t.session.running = t.before
+	t.cancel()
 }
 
 // interrupted returns why reading and planning have to end, nil while they need not.
@@ -123,8 +135,8 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.tx.taken, s.tx.shown = false, nil
 	began := s.active(p.statement.text)
 	measured := s.beginExecution(p)
-	ctx, done := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
-	defer done()
+	ctx, scope := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
+	defer scope.end()
 	defer s.backend.Task.Finish()
 	defer s.sendNotices(w)
 	s.nest.portal, s.nest.writer, s.nest.statement = p, w, statementState{}

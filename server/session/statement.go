@@ -287,8 +287,8 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		return s.fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
 	s.statements.remove("")
-	_, done := s.withStatementTimeout(ctx)
-	defer done()
+	_, scope := s.withStatementTimeout(ctx)
+	defer scope.end()
 	list, err := parse.Parse(text, s.parseOptions())
 	if err != nil {
 		return s.fail(err, text)
@@ -350,8 +350,8 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	if err != nil {
 		return s.fail(err, "")
 	}
-	_, done := s.withStatementTimeout(ctx)
-	defer done()
+	_, scope := s.withStatementTimeout(ctx)
+	defer scope.end()
 	if err := s.allowed(st.ast); err != nil || (st.ast == nil && s.tx.status == txFailed) {
 		return s.fail(errAborted(), "")
 	}
@@ -470,8 +470,8 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 	if err != nil {
 		return nil, nil, s.fail(err, "")
 	}
-	_, done := s.withStatementTimeout(ctx)
-	defer done()
+	_, scope := s.withStatementTimeout(ctx)
+	defer scope.end()
 	plan, err := s.prepared(st)
 	if err != nil {
 		return nil, nil, s.fail(err, st.text)
@@ -504,8 +504,8 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 	if !ok {
 		return nil, nil, s.fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
 	}
-	_, done := s.withStatementTimeout(ctx)
-	defer done()
+	_, scope := s.withStatementTimeout(ctx)
+	defer scope.end()
 	if p.declared != nil && p.cursor != nil {
 		// The portal's statement is the DECLARE, which has no columns. The client asks for those
 		// of the cursor.
