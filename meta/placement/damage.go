@@ -16,7 +16,7 @@ func (p *planner) rebuildDamaged() {
 	}
 	for _, d := range n.Damaged {
 		g, r := p.replicaOf(d)
-		if r == nil || !g.ready() || g.leader == n || !p.hasSoundCopy(g, d) {
+		if r == nil || !g.ready() || g.leader == n {
 			continue
 		}
 		switch to := p.destination(g, n); {
@@ -31,22 +31,45 @@ func (p *planner) rebuildDamaged() {
 	}
 }
 
-// nextToRebuild returns the node whose rebuild has begun, or else one that has found sound copies of
-// all its damaged replicas, or nil.
+// nextToRebuild returns a live node whose damaged replicas can all be replaced, or nil. Dropping only
+// some of them would cost their groups a copy and leave the file in place. A node whose rebuild has
+// begun comes first.
 func (p *planner) nextToRebuild() (next *node) {
 	for _, n := range p.nodes {
-		ready := len(n.Damaged) > 0
+		ready, begun := n.live && len(n.Damaged) > 0, false
 		for _, d := range n.Damaged {
-			if _, r := p.replicaOf(d); r == nil || r.Leaving {
-				return n
+			if g, r := p.replicaOf(d); r == nil || g.isDropping(*r) {
+				begun = true
+			} else {
+				ready = ready && p.canReplace(g, *r, d)
 			}
-			ready = ready && d.SoundCopy != 0
+		}
+		if ready && begun {
+			return n
 		}
 		if ready && next == nil {
 			next = n
 		}
 	}
 	return next
+}
+
+// isDropping reports whether the group's leader is removing a replica or filling its replacement.
+func (g *group) isDropping(r cluster.Replica) bool {
+	return g.leader != nil && (r.Leaving || slices.ContainsFunc(g.Replicas, func(x cluster.Replica) bool { return x.Replaces == r.ID }))
+}
+
+// canReplace reports whether a damaged replica can be moved to another node or dropped.
+func (p *planner) canReplace(g *group, r cluster.Replica, d Damage) bool {
+	if g.leader == nil || !p.hasSoundCopy(g, d) {
+		return false
+	}
+	return r.Learner || p.canSpare(g, r) || p.destination(g, p.node(r)) != nil
+}
+
+// hasDamaged reports whether the node's replica of a group is damaged.
+func (n *node) hasDamaged(g *group) bool {
+	return slices.ContainsFunc(n.Damaged, func(d Damage) bool { return d.Group == g.ID })
 }
 
 // replicaOf returns a damaged replica and its group, or nil if no descriptor lists it any more.
@@ -64,15 +87,16 @@ func (p *planner) replicaOf(d Damage) (*group, *cluster.Replica) {
 func (p *planner) hasSoundCopy(g *group, d Damage) bool {
 	return slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool {
 		n := p.node(r)
-		return r.ID == d.SoundCopy && r.Voter() && n.live && !slices.ContainsFunc(n.Damaged, func(x Damage) bool { return x.Group == g.ID })
+		return r.ID == d.SoundCopy && r.Voter() && n.live && !n.hasDamaged(g)
 	})
 }
 
-// canSpare reports whether a group has two working voters besides the given one.
+// canSpare reports whether a group has two working voters besides the given one. A damaged voter
+// does not count: it may stop at any time, and the group would then lose its majority for good.
 func (p *planner) canSpare(g *group, spared cluster.Replica) bool {
 	others := 0
 	for _, r := range g.Replicas {
-		if r != spared && r.Voter() && p.node(r).live && g.caughtUp(r) {
+		if n := p.node(r); r != spared && r.Voter() && n.live && !n.hasDamaged(g) && g.caughtUp(r) {
 			others++
 		}
 	}

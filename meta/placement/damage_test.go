@@ -54,3 +54,28 @@ func TestRebuildDamaged(t *testing.T) {
 	require.Greater(t, on(2), old)
 	w.requireBalanced()
 }
+
+// Two damaged voters of a group both stay, as do the other damaged replicas of their nodes. A node whose
+// rebuild is blocked halfway does not hold up the next one.
+func TestBlockedRebuild(t *testing.T) {
+	w := settled(t, 3)
+	on := func(g schema.GroupID, node schema.NodeID) uint64 { r, _ := w.groups[g].ReplicaOn(node); return r.ID }
+	damage := func(g schema.GroupID, node schema.NodeID) Damage {
+		w.groups[g].leader = 3
+		return Damage{Group: g, Replica: on(g, node), SoundCopy: on(g, 3)}
+	}
+	sick := func(d ...Damage) Health { return Health{Sick: true, Damaged: d} }
+	w.health = map[schema.NodeID]Health{1: sick(damage(1, 1), damage(2, 1)), 2: sick(damage(2, 2))}
+	w.settle()
+	require.Len(t, voters(w.groups[2].Replicas), 3, "the group would depend on a damaged voter")
+	require.Len(t, voters(w.groups[1].Replicas), 3, "the rebuild could not finish")
+
+	dropped := damage(1, 1)
+	w.health = map[schema.NodeID]Health{1: sick(dropped)}
+	w.settle()
+	require.Zero(t, on(1, 1))
+	w.health = map[schema.NodeID]Health{1: sick(dropped, Damage{Group: 2, Replica: on(2, 1)}), 2: sick(damage(3, 2))}
+	w.settle()
+	require.NotZero(t, on(2, 1))
+	require.Zero(t, on(3, 2))
+}
