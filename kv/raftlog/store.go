@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -39,6 +40,17 @@ type Store struct {
 func OpenStore(o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = store.DiskFS()
+	}
+	// OnFatal may end the process. A conversion that fills the disk returns its error instead, so that
+	// Close can delete the partial copy.
+	var opened atomic.Bool
+	defer opened.Store(true)
+	if onFatal := o.OnFatal; onFatal != nil {
+		o.OnFatal = func(err error) {
+			if opened.Load() || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+				onFatal(err)
+			}
+		}
 	}
 	s := &Store{index: newIndex()}
 	var err error

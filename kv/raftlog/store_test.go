@@ -6,7 +6,9 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -95,6 +97,25 @@ func TestConversion(t *testing.T) {
 		}
 	}
 	check(store.Overlay(disk))
+
+	// A conversion that fills the disk frees the space again, and can be repeated.
+	for room := range 2 {
+		full := disk.CrashClone(everything)
+		_, err := OpenStore(Options{Dir: "raft", OnFatal: func(err error) { t.Error(err) }, FS: store.Intercept(full, func(op store.DiskOperation, path string) error {
+			if op == store.DiskSync && strings.HasSuffix(path, ".wal") {
+				if room--; room < 0 {
+					return syscall.ENOSPC
+				}
+			}
+			return nil
+		})})
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		names, err := full.List("raft")
+		require.NoError(t, err)
+		require.NotContains(t, strings.Join(names, " "), ".wal")
+		check(full)
+	}
+
 	check(store.Intercept(disk, func(op store.DiskOperation, _ string) error {
 		for percent := 0; percent <= 100 && op != store.DiskRead; percent += 50 {
 			check(disk.CrashClone(store.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: everything.RNG}))

@@ -263,7 +263,8 @@ func (l *Log) Err() error {
 	return l.err
 }
 
-// Close syncs the log, unless it has failed, and closes it. A second call does nothing.
+// Close syncs the log, unless it has failed, and closes it. It deletes a log that was never
+// established. A second call does nothing.
 func (l *Log) Close() (err error) {
 	if l.Err() == nil {
 		err = errors.Join(l.MarkSynced(), l.DeleteSpares())
@@ -283,6 +284,9 @@ func (l *Log) Close() (err error) {
 		if f != nil {
 			err = errors.Join(err, f.Close())
 		}
+	}
+	if l.isNew {
+		err = errors.Join(err, l.deleteUnestablished())
 	}
 	return err
 }

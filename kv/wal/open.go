@@ -94,7 +94,7 @@ func (l *Log) open(replay func(Position, []byte) error) error {
 	return nil
 }
 
-// IsNew reports whether Open found no log. The caller must then call Establish.
+// IsNew reports whether Open found no log and the caller has yet to call Establish.
 func (l *Log) IsNew() bool { return l.isNew }
 
 // Establish makes a new log permanent, atomically with the records appended so far. Until then, the
@@ -107,7 +107,25 @@ func (l *Log) Establish() error {
 	if err := fs.Rename(fs.PathJoin(dir, newControlName), fs.PathJoin(dir, controlName)); err != nil {
 		return err
 	}
+	l.isNew = false
 	return l.syncDir(dir)
+}
+
+// deleteUnestablished frees the space of a new log, which may have failed because it filled the disk.
+// The new control file stays, so that Open does not mistake leftovers for a log that has lost CONTROL.
+func (l *Log) deleteUnestablished() error {
+	fs, dir := l.opts.FS, l.opts.Dir
+	names, err := fs.List(dir)
+	// The directory decides, because an Establish that failed may still have renamed the file.
+	if err != nil || slices.Contains(names, controlName) {
+		return err
+	}
+	for _, name := range names {
+		if _, ok := parseFileName(name); ok {
+			err = errors.Join(err, fs.Remove(fs.PathJoin(dir, name)))
+		}
+	}
+	return err
 }
 
 // replayFiles replays the files that CONTROL names, and returns the valid length of the last one.
