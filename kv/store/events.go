@@ -34,6 +34,15 @@ func (l logger) Fatalf(format string, args ...any) {
 // failedRetryPause is the time between the attempts of a flush or compaction that keeps failing.
 const failedRetryPause = 100 * time.Millisecond
 
+// failInBackground fails the store because of a flush or a compaction.
+func (s *Store) failInBackground(err error) {
+	s.fail(err)
+	if s.opts.Park {
+		// Pebble retries at once, which would keep a core of the surviving process busy.
+		time.Sleep(failedRetryPause)
+	}
+}
+
 // listener turns the events that matter into calls. All other fields are filled
 // by Pebble with functions that do nothing.
 func (s *Store) listener() *pebble.EventListener {
@@ -46,11 +55,7 @@ func (s *Store) listener() *pebble.EventListener {
 		if errors.Is(err, pebble.ErrCancelledCompaction) || errors.Is(err, errAbandoned) || s.closed.Load() {
 			return
 		}
-		s.fail(fmt.Errorf("background: %w", err))
-		if s.opts.Park {
-			// Pebble retries at once, which would keep a core of the surviving process busy.
-			time.Sleep(failedRetryPause)
-		}
+		s.failInBackground(fmt.Errorf("background: %w", err))
 	}
 	l.DataCorruption = func(i pebble.DataCorruptionInfo) {
 		d := damageAt(i.Path, i.Details)
@@ -58,6 +63,11 @@ func (s *Store) listener() *pebble.EventListener {
 		s.noteDamage(d)
 	}
 	l.FlushEnd = func(i pebble.FlushInfo) {
+		// A queued excision or ingestion reads existing files when it is flushed. Pebble retries it for
+		// ever and flushes nothing behind it, so this damage stops the whole store.
+		if d := Damage(i.Err); d != nil && !s.closed.Load() {
+			s.failInBackground(fmt.Errorf("flush: %w", d))
+		}
 		if i.Err == nil && s.opts.OnFlush != nil {
 			s.opts.OnFlush()
 		}

@@ -91,6 +91,9 @@ func (i *Import) Install(ctx context.Context, from, to []byte) error {
 		return err
 	}
 	err := i.s.replace(from, to, func() error {
+		if err := i.s.checkCuts(ctx, from, to); err != nil {
+			return err
+		}
 		_, err := i.s.db.IngestAndExcise(ctx, i.paths, nil, nil, pebble.KeyRange{Start: from, End: to})
 		return err
 	})

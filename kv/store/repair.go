@@ -108,7 +108,7 @@ func (s *Store) ClearGroups(groups GroupRange) error {
 	}
 	start := func(id schema.GroupID) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(id)), 0) }
 	err := s.replaceGroups(groups, func() error {
-		return s.db.Excise(context.Background(), pebble.KeyRange{Start: start(groups.First), End: start(groups.Last + 1)})
+		return s.excise(context.Background(), pebble.KeyRange{Start: start(groups.First), End: start(groups.Last + 1)})
 	})
 	if err != nil {
 		return err

@@ -123,7 +123,7 @@ func (s *Store) exciseIfEmpty(ctx context.Context, r pebble.KeyRange) error {
 	}
 	// Files that also hold other data stay on the disk until that data has been compacted.
 	wake(s.compactions.stuck)
-	return s.db.Excise(ctx, r)
+	return s.excise(ctx, r)
 }
 
 func (s *Store) isEmptyForAll(r pebble.KeyRange) (empty bool, err error) {

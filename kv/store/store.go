@@ -200,7 +200,7 @@ func (s *Store) Clear(from, to []byte) error {
 		return err
 	}
 	err := s.replace(from, to, func() error {
-		return s.db.Excise(context.Background(), pebble.KeyRange{Start: from, End: to})
+		return s.excise(context.Background(), pebble.KeyRange{Start: from, End: to})
 	})
 	if err != nil {
 		return err
