@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -126,4 +129,32 @@ func TestDiscardDamaged(t *testing.T) {
 	require.NoError(t, x.data.Check(t.Context(), func(_, _ uint64) {}, func(err error) { t.Error(err) }))
 	_, err := x.Add(1, 1, nil)
 	require.ErrorIs(t, err, ErrReplicaRemoved)
+}
+
+// A node starts although a corrupt file spans a group that no longer exists.
+func TestOpenWithDamageInRemovedGroup(t *testing.T) {
+	fs := store.MemFS()
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: fs})
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(raftlog.Erase(log, 5, 7), log.Close()))
+	data, err := store.Open(store.Options{Dir: "data", FS: fs, Kind: store.Data})
+	require.NoError(t, err)
+	from, to := keys.GroupBounds(5)
+	b := data.NewBatch()
+	require.NoError(t, errors.Join(b.Set(from, nil, nil), b.Set(to, nil, nil), data.Apply(b, false), b.Close(), data.Close()))
+	names, err := fs.List("data")
+	require.NoError(t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, ".sst") {
+			f, err := fs.OpenReadWrite("data/"+name, "")
+			require.NoError(t, err)
+			_, err = f.WriteAt([]byte("corrupt"), 0)
+			require.NoError(t, errors.Join(err, f.Close()))
+		}
+	}
+	n := openNode(t, fs, nodeOptions{edit: func(o *Options) { o.HasOtherVoters = func(schema.GroupID) bool { return false } }})
+	defer n.close()
+	require.Equal(t, map[schema.GroupID]uint64{5: 7}, n.Damaged())
+	require.NoError(t, n.DiscardDamaged(func(id schema.GroupID, _ uint64) bool { return id == 5 }))
+	require.Empty(t, n.Damaged())
 }

@@ -250,7 +250,9 @@ func (h *Host) storedReplicas() (map[schema.GroupID]uint64, error) {
 		default:
 			stored[id] = replica
 		}
-		if h.survives(id, err) {
+		// Only the data of a dropped replica was touched. No group needs that data, and the group itself
+		// may be gone, so the damage is survivable without other voters.
+		if store.Damage(err) != nil {
 			h.quarantine(id, max(replica, erased), err)
 		} else if err != nil {
 			return nil, fmt.Errorf("group %d: %w", id, err)
