@@ -103,7 +103,8 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		EventListener:               s.listener(),
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 	}
-	p.Experimental.EnableDeleteOnlyCompactionExcises = func() bool { return true }
+	// An excise that meets a corrupt block drops the keys beside it. Only our own are guarded (excise.go).
+	p.Experimental.EnableDeleteOnlyCompactionExcises = func() bool { return false }
 	for i := range p.Levels {
 		l := &p.Levels[i]
 		l.BlockSize = blockSize
