@@ -58,7 +58,7 @@ func TestCompactionThatDoesNotFit(t *testing.T) {
 		time.Sleep(2 * compactionPause)
 		require.NoError(t, compact())
 		require.Zero(t, s.Metrics().Levels[0].TablesCount)
-		got, closer, err := s.Get(tableKey(31, overlappingFiles - 1))
+		got, closer, err := s.Get(tableKey(31, overlappingFiles-1))
 		require.NoError(t, err)
 		require.Equal(t, value, got)
 		require.NoError(t, closer.Close())

@@ -29,7 +29,7 @@ func TestRoundTrip(t *testing.T) {
 			u.Tables[id.Table] = Totals{random.Int64(), random.Int64(), random.Int64()}
 			u.Shards[id] = Shard{schema.ShardFull, random.Int64(), random.Int64()}
 		}
-		requireRoundTrip(t, Query{schema.TableID(n), schema.Timestamp(random.Uint64()), n%2 == 0, n%3 == 0}, u)
+		requireRoundTrip(t, Query{Storage: schema.TableID(n), After: schema.Timestamp(random.Uint64()), Shards: n%2 == 0, Disk: n%3 == 0}, u)
 	}
 }
 
