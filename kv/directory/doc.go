@@ -32,6 +32,9 @@
 // all earlier pages and bodies. A body's key is keys.KindBody, the shard, the position of its page,
 // and its number in that page, u32 BE. Position 0 is the marker of an unfinished replay (open.go).
 //
+// A shard with pages also has a record, whose key is the kind 'r' and the shard. Its value is a position
+// above those of all pages, u64 BE.
+//
 // A page is the byte 1, followed by versions:
 //
 //	bytes    field

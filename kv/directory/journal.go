@@ -238,6 +238,12 @@ func (j *Journal) Flush() error {
 // writePages finishes the next page of each shard.
 func (j *Journal) writePages(shards ...*Shard) error {
 	for _, s := range shards {
+		if s.next >= s.reserved {
+			s.reserved = s.next + reserveBytes
+			if err := j.pending().Set(s.id.recordKey(), binary.BigEndian.AppendUint64(nil, s.reserved), nil); err != nil {
+				return err
+			}
+		}
 		j.key = s.id.appendPosition(j.key[:0], keys.KindPage, s.next)
 		if err := j.pending().Set(j.key, s.page.data, nil); err != nil {
 			return err
@@ -308,6 +314,9 @@ func (j *Journal) Drop(id schema.ShardID) error {
 		if err := j.pending().DeleteRange(from, to, nil); err != nil {
 			return err
 		}
+	}
+	if err := j.batch.Delete(s.id.recordKey(), nil); err != nil {
+		return err
 	}
 	return j.remove(s, j.batch)
 }

@@ -66,14 +66,19 @@ func (s *Shard) loadSome() (err error) {
 // hasKeys reports whether the store has a key of one of some kinds for a shard, or cannot tell.
 func (d *Directory) hasKeys(id ID, kinds ...keys.Kind) bool {
 	for _, kind := range kinds {
-		from, to := id.bounds(kind)
-		it, err := d.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
-		if err != nil {
-			return true
-		}
-		if found := it.First(); it.Close() != nil || found {
+		if found, err := d.findKey(id, kind); found || err != nil {
 			return true
 		}
 	}
 	return false
+}
+
+func (d *Directory) findKey(id ID, kind keys.Kind) (found bool, err error) {
+	from, to := id.bounds(kind)
+	it, err := d.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return false, err
+	}
+	found = it.First()
+	return found, it.Close()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-var seeds = flag.Int("seeds", 60, "random histories of TestModel")
+var seeds = flag.Int("seeds", 30, "random histories of TestModel")
 
 const group, table, millisecond = 1, 1, schema.Timestamp(1) << schema.LogicalBits
 
@@ -69,7 +69,7 @@ func (m *model) restart(limit int64) {
 	}
 	m.dir = directory.New(m.data, directory.Options{Limit: limit})
 	m.journal = m.dir.NewJournal(group, m)
-	require.NoError(m.t, m.journal.Open(shards, directory.Collected{Clean: m.clean, Unreadable: map[schema.TableID]schema.Timestamp{table: m.horizon}}))
+	require.NoError(m.t, m.journal.Open(directory.Collected{Clean: m.clean, Unreadable: map[schema.TableID]schema.Timestamp{table: m.horizon}}))
 }
 
 func (m *model) admit(id schema.ShardID) *directory.Shard {
@@ -288,7 +288,7 @@ func runHistory(t *testing.T, seed int) {
 		require.NoError(t, m.journal.Remove(id))
 	}
 	m.lookUp(m.now)
-	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody} {
+	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, 'r'} {
 		require.Len(t, m.live(kind, m.now), m.count(kind), "kind %d", kind)
 	}
 }

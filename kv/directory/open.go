@@ -19,31 +19,32 @@ type Collected struct {
 	Unreadable map[schema.TableID]schema.Timestamp
 }
 
-// Open adds the shards that have pages to the directory. ids are all shards of the group, ascending.
-func (j *Journal) Open(ids []schema.ShardID, c Collected) error {
-	from, to := keys.KindBounds(j.group, keys.KindPage)
+// Open adds the shards that have journals to the directory. It finds them by their records. A search
+// for pages would read the blocks of other tables, whose corruption would then affect all shards.
+func (j *Journal) Open(c Collected) (err error) {
+	from, to := keys.KindBounds(j.group, kindRecord)
 	it, err := j.d.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return err
 	}
-	defer it.Close() // replay reports its errors for the shards that they affect
-	for i := 0; i < len(ids); i++ {
-		// One seek skips all shards without pages. If it fails, the shard is replayed to find out more.
-		if it.SeekGE(ID{j.group, ids[i]}.appendPosition(nil, keys.KindPage, 0)) && len(it.Key()) == pageKeyLen {
-			for found := idOf(it.Key()).Shard; i < len(ids)-1 && ids[i].Compare(found) < 0; {
-				i++
-			}
-		} else if !it.Valid() && it.Error() == nil {
-			break
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for ok := it.First(); ok; ok = it.Next() {
+		value, err := it.ValueAndErr()
+		if err != nil {
+			return err
 		}
-		if !j.d.hasKeys(ID{j.group, ids[i]}, keys.KindPage) {
-			continue
+		if len(it.Key()) != keys.RowOffset+1 || len(value) != 8 {
+			return corrupt("invalid record %x", it.Key())
 		}
-		s := newShard(j, ids[i], j.replica.Size(ids[i]).Newest)
+		id := idOf(it.Key()).Shard
+		s := newShard(j, id, j.replica.Size(id).Newest)
+		// New pages follow the existing ones even if those cannot be read.
+		s.reserved = binary.BigEndian.Uint64(value)
+		s.first, s.next = s.reserved-1, s.reserved
 		if err := s.survive(s.replay(c)); err != nil {
 			return err
 		}
-		j.shards[ids[i]] = s
+		j.shards[id] = s
 		j.d.add(s)
 		s.plan()
 	}
@@ -62,12 +63,7 @@ func (s *Shard) replay(c Collected) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	// New pages must follow the existing ones even if some cannot be read.
-	s.next = 1 << 62
-	if it.Last() && len(it.Key()) == pageKeyLen {
-		s.next = positionOf(it.Key()) + 1
-	}
-	if j.d.hasKeys(s.id, keys.KindPart) {
+	if found, _ := j.d.findKey(s.id, keys.KindPart); found {
 		// Parts were written while corruption kept the shard from leaving. Readers would not find their rows (J6).
 		return corrupt("the shard has both pages and parts")
 	}

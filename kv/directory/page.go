@@ -132,6 +132,14 @@ func (id ID) appendPosition(dst []byte, kind keys.Kind, position uint64) []byte 
 	return keys.AppendEnd(binary.BigEndian.AppendUint64(id.appendPrefix(dst, kind), position))
 }
 
+// kindRecord is the kind of the key that says that a shard has a journal.
+const kindRecord keys.Kind = 'r'
+
+// reserveBytes is how far a journal's record runs ahead of its pages, so that it is seldom written.
+const reserveBytes = 256 << 10
+
+func (id ID) recordKey() []byte { return keys.AppendEnd(id.appendPrefix(nil, kindRecord)) }
+
 // bodyRef is the end of a value that has a body.
 type bodyRef []byte
 

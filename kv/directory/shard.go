@@ -30,6 +30,7 @@ type Shard struct {
 
 	// These fields need only the Journal's lock.
 	first, next uint64 // the positions of the oldest page and of the next one
+	reserved    uint64 // the value of the journal's record, or 0 if there is none
 	page        pageWriter
 	newest      schema.Timestamp // of all versions
 	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.

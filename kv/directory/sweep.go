@@ -176,7 +176,12 @@ func (s *Shard) finishSweep() error {
 			return err
 		}
 	}
-	s.first = w.cut
+	if s.first = w.cut; s.first == s.next {
+		s.reserved = 0
+		if err := j.batch.Delete(s.id.recordKey(), nil); err != nil {
+			return err
+		}
+	}
 	return j.apply()
 }
 

@@ -142,7 +142,7 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 // fetchUntrimmed brings what trimming will need into the processor's cache; see tree.fetch.
 //
 //go:noinline
-func (s *Shard) fetchUntrimmed(due []untrimmed) (sum uint64) { //nolint:unparam // See tree.fetch.
+func (s *Shard) fetchUntrimmed(due []untrimmed) (sum uint64) {
 	for _, u := range due {
 		sum += uint64(s.arena.record(u.ref).fetch())
 	}

@@ -50,6 +50,7 @@
 //	0x20   shard │ row ID              part: rows stored by column (package mvcc)
 //	'p'    transaction │ chunk         staged write set
 //	'q'    transaction                 prepare record (PREP), encoded like the prepare command
+//	'r'    shard                       the record of a journal (package directory)
 //	's'    shard                       shard state (see shardSize)
 //	'x'    transaction                 outcome of a two-phase commit: 'C' or 'A', commit
 //	                                   timestamp, time of the decision, participants

@@ -71,11 +71,7 @@ func (m *machine) openJournal(d *directory.Directory) error {
 
 // replayJournal adds the shards that have pages to the directory. The journal is locked.
 func (m *machine) replayJournal() error {
-	ids := make([]schema.ShardID, len(m.order))
-	for i, o := range m.order {
-		ids[i] = o.id
-	}
-	if err := m.journal.Open(ids, directory.Collected{Clean: m.collector.clean, Unreadable: m.collector.forgot}); err != nil {
+	if err := m.journal.Open(directory.Collected{Clean: m.collector.clean, Unreadable: m.collector.forgot}); err != nil {
 		return fmt.Errorf("replay the journals of group %d: %w", m.gid, err)
 	}
 	return nil
