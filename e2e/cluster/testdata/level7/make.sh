@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes single.tar.gz and answers.txt into this folder.
-# Usage: make.sh BINARY, where BINARY is fasti as built from commit 859d089a. It needs psql.
+# Usage: make.sh BINARY, where BINARY is fasti as built from commit dcc04605. It needs psql.
 set -euo pipefail
 fasti=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
