@@ -51,7 +51,8 @@ $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
 GOTEST = $(GO) test -vet=off -count 1 -timeout 20m -exec 'env -u GOGC'
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
-GOTEST_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
+# Property tests have tried all their cases in make test, and repeat about a third under the race detector.
+GOTEST_RACE = RAPID_CHECKS=30 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
 # The packages that take longest start first, so that none of them is left to run alone at the end.
 LONGEST = %/e2e/recovery %/e2e/cluster %/e2e/logictest %/e2e/isolation %/kv/txn %/kv/sim %/e2e/clients %/kv/replica %/meta/etcd
