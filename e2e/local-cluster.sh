@@ -53,7 +53,7 @@ cat <<END
 Five nodes are running, with their data and logs in $dir. Every node takes clients:
 
   psql postgres://fasti@$hosts/fasti
-  $fasti node list --url postgres://fasti@127.0.0.1:$SQL_PORT/fasti
+  $fasti node list --dsn postgres://fasti@127.0.0.1:$SQL_PORT/fasti
 
 Press Ctrl-C to stop them.
 END

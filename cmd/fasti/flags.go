@@ -12,7 +12,7 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/load"
 )
 
-// dsnFlag defines --dsn, whose value withConnection takes.
+// dsnFlag defines --dsn, whose value newSQLClient takes.
 func dsnFlag(set *flag.FlagSet) *string {
 	// The variable is not the flag's default, because --help would print its password.
 	return set.String("dsn", "", "PostgreSQL connection `string` (default: FASTI_URL, else the PG* variables, else the node on this machine)")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -33,16 +34,12 @@ const (
 
 func newNodeCommand() *cobra.Command {
 	set := flag.NewFlagSet("fasti node", flag.ContinueOnError)
-	// The variable is not the flag's default, because --help would print its password.
-	url := os.Getenv("FASTI_URL")
-	set.Func("url", "PostgreSQL connection `string` of any node (default: FASTI_URL, else the PG* variables, else the node on this machine)", func(s string) error {
-		url = s
-		return nil
-	})
+	dsn := dsnFlag(set)
+	set.StringVar(dsn, "url", "", "another name for --dsn")
 	noWait := set.Bool("no-wait", false, "return as soon as the drain or decommission has begun")
 	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster, or rotate their secret", RunE: requireSubcommand}
 	addFlags(group, group.PersistentFlags(), set)
-	group.AddCommand(newCommand("list", "Show all nodes", new(flag.FlagSet), func([]string) int { return withSQLClient(url, listNodes) }))
+	group.AddCommand(newCommand("list", "Show all nodes", new(flag.FlagSet), func([]string) int { return withSQLClient(*dsn, listNodes) }))
 	for _, change := range []struct{ name, short string }{
 		{"drain", "Move a node's leaders away, and refuse its new clients"},
 		{"undrain", "Make a node active again; also cancels a decommission"},
@@ -53,7 +50,7 @@ func newNodeCommand() *cobra.Command {
 			if err != nil {
 				return fail(exitUsage, errors.New("the ID of a node is a number, as fasti node list shows it"))
 			}
-			return withSQLClient(url, func(ctx context.Context, client *sqlClient) error {
+			return withSQLClient(*dsn, func(ctx context.Context, client *sqlClient) error {
 				return changeNode(ctx, client, change.name, id, !*noWait)
 			})
 		})
@@ -61,13 +58,13 @@ func newNodeCommand() *cobra.Command {
 		group.AddCommand(cmd)
 	}
 	group.AddCommand(newCommand("rotate-secret", "Replace the cluster's secret without downtime, or finish an interrupted rotation",
-		new(flag.FlagSet), func([]string) int { return withSQLClient(url, rotateSecret) }))
+		new(flag.FlagSet), func([]string) int { return withSQLClient(*dsn, rotateSecret) }))
 	return group
 }
 
 // withSQLClient calls work with a context that a signal cancels, and returns the exit code.
-func withSQLClient(url string, work func(context.Context, *sqlClient) error) int {
-	client, err := newSQLClient(url)
+func withSQLClient(dsn string, work func(context.Context, *sqlClient) error) int {
+	client, err := newSQLClient(dsn)
 	if err != nil {
 		return fail(exitUsage, err)
 	}
@@ -163,16 +160,16 @@ type sqlClient struct {
 	timeout time.Duration // of a query
 }
 
-func newSQLClient(url string) (*sqlClient, error) {
-	if url == "" {
+func newSQLClient(dsn string) (*sqlClient, error) {
+	if dsn = cmp.Or(dsn, os.Getenv("FASTI_URL")); dsn == "" {
 		// The defaults of libpq are those of PostgreSQL, so ours fill in what the variables leave open.
 		for variable, setting := range map[string]string{"PGHOST": "host=127.0.0.1", "PGPORT": "port=5433", "PGUSER": "user=fasti", "PGDATABASE": "dbname=fasti"} {
 			if os.Getenv(variable) == "" {
-				url += " " + setting
+				dsn += " " + setting
 			}
 		}
 	}
-	config, err := pgconn.ParseConfig(url)
+	config, err := pgconn.ParseConfig(dsn)
 	if err != nil {
 		return nil, err
 	}

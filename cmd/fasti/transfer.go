@@ -33,9 +33,6 @@ func withConnection(dsn, application string, work func(context.Context, *pgconn.
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(transferMemoryLimit)
 	}
-	if dsn == "" {
-		dsn = os.Getenv("FASTI_URL")
-	}
 	client, err := newSQLClient(dsn)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 // nodeCommand runs fasti node through one node, and requires it to succeed.
 func nodeCommand(t *testing.T, through *fastitest.ClusterNode, args ...string) string {
 	t.Helper()
-	out, err := fastitest.Run(t, append(append([]string{"node"}, args...), "--url", through.DSN())...)
+	out, err := fastitest.Run(t, append(append([]string{"node"}, args...), "--dsn", through.DSN())...)
 	require.NoError(t, err, out)
 	return out
 }
