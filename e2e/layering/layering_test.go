@@ -40,7 +40,7 @@ var order = []string{
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",
 
 	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/session", "server/admin",
+	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/quota", "server/udf", "server/session", "server/admin",
 	"server/ingest/point", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",

@@ -32,10 +32,10 @@ func (s *Session) catchUp(ctx context.Context) error {
 
 // prepared is planStatement, except that it makes sure that a failure is not due to an outdated catalog.
 func (s *Session) prepared(st *statement) (p *plan, err error) {
-	if s.nest.frame != nil {
+	if s.routines.InCall() {
 		defer func() {
 			if p != nil {
-				s.nest.stack.holdPlan(p)
+				s.routines.HoldPlan(p.size())
 			}
 		}()
 	}

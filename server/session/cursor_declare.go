@@ -25,14 +25,6 @@ type declared struct {
 // isPinned reports whether the portal has to stay open for a loop.
 func (p *portal) isPinned() bool { return p.declared != nil && p.declared.pinned }
 
-// PinCursor implements routine.Runtime. A pinned cursor outlives its transaction; see
-// finishPinnedCursors.
-func (f *frame) PinCursor(name string) (unpin func()) {
-	d := f.s.portals[name].declared
-	d.pinned = true
-	return func() { d.pinned = false }
-}
-
 func errPinned(name string) error {
 	const invalidCursorState = "24000"
 	return sqlerr.New(invalidCursorState, "cannot drop pinned portal \"%s\"", name)
@@ -98,7 +90,7 @@ func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *a
 	if st.Scroll || st.Hold {
 		c.past = &past{memory: c.q.Memory.Child("cursor")}
 	}
-	if c.onDemand == nil && (plan.Locks != "" || plan.Routines || s.nest.frame != nil) {
+	if c.onDemand == nil && (plan.Locks != "" || plan.Routines || s.routines.InCall()) {
 		if err := c.keepAll(ctx); err != nil {
 			c.close()
 			return nil, err

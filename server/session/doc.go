@@ -23,11 +23,10 @@
 //
 // # Functions
 //
-// A user-defined function runs statements inside the statement that calls it. routine.go finds,
-// compiles and invokes functions, and procedure.go has CALL, DO and their transaction control. Each
-// call is a frame, which implements routine.Runtime for the function's interpreter (runtime.go, and
-// runtime_eval.go for expressions and casts). nested.go suspends the calling statement while an
-// inner one runs, and restarts the inner one on its own after a write conflict.
+// A user-defined function runs statements inside the statement that calls it. Package udf makes the
+// calls, and reaches the session through routine.go, routine_tx.go and routine_statement.go.
+// procedure.go has CALL and DO. nested.go suspends the calling statement while an inner one runs, and
+// restarts the inner one on its own after a write conflict.
 //
 // # Cursors
 //
@@ -41,7 +40,7 @@
 // A session's memory is bounded in three parts. What the client has asked it to keep is refused
 // beyond a quota (memory.go). Plans are evicted beyond another quota (memory_cache.go), and are
 // valid while their keys match (cachekey.go). Nested calls count against the client's statement
-// (memory_stack.go).
+// (package udf).
 //
 // # Concurrency
 //

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/value"
@@ -107,7 +108,8 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 	// table's owner, because the client may have no privileges on that table or on what they use.
 	if i := slices.IndexFunc(p.Access, writesRows); p.Routines && i >= 0 {
 		if table := s.view().TableByID(schema.TableID(p.Access[i].Relation)); table != nil {
-			restore, err := s.actAsOwner(table)
+			s.saveForRestart()
+			restore, err := s.routines.ActAsOwner(table)
 			if err != nil {
 				return err
 			}
@@ -169,9 +171,9 @@ func (s *Session) innerStatement(text string, given []types.Type) (*statement, e
 		return nil, err
 	}
 	if s.internal == nil || len(s.internal) >= innerStatements {
-		s.plans.removeAll(cachedInternal)
+		s.plans.RemoveAll(quota.Internal)
 		s.internal = map[string]*statement{}
 	}
-	s.internal[key] = &statement{text: text, ast: list[0].AST, given: given, inner: true, kind: cachedInternal}
+	s.internal[key] = &statement{text: text, ast: list[0].AST, given: given, inner: true, kind: quota.Internal}
 	return s.internal[key], nil
 }

@@ -3,43 +3,19 @@ package session
 import (
 	"sync"
 
-	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
-
-// guaranteedBytes is the part of a quota that needs nothing from the node's budget. Ordinary
-// sessions therefore keep working when others have used that budget up.
-const guaranteedBytes = 2 << 20
-
-// quota is a session's share of one of the node's budgets: at most half of it.
-type quota struct {
-	used, limit int64
-	account     *op.Account
-}
-
-func newQuota(budget *op.Account) quota {
-	return quota{limit: budget.Limit() / 2, account: budget.Child("session")}
-}
-
-// grow adds bytes, and reports whether they fit. A negative number always does.
-func (q *quota) grow(bytes int64) bool {
-	used := q.used + bytes
-	if used > q.limit || q.account.Set(max(0, used-guaranteedBytes)) != nil {
-		return false
-	}
-	q.used = used
-	return true
-}
 
 // stateMemory bounds what a session keeps for its client and cannot compute again: settings,
 // prepared statements, portals, savepoints and uncommitted definitions.
 type stateMemory struct {
 	mu    sync.Mutex // the workers of a statement may call set_config
-	quota quota
+	quota quota.Quota
 	// These parts of the quota have no other owner to remember their size.
 	settings, savepoints, definitions int64
 }
@@ -50,12 +26,12 @@ func (m *stateMemory) resize(charged *int64, bytes int64, what string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	more := bytes - *charged
-	if more == 0 || m.quota.grow(more) {
+	if more == 0 || m.quota.Grow(more) {
 		*charged = bytes
 		return nil
 	}
-	who, limit := "one session", m.quota.limit
-	if m.quota.used+more <= limit {
+	who, limit := "one session", m.quota.Limit()
+	if m.quota.Used()+more <= limit {
 		who, limit = "all sessions together", 2*limit
 	}
 	return sqlerr.New(sqlerr.OutOfMemory, "out of memory").
@@ -73,7 +49,7 @@ func (m *stateMemory) chargePortal(p *portal, of *plan, params []vector.Datum) e
 	if p.name == "" {
 		return nil
 	}
-	bytes := int64(len(p.name)+len(p.statement.text)) + p.statement.treeSize() + sizeOf(params)
+	bytes := int64(len(p.name)+len(p.statement.text)) + p.statement.treeSize() + quota.SizeOf(params)
 	if of != nil {
 		bytes += of.size()
 	}
@@ -82,12 +58,12 @@ func (m *stateMemory) chargePortal(p *portal, of *plan, params []vector.Datum) e
 
 // chargeSavepoint charges p, which is about to follow the savepoints of tx.
 func (m *stateMemory) chargeSavepoint(tx *transaction, p *savepoint, values *settings.Values) error {
-	var previous stateVersion
+	var previous quota.StateVersion
 	if n := len(tx.points); n > 0 {
 		previous = tx.points[n-1].version
 	}
 	p.version = versionOf(tx, values)
-	p.charged = m.savepoints + p.version.bytesSince(previous)
+	p.charged = m.savepoints + p.version.BytesSince(previous)
 	return m.resize(&m.savepoints, p.charged, "savepoints")
 }
 
@@ -126,11 +102,11 @@ func uncommittedSize(view, committed *catalog.View, id schema.ObjectID) int64 {
 	const copies = 2 // one in the transaction's change, and one in its view
 	if t := view.TableByID(schema.TableID(id)); t != nil {
 		if old := committed.TableByID(t.ID); old == nil || old.Version != t.Version {
-			return copies * sizeOf(*t)
+			return copies * quota.SizeOf(*t)
 		}
 	} else if o := view.ObjectByID(id); o != nil {
 		if old := committed.ObjectByID(id); old == nil || old.Version != o.Version {
-			return copies * sizeOf(*o)
+			return copies * quota.SizeOf(*o)
 		}
 	}
 	return 0
@@ -141,35 +117,10 @@ func (m *stateMemory) endTransaction() {
 	m.revert(&m.definitions, 0)
 }
 
-// stateVersion describes the settings and definitions at a point to which a transaction can roll
-// back. They stay in memory as long as that point does, even after they have been replaced.
-type stateVersion struct {
-	settings *settings.Values
-	// definedBytes is that of the transaction, and tables is the number of tables in its view.
-	definedBytes int64
-	tables       int
-}
-
-func versionOf(tx *transaction, values *settings.Values) stateVersion {
-	v := stateVersion{settings: values, definedBytes: tx.definedBytes}
+func versionOf(tx *transaction, values *settings.Values) quota.StateVersion {
+	v := quota.StateVersion{Settings: values, DefinedBytes: tx.definedBytes}
 	if tx.catalog != nil {
-		v.tables = len(tx.catalog.View().All().Tables())
+		v.Tables = len(tx.catalog.View().All().Tables())
 	}
 	return v
-}
-
-// bytesSince estimates the memory that v does not share with the point before it. The first point,
-// for which older is zero, is free: it holds no more than the session was allowed to have.
-func (v stateVersion) bytesSince(older stateVersion) int64 {
-	if older.settings == nil {
-		return 0
-	}
-	bytes := v.settings.BytesSince(older.settings)
-	if defined := v.definedBytes - older.definedBytes; defined > 0 {
-		// A loop may have replaced the same descriptors many times. A transaction that can be
-		// committed holds no more than maxDefined at once. Each view also has its own lists of tables.
-		const maxDefined, listBytes = 32 << 20, 64
-		bytes += min(defined, maxDefined) + listBytes*int64(v.tables)
-	}
-	return bytes
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -23,18 +24,10 @@ import (
 // suspended meanwhile. The inner one has its own snapshot, foreign key checks and restarts, so a
 // write conflict repeats only the inner statement.
 
-// nesting is the session's state for functions and the statements that they run.
+// nesting is the session's state for the statements that functions run.
 type nesting struct {
 	// statement belongs to the innermost running statement.
 	statement statementState
-	// frame is the innermost call of a function, or nil.
-	frame *frame
-	// keepsRole is set while a foreign key's action runs as the owner of its table.
-	keepsRole bool
-	// memory and clock are those of the client's statement while frame is set.
-	memory *op.Account
-	clock  time.Time
-	stack  callStack
 	// batchRows, if positive, is the batch size of the next plan that starts.
 	batchRows int
 	// serial keeps the plan that starts next on the session's goroutine.
@@ -51,7 +44,6 @@ type nesting struct {
 	textRows [][]string
 	// cursors counts the cursors that have been declared, and unnamed the names made for them.
 	cursors, unnamed int
-	cache            routineCache
 }
 
 // statementState is what each running statement has for itself.
@@ -166,8 +158,6 @@ type nestedRun struct {
 	// prepare is called before each attempt plans the statement, and args afterwards.
 	prepare func()
 	args    func(*plan) ([]vector.Datum, error)
-	// fresh says that the statement takes a new snapshot instead of using its caller's.
-	fresh bool
 	// limit, if positive, is the most rows that are wanted.
 	limit int64
 	// stream, if set, takes the rows of a query as they come, and returns whether it wants more.
@@ -182,10 +172,10 @@ type nestedRun struct {
 }
 
 // runNested runs a planned statement inside the running one.
-func (s *Session) runNested(ctx context.Context, r *nestedRun) error {
-	return s.nested(func() error {
-		return s.retryNested(ctx, r.fresh, func() (bool, error) {
-			err := s.attemptNested(ctx, r)
+func (f frameRunner) runNested(r *nestedRun) error {
+	return f.s.nested(func() error {
+		return f.s.retryNested(f.Context(), f.Rules().Fresh, func() (bool, error) {
+			err := f.attemptNested(r)
 			return r.streams() && r.count > 0, err
 		})
 	})
@@ -198,11 +188,12 @@ func (r *nestedRun) streams() bool {
 }
 
 // attemptNested is attempt for a statement inside a function.
-func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
+func (f frameRunner) attemptNested(r *nestedRun) (err error) {
+	s, ctx := f.s, f.Context()
 	r.plan, r.rows, r.count = nil, nil, 0
 	s.beginStatement()
 	r.prepare()
-	if r.fresh {
+	if f.Rules().Fresh {
 		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
 	} else {
 		r.plan, err = s.ready(ctx, r.statement)
@@ -212,7 +203,7 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 		return err
 	}
 	plan := r.plan
-	if err := s.mayRunNested(plan); err != nil {
+	if err := f.mayRunNested(plan); err != nil {
 		return err
 	}
 	for _, n := range plan.Notices {
@@ -235,7 +226,7 @@ func (s *Session) attemptNested(ctx context.Context, r *nestedRun) (err error) {
 		return err
 	}
 	s.nest.statement.plan = plan.Prepared
-	if err := s.drainNested(c, r); err != nil {
+	if err := f.drainNested(c, r); err != nil {
 		return err
 	}
 	if plan.DDL {
@@ -263,11 +254,12 @@ func countScans(n physical.Node) (scans int) {
 }
 
 // mayRunNested refuses a plan that the transaction or the suspended statements do not allow.
-func (s *Session) mayRunNested(p *plan) error {
+func (f frameRunner) mayRunNested(p *plan) error {
+	s := f.s
 	if err := s.writable(p); err != nil || !p.DDL {
 		return err
 	}
-	if p.Temporary != nil && s.isRestricted() {
+	if p.Temporary != nil && s.routines.IsRestricted() {
 		return errRestrictedOperation("create a temporary object")
 	}
 	if p.Populate != nil {
@@ -290,7 +282,8 @@ func (s *Session) mayRunNested(p *plan) error {
 }
 
 // drainNested takes the rows of a cursor, and closes it.
-func (s *Session) drainNested(c *cursor, r *nestedRun) error {
+func (f frameRunner) drainNested(c *cursor, r *nestedRun) error {
+	s := f.s
 	defer c.close()
 	for more := true; more; {
 		c.demand.Set(r.wanted())
@@ -357,11 +350,8 @@ func (r *nestedRun) take(b *vector.Batch) (more bool, err error) {
 
 // resultFields returns the columns of a plan's rows, or nil if it returns none.
 func (p *plan) resultFields() []types.Field {
-	if p.columns == nil && p.Fields != nil {
-		p.columns = make([]types.Field, len(p.Fields))
-		for i, f := range p.Fields {
-			p.columns[i] = types.Field{Name: f.Name, Type: f.Type}
-		}
+	if p.columns == nil {
+		p.columns = udf.ResultFields(p.Prepared)
 	}
 	return p.columns
 }

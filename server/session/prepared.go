@@ -3,6 +3,7 @@ package session
 import (
 	"reflect"
 
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -39,7 +40,7 @@ func (ps *preparedStatements) add(name string, st *statement) error {
 		ps.remove(name)
 		return err
 	}
-	st.kind = cachedPrepared
+	st.kind = quota.Prepared
 	st.chargePlan(s)
 	return nil
 }
@@ -57,9 +58,9 @@ func (ps *preparedStatements) charge(name string, st *statement) error {
 	if err := memory.resize(&text.charged, int64(len(st.text)), what); err != nil {
 		return err
 	}
-	bytes := int64(len(name)) + st.treeSize() + sizeOf(st.given)
+	bytes := int64(len(name)) + st.treeSize() + quota.SizeOf(st.given)
 	if p := st.plan; p != nil {
-		bytes += sizeOf(p.Fields) + sizeOf(p.key.settings) // st.literals refers to the search path
+		bytes += quota.SizeOf(p.Fields) + quota.SizeOf(p.key.settings) // st.literals refers to the search path
 	}
 	return memory.resize(&st.charged, bytes, what)
 }
@@ -71,8 +72,8 @@ func (ps *preparedStatements) remove(name string) {
 	if st == nil || name == "" {
 		return
 	}
-	s.plans.remove(st.kind, st)
-	st.kind = notCached // a portal may still plan it
+	s.plans.Remove(st.kind, st)
+	st.kind = quota.NotCached // a portal may still plan it
 	s.memory.revert(&st.charged, 0)
 	address := reflect.ValueOf(st.text).Pointer()
 	text := ps.texts[address]

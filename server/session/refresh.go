@@ -39,10 +39,6 @@ func errRestrictedOperation(action string) error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot %s within security-restricted operation", action)
 }
 
-// isRestricted reports whether a function is running for REFRESH MATERIALIZED VIEW. It must leave
-// nothing in the session that the refreshing role would later run or use with its own privileges.
-func (s *Session) isRestricted() bool { return s.nest.frame != nil && s.nest.frame.restricted }
-
 // checkRestrictedUtility refuses the utility statements whose effects would outlast a refresh.
 func checkRestrictedUtility(st *statement) error {
 	switch tree := st.ast.(type) {

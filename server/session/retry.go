@@ -58,7 +58,7 @@ type retryLoop struct {
 // retry calls run, which executes the statement of a portal, and calls it again after a conflict
 // that can be resolved without the client. It returns the error of the last run.
 func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run func() error) error {
-	if s.nest.frame != nil {
+	if s.routines.InCall() {
 		return s.retryNested(ctx, true, func() (bool, error) { return false, run() })
 	}
 	loop := retryLoop{s: s, portal: p, w: w, autocommit: s.tx.alone}

@@ -85,7 +85,7 @@ func (s *Session) userName() string { return s.vars.Values().CurrentUser() }
 
 // assume checks SET ROLE and SET SESSION AUTHORIZATION, and stores the role's name.
 func (s *Session) assume(scope settings.Scope, name, role string) error {
-	if f := s.nest.frame; s.nest.keepsRole || f != nil && f.keepsRole {
+	if s.routines.KeepsRole() {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-definer function", name)
 	}
 	view := s.view()

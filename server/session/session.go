@@ -29,12 +29,14 @@ import (
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/sequence"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/skel"
@@ -129,7 +131,7 @@ type Session struct {
 	due           time.Time
 	statements    preparedStatements
 	memory        stateMemory
-	plans         planMemory
+	plans         quota.Cache
 	portals       map[string]*portal
 	resting       map[*planner.Prepared]operators // closed, to be opened again
 	lastCopy      *statement                      // see simpleStatement; nil for none
@@ -141,6 +143,7 @@ type Session struct {
 	advisory      *txn.Advisory
 	foreign       *foreignkey.Enforcer
 	triggers      *trigger.Queue
+	routines      *udf.Runtime
 	internal      map[string]*statement // the server's own statements, by text and parameter types
 	random        op.Random
 	restorePlan   *backup.Restore // the plan of fasti restore, which may take several transactions
@@ -158,13 +161,14 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	s := &Session{
 		engine: e, user: st.User, pid: st.PID,
 		vars:    e.Settings.NewVariables(),
-		memory:  stateMemory{quota: newQuota(e.StateMemory)},
-		plans:   planMemory{quota: newQuota(e.PlanMemory)},
+		memory:  stateMemory{quota: quota.New(e.StateMemory)},
+		plans:   quota.NewCache(e.PlanMemory),
 		portals: map[string]*portal{},
 	}
 	s.statements = newPreparedStatements(s)
 	s.sequences = e.Sequences.NewSession(sequenceConnection{s})
 	s.foreign = foreignkey.New(keySession{s}, e.Memory)
+	s.routines = udf.New(routineSession{s}, s.vars, &s.plans)
 	s.triggers = trigger.NewQueue(triggerSession{s}, e.Memory)
 	s.advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	s.temporary.namespace = schema.TemporaryOf(uint64(s.pid))
@@ -249,8 +253,8 @@ func (s *Session) reported() map[string]string {
 
 // Close rolls back what is open.
 func (s *Session) Close() {
-	defer s.memory.quota.account.Close()
-	defer s.plans.quota.account.Close()
+	defer s.memory.quota.Close()
+	defer s.plans.Close()
 	s.closeAllPortals()
 	s.rollback()
 	s.advisory.Close()
@@ -295,9 +299,9 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	if err != nil {
 		return nil, err
 	}
-	memory, clock := s.engine.Memory, s.nest.clock
-	if s.nest.frame != nil { // all statements of a function share the limit of the client's statement
-		memory = s.nest.memory
+	memory, clock := s.engine.Memory, s.routines.Clock()
+	if s.routines.InCall() { // all statements of a function share the limit of the client's statement
+		memory = s.routines.Memory()
 	} else {
 		clock = s.statementTime()
 	}
@@ -314,7 +318,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	q.Rows = &s.recorder.Rows
 	q.Task = s.backend.Task // the context of a cursor does not descend from a statement's
 	s.nest.batchRows = 0
-	if s.nest.frame == nil {
+	if !s.routines.InCall() {
 		s.holds(q.Memory)
 	}
 	return q, nil

@@ -16,8 +16,10 @@ import (
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/rowenc"
 	"github.com/dejaq/fasti/server/stats"
+	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/routine"
@@ -40,10 +42,10 @@ type statement struct {
 	inner     bool            // the server's own: it needs no privileges, and names everything in full
 	described stats.Statement
 	// variables are those of the function that runs the statement, if hasVariables is set.
-	variables    variables
+	variables    udf.Variables
 	hasVariables bool
 	// kind says how its plans are charged. charged is its part of the session's stateMemory.
-	kind      cacheKind
+	kind      quota.Kind
 	charged   int64
 	treeBytes int64 // see treeSize
 }
@@ -55,14 +57,11 @@ type plan struct {
 	definitions int64 // the DefinitionsRev of the catalog that it was planned over
 	ran         bool  // once at least, to its end
 	bytes       int64 // see size
-	isCharged   bool  // it is in the session's planMemory
-	// The rest serves statements inside functions. binding supplies the parameters, and simple is
-	// set if the plan only computes expressions, once it has been examined.
-	binding   *routine.Binding
-	simple    *expressions
-	examined  bool
-	appending *appending    // set if the simple expression appends to an array
-	columns   []types.Field // see resultFields
+	isCharged   bool  // it is in the session's quota.Cache
+	// The rest serves statements inside functions.
+	binding  *routine.Binding // supplies the parameters
+	examined *udf.Plan        // see examine
+	columns  []types.Field    // see resultFields
 }
 
 // portal is a statement bound to values.
@@ -110,7 +109,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
 	}
 	if v := st.variables; st.hasVariables {
-		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.scope, v.values, v.relations)
+		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.Scope, v.Values, v.Relations)
 		defer o.Variables.Done()
 	}
 	prepared, err := planner.Plan(stmt, o)
@@ -524,7 +523,7 @@ func (s *Session) CloseStatement(name string) { s.statements.remove(name) }
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
 	// A function must not close the portal whose plan has called it.
-	if p, ok := s.portals[name]; ok && (s.nest.frame == nil || p.cursor == nil || !p.cursor.running && p != s.nest.portal) {
+	if p, ok := s.portals[name]; ok && (!s.routines.InCall() || p.cursor == nil || !p.cursor.running && p != s.nest.portal) {
 		p.close()
 		s.recordSuspended(p)
 		s.memory.revert(&p.charged, 0)

@@ -25,11 +25,11 @@ func (t triggerSession) IsReplica() bool     { return t.s.vars.Values().ReplicaR
 func (t triggerSession) MemoryLimit() int64  { return t.s.vars.Values().MaxQueryMemory }
 
 func (t triggerSession) CallTrigger(ctx context.Context, function schema.ObjectID, event *routine.Trigger) (vector.Datum, error) {
-	return t.s.callTrigger(ctx, function, event)
+	return t.s.routines.CallTrigger(ctx, function, event)
 }
 
 func (t triggerSession) CheckMayDefer() error {
-	if t.s.isRestricted() {
+	if t.s.routines.IsRestricted() {
 		return errRestrictedOperation("fire deferred trigger")
 	}
 	return nil

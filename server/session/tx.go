@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -105,7 +106,7 @@ type savepoint struct {
 	// definitions is what was charged for uncommitted definitions.
 	definitions int64
 	// version and charged are set by SAVEPOINT. charged includes the savepoints before this one.
-	version stateVersion
+	version quota.StateVersion
 	charged int64
 }
 

@@ -202,7 +202,7 @@ func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 
 // sendText sends rows of text columns and completes with tag.
 func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag string) error {
-	if s.nest.frame != nil {
+	if s.routines.InCall() {
 		s.nest.textRows, p.tag = rows, tag
 		return nil
 	}

@@ -1,4 +1,4 @@
-package session
+package quota
 
 import (
 	"strings"
@@ -14,30 +14,30 @@ import (
 func TestQuotaGuaranteesMemory(t *testing.T) {
 	budget := op.NewAccount(nil, 64<<20)
 	require.True(t, budget.Child("others").Grow(64<<20))
-	q := newQuota(budget)
-	require.True(t, q.grow(guaranteedBytes))
-	require.False(t, q.grow(1))
+	q := New(budget)
+	require.True(t, q.Grow(guaranteedBytes))
+	require.False(t, q.Grow(1))
 }
 
 // The cache evicts what exceeds its quota, but nothing for an entry that can never fit.
-func TestPlanMemoryEvicts(t *testing.T) {
+func TestCacheEvicts(t *testing.T) {
 	budget := op.NewAccount(nil, 64<<20)
-	m, kept := planMemory{quota: newQuota(budget)}, 0
+	m, kept := NewCache(budget), 0
 	for i, megabytes := range []int64{10, 10, 10, 10, 10, 40} {
 		kept++
-		m.add(cachedPrepared, i, megabytes<<20, func() { kept-- })
+		m.Add(Prepared, i, megabytes<<20, func() { kept-- })
 	}
 	require.Equal(t, 3, kept)
-	m.removeAll(cachedPrepared)
+	m.RemoveAll(Prepared)
 	require.Zero(t, kept)
 	require.Zero(t, budget.Used())
 }
 
-// sizeOf counts shared memory once, also in a tree with 2^60 paths, and leaves out descriptors.
+// SizeOf counts shared memory once, also in a tree with 2^60 paths, and leaves out descriptors.
 func TestSizeOfCountsSharedMemoryOnce(t *testing.T) {
 	var tree any = strings.Repeat("x", 1<<20)
 	for range 60 {
 		tree = []any{tree, tree, &schema.Table{Name: strings.Repeat("t", 10000)}}
 	}
-	require.InEpsilon(t, 1<<20, sizeOf(tree), 0.05)
+	require.InEpsilon(t, 1<<20, SizeOf(tree), 0.05)
 }

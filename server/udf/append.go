@@ -1,4 +1,4 @@
-package session
+package udf
 
 import (
 	"github.com/dejaq/fasti/kv/vector"
@@ -36,9 +36,9 @@ func asAppending(e expr.Expr) *appending {
 }
 
 // EvalTail implements routine.Runtime.
-func (f *frame) EvalTail(st *routine.Statement, vars []routine.Value, slot int) (tail routine.Value, ok bool, err error) {
+func (f *Frame) EvalTail(st *routine.Statement, vars []routine.Value, slot int) (tail routine.Value, ok bool, err error) {
 	p, err := f.planExpression(st, vars)
-	if err != nil || f.simple(p) == nil || p.appending == nil || !p.binding.IsVariable(p.appending.array.N, slot) {
+	if err != nil || p.appending == nil || !p.binding.IsVariable(p.appending.array.N, slot) {
 		return tail, false, err
 	}
 	if !p.appending.readsArray {
@@ -49,7 +49,7 @@ func (f *frame) EvalTail(st *routine.Statement, vars []routine.Value, slot int) 
 	var one [1]vector.Datum
 	row, err := f.evaluate(&p.appending.tail, p, vars, one[:0])
 	if err != nil {
-		return tail, false, f.detach(err)
+		return tail, false, f.r.session.DetachError(f.ctx, err)
 	}
 	return routine.Value{Datum: row[0], Type: p.appending.tail.list[0].Type()}, true, nil
 }

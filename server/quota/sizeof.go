@@ -1,4 +1,4 @@
-package session
+package quota
 
 import (
 	"reflect"
@@ -11,16 +11,16 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// sizeOf estimates the bytes of plain data, such as a syntax tree or a plan, with all that it refers
+// SizeOf estimates the bytes of plain data, such as a syntax tree or a plan, with all that it refers
 // to. The length of the SQL text would not do, because views and folded constants make large plans
 // from short texts. What all sessions share, such as the descriptors of tables, is left out.
-func sizeOf(data any) int64 {
+func SizeOf(data any) int64 {
 	m := measurement{seen: map[uintptr]struct{}{}}
 	m.addBoxed(reflect.ValueOf(data))
 	return m.bytes
 }
 
-// measurement is the state of sizeOf.
+// measurement is the state of SizeOf.
 type measurement struct {
 	bytes int64
 	seen  map[uintptr]struct{}

@@ -1,7 +1,8 @@
-package session
+package udf
 
 import (
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/sql/routine"
 )
 
@@ -24,16 +25,16 @@ type stackLevel struct {
 	// held is the bytes of this level and the outer ones, except for planBytes, which is the size
 	// of the largest plan that this level has used.
 	held, planBytes int64
-	version         stateVersion
+	version         quota.StateVersion
 }
 
 // enter begins a level. Unless it fails, the caller passes the result to leave.
-func (c *callStack) enter(s *Session) (outer stackLevel, err error) {
-	outer, version := c.stackLevel, versionOf(&s.tx, s.vars.Values())
-	held := c.held + c.planBytes + version.bytesSince(c.version)
+func (c *callStack) enter(r *Runtime) (outer stackLevel, err error) {
+	outer, version := c.stackLevel, r.session.StateVersion()
+	held := c.held + c.planBytes + version.BytesSince(c.version)
 	if held > freeStackBytes {
 		if c.account == nil {
-			c.account = s.nest.memory.Child("call stack")
+			c.account = r.memory.Child("call stack")
 		}
 		if err := c.account.Set(held); err != nil {
 			return outer, err
@@ -56,9 +57,6 @@ func (c *callStack) leave(outer stackLevel) {
 	}
 }
 
-// holdPlan notes that the current level runs p.
-func (c *callStack) holdPlan(p *plan) { c.planBytes = max(c.planBytes, p.size()) }
-
 // A value is copied on its way into a function. An argument is also in a vector of its caller. The
 // row of a trigger is also in the parameters, the input and the output of the statement that writes it.
 const (
@@ -77,9 +75,9 @@ func (c *callStack) holdCall(call *routine.Call) {
 }
 
 // holdStatements adds list, which is st parsed, to the current level.
-func (c *callStack) holdStatements(st *routine.Statement, list []*statement, vars []routine.Value) {
+func (c *callStack) holdStatements(st *routine.Statement, list []Statement, vars []routine.Value) {
 	for _, parsed := range list {
-		c.held += parsed.treeSize()
+		c.held += parsed.TreeSize()
 	}
 	// The text and the parameters of EXECUTE belong to no program or variable.
 	if _, isDynamic := st.Scope.(routine.Positional); isDynamic {

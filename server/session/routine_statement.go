@@ -1,0 +1,407 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/server/udf"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/routine"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// routineStatement is a statement of a function.
+type routineStatement struct {
+	s         *Session
+	statement statement
+}
+
+var _ udf.Statement = (*routineStatement)(nil)
+
+func (r *routineStatement) TreeSize() int64 { return r.statement.treeSize() }
+
+func (r *routineStatement) Plan(vars udf.Variables) (*udf.Plan, error) {
+	r.statement.use(vars)
+	p, err := r.s.prepared(&r.statement)
+	if err != nil || p == nil {
+		return nil, err
+	}
+	return p.examine(), nil
+}
+
+func (r *routineStatement) Run(f *udf.Frame, vars udf.Variables, limit int64, each routine.RowFunc) (routine.Result, error) {
+	return frameRunner{f, r.s}.runOne(&r.statement, vars, limit, each)
+}
+
+func (r *routineStatement) CheckCursor() error {
+	if !planned(r.statement.ast) {
+		return sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", commandOf(&r.statement))
+	}
+	return nil
+}
+
+func (r *routineStatement) OpenCursor(f *udf.Frame, vars udf.Variables, name string, scroll bool) (string, error) {
+	for n := r.s.nest.unnamed + 1; name == ""; n++ {
+		if free := "<unnamed portal " + strconv.Itoa(n) + ">"; r.s.portals[free] == nil {
+			name, r.s.nest.unnamed = free, n
+		}
+	}
+	return name, frameRunner{f, r.s}.declare(&r.statement, &ast.Declare{Name: name, Scroll: scroll}, vars)
+}
+
+// examine returns what the runtime of functions keeps with p.
+func (p *plan) examine() *udf.Plan {
+	if p.examined == nil {
+		p.examined = udf.NewPlan(p.Prepared, p.binding)
+	}
+	return p.examined
+}
+
+// use makes vars the variables with which st is planned next, and drops a plan for other types.
+func (st *statement) use(vars udf.Variables) {
+	switch tree := st.ast.(type) {
+	case ast.Query, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Call, *ast.Declare:
+	case *ast.CreateTable:
+		if tree.As == nil {
+			return
+		}
+	default:
+		return // as in PostgreSQL, other statements see no variables
+	}
+	st.variables, st.hasVariables = vars, true
+	if st.plan != nil && !st.plan.binding.Fits(vars.Values) {
+		st.plan = nil
+	}
+}
+
+// argsOf returns the values of a plan's parameters.
+func argsOf(p *plan, v udf.Variables) ([]vector.Datum, error) {
+	if p.binding == nil {
+		return nil, nil
+	}
+	return p.binding.AppendArgs(nil, v.Values)
+}
+
+// takeVariables gives a portal the parameters of st's plan, if a function runs st.
+func (p *portal) takeVariables(st *statement, plan *plan) (err error) {
+	if st.hasVariables {
+		p.params, err = argsOf(plan, st.variables)
+	}
+	return err
+}
+
+// frameRunner runs statements in a session under the rules of one call.
+type frameRunner struct {
+	*udf.Frame
+	s *Session
+}
+
+// runOne runs one statement of any kind.
+func (f frameRunner) runOne(st *statement, vars udf.Variables, limit int64, each routine.RowFunc) (routine.Result, error) {
+	if err := f.Check(); err != nil {
+		return routine.Result{}, err
+	}
+	switch st.ast.(type) {
+	case *ast.Copy, *ast.Declare:
+		return f.runUtility(st, vars, each)
+	}
+	if !planned(st.ast) {
+		return f.runUtility(st, vars, each)
+	}
+	if err := cmp.Or(checkNestable(st.ast), f.s.alone(st.ast)); err != nil {
+		return routine.Result{}, err
+	}
+	st.use(vars)
+	p, err := f.s.prepared(st)
+	if err != nil {
+		return routine.Result{}, err
+	}
+	if examined := p.examine(); examined.IsSimple() {
+		row, err := f.EvalRow(examined, vars.Values)
+		if err == nil && each != nil {
+			_, err = each(p.resultFields(), row)
+		}
+		return routine.Result{Tag: p.Tag, Count: 1, Columns: p.resultFields()}, err
+	}
+	args := func(p *plan) ([]vector.Datum, error) { return argsOf(p, vars) }
+	return f.runPlanned(&nestedRun{statement: st, prepare: func() { st.use(vars) }, args: args, limit: limit}, p, each)
+}
+
+// runPlanned runs a statement whose latest plan is p through the executor.
+func (f frameRunner) runPlanned(r *nestedRun, p *plan, each routine.RowFunc) (routine.Result, error) {
+	if f.Rules().ReadOnly && (p.Writes || p.Locks != "" || p.Procedure != nil) {
+		if p.Writes || p.Locks == "" {
+			return routine.Result{}, errNotVolatile(p.Tag)
+		}
+		return routine.Result{}, errNotVolatile(p.Locks)
+	}
+	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.routines.Memory().Child("result of a statement in a function")
+	defer r.memory.Close()
+	var row []vector.Datum
+	// The body of a loop may commit, which an open plan would not survive.
+	if each != nil && r.limit <= 0 && !f.MayCommit() {
+		r.stream = func(p *plan, b *vector.Batch) (more bool, err error) {
+			for _, i := range b.Rows().Selection() {
+				row = appendRow(row[:0], b.Cols, int(i))
+				if more, err = each(p.resultFields(), row); !more || err != nil {
+					return false, err
+				}
+			}
+			return true, nil
+		}
+	}
+	if err := f.runNested(r); err != nil {
+		return routine.Result{}, err
+	}
+	result := routine.Result{Tag: r.plan.Tag, Count: r.count, Columns: r.plan.resultFields()}
+	if procedure := r.plan.Procedure; procedure != nil {
+		result.Outputs = procedure.Slots
+		row, err := f.s.routines.CallProcedure(f.Context(), r.plan.Prepared, appendRow(nil, r.rows.Columns(), 0), f.MayCommit())
+		if err == nil && each != nil && row != nil {
+			_, err = each(result.Columns, row)
+		}
+		return result, err
+	}
+	for i := 0; r.rows != nil && result.Columns != nil && i < r.rows.Len(); i++ {
+		row = appendRow(row[:0], r.rows.Columns(), i)
+		if more, err := each(result.Columns, row); !more || err != nil {
+			return result, err
+		}
+	}
+	return result, nil
+}
+
+func errNotVolatile(command string) error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not allowed in a non-volatile function", command)
+}
+
+// runUtility runs a statement that does not go through the planner, or that returns its rows in
+// another way than a plan does.
+func (f frameRunner) runUtility(st *statement, vars udf.Variables, each routine.RowFunc) (result routine.Result, err error) {
+	s := f.s
+	if f.Rules().Restricted {
+		if err := checkRestrictedUtility(st); err != nil {
+			return result, err
+		}
+	}
+	switch tree := st.ast.(type) {
+	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release:
+		if f.Rules().IsSQL {
+			return result, sqlerr.New(sqlerr.FeatureNotSupported, "%s is not allowed in an SQL function", commandOf(st))
+		}
+		return result, sqlerr.New(sqlerr.FeatureNotSupported, "EXECUTE of transaction commands is not implemented")
+	case *ast.Copy:
+		return result, sqlerr.New(sqlerr.FeatureNotSupported, "cannot COPY to/from client in a function")
+	case *ast.Fetch:
+		return f.fetch(tree, each)
+	case *ast.Close, *ast.Show:
+	default:
+		if f.Rules().ReadOnly {
+			return result, errNotVolatile(commandOf(st))
+		}
+	}
+	p := &portal{statement: st}
+	switch tree := st.ast.(type) {
+	case *ast.Do:
+		return routine.Result{Tag: "DO"}, s.routines.RunBlock(f.Context(), tree, f.MayCommit())
+	case *ast.SetTransaction: // must not begin the transaction, which it may follow COMMIT to set up
+		return routine.Result{Tag: "SET"}, s.setTransaction(f.Context(), tree)
+	case *ast.Declare:
+		return routine.Result{Tag: "DECLARE CURSOR"}, f.declare(st, tree, vars)
+	case *ast.Execute:
+		return f.executePrepared(tree, each)
+	case *ast.CreateTable:
+		return result, sqlerr.NotSupported("CREATE TABLE AS EXECUTE inside a function")
+	case *ast.Explain:
+		st.variables, st.hasVariables = vars, true
+	}
+	s.nest.textRows = nil
+	err = s.nested(func() (err error) {
+		var ok bool
+		if result.Tag, ok, err = s.utility(f.Context(), p, false, nil); !ok {
+			return sqlerr.NotSupported("%s inside a function", commandOf(st))
+		}
+		return err
+	})
+	if err != nil || p.tag == "" {
+		return result, err
+	}
+	return f.deliverText(p, each)
+}
+
+// commandOf returns the first word of a utility statement.
+func commandOf(st *statement) string {
+	switch st.ast.(type) {
+	case *ast.SetVar, *ast.SetTransaction:
+		return "SET"
+	case *ast.Begin:
+		return "BEGIN"
+	case *ast.Commit:
+		return "COMMIT"
+	case *ast.Rollback:
+		return "ROLLBACK"
+	case *ast.LockTable:
+		return "LOCK TABLE"
+	}
+	word, _, _ := strings.Cut(strings.TrimSpace(st.text), " ")
+	return strings.ToUpper(word)
+}
+
+// deliverText passes on the rows that SHOW or EXPLAIN has left in nesting.textRows.
+func (f frameRunner) deliverText(p *portal, each routine.RowFunc) (routine.Result, error) {
+	rows := f.s.nest.textRows
+	f.s.nest.textRows = nil
+	result := routine.Result{Tag: p.tag, Count: int64(len(rows))}
+	columns, err := f.s.columns(p.statement)
+	if err != nil {
+		return result, err
+	}
+	for _, c := range columns {
+		result.Columns = append(result.Columns, types.Field{Name: c.Name, Type: c.Type})
+	}
+	for i := 0; each != nil && i < len(rows); i++ {
+		row := make([]vector.Datum, len(rows[i]))
+		for k, text := range rows[i] {
+			row[k] = vector.StringDatum(text)
+		}
+		if more, err := each(result.Columns, row); !more || err != nil {
+			return result, err
+		}
+	}
+	return result, nil
+}
+
+// executePrepared is SQL's EXECUTE of a prepared statement.
+func (f frameRunner) executePrepared(tree *ast.Execute, each routine.RowFunc) (routine.Result, error) {
+	s := f.s
+	st, err := s.statement(tree.Name)
+	if err != nil {
+		return routine.Result{}, err
+	}
+	if _, isCopy := st.ast.(*ast.Copy); isCopy || !planned(st.ast) {
+		return routine.Result{}, sqlerr.NotSupported("EXECUTE of this kind of statement inside a function")
+	}
+	var params []vector.Datum
+	err = s.nested(func() (err error) {
+		params, _, err = s.executeParams(f.Context(), st, tree)
+		return err
+	})
+	if err != nil {
+		return routine.Result{}, err
+	}
+	p, err := s.prepared(st)
+	if err != nil {
+		return routine.Result{}, err
+	}
+	args := func(*plan) ([]vector.Datum, error) { return params, nil }
+	return f.runPlanned(&nestedRun{statement: st, prepare: func() {}, args: args}, p, each)
+}
+
+// declare opens st as a cursor with the name and options of d.
+func (f frameRunner) declare(st *statement, d *ast.Declare, vars udf.Variables) error {
+	s := f.s
+	return s.nested(func() error {
+		return s.retryNested(f.Context(), f.Rules().Fresh, func() (bool, error) {
+			st.use(vars)
+			plan, err := s.prepared(st)
+			if err != nil {
+				return false, err
+			}
+			if f.Rules().ReadOnly && plan.Locks != "" {
+				return false, errNotVolatile(plan.Locks)
+			}
+			if plan.Fields == nil || plan.Procedure != nil || plan.Copy != nil {
+				return false, sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", plan.Tag)
+			}
+			s.tx.taken = !f.Rules().Fresh && s.tx.txn.ReadTS() != 0
+			return false, s.declare(f.Context(), &portal{statement: st}, d)
+		})
+	})
+}
+
+// fetch is FETCH and MOVE.
+func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result, error) {
+	p := f.s.portals[st.Name]
+	switch {
+	case p == nil:
+		return routine.Result{}, noCursor(st.Name)
+	case p.cursor == nil || p.declared == nil || p.cursor.running:
+		return routine.Result{}, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", st.Name)
+	}
+	c := p.cursor
+	result := routine.Result{Tag: "MOVE"}
+	step := fetching{cursor: c, scroll: p.declared.scroll}
+	// The rows are collected first, because each may move or close the cursor.
+	var rows [][]vector.Datum
+	memory := f.s.routines.Memory().Child("result of FETCH")
+	defer memory.Close()
+	if !st.Move {
+		result.Tag, result.Columns = "FETCH", make([]types.Field, len(c.columns))
+		for i, column := range c.columns {
+			result.Columns[i] = types.Field{Name: column.Name, Type: column.Type}
+		}
+		step.send = func(from, to int) error {
+			const datumBytes = 64
+			size := 0
+			for _, i := range c.batch.Rows().Selection()[from:to] {
+				row := appendRow(nil, c.batch.Cols, int(i))
+				for _, d := range row {
+					size += datumBytes + len(d.S)
+				}
+				rows = append(rows, row)
+			}
+			return memory.Set(memory.Used() + int64(size))
+		}
+	}
+	unlink := c.link(f.Context())
+	count, err := step.run(st)
+	unlink()
+	result.Count = count
+	for more := each != nil; err == nil && more && len(rows) > 0; rows = rows[1:] {
+		more, err = each(result.Columns, rows[0])
+	}
+	return result, err
+}
+
+// virtualTables returns the provider of system tables and, inside a trigger, of transition tables.
+func (s *Session) virtualTables() values.Provider {
+	system := s.system().Scan
+	relations := s.routines.Relations()
+	if relations == nil {
+		return system
+	}
+	return func(q *op.Context, namespace, name string, ordinals []int) ([]*vector.Vector, int, error) {
+		i := slices.IndexFunc(relations, func(r routine.Relation) bool { return r.Name == name })
+		if namespace != bind.TransitionNamespace || i < 0 {
+			return system(q, namespace, name, ordinals)
+		}
+		return columnsOfRelation(&relations[i], ordinals)
+	}
+}
+
+// columnsOfRelation joins the batches of a transition table for the wanted columns.
+func columnsOfRelation(r *routine.Relation, ordinals []int) ([]*vector.Vector, int, error) {
+	kinds := make([]vector.Kind, len(ordinals))
+	for i, o := range ordinals {
+		kinds[i] = vector.KindOf(r.Columns[o].Type)
+	}
+	all, rows := vector.NewBuilder(kinds...), 0
+	for _, b := range r.Batches {
+		part := &vector.Batch{Len: b.Len, Sel: b.Sel, Cols: make([]*vector.Vector, len(ordinals))}
+		for i, o := range ordinals {
+			part.Cols[i] = b.Cols[o]
+		}
+		if err := all.Append(part); err != nil {
+			return nil, 0, err
+		}
+		rows += b.Count()
+	}
+	return all.Columns(), rows, nil
+}

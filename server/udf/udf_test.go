@@ -1,0 +1,135 @@
+package udf
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/quota"
+	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/routine"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// fakeSession has no storage. It plans over an empty catalog, and records what the runtime asks of it.
+// The methods that it lacks panic.
+type fakeSession struct {
+	Session
+	view                           *catalog.View
+	values                         value.Settings
+	notices                        []string
+	statements, commits, openCalls int
+}
+
+func (s *fakeSession) View() *catalog.View              { return s.view }
+func (s *fakeSession) Values() *value.Settings          { return &s.values }
+func (s *fakeSession) Setting(string) (string, bool)    { return "", false }
+func (s *fakeSession) ParseOptions() parse.Options      { return parse.Options{} }
+func (s *fakeSession) Status() Status                   { return Status{HasTransaction: true} }
+func (s *fakeSession) StateVersion() quota.StateVersion { return quota.StateVersion{} }
+func (s *fakeSession) Pace(context.Context)             {}
+func (s *fakeSession) Notice(n *sqlerr.Error)           { s.notices = append(s.notices, n.Message) }
+
+func (s *fakeSession) DetachError(_ context.Context, err error) error { return err }
+
+func (s *fakeSession) PlanOptions(values *value.Settings) planner.Options {
+	return planner.Options{View: s.view, Values: values}
+}
+
+func (s *fakeSession) NewBudget() (*op.Account, time.Time) {
+	return op.NewAccount(nil, 1<<20), time.Time{}
+}
+
+func (s *fakeSession) NewContext(ctx context.Context) (*op.Context, error) {
+	return op.NewContext(ctx, op.Options{Values: &s.values}), nil
+}
+
+func (s *fakeSession) EnterCall(context.Context) func() {
+	s.openCalls++
+	return func() { s.openCalls-- }
+}
+
+func (s *fakeSession) Try(_ context.Context, body func() error) (*sqlerr.Error, error) {
+	return nil, body()
+}
+
+func (s *fakeSession) EndTransaction(context.Context, bool, bool) error {
+	s.commits++
+	return nil
+}
+
+func (s *fakeSession) NewStatement(_ string, tree ast.Stmt, _ quota.Kind) Statement {
+	s.statements++
+	return fakeStatement{session: s, tree: tree}
+}
+
+// fakeStatement can be planned, but not run.
+type fakeStatement struct {
+	Statement
+	session *fakeSession
+	tree    ast.Stmt
+}
+
+func (fakeStatement) TreeSize() int64 { return 0 }
+
+func (st fakeStatement) Plan(vars Variables) (*Plan, error) {
+	o := st.session.PlanOptions(st.session.Values())
+	o.Variables = routine.NewBinding(st.tree, vars.Scope, vars.Values, nil)
+	defer o.Variables.Done()
+	p, err := planner.Plan(st.tree, o)
+	if err != nil {
+		return nil, err
+	}
+	return NewPlan(p, o.Variables), nil
+}
+
+// runBlock runs a DO block in a new session, and checks that its call has ended, even after an error.
+func runBlock(t *testing.T, body string, mayCommit bool) (*fakeSession, error) {
+	t.Helper()
+	s := &fakeSession{view: (&catalog.View{}).In(schema.FirstDatabase)}
+	plans := quota.NewCache(op.NewAccount(nil, 64<<20))
+	r := New(s, settings.NewRegistry("test", 1).NewVariables(), &plans)
+	err := r.RunBlock(t.Context(), &ast.Do{Body: body}, mayCommit)
+	require.False(t, r.InCall())
+	require.Zero(t, s.openCalls)
+	return s, err
+}
+
+// A loop parses each of its four expressions once, and computes them without running a statement.
+func TestSimpleExpressionsNeedNoStatement(t *testing.T) {
+	s, err := runBlock(t, `DECLARE n bigint := 1; BEGIN WHILE n < 1000 LOOP n := n * 2; END LOOP; RAISE NOTICE '%', n + 1; END`, false)
+	require.NoError(t, err)
+	require.Equal(t, []string{"1025"}, s.notices)
+	require.Equal(t, 4, s.statements)
+}
+
+// COMMIT reaches the session only if the caller allows it and no exception block is open.
+func TestCommitRules(t *testing.T) {
+	for _, c := range []struct {
+		body      string
+		mayCommit bool
+		refusal   string
+	}{
+		{`BEGIN BEGIN NULL; EXCEPTION WHEN others THEN NULL; END; COMMIT; END`, true, ""},
+		{`BEGIN COMMIT; END`, false, "invalid transaction termination"},
+		{`BEGIN COMMIT; EXCEPTION WHEN division_by_zero THEN NULL; END`, true, "subtransaction is active"},
+	} {
+		s, err := runBlock(t, c.body, c.mayCommit)
+		if c.refusal == "" {
+			require.NoError(t, err)
+			require.Equal(t, 1, s.commits)
+		} else {
+			require.ErrorContains(t, err, c.refusal)
+			require.Zero(t, s.commits)
+		}
+	}
+}
