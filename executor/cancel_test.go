@@ -100,3 +100,23 @@ func TestAggregatesAskBeforeTheyGrow(t *testing.T) {
 		})
 	}
 }
+
+// Converting a numeric takes more than linear time, so casts check for cancellation after each long
+// value. Over one batch of such values, each cast is cancelled at the tenth check.
+func TestCancelWithinNumericCast(t *testing.T) {
+	d := &database{Mem: scantest.New(), tables: map[string]*schema.Table{}}
+	for _, sql := range []string{
+		"CREATE TABLE long (s text, n numeric)",
+		"INSERT INTO long SELECT s, s::numeric FROM (SELECT '0.' || repeat('9', 16000) || i AS s FROM generate_series(1, 50) i) digits",
+	} {
+		_, _, _, err := d.run(t, sql)
+		require.NoError(t, err)
+	}
+	d.cancelAt = 10
+	for _, cast := range []string{"s::numeric", "n::text", "n::numeric(10,2)"} {
+		t.Run(cast, func(t *testing.T) {
+			_, _, _, err := d.run(t, "SELECT "+cast+" IS NULL FROM long")
+			require.Equal(t, sqlerr.QueryCanceled, sqlerr.Code(err), "%v", err)
+		})
+	}
+}

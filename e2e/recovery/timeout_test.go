@@ -55,18 +55,23 @@ func TestStatementTimeout(t *testing.T) {
 	} {
 		best := time.Hour
 		for range runs {
+			// Exec returns once the text has been sent, which can take longer than the timeout on a
+			// busy machine. The server's timer starts no earlier than that.
+			running := c.PgConn().Exec(t.Context(), sql)
 			used := make(chan time.Duration, 1)
 			began := time.Now()
 			time.AfterFunc(timeout, func() { used <- s.CPU(t) })
-			err := exec(sql)
+			err := running.Close()
 			over := time.Since(began) - timeout
 			var e *pgconn.PgError
 			require.ErrorAs(t, err, &e, name)
 			require.Equal(t, "57014", e.Code, "%s: %v", name, err)
-			if best = min(best, over, s.CPU(t)-<-used); best < late/2 {
+			atTimeout := <-used
+			if best = min(best, over, s.CPU(t)-atTimeout); best < late/2 {
 				break
 			}
 		}
+		t.Logf("%s: ended %v after the timeout", name, best)
 		require.Less(t, best, late, name)
 	}
 }

@@ -112,7 +112,7 @@ func modifier(explicit bool) func(kernel.Site) kernel.Func {
 				return nil
 			}
 		}
-		return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 			a := args[0]
 			m := kernel.Mask(a)
 			for _, i := range rows.Selection() {
@@ -132,6 +132,9 @@ func modifier(explicit bool) func(kernel.Site) kernel.Func {
 					out.W128[i] = d.W
 				default:
 					if err := numericModifier(out, int(i), a.Bytes(k), t); err != nil {
+						return err
+					}
+					if err := e.Work(numericWork(len(a.Bytes(k)))); err != nil {
 						return err
 					}
 				}

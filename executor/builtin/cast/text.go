@@ -8,6 +8,10 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
+// numericWork is the work of converting a numeric of n bytes, for Env.Work. It grows faster than the
+// length, so one batch of long numerics can take seconds.
+func numericWork(n int) int { return (n / 8) * (n / 8) }
+
 // toText is the output function of a type as a cast, a row kernel.
 func toText(t types.ID) kernel.Func {
 	ty := types.Of(t)
@@ -17,6 +21,11 @@ func toText(t types.ID) kernel.Func {
 			at := len(out.Arena)
 			out.Arena = kernel.AppendText(out.Arena, ty, a, int(i), e.Values)
 			kernel.EndValue(out, int(i), at)
+			if t == types.Numeric {
+				if err := e.Work(numericWork(len(out.Arena) - at)); err != nil {
+					return err
+				}
+			}
 		}
 		return nil
 	}
@@ -53,6 +62,11 @@ func fromText(t types.ID) kernel.Func {
 				return err
 			}
 			put(out, int(i), d)
+			if t == types.Numeric {
+				if err := e.Work(numericWork(len(b))); err != nil {
+					return err
+				}
+			}
 		}
 		return nil
 	}
