@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/server/node"
 )
 
-// spareProcessors is how many more goroutines may run at once than there are cores (see DECISIONS.md).
+// spareProcessors is how many more goroutines may run at once than there are cores (see kv/admission).
 const spareProcessors = 2
 
 func newStartCommand() *cobra.Command {

@@ -51,4 +51,10 @@
 //   - A1: update receives only Flat vectors and selected rows. For a strict aggregate, no argument
 //     of those rows is NULL.
 //   - A2: a group's state is created, empty, when the group gets its number.
+//
+// # Why there is no running sum
+//
+// With PostgreSQL's running sum of floats, the number of workers and the packing of rows would
+// change a result. The last digit may differ from PostgreSQL's instead, so tests use a tolerance of
+// 1e-12.
 package agg

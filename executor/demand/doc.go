@@ -8,4 +8,10 @@
 // A demand for n rows passes unchanged through operators that return at most one row for each input
 // row, because they need at least n. Below other streaming operators it becomes a demand for one
 // row. It ends at an operator that reads its whole input, such as a sort.
+//
+// # Why demand is not part of the plan
+//
+// Only the execution knows whether a portal has a row limit. Running the whole plan in batches of
+// one row would be simpler, but would slow down its scans and a queue's leases. A cursor with
+// effects has to keep its snapshot open.
 package demand

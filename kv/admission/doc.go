@@ -17,4 +17,12 @@
 //   - A3: cores do not stay idle. If the tasks that have turns are blocked, more tasks are admitted.
 //
 // The package changes no setting of the Go runtime, so it also works in an embedded node.
+//
+// # Why the server also has spare processors
+//
+// A goroutine in a short system call, such as a log sync, keeps its processor, which left two cores
+// idle for a fifth of the time. A log thread outside the runtime would need cgo, so fasti start
+// raises GOMAXPROCS by two. That doubles the rate of small statements during one large scan, and
+// costs a tenth when only two connections are active. It does not help against several large
+// statements at once. Profile-guided builds gained at most 6 %.
 package admission

@@ -71,4 +71,18 @@
 //   - E1: decode(encode(v)) = v, bit for bit.
 //   - E2: Open accepts a chunk only if all its lengths are consistent. Decoding never panics or
 //     reads out of bounds.
+//
+// # Why the encoding doubles as an index
+//
+// The base and the bit width of a block bound its values. A scan skips rows by those bounds and by
+// the dictionaries of strings. Minima, maxima or sums in a segment's header would be invalidated by
+// any change to a row. The price is that a chunk must be fetched before it can be skipped, and that
+// min and max read their column.
+//
+// An index that only repeats the table's sort order therefore needs no entries, which made loads
+// five times and deletes ten times slower. It is accepted because most schemas have one, but a join
+// cannot look up single values through it.
+//
+// The assembly makes sums and the decoding of floats about twice as fast. It is too short to repay
+// a generator, and simd/archsimd needs GOEXPERIMENT.
 package encoding

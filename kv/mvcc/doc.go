@@ -138,4 +138,11 @@
 //
 // A Codec is immutable and may be shared. Encoders, write sets, scanners and morsels are used by
 // one goroutine at a time.
+//
+// # Why a long row is one value
+//
+// Every reader, the garbage collector and the sealer would have to know about out-of-line values
+// like PostgreSQL's TOAST. So a row of up to 16 MiB is one log entry, and morsels and parts are
+// limited by bytes as well as by rows. The price is that the group's other commits wait behind such
+// an entry, and that updating any column sends the whole row through the log.
 package mvcc

@@ -230,4 +230,25 @@
 // and from the Guard interface, which package liveness provides. Locks have no timeout, so a silent
 // coordinator keeps its locks until it is declared dead. A Host sees only the waits in the groups
 // that it leads, and asks Options.Deadlock about cycles across nodes.
+//
+// # Why corruption stays on one replica
+//
+// A corrupt block on one node must not stall its groups or keep new replicas from catching up. When
+// the leader replaces rows with their columnar form, a follower that cannot read its own copy
+// deletes the whole key range and stores the replacement. A leader that finds corruption while it
+// sends a snapshot transfers its leadership, so that a healthy replica sends it instead. A failed
+// snapshot is retried only after a pause, so that failures cannot exhaust a node. Single blocks are
+// not repaired from other replicas; package heal has the whole replica rebuilt.
+//
+// # Why time hints are kept only in memory
+//
+// A shard's newest commit timestamp is enough never to miss a change. But a slice may be a week
+// wide, and a continuous aggregate would always find the current one stale. Replicas cannot read
+// the times from the rows, because they know neither a table's columns nor a deleted row's time.
+// Storing the hints would add a write to every commit.
+//
+// # Why each group has its own row cache
+//
+// A cache above the groups would have to be told of every commit and every change of leader. Within
+// a group, every code path that changes a row must still update or invalidate it (newest.go).
 package replica

@@ -50,4 +50,11 @@
 // # Concurrency
 //
 // All exported methods are safe for concurrent use.
+//
+// # Why there are direct connections
+//
+// A read by key makes two calls in sequence, one for its timestamp and one for the row. Through
+// gRPC each call wakes four more goroutines, which takes longer than the read itself. The calls
+// cannot be saved: leader leases would make safety depend on clocks, and a read without a timestamp
+// could miss another node's REVOKE. gRPC's pings detect a lost node for both kinds of connection.
 package rpc

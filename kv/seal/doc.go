@@ -42,4 +42,21 @@
 //
 // When the sealer has released a quarter of a table and has no more work, it asks the store to
 // compact the freed key range.
+//
+// # Why the output is replicated
+//
+// If only the leader sealed its rows, followers would need twice the space. If each follower sealed
+// its own, it would need the catalog and the same CPU time. The price is that idle rows cross the
+// network a second time, compressed. A group with one replica writes the output directly.
+//
+// Groups from a release that did not replicate sealing are an exception, because their replicas
+// already differ. Their leader seals only its own replica. The exception ends if the group ever
+// shrinks to one replica, because all later replicas are copies of that one.
+//
+// # The cost of deleted keys
+//
+// Pebble sorts all of a memtable's range deletions again after each new one, so one deletion for
+// each packed shard would take quadratic time. One range deletion therefore covers up to 256
+// neighbouring small shards. Scans step through deleted keys as long as those are in the memtable,
+// so the leader flushes its store after it has packed 8,192 keys of shards that are being written.
 package seal

@@ -9,4 +9,10 @@
 //
 // A waiter looks for a deadlock once a second. The search includes waits for row locks, because a
 // cycle can have both kinds.
+//
+// # Why only strong locks are claims
+//
+// Every write takes a table lock, so a central table of locks would cost every writing transaction
+// a network call. Modes up to ROW EXCLUSIVE do not conflict with each other, and can stay local. In
+// return, DDL needs an answer from every live coordinator, and waits until a silent one is fenced.
 package tablelock

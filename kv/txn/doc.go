@@ -247,4 +247,12 @@
 //
 // Each chunk being staged has a goroutine, which Commit and Rollback wait for. DB.Close waits for
 // the DB's background goroutines.
+//
+// # Why a concurrent index build makes passes
+//
+// A crash would lose a side log of concurrent changes, and checkpoints would only save some
+// lookups. A failed build drops its index, because an invalid one as in PostgreSQL slows every
+// writer until someone notices it. The price is at least two passes and two changes of the
+// descriptor, each of which makes new writers wait briefly. Even NOWAIT and SKIP LOCKED wait for
+// the build's short row locks.
 package txn

@@ -64,4 +64,17 @@
 //
 // A Catalog is safe for concurrent use. A Tx is used by one goroutine at a time. A View and the
 // values that it returns never change.
+//
+// # Why databases share one catalog
+//
+// A catalog for each database would need its own watch, sequence of IDs and background services.
+// The price is that DDL in one database makes the sessions of all databases replan. DROP DATABASE
+// deletes the contents later, in batches, because an etcd transaction has a limited size.
+//
+// # Why temporary tables are ordinary tables
+//
+// They need plans, indexes, statistics and system catalogs like any other table, and keeping them
+// in the session's memory would take a second storage engine. So their rows go through the Raft
+// log, and creating one invalidates the plans of all sessions. A session drops its schema pg_temp_N
+// when it ends. After a crash, the manager or the restarted node does so.
 package catalog

@@ -15,4 +15,13 @@
 //
 // DROP follows the dependencies between objects. Without CASCADE it fails with 2BP01
 // (dependent_objects_still_exist) if another object needs the dropped one.
+//
+// # Why a rewritten table gets a new storage ID
+//
+// Changing a column's type or a table's layout changes every row, while readers continue and a
+// crash may happen. The rows are copied under a new storage ID while writers wait, and one catalog
+// change switches the table to it. TRUNCATE works the same way. Updating in place would double the
+// versions and could be left half done, and converting old rows would slow every read. The price is
+// that a rewrite needs the table's space twice, and older snapshots cannot read the table
+// afterwards.
 package ddl

@@ -23,4 +23,10 @@
 // Earlier releases left some names unqualified and some dependencies unrecorded. The scope resolves
 // such a name by a fixed rule, and DDL completes a text before it changes anything that the text
 // names. Old data directories and backups therefore need no migration.
+//
+// # Why SQL is stored as text
+//
+// Bound trees, as PostgreSQL stores them, are a format that we would have to support for ever.
+// Giving every kind of text references like those of views would need a migration of old catalogs
+// and backups.
 package stored

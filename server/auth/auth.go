@@ -4,6 +4,14 @@
 // A verifier is text in PostgreSQL's form, so that dumps of roles go both ways:
 //
 //	SCRAM-SHA-256$<iterations>:<salt>$<StoredKey>:<ServerKey>   (base64)
+//
+// # Why a role without a password is trusted locally
+//
+// A first start must work without configuration, and a password must protect a role once it is set.
+// The login method therefore depends only on the role and on whether the client is local, and there
+// is no file like pg_hba.conf. Requiring passwords from all roles once any role has one would lock
+// out the superuser. This choice is provisional: on a shared machine both initial superusers need
+// passwords, and a local user can find the roles without one by trying each.
 package auth
 
 import (

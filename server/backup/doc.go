@@ -34,4 +34,11 @@
 // schema.ObjectID, schema.TableID and *types.Def in an exported field. A new field is therefore
 // carried without a change here, unless it holds an ID in another form. A new kind of object needs
 // one line in treatmentOf, and fails every backup until it has that line.
+//
+// # Why a backup holds descriptors and the text of rows
+//
+// Copies of the store's files would tie a backup to the cluster's groups and IDs. SQL text for the
+// schema needs code for every property, and silently loses a forgotten one. This way a backup
+// restores into a cluster of any size, and carries new fields of descriptors without new code. The
+// price is that a restore parses every row and builds the indexes again.
 package backup

@@ -1,6 +1,19 @@
 // Package config is the configuration of a node: one struct, filled from flags,
 // the environment (FASTI_…), a YAML file and defaults, in this order of precedence,
 // and checked as a whole.
+//
+// # Why standard flags define the options
+//
+// Each option is declared once, as a flag, from whose name its variable and its key in the flat
+// YAML file are derived. Viper ignores unknown keys by default and loses their lines. Cobra's flag
+// types would have to be imported by every program that embeds a node. cmd/fasti rewrites flags
+// with one dash before cobra sees them, so there are no one-letter flags but -h.
+//
+// # Why memory has several budgets
+//
+// Memory that a statement is using cannot be taken back, so there is no single pool that everything
+// waits for. Caches and memtables share --cache, statements and sessions have their own budgets,
+// and --memory sizes them all.
 package config
 
 import (

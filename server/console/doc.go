@@ -26,4 +26,10 @@
 // preflight that is never granted, and its Origin and Sec-Fetch-Site headers are checked. A page can
 // become the same origin by DNS rebinding, so a login without a password must also name a host that
 // no foreign DNS server controls.
+//
+// # Why the pages run SQL
+//
+// A route for each page would need its own privilege checks. The price is that the console needs a
+// majority of the cluster, as every SQL login does. A login is valid only on the node that issued
+// it.
 package console

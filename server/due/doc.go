@@ -36,4 +36,11 @@
 //
 // A ttl_column has the same kind of index. Removal need not be punctual, so there is no timer. The
 // leader keeps only the earliest time of the index, and Service.Expired compares it with the clock.
+//
+// # Why the timers use an index
+//
+// The index is the only durable state, so a new leader needs no handover. The memory and the
+// recovery time of a timing wheel would grow with the backlog, and polling is either late or
+// costly. The price is a timestamp and a read barrier for each wake-up, and two index writes for
+// each change of a due time.
 package due

@@ -12,4 +12,12 @@
 // All of these deletes are ordinary transactional writes. A row whose expiry another transaction
 // extends is therefore protected by the usual row locks and conflict checks, and keys stay unique
 // whatever the nodes' clocks say.
+//
+// # Why storage knows nothing of expiry
+//
+// Dropping rows during compaction would leave their index entries, and would differ between
+// replicas. Judging by the snapshot's timestamp would shorten a deduplication window, because it
+// can be three seconds ahead of the clock after a failover. The price is that an insert looks each
+// unique key up once more, removal costs as much as a DELETE, and an index without the column
+// cannot answer a query alone.
 package expiry

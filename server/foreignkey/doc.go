@@ -12,4 +12,10 @@
 //     everything that is committed by then, not only in its snapshot.
 //
 // An Enforcer belongs to the goroutine of its session.
+//
+// # Why the checks are statements
+//
+// Operators in each plan would need a second implementation of locking, restarts and cascades. Bulk
+// loads are barely slower this way, and a one-row INSERT costs a second small statement. Both
+// tables' descriptors record the foreign key, so DDL on either blocks the writers of both.
 package foreignkey

@@ -30,4 +30,13 @@
 // A new node is a client of the metadata store. The manager chooses up to three nodes with the meta
 // role to be etcd members. A chosen node starts its etcd server as a learner, which has no vote.
 // Once there are three members, the manager promotes the learners to voters (membership.go).
+//
+// # Why a join leaves etcd's members alone
+//
+// Two concurrent joins that each added a member would make each other fail. A node sends all its
+// requests to one member that it probes, because the load balancing of etcd's own client also uses
+// frozen members. While a lost voter is being replaced, etcd briefly has only two voters.
+//
+// A node with --join never founds a cluster by itself, even if nobody answers. Otherwise a node
+// with an empty disk would found a second cluster during an outage.
 package node

@@ -28,4 +28,10 @@
 //
 // A Hub is safe for concurrent use. A Session belongs to its connection. The broker's lock is taken
 // before a hub's lock.
+//
+// # Why nothing is stored
+//
+// Users' traffic could fill etcd, and a replicated table would add a second group to every commit
+// that notifies. Because notifications are published after the commit, those of overlapping commits
+// need not be in commit order.
 package notify

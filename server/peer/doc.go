@@ -9,4 +9,12 @@
 //	h2          gRPC: Raft messages and calls between nodes (kv/rpc)
 //	fasti-meta  the client API of the metadata store (meta/etcd)
 //	any other   HTTP/1.1: the traffic between etcd's members, and requests to join
+//
+// # Why the nodes share a secret
+//
+// Starting a cluster must not require a certificate authority. A certificate for each node would
+// protect nothing more, because every node may read and write everything. The price is that anyone
+// who can read a data directory can join the cluster. Each process signs a key of its own with the
+// secret, so that a rotation can close the connections of outsiders without interrupting those of
+// members.
 package peer

@@ -26,4 +26,12 @@
 //   - R4: afterwards every index and key agrees with the rows of its table.
 //   - R5: the new cluster has a new ID and a new secret, so no old member can connect to it.
 //     Its node keeps a peer.Notice, by which old members learn that they must stop.
+//
+// # Why the result is a new cluster
+//
+// etcd's forced new cluster drops acknowledged entries that the member does not know as committed,
+// cannot start from a learner, and reuses revisions. Forcing each group's members in place on
+// several nodes has no single commit point, and leaves old members able to connect. The price is
+// that one node needs space for all data, and the others join empty, even if only their addresses
+// have changed.
 package recovery

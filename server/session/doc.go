@@ -45,4 +45,12 @@
 // # Concurrency
 //
 // A Session belongs to the goroutine of its connection. All sessions of a node share one Engine.
+//
+// # Why TimescaleDB's functions run as statements
+//
+// Scripts call create_hypertable with computed arguments and once for each row, so the calls cannot
+// be recognized in the text. The calling query therefore runs on one goroutine, and cannot write a
+// table that a call changes. drop_chunks waits for the commit because a removed slice cannot be
+// brought back. Deleting its rows one by one would be slow, and continuous aggregates would follow
+// those deletes.
 package session

@@ -64,4 +64,10 @@
 //
 // The functions may be called concurrently with different cursors. Release returns the buffers of a
 // finished pass for reuse.
+//
+// # Why ASOF before JOIN is a keyword
+//
+// Matching each row with the latest row of another table is the typical join of time series, and
+// DuckDB and others spell it this way. A function or LATERAL … LIMIT 1 is harder to plan.
+// PostgreSQL would read the word as an alias, which here needs AS or quotes.
 package shape

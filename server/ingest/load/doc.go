@@ -26,4 +26,11 @@
 //
 // Tables are always locked in the order of their names and rows in the order of their keys, so
 // requests do not deadlock with each other.
+//
+// # Why the key is a hash of the tags
+//
+// A new tag would have to rewrite a key of the tag columns, and the tags' text would make every row
+// version much longer. A record of request hashes instead of a key is cheaper, but misses points
+// that a sender regroups and cannot replace a point. The price is that a row costs about three
+// times as much as without a key, and that a condition on a tag cannot seek to its series.
 package load
