@@ -78,6 +78,16 @@ func (o *Holder) Has(id schema.TableID, m Mode) bool {
 	return slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
 }
 
+// Storages returns the tables that o holds in m or in a mode that covers m, possibly more than once.
+func (o *Holder) Storages(m Mode) (ids []schema.TableID) {
+	for _, h := range o.held {
+		if h.mode.covers(m) {
+			ids = append(ids, h.Storage)
+		}
+	}
+	return ids
+}
+
 // HasAny reports whether o holds a lock.
 func (o *Holder) HasAny() bool { return len(o.held) > 0 }
 

@@ -70,7 +70,7 @@ type Options struct {
 	// Until then whoever reads a queue from its head passes what was taken from it. Default
 	// 100 ms; below 0 by Collect alone.
 	CollectInterval time.Duration
-	// Tables returns the tables there are, some of which keep a history for ReadAt. Default: none.
+	// Tables returns at least the tables that keep a history for ReadAt. Default: none.
 	Tables func() []*schema.Table
 	// Settle is told when the rows were committed that belong to a change of the metadata with
 	// this With.Since: who reads between the two would see only the change. Default: ignored.
@@ -216,6 +216,7 @@ type DB struct {
 	// have happened: a statement that takes its timestamp before it sees neither, one that
 	// does after it both.
 	publishing sync.RWMutex
+	decisions  decisionDeadlines
 	gone       gone // indexes too, whose ids are no table's
 	unused     unused
 	builds     builds

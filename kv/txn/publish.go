@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -115,16 +115,22 @@ func (t *Txn) publish(ctx context.Context, publish func(ctx context.Context, wit
 	return err
 }
 
-// decide makes the change and tells the anchor. No statement takes its snapshot meanwhile.
+// decide makes the change and tells the anchor. No statement takes its snapshot meanwhile,
+// unless the decision becomes overdue.
 func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with With) error, with With, anchor *route.Group) (o replica.Outcome, err error) {
 	t.db.publishing.Lock()
-	defer t.db.publishing.Unlock()
+	unlock := sync.OnceFunc(t.db.publishing.Unlock)
+	defer unlock()
 	if with.Since, err = t.db.Now(ctx); err == nil {
-		with.Decision = decision(t.id, anchor, with.Since)
+		with.Decision = t.decision(anchor, with.Since)
 		err = publish(ctx, with)
 	}
 	if err != nil {
 		return o, err
+	}
+	if t.db.shared() {
+		// This node's statements then treat the decision as those of other nodes do.
+		defer time.AfterFunc(time.Until(t.db.overdueAt(live.DecisionKey(with.Decision))), unlock).Stop()
 	}
 	if o, err = decide(t.db.halted, t.id, anchor); err != nil {
 		return o, t.doubt(err)
@@ -172,10 +178,19 @@ func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replic
 	}
 }
 
-// decision is the text of With.Decision: the transaction in hexadecimal, its anchor and
-// With.Since in decimal, with spaces between them. Older ones end with the anchor.
-func decision(txn replica.TxnID, anchor *route.Group, since schema.Timestamp) string {
-	return fmt.Sprintf("%s %d %d", txn, anchor.ID(), since)
+// decision is the text of With.Decision: the transaction in hexadecimal, then its anchor, With.Since
+// and its storages in decimal, with spaces between them. Older ones end with the anchor or with Since.
+//
+// The storages are those that the transaction has written, or has locked for more than a plain read.
+// Its locks end with its coordinator, and the decision then has to protect these tables instead.
+func (t *Txn) decision(anchor *route.Group, since schema.Timestamp) string {
+	text := fmt.Appendf(nil, "%s %d %d", t.id, anchor.ID(), since)
+	storages := slices.AppendSeq(t.locks.Storages(tablelock.RowShare), maps.Keys(t.tables))
+	slices.Sort(storages)
+	for _, id := range slices.Compact(storages) {
+		text = fmt.Appendf(text, " %d", id)
+	}
+	return string(text)
 }
 
 // decided returns the transaction of a With.Decision; ok is false for none.
@@ -187,34 +202,6 @@ func decided(decision string) (txn replica.TxnID, ok bool) {
 	}
 	return replica.TxnID(id), true
 }
-
-// FinishDecisions commits the rows of all transactions whose change of the catalog is stored, and
-// whose coordinator has not got further. It must have run before this node takes clients.
-func (db *DB) FinishDecisions(ctx context.Context) error {
-	p := db.opts.Peers
-	_, changed := p.Catalog()
-	v := p.Registry.View()
-	if v.Rev() >= changed && len(v.Decisions()) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, learnTimeout, errUndecided)
-	defer cancel()
-	v, err := p.Registry.WaitRev(ctx, changed)
-	if err == nil {
-		err = p.WaitCatalog(ctx, v.Rev())
-	}
-	if err != nil {
-		return err
-	}
-	for _, d := range v.Decisions() {
-		if err := db.finish(ctx, d); err != nil {
-			return cmp.Or(context.Cause(ctx), err)
-		}
-	}
-	return nil
-}
-
-var errUndecided = fmt.Errorf("%w: a transaction that changed the schema cannot be finished", ErrNoGroup)
 
 // finish commits the rows of a With.Decision that was stored. Several nodes may do so at once.
 func (db *DB) finish(ctx context.Context, d live.Decision) error {

@@ -55,6 +55,8 @@ type Txn struct {
 	onlyInsert bool
 	// kept are the storages whose locks outlast the transaction; see KeepTables.
 	kept []schema.TableID
+	// barred are the storages of overdue decisions; see awaitDecisions.
+	barred []schema.TableID
 	// broken is why the last write failed: what it did is undone by RollbackTo, or by
 	// Commit, which then rolls back.
 	broken error
@@ -179,7 +181,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
 		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
 		if t.db.shared() {
-			if err := t.db.FinishDecisions(ctx); err != nil {
+			if err := t.awaitDecisions(ctx); err != nil {
 				return err
 			}
 		}
@@ -209,7 +211,7 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 	defer db.publishing.RUnlock()
 	if db.shared() {
 		// The caller may have planned over a change of the catalog whose rows have no timestamp yet.
-		if err := db.FinishDecisions(ctx); err != nil {
+		if err := t.awaitDecisions(ctx); err != nil {
 			return 0, nil, err
 		}
 		spare = statementIDs
@@ -279,6 +281,8 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 func (t *Txn) checkTable(tbl *schema.Table) error {
 	id := tbl.Storage()
 	switch {
+	case t.isBarred(id):
+		return errUndecided
 	case t.past && t.readTS < tbl.Changed:
 		return &PastError{Table: tbl, Newer: true}
 	case t.db.emptied.Since(id, t.moment) || t.db.gone.has(id) || t.readTS < tbl.Since:
@@ -503,6 +507,9 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 			return nil, err
 		}
 	}
+	if t.isBarred(tbl.Storage()) {
+		return nil, errUndecided
+	}
 	t.nesting.noteWriter(tbl.Storage())
 	w := t.tables[tbl.Storage()]
 	switch {
@@ -634,6 +641,9 @@ func (t *Txn) lockWait(wait bool) lockWait {
 // lockTable is LockTable at a level. Of a storage that has gone it keeps no lock: DropTable
 // waits for it.
 func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+	if t.isBarred(storage) {
+		return errUndecided
+	}
 	if t.locks.Session == 0 {
 		t.locks.Session = t.Session.Or(t.id)
 	}

@@ -117,6 +117,9 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock bool) (*backup.Su
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.
 	view := s.view().All()
 	t, err := s.data(ctx)
+	if err == nil {
+		err = t.CheckAllTables()
+	}
 	if err != nil {
 		return nil, err
 	}
