@@ -56,7 +56,7 @@ func (s *Store) readTable(ctx context.Context, path string, read func(*sstable.R
 	if err != nil {
 		return err
 	}
-	readable, err := sstable.NewSimpleReadable(f)
+	readable, err := sstable.NewSimpleReadable(checkedTable{f})
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}

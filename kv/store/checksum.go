@@ -1,0 +1,53 @@
+package store
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"math/bits"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// When a block has a wrong checksum, Pebble searches for a flipped bit to name in its error. That takes
+// up to 327,680 checksums of the whole block, or seconds of CPU time for each failed read, and cannot be
+// switched off. So the store checks each block first, and the node can hand its groups over at once.
+
+// A block ends with the CRC-32C of its other bytes, rotated and offset as in LevelDB's table format.
+// The length that errors give for a block leaves out this checksum and one byte before it.
+const (
+	checksumLen, trailerLen          = 4, 5
+	checksumRotation, checksumOffset = 17, 0xa282ead8
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Open implements FS.
+func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := g.FS.Open(name, opts...)
+	if err != nil || !strings.HasSuffix(name, ".sst") {
+		return f, err
+	}
+	return checkedTable{f}, nil
+}
+
+// checkedTable is a table's file. Pebble reads either exactly one block of it, or the footer at its end.
+type checkedTable struct{ vfs.File }
+
+// ReadAt implements vfs.File.
+func (t checkedTable) ReadAt(block []byte, offset int64) (int, error) {
+	n, err := t.File.ReadAt(block, offset)
+	if err != nil || n < trailerLen {
+		return n, err
+	}
+	stored := binary.LittleEndian.Uint32(block[n-checksumLen:])
+	computed := bits.RotateLeft32(crc32.Checksum(block[:n-checksumLen], castagnoli), checksumRotation) + checksumOffset
+	if stored == computed {
+		return n, nil
+	}
+	if info, err := t.Stat(); err != nil || offset+int64(n) == info.Size() {
+		return n, err
+	}
+	return n, Corruption(fmt.Errorf("block %d/%d: crc32c checksum mismatch %x != %x", offset, n-trailerLen, stored, computed))
+}
