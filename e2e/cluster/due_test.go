@@ -3,17 +3,17 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // TestDueRowsSurviveTheirLeader kills the node whose timer waits for rows. A listener on another node
-// must hear of each of them, and of none before its time.
+// must hear of each of them, and of none before its time. Its connection outlives the manager.
 func TestDueRowsSurviveTheirLeader(t *testing.T) {
 	const rows = 30
 	c := fastitest.StartCluster(t)
@@ -30,19 +30,13 @@ func TestDueRowsSurviveTheirLeader(t *testing.T) {
 		require.NoError(t, w.QueryRow(ctx, leaderQuery).Scan(&leader))
 	}
 
-	// If the leader is also the manager, its death disconnects the listener, which then reconnects.
-	listen := func() *pgx.Conn {
-		for ; ; time.Sleep(50 * time.Millisecond) {
-			require.NoError(t, ctx.Err())
-			if l, err := pgx.Connect(ctx, c.Nodes[leader%len(c.Nodes)].DSN()); err == nil {
-				t.Cleanup(func() { _ = l.Close(context.Background()) })
-				if _, err := l.Exec(ctx, "LISTEN job_due"); err == nil {
-					return l
-				}
-			}
-		}
+	manager := c.Manager(t) + 1
+	l := c.Nodes[slices.IndexFunc(c.Nodes, func(n *fastitest.ClusterNode) bool { return n.ID != leader && n.ID != manager })].Connect(t)
+	_, err = l.Exec(ctx, "LISTEN job_due")
+	require.NoError(t, err)
+	if manager != leader { // otherwise the kill changes the manager
+		nodeCommand(t, c.Nodes[0], "drain", fmt.Sprint(manager))
 	}
-	l := listen()
 	start := time.Now().Truncate(time.Millisecond)
 	_, err = w.Exec(ctx, "INSERT INTO job SELECT i, $1::timestamptz + i * interval '100 ms', i::text FROM generate_series(0, $2::int - 1) i", start, rows)
 	require.NoError(t, err)
@@ -53,11 +47,7 @@ func TestDueRowsSurviveTheirLeader(t *testing.T) {
 
 	for heard, killed := map[string]bool{}, false; len(heard) < rows; {
 		n, err := l.WaitForNotification(ctx)
-		if err != nil {
-			require.NoError(t, ctx.Err(), "heard only %v", heard)
-			l = listen()
-			continue
-		}
+		require.NoError(t, err, "heard only %v", heard)
 		require.Contains(t, due, n.Payload)
 		require.False(t, time.Now().Before(due[n.Payload]), "row %s is early", n.Payload)
 		if heard[n.Payload] = true; len(heard) >= 3 && !killed {

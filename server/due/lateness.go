@@ -51,7 +51,7 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error) {
 	// The clock is read before the snapshot is taken. Otherwise a slow read would count a row as
 	// late although it was deleted in time.
-	now := time.Now().UnixMicro()
+	now := r.opts.Clock().UnixMicro()
 	reached := r.index.clock.Reached(now)
 	err = r.read(ctx, func(s *snapshot) error {
 		for _, shard := range r.group.Shards(r.index.storage) {
@@ -73,7 +73,7 @@ func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error
 func (t *timer) reportDelay(alarms []alarm, previous int64) {
 	for _, a := range alarms { // in the order of their times
 		if a.at > previous {
-			t.opts.OnAnnounced(time.Since(time.UnixMicro(t.index.clock.UnixMicros(a.at))))
+			t.opts.OnAnnounced(t.opts.Clock().Sub(time.UnixMicro(t.index.clock.UnixMicros(a.at))))
 			return
 		}
 	}

@@ -17,6 +17,9 @@ const (
 	// superviseEvery is how often a node checks which groups it leads, and whether the catalog has
 	// changed. The cost of that does not depend on the number of tables.
 	superviseEvery = 50 * time.Millisecond
+	// pausePerTable spaces the passes over the catalog, so that a stream of DDL costs the same CPU time
+	// with any number of tables. A timer that starts late catches up.
+	pausePerTable = 50 * time.Microsecond
 	// failurePause delays the replacement of a timer that has failed for an unexpected reason.
 	failurePause = time.Second
 	// minClockStep is the least jump of the system clock after which all timers are set again.
@@ -29,6 +32,8 @@ type Options struct {
 	Data    *store.Store
 	Oracle  replica.Oracle
 	Catalog *catalog.Catalog
+	// Clock returns the time by which rows fall due. It must be the one that now() returns to their consumers.
+	Clock func() time.Time
 	// HasListener reports whether a session on any node listens on a channel.
 	HasListener func(channel string) bool
 	// Publish sends one notification for each payload to the channel's listeners on all nodes.
@@ -46,9 +51,9 @@ type Service struct {
 	wake   chan struct{}
 
 	// indexes maps the IDs of all due and TTL indexes to their state. The appliers read the map, so
-	// the supervisor replaces it as a whole. byChannel has the due indexes, and is the supervisor's own.
+	// the supervisor replaces it as a whole. The same holds for byChannel, which has the due indexes.
 	indexes   atomic.Pointer[map[schema.TableID]*trackedIndex]
-	byChannel map[string][]*trackedIndex
+	byChannel atomic.Pointer[map[string][]*trackedIndex]
 
 	mu sync.Mutex
 	// changed holds the channels whose listeners have changed since the supervisor last looked.
@@ -68,7 +73,7 @@ type trackedIndex struct {
 func Start(o Options) *Service {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Service{opts: o, cancel: cancel, wake: make(chan struct{}, 1), changed: map[string]bool{}, led: map[*replica.Group]*leadership{}}
-	s.byChannel = map[string][]*trackedIndex{}
+	s.byChannel.Store(new(map[string][]*trackedIndex))
 	s.indexes.Store(new(map[schema.TableID]*trackedIndex))
 	s.wg.Go(func() { s.supervise(ctx) })
 	return s
@@ -92,11 +97,16 @@ func (s *Service) ListenersChanged(channel string) {
 	}
 }
 
+// Announces reports whether a channel is that of a table with a due_column. It does not block.
+func (s *Service) Announces(channel string) bool { return (*s.byChannel.Load())[channel] != nil }
+
 func (s *Service) supervise(ctx context.Context) {
 	defer s.followLeaders(ctx) // stops all timers, because ctx has ended
 	tick := time.NewTicker(superviseEvery)
 	defer tick.Stop()
-	for rev, clockSet := int64(-1), time.Now(); ; {
+	clockSet, clockSetAt := s.opts.Clock(), time.Now()
+	var notBefore time.Time
+	for rev := int64(-1); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -105,13 +115,13 @@ func (s *Service) supervise(ctx context.Context) {
 		}
 		s.followLeaders(ctx)
 		s.followListeners()
-		if v := s.opts.Catalog.View(); v.TablesRev() != rev {
-			rev = v.TablesRev()
+		if v := s.opts.Catalog.View(); v.TablesRev() != rev && time.Now().After(notBefore) {
+			rev, notBefore = v.TablesRev(), time.Now().Add(time.Duration(len(v.Tables()))*pausePerTable)
 			s.followCatalog(v)
 		}
 		// Timers sleep by the monotonic clock, and rows fall due by the wall clock, which Round(0) selects.
-		if now := time.Now(); (now.Round(0).Sub(clockSet) - now.Sub(clockSet)).Abs() > minClockStep {
-			clockSet = now
+		if now := s.opts.Clock(); (now.Round(0).Sub(clockSet) - time.Since(clockSetAt)).Abs() > minClockStep {
+			clockSet, clockSetAt = now, time.Now()
 			for _, l := range s.led {
 				l.wakeAll()
 			}
@@ -143,7 +153,7 @@ func (s *Service) followListeners() {
 	s.changed = map[string]bool{}
 	s.mu.Unlock()
 	for channel := range changed {
-		for _, x := range s.byChannel[channel] {
+		for _, x := range (*s.byChannel.Load())[channel] {
 			s.setWanted(x, s.opts.HasListener(channel))
 		}
 	}
@@ -153,7 +163,7 @@ func (s *Service) followListeners() {
 func (s *Service) followCatalog(view *catalog.View) {
 	old := *s.indexes.Load()
 	indexes := make(map[schema.TableID]*trackedIndex, len(old))
-	clear(s.byChannel)
+	byChannel := make(map[string][]*trackedIndex, len(*s.byChannel.Load()))
 	var added []*trackedIndex
 	for _, t := range view.Tables() {
 		for _, purpose := range []schema.IndexPurpose{schema.DueIndex, schema.TTLIndex} {
@@ -167,11 +177,12 @@ func (s *Service) followCatalog(view *catalog.View) {
 				added = append(added, x)
 			}
 			if indexes[x.id] = x; purpose == schema.DueIndex {
-				s.byChannel[x.channel] = append(s.byChannel[x.channel], x)
+				byChannel[x.channel] = append(byChannel[x.channel], x)
 			}
 		}
 	}
 	s.indexes.Store(&indexes)
+	s.byChannel.Store(&byChannel)
 	for id, x := range old {
 		if indexes[id] != x {
 			s.setWanted(x, false)

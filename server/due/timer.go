@@ -119,7 +119,7 @@ func (t *timer) takeTrigger(k *task) bool {
 }
 
 // now returns the greatest due time that has been reached.
-func (t *timer) now() int64 { return t.index.clock.Reached(time.Now().UnixMicro()) }
+func (t *timer) now() int64 { return t.index.clock.Reached(t.opts.Clock().UnixMicro()) }
 
 // scheduleShards sets the first alarm of each shard that exists. It runs before the first fire.
 func (t *timer) scheduleShards(ctx context.Context) error {
@@ -156,7 +156,7 @@ func (t *timer) dueOrSleep() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := t.schedule.earliest()
-	micros := t.index.clock.UnixMicros(next) - time.Now().UnixMicro()
+	micros := t.index.clock.UnixMicros(next) - t.opts.Clock().UnixMicro()
 	switch wait := time.Duration(min(micros, maxSleep.Microseconds())) * time.Microsecond; {
 	case t.ctx.Err() != nil:
 	case len(t.overdue) > 0 || micros <= 0:

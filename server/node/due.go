@@ -15,7 +15,7 @@ func (n *Node) startDueTimers() {
 	}
 	hub := n.notifications
 	timers := due.Start(due.Options{
-		Host: n.host, Data: n.data, Oracle: n.routing.oracle, Catalog: n.catalog, HasListener: hub.Listened,
+		Host: n.host, Data: n.data, Oracle: n.routing.oracle, Catalog: n.catalog, Clock: n.clock.Now, HasListener: hub.Listened,
 		Publish: func(channel string, payloads []string) error {
 			list := make([]notify.Notification, len(payloads))
 			for i, payload := range payloads {
@@ -26,6 +26,7 @@ func (n *Node) startDueTimers() {
 		OnAnnounced: n.counters.ObserveDueDelay, Logger: n.log.With(slog.String("component", "due")),
 	})
 	n.dueTimers = timers
+	hub.KeepListeners(timers.Announces)
 	stopWatching := hub.Watch(func(channel string, _ bool) { timers.ListenersChanged(channel) })
 	n.onClose(func(context.Context) error { stopWatching(); timers.Close(); return nil })
 }

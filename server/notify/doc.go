@@ -21,6 +21,9 @@
 // dies in between, the broker disconnects all listeners. This also makes it safe to publish again
 // over a new link after an unknown outcome: no listener that got the first copy is left.
 //
+// A listener stays in the first and the last case if all its channels catch up (Hub.KeepListeners).
+// The hub repeats LISTEN for it, and disconnects it only if there is no link for retryFor.
+//
 // A new broker knows only the declarations of the hubs that have attached to it. It therefore does
 // not notice a coordinator that dies with a commit in flight before its hub has attached.
 //

@@ -58,6 +58,12 @@ type Hub struct {
 	listeners map[string]map[*listener]struct{}
 	// abandoned has the channels whose last listener on this node has left, until the broker knows.
 	abandoned map[string]struct{}
+	// catchesUp is the argument of KeepListeners, or nil.
+	catchesUp func(channel string) bool
+	// resubscribe is set from an interruption until the broker has heard of the listeners that stayed.
+	resubscribe bool
+	// giveUp disconnects those listeners if the hub stays detached. It is nil until a link has ended.
+	giveUp *time.Timer
 	// listened has the channels with a listener on any node.
 	listened   map[string]struct{}
 	watchers   map[*watcher]struct{}
@@ -81,6 +87,19 @@ func NewHub(o Options) *Hub {
 func (h *Hub) Close() {
 	h.cancel()
 	h.running.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.giveUp != nil {
+		h.giveUp.Stop()
+	}
+}
+
+// KeepListeners names the channels whose publisher repeats, after each LISTEN, what a listener may
+// have missed. catchesUp is called with the hub's lock held, so it must not block.
+func (h *Hub) KeepListeners(catchesUp func(channel string) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.catchesUp = catchesUp
 }
 
 // CheckEnabled returns 0A000 (feature_not_supported) during an upgrade from a release without
@@ -95,7 +114,7 @@ func (h *Hub) CheckEnabled() error {
 // Publish sends notifications that belong to no transaction, and returns when the manager has
 // ordered them. After a failure of the network, a listener may get them twice. If Publish cannot
 // reach the manager within some seconds it returns ErrUnavailable, and all listeners are
-// disconnected as soon as possible, so the caller need not try again.
+// disconnected or catch up as soon as possible, so the caller need not try again.
 //
 // The caller keeps to MaxChannel and MaxPayload, and to a few MiB in one call.
 func (h *Hub) Publish(notifications ...Notification) error {
@@ -179,7 +198,7 @@ func (h *Hub) apply(m message) {
 			h.tellWatchers(channel)
 		}
 	case kindReset:
-		h.disconnectAll("A transaction may have committed without sending its notifications.")
+		h.interrupt("A transaction may have committed without sending its notifications.")
 	case kindDeclare: // only nodes send it
 	}
 }

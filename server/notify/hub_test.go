@@ -279,3 +279,29 @@ func TestSessionLimits(t *testing.T) {
 		require.Empty(t, s.Channels())
 	})
 }
+
+// A listener whose channels all catch up outlives a manager and a lost notification, and its publisher
+// is asked to catch up each time. It is disconnected only when its node stays without a manager.
+func TestKeptListeners(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		c.hubs[2].KeepListeners(func(channel string) bool { return channel == "due" })
+		kept, mixed := c.session(2, "due"), c.session(2, "due", "plain")
+		defer c.hubs[3].Watch(func(channel string, listened bool) {
+			if listened {
+				_ = c.hubs[3].Publish(Notification{Channel: channel, Payload: "missed"})
+			}
+		})()
+		for _, interrupt := range []func(){func() {}, func() { c.elect(3) }, c.hubs[3].reportLoss} {
+			interrupt()
+			time.Sleep(2 * retryFor)
+			require.False(t, kept.disconnected.Load())
+			require.Contains(t, kept.payloads(), "missed")
+		}
+		require.True(t, mixed.disconnected.Load())
+
+		c.unreachable.Store(true)
+		c.manager.Store(1)
+		time.Sleep(2 * retryFor)
+		require.True(t, kept.disconnected.Load())
+	})
+}

@@ -64,10 +64,10 @@ func (l *listener) listen(ctx context.Context, channels []string) error {
 			h.call(u, request{message: message{kind: kindListen, channels: channels}})
 			h.subscribing.Unlock()
 		}
-		// A failed call or a reset has removed all channels. A new listener then tries again.
+		// A failed call or a reset may have removed all channels. A new listener then tries again.
 		h.mu.Lock()
 		disconnected, succeeded := l.disconnected, h.uplink == u && len(l.channels) > 0
-		l.active = succeeded
+		l.active = l.active || succeeded
 		for _, channel := range channels {
 			// The broker may have got the request to unlisten before this one.
 			if h.listeners[channel] == nil {
@@ -194,6 +194,22 @@ func (l *listener) disconnect(reason string) {
 		l.client.Disconnect(reason)
 	}
 	l.clear()
+}
+
+// interrupt disconnects the listeners that cannot catch up with lost notifications. For the others
+// the hub repeats LISTEN.
+func (h *Hub) interrupt(reason string) {
+	for channel, listeners := range h.listeners {
+		if h.catchesUp != nil && h.catchesUp(channel) {
+			continue
+		}
+		for l := range listeners {
+			l.disconnect(reason)
+		}
+	}
+	if h.resubscribe = len(h.listeners) > 0; h.resubscribe {
+		signal(h.work)
+	}
 }
 
 func (h *Hub) disconnectAll(reason string) {

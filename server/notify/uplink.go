@@ -135,6 +135,9 @@ func (h *Hub) receive(u *uplink, events ...message) {
 	if h.uplink == nil {
 		h.uplink = u
 		close(h.attached)
+		if h.giveUp != nil {
+			h.giveUp.Stop()
+		}
 	}
 	for _, m := range events {
 		h.apply(m)
@@ -146,7 +149,7 @@ func (h *Hub) receive(u *uplink, events ...message) {
 	}
 }
 
-// endUplink ends a link and disconnects this node's listeners. It may be called more than once.
+// endUplink ends a link and interrupts this node's listeners. It may be called more than once.
 func (h *Hub) endUplink(u *uplink) {
 	u.cancel()
 	h.mu.Lock()
@@ -155,7 +158,16 @@ func (h *Hub) endUplink(u *uplink) {
 		return
 	}
 	h.uplink, h.attached = nil, make(chan struct{})
-	h.disconnectAll("The connection to the node that distributes notifications has ended.")
+	const reason = "The connection to the node that distributes notifications has ended."
+	h.interrupt(reason)
+	// The clients of a node that stays cut off should go to another one instead of hearing nothing.
+	h.giveUp = time.AfterFunc(retryFor, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.uplink == nil {
+			h.disconnectAll(reason)
+		}
+	})
 	clear(h.abandoned)
 	for channel := range h.listened {
 		h.tellWatchers(channel)
@@ -237,20 +249,28 @@ func (h *Hub) callRemote(u *uplink, q request) error {
 // sendPending sends the requests that no session waits for.
 func (h *Hub) sendPending(u *uplink) {
 	h.mu.Lock()
-	attached, lost, abandoned := h.uplink == u, h.lost, len(h.abandoned) > 0
+	attached, lost, changed := h.uplink == u, h.lost, len(h.abandoned) > 0 || h.resubscribe
 	h.lost = lost && !attached
 	h.mu.Unlock()
 	if attached && lost && !h.call(u, request{message: message{kind: kindReset}}) {
 		h.reportLoss()
 	}
-	if !attached || !abandoned {
+	if !attached || !changed {
 		return
 	}
 	h.subscribing.Lock()
 	defer h.subscribing.Unlock()
 	h.mu.Lock()
-	channels := slices.Collect(maps.Keys(h.abandoned))
+	abandoned := slices.Collect(maps.Keys(h.abandoned))
 	clear(h.abandoned)
+	var kept []string
+	if h.resubscribe && h.uplink == u { // otherwise the next link has to do it
+		kept, h.resubscribe = slices.Collect(maps.Keys(h.listeners)), false
+	}
 	h.mu.Unlock()
-	h.call(u, request{message: message{kind: kindUnlisten, channels: channels}})
+	for _, m := range []message{{kind: kindUnlisten, channels: abandoned}, {kind: kindListen, channels: kept}} {
+		if len(m.channels) > 0 {
+			h.call(u, request{message: m})
+		}
+	}
 }
