@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -116,13 +117,24 @@ func (v *View) restrict(database schema.ObjectID) *View {
 	s.all, s.database = v, database
 	exists := v.hasDatabase(database)
 	shows := func(o *schema.Object) bool { return IsShared(o) || exists && o.Database == database }
-	s.byName = filter(v.listed, func(t *schema.Table) bool { return t.Database == database })
+	s.byName = tablesIn(v.listed, database)
 	s.listed = s.byName
-	s.byID = filter(v.byID, func(e entry) bool { return exists && e.table.Database == database })
+	if len(s.byName) < len(v.byID) {
+		s.byID = filter(v.byID, func(e entry) bool { return exists && e.table.Database == database })
+	}
 	s.objectsByID = filter(v.objectsByID, func(e objectEntry) bool { return shows(e.object) })
 	s.objectsByName = filter(v.objects(), shows)
-	s.defs = filter(v.defs, func(d *types.Def) bool { return s.has(schema.Dependency{ID: schema.ObjectID(d.OID)}) })
+	if len(s.byID) < len(v.byID) || len(s.objectsByID) < len(v.objectsByID) {
+		s.defs = filter(v.defs, func(d *types.Def) bool { return s.has(schema.Dependency{ID: schema.ObjectID(d.OID)}) })
+	}
 	return s
+}
+
+// tablesIn returns the tables of one database from a list in the order of compareTables.
+func tablesIn(list []*schema.Table, database schema.ObjectID) []*schema.Table {
+	from := sort.Search(len(list), func(i int) bool { return list[i].Database >= database })
+	to := sort.Search(len(list), func(i int) bool { return list[i].Database > database })
+	return list[from:to:to]
 }
 
 // filter returns the elements that keep accepts. It returns list itself if that is all of them.
@@ -173,7 +185,13 @@ func (v *View) list() {
 			exists[schema.StoredDatabase(o.ID)] = true
 		}
 	}
-	v.listed = filter(v.byName, func(t *schema.Table) bool { return exists[t.Database] })
+	listed := 0
+	for database := range exists {
+		listed += len(tablesIn(v.byName, database))
+	}
+	if v.listed = v.byName; listed < len(v.byName) {
+		v.listed = filter(v.byName, func(t *schema.Table) bool { return exists[t.Database] })
+	}
 	v.objectsByName = filter(objects, func(o *schema.Object) bool { return IsShared(o) || exists[o.Database] })
 }
 

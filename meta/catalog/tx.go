@@ -454,6 +454,10 @@ func (c *Catalog) Settle(ctx context.Context, since, committed schema.Timestamp)
 	for {
 		t := c.Begin()
 		for _, x := range t.on.Tables() {
+			isNew := func(index schema.Index) bool { return index.Since == since }
+			if x.Since != since && x.Changed != since && !slices.ContainsFunc(x.Indexes, isNew) {
+				continue // without the cost of a copy
+			}
 			if x = x.Clone(); x.Settle(since, committed) {
 				t.change.Tables = append(t.change.Tables, x)
 			}

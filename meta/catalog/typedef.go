@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -28,11 +30,15 @@ func (v *View) TypeDef(namespace, name string) *types.Def {
 // TypeDefByID returns the definition of the type with the id, or of the row type of the table or
 // view with the id. It returns nil if there is none.
 func (v *View) TypeDefByID(id schema.ObjectID) *types.Def {
-	i, ok := slices.BinarySearchFunc(v.defs, uint32(id), func(d *types.Def, oid uint32) int { return cmp.Compare(d.OID, oid) })
+	i, ok := v.findDef(id)
 	if !ok {
 		return nil
 	}
 	return v.defs[i]
+}
+
+func (v *View) findDef(id schema.ObjectID) (int, bool) {
+	return slices.BinarySearchFunc(v.defs, uint32(id), func(d *types.Def, oid uint32) int { return cmp.Compare(d.OID, oid) })
 }
 
 // TypeByOID returns the user-defined type or row type, or the array type over one, that has this
@@ -67,11 +73,23 @@ func linkType(t types.Type, find func(schema.ObjectID) *types.Def) types.Type {
 type definer struct {
 	view, old *View
 	defs      map[schema.ObjectID]*types.Def
+	// changed, unless nil, has the only descriptors whose definitions may differ from the old ones.
+	changed map[schema.ObjectID]bool
+}
+
+// require is define for a type that another definition refers to.
+func (b *definer) require(id schema.ObjectID) *types.Def {
+	d := b.define(id)
+	b.view.dangling = b.view.dangling || d == nil
+	return d
 }
 
 // define returns the definition for the descriptor with the id, or nil if it defines no type. It
 // returns the old view's pointer if the definition is the same.
 func (b *definer) define(id schema.ObjectID) *types.Def {
+	if b.changed != nil && !b.changed[id] {
+		return b.old.TypeDefByID(id)
+	}
 	if d, seen := b.defs[id]; seen {
 		return d
 	}
@@ -85,7 +103,7 @@ func (b *definer) define(id schema.ObjectID) *types.Def {
 			d = b.defineRow(id, o.Namespace, o.Name, o.TypedColumns())
 		case o.Kind == schema.TypeObject:
 			if d = o.TypeDef(); o.Domain != nil {
-				d.Base = linkType(o.Domain.Value.Type, b.define)
+				d.Base = linkType(o.Domain.Value.Type, b.require)
 			}
 		}
 	}
@@ -100,13 +118,14 @@ func (b *definer) define(id schema.ObjectID) *types.Def {
 func (b *definer) defineRow(id schema.ObjectID, namespace, name string, cols []schema.Column) *types.Def {
 	d := &types.Def{OID: uint32(id), ArrayOID: id.ArrayOID(), Namespace: namespace, Name: name, Fields: make([]types.Field, len(cols))}
 	for i := range cols {
-		d.Fields[i] = types.Field{Name: cols[i].Name, Type: linkType(cols[i].Type, b.define)}
+		d.Fields[i] = types.Field{Name: cols[i].Name, Type: linkType(cols[i].Type, b.require)}
 	}
 	return d
 }
 
 // define gives the view its definitions, reusing those of old for types that have not changed.
 func (v *View) define(old *View) {
+	v.dangling = false
 	b := definer{view: v, old: old, defs: make(map[schema.ObjectID]*types.Def, len(old.defs))}
 	for _, e := range v.byID {
 		b.define(schema.ObjectID(e.table.ID))
@@ -122,17 +141,59 @@ func (v *View) define(old *View) {
 // OIDs. Both orders of the tables must be the view's own.
 func (v *View) link(old *View) {
 	v.define(old)
-	v.linkFunctions()
-	for i, e := range v.byID {
-		if !v.unlinked(e.table.Columns) {
-			continue
-		}
-		t := e.table.Clone()
-		v.linkColumns(t.Columns)
-		v.byID[i].table = t
-		n, _ := v.findTable(t)
-		v.byName[n] = t
+	for i := range v.byID {
+		v.linkTable(i)
 	}
+	v.linkObjects()
+}
+
+// linkChanged is link for the usual events, which add definitions but alter none. It looks at no table
+// that the events leave alone. For other events it returns false, and the caller has to call link.
+func (v *View) linkChanged(old *View, events []etcd.Event) bool {
+	if old.dangling {
+		return false // a new type may be the one that was missing
+	}
+	b := definer{view: v, old: old, defs: map[schema.ObjectID]*types.Def{}, changed: map[schema.ObjectID]bool{}}
+	for _, e := range events {
+		// The keys that do not end with an ID hold no descriptor.
+		if id, err := parseID(e.Key, e.Key[:strings.LastIndexByte(e.Key, '/')+1]); err == nil {
+			b.changed[schema.ObjectID(id)] = true
+		}
+	}
+	ids := slices.Sorted(maps.Keys(b.changed))
+	v.defs = slices.Clip(old.defs) // so that the first insertion makes a copy
+	for _, id := range ids {
+		switch d, was := b.define(id), old.TypeDefByID(id); {
+		case d == was:
+		case was != nil:
+			return false
+		default:
+			i, _ := v.findDef(id)
+			v.defs = slices.Insert(v.defs, i, d)
+		}
+	}
+	for _, id := range ids {
+		if i, ok := v.findID(schema.TableID(id)); ok {
+			v.linkTable(i)
+		}
+	}
+	v.linkObjects()
+	return true
+}
+
+// linkTable puts the view's definitions into the table byID[i].
+func (v *View) linkTable(i int) {
+	if !v.unlinked(v.byID[i].table.Columns) {
+		return
+	}
+	t := v.byID[i].table.Clone()
+	v.linkColumns(t.Columns)
+	n, _ := v.findTable(t)
+	v.byID[i].table, v.byName[n] = t, t
+}
+
+func (v *View) linkObjects() {
+	v.linkFunctions()
 	for i, e := range v.objectsByID {
 		if !v.unlinked(e.object.TypedColumns()) {
 			continue

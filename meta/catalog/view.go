@@ -33,6 +33,8 @@ type View struct {
 	objectsByID   []objectEntry
 	// defs are the user-defined types and the row types, ordered by OID.
 	defs []*types.Def
+	// dangling says that a definition refers to a type that the view does not have.
+	dangling bool
 	// definitionsKeyRev is the revision of revisionKey's last change, 0 for none.
 	definitionsKeyRev int64
 
@@ -259,7 +261,9 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		if !objects {
 			v.objectsByID = slices.Clone(old.objectsByID)
 		}
-		v.link(old)
+		if !v.linkChanged(old, events) {
+			v.link(old)
+		}
 	}
 	v.list()
 	return v, nil

@@ -23,6 +23,8 @@ type View struct {
 	nodes  []*Node  // by id
 	status map[schema.GroupID]*status
 	tables map[schema.TableID]*tableShards
+
+	shardsRev, statusRev int64
 }
 
 // status is a group's status as stored, and put together once all of it is here.
@@ -39,6 +41,12 @@ type tableTotal struct{ rows, bytes int64 }
 
 // Rev returns the revision of the metadata store that the view shows.
 func (v *View) Rev() int64 { return v.rev }
+
+// ShardsRev returns a number that changes whenever a shard is created, changed or removed.
+func (v *View) ShardsRev() int64 { return v.shardsRev }
+
+// StatusRev returns a number that changes with each report about a group.
+func (v *View) StatusRev() int64 { return v.statusRev }
 
 // ClusterID returns the id of the cluster, a uuid.
 func (v *View) ClusterID() string { return v.id }
@@ -283,8 +291,10 @@ type edit struct {
 func (e *edit) event(ev *etcd.Event) error {
 	switch {
 	case strings.HasPrefix(ev.Key, shardPrefix):
+		e.shardsRev = e.rev
 		return e.shardEvent(ev)
 	case strings.HasPrefix(ev.Key, statusPrefix):
+		e.statusRev = e.rev
 		return e.statusEvent(ev)
 	case strings.HasPrefix(ev.Key, groupPrefix):
 		id, err := parseNumber(ev.Key, groupPrefix, 32)

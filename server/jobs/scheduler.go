@@ -35,7 +35,7 @@ type Func func(ctx context.Context, t *schema.Table) error
 // Options connect a Scheduler to its node.
 type Options struct {
 	Store Store
-	// Tables returns the newest descriptors of all tables, and Table that of one, or nil.
+	// Tables returns the newest descriptors of the tables that have jobs, and Table that of one, or nil.
 	Tables func() []*schema.Table
 	Table  func(schema.TableID) *schema.Table
 	// InCharge reports whether this node runs the jobs of a table.

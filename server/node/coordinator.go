@@ -103,8 +103,11 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	if err := c.db.Sync(ctx); err != nil {
 		return fmt.Errorf("reach the manager: %w", err)
 	}
-	if err := c.db.FinishDecisions(ctx); err != nil {
-		return fmt.Errorf("finish the last commit: %w", err)
+	// The statements of a cluster see to this themselves, and a lost anchor must not keep all clients out.
+	if c.alone.Load() || n.opts.inspect != nil {
+		if err := c.db.FinishDecisions(ctx); err != nil {
+			return fmt.Errorf("finish the last commit: %w", err)
+		}
 	}
 	if err := n.sweepTemporary(ctx, c, n.self.Node); err != nil {
 		return fmt.Errorf("drop old temporary tables: %w", err)
@@ -123,7 +126,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
-	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires}).dropUnwrittenShards))
+	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
 	n.startJobs(c)
 	remover := &expiry.Remover{
 		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log,
@@ -196,7 +199,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
 		Data: n.data, Terms: inverted.AppendTerms,
 		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
-		Table: tables.Stored, Tables: func() []*schema.Table { return tables.View().Tables() }, Settle: tables.Settle,
+		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
 			Catalog: func() (reached, changed int64) {

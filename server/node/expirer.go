@@ -25,6 +25,9 @@ type expirer struct {
 	inCharge func(*schema.Table) bool
 	// checked holds how many shards each storage had when none of them was unwritten.
 	checked map[schema.TableID]int
+	// state returns the present state, and clean is the last one in which all tables were checked.
+	state func() tableState
+	clean tableState
 }
 
 // expires reports whether this node runs the background work of a table. The lock of a temporary table
@@ -42,9 +45,13 @@ func (e *expirer) tables() []*schema.Table {
 
 // dropUnwrittenShards looks at the tables whose number of shards has changed.
 func (e *expirer) dropUnwrittenShards(ctx context.Context) {
-	before := e.checked
+	state := e.state()
+	if state == e.clean {
+		return
+	}
+	before, tables := e.checked, e.tables()
 	e.checked = map[schema.TableID]int{}
-	for _, t := range e.tables() {
+	for _, t := range tables {
 		shards := e.db.ShardCount(t)
 		if shards == before[t.Storage()] {
 			e.checked[t.Storage()] = shards
@@ -57,5 +64,8 @@ func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 		case err != nil && !errors.Is(err, txn.ErrBusy) && ctx.Err() == nil:
 			e.log.Warn("failed to remove empty shards", slog.String("table", t.Name), slog.Any("error", err))
 		}
+	}
+	if len(e.checked) == len(tables) {
+		e.clean = state
 	}
 }

@@ -26,6 +26,19 @@ type janitor struct {
 	living []live.Coordinator
 	// suspects are the storages that belonged to no table at the last pass.
 	suspects []schema.TableID
+	// clean is the last state in which no table or shard was left to remove.
+	clean tableState
+}
+
+// tableState changes with the catalog, the shards and the manager. A job that has found nothing to
+// do need not look at the tables again until then.
+type tableState struct {
+	tablesRev, shardsRev int64
+	term                 uint64
+}
+
+func (n *Node) tableState() tableState {
+	return tableState{n.catalog.View().TablesRev(), n.cluster.View().ShardsRev(), n.managerTerm.Load()}
 }
 
 func (j *janitor) run(ctx context.Context) {
@@ -52,10 +65,16 @@ func (j *janitor) pass(ctx context.Context) error {
 	if err := errors.Join(c.db.FinishDecisions(ctx), c.catalog.SweepDrafts(ctx), n.sweepTemporary(ctx, c, 0)); err != nil {
 		return err
 	}
+	state := n.tableState()
+	if state == j.clean {
+		return nil
+	}
 	if _, err := c.catalog.PurgeDatabases(ctx); err != nil {
 		return err
 	}
-	abandoned, err := c.catalog.Abandoned(ctx, n.cluster.View().Tables())
+	// Some of these belong to drafts, which can be abandoned without a change of the state.
+	unlisted := slices.DeleteFunc(n.cluster.View().Tables(), c.catalog.View().Stores)
+	abandoned, err := c.catalog.Abandoned(ctx, unlisted)
 	if err != nil {
 		return err
 	}
@@ -65,6 +84,9 @@ func (j *janitor) pass(ctx context.Context) error {
 	err = c.db.Recover(ctx, func(id schema.TableID) bool {
 		return !slices.Contains(abandoned, id) || !c.alone.Load() && !slices.Contains(suspects, id)
 	})
+	if err == nil && len(unlisted) == 0 {
+		j.clean = state
+	}
 	if errors.Is(err, txn.ErrBusy) {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -15,7 +16,7 @@ import (
 // startJobs starts the coordinator's job scheduler.
 func (n *Node) startJobs(c *coordinator) {
 	s := jobs.New(jobs.Options{
-		Store: n.meta, Tables: func() []*schema.Table { return c.catalog.View().Tables() }, Table: c.catalog.Table,
+		Store: n.meta, Tables: c.catalog.Select(func(t *schema.Table) bool { return len(policy.Of(t)) > 0 }), Table: c.catalog.Table,
 		InCharge: n.expires, Term: n.managerTerm.Load, Clock: n.clock.Now, Logger: n.log.With(slog.String("component", "jobs")),
 		Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
 	})

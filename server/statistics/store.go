@@ -39,6 +39,11 @@ type Store struct {
 
 	entries sync.Map // *entry by storage ID, so that TRUNCATE and a rewrite discard the statistics
 	version atomic.Uint64
+
+	// fresh has the revisions of the catalog and of the reported sizes at freshAt, when Refresh last
+	// found nothing to sample.
+	fresh   [2]int64
+	freshAt time.Time
 }
 
 // entry is the immutable result of the last attempt to sample a table.
@@ -99,9 +104,14 @@ func (e *entry) isStale(now size, at time.Time) bool {
 }
 
 // Refresh samples the tables whose statistics are stale, the longest waiting first, for a limited
-// time. It also forgets the tables that no longer exist.
+// time. It also forgets the tables that no longer exist. Only one goroutine at a time may call it.
 func (s *Store) Refresh(ctx context.Context) {
 	began := time.Now()
+	// Without a change, statistics become stale only by their age.
+	revisions := [2]int64{s.catalog.View().TablesRev(), s.cluster.View().StatusRev()}
+	if revisions == s.fresh && began.Sub(s.freshAt) < maxAge/2 {
+		return
+	}
 	exists := map[schema.TableID]bool{}
 	var stale []*schema.Table
 	for _, t := range s.catalog.View().Tables() {
@@ -117,6 +127,9 @@ func (s *Store) Refresh(ctx context.Context) {
 		}
 		return true
 	})
+	if len(stale) == 0 {
+		s.fresh, s.freshAt = revisions, began
+	}
 	slices.SortStableFunc(stale, func(a, b *schema.Table) int { return s.entry(a).at.Compare(s.entry(b).at) })
 	for _, t := range stale {
 		if ctx.Err() != nil || time.Since(began) > refreshBudget {
