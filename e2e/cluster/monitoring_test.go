@@ -50,7 +50,8 @@ func checkLostNodes(t *testing.T, c *fastitest.Cluster) {
 		require.Equal(t, http.StatusOK, status, "a supervisor must not restart the survivor")
 	}
 	healthy := map[string]float64{
-		"fasti_quorum": 1, "fasti_ready": 1, "fasti_troubles": 0, `fasti_cluster_nodes{state="active"}`: 3,
+		"fasti_metadata_quota_bytes": 2 << 30,
+		"fasti_quorum":               1, "fasti_ready": 1, "fasti_troubles": 0, `fasti_cluster_nodes{state="active"}`: 3,
 		down: 0, short: 0, lost: 0, "fasti_replica_groups_leaderless": 0,
 	}
 	// The queue gives the scrapes something to read that needs a timestamp from the manager.

@@ -100,3 +100,20 @@ func (s *Store) defragmentIfFull() error {
 	}
 	return r.server.Server.Defragment()
 }
+
+// MemberStatus describes this node's member of the store.
+type MemberStatus struct {
+	// FileBytes is the size of the member's file, which QuotaBytes limits. UsedBytes leaves out its free pages.
+	FileBytes, UsedBytes, QuotaBytes int64
+	IsLeader                         bool
+}
+
+// MemberStatus returns false if the node is only a client. It may wait while the member replaces its file.
+func (s *Store) MemberStatus() (MemberStatus, bool) {
+	r := s.local.Load()
+	if r == nil || r.stopped() {
+		return MemberStatus{}, false
+	}
+	file := r.server.Server.Backend()
+	return MemberStatus{file.Size(), file.SizeInUse(), s.opts.quota, r.server.Server.Lead() == r.id()}, true
+}

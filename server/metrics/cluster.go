@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -63,6 +64,22 @@ func (c *Collector) addCluster(read func() ClusterState) {
 		s.add(groups, float64(len(short)), "under_replicated")
 		s.add(groups, float64(len(lost)), "unavailable")
 		s.add(manager, oneIf(state.IsManager))
+	})
+}
+
+func (c *Collector) addMetadata(store *etcd.Store) {
+	size := c.gauge("fasti_metadata_size_bytes", "Size of this node's file of the metadata store.")
+	used := c.gauge("fasti_metadata_used_bytes", "Bytes of that file that hold keys and their recent revisions.")
+	quota := c.gauge("fasti_metadata_quota_bytes", "Size to which the file of the metadata store may grow.")
+	leader := c.gauge("fasti_metadata_leader", "1 on the node that leads the metadata store.")
+	c.addProbe("metadata", func(_ context.Context, s *samples) error {
+		if member, ok := store.MemberStatus(); ok {
+			s.add(size, float64(member.FileBytes))
+			s.add(used, float64(member.UsedBytes))
+			s.add(quota, float64(member.QuotaBytes))
+			s.add(leader, oneIf(member.IsLeader))
+		}
+		return nil
 	})
 }
 

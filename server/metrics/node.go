@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/server/due"
 	"github.com/dejaq/fasti/server/jobs"
@@ -41,6 +42,7 @@ type Options struct {
 	Host     *replica.Host
 	Raft     *raftlog.Store
 	Data     *store.Store
+	Metadata *etcd.Store
 	// Disk is nil for a node in memory.
 	Disk *disk.Watcher
 	// Statements returns the counts of the node's statements.
@@ -70,6 +72,7 @@ func New(o Options) *Collector {
 	c.addQueues(o.Queues, o.Counters.dueDelay)
 	c.addJobs(&o.Counters.Jobs)
 	c.addCluster(o.Cluster)
+	c.addMetadata(o.Metadata)
 	c.addReplicas(o.Host)
 	c.addDisk(o.Disk)
 	c.addStores(o.Raft, o.Data)

@@ -104,6 +104,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           description: "Delete data, shorten a retention or enlarge the disk."
 
+      - alert: FastiMetadataFillingUp
+        expr: fasti_metadata_used_bytes > 0.7 * fasti_metadata_quota_bytes
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The metadata on {{ $labels.instance }} is nearing its quota"
+          description: "At the quota, DDL and new slices fail. Drop tables or old slices, and give new tables wider slices."
+
       - alert: FastiDiskStalled
         expr: max_over_time(fasti_store_stalled[5m]) == 1
         labels:
