@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: demo footprint prometheus test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
+.PHONY: demo idle-topics footprint prometheus test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
@@ -208,9 +208,12 @@ mutants: ## the simulation catches each broken rule within SEEDS clusters
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
 
-cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added and removed while clients work: nothing lost, no stale read
+cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed, and get sick disks and clocks while clients work: nothing lost, no stale read
 	$(GO) test ./server/node -run Fault -faults -count 1 -v
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h
+
+idle-topics: ## the CPU time that 10,000 idle tables with due rows cost each of three nodes
+	$(GO) test ./e2e/cluster -run TestIdleTopicsCost -topics 10000 -count 1 -v -timeout 1h
 
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,8 @@ import (
 )
 
 var stormFlag = flag.Duration("storm", 0, "for how long TestStorm runs; also enables the slow tests of single faults")
+
+var onlyFaults = flag.String("storm-faults", "", "a regular expression that selects the faults of TestStorm by name")
 
 func skipUnlessStorm(t *testing.T) {
 	if *stormFlag == 0 {
@@ -49,6 +52,12 @@ var faults = []fault{
 	{"one-way cut of a node", false, cutNode(oneWay)},
 	{"two-way cut of a link", true, cutLink(twoWay)},
 	{"one-way cut of a link", true, cutLink(oneWay)},
+	{"stalled disk", false, sicken("stalled", "the disk stalls")},
+	{"clock ahead", false, sicken("ahead", "clock differs")},
+	{"full disk", false, sicken("full", "the disk is nearly full")},
+	{"clock behind", false, sicken("behind", "clock differs")},
+	{"slow disk", false, sicken("slow", "the disk is slow")},
+	{"corrupt files", false, corruptFiles},
 }
 
 // cutShape chooses how a link breaks. It returns a description, and the cuts for a link.
@@ -122,6 +131,7 @@ func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (
 	})
 	time.Sleep(50 * time.Millisecond)
 	end()
+	ended := time.Now()
 
 	w.awaitProgress()
 	for _, m := range w.members {
@@ -133,7 +143,7 @@ func (w *workload) strike(f fault, victim, peer *member, length time.Duration) (
 		}
 	}
 	w.t.Logf("  writes resumed after %v; longest stall %v; all nodes work %v after the fault's end",
-		resumed.Round(10*time.Millisecond), stall.Round(10*time.Millisecond), (time.Since(began) - length).Round(10*time.Millisecond))
+		resumed.Round(10*time.Millisecond), stall.Round(10*time.Millisecond), time.Since(ended).Round(10*time.Millisecond))
 	if stall > slowResume {
 		w.t.Logf("  the nodes logged:\n%s", logs())
 	}
@@ -167,8 +177,12 @@ func (w *workload) followLogs() func() string {
 // nodes must stay open.
 func TestStorm(t *testing.T) {
 	skipUnlessStorm(t)
-	w := startWorkload(t, fastitest.StartCluster(t), 200*time.Millisecond)
+	wanted := regexp.MustCompile(*onlyFaults)
+	faults := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !wanted.MatchString(f.name) })
+	require.NotEmpty(t, faults)
+	w := startWorkload(t, startSickCluster(t), 200*time.Millisecond)
 	defer w.stop()
+	checkCanaries := w.plantCanaries()
 	w.awaitProgress()
 
 	resumed, stalls := map[string][]time.Duration{}, map[string][]time.Duration{}
@@ -197,6 +211,8 @@ func TestStorm(t *testing.T) {
 	}
 	w.awaitSettled()
 	w.audit()
+	checkCanaries()
+	w.checkDirectories()
 
 	summarize := func(times []time.Duration) string {
 		slices.Sort(times)

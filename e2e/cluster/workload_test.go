@@ -149,6 +149,8 @@ type workload struct {
 	pause         time.Duration
 	clients       sync.WaitGroup
 	lastID, reads atomic.Int64
+	// corrupt is set while a node has corrupt files. A transaction may then fail with XX001 (data_corrupted).
+	corrupt atomic.Bool
 
 	mu sync.Mutex
 	// members are the nodes that have not been told to leave. Only the test's goroutine changes it.
@@ -239,7 +241,7 @@ func (w *workload) runSession(m *member, step func(context.Context, *pgx.Conn) e
 				w.errorf(m, "a connection to an untouched node has ended: %v", err)
 			}
 			return
-		case slices.Contains([]string{"40001", "57P03", "08007"}, code):
+		case slices.Contains([]string{"40001", "57P03", "08007"}, code), code == "XX001" && w.corrupt.Load():
 			w.mu.Lock()
 			w.failures[code]++
 			w.mu.Unlock()

@@ -1,6 +1,7 @@
 package fastitest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -24,6 +25,8 @@ type Cluster struct {
 	Nodes []*ClusterNode
 	// Token is the cluster's token.
 	Token string
+	// Program, unless empty, is what Add and later restarts run instead of the fasti binary.
+	Program string
 }
 
 // NodeSpec says how a node of a Cluster is started. The zero value is a node with the roles data
@@ -41,9 +44,10 @@ type ClusterNode struct {
 	// Link is what the others reach the node through.
 	Link *rpctest.Proxy
 	// Dir is its data directory.
-	Dir  string
-	args []string
-	rpc  atomic.Pointer[string]
+	Dir     string
+	program string
+	args    []string
+	rpc     atomic.Pointer[string]
 }
 
 // StartCluster starts three nodes, and returns when any of them may be lost. It also waits until the
@@ -73,7 +77,7 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 // Add starts a further node and returns when it has joined. It may have no replicas yet.
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
-	n := &ClusterNode{Dir: t.TempDir()}
+	n := &ClusterNode{Dir: t.TempDir(), program: c.Program}
 	n.Link = rpctest.NewProxyAt(t, FreeAddress(t), func() string {
 		if a := n.rpc.Load(); a != nil {
 			return *a
@@ -113,7 +117,9 @@ func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 		n.args = append(n.args, "--sql", n.SQL, "--http", n.HTTP)
 	}
 	n.rpc.Store(&rpc)
-	n.Server = Launch(t, append(slices.Clip(n.args), "--rpc", rpc)...)
+	bin, err := Binary()
+	require.NoError(t, err)
+	n.Server = launch(t, cmp.Or(n.program, bin), append(slices.Clip(n.args), "--rpc", rpc)...)
 }
 
 // Restart is Launch and AwaitReady.

@@ -13,7 +13,7 @@ import (
 // openClock starts to compare this node's clock with those of the others. The first comparison
 // precedes the timestamp oracle, because timestamps can never return from the future.
 func (n *Node) openClock(ctx context.Context) {
-	o := clock.Options{Self: n.self.Node, Own: n.opts.clock, Others: n.clockPeers}
+	o := clock.Options{Self: n.self.Node, Own: n.opts.Testing.Clock, Others: n.clockPeers}
 	if o.Own == nil {
 		o.Own = time.Now
 	}

@@ -20,7 +20,7 @@ func TestWrongClockDeletesNothing(t *testing.T) {
 		c := config.Default()
 		c.Data, c.SQL, c.HTTP, c.RPC, c.Cache = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", 32<<20
 		c.Join, c.Token = join, token
-		n, err := Start(t.Context(), Options{Config: c, clock: clock})
+		n, err := Start(t.Context(), Options{Config: c, Testing: Testing{Clock: clock}})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, n.Close(context.WithoutCancel(t.Context()))) })
 		return n

@@ -79,7 +79,7 @@ func newWard(t *testing.T) *ward {
 }
 
 func (w *ward) start(i int, c config.Config) {
-	n, err := Start(w.t.Context(), Options{Config: c, fs: &w.disks[i]})
+	n, err := Start(w.t.Context(), Options{Config: c, Testing: Testing{FS: &w.disks[i]}})
 	require.NoError(w.t, err)
 	w.nodes[i] = n
 }

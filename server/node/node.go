@@ -65,14 +65,22 @@ type Options struct {
 	OnStop func(error)
 	// Registerer, unless nil, has the node's metrics from Start until Close.
 	Registerer prometheus.Registerer
+	// Testing is left zero, except by Fasti's own tests.
+	Testing Testing
 	// inspect, unless nil, is called instead of serving.
 	inspect inspector
 	// inspectInPlace lets inspect change the data directory.
 	inspectInPlace bool
-	// clock, unless nil, stands in for the machine's clock.
-	clock func() time.Time
-	// fs, unless nil, stands in for the machine's file system, except for the metadata.
-	fs store.FS
+}
+
+// Testing lets fault tests replace parts of a node's machine. It may change in any release.
+type Testing struct {
+	// Clock, unless nil, stands in for the machine's clock.
+	Clock func() time.Time
+	// FS, unless nil, stands in for the machine's file system, except for the metadata.
+	FS store.FS
+	// DirectoryBytes, unless 0, bounds the memory of package directory.
+	DirectoryBytes int64
 }
 
 // Node is a running node. Its methods may be called by any number of goroutines.
@@ -267,7 +275,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 
 	host := replica.Options{
-		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(),
+		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
 	}
@@ -397,7 +405,7 @@ func (n *Node) openDirectory() (*datadir.Dir, store.FS, error) {
 	}
 	if !n.opts.Config.Memory {
 		dir, err := datadir.Open(n.opts.Config.Data)
-		return dir, n.opts.fs, err
+		return dir, n.opts.Testing.FS, err
 	}
 	dir, err := datadir.OpenTemporary()
 	return dir, store.MemFS(), err

@@ -1,0 +1,13 @@
+// Command sicknode runs a node whose disk and clock a test can break, without root. It takes the
+// arguments of "fasti start", and watches a file whose name is that of the data directory plus ".fault".
+// The file holds one of these words, or is missing:
+//
+//	stalled  everything but reads waits until the fault ends
+//	slow     each sync takes 300 ms longer
+//	full     the disk reports that it is nearly full
+//	ahead    the clock is a year ahead
+//	behind   the clock is a year behind
+//
+// The faults spare etcd, which opens its files and reads the clock by itself. The environment variable
+// TEST_DIRECTORY, a size such as 16KiB, bounds the memory of kv/directory.
+package main
