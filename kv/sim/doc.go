@@ -46,7 +46,8 @@
 //   - A node's copy of the metadata stands still for up to two seconds.
 //   - The balancer moves replicas, those of the system group too, because a node reports a full disk,
 //     stays silent, or stops being a member of the metadata store. A full node also hands its leaders
-//     over and silences its replicas (package heal).
+//     over and silences its replicas (package heal). So does a node that finds its disk stalled, and
+//     one that finds it slow hands its leaders over.
 //
 // # Checks
 //
@@ -69,6 +70,11 @@
 //   - S8: a row that a serializable transaction has read, or found missing, does not change before
 //     that transaction commits its writes (I15).
 //
+// Two more rules have scenarios of their own (sickness_test.go):
+//
+//   - S9: no damaged replica is dropped before a sound copy has been read.
+//   - S10: a snapshot that was taken without an overdue decision is not used for that decision's tables.
+//
 // # Scenarios and mutants
 //
 // Some rules matter only when several faults meet at the right moment, which takes a random world
@@ -78,7 +84,7 @@
 //
 // # Limits
 //
-// The table never changes, so DDL, table locks and advisory locks are left to e2e/cluster. So are
+// The table never changes, so most DDL, table locks and advisory locks are left to e2e/cluster. So are
 // pushed-down plans, and the step from a single node to a cluster. etcd itself never fails; only the
 // connections to it do. The simulation connects the packages of a node by itself (roles_test.go), so
 // a mistake in package server/node does not show here.

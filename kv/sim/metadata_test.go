@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,6 +35,10 @@ type metadata struct {
 
 	// full is the node that reports a full disk, or 0. The balancer moves its replicas away.
 	full atomic.Uint32
+	// slow is the node whose measurements of its disk take syncTime, or 0. Its stores are not slowed,
+	// because simulated time stands still while a goroutine waits for one of their mutexes.
+	slow     atomic.Uint32
+	syncTime atomic.Int64
 	// outsider is the node that is no member of the metadata store, and so must have no replica of
 	// the system group.
 	outsider atomic.Uint32
@@ -61,6 +66,14 @@ func (m *metadata) room(id schema.NodeID) int64 {
 		return -1
 	}
 	return 1 << 40
+}
+
+// syncDisk implements heal.Options.SyncDisk.
+func (m *metadata) syncDisk(id schema.NodeID) error {
+	for began := time.Now(); m.slow.Load() == uint32(id) && time.Since(began) < time.Duration(m.syncTime.Load()); {
+		time.Sleep(pollEvery)
+	}
+	return nil
 }
 
 // isDead reports whether a coordinator has been declared dead by now.

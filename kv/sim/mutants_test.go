@@ -167,6 +167,53 @@ var allMutants = []struct {
 		{"kv/raftlog/clean.go", " && now.at == e.at", ""},
 	}},
 
+	// The rules for sick nodes and local failures.
+	{"a copy counts as sound without being read", [2]string{"kv/sim", "TestCorruptFiles"}, []edit{
+		{"kv/heal/verify.go", "h.opts.Data.Verify(ctx, store.GroupRange{First: r.Group, Last: r.Group}, nil)", "ctx.Err()"},
+	}},
+	{"a copy counts as sound although its reading found damage", [2]string{"kv/sim", "TestCorruptFiles"}, []edit{
+		{"kv/heal/verify.go", " || h.opts.Host.Damaged()[r.Group] != 0", ""},
+	}},
+	{"a damaged voter counts when another is dropped", [2]string{"meta/placement", "TestBlockedRebuild"}, []edit{
+		{"meta/placement/damage.go", " && !n.hasDamaged(g) && g.caughtUp(r)", " && g.caughtUp(r)"},
+	}},
+	{"a sick replica falls silent although its group needs it", [2]string{"kv/heal", "TestDiagnosis"}, []edit{
+		{"kv/heal/diagnosis.go", "return 2*votes > len(raftVoters) && g.HasMajority(fit)", "return votes > 0"},
+	}},
+	{"a clock that is far ahead is trusted", [2]string{"server/clock", "TestMedian"}, []edit{
+		{"server/clock/clock.go", "return time.UnixMicro(m.to + after), own", "return own, own"},
+	}},
+	{"a clock that is far behind is trusted", [2]string{"server/clock", "TestMedian"}, []edit{
+		{"server/clock/clock.go", "return time.UnixMicro(m.from + after), own", "return own, own"},
+	}},
+	{"a clock that is later wins a tie", [2]string{"server/clock", "TestMedian"}, []edit{
+		{"server/clock/clock.go", "sorted[earlier+1]", "sorted[later+1]"},
+	}},
+	{"a clock that nobody confirms deletes data", [2]string{"server/clock", "TestUnconfirmed"}, []edit{
+		{"server/clock/clock.go", "m == nil && len(c.opts.Others()) > 0", "m == nil && false"},
+	}},
+	{"a clock that is unchecked drives retention", [2]string{"server/node", "TestWrongClockDeletesNothing"}, []edit{
+		{"server/node/jobs.go", "n.clock.Confirmed()", "n.opts.Testing.Clock(), ctx.Err()"},
+	}},
+	{"an overdue decision lets its tables be read", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
+		{"kv/txn/txn.go", "case t.isBarred(id):", "case t.isBarred(0):"},
+	}},
+	{"an overdue decision forgets the tables that were only locked", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
+		{"kv/txn/publish.go", "Storages(tablelock.RowShare)", "Storages(tablelock.AccessExclusive)"},
+	}},
+	{"an overdue decision holds up all tables", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
+		{"kv/txn/overdue.go", "storages := storagesOf(d)", "storages := storagesOf(live.Decision{})"},
+	}},
+	{"a new shard follows its day into a group without a majority", [2]string{"meta/cluster", "TestNoShardWithoutMajority"}, []edit{
+		{"meta/cluster/spread.go", " && g.HasMajority(v.Up)", ""},
+	}},
+	{"a listener stays although it cannot catch up", [2]string{"server/notify", "TestKeptListeners"}, []edit{
+		{"server/notify/listener.go", " && h.catchesUp(channel)", " && len(channel) > 0"},
+	}},
+	{"a listener stays without being caught up", [2]string{"server/notify", "TestKeptListeners"}, []edit{
+		{"server/notify/listener.go", "h.resubscribe = len(h.listeners) > 0", "h.resubscribe = h.uplink == nil"},
+	}},
+
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "case v.Dead(coordinatorOf(txn)):", "case v.Dead(coordinatorOf(txn)) && false:"},

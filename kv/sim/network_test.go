@@ -29,7 +29,9 @@ type network struct {
 	stalled map[schema.NodeID]time.Time
 	// delayed is a method whose next call breaks, and arrives after lateBy.
 	delayed string
-	unlucky string // one of unluckyMethods
+	// lostGroups has the groups whose Raft messages are all lost, as keys.
+	lostGroups sync.Map
+	unlucky    string // one of unluckyMethods
 
 	// calls counts the requests that are under way. Their handlers end with open.
 	calls sync.WaitGroup
@@ -148,7 +150,7 @@ type transport struct {
 
 func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
 	to := schema.ReplicaNode(m.GetTo())
-	if w.from.dead.Load() {
+	if _, lost := w.lostGroups.Load(g); lost || w.from.dead.Load() {
 		return false
 	}
 	w.trace(g, m)

@@ -53,9 +53,10 @@ type roles struct {
 	judge   *liveness.Judge
 	manager *manager.Client
 
-	agent *balancer.Agent
-	stop  context.CancelFunc
-	loops sync.WaitGroup
+	healer *heal.Healer
+	agent  *balancer.Agent
+	stop   context.CancelFunc
+	loops  sync.WaitGroup
 
 	mu          sync.Mutex
 	coordinator *coordinator // nil while there is none
@@ -86,6 +87,7 @@ func (w *world) openRoles(b *boot, o *replica.Options) *roles {
 	require.NoError(w.t, err)
 
 	balancer.Configure(o, r.cluster.View())
+	o.HasOtherVoters = func(id schema.GroupID) bool { return len(r.nodesOf(id)) > 1 }
 	o.DeadlockTimeout = 200 * time.Millisecond
 	o.Gone = func(node schema.NodeID, epoch uint64) bool {
 		select {
@@ -133,17 +135,17 @@ func (r *roles) start(clock func() time.Time) {
 	b.started.Store(true)
 
 	room := func() int64 { return r.w.meta.room(b.id) }
-	healer := heal.New(heal.Options{
+	r.healer = heal.New(heal.Options{
 		Cluster: r.cluster, Host: b.host, Data: b.data, Network: r.router.Network(), Mux: &b.mux, Room: room, Logger: discard,
-		SyncDisk: func() error { return nil }, Resign: func(context.Context, []schema.NodeID) {},
+		SyncDisk: func() error { return r.w.meta.syncDisk(b.id) }, Resign: func(context.Context, []schema.NodeID) {},
 	})
 	r.agent = balancer.StartAgent(balancer.AgentOptions{
 		Cluster: r.cluster, Host: b.host, Mux: &b.mux, Logger: slog.New(moveCounter{slog.DiscardHandler, r.w}),
-		Room: room, Health: healer.Health,
+		Room: room, Health: r.healer.Health,
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
-	r.loops.Go(func() { healer.Run(ctx) })
+	r.loops.Go(func() { r.healer.Run(ctx) })
 	r.loops.Go(func() { balancer.NewReporter(r.cluster, b.host, discard).Run(ctx) })
 	r.loops.Go(func() { every(ctx, pollEvery, r.noticeDeaths) })
 	r.loops.Go(func() { every(ctx, pollEvery, r.coordinate) })

@@ -20,17 +20,8 @@ func TestScenarios(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
-		w.packs, w.collects, w.zombies = false, false, true
-		w.startCluster(false)
-		w.settle()
-		for k := range byte(12) {
-			w.withCoordinator(func(c *coordinator) error {
-				r := &runner{ctx: c.ctx, x: c.db.Begin(txn.ReadCommitted), table: w.meta.table, t: w.begin()}
-				f, err := writeRow(k)(r)
-				w.end(r.t, f, 0)
-				return err
-			})
-		}
+		w.zombies = true
+		w.startWithRows()
 		for _, scenario := range []func(cast){
 			cast.snapshotIsKept, cast.lockIsKept, cast.lateStage, cast.lateUnlock, cast.changedRead, cast.crossedValidators,
 			cast.newLeaderInOtherGroup, cast.newLeaderInSameGroup, cast.death, cast.deathBehindStaleLeader,
@@ -40,6 +31,21 @@ func TestScenarios(t *testing.T) {
 		w.settle()
 		w.check()
 	})
+}
+
+// startWithRows starts a cluster without faults, and writes rows in several groups.
+func (w *world) startWithRows() {
+	w.packs, w.collects = false, false
+	w.startCluster(false)
+	w.settle()
+	for k := range byte(12) {
+		w.withCoordinator(func(c *coordinator) error {
+			r := &runner{ctx: c.ctx, x: c.db.Begin(txn.ReadCommitted), table: w.meta.table, t: w.begin()}
+			f, err := writeRow(k)(r)
+			w.end(r.t, f, 0)
+			return err
+		})
+	}
 }
 
 // cast is the rows and nodes of a scenario. Its transaction locks one row and writes another.

@@ -131,7 +131,7 @@ func (w *world) trouble() {
 func (w *world) troubleCluster() {
 	anyNode := func() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 	stall := func() { w.net.stall(anyNode().id, time.Duration(w.rng.IntN(2000))*time.Millisecond) }
-	switch w.rng.IntN(8) {
+	switch w.rng.IntN(9) {
 	case 0, 1:
 		w.declareDead(anyNode())
 	case 2, 3:
@@ -143,5 +143,9 @@ func (w *world) troubleCluster() {
 		w.meta.full.Store(uint32(anyNode().id))
 	case 7:
 		w.meta.outsider.Store(uint32(anyNode().id))
+	case 8:
+		slowOrStalled := []time.Duration{100 * time.Millisecond, 4 * time.Second}
+		w.meta.syncTime.Store(int64(slowOrStalled[w.rng.IntN(2)]))
+		w.meta.slow.Store(uint32(anyNode().id))
 	}
 }

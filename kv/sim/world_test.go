@@ -283,6 +283,7 @@ func (w *world) heal() {
 	w.net.setFair(true)
 	if w.meta != nil {
 		w.meta.full.Store(0)
+		w.meta.slow.Store(0)
 	}
 	for _, n := range w.nodes {
 		w.restart(n)
