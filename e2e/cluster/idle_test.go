@@ -3,6 +3,7 @@ package cluster
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ import (
 var topicsFlag = flag.Int("topics", 0, "how many tables TestIdleTopicsCost creates")
 
 // TestIdleTopicsCost prints the CPU time of three idle nodes, first without tables and then with many
-// that have a due_column, a ttl_column, a listener and a row for tomorrow.
+// that have a due_column, a ttl_column and a listener. Every fifth has a row for tomorrow.
 func TestIdleTopicsCost(t *testing.T) {
 	if *topicsFlag == 0 {
 		t.Skip("a measurement; make idle-topics runs it")
@@ -35,18 +36,21 @@ func TestIdleTopicsCost(t *testing.T) {
 	rest := func() { time.Sleep(time.Minute) }
 	measure("no tables", rest)
 	conn := c.Nodes[0].Connect(t)
-	for _, statement := range []string{
-		"CREATE TABLE t%d (id int PRIMARY KEY, at timestamptz, until timestamptz) WITH (due_column = 'at', ttl_column = 'until')",
-		"INSERT INTO t%d VALUES (1, now() + interval '1 day', now() + interval '2 days')",
-		"LISTEN t%d_due",
-	} {
+	runFor := func(every int, statement string) {
 		measure(strings.Fields(statement)[0], func() {
-			for i := range *topicsFlag {
-				_, err := conn.Exec(t.Context(), fmt.Sprintf(statement, i))
+			var all []string
+			for i := 0; i < *topicsFlag; i += every {
+				all = append(all, fmt.Sprintf(statement, i))
+			}
+			for batch := range slices.Chunk(all, 50) {
+				_, err := conn.Exec(t.Context(), strings.Join(batch, ";"))
 				require.NoError(t, err)
 			}
 		})
 	}
+	runFor(1, "CREATE TABLE t%d (id int PRIMARY KEY, at timestamptz, until timestamptz) WITH (due_column = 'at', ttl_column = 'until')")
+	runFor(5, "INSERT INTO t%d VALUES (1, now() + interval '1 day', now() + interval '2 days')")
+	runFor(1, "LISTEN t%d_due")
 	measure("settling", rest)
 	measure("idle", rest)
 }
