@@ -1,6 +1,11 @@
 package catalog
 
-import "github.com/dejaq/fasti/meta/schema"
+import (
+	"hash/crc32"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
 
 // indexNames returns the keys of the names of a table's indexes, which share theirs with
 // tables, as relations do in PostgreSQL.
@@ -12,15 +17,42 @@ func indexNames(t *schema.Table) []string {
 	return names
 }
 
+// indexRef leads from the name of an index or a primary key to its table. Its upper half is a hash of
+// the name, and its lower half the table's ID. Each change of the catalog copies all, so it is small.
+type indexRef uint64
+
+func newIndexRef(name string, table schema.TableID) indexRef {
+	return indexRef(crc32.ChecksumIEEE([]byte(name)))<<32 | indexRef(table)
+}
+
+func indexRefs(t *schema.Table) (refs []indexRef) {
+	if len(t.Key) > 0 {
+		refs = append(refs, newIndexRef(t.KeyName, t.ID))
+	}
+	for i := range t.Indexes {
+		refs = append(refs, newIndexRef(t.Indexes[i].Name, t.ID))
+	}
+	return refs
+}
+
+// findByIndexName returns the first table by name of those in a namespace that may have an index or a
+// primary key of that name, and for which has confirms it.
+func (v *View) findByIndexName(namespace, name string, has func(*schema.Table) bool) (first *schema.Table) {
+	v = v.named()
+	lowest := newIndexRef(name, 0)
+	for i, _ := slices.BinarySearch(v.indexes, lowest); i < len(v.indexes) && v.indexes[i]>>32 == lowest>>32; i++ {
+		t := v.TableByID(schema.TableID(v.indexes[i] - lowest)) // nil in another database
+		if t != nil && t.Namespace == namespace && has(t) && (first == nil || t.Name < first.Name) {
+			first = t
+		}
+	}
+	return first
+}
+
 // Index returns the named index and its table, nil if there is none.
 func (v *View) Index(namespace, name string) (*schema.Table, *schema.Index) {
-	for _, t := range v.named().byName {
-		if t.Namespace != namespace {
-			continue
-		}
-		if x := t.IndexNamed(name); x != nil {
-			return t, x
-		}
+	if t := v.findByIndexName(namespace, name, func(t *schema.Table) bool { return t.IndexNamed(name) != nil }); t != nil {
+		return t, t.IndexNamed(name)
 	}
 	return nil, nil
 }
@@ -28,10 +60,5 @@ func (v *View) Index(namespace, name string) (*schema.Table, *schema.Index) {
 // TableByKeyName returns the table whose primary key has the name, or nil. Earlier releases
 // allowed several such tables; it then returns the first.
 func (v *View) TableByKeyName(namespace, name string) *schema.Table {
-	for _, t := range v.named().byName {
-		if t.Namespace == namespace && len(t.Key) > 0 && t.KeyName == name {
-			return t
-		}
-	}
-	return nil
+	return v.findByIndexName(namespace, name, func(t *schema.Table) bool { return len(t.Key) > 0 && t.KeyName == name })
 }

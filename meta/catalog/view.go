@@ -31,6 +31,8 @@ type View struct {
 	// objectsByID what is stored.
 	objectsByName []*schema.Object // by kind, namespace, name
 	objectsByID   []objectEntry
+	// indexes is sorted, and covers all databases.
+	indexes []indexRef
 	// defs are the user-defined types and the row types, ordered by OID.
 	defs []*types.Def
 	// dangling says that a definition refers to a type that the view does not have.
@@ -189,7 +191,9 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 		}
 		v.byID = append(v.byID, entry{t, kv.ModRev})
 		v.byName = append(v.byName, t)
+		v.indexes = append(v.indexes, indexRefs(t)...)
 	}
+	slices.Sort(v.indexes)
 	// The keys are in order of their digits, not of their numbers.
 	slices.SortFunc(v.byID, func(a, b entry) int { return cmp.Compare(a.table.ID, b.table.ID) })
 	slices.SortFunc(v.byName, compareTables)
@@ -233,6 +237,7 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		}
 		if !tables {
 			v.byName, v.byID, tables = slices.Clone(old.byName), slices.Clone(old.byID), true
+			v.indexes = slices.Clone(old.indexes)
 		}
 		id, err := parseKey(e.Key)
 		if err != nil {
@@ -279,6 +284,11 @@ func (v *View) remove(id schema.TableID) {
 	n, _ := v.findTable(old)
 	v.byName = slices.Delete(v.byName, n, n+1)
 	v.byID = slices.Delete(v.byID, i, i+1)
+	for _, ref := range indexRefs(old) {
+		if i, ok := slices.BinarySearch(v.indexes, ref); ok {
+			v.indexes = slices.Delete(v.indexes, i, i+1)
+		}
+	}
 }
 
 func (v *View) insert(e entry) {
@@ -286,6 +296,10 @@ func (v *View) insert(e entry) {
 	v.byID = slices.Insert(v.byID, i, e)
 	i, _ = v.findTable(e.table)
 	v.byName = slices.Insert(v.byName, i, e.table)
+	for _, ref := range indexRefs(e.table) {
+		i, _ = slices.BinarySearch(v.indexes, ref)
+		v.indexes = slices.Insert(v.indexes, i, ref)
+	}
 }
 
 // decode reads a descriptor and checks that it lies under its own key.
