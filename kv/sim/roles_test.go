@@ -301,6 +301,9 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	if r.w.packs {
 		o.SealQuiet = 20 * time.Millisecond
 	}
+	if r.w.noSealer {
+		o.SealQuiet = -1
+	}
 	if r.w.caches() && self.Node%2 == 1 {
 		o.StageBytes = 0 // the default, because staged commits are never deferred
 	}

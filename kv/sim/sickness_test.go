@@ -90,6 +90,7 @@ func TestOverdueDecision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := newWorld(t, 1), t.Context()
 		defer w.stop()
+		w.noSealer = true // it would wait for a mutex of the commit, which stops simulated time
 		w.startWithRows()
 		c := w.newCast()
 		home := c.home.up().roles

@@ -70,6 +70,7 @@ type world struct {
 	meta      *metadata // nil: clients speak to groups, else to package txn
 	collects  bool      // versions that nobody can read are removed
 	packs     bool      // rows lie in parts and segments alone whenever clients pause, which they do together
+	noSealer  bool      // no coordinator packs rows
 	zombies   bool      // every coordinator serves on after its death
 
 	history
