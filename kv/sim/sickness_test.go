@@ -27,6 +27,13 @@ func (n *node) corrupt() {
 	// Otherwise a compaction may soon rewrite the files from their cached blocks, which are sound.
 	require.NoError(t, n.up().data.Compact(t.Context(), []byte{0, 0}, []byte{0xff, 0}))
 	synctest.Wait() // until the old files are deleted
+	// With all blocks in the cache, only a verification reads the files again.
+	it, err := n.up().data.NewIter(&store.IterOptions{})
+	require.NoError(t, err)
+	for more := it.First(); more; {
+		more = it.Next()
+	}
+	require.NoError(t, it.Close())
 	names, err := n.disk.List("data")
 	require.NoError(t, err)
 	for _, name := range names {
