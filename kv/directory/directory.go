@@ -62,13 +62,16 @@ type Directory struct {
 	pins map[*pin]struct{}
 
 	demand demand
+	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
+	// find its place among the others, which takes quadratic time.
+	longChain int
 }
 
 // New returns an empty Directory. Readers find it through the store, until New is called again for that store.
 func New(data *store.Store, o Options) *Directory {
 	o.Limit = cmp.Or(o.Limit, data.CacheBytes()/4)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}}
+	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain}
 	d.share, _ = data.Share()
 	d.view.Store(noShards)
 	data.SetDirectory(d)

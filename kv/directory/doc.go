@@ -18,7 +18,7 @@
 // # Maintenance
 //
 //   - Trimming removes the versions that are garbage at the horizon, and their stored copies (trim.go).
-//     If an old snapshot holds the horizon back, they are stored instead, so that they leave memory.
+//     If an old snapshot holds the horizon back, they are stored after a while instead (history.go).
 //   - A sweep visits all keys of a shard, and then deletes the oldest pages (sweep.go). The cleaner
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.

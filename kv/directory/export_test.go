@@ -19,3 +19,9 @@ func (s *Shard) Step() (bool, error) {
 
 // Tick lets ten seconds pass.
 func (s *Shard) Tick() error { return s.tick() }
+
+// Hurry makes the next commit store the shard's history, and makes the cleaner store short chains too.
+func (s *Shard) Hurry() {
+	s.noteSkipped(1 << 30)
+	s.j.d.longChain = 3
+}

@@ -140,7 +140,7 @@ func (s *Shard) Add(w *Write) (ok bool, err error) {
 	} else {
 		s.page.add(w)
 	}
-	if top != 0 {
+	if top != 0 && s.arena.record(top).ts() > w.TS {
 		// The newer versions follow once more, because their pages will be deleted before this one (J2).
 		for _, x := range s.oldestFirst(top) {
 			if newer := s.arena.record(x).write(); newer.TS > w.TS {

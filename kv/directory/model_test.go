@@ -257,6 +257,9 @@ func runHistory(t *testing.T, seed int) {
 				value := []string{"", "", fmt.Sprint(step, i), fmt.Sprint(step, i) + strings.Repeat(strconv.Itoa(r.IntN(2)), 1100)}[r.IntN(4)]
 				m.write(id, r.IntN(3) == 0, r.IntN(size), value, ts)
 			}
+			if s := m.journal.Shard(id); s != nil && seed%4 != 0 {
+				s.Hurry()
+			}
 			require.NoError(t, m.journal.Flush())
 		case op < 22:
 			m.admit(id).Begin(max(r.IntN(7)-3, 0), min(1.3*r.Float64(), 1))

@@ -36,9 +36,6 @@ const (
 	// maxSlack is how many bytes of garbage any journal may have. Each cleaning deletes a range of keys,
 	// which slows the store's readers if it happens often.
 	maxSlack = 4 << 20
-	// history is for how long superseded versions stay in memory while an old snapshot holds the
-	// horizon back. A scan at the head of a queue steps over all of them.
-	history = schema.Timestamp(2000) << schema.LogicalBits
 )
 
 // demand counts the work that is done in the store for shards outside the directory.
@@ -174,7 +171,7 @@ func (s *Shard) beginEviction() {
 // afterWrite bounds the shard's memory and its journal after an entry has added some versions.
 func (s *Shard) afterWrite(versions int) error {
 	s.policy.unusedTicks, s.policy.unwrittenTicks = 0, 0
-	if err := s.survive(s.trimAll(s.newest-min(s.newest, history), storingHistory)); err != nil {
+	if err := s.survive(s.storeHistory(versions)); err != nil {
 		return err
 	}
 	s.plan()

@@ -121,3 +121,31 @@ func TestClosedJournal(t *testing.T) {
 	require.NoError(t, m.dir.ForgetGroup(group))
 	require.Empty(t, m.dir.Shards(group))
 }
+
+// History stays in memory until it is old, memory is short, or readers have lost much time to it.
+func TestHistory(t *testing.T) {
+	for name, cause := range map[string]func(*model){
+		"age":    func(m *model) { m.now += 30_000 * millisecond },
+		"memory": func(m *model) { m.commit(1000, 1700, strings.Repeat("v", 900)) },
+		"readers": func(m *model) {
+			for range 70 {
+				m.scan(keys.KindRow, m.now, false)(all)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newModel(t, 1<<20)
+			m.admit(shards[0])
+			m.commit(0, 1000, "v")
+			snapshot := m.now
+			m.commit(0, 1000, "")
+			m.now += 10_000 * millisecond
+			m.commit(2000, 2001, "v")
+			require.Zero(t, m.count(keys.KindRow))
+			cause(m)
+			m.commit(2001, 2002, "v")
+			require.Positive(t, m.count(keys.KindRow))
+			m.lookUp(snapshot)
+		})
+	}
+}

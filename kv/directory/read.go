@@ -280,15 +280,19 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		return s.readByTails(dst, t, x, to, q.At, n), nil, nil
 	}
 	var last ref
-	steps, bodies, tombstones := 0, false, x.Tombstones || stored != nil
+	steps, deleted, bodies, tombstones := 0, 0, false, x.Tombstones || stored != nil
 	x.Done = t.walk(t.root, x.From[:len(x.From)-1], to, x.Backward, func(top ref) bool {
-		if v := s.visible(top, q.At); v.ts != 0 && (tombstones || !v.Tombstone()) {
+		v := s.visible(top, q.At)
+		if v.Tombstone() {
+			deleted++
+		}
+		if v.ts != 0 && (tombstones || !v.Tombstone()) {
 			dst, n, bodies = append(dst, v), n-1, bodies || v.hasBody
 		}
 		last, steps = top, steps+1
 		return n > 0 && steps < lockedSteps
 	})
-	if !x.Done {
+	if s.noteSkipped(deleted); !x.Done {
 		x.stopAfter(s.arena.record(last).key())
 	}
 	if bodies && !q.HeadsOnly {

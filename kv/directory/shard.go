@@ -25,6 +25,8 @@ type Shard struct {
 	used atomic.Bool
 	// missed is the work that readers have done in the store since the shard was last complete.
 	missed atomic.Int64
+	// skipped counts the versions that readers have stepped over, less those that storeHistory has made up for.
+	skipped atomic.Int64
 	// busy says that step has something to do.
 	busy atomic.Bool
 
@@ -87,12 +89,14 @@ func (s *Shard) treeOf(key []byte) *tree {
 
 // visible returns the version that a read at ts sees, among a record and those that it has superseded.
 func (s *Shard) visible(x ref, ts schema.Timestamp) (v Version) {
-	for x != 0 {
+	for skipped := 1; x != 0; skipped++ {
 		r := s.arena.record(x)
 		if r.ts() <= ts {
 			return r.version()
 		}
-		x = r.older()
+		if x = r.older(); skipped%shortChain == 0 {
+			s.noteSkipped(shortChain)
+		}
 	}
 	return Version{}
 }

@@ -50,19 +50,19 @@ func (s *Shard) sweepSome() (err error) {
 	if w.span == len(s.spans) {
 		return s.finishSweep()
 	}
-	t, visited := s.treeOf(s.spans[w.span].from), 0
+	t, visited, copied := s.treeOf(s.spans[w.span].from), 0, 0
 	var last ref
 	j.refs = j.refs[:0]
 	done := t.walk(t.root, w.from, nil, false, func(top ref) bool {
 		last, visited = top, visited+1
-		if s.affects(w, top) {
-			if j.refs = append(j.refs, top); w.mode == cleaning {
-				err = s.copyForward(top)
-			} else {
-				err = s.storeChain(top, s.evicts(w, top))
-			}
+		switch {
+		case !s.affects(w, top):
+		case w.mode == cleaning && len(s.oldestFirst(top)) <= j.d.longChain:
+			copied, err = copied+1, s.copyForward(top)
+		default:
+			j.refs, err = append(j.refs, top), s.storeChain(top, s.evicts(w, top))
 		}
-		return err == nil && len(j.refs) < stepKeys && visited < 8*stepKeys && (j.batch == nil || j.batch.Len() < stepBytes)
+		return err == nil && copied+len(j.refs) < stepKeys && visited < 8*stepKeys && (j.batch == nil || j.batch.Len() < stepBytes)
 	})
 	if err != nil {
 		return err
@@ -72,11 +72,11 @@ func (s *Shard) sweepSome() (err error) {
 	} else {
 		w.from = append(append(w.from[:0], s.arena.record(last).key()...), 0) // the key's successor
 	}
-	switch {
-	case len(j.refs) == 0:
-		return nil
-	case w.mode == cleaning:
-		return j.writePages(s) // the copies replace the versions in memory
+	if copied > 0 {
+		err = j.writePages(s) // the copies replace the versions in memory
+	}
+	if err != nil || len(j.refs) == 0 {
+		return err
 	}
 	if err := j.apply(); err != nil {
 		return err

@@ -49,7 +49,7 @@ func (n *node) forgetTail(i int) {
 // readByTails is Read with a TailFilter. to is the upper bound as walk takes it. mu is held.
 func (s *Shard) readByTails(dst []Version, t *tree, r *Range, to []byte, at schema.Timestamp, n int) []Version {
 	t.hasTails.Store(true)
-	f, leaves := r.Filter, 0
+	f, leaves, deleted := r.Filter, 0, 0
 	var last ref
 	r.Done = t.walkLeaves(t.root, r.From[:len(r.From)-1], to, func(leaf *node, first, end int) bool {
 		if leaf.tails.Load() == nil {
@@ -67,7 +67,9 @@ func (s *Shard) readByTails(dst []Version, t *tree, r *Range, to []byte, at sche
 				continue
 			}
 			last = leaf.refs[i]
-			if v := s.visible(last, at); v.ts != 0 && !v.Tombstone() {
+			if v := s.visible(last, at); v.Tombstone() {
+				deleted++
+			} else if v.ts != 0 {
 				if tail == 0 {
 					tail = f.TailOf(v.data, v.value())
 					atomic.StoreUint64(&known[i], tail)
@@ -82,7 +84,7 @@ func (s *Shard) readByTails(dst []Version, t *tree, r *Range, to []byte, at sche
 		}
 		return true
 	})
-	if !r.Done {
+	if s.noteSkipped(deleted); !r.Done {
 		r.stopAfter(s.arena.record(last).key())
 	}
 	return dst
