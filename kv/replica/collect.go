@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -66,7 +65,8 @@ func (h *Horizons) holdBack(lower map[schema.TableID]schema.Timestamp) {
 // That is no part of the replicated state: replicas may differ in what they hold below
 // their horizon.
 type collector struct {
-	turn chan struct{} // holds a token while somebody collects
+	// trimTurn holds a token while somebody trims, and turn while somebody collects in the store.
+	trimTurn, turn chan struct{}
 
 	// horizon is the highest timestamp at which something was collected: reads and
 	// checks below it are refused. It is stored before anything goes.
@@ -79,6 +79,8 @@ type collector struct {
 	missed map[schema.ShardID]missed
 	// told is the last cmdCollect: what commits at or below its horizon is applied.
 	told Horizons
+	// trimmed has the horizons of the last trimming, until a collection in the store takes them.
+	trimmed Horizons
 	// forgot has, by storage, below which timestamp reads may miss what they would have to see.
 	forgot map[schema.TableID]schema.Timestamp
 
@@ -181,7 +183,7 @@ func (c *collector) cleanAt(all schema.Timestamp) schema.Timestamp {
 // load takes in what is stored, and finds the shards that were left with something to
 // collect; their states are loaded before.
 func (m *machine) loadCollector() error {
-	m.collector.turn = make(chan struct{}, 1)
+	m.collector.trimTurn, m.collector.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.collector.missed, m.collector.forgot = map[schema.ShardID]missed{}, map[schema.TableID]schema.Timestamp{}
 	if err := errors.Join(m.load(kindHorizon), m.load(kindForgot)); err != nil {
 		return err
@@ -198,6 +200,7 @@ func (m *machine) loadCollector() error {
 func (c *collector) renew(from *collector) {
 	c.horizon.Store(from.horizon.Load())
 	c.list, c.missed, c.forgot, c.clean = superseded{}, from.missed, from.forgot, from.clean
+	c.trimmed = Horizons{}
 }
 
 // Collect removes from this replica the versions that no read needs at or above the horizons,
@@ -205,18 +208,11 @@ func (c *collector) renew(from *collector) {
 // below All must be over: what they still send is refused as a conflict.
 // Shards with damaged blocks are left for later. The leader does it, and has the other replicas follow.
 func (g *Group) Collect(ctx context.Context, h Horizons) (removed int, err error) {
-	return g.collect(ctx, h, func() error {
-		// What commits at or below the timestamp has its versions then.
-		if err := g.ReadBarrier(ctx, h.All); err != nil || !g.followed.Load() {
-			return err
-		}
-		l, err := g.current(ctx)
-		if err != nil {
-			return err
-		}
-		_, err = l.submit(ctx, cmdCollect, 8+12*len(h.Kept), func(b []byte) []byte { return appendHorizons(b, h) })
-		return err
-	})
+	trimmed, err := g.trimAsLeader(ctx, h)
+	if err == nil {
+		removed, err = g.collectStored(ctx)
+	}
+	return trimmed + removed, err
 }
 
 // Forgot returns the timestamp below which reads of a storage may miss rows, because versions that
@@ -241,73 +237,33 @@ func (h *Host) Horizon() schema.Timestamp {
 	return schema.Timestamp(at)
 }
 
-// runCollector is the goroutine that collects in the groups that are led elsewhere.
-func (h *Host) runCollector() {
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-h.collectable:
-		}
-		for _, g := range h.list() {
-			g.m.mu.Lock()
-			told, led := g.m.collector.told, g.leader != nil
-			g.m.mu.Unlock()
-			if led || told.All == 0 {
-				continue
-			}
-			if _, err := g.collect(h.ctx, told, func() error { return nil }); err != nil && g.ctx.Err() == nil {
-				h.logger.Warn("failed to garbage-collect old row versions", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
-			}
-		}
-	}
-}
-
-// collect is Collect of this replica; ready returns when what commits at or below the
-// timestamp is applied.
-func (g *Group) collect(ctx context.Context, h Horizons, ready func() error) (removed int, err error) {
+// collectStored is the second phase of garbage collection (trim.go). It uses the horizons of the last
+// trimming. Later ones may run beside it, because both phases only delete versions that nobody can read.
+func (g *Group) collectStored(ctx context.Context) (removed int, err error) {
 	c := &g.m.collector
-	select {
-	case c.turn <- struct{}{}:
-	case <-g.ctx.Done():
-		return 0, g.h.closedOr(ErrNotLeader)
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-	defer func() { <-c.turn }()
-	h.holdBack(g.h.dir.Pinned(h.All))
-	if uint64(h.All) < c.horizon.Load() || !g.m.due(&h) {
-		return 0, nil
-	}
-	if err := ready(); err != nil {
-		return 0, err
-	}
-	c.raise(h.All)
-	r := collection{ctx: ctx, m: g.m, Horizons: h, batch: g.m.data.NewBatch(), logger: g.h.logger}
-	defer func() { err = errors.Join(err, r.batch.Close()) }()
-	if err = r.trimJournals(); err == nil {
-		err = errors.Join(r.listed(), r.scan())
-	}
-	switch {
-	case g.ctx.Err() != nil:
-		return r.removed, g.h.closedOr(ErrNotLeader)
-	case errors.Is(err, errPinned):
-		return r.removed, nil // the next collection holds that table back
-	case err != nil:
-		return r.removed, err
-	}
-	// Garbage moves from the directory to the list, so the directory is asked first.
-	clean := h.All
-	for _, garbage := range g.m.journal.Garbage() {
-		clean = min(clean, garbage.Oldest-1)
-	}
-	if g.m.journal.Corrupt() {
-		clean = 0 // its garbage is unknown, and a later replay must not take it for collected
-	}
-	g.m.mu.Lock()
-	c.clean = c.cleanAt(clean)
-	g.m.mu.Unlock()
-	return r.removed, r.step(func() (int, error) { return 0, nil })
+	return g.runPhase(ctx, c.turn, func(r *collection) error {
+		g.m.mu.Lock()
+		r.Horizons, c.trimmed = c.trimmed, Horizons{}
+		g.m.mu.Unlock()
+		if r.All == 0 {
+			return nil
+		}
+		if err := errors.Join(r.listed(), r.scan()); err != nil {
+			return err
+		}
+		// Garbage moves from the directory to the list, so the directory is asked first.
+		clean := r.All
+		for _, garbage := range g.m.journal.Garbage() {
+			clean = min(clean, garbage.Oldest-1)
+		}
+		if g.m.journal.Corrupt() {
+			clean = 0 // its garbage is unknown, and a later replay must not take it for collected
+		}
+		g.m.mu.Lock()
+		c.clean = c.cleanAt(clean)
+		g.m.mu.Unlock()
+		return r.step(func() (int, error) { return 0, nil })
+	})
 }
 
 // due reports whether there may be something to collect.
@@ -332,7 +288,7 @@ func (m *machine) due(h *Horizons) bool {
 	return false
 }
 
-// collection is one run of Collect.
+// collection is one run of a phase of garbage collection.
 type collection struct {
 	Horizons
 	ctx     context.Context
@@ -340,51 +296,39 @@ type collection struct {
 	batch   *store.Batch
 	logger  *slog.Logger
 	removed int
+	// forgotten lists the storages whose new entry in collector.forgot is not in the batch yet.
+	forgotten []schema.TableID
 }
 
 // errPinned ends a collection during which a read of the past has begun in the directory.
 var errPinned = errors.New("replica: a snapshot needs these versions")
 
-// trimJournals collects the garbage in the directory.
-func (r *collection) trimJournals() error {
-	due := slices.DeleteFunc(r.m.journal.Garbage(), func(g directory.Garbage) bool { return g.Oldest > r.Of(g.Shard.Table) })
-	if len(due) == 0 {
-		return nil
-	}
-	// Reads below the horizon are refused before any version goes (I10).
-	err := r.step(func() (_ int, err error) {
-		for i := 0; i < len(due) && err == nil; i++ {
-			err = r.forgetShard(due[i].Shard)
-		}
-		return 0, err
-	})
-	for i := 0; i < len(due) && err == nil; i++ {
-		var n int
-		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table))
-		r.removed += n
-	}
-	return err
-}
-
-// setHorizon stores how far the replica is: horizon and clean.
-func (r *collection) setHorizon() error {
+// setHorizon adds to the batch how far the replica has collected. The caller holds collector.forms
+// until it has applied the batch, so that older values never overwrite newer ones.
+func (r *collection) setHorizon() (err error) {
 	c := &r.m.collector
 	r.m.mu.Lock()
-	clean := c.clean
-	r.m.mu.Unlock()
+	defer r.m.mu.Unlock()
+	for _, id := range r.forgotten {
+		if below, ok := c.forgot[id]; ok { // the table may have been dropped
+			key, _ := keys.TableBounds(r.m.gid, kindForgot, id)
+			err = errors.Join(err, r.batch.Set(key, appendTS(nil, below), nil))
+		}
+	}
+	r.forgotten = r.forgotten[:0]
 	key := keys.AppendEnd(keys.AppendPrefix(nil, r.m.gid, kindHorizon))
-	return r.batch.Set(key, appendUint64s(nil, c.horizon.Load(), uint64(clean)), nil)
+	return errors.Join(err, r.batch.Set(key, appendUint64s(nil, c.horizon.Load(), uint64(c.clean)), nil))
 }
 
 // forget notes that reads of a storage below a timestamp may miss what the batch removes.
-func (r *collection) forget(id schema.TableID, below schema.Timestamp) error {
+func (r *collection) forget(id schema.TableID, below schema.Timestamp) {
 	c := &r.m.collector
 	r.m.mu.Lock()
-	below = max(below, c.forgot[id])
-	c.forgot[id] = below
-	r.m.mu.Unlock()
-	key, _ := keys.TableBounds(r.m.gid, kindForgot, id)
-	return r.batch.Set(key, appendTS(nil, below), nil)
+	defer r.m.mu.Unlock()
+	c.forgot[id] = max(below, c.forgot[id])
+	if n := len(r.forgotten); n == 0 || r.forgotten[n-1] != id {
+		r.forgotten = append(r.forgotten, id)
+	}
 }
 
 // forgetShard is forget of what is collected in a shard: it was superseded when its newest such
@@ -398,12 +342,12 @@ func (r *collection) forgetShard(id schema.ShardID) error {
 	}
 	below := min(s.supersededTS, r.Of(id.Table))
 	r.m.mu.Unlock()
-	err := r.forget(id.Table, below)
+	r.forget(id.Table, below)
 	// This must follow forget, because a read of the past may begin below the horizon until then.
-	if _, pinned := r.m.dir.Pinned(below)[id.Table]; pinned && err == nil {
+	if _, pinned := r.m.dir.Pinned(below)[id.Table]; pinned {
 		return errPinned
 	}
-	return err
+	return nil
 }
 
 // step applies the removals that f adds to the batch, and counts them. f looks at the store as it is, once more

@@ -106,12 +106,8 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 		return nil, errors.Join(err, g.m.close())
 	}
 	g.m.clock = &h.commits
-	g.m.told = func() {
-		select {
-		case h.collectable <- struct{}{}:
-		default:
-		}
-	}
+	g.m.told = func() { signal(h.collectable) }
+	g.m.lastReapplied = g.log.Last()
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
 		g.log.Conf = g.m.members

@@ -192,10 +192,12 @@ type Host struct {
 	setOnce        sync.Once
 	// collectable says that a group that is led elsewhere has versions to collect.
 	collectable chan struct{}
-	guard       atomic.Pointer[Guard]
-	detecting   sync.Mutex    // one search for a deadlock at a time
-	quiet       atomic.Bool   // next to nothing has been written for Options.FlushIdle
-	sweepNow    chan struct{} // of capacity 1; see Sweep
+	// trimmed says that a group may have garbage to collect in the store.
+	trimmed   chan struct{}
+	guard     atomic.Pointer[Guard]
+	detecting sync.Mutex    // one search for a deadlock at a time
+	quiet     atomic.Bool   // next to nothing has been written for Options.FlushIdle
+	sweepNow  chan struct{} // of capacity 1; see Sweep
 	// sending and receiving have room for one snapshot each.
 	sending, receiving chan struct{}
 
@@ -221,7 +223,7 @@ func Open(o Options) (*Host, error) {
 	}
 	h := &Host{opts: o, logger: o.Logger, oracleSet: make(chan struct{}), stopped: make(chan struct{})}
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
-	h.collectable, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1)
+	h.collectable, h.trimmed, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
 	h.gaps = mvcc.NewGaps(h.look)
 	h.dir = directory.New(o.Data, directory.Options{Limit: o.DirectoryBytes, Wanted: h.admitShard, Logger: o.Logger})
@@ -288,7 +290,8 @@ func (h *Host) run() {
 	h.wg.Go(h.runReclaimer)
 	h.wg.Go(h.runLogCleaner)
 	h.wg.Go(h.runSweeper)
-	h.wg.Go(h.runCollector)
+	h.wg.Go(func() { h.runCollector(h.collectable, (*Group).trimAsFollower) })
+	h.wg.Go(func() { h.runCollector(h.trimmed, (*Group).collectStored) })
 	h.wg.Go(h.runDirectory)
 }
 

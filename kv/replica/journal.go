@@ -108,7 +108,9 @@ func (m *machine) journalOf(id schema.ShardID) (*directory.Shard, error) {
 		err := m.journal.Remove(id)
 		return m.journal.Shard(id), err
 	}
-	j.MayBeStored(m.bulk.ts) // its files may have been ingested before a crash
+	if m.applied < m.lastReapplied {
+		j.MayBeStored(m.bulk.ts) // its files may have been ingested before a crash
+	}
 	return j, nil
 }
 

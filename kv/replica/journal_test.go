@@ -111,3 +111,25 @@ func TestSnapshotDuringCollection(t *testing.T) {
 	require.LessOrEqual(t, forgot, past)
 	require.Equal(t, "old", got)
 }
+
+// A long collection in the store does not hold up the trimming of the directory.
+func TestTrimBesideCollection(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	n.mustCommit(1, insert("stored", "old"))
+	n.mustCommit(1, update("stored", "new"))
+	n.journalShard(1)
+	n.mustCommit(1, insert("journaled", "old"))
+	n.mustCommit(1, update("journaled", "new"))
+
+	g := n.g(1)
+	g.m.collector.turn <- struct{}{}
+	removed, err := g.Trim(t.Context(), Horizons{All: n.oracle.now()})
+	stored := len(n.versions(1))
+	<-g.m.collector.turn
+	require.NoError(t, err)
+	require.Equal(t, 1, removed)
+	require.Equal(t, 3, stored)
+	eventually(t, "the collection in the store", func() bool { return len(n.versions(1)) == 2 })
+}

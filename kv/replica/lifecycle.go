@@ -170,8 +170,8 @@ func (g *Group) stop() error {
 	g.cancel()
 	g.halt(ErrNotLeader)
 	g.running.Wait()
-	// Callers do the work of the committer and the collector themselves. Keep both tokens for ever.
-	for _, token := range []chan struct{}{g.committing, g.m.collector.turn} {
+	// Callers do the work of the committer and the collector themselves. Keep their tokens for ever.
+	for _, token := range []chan struct{}{g.committing, g.m.collector.trimTurn, g.m.collector.turn} {
 		select {
 		case token <- struct{}{}:
 		case <-closed:

@@ -330,7 +330,8 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 	// Nobody reads below it any more, and nobody can when another replica leads.
 	m.collector.raise(newest)
 	r := collection{m: m, batch: b}
-	return done, errors.Join(r.setHorizon(), r.forget(w.shards[0].id.Table, newest))
+	r.forget(w.shards[0].id.Table, newest)
+	return done, r.setHorizon()
 }
 
 // rests reports whether last is the newest commit of a shard, and no prepared transaction writes it.

@@ -147,6 +147,8 @@ func (g *Group) install(m *pb.Message) error {
 	}
 	g.m.collector.turn <- struct{}{} // nobody removes versions meanwhile
 	defer func() { <-g.m.collector.turn }()
+	g.m.collector.trimTurn <- struct{}{}
+	defer func() { <-g.m.collector.trimTurn }()
 	// Nobody knows yet what the sender has collected.
 	g.m.collector.horizon.Store(math.MaxUint64)
 	from, to := keys.GroupBounds(g.id)

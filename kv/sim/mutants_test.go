@@ -44,7 +44,7 @@ var allMutants = []struct {
 		{"kv/directory/read.go", "(!q.ChangesOnly || s.newestStored > q.Since)", "!q.ChangesOnly"},
 	}},
 	{"a collection ignores a snapshot of the directory", [2]string{"kv/replica", "TestSnapshotDuringCollection"}, []edit{
-		{"kv/replica/collect.go", "pinned && err == nil {", "pinned && err != nil {"},
+		{"kv/replica/collect.go", "; pinned {", "; pinned && below == 0 {"},
 	}},
 	{"the oracle answers without confirming that it leads", [2]string{}, []edit{
 		{"kv/tso/oracle.go", "if err := o.group.Confirm(ctx, l.term); err != nil {", "if err := ctx.Err(); err != nil {"},

@@ -121,7 +121,7 @@ func (c *collector) start(db *DB) {
 			if at == done {
 				continue // nobody has read anything since
 			}
-			if _, err := db.collectHere(ctx); err == nil {
+			if _, err := db.collectHere(ctx, (*replica.Group).Trim); err == nil {
 				done = at
 			} else if ctx.Err() == nil && !Misrouted(err) {
 				db.opts.Logger.Warn("failed to garbage-collect old row versions", slog.Any("error", err))
@@ -140,7 +140,7 @@ func (c *collector) close() {
 // that no table has any more.
 func (db *DB) Collect(ctx context.Context) (removed int, err error) {
 	if !db.shared() {
-		return db.collectHere(ctx)
+		return db.collectHere(ctx, (*replica.Group).Collect)
 	}
 	if err := db.advanceSafepoint(ctx); err != nil {
 		return 0, err
@@ -161,13 +161,13 @@ func (db *DB) horizons() replica.Horizons {
 }
 
 // collectHere is Collect for the groups that this node leads, and the indexes that it has dropped.
-func (db *DB) collectHere(ctx context.Context) (removed int, err error) {
+func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, context.Context, replica.Horizons) (int, error)) (removed int, err error) {
 	h := db.horizons()
 	if h.All == 0 {
 		return 0, nil
 	}
 	for _, g := range db.ledGroups() {
-		n, e := g.Collect(ctx, h)
+		n, e := collect(g, ctx, h)
 		removed, err = removed+n, errors.Join(err, groupError(e))
 	}
 	return removed, errors.Join(err, db.removeUnused(ctx, h.All))
