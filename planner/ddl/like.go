@@ -81,7 +81,7 @@ func (b *binder) newColumn(t *schema.Table, d ast.ColumnDef, l *likeColumn) (sch
 	if l.include&ast.LikeComments != 0 {
 		c.Comment = l.source.Comment
 	}
-	return c, nil
+	return c, b.CheckTypeUsage(c.Type)
 }
 
 // generated reports whether LIKE makes the column a generated one.

@@ -82,6 +82,9 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	if err := b.viewColumns(o.View, cols, s.Cols); err != nil {
 		return nil, err
 	}
+	if err := b.checkUsageOfTypes(o.View.Columns); err != nil {
+		return nil, err
+	}
 	// The statement keeps the privileges that its query needs, because a continuous aggregate,
 	// unlike a view, reads its tables in the background.
 	needed := b.Access

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -73,10 +74,10 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 		if err := b.CheckOwner("view", name, have.Owner); err != nil {
 			return nil, err
 		}
-		return st, replaceView(c.Object(have), o)
+		return st, cmp.Or(replaceView(c.Object(have), o), b.checkUsageOfTypes(o.View.Columns))
 	case !b.relationExists(ns, name):
 		c.AddObject(o)
-		return st, nil
+		return st, b.checkUsageOfTypes(o.View.Columns)
 	case s.Replace:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a view", name)
 	}
@@ -118,6 +119,16 @@ func (b *binder) viewColumns(v *schema.View, cols []logical.Col, names []string)
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", name, c.T)
 		}
 		v.Columns = append(v.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: name, Type: b.DeclaredType(c), Collation: b.ColumnCollation(c.ID)})
+	}
+	return nil
+}
+
+// checkUsageOfTypes checks that the current role may use the types of new columns.
+func (b *binder) checkUsageOfTypes(columns []schema.Column) error {
+	for i := range columns {
+		if err := b.CheckTypeUsage(columns[i].Type); err != nil {
+			return err
+		}
 	}
 	return nil
 }
