@@ -69,7 +69,14 @@ CREATE FUNCTION pg_catalog.time_bucket(interval, timestamptz) RETURNS timestampt
 -- A refresh needs the owner's privileges on the tables of the view, but none on the view itself.
 CREATE FUNCTION pg_catalog.read_all(v regclass) RETURNS void LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN EXECUTE 'TABLE ' || v; END $$;
 CREATE FUNCTION pg_catalog.purge(t regclass, ts text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET session_replication_role = replica
-AS $$ BEGIN EXECUTE format('DELETE FROM %s WHERE %s < ''1950-01-01''', t, ts); END $$`
+AS $$ BEGIN EXECUTE format('DELETE FROM %s WHERE %s < ''1950-01-01''', t, ts); END $$;
+-- LIKE names an index after the names that its columns had when the index was created. Fasti uses their
+-- present names, as docs/compatibility.md says, so the oracle's indexes follow a renamed column.
+CREATE FUNCTION pg_catalog.rename_index_columns() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+	UPDATE pg_attribute x SET attname = c.attname FROM pg_event_trigger_ddl_commands() d, pg_index i, pg_attribute c
+	WHERE (c.attrelid, c.attnum) = (d.objid, d.objsubid) AND i.indrelid = d.objid AND x.attrelid = i.indexrelid AND i.indkey[x.attnum - 1] = c.attnum;
+END $$;
+CREATE EVENT TRIGGER rename_index_columns ON ddl_command_end WHEN TAG IN ('ALTER TABLE') EXECUTE FUNCTION rename_index_columns()`
 
 const (
 	createRole   = `CREATE ROLE <prefix>role{1|2|3|4} {||||NOINHERIT|BYPASSRLS|LOGIN}`
