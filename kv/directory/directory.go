@@ -62,6 +62,7 @@ type Directory struct {
 	pins map[*pin]struct{}
 
 	demand demand
+	found  foundVersions
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int
@@ -156,7 +157,7 @@ func (v *view) overlap(from, to []byte, last bool) *span {
 func (d *Directory) add(s *Shard) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.changedAt = d.clock.Add(1)
+	s.versionsStored()
 	d.view.Store(newView(append(slices.Clone(d.view.Load().shards), s)))
 }
 

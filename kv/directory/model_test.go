@@ -122,7 +122,7 @@ func (m *model) trim(at schema.Timestamp) {
 	}
 	m.horizon = at
 	for _, id := range shards {
-		_, err := m.journal.Trim(id, at)
+		_, err := m.journal.Trim(id, at, m.clean)
 		require.NoError(m.t, err)
 	}
 }

@@ -149,3 +149,22 @@ func TestHistory(t *testing.T) {
 		})
 	}
 }
+
+// Trimming a tombstone deletes all stored versions below it, whichever of them a lookup has found.
+func TestTrimAfterLookup(t *testing.T) {
+	for _, lookUpNewer := range []bool{false, true} {
+		m := newModel(t, all)
+		m.commit(0, 1, "older")
+		m.collect(m.now)
+		s := m.admit(shards[0])
+		m.lookUp(m.now)
+		m.commit(0, 1, "newer")
+		s.Begin(2, 1)
+		if m.steps(s, all); lookUpNewer {
+			m.lookUp(m.now)
+		}
+		m.commit(0, 1, "")
+		m.trim(m.now)
+		require.Zero(t, m.count(keys.KindRow))
+	}
+}

@@ -50,6 +50,7 @@ type Reader struct {
 
 	versions, bodies timedIter
 	bodyReader       bodyReader
+	seekKey          []byte
 }
 
 // timedIter is an iterator that knows which changes of the store it sees (J3).

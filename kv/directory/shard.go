@@ -35,6 +35,9 @@ type Shard struct {
 	reserved    uint64 // the value of the journal's record, or 0 if there is none
 	page        pageWriter
 	newest      schema.Timestamp // of all versions
+	// storedAt is the Directory's clock after versions were last stored. clean is Collected.Clean as of the last Trim.
+	storedAt uint64
+	clean    schema.Timestamp
 	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.
 	untrimmed []untrimmed
 	unsorted  bool // untrimmed is not in the order of its timestamps
@@ -112,6 +115,12 @@ func (s *Shard) account() {
 
 // storeChanged makes readers replace their iterators (J3). mu is held.
 func (s *Shard) storeChanged() { s.changedAt = s.j.d.clock.Add(1) }
+
+// versionsStored is storeChanged after the store has gained versions. The Journal is locked too.
+func (s *Shard) versionsStored() {
+	s.storeChanged()
+	s.storedAt = s.changedAt
+}
 
 // index adds the versions of a page to memory.
 func (s *Shard) index(page []byte, position uint64) error {

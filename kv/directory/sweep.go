@@ -101,12 +101,7 @@ func (s *Shard) affects(w *sweep, top ref) bool {
 // evicts reports whether a sweep removes a key that it stores from memory. It must do so for a row
 // with a body, because memory has only the beginning of that row.
 func (s *Shard) evicts(w *sweep, top ref) bool {
-	for x := top; x != 0; x = s.arena.record(x).older() {
-		if w.mode == evicting || s.arena.record(x).is(hasBody) {
-			return true
-		}
-	}
-	return false
+	return w.mode == evicting || s.chainHas(top, hasBody)
 }
 
 // copyForward adds all journaled versions of a key to the next page. They move together, because a
@@ -144,7 +139,7 @@ func (s *Shard) markStored(w *sweep, tops []ref) {
 	defer s.account()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.storeChanged()
+	s.versionsStored()
 	for _, top := range tops {
 		r := s.arena.record(top)
 		s.newestStored = max(s.newestStored, r.ts())

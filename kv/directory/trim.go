@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -57,15 +58,17 @@ func (s *Shard) sortUntrimmed() {
 }
 
 // Trim removes the versions of a shard that no read at or above a horizon sees, and returns their
-// number. All commits up to the horizon must have been applied. It takes the lock itself.
+// number. All commits up to the horizon must have been applied. clean is as in Collected. Trim takes
+// the lock itself.
 //
 // The replica trims a shard before it collects the shard's stored versions at the same horizon.
 // Otherwise it could delete a stored tombstone while a sweep stores an older version of that key.
-func (j *Journal) Trim(id schema.ShardID, horizon schema.Timestamp) (removed int, err error) {
+func (j *Journal) Trim(id schema.ShardID, horizon, clean schema.Timestamp) (removed int, err error) {
 	for more := true; more && err == nil; {
 		j.Lock()
 		s, n := j.shards[id], 0
 		if more = s != nil && !j.closed; more {
+			s.clean = clean
 			s.sortUntrimmed()
 			n, more, err = s.trimSome(horizon, collecting)
 			more = more || s.compactSome()
@@ -96,6 +99,7 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 	}
 	s.fetchUntrimmed(s.untrimmed[:n])
 	j, a := s.j, s.arena
+	j.refs = j.refs[:0]
 	for i := 0; i < n && how != replaying && err == nil; i++ {
 		switch x := s.untrimmed[i].ref; {
 		case j.batch != nil && j.batch.Len() > stepBytes:
@@ -103,11 +107,20 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 		case a.record(x).state() == dead:
 		case how == storingHistory:
 			err = s.storeChain(x, true)
-		default:
-			var deleted int
-			deleted, err = s.deleteStored(x)
-			removed += deleted
+		case s.chainHas(x, stored|coversStored):
+			j.refs = append(j.refs, x)
 		}
+	}
+	// In key order, a seek mostly stays in the files and blocks of the previous one.
+	slices.SortFunc(j.refs, func(x, y ref) int {
+		return cmp.Or(bytes.Compare(a.record(x).key(), a.record(y).key()), cmp.Compare(a.record(y).ts(), a.record(x).ts()))
+	})
+	// The newest version of a key makes all that the others do garbage too.
+	j.refs = slices.CompactFunc(j.refs, func(x, y ref) bool { return bytes.Equal(a.record(x).key(), a.record(y).key()) })
+	for i := 0; i < len(j.refs) && err == nil; i++ {
+		var deleted int
+		deleted, err = s.deleteStored(j.refs[i])
+		removed += deleted
 	}
 	if err != nil {
 		if j.discard(); how == collecting && store.Damage(err) != nil {
@@ -121,7 +134,9 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 		return 0, false, err
 	}
 	s.mu.Lock()
-	if changed {
+	if changed && how == storingHistory {
+		s.versionsStored()
+	} else if changed {
 		s.storeChanged()
 	}
 	for _, u := range s.untrimmed[:n] {
@@ -158,6 +173,16 @@ func (s *Shard) fetchUntrimmed(due []untrimmed) (sum uint64) {
 	return sum
 }
 
+// chainHas reports whether a record, or one that it has superseded, has one of some flags.
+func (s *Shard) chainHas(x ref, f flags) bool {
+	for ; x != 0; x = s.arena.record(x).older() {
+		if s.arena.record(x).is(f) {
+			return true
+		}
+	}
+	return false
+}
+
 // deleteStored adds to the batch the deletion of the stored versions that a record makes garbage (J4).
 // It returns the number of those that are not in memory.
 func (s *Shard) deleteStored(top ref) (deleted int, err error) {
@@ -177,6 +202,10 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 			}
 		}
 		return 0, err
+	}
+	if ts, ok := s.onlyStoredVersion(newest.key()); ok && ts < oldest.ts() {
+		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
+		return 1, j.pending().Delete(j.key, nil)
 	}
 	it, err := j.iter()
 	if err != nil {

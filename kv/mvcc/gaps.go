@@ -12,7 +12,7 @@ import (
 
 const (
 	// gapsMax bounds the gaps that are known at once.
-	gapsMax = 256
+	gapsMax = 1024
 	// gapSteps is how many removed keys the store must have passed between two rows for the
 	// gap to be worth knowing: some ten microseconds.
 	gapSteps = 128

@@ -87,8 +87,7 @@ func (s *Scanner) seekDirectoryKey(key []byte) bool {
 		return false
 	case a.Stored != nil:
 		a.Stored.SetBounds(nil, nil)
-		s.last = keys.AppendVersion(append(s.last[:0], key...), max(s.at, 1))
-		s.it, s.valid = a.Stored, a.Stored.SeekPrefixGE(s.last)
+		s.it, s.valid = a.Stored, s.dir.SeekStored(key, s.at)
 	default:
 		c.reset()
 		c.batch = append(c.batch, a.Version)

@@ -155,7 +155,7 @@ func (s *Seeker) seek(q *directory.Query) (ts schema.Timestamp, value []byte, ok
 	case err != nil:
 		return 0, nil, false, err
 	case a.Stored != nil:
-		return s.seekStored(a.Stored)
+		return s.versionAt(a.Stored, s.dir.SeekStored(prefix, q.At))
 	case a.Version.TS() != 0 && q.HeadsOnly && !a.Version.Tombstone():
 		return a.Version.TS(), noValue, true, nil
 	case a.Version.TS() != 0:
@@ -174,11 +174,12 @@ func (s *Seeker) seek(q *directory.Query) (ts schema.Timestamp, value []byte, ok
 	if s.parts != nil && s.parts.unchanged(s.it, prefix) {
 		return 0, nil, false, nil
 	}
-	return s.seekStored(s.it)
+	return s.versionAt(s.it, s.it.SeekPrefixGE(s.key))
 }
 
-func (s *Seeker) seekStored(it *store.Iterator) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	if !it.SeekPrefixGE(s.key) {
+// versionAt returns the version that a seek has found.
+func (s *Seeker) versionAt(it *store.Iterator, valid bool) (ts schema.Timestamp, value []byte, ok bool, err error) {
+	if !valid {
 		return 0, nil, false, it.Error()
 	}
 	k, prefix := it.Key(), s.key[:len(s.key)-keys.VersionLen]

@@ -126,9 +126,12 @@ func (r *collection) trimJournals() error {
 		}
 		return 0, err
 	})
+	r.m.mu.Lock()
+	clean := r.m.collector.clean
+	r.m.mu.Unlock()
 	for i := 0; i < len(due) && err == nil; i++ {
 		var n int
-		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table))
+		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table), clean)
 		r.removed += n
 	}
 	return err

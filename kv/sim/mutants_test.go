@@ -37,6 +37,12 @@ var allMutants = []struct {
 	{"a tombstone is trimmed above a stored version", directoryModel, []edit{
 		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
 	}},
+	{"trimming trusts a lookup from before an eviction", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
+		{"kv/directory/found.go", "slot.seenAt >= s.storedAt && ", ""},
+	}},
+	{"trimming overlooks garbage below a version that was looked up", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
+		{"kv/directory/found.go", " && ts <= s.clean", ""},
+	}},
 	{"a replay keeps a version whose body is gone", directoryModel, []edit{
 		{"kv/directory/shard.go", "h.position < s.first {", "h.position == 0 {"},
 	}},
