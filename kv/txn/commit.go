@@ -36,6 +36,11 @@ type participant struct {
 	rest   []byte
 }
 
+func (p *participant) finish() (err error) {
+	p.staged, p.rest, err = p.list.finish()
+	return err
+}
+
 // Commit makes the writes visible, all at once, and durable. After it, whatever it
 // returns, the transaction is over. It returns a *ConflictError or a
 // *DuplicateKeyError when another transaction was faster, ErrTableGone, or what the
@@ -163,20 +168,20 @@ func (t *Txn) finish() ([]participant, error) {
 		return nil, nil
 	}
 	parts := make([]participant, len(t.lists))
-	var all errgroup.Group
 	for i, l := range t.lists {
-		finish := func() error {
-			staged, rest, err := l.finish()
-			parts[i] = participant{l, staged, rest}
-			return err
-		}
-		if len(t.lists) > 1 {
-			all.Go(finish)
-		} else if err := finish(); err != nil {
-			return nil, err
-		}
+		parts[i].list = l
 	}
-	if err := all.Wait(); err != nil {
+	var err error
+	if len(parts) == 1 {
+		err = parts[0].finish()
+	} else {
+		var all errgroup.Group
+		for i := range parts {
+			all.Go(parts[i].finish)
+		}
+		err = all.Wait()
+	}
+	if err != nil {
 		return nil, err
 	}
 	parts = slices.DeleteFunc(parts, func(p participant) bool { return p.staged == 0 && len(p.rest) == 0 })

@@ -226,6 +226,7 @@ type DB struct {
 	siteIndexes siteIndexes
 	pieces      atomic.Int64 // bytes of the pieceCaches of all scans
 	sparePieces sync.Pool    // of *piece; see Txn.newPiece
+	spareTables sync.Pool    // of *table
 	morsels     sync.Pool    // of *Morsel, with the memory they have grown to
 	resolver    resolver
 	states      stateKeeper

@@ -221,10 +221,10 @@ type entries struct {
 }
 
 func (w *table) initEntries() {
-	w.entries = entries{list: newIndexes(&w.route.Layout)}
-	w.entries.state = make([]entryState, len(w.entries.list))
-	w.entries.starts = make([][]uint32, len(w.entries.list))
-	w.entries.own = newKeySet()
+	e := &w.entries
+	e.list, e.own = newIndexes(&w.route.Layout), e.own.reused()
+	n := len(e.list)
+	e.state, e.starts = slices.Grow(e.state[:0], n)[:n], slices.Grow(e.starts[:0], n)[:n]
 }
 
 // loadEntries computes the keys of all rows of a batch of n rows.

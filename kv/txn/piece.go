@@ -168,6 +168,10 @@ func (l *list) seal() error {
 // stage hands the pieces before end to the group's log. It waits when too many are
 // on their way.
 func (l *list) stage(end int) error {
+	if t := l.txn; l.calls == nil && l.first < end {
+		l.calls = make(chan struct{}, t.db.opts.StageCalls)
+		t.ctxOnce.Do(func() { t.ctx, t.cancel = context.WithCancel(context.Background()) }) // lists finish concurrently
+	}
 	for ; l.first < end; l.first++ {
 		if err := l.failed(); err != nil {
 			return err

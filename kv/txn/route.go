@@ -18,6 +18,7 @@ type router struct {
 	layout.Layout
 	t       *Txn
 	targets map[layout.Place]*target
+	spare   []*target // unused, and zero
 	// any is the partition of rows that no column spreads.
 	any uint16
 
@@ -51,7 +52,7 @@ type target struct {
 }
 
 func (r *router) init(t *Txn, tbl *schema.Table) {
-	r.Layout, r.t, r.targets = layout.Of(tbl), t, make(map[layout.Place]*target)
+	r.Layout, r.t = layout.Of(tbl), t
 	if tbl.Partitions > 1 {
 		r.any = uint16(xxhash.Sum64(t.id[:]) % uint64(tbl.Partitions))
 	}
@@ -61,8 +62,12 @@ func (r *router) init(t *Txn, tbl *schema.Table) {
 func (r *router) target(p layout.Place) *target {
 	tg := r.targets[p]
 	if tg == nil {
-		tg = &target{Place: p}
-		r.targets[p] = tg
+		if n := len(r.spare); n > 0 {
+			tg, r.spare = r.spare[n-1], r.spare[:n-1]
+		} else {
+			tg = new(target)
+		}
+		tg.Place, r.targets[p] = p, tg
 	}
 	return tg
 }
@@ -162,6 +167,6 @@ func (r *router) gather(n int) []run {
 		m := &merged[-u.to.runs-1]
 		m.rows = append(m.rows, u.rows...)
 	}
-	r.runs = merged
-	return merged
+	r.runs = append(r.runs[:0], merged...) // keeps the larger buffer
+	return r.runs
 }

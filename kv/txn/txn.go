@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -121,9 +122,10 @@ type Txn struct {
 	tables map[schema.TableID]*table
 	bytes  int64 // written, in all lists
 
-	// ctx ends with the transaction; it is made with the first list.
-	ctx    context.Context
-	cancel context.CancelFunc
+	// ctx ends with the transaction; it is made when the first chunk is staged.
+	ctx     context.Context
+	cancel  context.CancelFunc
+	ctxOnce sync.Once
 }
 
 // Begin starts a transaction. It costs nothing until the first Statement. The caller
@@ -411,11 +413,8 @@ func (t *Txn) list(id schema.GroupID) (*list, error) {
 			return l, nil
 		}
 	}
-	if t.ctx == nil {
-		t.ctx, t.cancel = context.WithCancel(context.Background())
-	}
 	t.register()
-	l := &list{txn: t, group: t.db.leader(id), calls: make(chan struct{}, t.db.opts.StageCalls)}
+	l := &list{txn: t, group: t.db.leader(id)}
 	t.lists = append(t.lists, l)
 	return l, nil
 }
@@ -571,17 +570,6 @@ func (t *Txn) keepTable(w *table) {
 		t.tables = make(map[schema.TableID]*table)
 	}
 	t.tables[id] = w
-}
-
-// table returns the state of a table that has not been written.
-func (t *Txn) table(tbl *schema.Table, codec *mvcc.Codec) *table {
-	w := &table{t: t, tbl: tbl, version: tbl.Version, codec: codec, enc: mvcc.NewEncoder(codec)}
-	w.route.init(t, tbl)
-	w.initEntries()
-	if len(tbl.Key) > 0 {
-		w.keys = newKeySet()
-	}
-	return w
 }
 
 // ChangeTable takes a storage in AccessExclusive, which has to come before a change of the
@@ -774,7 +762,7 @@ func (t *Txn) end() {
 	}
 	t.db.disuse(t.indexes)
 	for _, w := range t.tables {
-		w.enc.Release()
+		w.release()
 	}
 	for _, l := range t.lists {
 		l.unsort(position{})
