@@ -166,6 +166,8 @@
 //
 // # Garbage collection
 //
+// It has two phases, which run beside each other: one for the directory, and one for the store (trim.go).
+//
 // The applier lists the keys that each entry overwrites. Collect takes a horizon, a timestamp that
 // the caller knows to be below all reads. For each listed key it removes the versions that a read at
 // the horizon cannot see, and the tombstone if the row is deleted. That costs one seek for each key

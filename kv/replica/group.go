@@ -107,7 +107,6 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 	}
 	g.m.clock = &h.commits
 	g.m.told = func() { signal(h.collectable) }
-	g.m.lastReapplied = g.log.Last()
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
 		g.log.Conf = g.m.members

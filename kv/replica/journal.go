@@ -108,9 +108,7 @@ func (m *machine) journalOf(id schema.ShardID) (*directory.Shard, error) {
 		err := m.journal.Remove(id)
 		return m.journal.Shard(id), err
 	}
-	if m.applied < m.lastReapplied {
-		j.MayBeStored(m.bulk.ts) // its files may have been ingested before a crash
-	}
+	j.MayBeStored(m.bulk.ts) // its files may have been ingested before a crash, or have come with a snapshot
 	return j, nil
 }
 

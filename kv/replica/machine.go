@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 
@@ -55,8 +54,6 @@ type machine struct {
 	journal *directory.Journal   // locked while an entry is applied; nil before openJournal
 	clock   *commitClock         // the host's
 	watches indexWatches
-	// lastReapplied is the index of the last entry that may have been partly applied before a crash.
-	lastReapplied uint64
 	// ownsDirectory is set in a machine without a Host.
 	ownsDirectory bool
 
@@ -151,7 +148,6 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 		shards: map[schema.ShardID]*shard{}, preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
 	}}
-	m.lastReapplied = math.MaxUint64
 	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
 		if err := m.load(kind); err != nil {
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
