@@ -19,6 +19,8 @@ const (
 	minChunk, maxChunk, chunksPerArena = 1 << 10, 128 << 10, 32
 	// A record that would fill more than 1/ownChunkShare of a chunk gets a chunk of its own.
 	ownChunkShare = 8
+	// Dead records may take usualWaste of an arena, and tightWaste when memory is short.
+	usualWaste, tightWaste = 1.0 / 3, 1.0 / 6
 )
 
 // ref names a record by its chunk, in the high half, and its offset. The zero ref stands for none.
@@ -232,13 +234,13 @@ func (a *arena) releaseIfEmpty(id uint32) {
 	}
 }
 
-// sparseChunk returns the chunk that is most worth emptying, or 0. There is none until a third of
-// the arena is wasted, so that each byte that is copied frees at least half a byte.
-func (a *arena) sparseChunk() (id uint32) {
-	if a.bytes-a.live <= a.live/2 {
+// sparseChunk returns the chunk that is most worth emptying, or 0. There is none until a share of
+// the arena is wasted, which bounds the bytes that are copied for each freed one.
+func (a *arena) sparseChunk(waste float64) (id uint32) {
+	least := 1 - waste
+	if float64(a.live) >= least*float64(a.bytes) {
 		return 0
 	}
-	least := 2.0 / 3
 	for i := range a.chunks {
 		if c := &a.chunks[i]; c.live > 0 && c.pins == 0 && !c.evacuated {
 			if share := float64(c.live) / float64(cap(c.data)); share < least {

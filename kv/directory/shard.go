@@ -128,20 +128,25 @@ func (s *Shard) index(page []byte, position uint64) error {
 	defer clear(j.window[:])
 	for more := true; more; {
 		// The lookups of a few versions are prefetched together, so that their waits for memory overlap.
-		var storeKeys, rowBuffer [len(j.window)][]byte
-		n, rows := 0, rowBuffer[:0]
-		for j.keys = j.keys[:0]; n < len(j.window) && len(rows) < fetchAhead; n++ {
+		var storeKeys, rowBuffer, entryBuffer [len(j.window)][]byte
+		n, rows, entries := 0, rowBuffer[:0], entryBuffer[:0]
+		for j.keys = j.keys[:0]; n < len(j.window) && max(len(rows), len(entries)) < fetchAhead; n++ {
 			w := &j.window[n]
 			if more = r.next(w); !more {
 				break
 			}
 			from := len(j.keys)
 			j.keys = keys.AppendVersion(s.appendKey(j.keys, w), w.TS)
-			if storeKeys[n] = j.keys[from:]; !w.Index {
-				rows = append(rows, j.keys[from:len(j.keys)-keys.VersionLen])
+			storeKeys[n] = j.keys[from:]
+			switch key := j.keys[from : len(j.keys)-keys.VersionLen]; {
+			case !w.Index:
+				rows = append(rows, key)
+			case w.Insert: // other entries have mostly just been read, or lie next to each other
+				entries = append(entries, key)
 			}
 		}
 		s.rows.fetchAll(rows)
+		s.entries.fetchAll(entries)
 		s.mu.Lock()
 		for i := range n {
 			s.put(storeKeys[i], &j.window[i], position)

@@ -111,16 +111,8 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 			j.refs = append(j.refs, x)
 		}
 	}
-	// In key order, a seek mostly stays in the files and blocks of the previous one.
-	slices.SortFunc(j.refs, func(x, y ref) int {
-		return cmp.Or(bytes.Compare(a.record(x).key(), a.record(y).key()), cmp.Compare(a.record(y).ts(), a.record(x).ts()))
-	})
-	// The newest version of a key makes all that the others do garbage too.
-	j.refs = slices.CompactFunc(j.refs, func(x, y ref) bool { return bytes.Equal(a.record(x).key(), a.record(y).key()) })
-	for i := 0; i < len(j.refs) && err == nil; i++ {
-		var deleted int
-		deleted, err = s.deleteStored(j.refs[i])
-		removed += deleted
+	if err == nil {
+		removed, err = s.deleteAllStored(j.refs)
 	}
 	if err != nil {
 		if j.discard(); how == collecting && store.Damage(err) != nil {
@@ -171,6 +163,27 @@ func (s *Shard) fetchUntrimmed(due []untrimmed) (sum uint64) {
 		}
 	}
 	return sum
+}
+
+// deleteAllStored is deleteStored for several records. It reorders the list.
+func (s *Shard) deleteAllStored(tops []ref) (deleted int, err error) {
+	j, a := s.j, s.arena
+	// In key order, a seek mostly stays in the files and blocks of the previous one.
+	slices.SortFunc(tops, func(x, y ref) int {
+		return cmp.Or(bytes.Compare(a.record(x).key(), a.record(y).key()), cmp.Compare(a.record(y).ts(), a.record(x).ts()))
+	})
+	// The newest version of a key covers the garbage of its older ones.
+	for _, x := range slices.CompactFunc(tops, func(x, y ref) bool { return bytes.Equal(a.record(x).key(), a.record(y).key()) }) {
+		n, err := s.deleteStored(x)
+		if deleted += n; err == nil && j.batch != nil && j.batch.Len() > stepBytes { // a key can have a long history
+			err = j.d.data.Apply(j.batch, false)
+			j.batch.Reset()
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return deleted, nil
 }
 
 // chainHas reports whether a record, or one that it has superseded, has one of some flags.
@@ -285,7 +298,11 @@ func (s *Shard) compactSome() bool {
 	if s.sweep != nil && s.sweep.mode == evicting {
 		return false // those records are about to go
 	}
-	id := s.arena.sparseChunk()
+	waste := usualWaste
+	if d := s.j.d; d.bytes.Load() > d.loadLimit() {
+		waste = tightWaste // copying costs far less than evicting
+	}
+	id := s.arena.sparseChunk(waste)
 	if id == 0 {
 		return false
 	}
