@@ -35,6 +35,7 @@ type bulkVersions struct {
 	sorter keysort.Sorter
 	key    []byte
 	size   int64 // of the whole transaction, about
+	listed int   // the bytes of the keys that it has superseded
 }
 
 // putStaged adds the versions of a transaction's chunks, and then those of its last write set.
@@ -63,6 +64,21 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 		return err
 	}
 	return m.bulk.flush()
+}
+
+// lists reports whether a superseded key goes into the collector's list. A transaction may take a quarter
+// of that list. For its further keys the collector scans their shards, which costs less than so many seeks.
+func (b *bulkVersions) lists(s *shard, key []byte) bool {
+	if b.listed += len(key); b.listed <= supersededMax/4 {
+		return true
+	}
+	if s.missedTS != b.ts {
+		s.missedTS = b.ts
+		b.m.mu.Lock()
+		b.m.collector.miss(b.ts, s.id, b.ts)
+		b.m.mu.Unlock()
+	}
+	return false
 }
 
 // add copies a write. It returns the version's store key, which is valid until the next call.

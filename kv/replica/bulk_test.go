@@ -72,3 +72,27 @@ func TestIngestedCommit(t *testing.T) {
 	require.Equal(t, want, replay(failing))
 	require.Zero(t, failing.s.Metrics().Ingest.Count)
 }
+
+// The garbage of a transaction is collected although it has too many keys for the collector's list.
+func TestCollectAfterBulkDelete(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	const chunks, keysPerChunk, keyBytes = 8, 100, 5000
+	txn := n.ids.Next()
+	for chunk := range chunks {
+		var inserts, deletes []write
+		for i := range keysPerChunk {
+			key := fmt.Sprintf("%0*d", keyBytes, chunk*keysPerChunk+i)
+			inserts, deletes = append(inserts, insert(key, "v")), append(deletes, remove(key))
+		}
+		ts := n.mustCommit(1, inserts...)
+		require.NoError(t, n.g(1).Stage(t.Context(), txn, uint32(chunk), set(sh(1, 0), ts, deletes...)))
+	}
+	_, err := n.g(1).Commit(t.Context(), CommitRequest{Write{Txn: txn, Staged: chunks}})
+	require.NoError(t, err)
+	require.Less(t, len(n.g(1).m.collector.list.items), chunks*keysPerChunk)
+	_, err = n.g(1).Collect(t.Context(), Horizons{All: n.oracle.now()})
+	require.NoError(t, err)
+	require.Empty(t, n.versions(1))
+}

@@ -34,8 +34,9 @@ type shard struct {
 	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
 	rowWrites int64
 
-	// countedTS is the last commit that was reported to the directory. It is the applier's.
-	countedTS schema.Timestamp
+	// countedTS is the last commit that was reported to the directory. missedTS is the last one that
+	// has made the collector scan the shard. Both are the applier's.
+	countedTS, missedTS schema.Timestamp
 	// changes says which times recent commits have affected, or is nil. It is not replicated.
 	changes *changeLog
 

@@ -129,7 +129,7 @@ func (m *machine) takeVersion(s *shard, w *mvcc.Write, ts schema.Timestamp, smal
 	case !w.Index:
 		m.rows.note(s, w, ts, locator)
 	}
-	if w.Kind != mvcc.Insert {
+	if w.Kind != mvcc.Insert && (m.bulk == nil || m.bulk.lists(s, locator)) {
 		m.supersede(supersededKey{by: ts}, locator)
 	}
 	// Each commit counts once, so that it takes a series of them to make a shard busy.

@@ -20,6 +20,8 @@ type Import struct {
 	s     *Store
 	w     *sstable.Writer // of the last path; nil: it is finished
 	paths []string
+	// unmeasured counts the bytes that were set since isFileFull last asked for the size.
+	unmeasured int
 }
 
 // NewImport begins an import, which ends with Install, Ingest or Drop.
@@ -27,7 +29,7 @@ func (s *Store) NewImport() *Import { return &Import{s: s} }
 
 // Set adds a pair; keys come in ascending order.
 func (i *Import) Set(key, value []byte) error {
-	if i.w != nil && i.w.Raw().EstimatedSize() >= tableSizeMax {
+	if i.isFileFull(len(key) + len(value)) {
 		if err := i.finish(); err != nil {
 			return err
 		}
@@ -38,6 +40,16 @@ func (i *Import) Set(key, value []byte) error {
 		}
 	}
 	return i.w.Set(key, value)
+}
+
+// isFileFull is called before some bytes are added. It asks for the file's size only now and then,
+// because that costs a third as much as adding a short key.
+func (i *Import) isFileFull(adding int) bool {
+	if i.unmeasured += adding; i.w == nil || i.unmeasured < tableSizeMax/1024 {
+		return false
+	}
+	i.unmeasured = 0
+	return i.w.Raw().EstimatedSize() >= tableSizeMax
 }
 
 // createScratchFile creates a file that the next Open removes.

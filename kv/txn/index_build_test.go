@@ -19,7 +19,7 @@ import (
 func TestBuildIndexCancelled(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet, o.MaxTxnBytes = -1, -1, 1<<20 }) // a morsel fills a run
 	tbl := e.table(func(t *schema.Table) { t.Time = -1 })
-	rows := make([]row, 5*vector.MaxRows)
+	rows := make([]row, 6*vector.MaxRows)
 	for i := range rows {
 		rows[i] = row{id: int64(i)}
 	}
@@ -33,7 +33,7 @@ func TestBuildIndexCancelled(t *testing.T) {
 		least, most int // entries before the rollback
 	}{
 		"soon":  {1, 0, 0},
-		"late":  {4, vector.MaxRows, 3 * vector.MaxRows},
+		"late":  {5, vector.MaxRows, 4 * vector.MaxRows},
 		"never": {0, len(rows), len(rows)},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,8 +25,7 @@ func (db *DB) buildBytes() int64 { return min(4<<20, db.opts.MaxTxnBytes/8) }
 // goroutine commits each run in key order while the scan collects the next one. The files that the
 // replicas ingest therefore overlap only if one shard has several runs; compactions merge those.
 type entrySorter struct {
-	db  *DB
-	tbl *schema.Table
+	db *DB
 
 	run keysort.Sorter
 	// maxRun bounds a run. Two runs exist at a time, and share takes their memory out of the cache.
@@ -36,6 +36,7 @@ type entrySorter struct {
 	prefix []byte
 
 	committer errgroup.Group
+	out       entryWriter // belongs to the committer
 }
 
 // sortedEntries makes the entries of all rows of a reader through an entrySorter.
@@ -50,15 +51,15 @@ func (b *builder) sortedEntries(ctx context.Context, r *Reader, cols []vector.Ve
 	}
 	share, limit := db.opts.Data.Share()
 	defer share.Hold(0)
-	s := &entrySorter{db: db, tbl: b.tbl, share: share, maxRun: int(min(limit/2, 32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
+	s := &entrySorter{db: db, out: entryWriter{db: db, tbl: b.tbl}, share: share, maxRun: int(min(limit/2, 32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
 	w.entries.divert = func(group schema.GroupID, shard schema.ShardID, key, value []byte) error {
 		return s.add(ctx, group, shard, key, value)
 	}
 	if _, err = b.some(ctx, w, r, cols, false); err == nil {
 		err = s.endRun(ctx)
 	}
-	if commitErr := s.committer.Wait(); err == nil {
-		err = commitErr
+	if err = cmp.Or(err, s.committer.Wait(), s.out.previous.Wait()); s.out.tx != nil {
+		err = errors.Join(err, s.out.tx.Rollback(ctx))
 	}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -97,13 +98,8 @@ func (s *entrySorter) endRun(ctx context.Context) error {
 }
 
 // commit stores a run. Each transaction stays in one group, so that it commits in one phase.
-func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) (err error) {
-	out := entryWriter{db: s.db, tbl: s.tbl}
-	defer func() {
-		if out.tx != nil {
-			err = errors.Join(err, out.tx.Rollback(ctx))
-		}
-	}()
+func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) error {
+	out := &s.out
 	for _, bucket := range run {
 		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), shardOfKey(bucket.Prefix)
 		for key, value := range bucket.Sorted() {
@@ -125,9 +121,11 @@ func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) (err er
 type entryWriter struct {
 	db    *DB
 	tbl   *schema.Table
-	tx    *Txn // nil before the first
+	tx    *Txn // nil between two transactions
 	table *table
 	list  *list
+	// previous commits the transaction before it, so that sorting goes on while the replicas write files.
+	previous errgroup.Group
 }
 
 // restart commits the current transaction and begins one in a group.
@@ -149,9 +147,16 @@ func (w *entryWriter) restart(ctx context.Context, group schema.GroupID) (err er
 	return w.tx.checkRoom()
 }
 
+// commit starts to commit the current transaction, as soon as the one before it is committed.
 func (w *entryWriter) commit(ctx context.Context) error {
-	if w.tx == nil {
-		return nil
+	if err := w.previous.Wait(); err != nil || w.tx == nil {
+		return err
 	}
-	return w.tx.Commit(ctx)
+	tx := w.tx
+	w.tx = nil
+	w.previous.Go(func() (err error) {
+		defer w.db.survivePanic(&err)
+		return tx.Commit(ctx)
+	})
+	return nil
 }
