@@ -32,6 +32,9 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 	if k == nil {
 		return nil
 	}
+	if err := f.mayLookUp(to, k.Referenced); err != nil {
+		return err
+	}
 	locks := set.keys.Len() <= lockKeysMost
 	if !locks {
 		if err := f.session.BlockWriters(ctx, to); err != nil {
@@ -56,7 +59,7 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 
 // checkReferrers checks that nobody refers to keys that are gone. It looks at what all others have done.
 func (f *Enforcer) checkReferrers(ctx context.Context, set *keySet) error {
-	k, from, _ := f.foreignKey(set.of)
+	k, from, to := f.foreignKey(set.of)
 	if k == nil {
 		return nil
 	}
@@ -65,9 +68,15 @@ func (f *Enforcer) checkReferrers(ctx context.Context, set *keySet) error {
 	}
 	return f.eachChunk(set, from, func(keys []int) (err error) {
 		if set.gone != schema.Restrict {
+			if err := f.mayLookUp(to, k.Referenced); err != nil {
+				return err
+			}
 			if keys, err = f.absent(ctx, set, keys, false); len(keys) == 0 || err != nil {
 				return err
 			}
+		}
+		if err := f.mayLookUp(from, k.Columns); err != nil {
+			return err
 		}
 		if err := f.deleteExpired(ctx, set, keys, from); err != nil {
 			return err
@@ -179,9 +188,12 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 	if err := f.coverUnlocked(ctx, from); err != nil {
 		return err
 	}
+	if err := f.mayAct(set, k, from); err != nil {
+		return err
+	}
 	err := f.eachChunk(set, from, func(keys []int) error {
 		// An update of an expired row could violate a constraint, although nobody sees that row.
-		if set.side != deleted || set.gone != schema.Cascade {
+		if !set.deletesReferrers() {
 			if err := f.deleteExpired(ctx, set, keys, from); err != nil {
 				return err
 			}

@@ -17,19 +17,25 @@ import (
 // action is the statement that carries out the set's action.
 func (k *keySet) action(key *schema.ForeignKey, from, _ *schema.Table) string {
 	where := " WHERE " + matches(from, key.Columns)
-	if k.side == deleted && k.gone == schema.Cascade {
+	if k.deletesReferrers() {
 		return "DELETE FROM " + tableName(from) + " AS t USING " + k.source() + where
 	}
-	columns := key.Columns
-	if k.side == deleted && len(key.Sets) > 0 {
-		columns = key.Sets
-	}
 	var sets []string
-	for i, id := range columns {
+	for i, id := range k.changedColumns(key) {
 		v := map[schema.Action]string{schema.Cascade: fmt.Sprint("k.b", i), schema.SetNull: "NULL", schema.SetDefault: "DEFAULT"}[k.gone]
 		sets = append(sets, columnName(from, id)+" = "+v)
 	}
 	return "UPDATE " + tableName(from) + " AS t SET " + strings.Join(sets, ", ") + " FROM " + k.source() + where
+}
+
+func (k *keySet) deletesReferrers() bool { return k.side == deleted && k.gone == schema.Cascade }
+
+// changedColumns returns the columns that the set's action updates.
+func (k *keySet) changedColumns(key *schema.ForeignKey) []schema.ColumnID {
+	if k.side == deleted && len(key.Sets) > 0 {
+		return key.Sets
+	}
+	return key.Columns
 }
 
 func tableName(t *schema.Table) string {
