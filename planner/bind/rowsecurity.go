@@ -117,10 +117,10 @@ func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr,
 	if err != nil {
 		return err
 	}
+	if slices.Contains(b.activePolicies, s.table.ID) && s.policyHasQuery(c) {
+		return sqlerr.New(sqlerr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", s.table.Name)
+	}
 	if hasQuery(query.Where) {
-		if slices.Contains(b.activePolicies, s.table.ID) {
-			return sqlerr.New(sqlerr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", s.table.Name)
-		}
 		b.activePolicies = append(b.activePolicies, s.table.ID)
 		defer func() { b.activePolicies = b.activePolicies[:len(b.activePolicies)-1] }()
 	}
@@ -138,6 +138,21 @@ func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr,
 	it.table = ""
 	it.show(b.viewing.find(ref.Pos), ref, s.table.Columns)
 	return resolve.WithoutPosition(f(query.Where, &scope{items: []*item{it}, entries: []*item{it}, clause: inWhere}))
+}
+
+// policyHasQuery reports whether a condition, or the other one of its policy, contains a subquery.
+// PostgreSQL does not tell the two apart when it looks for recursion.
+func (s *rowSecurity) policyHasQuery(c *schema.RowCondition) bool {
+	texts := []string{c.Text}
+	for i := range s.table.RowSecurity.Policies {
+		if p := &s.table.RowSecurity.Policies[i]; c == &p.Using || c == &p.Check {
+			texts = []string{p.Using.Text, p.Check.Text}
+		}
+	}
+	return slices.ContainsFunc(texts, func(text string) bool {
+		query, _, err := ParsePolicyCondition(text) // fails for a condition that the policy lacks
+		return err == nil && hasQuery(query.Where)
+	})
 }
 
 // hasQuery reports whether an expression contains a subquery.
