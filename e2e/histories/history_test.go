@@ -151,6 +151,7 @@ func namesakes(objects []*object) (names []string) {
 var (
 	readsOrWrites = regexp.MustCompile(`^(SELECT|INSERT|UPDATE|DELETE|MERGE|EXECUTE|TABLE|WITH) `)
 	changesNames  = regexp.MustCompile(`CREATE |DROP | ADD |RENAME|SET SCHEMA|^SET search_path|ROLLBACK|DISCARD`)
+	callsFunction = regexp.MustCompile(`^CREATE FUNCTION (\w+\.)?([^(]+)\(.* RETURN ([^(]+)\(`)
 	reachesFar    = regexp.MustCompile(`DROP .*CASCADE|OWNED BY`)
 )
 
@@ -238,7 +239,16 @@ func (h *history) compare(s session, sql, line string) bool {
 		h.script[len(h.script)-1] += " (PostgreSQL: " + want.beyond(got) + ")"
 	}
 	// The manual says that an invalid body fails only when it is called. PostgreSQL's planner sees it earlier.
-	if !got.failed() && want.code == "42P01" && strings.HasSuffix(want.context, "during inlining") && strings.HasPrefix(sql, "REFRESH") {
+	// The history can go on if the statement has changed no table in Fasti.
+	unchanged := strings.HasPrefix(sql, "REFRESH") || len(got.lines) == 1 && strings.HasSuffix(got.lines[0], " 0")
+	if !got.failed() && want.code == "42P01" && strings.HasSuffix(want.context, "during inlining") && unchanged {
+		return false
+	}
+	// The manual also says that a new function's RETURN body may call that function itself.
+	if m := callsFunction.FindStringSubmatch(sql); m != nil && m[2] == m[3] && !got.failed() && want.code == "42883" {
+		drop := "DROP FUNCTION " + m[1] + m[2]
+		h.script = append(h.script, drop+";")
+		require.Empty(h.t, ask(h.ctx, s.fasti, drop).message)
 		return false
 	}
 	// A random statement often has several faults, and either server may report any of them. An
