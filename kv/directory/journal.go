@@ -153,6 +153,9 @@ func (s *Shard) Add(w *Write) (ok bool, err error) {
 
 // MayBeStored says that the store may have versions of the commit whose writes are about to be added.
 func (s *Shard) MayBeStored(ts schema.Timestamp) {
+	if s.complete {
+		return // loading has seen every stored key, so newestStored covers such versions already
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newestStored = max(s.newestStored, ts)

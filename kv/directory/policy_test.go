@@ -168,3 +168,21 @@ func TestTrimAfterLookup(t *testing.T) {
 		require.Zero(t, m.count(keys.KindRow))
 	}
 }
+
+// A commit that is applied again finds its own stored versions, whether or not the shard has been loaded.
+func TestCommitThatIsPartlyStored(t *testing.T) {
+	for _, loaded := range []bool{false, true} {
+		m := newModel(t, all)
+		w, ts := mvcc.Write{Shard: shards[0], Key: []byte("00000")}, m.now+millisecond
+		m.set(w.AppendKey(nil, group, ts), nil) // the transaction deletes the row, and then inserts it
+		s := m.admit(shards[0])
+		if loaded {
+			s.Begin(3, 0)
+			m.steps(s, all)
+		}
+		s.MayBeStored(ts)
+		m.commit(0, 1, "v")
+		m.trim(m.now)
+		require.Zero(t, m.count(keys.KindRow))
+	}
+}
