@@ -59,9 +59,11 @@ const (
 	memTableLeast = 1 << 20
 	memTableMost  = 64 << 20
 	// memTables bounds the memory that writers may run ahead of flushes.
-	memTables      = 4
-	blockSize      = 32 << 10
-	indexBlockSize = 256 << 10
+	memTables = 4
+	// A lookup that misses the cache reads and decompresses a whole block, and an index block before it.
+	// Parts and segments are mostly larger than a block, so their scans do not depend on these sizes.
+	blockSize      = 8 << 10
+	indexBlockSize = 32 << 10
 	filterBits     = 10
 	tableSizeL0    = 16 << 20
 	tableSizeMax   = 64 << 20
