@@ -35,6 +35,7 @@ type Bucket struct {
 	Bytes  int
 	blocks [][]byte
 	items  []item
+	sorted bool
 }
 
 type item struct {
@@ -98,9 +99,7 @@ func (s *Sorter) Take() []*Bucket {
 // Sorted sorts the bucket and iterates over its keys and values, which the caller must not change.
 func (b *Bucket) Sorted() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		if !slices.IsSortedFunc(b.items, b.compare) {
-			b.sort(b.items, make([]item, len(b.items)), 0)
-		}
+		b.ensureSorted()
 		key, value := b.pair(b.items[0])
 		for _, x := range b.items[1:] {
 			nextKey, nextValue := b.pair(x)
@@ -111,6 +110,29 @@ func (b *Bucket) Sorted() iter.Seq2[[]byte, []byte] {
 		}
 		yield(key, value)
 	}
+}
+
+func (b *Bucket) ensureSorted() {
+	if !b.sorted && !slices.IsSortedFunc(b.items, b.compare) {
+		b.sort(b.items, make([]item, len(b.items)), 0)
+	}
+	b.sorted = true
+}
+
+// Halves sorts the bucket and divides it into its lower and its upper keys. It returns only the
+// bucket itself if one key fills its upper half.
+func (b *Bucket) Halves() []*Bucket {
+	b.ensureSorted()
+	for i := (len(b.items) + 1) / 2; i < len(b.items); i++ {
+		before, _ := b.pair(b.items[i-1])
+		if key, _ := b.pair(b.items[i]); !bytes.Equal(before, key) {
+			lower, upper := *b, *b
+			lower.items, lower.Bytes = b.items[:i], b.Bytes/len(b.items)*i
+			upper.items, upper.Bytes = b.items[i:], b.Bytes-lower.Bytes
+			return []*Bucket{&lower, &upper}
+		}
+	}
+	return []*Bucket{b}
 }
 
 func (b *Bucket) pair(x item) (key, value []byte) {

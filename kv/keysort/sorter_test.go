@@ -43,3 +43,21 @@ func TestSorterAgainstMap(t *testing.T) {
 		require.Zero(t, s.Bytes())
 	}
 }
+
+// The pairs of one key stay in the same half, so that only the last of them comes out.
+func TestHalves(t *testing.T) {
+	for keys, want := range map[string]string{"a": "a0|", "dcba": "a3b2|c1d0|", "bcbab": "a3b4|c1|", "abbb": "a0b3|"} {
+		var s Sorter
+		for i := range len(keys) {
+			s.Add(nil, []byte{keys[i]}, []byte{'0' + byte(i)})
+		}
+		var got []byte
+		for _, half := range s.Take()[0].Halves() {
+			for key, value := range half.Sorted() {
+				got = append(append(got, key...), value...)
+			}
+			got = append(got, '|')
+		}
+		require.Equal(t, want, string(got))
+	}
+}

@@ -123,6 +123,9 @@ func planFiles(buckets []*keysort.Bucket, minBytes int) (files [][]*keysort.Buck
 		table := buckets[:n]
 		buckets = buckets[n:]
 		// Two halves can be written concurrently.
+		if i := slices.IndexFunc(table, func(b *keysort.Bucket) bool { return b.Bytes > size*2/3 }); i >= 0 {
+			table = slices.Concat(table[:i], table[i].Halves(), table[i+1:])
+		}
 		half, halfSize := 0, 0
 		for ; halfSize+table[half].Bytes/2 < size/2; half++ {
 			halfSize += table[half].Bytes
