@@ -151,6 +151,14 @@ func (s *Shard) Add(w *Write) (ok bool, err error) {
 	return true, err
 }
 
+// BodyBytes returns how much of a row's value would not be kept in memory.
+func BodyBytes(value []byte) int {
+	if len(value) < longRow {
+		return 0
+	}
+	return len(value) - headBytes
+}
+
 // MayBeStored says that the store may have versions of the commit whose writes are about to be added.
 func (s *Shard) MayBeStored(ts schema.Timestamp) {
 	if s.complete {

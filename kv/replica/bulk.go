@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/keysort"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -34,7 +35,7 @@ type bulkVersions struct {
 	ts     schema.Timestamp
 	sorter keysort.Sorter
 	key    []byte
-	size   int64 // of the whole transaction, about
+	size   int64 // an estimate of bytesWithoutBodies for the whole transaction
 	listed int   // the bytes of the keys that it has superseded
 }
 
@@ -46,8 +47,12 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 		m.bulk = nil
 		share.Hold(0)
 	}()
+	measured := 0
 	err := m.eachChunk(txn, func(_ uint32, chunk []byte) error {
-		m.bulk.size = max(m.bulk.size, int64(m.staged[txn].count)*int64(len(chunk)))
+		if len(chunk) > 2*measured { // the chunks are alike, unless a savepoint has left a short one
+			measured = len(chunk)
+			m.bulk.size = max(m.bulk.size, int64(m.staged[txn].count)*bytesWithoutBodies(chunk))
+		}
 		size := m.bulk.sorter.Bytes()
 		share.Hold(int64(size))
 		if size >= m.data.MemTableBytes()/2 {
@@ -64,6 +69,17 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 		return err
 	}
 	return m.bulk.flush()
+}
+
+// bytesWithoutBodies returns how much of a write set the directory would keep in memory.
+func bytesWithoutBodies(ws []byte) int64 {
+	size := len(ws)
+	for it := mvcc.ReadWrites(ws); it.Next(); {
+		if !it.Write.Index && it.Write.Kind != mvcc.Pack {
+			size -= directory.BodyBytes(it.Write.Value)
+		}
+	}
+	return int64(size)
 }
 
 // lists reports whether a superseded key goes into the collector's list. A transaction may take a quarter

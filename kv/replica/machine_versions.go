@@ -135,7 +135,11 @@ func (m *machine) takeVersion(s *shard, w *mvcc.Write, ts schema.Timestamp, smal
 	// Each commit counts once, so that it takes a series of them to make a shard busy.
 	if s.countedTS != ts && m.favoursJournal(s, w, small) {
 		s.countedTS = ts
-		m.dir.Missed(key, directory.SeekWork, true)
+		work := directory.SeekWork
+		if m.bulk != nil && w.Kind == mvcc.Insert {
+			work *= 8 // two such loads are enough; otherwise most of a queue's backlog would be stored
+		}
+		m.dir.Missed(key, work, true)
 	}
 }
 
