@@ -53,6 +53,7 @@ type candidate struct {
 type policy struct {
 	unusedTicks, unwrittenTicks int
 	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
+	loadedBytes                 int64 // since the last eviction
 }
 
 // Missed reports work that was done in the store for the shard of a key. written says that a write
@@ -164,7 +165,12 @@ func (s *Shard) wake() {
 
 func (s *Shard) beginEviction() {
 	if s.damage == nil && (s.sweep == nil || s.sweep.mode != evicting) {
-		s.beginSweep(evicting, s.next)
+		cut := s.next
+		if s.policy.loadedBytes > s.bytes.Load()/4 {
+			cut = s.first // the copies of stored rows go first, because that needs no writes
+		}
+		s.policy.loadedBytes = 0
+		s.beginSweep(evicting, cut)
 	}
 }
 
@@ -210,7 +216,9 @@ func (s *Shard) step() (err error) {
 	case s.sweep != nil:
 		err = s.sweepSome()
 	case s.loading != nil:
+		before := s.bytes.Load()
 		loadErr := s.loadSome()
+		s.policy.loadedBytes += s.bytes.Load() - before
 		if loadErr != nil {
 			d.opts.Logger.Warn("failed to load a shard into memory", slog.Any("shard", s.id.Shard), slog.Any("error", loadErr))
 		}

@@ -186,3 +186,18 @@ func TestCommitThatIsPartlyStored(t *testing.T) {
 		require.Zero(t, m.count(keys.KindRow))
 	}
 }
+
+// Eviction drops the copies of stored rows before it stores any journaled row.
+func TestEvictionPrefersCopies(t *testing.T) {
+	m := newModel(t, 256<<10)
+	m.commit(0, 40, strings.Repeat("b", 4000))
+	s := m.admit(shards[0])
+	s.Begin(3, 0)
+	m.steps(s, all)
+	for n := 100; n < 600; n += 50 {
+		m.commit(n, n+50, strings.Repeat("v", 200))
+		m.steps(s, all)
+	}
+	require.Equal(t, 40, m.count(keys.KindRow))
+	m.lookUp(m.now)
+}
