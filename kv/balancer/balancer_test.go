@@ -118,7 +118,7 @@ func (w *world) start(id schema.NodeID) {
 	}
 	log, err := raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: w.disks[id]})
 	require.NoError(t, err)
-	data, err := store.Open(store.Options{Dir: "data", FS: w.disks[id], Kind: store.Data})
+	data, err := store.Open(store.Options{Dir: "data", FS: w.disks[id]})
 	require.NoError(t, err)
 	o := replica.Options{Log: log, Data: data, Node: id, Epoch: c.Epoch(), Transport: w, Tick: 30 * time.Millisecond}
 	Configure(&o, c.View())

@@ -172,7 +172,7 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 		p.keep(s)
 	}
 	if b != nil {
-		if err := d.data.Apply(b, false); err != nil {
+		if err := d.data.Apply(b); err != nil {
 			return err
 		}
 	}

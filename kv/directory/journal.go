@@ -93,7 +93,7 @@ func (j *Journal) iter() (_ *store.Iterator, err error) {
 // apply applies the pending batch.
 func (j *Journal) apply() (err error) {
 	if j.batch != nil && !j.batch.Empty() {
-		err = j.d.data.Apply(j.batch, false)
+		err = j.d.data.Apply(j.batch)
 	}
 	j.discard()
 	return err

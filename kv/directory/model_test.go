@@ -113,7 +113,7 @@ func (m *model) set(key, value []byte) {
 	b := m.data.NewBatch()
 	defer b.Close()
 	require.NoError(m.t, b.Set(key, value, nil))
-	require.NoError(m.t, m.data.Apply(b, false))
+	require.NoError(m.t, m.data.Apply(b))
 }
 
 func (m *model) trim(at schema.Timestamp) {
@@ -140,7 +140,7 @@ func (m *model) collect(at schema.Timestamp) {
 			delete(m.garbage, key)
 		}
 	}
-	require.NoError(m.t, m.data.Apply(b, false))
+	require.NoError(m.t, m.data.Apply(b))
 	m.clean = m.horizon
 }
 

@@ -176,7 +176,7 @@ func (s *Shard) deleteAllStored(tops []ref) (deleted int, err error) {
 	for _, x := range slices.CompactFunc(tops, func(x, y ref) bool { return bytes.Equal(a.record(x).key(), a.record(y).key()) }) {
 		n, err := s.deleteStored(x)
 		if deleted += n; err == nil && j.batch != nil && j.batch.Len() > stepBytes { // a key can have a long history
-			err = j.d.data.Apply(j.batch, false)
+			err = j.d.data.Apply(j.batch)
 			j.batch.Reset()
 		}
 		if err != nil {

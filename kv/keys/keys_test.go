@@ -261,7 +261,7 @@ func TestStoreOrder(t *testing.T) {
 		}
 	}
 	require.True(t, slices.IsSortedFunc(shards, schema.ShardID.Compare))
-	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Kind: store.Data})
+	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	var want []string
@@ -292,7 +292,7 @@ func TestStoreOrder(t *testing.T) {
 			add(Txn(g, txn))
 		}
 	}
-	require.NoError(t, s.Apply(b, false))
+	require.NoError(t, s.Apply(b))
 	require.NoError(t, b.Close())
 	collect := func(from, to []byte) (got []string) {
 		it, err := s.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})

@@ -72,7 +72,7 @@ func BenchmarkEncode(b *testing.B) {
 
 // loadFlights puts n rows into a store, 190 in a shard, and compacts it.
 func loadFlights(tb testing.TB, n int) *store.Store {
-	s, err := store.Open(store.Options{Dir: tb.TempDir(), Kind: store.Data})
+	s, err := store.Open(store.Options{Dir: tb.TempDir()})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func loadFlights(tb testing.TB, n int) *store.Store {
 		if err := ApplyWrites(b, 1, w.Bytes(), 100); err != nil {
 			tb.Fatal(err)
 		}
-		if err := s.Apply(b, false); err != nil {
+		if err := s.Apply(b); err != nil {
 			tb.Fatal(err)
 		}
 		b.Close()
@@ -206,7 +206,7 @@ func BenchmarkSeek(b *testing.B) {
 
 // Cost of applying a write set to the store, flushes not counted.
 func BenchmarkApply(b *testing.B) {
-	s, err := store.Open(store.Options{Dir: b.TempDir(), Kind: store.Data})
+	s, err := store.Open(store.Options{Dir: b.TempDir()})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func BenchmarkApply(b *testing.B) {
 		if err := ApplyWrites(batch, 1, w.Bytes(), ts); err != nil {
 			b.Fatal(err)
 		}
-		if err := s.Apply(batch, false); err != nil {
+		if err := s.Apply(batch); err != nil {
 			b.Fatal(err)
 		}
 		batch.Close()

@@ -30,7 +30,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func openData(t require.TestingT) *store.Store {
-	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Kind: store.Data})
+	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(t, err)
 	return s
 }
@@ -416,7 +416,7 @@ func TestScanMatchesModel(t *testing.T) {
 			w, state = step(state)
 			b := data.NewBatch()
 			require.NoError(t, ApplyWrites(b, group, w.Bytes(), schema.Timestamp(10*ts+10)))
-			require.NoError(t, data.Apply(b, false))
+			require.NoError(t, data.Apply(b))
 			require.NoError(t, b.Close())
 			history = append(history, state)
 			if rapid.IntRange(0, 3).Draw(t, "flush") == 0 {
@@ -577,7 +577,7 @@ func TestAddedColumns(t *testing.T) {
 		e.AppendWrites(&w, Insert, None, []uint16{0}, size, []uint64{id})
 		batch := data.NewBatch()
 		require.NoError(t, ApplyWrites(batch, 1, w.Bytes(), 5))
-		require.NoError(t, data.Apply(batch, false))
+		require.NoError(t, data.Apply(batch))
 		require.NoError(t, batch.Close())
 	}
 	i, s, null := vector.IntDatum, vector.StringDatum, vector.NullDatum
@@ -662,7 +662,7 @@ func TestMissingAndDropped(t *testing.T) {
 		e.AppendWrites(&w, Insert, None, []uint16{0}, size, []uint64{id})
 		batch := data.NewBatch()
 		require.NoError(t, ApplyWrites(batch, 1, w.Bytes(), 5))
-		require.NoError(t, data.Apply(batch, false))
+		require.NoError(t, data.Apply(batch))
 		require.NoError(t, batch.Close())
 	}
 	scan := func(tbl *schema.Table) (rows [][]vector.Datum) {
@@ -738,7 +738,7 @@ func TestScanPassesVersions(t *testing.T) {
 		}
 		b := data.NewBatch()
 		require.NoError(t, ApplyWrites(b, 1, w.Bytes(), ts+1))
-		require.NoError(t, data.Apply(b, false))
+		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 	}
 	from, to := keys.ShardBounds(1, shard)
@@ -774,7 +774,7 @@ func TestCollectorPassesRemoved(t *testing.T) {
 			w.Add(Replace, None, []byte("a"), AppendStub(nil, shard))
 			b := data.NewBatch()
 			require.NoError(t, ApplyWrites(b, 1, w.Bytes(), ts))
-			require.NoError(t, data.Apply(b, false))
+			require.NoError(t, data.Apply(b))
 			require.NoError(t, b.Close())
 		}
 	}
@@ -786,7 +786,7 @@ func TestCollectorPassesRemoved(t *testing.T) {
 		require.NoError(t, err)
 		steps = c.it.Stats().ForwardStepCount[store.InternalIterCall]
 		require.NoError(t, c.Close())
-		require.NoError(t, data.Apply(b, false))
+		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 		return removed, steps
 	}

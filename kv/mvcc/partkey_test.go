@@ -95,7 +95,7 @@ func TestKeyedParts(t *testing.T) {
 			gone[l] = true
 		}
 		require.NoError(t, ApplyWrites(b, group, ws.Bytes(), 20))
-		require.NoError(t, data.Apply(b, false))
+		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 
 		known := slices.Sorted(maps.Keys(packed))
@@ -202,7 +202,7 @@ func TestCollectorUnderPart(t *testing.T) {
 	apply := func(f func(b *store.Batch)) {
 		b := data.NewBatch()
 		f(b)
-		require.NoError(t, data.Apply(b, false))
+		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 	}
 	write := func(kind WriteKind, row uint16, ts schema.Timestamp) {

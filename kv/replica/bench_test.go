@@ -133,7 +133,7 @@ func benchmarkLoad(b *testing.B, rows int) {
 // BenchmarkPutVersions measures what resolving costs one core without a disk.
 func BenchmarkPutVersions(b *testing.B) {
 	const perShard = 190
-	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Kind: store.Data})
+	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(b, err)
 	m, err := newStandaloneMachine(1, data, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(b, err)

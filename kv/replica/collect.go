@@ -366,7 +366,7 @@ func (r *collection) step(f func() (removed int, err error)) error {
 		c.forms.Lock()
 		if applied = c.reshaped == began; applied {
 			r.removed += n
-			err = errors.Join(r.setHorizon(), r.m.data.Apply(r.batch, false))
+			err = errors.Join(r.setHorizon(), r.m.data.Apply(r.batch))
 		}
 		c.forms.Unlock()
 		if err != nil {

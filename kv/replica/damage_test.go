@@ -137,11 +137,11 @@ func TestOpenWithDamageInRemovedGroup(t *testing.T) {
 	log, err := raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: fs})
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(raftlog.Erase(log, 5, 7), log.Close()))
-	data, err := store.Open(store.Options{Dir: "data", FS: fs, Kind: store.Data})
+	data, err := store.Open(store.Options{Dir: "data", FS: fs})
 	require.NoError(t, err)
 	from, to := keys.GroupBounds(5)
 	b := data.NewBatch()
-	require.NoError(t, errors.Join(b.Set(from, nil, nil), b.Set(to, nil, nil), data.Apply(b, false), b.Close(), data.Close()))
+	require.NoError(t, errors.Join(b.Set(from, nil, nil), b.Set(to, nil, nil), data.Apply(b), b.Close(), data.Close()))
 	names, err := fs.List("data")
 	require.NoError(t, err)
 	for _, name := range names {

@@ -93,7 +93,7 @@ func openAt(t testing.TB, fs store.FS, dir string, o nodeOptions) *node {
 	var err error
 	n.log, err = raftlog.OpenStore(raftlog.Options{Dir: dir + "raft", FS: fs, FileSize: 256 << 10})
 	require.NoError(t, err)
-	n.data, err = store.Open(store.Options{Dir: dir + "data", FS: fs, Kind: store.Data, MemTableSize: o.memtable, OnFatal: func(error) {}})
+	n.data, err = store.Open(store.Options{Dir: dir + "data", FS: fs, MemTableSize: o.memtable, OnFatal: func(error) {}})
 	require.NoError(t, err)
 	opts.Log, opts.Data = n.log, n.data
 	n.Host, err = Open(opts)

@@ -415,7 +415,7 @@ func (m *machine) finish(index, term uint64, publish func()) error {
 }
 
 func (m *machine) applyBatch() error {
-	if err := m.data.Apply(m.batch, false); err != nil {
+	if err := m.data.Apply(m.batch); err != nil {
 		return err
 	}
 	m.batch.Reset()

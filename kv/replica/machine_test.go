@@ -157,7 +157,7 @@ type replicaState struct {
 }
 
 func openReplica(t require.TestingT, fs store.FS, memtable uint64) *replicaState {
-	s, err := store.Open(store.Options{Dir: "d", FS: fs, Kind: store.Data, MemTableSize: memtable})
+	s, err := store.Open(store.Options{Dir: "d", FS: fs, MemTableSize: memtable})
 	require.NoError(t, err)
 	m, err := newStandaloneMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)
@@ -205,7 +205,7 @@ func TestShardCounts(t *testing.T) {
 // Entries that are damaged, of an unknown format or out of order stop the replica
 // instead of being skipped.
 func TestApplyRefusesDamage(t *testing.T) {
-	s, err := store.Open(store.Options{Dir: "d", FS: store.MemFS(), Kind: store.Data})
+	s, err := store.Open(store.Options{Dir: "d", FS: store.MemFS()})
 	require.NoError(t, err)
 	m, err := newStandaloneMachine(7, s, raftlog.BootIndex, raftlog.BootTerm)
 	require.NoError(t, err)

@@ -213,7 +213,7 @@ func (l Local) alone(w *rewrite) error {
 			defer g.m.collector.forms.Unlock()
 			ok, err := g.m.reshape(b, w)
 			if err == nil {
-				err = g.m.data.Apply(b, false)
+				err = g.m.data.Apply(b)
 			}
 			for i, s := range w.shards {
 				*s.done = err == nil && ok[i]

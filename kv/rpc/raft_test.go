@@ -115,7 +115,7 @@ func (c *cluster) start(id schema.NodeID) {
 	}
 	m.log, err = raftlog.OpenStore(raftlog.Options{Dir: dir + "raft", FS: c.disks[id]})
 	require.NoError(t, err)
-	m.data, err = store.Open(store.Options{Dir: dir + "data", FS: c.disks[id], Kind: store.Data})
+	m.data, err = store.Open(store.Options{Dir: dir + "data", FS: c.disks[id]})
 	require.NoError(t, err)
 	m.Host, err = replica.Open(replica.Options{
 		Log: m.log, Data: m.data, Node: id, Epoch: 1, Groups: []schema.GroupID{0, 1}, Transport: m.peers,

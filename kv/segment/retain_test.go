@@ -16,7 +16,7 @@ func TestHeaderDoesNotRetainWriter(t *testing.T) {
 	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(t, err)
 	defer s.Close()
-	w, err := NewWriter(s, func(b *store.Batch) error { return s.Apply(b, false) }, ID{}, &schema.Table{})
+	w, err := NewWriter(s, func(b *store.Batch) error { return s.Apply(b) }, ID{}, &schema.Table{})
 	require.NoError(t, err)
 	header, err := w.Finish()
 	require.NoError(t, err)

@@ -40,7 +40,7 @@ func openStore(t *testing.T) *store.Store {
 	return s
 }
 
-func applyTo(s *store.Store) Apply { return func(b *store.Batch) error { return s.Apply(b, false) } }
+func applyTo(s *store.Store) Apply { return func(b *store.Batch) error { return s.Apply(b) } }
 
 func numeric(coef int64, scale int) vector.Datum {
 	return vector.StringDatum(string(decimal.EncodeInt64(nil, coef, scale)))

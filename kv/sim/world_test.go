@@ -188,7 +188,7 @@ func (w *world) openBoot(n *node) *boot {
 	var err error
 	b.log, err = raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: n.disk, FileSize: 8 << 10})
 	require.NoError(w.t, err)
-	b.data, err = store.Open(store.Options{Dir: "data", FS: n.disk, Kind: store.Data, MemTableSize: 256 << 10})
+	b.data, err = store.Open(store.Options{Dir: "data", FS: n.disk, MemTableSize: 256 << 10})
 	require.NoError(w.t, err)
 	o := replica.Options{
 		Log: b.log, Data: b.data, Node: n.id, Epoch: n.epoch, Tick: w.tick(), LogKeep: 20, TruncateMin: 20, FlushIdle: 300 * time.Millisecond,

@@ -28,7 +28,7 @@ func (s *Store) SetDirectory(d any) { s.directory.Store(d) }
 // Directory returns the argument of the last SetDirectory, or nil.
 func (s *Store) Directory() any { return s.directory.Load() }
 
-// Beside returns what a package keeps in memory of the values of a Data store that r reads, one for
+// Beside returns what a package keeps in memory of the values of the store that r reads, one for
 // all: open makes it when it is asked for first. Close is called before the store closes.
 func Beside[T interface{ Close() }](r Reader, open func(*Store) T) (beside T) {
 	s := Of(r)

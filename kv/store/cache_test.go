@@ -13,7 +13,7 @@ func TestCacheBudget(t *testing.T) {
 	const size = 32 << 20
 	cache := NewCache(size)
 	defer cache.Close()
-	s, err := Open(Options{Dir: "s", FS: MemFS(), Kind: Data, Cache: cache})
+	s, err := Open(Options{Dir: "s", FS: MemFS(), Cache: cache})
 	require.NoError(t, err)
 	defer s.Close()
 	require.EqualValues(t, size/16, s.opts.MemTableSize)
@@ -25,7 +25,7 @@ func TestCacheBudget(t *testing.T) {
 		for i := range 100 {
 			require.NoError(t, b.Set(key(from+i), append(value, byte(i)), nil))
 		}
-		require.NoError(t, s.Apply(b, false))
+		require.NoError(t, s.Apply(b))
 		require.NoError(t, b.Close())
 	}
 	require.NoError(t, s.Flush())

@@ -19,7 +19,7 @@ func TestChecksumFailsFirst(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := s.NewBatch()
-	require.NoError(t, errors.Join(b.Set(key, value, nil), s.Apply(b, false), b.Close(), s.Flush()))
+	require.NoError(t, errors.Join(b.Set(key, value, nil), s.Apply(b), b.Close(), s.Flush()))
 	paths, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
 	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)

@@ -82,7 +82,7 @@ func writeToBadDisk(t *testing.T, spec string) {
 	for i := range 100_000 {
 		b := s.NewBatch()
 		require.NoError(t, b.Set(key(i), make([]byte, 1000), nil))
-		if err := s.Apply(b, false); err != nil {
+		if err := s.Apply(b); err != nil {
 			end(err)
 		}
 		if i == 0 {
@@ -115,7 +115,7 @@ func TestStalledDisk(t *testing.T) {
 			b := s.NewBatch()
 			require.NoError(t, b.Set(key(1), nil, nil))
 			done := make(chan error, 1)
-			go func() { done <- errors.Join(s.Apply(b, false), s.Flush()) }()
+			go func() { done <- errors.Join(s.Apply(b), s.Flush()) }()
 			time.Sleep(9 * time.Second)
 			require.False(t, s.Stalled())
 			time.Sleep(6 * time.Second)

@@ -5,9 +5,9 @@
 //
 // # Invariants
 //
-//   - S1: every key and bound passed to a Data store ends with one of the suffixes that package
+//   - S1: every key and bound passed to the store ends with one of the suffixes that package
 //     keys defines. Pebble panics otherwise.
-//   - S2: a batch is applied atomically, even across a crash. If a batch of a Data store survives a
+//   - S2: a batch is applied atomically, even across a crash. If a batch of the store survives a
 //     crash, so do all batches applied before it.
 //   - S3: everything that an iterator with IterOptions.OnlyReadGuaranteedDurable sees survives a
 //     crash.
@@ -15,7 +15,7 @@
 //     accepts no more writes. It calls OnFatal once, and every later Apply returns the error. A
 //     failed fsync is never retried. A disk operation that takes more than 30 s counts as failed.
 //     The process may go on after OnFatal; see Options.Park.
-//   - S5: corruption in a Data store fails only the reads that need the corrupt bytes, and Damage
+//   - S5: corruption in the store fails only the reads that need the corrupt bytes, and Damage
 //     describes such an error.
 //
 // # Concurrency

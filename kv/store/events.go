@@ -14,13 +14,13 @@ type logger struct{ s *Store }
 
 func (l logger) Infof(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Debug("pebble", slog.String("store", l.s.kind.String()), slog.String("message", fmt.Sprintf(format, args...)))
+		l.s.opts.Logger.Debug("pebble", slog.String("store", logName), slog.String("message", fmt.Sprintf(format, args...)))
 	}
 }
 
 func (l logger) Errorf(format string, args ...any) {
 	if l.s.opts.Logger != nil {
-		l.s.opts.Logger.Error("pebble", slog.String("store", l.s.kind.String()), slog.String("message", fmt.Sprintf(format, args...)))
+		l.s.opts.Logger.Error("pebble", slog.String("store", logName), slog.String("message", fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -76,7 +76,7 @@ func (s *Store) listener() *pebble.EventListener {
 	l.WriteStallBegin = func(i pebble.WriteStallBeginInfo) {
 		if s.opts.Logger != nil {
 			s.opts.Logger.Warn("writes are stalled until the store has flushed or compacted",
-				slog.String("store", s.kind.String()), slog.String("reason", i.Reason))
+				slog.String("store", logName), slog.String("reason", i.Reason))
 		}
 	}
 	return l
@@ -100,7 +100,7 @@ func (s *Store) slow(i pebble.DiskSlowInfo) {
 	s.stalled.Store(time.Now().UnixNano())
 	if s.opts.Logger != nil {
 		s.opts.Logger.Warn("a disk operation is stalled; check the disk",
-			slog.String("store", s.kind.String()), slog.String("path", i.Path),
+			slog.String("store", logName), slog.String("path", i.Path),
 			slog.String("operation", i.OpType.String()), slog.Duration("for", i.Duration))
 	}
 	if i.Duration >= StallLimit {

@@ -13,10 +13,10 @@ import (
 func corruptStore(t *testing.T, footer bool) *Store {
 	t.Helper()
 	fs := MemFS()
-	o := Options{Dir: "data", FS: fs, Kind: Data, OnFatal: func(error) {}}
+	o := Options{Dir: "data", FS: fs, OnFatal: func(error) {}}
 	s, err := Open(o)
 	require.NoError(t, err)
-	set(t, s, false, 1, 2, 3, 4)
+	set(t, s, 1, 2, 3, 4)
 	require.NoError(t, s.Close())
 	names, err := fs.List("data")
 	require.NoError(t, err)
@@ -43,7 +43,7 @@ func corruptStore(t *testing.T, footer bool) *Store {
 // A flush that has to read a corrupt file fails the store instead of blocking it.
 func TestFlushMeetsCorruptFile(t *testing.T) {
 	s := corruptStore(t, true)
-	set(t, s, false, 2) // Pebble queues an excision that overlaps the memtable
+	set(t, s, 2) // Pebble queues an excision that overlaps the memtable
 	require.NoError(t, s.db.Excise(t.Context(), pebble.KeyRange{Start: key(2), End: key(3)}))
 	require.ErrorContains(t, s.Flush(), "is damaged")
 }
@@ -51,7 +51,7 @@ func TestFlushMeetsCorruptFile(t *testing.T) {
 // An excision at a corrupt block returns the damage, and the keys around it do not silently vanish.
 func TestExciseMeetsCorruptBlock(t *testing.T) {
 	s := corruptStore(t, false)
-	set(t, s, false, 2)
+	set(t, s, 2)
 	require.NotNil(t, Damage(s.Clear(key(2), key(3))))
 	require.NoError(t, s.Flush())
 	require.Len(t, s.DamagedGroups(), 1)

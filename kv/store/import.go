@@ -14,7 +14,7 @@ import (
 // the store opens was given up.
 const importDir = "import"
 
-// Import is the new content of a key range of a Data store on its way: it lies in files
+// Import is the new content of a key range of the store on its way: it lies in files
 // of its own until Install puts it in the place of the old. One goroutine uses it.
 type Import struct {
 	s     *Store

@@ -14,7 +14,7 @@ import (
 func TestImport(t *testing.T) {
 	fs := NewCrashableMem()
 	open := func(fs FS) *Store {
-		s, err := Open(Options{Dir: "d", FS: fs, Kind: Data, OnFatal: func(error) {}})
+		s, err := Open(Options{Dir: "d", FS: fs, OnFatal: func(error) {}})
 		require.NoError(t, err)
 		return s
 	}
@@ -36,7 +36,7 @@ func TestImport(t *testing.T) {
 	for i := range 10 {
 		require.NoError(t, b.Set(key(i), []byte("old"), nil))
 	}
-	require.NoError(t, s.Apply(b, false))
+	require.NoError(t, s.Apply(b))
 	require.NoError(t, b.Close())
 
 	old, snap := all(s), s.NewSnapshot()

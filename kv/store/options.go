@@ -10,14 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// Kind is what a store holds. It decides key order, log and tuning, and must be
-// the same at every Open of a directory.
-type Kind uint8
-
-// Data is the kind of the store that holds the state of all groups.
-const Data Kind = 0
-
-func (k Kind) String() string { return [...]string{"data"}[k] }
+// logName tells this store from the Raft log in log messages.
+const logName = "data"
 
 // Options opens a Store. Dir is required.
 type Options struct {
@@ -25,8 +19,6 @@ type Options struct {
 	Dir string
 	// FS is where Dir lies. Default: the disk.
 	FS FS
-	// Kind is what the store holds.
-	Kind Kind
 	// Cache is shared by the stores of a node; the caller closes it after them.
 	// Default: one of 256 MiB of the store's own.
 	Cache *Cache
@@ -119,28 +111,23 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		p.TargetFileSizes[i] = size
 		size = min(2*size, tableSizeMax)
 	}
-	switch o.Kind {
-	case Data:
-		p.DisableWAL = true
-		p.L0CompactionThreshold = l0Compact
-		// The level below L0 can take one compaction of L0 without passing it on at once.
-		p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, memTableMost))
-		p.Experimental.NumDeletionsThreshold = denseDeletions
-		p.Experimental.TombstoneDenseCompactionThreshold = denseShare
-		p.Experimental.SpanPolicyFunc = s.busy.fileEnd
-		p.Comparer = &cockroachkvs.Comparer
-		p.KeySchema = cockroachkvs.KeySchema.Name
-		p.KeySchemas = sstable.MakeKeySchemas(&cockroachkvs.KeySchema)
-		for i := range p.Levels {
-			// On the last level too: the absence of a primary key is the common
-			// case, and readers that want it set UseL6Filters.
-			p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
-		}
-	default:
-		return nil, fmt.Errorf("store: kind %d", o.Kind)
+	p.DisableWAL = true
+	p.L0CompactionThreshold = l0Compact
+	// The level below L0 can take one compaction of L0 without passing it on at once.
+	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, memTableMost))
+	p.Experimental.NumDeletionsThreshold = denseDeletions
+	p.Experimental.TombstoneDenseCompactionThreshold = denseShare
+	p.Experimental.SpanPolicyFunc = s.busy.fileEnd
+	p.Comparer = &cockroachkvs.Comparer
+	p.KeySchema = cockroachkvs.KeySchema.Name
+	p.KeySchemas = sstable.MakeKeySchemas(&cockroachkvs.KeySchema)
+	for i := range p.Levels {
+		// On the last level too: the absence of a primary key is the common
+		// case, and readers that want it set UseL6Filters.
+		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	return p, nil
 }
 
-// compareKeys is the order of a Data store.
+// compareKeys is the order of the store.
 func compareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }

@@ -31,14 +31,14 @@ func TestReplaceOneGroup(t *testing.T) {
 		return n
 	}
 	for _, c := range []struct{ flushed, imported bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
-		s, err := Open(Options{Dir: "d", FS: MemFS(), Kind: Data})
+		s, err := Open(Options{Dir: "d", FS: MemFS()})
 		require.NoError(t, err)
 		write := func(value string) {
 			b := s.NewBatch()
 			for i := range 3 * rows {
 				require.NoError(t, b.Set(key(uint32(1+i/rows), i), []byte(value), nil))
 			}
-			require.NoError(t, s.Apply(b, false))
+			require.NoError(t, s.Apply(b))
 			require.NoError(t, b.Close())
 		}
 		write("old")

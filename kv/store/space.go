@@ -144,7 +144,7 @@ func (s *Store) admitCompaction() error {
 	s.compactions.abandon(err)
 	if s.opts.Logger != nil {
 		s.opts.Logger.Warn("postponed a compaction that does not fit on the disk; delete data or enlarge the disk",
-			slog.String("store", s.kind.String()))
+			slog.String("store", logName))
 	}
 	if applyingDeletions {
 		time.Sleep(repickEvery) // there is no other pause before the next compaction

@@ -42,11 +42,11 @@ func (s *Store) serveReclaim(ctx context.Context) {
 		}
 		// The flush puts the deletions into files. It also lets the Raft logs be truncated.
 		err := s.Flush()
-		if err == nil && s.kind == Data {
+		if err == nil {
 			err = s.exciseDeletedRanges(ctx)
 		}
 		if err != nil && ctx.Err() == nil && s.opts.Logger != nil {
-			s.opts.Logger.Warn("failed to free the space of deleted data", slog.String("store", s.kind.String()), slog.Any("error", err))
+			s.opts.Logger.Warn("failed to free the space of deleted data", slog.String("store", logName), slog.Any("error", err))
 		}
 	}
 }

@@ -29,12 +29,12 @@ func TestReclaimWithoutCompactions(t *testing.T) {
 			_, _ = random.Read(value)
 			key := binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, 1, schema.ShardID{Table: table}), random.Uint64())
 			b := s.NewBatch()
-			require.NoError(t, errors.Join(b.Set(keys.AppendVersion(key, 1), value, nil), s.Apply(b, false), b.Close()))
+			require.NoError(t, errors.Join(b.Set(keys.AppendVersion(key, 1), value, nil), s.Apply(b), b.Close()))
 		}
 		drop := func() {
 			from, to := keys.TableBounds(1, keys.KindRow, 1)
 			b := s.NewBatch()
-			require.NoError(t, errors.Join(b.DeleteRange(from, to, nil), s.Apply(b, false), b.Close()))
+			require.NoError(t, errors.Join(b.DeleteRange(from, to, nil), s.Apply(b), b.Close()))
 		}
 		reclaimAndCount := func(r Reader) (n int) {
 			s.Reclaim()

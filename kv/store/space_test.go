@@ -41,7 +41,7 @@ func TestCompactionThatDoesNotFit(t *testing.T) {
 				_, _ = random.Read(value)
 				require.NoError(t, b.Set(tableKey(i, file), value, nil))
 			}
-			require.NoError(t, errors.Join(s.Apply(b, false), b.Close(), s.Flush()))
+			require.NoError(t, errors.Join(s.Apply(b), b.Close(), s.Flush()))
 			synctest.Wait()
 		}
 		compact := func() error { return s.Compact(t.Context(), tableKey(0), tableKey(0xff)) }
@@ -69,7 +69,7 @@ func TestCompactionThatDoesNotFit(t *testing.T) {
 			flushOverlappingFile(file)
 		}
 		b := s.NewBatch()
-		require.NoError(t, errors.Join(b.DeleteRange(tableKey(0), tableKey(0xff), nil), s.Apply(b, false), b.Close(), s.Flush()))
+		require.NoError(t, errors.Join(b.DeleteRange(tableKey(0), tableKey(0xff), nil), s.Apply(b), b.Close(), s.Flush()))
 		time.Sleep(compactionPause / 2)
 		names, err := fs.List("data")
 		require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestDeletionAboveCompactionThatDoesNotFit(t *testing.T) {
 	flush := func(write func(*Batch)) {
 		b := s.NewBatch()
 		write(b)
-		require.NoError(t, errors.Join(s.Apply(b, false), b.Close(), s.Flush()))
+		require.NoError(t, errors.Join(s.Apply(b), b.Close(), s.Flush()))
 		// The waiting compaction is picked again with this file. The newest files would
 		// otherwise be merged among themselves.
 		time.Sleep(2 * repickEvery)

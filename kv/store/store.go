@@ -42,7 +42,6 @@ var ErrClosed = errors.New("store: closed")
 
 // Store is one ordered, atomic key-value store on one directory.
 type Store struct {
-	kind  Kind
 	db    *pebble.DB
 	opts  Options
 	cache *Cache // owned; nil when the caller gave one
@@ -64,7 +63,7 @@ type Store struct {
 	live      live
 	directory atomic.Value // see SetDirectory
 	snapshots openSnapshots
-	// writes is held shared by every write to a Data store, and exclusively by exciseIfEmpty.
+	// writes is held shared by every write to the store, and exclusively by exciseIfEmpty.
 	writes sync.RWMutex
 	busy   busyTables
 	// compactions keeps compactions from filling the disk.
@@ -72,14 +71,14 @@ type Store struct {
 	// beside is what Beside has opened.
 	beside     interface{ Close() }
 	besideOnce sync.Once
-	// damaged has the files of a Data store that cannot be read in whole: path to *DamageError.
+	// damaged has the files of the store that cannot be read in whole: path to *DamageError.
 	damaged sync.Map
 }
 
 // Open opens or creates the store in o.Dir. It fails when another process has
 // it open, when it was written by a newer format, or when it is damaged.
 func Open(o Options) (*Store, error) {
-	s := &Store{kind: o.Kind, failing: make(chan struct{}), closing: make(chan struct{})}
+	s := &Store{failing: make(chan struct{}), closing: make(chan struct{})}
 	s.replaced.Store(&replacements{latest: map[schema.GroupID]uint64{}})
 	if o.Cache == nil {
 		s.cache = NewCache(ownCache)
@@ -110,7 +109,7 @@ func Open(o Options) (*Store, error) {
 	s.db, err = pebble.Open(o.Dir, p)
 	if err != nil {
 		s.cache.Close()
-		return nil, fmt.Errorf("open %s store %s: %w", o.Kind, o.Dir, err)
+		return nil, fmt.Errorf("open data store %s: %w", o.Dir, err)
 	}
 	s.live = live{s.db, s}
 	s.tables, s.reading = p.MakeWriterOptions(0, s.db.TableFormat()), p.MakeReaderOptions()
@@ -123,9 +122,6 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Kind returns what the store holds.
-func (s *Store) Kind() Kind { return s.kind }
-
 // NewBatch returns an empty batch. The caller closes it, also after Apply.
 func (s *Store) NewBatch() *Batch { return s.db.NewBatch() }
 
@@ -133,29 +129,22 @@ func (s *Store) NewBatch() *Batch { return s.db.NewBatch() }
 func (s *Store) NewBatchSize(bytes int) *Batch { return s.db.NewBatchWithSize(bytes) }
 
 // Apply applies b atomically. Readers see the batch at once, and S2 says what a crash leaves of it.
-// With sync it fails, because the store has no write-ahead log.
-func (s *Store) Apply(b *Batch, sync bool) error {
+func (s *Store) Apply(b *Batch) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	o := pebble.NoSync
-	if sync {
-		o = pebble.Sync
-	}
-	if err := s.write(b, o); err != nil {
+	if err := s.write(b); err != nil {
 		return err
 	}
 	return s.Failed()
 }
 
 // write hands a batch to Pebble.
-func (s *Store) write(b *Batch, o *pebble.WriteOptions) error {
-	if s.kind == Data {
-		s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
-		s.writes.RLock()
-		defer s.writes.RUnlock()
-	}
-	return s.db.Apply(b, o)
+func (s *Store) write(b *Batch) error {
+	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
+	s.writes.RLock()
+	defer s.writes.RUnlock()
+	return s.db.Apply(b, pebble.NoSync)
 }
 
 // Get returns the value of key or ErrNotFound. The value is valid until the
@@ -214,7 +203,7 @@ func (s *Store) DiskUsage(from, to []byte) (uint64, error) {
 	return s.db.EstimateDiskUsage(from, to)
 }
 
-// Damaged returns what reads have found to be damaged in the files of a Data store.
+// Damaged returns what reads have found to be damaged in the files of the store.
 func (s *Store) Damaged() (all []*DamageError) {
 	s.damaged.Range(func(_, d any) bool {
 		all = append(all, d.(*DamageError))
@@ -234,7 +223,7 @@ func (s *Store) Failed() error {
 	return nil
 }
 
-// Close flushes a Data store and closes it. It fails when iterators or snapshots
+// Close flushes the store and closes it. It fails when iterators or snapshots
 // are still open. A second call does nothing.
 func (s *Store) Close() error {
 	if s.closed.Swap(true) {
@@ -243,7 +232,7 @@ func (s *Store) Close() error {
 	close(s.closing)
 	s.compactions.background.Wait()
 	var err error
-	if s.kind == Data && s.Failed() == nil {
+	if s.Failed() == nil {
 		// Without a write-ahead log the memtables would have to be replayed.
 		err = s.db.Flush()
 	}
@@ -265,7 +254,7 @@ func (s *Store) usable() error {
 
 // fail records the first fatal error and reports it.
 func (s *Store) fail(err error) {
-	err = fmt.Errorf("%s store: %w", s.kind, err)
+	err = fmt.Errorf("data store: %w", err)
 	if !s.failed.CompareAndSwap(nil, &err) {
 		return
 	}

@@ -16,14 +16,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // key returns a key, which ends with the length of its suffix.
 func key(i int) []byte { return fmt.Appendf(nil, "k%06d\x00", i) }
 
-func set(t *testing.T, s *Store, sync bool, is ...int) {
+func set(t *testing.T, s *Store, is ...int) {
 	t.Helper()
 	b := s.NewBatch()
 	defer b.Close()
 	for _, i := range is {
 		require.NoError(t, b.Set(key(i), fmt.Appendf(nil, "v%d", i), nil))
 	}
-	require.NoError(t, s.Apply(b, sync))
+	require.NoError(t, s.Apply(b))
 }
 
 func has(t *testing.T, s *Store, i int) bool {
@@ -44,7 +44,7 @@ func TestReopen(t *testing.T) {
 	o := Options{Dir: "data", FS: fs, Cache: cache}
 	s, err := Open(o)
 	require.NoError(t, err)
-	set(t, s, false, 1, 2, 3)
+	set(t, s, 1, 2, 3)
 	require.True(t, has(t, s, 2))
 	require.False(t, has(t, s, 4))
 	require.NoError(t, s.Close())
@@ -69,7 +69,7 @@ func TestCrash(t *testing.T) {
 		data := open(fs)
 		n := 200 + rng.IntN(800)
 		for i := range n {
-			set(t, data, false, i)
+			set(t, data, i)
 			if rng.IntN(150) == 0 {
 				_, err := data.FlushAsync()
 				require.NoError(t, err)
@@ -106,14 +106,14 @@ func TestFatal(t *testing.T) {
 	fatal := make(chan error, 10)
 	s, err := Open(Options{Dir: "log", FS: fs, OnFatal: func(err error) { fatal <- err }})
 	require.NoError(t, err)
-	set(t, s, false, 1)
+	set(t, s, 1)
 	fail.Store(true)
 	b := s.NewBatch()
 	require.NoError(t, b.Set(key(2), nil, nil))
-	require.ErrorContains(t, errors.Join(s.Apply(b, false), s.Flush()), "no space left")
+	require.ErrorContains(t, errors.Join(s.Apply(b), s.Flush()), "no space left")
 	require.ErrorContains(t, <-fatal, "no space left")
 	b2 := s.NewBatch()
-	require.ErrorContains(t, s.Apply(b2, false), "no space left")
+	require.ErrorContains(t, s.Apply(b2), "no space left")
 	require.NoError(t, b2.Close())
 	fail.Store(false)
 	_ = s.Close()

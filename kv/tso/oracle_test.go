@@ -46,7 +46,7 @@ func open(t testing.TB, fs store.FS, epoch uint64, now func() time.Time) *node {
 	var err error
 	n.log, err = raftlog.OpenStore(raftlog.Options{Dir: "raft", FS: fs})
 	require.NoError(t, err)
-	n.data, err = store.Open(store.Options{Dir: "data", FS: fs, Kind: store.Data})
+	n.data, err = store.Open(store.Options{Dir: "data", FS: fs})
 	require.NoError(t, err)
 	n.host, err = replica.Open(replica.Options{Log: n.log, Data: n.data, Node: 1, Epoch: epoch, Groups: []schema.GroupID{schema.SystemGroup}})
 	require.NoError(t, err)

@@ -64,12 +64,12 @@ func TestCheck(t *testing.T) {
 					}
 					b := e.data.NewBatch()
 					require.NoError(t, b.Delete(key, nil))
-					require.NoError(t, e.data.Apply(b, false))
+					require.NoError(t, e.data.Apply(b))
 					require.NotEmpty(t, e.check(tbl), "without %x", key)
 					require.NoError(t, b.Close())
 					b = e.data.NewBatch()
 					require.NoError(t, b.Set(key, value, nil))
-					require.NoError(t, e.data.Apply(b, false))
+					require.NoError(t, e.data.Apply(b))
 					require.NoError(t, b.Close())
 					require.Empty(t, e.check(tbl))
 				}
@@ -118,7 +118,7 @@ func TestCheckChunk(t *testing.T) {
 		}
 		require.NoError(t, it.Close())
 	}
-	require.NoError(t, e.data.Apply(b, false))
+	require.NoError(t, e.data.Apply(b))
 	require.NoError(t, b.Close())
 	require.Regexp(t, `the segment from .* on: column \d, row group 0: `, e.check(tbl))
 }

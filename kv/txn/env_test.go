@@ -102,7 +102,7 @@ func (e *env) start() {
 	}
 	e.log, err = raftlog.OpenStore(raftlog.Options{Dir: filepath.Join(dir, "log"), FS: fs, FileSize: 1 << 20})
 	require.NoError(e.t, err)
-	e.data, err = store.Open(store.Options{Dir: filepath.Join(dir, "data"), FS: fs, Kind: store.Data, Cache: e.cache})
+	e.data, err = store.Open(store.Options{Dir: filepath.Join(dir, "data"), FS: fs, Cache: e.cache})
 	require.NoError(e.t, err)
 	var groups []schema.GroupID
 	for _, g := range e.cluster.View().Groups() {

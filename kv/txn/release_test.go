@@ -238,7 +238,7 @@ func TestSegmentsStay(t *testing.T) {
 		for k, v := range headers {
 			require.NoError(t, b.Set([]byte(k), change(v), nil))
 		}
-		require.NoError(t, e.data.Apply(b, false))
+		require.NoError(t, e.data.Apply(b))
 		require.NoError(t, b.Close())
 	}
 	put(func(v []byte) []byte { return append([]byte{0}, v...) })

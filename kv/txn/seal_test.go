@@ -279,7 +279,7 @@ func TestSealPastFailure(t *testing.T) {
 	require.NotNil(t, key)
 	batch := e.data.NewBatch()
 	require.NoError(t, batch.Set(key, []byte{0xff}, nil))
-	require.NoError(t, e.data.Apply(batch, false))
+	require.NoError(t, e.data.Apply(batch))
 	require.NoError(t, batch.Close())
 
 	err = e.db.Seal(bg, 0)

@@ -539,7 +539,7 @@ func TestRollbackToLostPiece(t *testing.T) {
 	require.NoError(t, l.wait())
 	b := e.data.NewBatch()
 	require.NoError(t, b.Delete(keys.Chunk(l.group.ID(), tx.id, 0), nil))
-	require.NoError(t, errors.Join(e.data.Apply(b, false), b.Close()))
+	require.NoError(t, errors.Join(e.data.Apply(b), b.Close()))
 	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)
 	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)
 	require.Error(t, tx.Commit(bg))
