@@ -52,6 +52,9 @@ var allMutants = []struct {
 	{"a collection ignores a snapshot of the directory", [2]string{"kv/replica", "TestSnapshotDuringCollection"}, []edit{
 		{"kv/replica/collect.go", "; pinned {", "; pinned && below == 0 {"},
 	}},
+	{"an early lock escapes an overdue decision", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
+		{"kv/txn/overdue.go", "return t.locks.Has(", "return id == 0 && t.locks.Has("},
+	}},
 	{"the oracle answers without confirming that it leads", [2]string{}, []edit{
 		{"kv/tso/oracle.go", "if err := o.group.Confirm(ctx, l.term); err != nil {", "if err := ctx.Err(); err != nil {"},
 	}},

@@ -143,6 +143,10 @@ func TestOverdueDecision(t *testing.T) {
 				require.NoError(t, err)
 			}
 			require.Less(t, time.Since(began), 5*time.Second)
+			locker := begin(n, locked).x // like DDL, it locks before it has a snapshot
+			require.NoError(t, locker.LockTable(ctx, locked.ID, tablelock.RowShare, true))
+			require.ErrorIs(t, locker.Statement(ctx), txn.ErrNoGroup, "S10")
+			require.NoError(t, locker.Rollback(ctx))
 			r := begin(n, w.meta.table)
 			require.NoError(t, r.x.Statement(ctx))
 			early = append(early, r)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -117,6 +118,8 @@ func (t *Txn) awaitDecisions(ctx context.Context) error {
 		case err == nil:
 		case len(storages) == 0 || time.Now().Before(deadlines[i]):
 			return err
+		case slices.ContainsFunc(storages, func(id schema.TableID) bool { return t.locks.Has(id, tablelock.RowShare) }):
+			return err // DDL locks its table before it takes a snapshot, so the bar would come too late
 		default:
 			t.barred = append(t.barred, storages...)
 			slices.Sort(t.barred)
