@@ -201,3 +201,15 @@ func TestEvictionPrefersCopies(t *testing.T) {
 	require.Equal(t, 40, m.count(keys.KindRow))
 	m.lookUp(m.now)
 }
+
+// A replica without readers loads a shard too, once trimming has searched the store often enough.
+func TestTrimmingCausesLoad(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 100, "v")
+	s := m.admit(shards[0])
+	m.commit(0, 50, "")
+	m.trim(m.now)
+	m.steps(s, all)
+	_, size := m.dir.Usage()
+	require.Positive(t, size)
+}

@@ -220,6 +220,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
 		return 1, j.pending().Delete(j.key, nil)
 	}
+	s.miss(SeekWork) // a follower has no readers, so only this makes it load the shard
 	it, err := j.iter()
 	if err != nil {
 		return 0, err
