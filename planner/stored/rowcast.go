@@ -57,7 +57,10 @@ func (u *Uses) padRow(c *Change, e ast.Expr, def *types.Def) bool {
 			return false
 		}
 		for range added {
-			e.Elems = append(e.Elems, &ast.Const{Node: ast.Node{Pos: -1}, Kind: ast.Null})
+			// A new definition stores a NULL in a row as text, so a restored dump has the same form.
+			null := &ast.Cast{Node: ast.Node{Pos: -1}, X: &ast.Const{Node: ast.Node{Pos: -1}, Kind: ast.Null}}
+			null.Type.Name = ast.Name{Pos: -1, Parts: []string{"text"}}
+			e.Elems = append(e.Elems, null)
 		}
 		return true
 	case *ast.Const:
