@@ -2,6 +2,7 @@ package compute
 
 import (
 	"errors"
+	"math"
 
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/executor/op"
@@ -85,6 +86,8 @@ type step struct {
 	pos      int // 1-based position for errors, 0 unknown
 
 	param int // of param: index in Params
+
+	paramValue vector.Datum // of param: its value in the last run
 
 	truth truth // of narrow: which rows of set stay, by args[0]
 
@@ -174,6 +177,10 @@ func (p *Program) start(q *op.Context) {
 	if p.env.Values.Now.IsZero() {
 		p.env.Values.Now = q.Now
 	}
+	p.forgetDictionaries()
+}
+
+func (p *Program) forgetDictionaries() {
 	for i := range p.steps {
 		p.steps[i].dict = nil
 	}
@@ -190,7 +197,14 @@ func (p *Program) step(s *step, n int) error {
 		if s.param >= len(p.env.Q.Params) {
 			return sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", s.param+1)
 		}
-		p.regs[s.out].constant(s.outKind, p.env.Q.Params[s.param], n)
+		// The parameters of a correlated subquery change within one statement. Floats are compared by
+		// their sign too, because 0 and -0 are equal but give different results.
+		v := p.env.Q.Params[s.param]
+		if v != s.paramValue || math.Signbit(v.F) != math.Signbit(s.paramValue.F) {
+			s.paramValue = v
+			p.forgetDictionaries()
+		}
+		p.regs[s.out].constant(s.outKind, v, n)
 		return nil
 	case stepMerge:
 		return p.merge(s, set, n)
