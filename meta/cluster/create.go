@@ -146,12 +146,20 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 		return txn, nil, nil
 	}
 	spread := newSpreader(v, t)
+	together := followsKeys(v, t)
+	if together {
+		beside = cmp.Or(ts.keyGroup(t), beside)
+	}
 	limit := sharedKeyLimit(ts.live + count + len(rest))
 	for _, owner := range owners {
 		for _, k := range assignKeys(t, ts.get(owner), missing[owner], limit) {
 			for _, id := range k.created {
-				if err := k.edit.create(v, t, id, beside, spread); err != nil {
+				group, err := k.edit.choose(v, t, id, beside, spread)
+				if err != nil {
 					return txn, nil, err
+				}
+				if k.edit.add(t, id, group); together && beside == 0 {
+					beside = group
 				}
 			}
 			conds, ops := k.edit.changes()
@@ -167,16 +175,6 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 
 // creationKey is written by every transaction that creates shards. Only its revision matters.
 const creationKey = "/shards-created"
-
-// create adds a shard to the run and chooses its group.
-func (e *runEdit) create(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader) error {
-	group, err := e.choose(v, t, id, beside, spread)
-	if err != nil {
-		return err
-	}
-	e.add(t, id, group)
-	return nil
-}
 
 // add adds a shard to the run, in the given group.
 func (e *runEdit) add(t *schema.Table, id schema.ShardID, group schema.GroupID) {

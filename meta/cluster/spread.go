@@ -101,6 +101,36 @@ func (v *View) takesShards(g *Group) bool {
 // unpartitioned reports whether all shards of a table belong in one group, its home.
 func unpartitioned(t *schema.Table) bool { return !t.Sliced() && len(t.PartitionBy) == 0 }
 
+// followsKeys reports whether the slices of a table belong in the group of its uniqueness shards. If the
+// primary key lacks the time column, every write changes both, and would otherwise need a two-phase commit.
+// In a cluster only queues are kept together, because other tables gain more from using all nodes.
+func followsKeys(v *View, t *schema.Table) bool {
+	if !t.Sliced() || t.Partitions != 1 || len(t.Key) == 0 || slices.Contains(t.Key, t.Time) {
+		return false
+	}
+	_, isQueue := t.Due()
+	return isQueue || !v.Spread()
+}
+
+// keyGroup returns the group of the first uniqueness shard of a table for which followsKeys holds. Before
+// there is one, it returns the group of any other shard, or 0.
+func (ts *tableShards) keyGroup(t *schema.Table) schema.GroupID {
+	start := t.SliceStart(0)
+	for _, r := range ts.holding(start, schema.IndexPartition) {
+		for i := range r.shards {
+			if s := &r.shards[i]; s.ID.Index() && s.ID.Start == start {
+				return s.Group
+			}
+		}
+	}
+	for _, runs := range [][]*run{ts.sliced, ts.null} {
+		if len(runs) > 0 {
+			return runs[0].shards[0].Group
+		}
+	}
+	return 0
+}
+
 // home returns the group of an unpartitioned table, which its first shard has fixed. It returns 0
 // if the table has no shards yet.
 func (v *View) home(storage schema.TableID) schema.GroupID {
