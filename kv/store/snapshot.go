@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -154,7 +155,12 @@ func (s *Snapshot) Close() (err error) {
 type openSnapshots struct {
 	mu   sync.Mutex
 	open map[*pebble.Snapshot]struct{}
+	// lingering is a released snapshot that stays open for lingerTime, or nil. Pebble looks through all
+	// files for a compaction whenever its oldest snapshot is closed, which would be after every statement.
+	lingering *pebble.Snapshot
 }
+
+const lingerTime = 20 * time.Millisecond
 
 func (o *openSnapshots) take(db *pebble.DB) *pebble.Snapshot {
 	o.mu.Lock()
@@ -170,6 +176,24 @@ func (o *openSnapshots) take(db *pebble.DB) *pebble.Snapshot {
 func (o *openSnapshots) release(snapshot *pebble.Snapshot) error {
 	o.mu.Lock()
 	delete(o.open, snapshot)
+	lingers := o.lingering == nil
+	if lingers {
+		o.lingering = snapshot
+		time.AfterFunc(lingerTime, o.closeLingering)
+	}
 	o.mu.Unlock()
+	if lingers {
+		return nil
+	}
 	return snapshot.Close()
+}
+
+// closeLingering is also called before a flush or compaction that is meant to drop deleted keys.
+func (o *openSnapshots) closeLingering() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.lingering != nil {
+		_ = o.lingering.Close() // it never fails
+		o.lingering = nil
+	}
 }

@@ -160,7 +160,7 @@ func (s *Store) Reader() Reader { return &s.live }
 
 // Flush makes everything applied so far durable and returns when it is.
 func (s *Store) Flush() error {
-	flushed, err := s.db.AsyncFlush()
+	flushed, err := s.FlushAsync()
 	if err != nil {
 		return err
 	}
@@ -173,12 +173,14 @@ func (s *Store) Flush() error {
 
 // FlushAsync is Flush without the waiting: the channel closes when it is done.
 func (s *Store) FlushAsync() (<-chan struct{}, error) {
+	s.snapshots.closeLingering()
 	return s.db.AsyncFlush()
 }
 
 // Compact compacts [from, to) to the last level. It fails with the error of
 // Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
+	s.snapshots.closeLingering()
 	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.db.Compact(ctx, from, to, false) })
 }
 
@@ -231,6 +233,7 @@ func (s *Store) Close() error {
 	}
 	close(s.closing)
 	s.compactions.background.Wait()
+	s.snapshots.closeLingering()
 	var err error
 	if s.Failed() == nil {
 		// Without a write-ahead log the memtables would have to be replayed.
