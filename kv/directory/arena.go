@@ -50,6 +50,7 @@ const (
 	coversStored                   // the store may have other versions of the key, at or below this one
 	hasBody                        // the value ends with a reference to a body
 	listed                         // it is in Shard.untrimmed
+	knowsStored                    // it has no older record, and that field has the timestamp of the newest stored version
 )
 
 // state is the stage that a record has reached.
@@ -61,8 +62,27 @@ const (
 	dead
 )
 
-func (r record) older() ref       { return ref(binary.LittleEndian.Uint64(r[olderAt:])) }
-func (r record) setOlder(x ref)   { binary.LittleEndian.PutUint64(r[olderAt:], uint64(x)) }
+func (r record) older() ref {
+	if r.is(knowsStored) {
+		return 0
+	}
+	return ref(binary.LittleEndian.Uint64(r[olderAt:]))
+}
+
+func (r record) setOlder(x ref) {
+	r.setFlags(r.flags() &^ knowsStored)
+	binary.LittleEndian.PutUint64(r[olderAt:], uint64(x))
+}
+
+func (r record) storedBelow() (ts schema.Timestamp, ok bool) {
+	return schema.Timestamp(binary.LittleEndian.Uint64(r[olderAt:])), r.is(knowsStored)
+}
+
+func (r record) setStoredBelow(ts schema.Timestamp) {
+	r.setFlags(r.flags() | knowsStored)
+	binary.LittleEndian.PutUint64(r[olderAt:], uint64(ts))
+}
+
 func (r record) keyLen() int      { return int(binary.LittleEndian.Uint32(r[keyLenAt:])) }
 func (r record) valueLen() int    { return int(binary.LittleEndian.Uint32(r[valueLenAt:])) }
 func (r record) size() int        { return headerBytes + r.keyLen() + r.valueLen() }
@@ -150,11 +170,11 @@ func (a *arena) add(to stream, key, value []byte, h header) ref {
 	x := ref(id)<<32 | ref(len(c.data))
 	c.data = c.data[:len(c.data)+size]
 	r := a.record(x)
-	r.setOlder(h.older)
+	binary.LittleEndian.PutUint64(r[olderAt:], uint64(h.older))
 	binary.LittleEndian.PutUint32(r[keyLenAt:], uint32(len(key)))
 	binary.LittleEndian.PutUint32(r[valueLenAt:], uint32(len(value)))
 	r.setState(newest)
-	r.setFlags(h.flags)
+	r.setFlags(h.flags &^ knowsStored)
 	r.setPosition(h.position)
 	copy(r[headerBytes:], key)
 	copy(r[headerBytes+len(key):], value)

@@ -61,8 +61,9 @@ type Directory struct {
 	mu   sync.Mutex // also held while view is replaced
 	pins map[*pin]struct{}
 
-	demand demand
-	found  foundVersions
+	demand     demand
+	found      foundVersions
+	readBodies readBodies
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int

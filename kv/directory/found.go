@@ -14,7 +14,7 @@ import (
 
 // A stored row is usually read just before it is changed. Trimming then has to delete the stored version,
 // but needs its timestamp for that. A second seek would take a fifth of the time of a queue that has
-// outgrown memory. So lookups remember what they have found.
+// outgrown memory. So readers remember what they have found, and the new version takes over the timestamp.
 
 const (
 	// foundVersions takes 1/foundShare of Options.Limit, but has at most maxFound slots.
@@ -54,9 +54,8 @@ func (d *Directory) noteFound(storeKey []byte, seenAt uint64) {
 	slot.seenAt, slot.length = seenAt, uint8(copy(slot.storeKey[:], storeKey))
 }
 
-// onlyStoredVersion reports whether the store is known to have at most one version of a key, and
-// returns its timestamp. The Journal is locked.
-func (s *Shard) onlyStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
+// newestStoredVersion returns the timestamp of a key's newest stored version, if that is known. The Journal is locked.
+func (s *Shard) newestStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
 	f := &s.j.d.found
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -68,9 +67,14 @@ func (s *Shard) onlyStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
 	if len(storeKey) != len(key)+keys.VersionLen || !bytes.HasPrefix(storeKey, key) {
 		return 0, false
 	}
-	// No newer version has been stored since the lookup, and the older ones have been collected.
-	ts = timestampOf(storeKey)
-	return ts, slot.seenAt >= s.storedAt && ts <= s.clean
+	return timestampOf(storeKey), slot.seenAt >= s.storedAt // otherwise a newer one may have been stored since
+}
+
+// NoteScanned reports the visible version of a key in the iterator of the last Read.
+func (r *Reader) NoteScanned(storeKey []byte) {
+	if r.scansNewest {
+		r.d.noteFound(storeKey, r.versions.openedAt)
+	}
 }
 
 // SeekStored moves the iterator of the last Answer to the newest version of its key at or below a

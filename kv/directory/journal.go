@@ -63,6 +63,7 @@ type Journal struct {
 
 	// Scratch space.
 	window           [3 * fetchAhead]Write
+	probes           [2 * fetchAhead]probe
 	key, keys, value []byte
 	refs, chain      []ref
 }
@@ -206,6 +207,9 @@ func (s *Shard) addLongRow(w Write, top ref) error {
 
 // bodyEquals returns false for a body that cannot be read, so that an update replaces it.
 func (s *Shard) bodyEquals(ref bodyRef, want []byte) bool {
+	if sum, ok := s.j.d.readBodies.get(s, ref); ok {
+		return sum == fingerprintOf(want)
+	}
 	it, err := s.j.iter()
 	if err != nil {
 		return false

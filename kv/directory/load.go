@@ -51,7 +51,7 @@ func (s *Shard) loadSome() (err error) {
 		// After a crash, the store can have versions of an entry that has not been applied again yet.
 		s.newest, s.newestStored = max(s.newest, timestampOf(storeKey)), max(s.newestStored, timestampOf(storeKey))
 		if len(value) > 0 {
-			s.treeOf(key).insert(key, func() ref { return s.arena.add(firstVersions, storeKey, value, h) })
+			s.treeOf(key).insert(key, nil, func() ref { return s.arena.add(firstVersions, storeKey, value, h) })
 		}
 		s.mu.Unlock()
 	}

@@ -51,6 +51,10 @@ type Reader struct {
 	versions, bodies timedIter
 	bodyReader       bodyReader
 	seekKey          []byte
+	// lookedIn is the shard of the last Get, and nil after a Read.
+	lookedIn *Shard
+	// scansNewest says that the last Read sees the newest stored version of each key.
+	scansNewest bool
 }
 
 // timedIter is an iterator that knows which changes of the store it sees (J3).
@@ -135,7 +139,12 @@ func (r *Reader) Value(v *Version) ([]byte, error) {
 	if !v.hasBody {
 		return v.value(), nil
 	}
-	return r.bodyReader.wholeValue(r.bodies.it, idOf(v.data), v.value())
+	value, err := r.bodyReader.wholeValue(r.bodies.it, idOf(v.data), v.value())
+	if err == nil && r.lookedIn != nil {
+		head, ref := splitValue(v.value())
+		r.d.readBodies.note(r.lookedIn, ref, value[len(head):])
+	}
+	return value, err
 }
 
 // Query says which versions a reader wants.
@@ -174,7 +183,7 @@ type Answer struct {
 // Get looks up a store key without a suffix.
 func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
 	s := r.shards().shard(key)
-	if s == nil {
+	if r.lookedIn, r.scansNewest = s, false; s == nil {
 		return a, nil
 	}
 	s.markUsed()
@@ -199,24 +208,6 @@ func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
 		a.Stored = r.versions.it
 	}
 	return a, err
-}
-
-// Prefetch makes lookups of some keys faster, if they follow soon. In a large shard a lookup mostly
-// waits for memory, and here the waits for several keys overlap. The keys have no suffix. It helps
-// only where neighbours belong to the same shard.
-func (d *Directory) Prefetch(wanted [][]byte) {
-	for v := d.view.Load(); len(wanted) > 1 && len(v.shards) > 0; {
-		n := 1
-		for n < min(len(wanted), fetchAhead) && bytes.HasPrefix(wanted[n], wanted[0][:keys.RowOffset]) {
-			n++
-		}
-		if s := v.shard(wanted[0]); s != nil && n > 1 {
-			s.mu.RLock()
-			s.treeOf(wanted[0]).fetchAll(wanted[:n])
-			s.mu.RUnlock()
-		}
-		wanted = wanted[n:]
-	}
 }
 
 // Overlap returns the first or last shard of the directory that has keys in [from, to), and its part of
@@ -266,6 +257,7 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 	if s.damage != nil {
 		return dst, nil, s.damage
 	}
+	r.lookedIn, r.scansNewest = nil, s.newestStored <= q.At && !s.removed
 	if s.needsStore(q) {
 		if err := r.refresh(&r.versions, s); err != nil {
 			return dst, nil, err

@@ -34,6 +34,9 @@ func (r *recentLeaves) get(hash uint64) *node {
 	return nil
 }
 
+// fetch reads from the cache line that get needs.
+func (r *recentLeaves) fetch(hash uint64) uint64 { return r[hash%uint64(len(r))].hash.Load() }
+
 func (r *recentLeaves) put(hash uint64, leaf *node) {
 	slot := &r[hash%uint64(len(r))]
 	slot.leaf.Store(leaf)

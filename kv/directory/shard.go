@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +22,8 @@ type Shard struct {
 	id    ID
 	spans [2]span // of its rows and its index entries
 	bytes atomic.Int64
+	// enteredAt is the Directory's clock when the Shard was created. No other has the same.
+	enteredAt uint64
 	// used says that the shard has been read or written since the last tick.
 	used atomic.Bool
 	// missed is the work that readers have done in the store since the shard was last complete.
@@ -67,7 +70,7 @@ type untrimmed struct {
 const untrimmedBytes = 32
 
 func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
-	s := &Shard{j: j, id: ID{j.group, id}, first: 1, next: 1, newest: newest, newestStored: newest}
+	s := &Shard{j: j, id: ID{j.group, id}, enteredAt: j.d.clock.Add(1), first: 1, next: 1, newest: newest, newestStored: newest}
 	for i, kind := range []keys.Kind{keys.KindRow, keys.KindIndex} {
 		s.spans[i].from, s.spans[i].to = s.id.bounds(kind)
 		s.spans[i].shard = s
@@ -125,12 +128,12 @@ func (s *Shard) versionsStored() {
 // index adds the versions of a page to memory.
 func (s *Shard) index(page []byte, position uint64) error {
 	j, r := s.j, readPage(page)
-	defer clear(j.window[:])
 	for more := true; more; {
 		// The lookups of a few versions are prefetched together, so that their waits for memory overlap.
-		var storeKeys, rowBuffer, entryBuffer [len(j.window)][]byte
-		n, rows, entries := 0, rowBuffer[:0], entryBuffer[:0]
-		for j.keys = j.keys[:0]; n < len(j.window) && max(len(rows), len(entries)) < fetchAhead; n++ {
+		var storeKeys [len(j.window)][]byte
+		var probeOf [len(j.window)]*probe
+		n, probes := 0, j.probes[:0]
+		for j.keys = j.keys[:0]; n < len(j.window) && len(probes) < cap(probes); n++ {
 			w := &j.window[n]
 			if more = r.next(w); !more {
 				break
@@ -139,19 +142,27 @@ func (s *Shard) index(page []byte, position uint64) error {
 			j.keys = keys.AppendVersion(s.appendKey(j.keys, w), w.TS)
 			storeKeys[n] = j.keys[from:]
 			switch key := j.keys[from : len(j.keys)-keys.VersionLen]; {
-			case !w.Index:
-				rows = append(rows, key)
-			case w.Insert: // other entries have mostly just been read, or lie next to each other
-				entries = append(entries, key)
+			case !w.Index && s.rows.recent != nil:
+				probes = append(probes, probe{tree: s.rows, key: key, recent: s.rows.recent})
+			case w.Index && w.Insert && s.entries.recent != nil:
+				probes = append(probes, probe{tree: s.entries, key: key})
+			default: // a small tree is in the processor's cache, and deleted entries mostly lie next to each other
+				continue
 			}
+			probeOf[n] = &probes[len(probes)-1]
 		}
-		s.rows.fetchAll(rows)
-		s.entries.fetchAll(entries)
+		fetchAll(probes)
 		s.mu.Lock()
 		for i := range n {
-			s.put(storeKeys[i], &j.window[i], position)
+			var leaf *node
+			if probeOf[i] != nil {
+				leaf = probeOf[i].node
+			}
+			s.put(storeKeys[i], &j.window[i], position, leaf)
 		}
 		s.mu.Unlock()
+		clear(probes)
+		clear(j.window[:n])
 	}
 	s.account()
 	return r.err
@@ -162,8 +173,8 @@ func (s *Shard) appendKey(dst []byte, w *Write) []byte {
 	return append(append(dst, s.spans[w.kind()-keys.KindRow].from[:keys.RowOffset]...), w.Key...)
 }
 
-// put adds a journaled version to memory. mu is held.
-func (s *Shard) put(storeKey []byte, w *Write, position uint64) {
+// put adds a journaled version to memory. hint is as for tree.insert. mu is held.
+func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	key, t, a := storeKey[:len(storeKey)-keys.VersionLen], s.treeOf(storeKey), s.arena
 	s.newest = max(s.newest, w.TS)
 	h := header{position: position}
@@ -182,7 +193,7 @@ func (s *Shard) put(storeKey []byte, w *Write, position uint64) {
 	if repeated {
 		h.flags |= coversStored
 	}
-	leaf, i, found := t.insert(key, func() ref {
+	leaf, i, found := t.insert(key, hint, func() ref {
 		if !s.complete {
 			h.flags |= coversStored
 		}
@@ -193,6 +204,11 @@ func (s *Shard) put(storeKey []byte, w *Write, position uint64) {
 	})
 	top := &leaf.refs[i]
 	if !found {
+		if !s.complete && !w.Insert && !repeated {
+			if ts, ok := s.newestStoredVersion(key); ok {
+				a.record(*top).setStoredBelow(ts)
+			}
+		}
 		if len(w.Value) == 0 || repeated || !s.complete && !w.Insert {
 			s.trimLater(*top, leaf)
 		}
@@ -249,6 +265,9 @@ func (s *Shard) trimLater(x ref, leaf *node) {
 	s.arena.pin(x)
 	if n := len(s.untrimmed); n > 0 && s.untrimmed[n-1].ts > r.ts() {
 		s.unsorted = true
+	}
+	if n := len(s.untrimmed); n == cap(s.untrimmed) {
+		s.untrimmed = slices.Grow(s.untrimmed, n) // append would copy a long list five times over
 	}
 	s.untrimmed = append(s.untrimmed, untrimmed{x, r.ts(), leaf})
 }

@@ -313,11 +313,9 @@ func (t *tree) get(key []byte) *ref {
 }
 
 // insert adds a key with the record that create returns, unless the tree has it. It returns the key's place.
-func (t *tree) insert(key []byte, create func() ref) (n *node, i int, found bool) {
-	if t.recent != nil {
-		n = t.recent.get(hashKey(key))
-	}
-	if n == nil {
+// hint is the leaf in which the key probably belongs, or nil.
+func (t *tree) insert(key []byte, hint *node, create func() ref) (n *node, i int, found bool) {
+	if n = hint; n == nil {
 		n = t.written
 	}
 	i, found, right := t.searchLeaf(n, key)
@@ -447,66 +445,4 @@ func (t *tree) walk(n *node, from, to []byte, backward bool, visit func(ref) boo
 		}
 	}
 	return true
-}
-
-// fetchAll brings the nodes and records of at most fetchAhead keys into the processor's cache. Each
-// step runs for all keys before the next begins, so that their waits for memory overlap.
-//
-//go:noinline
-func (t *tree) fetchAll(all [][]byte) (sum uint64) { //nolint:unparam // See fetch.
-	if t.recent == nil || len(all) < 2 {
-		return 0
-	}
-	var keyBuffer [fetchAhead][]byte
-	var hashes [fetchAhead]uint64
-	wanted := keyBuffer[:0]
-	for _, key := range all {
-		if hash := hashKey(key); t.recent.get(hash) == nil {
-			hashes[len(wanted)] = hash
-			wanted = append(wanted, key)
-		}
-	}
-	var nodeBuffer [fetchAhead]*node
-	var positions [fetchAhead]int
-	nodes := nodeBuffer[:len(wanted)]
-	for i := range nodes {
-		nodes[i] = t.root
-	}
-	for range t.height {
-		for i, n := range nodes {
-			positions[i] = max(t.route(n, wanted[i]), 0)
-		}
-		for i, n := range nodes {
-			nodes[i] = n.branches.children[positions[i]]
-		}
-		for _, n := range nodes {
-			sum += n.fetchHeads()
-		}
-	}
-	for i, n := range nodes {
-		positions[i] = 0
-		if n.comparePrefix(wanted[i]) == 0 {
-			positions[i] = min(n.firstHead(n.head(wanted[i])), max(n.count-1, 0))
-		}
-	}
-	var refs [fetchAhead]ref
-	for i, n := range nodes {
-		if n.count > 0 {
-			refs[i] = n.refs[positions[i]]
-		}
-	}
-	for _, x := range refs[:len(wanted)] {
-		if x != 0 {
-			sum += uint64(t.arena.record(x).fetch())
-		}
-	}
-	for i, n := range nodes {
-		t.recent.put(hashes[i], n)
-	}
-	return sum
-}
-
-// fetchHeads reads from the cache lines that a search of a typical node needs.
-func (n *node) fetchHeads() uint64 {
-	return uint64(n.count) + n.heads[0] + n.heads[8] + n.heads[16] + n.heads[24] + n.heads[32] + n.heads[40]
 }

@@ -47,10 +47,11 @@ func TestTree(t *testing.T) {
 			}
 			set := func(i int, present bool) {
 				k := key(i)
-				tr.fetchAll([][]byte{k, key(i + 1)})
+				probes := []probe{{tree: tr, key: k, recent: tr.recent}, {tree: tr, key: key(i + 1)}}
+				fetchAll(probes)
 				require.Equal(t, want[string(k)], tr.get(k) != nil)
 				if present {
-					_, _, found := tr.insert(k, func() ref {
+					_, _, found := tr.insert(k, probes[i%2].node, func() ref {
 						return tr.arena.add(firstVersions, keys.AppendVersion(slices.Clone(k), 1), nil, header{})
 					})
 					require.Equal(t, want[string(k)], found)

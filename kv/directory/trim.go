@@ -202,9 +202,10 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 	j, a := s.j, s.arena
 	newest := a.record(top)
 	stays := newest.is(stored) && newest.valueLen() > 0
-	covers, oldest := false, newest
+	covers, storedSince, oldest := false, false, newest
 	for x := top; x != 0; x = oldest.older() {
 		oldest = a.record(x)
+		storedSince = storedSince || covers || oldest.is(stored)
 		covers = covers || oldest.is(coversStored)
 	}
 	if !covers {
@@ -216,7 +217,8 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		}
 		return 0, err
 	}
-	if ts, ok := s.onlyStoredVersion(newest.key()); ok && ts < oldest.ts() {
+	// Below a version at or before s.clean, the older ones have been collected.
+	if ts, ok := oldest.storedBelow(); ok && !storedSince && ts <= s.clean && ts < oldest.ts() {
 		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
 		return 1, j.pending().Delete(j.key, nil)
 	}

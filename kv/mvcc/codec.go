@@ -319,6 +319,25 @@ type layout struct {
 
 // parse checks a value that is neither a tombstone nor a stub.
 func (c *Codec) parse(v []byte) (l layout, err error) {
+	if l, err = c.parseHeader(v); err != nil {
+		return l, err
+	}
+	last := l.data
+	for i := range l.vars {
+		end := l.data + readEnd(v[l.ends:], i, l.width)
+		if end < last || end > len(v) {
+			return l, &CorruptError{l.ends + i*l.width, "column ends before it begins or behind the value"}
+		}
+		last = end
+	}
+	if last != len(v) {
+		return l, &CorruptError{last, "bytes behind the last column"}
+	}
+	return l, nil
+}
+
+// parseHeader is parse for a value that may be cut off within its variable-length columns.
+func (c *Codec) parseHeader(v []byte) (l layout, err error) {
 	if len(v) < headerLen {
 		return l, &CorruptError{0, "short row value"}
 	}
@@ -341,17 +360,6 @@ func (c *Codec) parse(v []byte) (l layout, err error) {
 	l.data = l.ends + l.vars*l.width
 	if l.data > len(v) {
 		return l, &CorruptError{len(v), "short row value"}
-	}
-	last := l.data
-	for i := range l.vars {
-		end := l.data + readEnd(v[l.ends:], i, l.width)
-		if end < last || end > len(v) {
-			return l, &CorruptError{l.ends + i*l.width, "column ends before it begins or behind the value"}
-		}
-		last = end
-	}
-	if last != len(v) {
-		return l, &CorruptError{last, "bytes behind the last column"}
 	}
 	return l, nil
 }

@@ -191,6 +191,9 @@ func (c *mergedCursor) passStored() {
 	}
 	if b.held = false; !c.rest.Backward {
 		key := b.stored.Key()
+		if c.steps < largestBatch && c.rest.Shard != nil { // a long scan would only replace its own notes
+			c.scanner.dir.NoteScanned(key)
+		}
 		b.last = append(b.last[:0], key[:len(key)-keys.VersionLen]...)
 		b.pass()
 	}
@@ -277,7 +280,13 @@ func (c *mergedCursor) Key() []byte {
 func (c *mergedCursor) ValueAndErr() ([]byte, error) {
 	switch {
 	case !c.onStore:
-		return c.scanner.dir.Value(&c.batch[c.next])
+		s, v := c.scanner, &c.batch[c.next]
+		if head, whole := v.Head(); !whole {
+			if value := s.heads.shortened(s.codec, head); value != nil {
+				return value, nil
+			}
+		}
+		return s.dir.Value(v)
 	case c.rest.Backward:
 		return c.below.found, nil
 	}

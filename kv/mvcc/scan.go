@@ -26,6 +26,7 @@ type Scanner struct {
 	dir    directory.Reader
 	query  directory.Query
 	merged mergedCursor
+	heads  headReader
 	// missedShard is the key prefix of the last shard that was not in the directory. reportedSteps
 	// counts the steps in the store that the directory has been told of.
 	missedShard   []byte

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
@@ -133,6 +134,7 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 	it := mvcc.ReadWrites(ws)
 	var shard schema.ShardID
 	var u *shardUse
+	prefetched := 0 // an offset in ws
 	for it.Next() {
 		w := &it.Write
 		if u == nil || w.Shard != shard {
@@ -144,6 +146,9 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 		}
 		if w.Check == mvcc.Absent && !w.Index && u.topped && bytes.Compare(w.Key, u.top) > 0 {
 			continue // as those of rows in the order of time
+		}
+		if w.Check == mvcc.Absent && k.inDirectory && it.Offset() > prefetched {
+			prefetched = k.prefetchNewKeys(*it)
 		}
 		ts, tombstone, ok, err := k.newest(w)
 		packed := false
@@ -166,6 +171,21 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 		}
 	}
 	return it.Err()
+}
+
+// prefetchNewKeys prepares the directory for the lookups of the current write and the next few that
+// insert a key. Unlike the keys that are changed, nobody has just read those. It returns the offset of the last one.
+func (k *lookup) prefetchNewKeys(ahead mvcc.Writes) (offset int) {
+	locators := make([][]byte, 0, directory.PrefetchKeys)
+	k.key = k.key[:0]
+	for ok := true; ok && len(locators) < cap(locators); ok = ahead.Next() {
+		if from := len(k.key); ahead.Write.Check == mvcc.Absent {
+			k.key = ahead.Write.AppendLocator(k.key, k.m.gid)
+			locators, offset = append(locators, k.key[from:]), ahead.Offset()
+		}
+	}
+	k.m.dir.Prefetch(locators)
+	return offset
 }
 
 // room checks that the shards take writes and have been promised the inserts; mu is

@@ -38,10 +38,10 @@ var allMutants = []struct {
 		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
 	}},
 	{"trimming trusts a lookup from before an eviction", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
-		{"kv/directory/found.go", "slot.seenAt >= s.storedAt && ", ""},
+		{"kv/directory/found.go", "slot.seenAt >= s.storedAt", "true"},
 	}},
 	{"trimming overlooks garbage below a version that was looked up", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
-		{"kv/directory/found.go", " && ts <= s.clean", ""},
+		{"kv/directory/trim.go", " && ts <= s.clean", ""},
 	}},
 	{"a replay keeps a version whose body is gone", directoryModel, []edit{
 		{"kv/directory/shard.go", "h.position < s.first {", "h.position == 0 {"},

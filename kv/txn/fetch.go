@@ -62,6 +62,7 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 	if err != nil {
 		return 0, err
 	}
+	s.ReadOnly(columns)
 	m := t.db.morsels.Get().(*Morsel) //nolint:errcheck // the pool holds only *Morsel
 	defer func() {
 		m.rows.Reset()

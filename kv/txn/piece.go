@@ -103,7 +103,7 @@ func (l *list) room(need int) (*piece, error) {
 }
 
 // maxRecycledPiece is the largest write set whose memory is recycled.
-const maxRecycledPiece = 128 << 10
+const maxRecycledPiece = 512 << 10
 
 // newPiece returns an empty piece. Only a transaction of a single statement gets recycled memory,
 // because others may stay open for long and write little.

@@ -55,6 +55,7 @@ func (s *Scan) Open() (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows.ReadOnly(s.spec.Columns)
 	r := &Reader{scan: s, rows: rows, m: s.db.newMorsel()}
 	r.m.columns = s.spec.Columns
 	if s.spec.Order.merges() { // else it costs more than it spares

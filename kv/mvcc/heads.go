@@ -1,0 +1,54 @@
+package mvcc
+
+// The directory keeps only the head of a long row in memory, and reading the rest costs a seek in the
+// store. A statement that counts or deletes messages needs nothing but the head.
+
+// headReader makes row values out of heads.
+type headReader struct {
+	enabled bool
+	// vars is the number of variable-length columns up to the last one that is needed.
+	vars  int
+	value []byte
+}
+
+// ReadOnly promises that only some columns of the morsels will be decoded. The others may be cut short.
+func (s *Scanner) ReadOnly(ordinals []int) {
+	s.heads.enabled, s.heads.vars = true, 0
+	for _, ordinal := range ordinals {
+		if ordinal < 0 || s.codec.cols[ordinal].inKey {
+			continue
+		}
+		if column := &s.codec.stored[s.codec.cols[ordinal].place]; column.form == formBytes {
+			s.heads.vars = max(s.heads.vars, column.at+1)
+		}
+	}
+}
+
+// shortened returns a valid row value with the needed columns, or nil if the head lacks one. The value
+// is valid until the next call.
+func (h *headReader) shortened(c *Codec, head []byte) []byte {
+	if !h.enabled {
+		return nil
+	}
+	l, err := c.parseHeader(head)
+	if err != nil {
+		return nil // the head is too short, or else the whole value will report the error
+	}
+	vars, end := min(h.vars, l.vars), 0
+	if vars > 0 {
+		end = readEnd(head[l.ends:], vars-1, l.width)
+	}
+	if l.data+end > len(head) {
+		return nil
+	}
+	h.value = append(h.value[:0], head[:l.data+end]...)
+	// The remaining columns end where they begin.
+	for at := l.ends + vars*l.width; at < l.data; at += l.width {
+		if vars == 0 {
+			clear(h.value[at : at+l.width])
+		} else {
+			copy(h.value[at:], h.value[at-l.width:at])
+		}
+	}
+	return h.value
+}
