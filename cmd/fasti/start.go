@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -55,6 +56,10 @@ func start(flags *config.Flags) int {
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
+	// At the default rate, sampling for the heap profile takes one percent of a busy queue's time.
+	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate") {
+		runtime.MemProfileRate *= 8
+	}
 	adviseHugePages(c.Cache / 2)
 	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
 	// get one from a scan. With spare ones no core idles during syncs, and small statements pass large ones.

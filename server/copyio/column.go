@@ -87,7 +87,7 @@ func newColumn(c Column, s *value.Settings) *column {
 // release passes the column's slots on to a later COPY.
 func (c *column) release() {
 	spare := c.v
-	if c.v, c.out = (vector.Vector{}), (vector.Vector{}); cap(spare.Arena) > chunk {
+	if c.v, c.out = (vector.Vector{}), (vector.Vector{}); cap(spare.Arena) > maxSpareArena {
 		spare.Arena = nil
 	}
 	spareSlots[spare.Kind].Put(&spare)
@@ -344,3 +344,6 @@ func (c *column) put(row int, d vector.Datum) {
 		c.v.Spans[row] = vector.Span{Off: uint32(at), Len: uint32(len(d.S))}
 	}
 }
+
+// maxSpareArena bounds the text that a released column keeps. It has room for a hundred messages of a few kilobytes.
+const maxSpareArena = 640 << 10

@@ -58,7 +58,7 @@ type held struct {
 var spareResults = sync.Pool{New: func() any { return new(held) }}
 
 // maxSpareResult is the most memory that a spare result keeps.
-const maxSpareResult = 128 << 10
+const maxSpareResult = 640 << 10
 
 // recycle ends the use of a result whose cursor is closed.
 func (h *held) recycle() {
