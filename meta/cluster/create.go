@@ -148,7 +148,9 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 	spread := newSpreader(v, t)
 	together := followsKeys(v, t)
 	if together {
-		beside = cmp.Or(ts.keyGroup(t), beside)
+		if group := ts.keyGroup(t); group != 0 && v.takesShards(v.Group(group)) && v.BlockingNode(group, 0) == 0 {
+			beside = group
+		}
 	}
 	limit := sharedKeyLimit(ts.live + count + len(rest))
 	for _, owner := range owners {

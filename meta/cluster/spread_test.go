@@ -149,3 +149,30 @@ func TestNoShardWithoutMajority(t *testing.T) {
 		require.True(t, w.View().Group(id).HasMajority(w.View().Up), "day %d", day)
 	}
 }
+
+// The slices and the uniqueness shards of a table share a group on one node, and in a cluster if it is a queue.
+func TestSlicesFollowKeys(t *testing.T) {
+	w := newWorld(t)
+	countGroups := func(name string, indexes ...schema.Index) int {
+		table, err := w.catalog.CreateTable(t.Context(), schema.Table{
+			Name: name, Time: 0, Origin: -960, Width: 10, Partitions: 1, Key: []int{1},
+			Columns: []schema.Column{{Name: "due", Type: types.Of(types.Timestamp)}, {Name: "id", Type: types.Of(types.Int8), NotNull: true}},
+		})
+		require.NoError(t, err)
+		table = table.Clone()
+		table.Indexes = indexes
+		w.create(t, table, schema.ShardID{Start: 10_000}, schema.ShardID{Start: 20_000}, schema.ShardID{Start: 30_000})
+		for n := range uint16(8) {
+			w.create(t, table, schema.ShardID{Partition: schema.IndexPartition + n}, schema.ShardID{Start: -1000 * int64(n)})
+		}
+		groups := map[schema.GroupID]bool{}
+		for _, s := range w.View().AllShards(table.Storage()) {
+			groups[s.Group] = true
+		}
+		return len(groups)
+	}
+	require.Equal(t, 1, countGroups("alone"))
+	w.grow(t)
+	require.Greater(t, countGroups("events"), 4)
+	require.Equal(t, 1, countGroups("queue", schema.Index{Purpose: schema.DueIndex, Keys: []schema.IndexKey{{Column: 0}}}))
+}
