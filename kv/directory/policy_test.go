@@ -213,3 +213,36 @@ func TestTrimmingCausesLoad(t *testing.T) {
 	_, size := m.dir.Usage()
 	require.Positive(t, size)
 }
+
+// An update after a lookup keeps an equal body and replaces another, also in a shard that has left
+// the directory and reuses the positions of its pages.
+func TestUpdateAfterLookup(t *testing.T) {
+	m := newModel(t, all)
+	a, b := strings.Repeat("a", 2000), strings.Repeat("b", 2000)
+	m.admit(shards[0])
+	m.commit(0, 1, a)
+	m.lookUp(m.now)
+	m.commit(0, 1, "leased"+a)
+	require.Equal(t, 1, m.count(keys.KindBody))
+	m.commit(0, 1, b)
+	m.lookUp(m.now)
+
+	require.NoError(t, m.journal.Remove(shards[0]))
+	m.admit(shards[0])
+	m.commit(0, 1, b)
+	m.commit(0, 1, a)
+	m.lookUp(m.now)
+}
+
+// A scan at an old timestamp does not see the newest stored version, so trimming must not rely on it.
+func TestTrimAfterOldScan(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 1, "older")
+	m.collect(m.now)
+	m.commit(0, 1, "newer")
+	m.admit(shards[0])
+	m.scan(keys.KindRow, m.horizon, false)(all)
+	m.commit(0, 1, "")
+	m.trim(m.now)
+	require.Zero(t, m.count(keys.KindRow))
+}

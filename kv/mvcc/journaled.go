@@ -134,6 +134,7 @@ type mergedCursor struct {
 	merging bool     // below has not reached the end of the window
 	onStore bool     // the cursor is at the version of below
 	steps   int      // of below in this window
+	passed  int      // the stored keys of the whole range
 	key     []byte   // that version's store key, when reading backward
 	err     error
 }
@@ -141,7 +142,7 @@ type mergedCursor struct {
 func (c *mergedCursor) reset() {
 	c.from, c.to, c.rest.Done = nil, nil, true
 	c.batch, c.next, c.size = c.batch[:0], 0, firstBatch
-	c.merging, c.onStore, c.err = false, false, nil
+	c.merging, c.onStore, c.passed, c.err = false, false, 0, nil
 }
 
 // position moves the cursor to the next key of either source, and reports whether there is one.
@@ -191,7 +192,7 @@ func (c *mergedCursor) passStored() {
 	}
 	if b.held = false; !c.rest.Backward {
 		key := b.stored.Key()
-		if c.steps < largestBatch && c.rest.Shard != nil { // a long scan would only replace its own notes
+		if c.passed++; c.passed < largestBatch && c.rest.Shard != nil { // a long scan would only replace its own notes
 			c.scanner.dir.NoteScanned(key)
 		}
 		b.last = append(b.last[:0], key[:len(key)-keys.VersionLen]...)

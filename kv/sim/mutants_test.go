@@ -40,6 +40,12 @@ var allMutants = []struct {
 	{"trimming trusts a lookup from before an eviction", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
 		{"kv/directory/found.go", "slot.seenAt >= s.storedAt", "true"},
 	}},
+	{"trimming trusts a scan of the past", [2]string{"kv/directory", "TestTrimAfterOldScan"}, []edit{
+		{"kv/directory/read.go", "s.newestStored <= q.At && ", ""},
+	}},
+	{"a body is taken for one of an earlier journal", [2]string{"kv/directory", "TestUpdateAfterLookup"}, []edit{
+		{"kv/directory/fingerprint.go", "bodyName{s.enteredAt,", "bodyName{0,"},
+	}},
 	{"trimming overlooks garbage below a version that was looked up", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
 		{"kv/directory/trim.go", " && ts <= s.clean", ""},
 	}},
