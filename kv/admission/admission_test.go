@@ -111,6 +111,69 @@ func TestWorkerWaitsForCore(t *testing.T) {
 			return delay
 		}
 		require.Zero(t, delayAfter(1))
-		require.Equal(t, maxCredit/2, delayAfter(100))
+		require.Equal(t, contendedFor, delayAfter(100))
+	})
+}
+
+// Long work rests half of the time while commits are slower than they have been, but not on a disk that is always slow.
+func TestSlowCommitsCauseRests(t *testing.T) {
+	for _, x := range []struct {
+		fastest time.Duration
+		blocked bool
+		want    float64
+	}{{10 * time.Millisecond, false, 3}, {time.Millisecond, false, 1.5}, {time.Millisecond, true, 3.5}} {
+		commits := 0
+		total, least := simulate(t, x.blocked, func(c *Controller) {
+			c.NoteSmallCommit()
+			if commits++; commits%10 == 1 {
+				c.NoteCommitTime(x.fastest)
+			} else {
+				c.NoteCommitTime(10 * time.Millisecond)
+			}
+		})
+		require.InDelta(t, x.want, total, 0.5)
+		require.InDelta(t, x.want/8, least, 0.1)
+	}
+}
+
+func TestShortStatementsThatContinue(t *testing.T) {
+	for _, continues := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			task := New(1).NewTask()
+			for range 2 * freeSteps {
+				if task.Pace(t.Context()); continues {
+					task.Continue()
+				}
+				time.Sleep(time.Millisecond)
+				task.Finish()
+			}
+			require.Equal(t, continues, task.served > 0)
+		})
+	}
+}
+
+// Beside delayed commits, bulk writes go one at a time, but one that never ends delays the next only briefly.
+func TestBulkWritesTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(4)
+		admit := func(wantWait time.Duration) (done func()) {
+			began := time.Now()
+			done, err := c.AdmitBulk(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, wantWait, time.Since(began))
+			return done
+		}
+		admit(0)
+		admit(0)
+		for i := range 20 {
+			c.NoteSmallCommit()
+			c.NoteCommitTime(time.Duration(1+10*i) * time.Millisecond)
+		}
+		time.Sleep(maxCredit) // a stall of the commits does not end the contention
+		admit(0)()
+		stuck := admit(0)
+		admit(bulkTurn)
+		stuck() // it must not end the turn of its successor
+		admit(bulkTurn)()
 	})
 }

@@ -17,6 +17,9 @@ const (
 	// free while the credit is above half of maxCredit, which takes over 100 commits a second. An
 	// occasional commit thus does not slow long work down.
 	commitCredit, maxCredit = 10 * time.Millisecond, 200 * time.Millisecond
+	// contendedFor is how long that state outlasts the credit. Otherwise long work that has stalled the
+	// commits once would conclude that there are none, and stall them again.
+	contendedFor = 500 * time.Millisecond
 	// pollEvery is how often the Controller looks for expired turns and idle cores while tasks wait.
 	pollEvery = 2 * time.Millisecond
 )
@@ -29,7 +32,11 @@ type Controller struct {
 	// busy returns how many other goroutines of the process are running or want to. mu is held.
 	busy func() int
 	// creditUntil is when the credit of small commits runs out.
-	creditUntil atomic.Int64
+	creditUntil    atomic.Int64
+	contendedUntil atomic.Int64
+	commitTimes    commitTimes
+	// bulk holds a token while a bulk write has its turn.
+	bulk chan struct{}
 
 	mu      sync.Mutex
 	running []*Task // have turns, which may have expired
@@ -42,7 +49,7 @@ type Controller struct {
 // New returns a Controller for a process that may use so many cores.
 func New(cores int) *Controller {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	return &Controller{cores: cores, start: time.Now(), busy: func() int {
+	return &Controller{cores: cores, start: time.Now(), bulk: make(chan struct{}, 1), busy: func() int {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}
@@ -59,13 +66,20 @@ func (c *Controller) NoteSmallCommit() {
 	// Concurrent calls may lose some credit, which matters only when there is plenty.
 	now := c.now()
 	if until := max(time.Duration(c.creditUntil.Load()), now) + commitCredit; until <= now+maxCredit {
-		c.creditUntil.Store(int64(until))
+		if c.creditUntil.Store(int64(until)); until > now+maxCredit/2 {
+			c.contendedUntil.Store(int64(now + contendedFor))
+		}
 	}
+}
+
+// Contended reports whether small commits are frequent, so that long work should hold them up as little as it can.
+func (c *Controller) Contended() bool {
+	return c != nil && int64(c.now()) < c.contendedUntil.Load()
 }
 
 // capacity returns how many goroutines of long tasks should run now.
 func (c *Controller) capacity() int {
-	if int64(c.now()+maxCredit/2) < c.creditUntil.Load() {
+	if c.Contended() {
 		return max(1, c.cores*3/4)
 	}
 	return c.cores
@@ -100,14 +114,15 @@ func (c *Controller) request(t *Task) <-chan struct{} {
 // caller has found cores idle. mu is held.
 func (c *Controller) dispatch(idle int) {
 	now, free := c.now(), c.capacity()
+	length := c.nextTurn(now)
 	c.running = slices.DeleteFunc(c.running, func(t *Task) bool { return t.runUntil.Load() <= int64(now) })
 	for _, t := range c.running {
 		free -= t.width()
 	}
-	for free = max(free, idle); free > 0 && len(c.queue) > 0; {
+	for free = max(free, idle); length > 0 && free > 0 && len(c.queue) > 0; {
 		t := c.queue[0]
-		t.runUntil.Store(int64(now + turnLength))
-		t.served += turnLength
+		t.runUntil.Store(int64(now + length))
+		t.served += length
 		c.running = append(c.running, t)
 		c.dequeue(0)
 		free -= t.width()

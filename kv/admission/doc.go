@@ -6,7 +6,8 @@
 //
 // Each statement and each background job is a Task, and calls Pace wherever it checks for
 // cancellation. A task runs freely for its first 10 ms of work. After that it is long, and runs in turns
-// of 20 ms. Between two turns it waits behind the other long tasks.
+// of 20 ms. Between two turns it waits behind the other long tasks. If small commits are slow all the
+// same, long work rests half of the time (delay.go).
 //
 // # Invariants
 //
@@ -14,7 +15,8 @@
 //     or the disk therefore never blocks the queue, and admission cannot cause a deadlock.
 //   - A2: no task starves. Tasks that have had few turns go first, but only tasks that arrive within
 //     maxHandicap can overtake a waiting one.
-//   - A3: cores do not stay idle. If the tasks that have turns are blocked, more tasks are admitted.
+//   - A3: cores do not stay idle, except for those rests. If the tasks that have turns are blocked, more
+//     tasks are admitted.
 //
 // The package changes no setting of the Go runtime, so it also works in an embedded node.
 //
@@ -24,5 +26,5 @@
 // idle for a fifth of the time. A log thread outside the runtime would need cgo, so fasti start
 // raises GOMAXPROCS by two. That doubles the rate of small statements during one large scan, and
 // costs a tenth when only two connections are active. It does not help against several large
-// statements at once. Profile-guided builds gained at most 6 %.
+// statements at once. Profile-guided builds gained at most 6 %, and need a build cache of their own.
 package admission

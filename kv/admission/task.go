@@ -19,6 +19,8 @@ type Task struct {
 	// runUntil is the end of the current step or turn.
 	runUntil atomic.Int64
 	steps    atomic.Int64
+	// continues is set by Continue.
+	continues atomic.Bool
 	// extraWorkers counts the task's parallel goroutines beyond the first.
 	extraWorkers atomic.Int64
 
@@ -60,8 +62,15 @@ func (t *Task) Pace(ctx context.Context) {
 
 // Finish passes the rest of the task's turn on, and resets the task for its next use.
 func (t *Task) Finish() {
-	if t != nil && t.steps.Swap(0) > freeSteps {
+	if t != nil && !t.continues.Swap(false) && t.steps.Swap(0) > freeSteps {
 		t.controller.remove(t)
+	}
+}
+
+// Continue makes the next Finish do nothing. It is for long work that consists of many short statements.
+func (t *Task) Continue() {
+	if t != nil {
+		t.continues.Store(true)
 	}
 }
 

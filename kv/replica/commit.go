@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -60,6 +61,9 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		return 0, l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
+	if r.Staged == 0 && len(r.WriteSet) <= bulkBytes {
+		defer func(began time.Time) { g.h.opts.Admission.NoteCommitTime(time.Since(began)) }(time.Now())
+	}
 	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
 	if !l.alive() {

@@ -77,6 +77,13 @@ func (l *leader) submit(ctx context.Context, cmd command, size int, encode func(
 		return nil, err
 	}
 	defer done()
+	if size > bulkBytes { // a staged chunk or a piece of a segment; commits do not come here
+		endTurn, err := l.g.h.opts.Admission.AdmitBulk(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer endTurn()
+	}
 	ch := make(chan *result, 1)
 	if err := l.propose(ctx, cmd, size, encode, func(r *result) { ch <- r }); err != nil {
 		return nil, err

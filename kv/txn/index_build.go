@@ -207,7 +207,7 @@ func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.V
 	if b.concurrent {
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
-	for done := 0; own || done < most && w.t.bytes < w.t.db.buildBytes(); {
+	for done := 0; own || done < most && w.t.bytes < w.t.db.nextBuildBytes(); {
 		if err := admission.Pace(ctx); err != nil {
 			return false, err
 		}

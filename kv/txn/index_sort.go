@@ -21,6 +21,15 @@ import (
 // to ingest them as files, but hold up the other commits of their group only briefly.
 func (db *DB) buildBytes() int64 { return min(4<<20, db.opts.MaxTxnBytes/8) }
 
+// nextBuildBytes is buildBytes, but far less while small commits are frequent, since those wait while a
+// transaction is applied. It stays above the size at which the transaction would count as small itself.
+func (db *DB) nextBuildBytes() int64 {
+	if db.Admission().Contended() {
+		return min(80<<10, db.buildBytes())
+	}
+	return db.buildBytes()
+}
+
 // entrySorter sorts the entries of a new index that is not unique, in runs that fit into memory. A
 // goroutine commits each run in key order while the scan collects the next one. The files that the
 // replicas ingest therefore overlap only if one shard has several runs; compactions merge those.
@@ -103,7 +112,7 @@ func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) error {
 	for _, bucket := range run {
 		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), shardOfKey(bucket.Prefix)
 		for key, value := range bucket.Sorted() {
-			if out.tx == nil || out.list.group.ID() != group || out.tx.bytes >= s.db.buildBytes() {
+			if out.tx == nil || out.list.group.ID() != group || out.tx.bytes >= out.limit {
 				if err := out.restart(ctx, group); err != nil {
 					return err
 				}
@@ -124,6 +133,7 @@ type entryWriter struct {
 	tx    *Txn // nil between two transactions
 	table *table
 	list  *list
+	limit int64 // of tx.bytes
 	// previous commits the transaction before it, so that sorting goes on while the replicas write files.
 	previous errgroup.Group
 }
@@ -136,7 +146,7 @@ func (w *entryWriter) restart(ctx context.Context, group schema.GroupID) (err er
 	if err := admission.Pace(ctx); err != nil {
 		return err
 	}
-	w.tx = w.db.Begin(ReadCommitted)
+	w.tx, w.limit = w.db.Begin(ReadCommitted), w.db.nextBuildBytes()
 	w.tx.guarded = true
 	if w.table, err = w.tx.writes(ctx, w.tbl); err != nil {
 		return err

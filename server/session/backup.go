@@ -31,6 +31,7 @@ func errBackupProtocol(problem string) error {
 
 // backupStep runs one step of a backup or a restore.
 func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer) error {
+	s.backend.Task.Continue() // each step is short, but together they are long work
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}

@@ -1,0 +1,52 @@
+package admission
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Long tasks cause work that no turn accounts for: replicas apply their writes, the store flushes them,
+// and a client on the same machine compresses their results. The durations of small commits show all of that.
+
+// commitTimes summarizes the durations of recent small commits. Concurrent updates may lose a sample.
+type commitTimes struct {
+	// best follows the fastest commits. It falls quickly and rises slowly, so it is what the disk and
+	// the network allow.
+	best, mean atomic.Int64
+	notedAt    atomic.Int64
+}
+
+// NoteCommitTime reports how long a small commit has taken since it got its locks.
+func (c *Controller) NoteCommitTime(took time.Duration) {
+	if c == nil {
+		return
+	}
+	times, sample := &c.commitTimes, int64(took)
+	switch best := times.best.Load(); {
+	case best == 0:
+		times.best.Store(sample)
+	case sample < best:
+		times.best.Store((best + sample) / 2)
+	default:
+		times.best.Store(min(sample, best+best/1024+1))
+	}
+	times.mean.Add((sample - times.mean.Load()) / 64)
+	times.notedAt.Store(int64(c.now()))
+}
+
+// commitsAreDelayed reports whether small commits are frequent and take much longer than they could.
+func (c *Controller) commitsAreDelayed() bool {
+	times := &c.commitTimes
+	// A node that has become a follower still counts commits, but no longer learns their durations.
+	isCurrent := c.now() < time.Duration(times.notedAt.Load())+contendedFor
+	return isCurrent && c.Contended() && times.mean.Load() > 2*times.best.Load()+int64(time.Millisecond)
+}
+
+// nextTurn returns the length of a turn that begins now, or 0 if none may. While commits are delayed, all long
+// work rests together for every other turnLength. Tasks that mostly wait thus lose no more than those that compute.
+func (c *Controller) nextTurn(now time.Duration) time.Duration {
+	if c.commitsAreDelayed() {
+		return max(0, turnLength-now%(2*turnLength))
+	}
+	return turnLength
+}
