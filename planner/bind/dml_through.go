@@ -320,13 +320,17 @@ func (b *Binder) usesTarget(t *schema.Table, v *through, need schema.Privilege) 
 	if isView(t) {
 		return b.RequireObject(b.View().ObjectByID(schema.ObjectID(t.ID)), need)
 	}
-	old := b.ViewOwner
-	defer func() { b.ViewOwner = old }()
-	for ; v != nil; v = v.below {
-		v.access = b.RequireObject(v.view, need)
-		b.ViewOwner = ViewRole(v.view)
+	if v == nil {
+		return b.RequireTable(t, false, need)
 	}
-	return b.RequireTable(t, false, need)
+	v.access = b.RequireObject(v.view, need)
+	defer saved(&b.ViewOwner)()
+	b.ViewOwner = ViewRole(v.view)
+	access := b.usesTarget(t, v.below, need)
+	if v.access.Below = access; v.below != nil {
+		v.access.Below = v.below.access
+	}
+	return access
 }
 
 // written notes for the views what columns of the table are written, which is known by now.
@@ -392,6 +396,10 @@ func (b *Binder) inside(v *through, below *item, f func(*scope) error) error {
 		return err
 	}
 	defer enterView(b, v.view)()
+	// What the view's own query reads needs no Select by itself; see privilege.Access.Below.
+	for a := v.access; a != nil; a = a.Below {
+		defer saved(&a.Need)()
+	}
 	var subs []attachment
 	err := f(&scope{items: []*item{&it}, entries: []*item{&it}, scalars: &subs})
 	if err == nil && len(subs) > 0 {

@@ -95,6 +95,9 @@ func (s *rowSecurity) tests(commands schema.Privilege, newRows bool) (all []poli
 				tests[0].conditions = append(tests[0].conditions, c)
 			}
 		}
+		if len(tests[0].conditions) == 0 {
+			tests = tests[:1] // the restrictive policies then cannot matter, and must raise no error either
+		}
 		for _, t := range tests {
 			if !slices.ContainsFunc(all, t.equal) { // a policy FOR ALL serves several commands
 				all = append(all, t)

@@ -27,6 +27,9 @@ type Access struct {
 	// Read, Inserted and Updated are the columns for which Select, Insert and Update
 	// are enough; none: any one column.
 	Read, Inserted, Updated []schema.ColumnID
+	// Below is set for a view that the statement writes through. It is the access to the view's relation,
+	// which needs Select only if the statement reads the view.
+	Below *Access
 }
 
 // SequenceCall returns what a call of nextval, currval or setval over a sequence needs.
@@ -45,7 +48,9 @@ func (a *Access) Reads(c schema.ColumnID) {
 	if a == nil {
 		return
 	}
-	a.Need |= schema.Select
+	for x := a; x != nil; x = x.Below {
+		x.Need |= schema.Select
+	}
 	if !slices.Contains(a.Read, c) {
 		a.Read = append(a.Read, c)
 	}
