@@ -152,9 +152,9 @@ func (p *paths) table() {
 	for range 3 {
 		p.insert(10 + p.r.IntN(60))
 		if p.r.IntN(2) == 0 {
-			got := run(p.t, p.ours, "VACUUM p")
+			got := run(p.t, p.ours, "VACUUM ANALYZE p")
 			require.Equal(p.t, "", got.code, got.message)
-			p.made = append(p.made, "VACUUM p")
+			p.made = append(p.made, "VACUUM ANALYZE p")
 		}
 	}
 	indexes()

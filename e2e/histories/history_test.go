@@ -251,12 +251,30 @@ func (h *history) compare(s session, sql, line string) bool {
 		require.Empty(h.t, ask(h.ctx, s.fasti, drop).message)
 		return false
 	}
+	// A rollup calls functions with the privileges of its owner, but the view that stands for it with those of its reader.
+	if function, ok := strings.CutPrefix(want.message, "permission denied for function "); ok && !got.failed() &&
+		strings.HasPrefix(sql, "SELECT") && h.rollupOwnerMayCall(sql, function) {
+		return false
+	}
 	// A random statement often has several faults, and either server may report any of them. An
 	// equivalent statement returns other rows.
 	if got.internal() || got.failed() != want.failed() || forFasti == forPostgres && !slices.Equal(got.lines, want.lines) {
 		h.failure = fmt.Sprintf("%.300s\nFasti:      %s\nPostgreSQL: %s", forFasti, got.beyond(want), want.beyond(got))
 	}
 	return !got.failed()
+}
+
+// rollupOwnerMayCall reports whether a statement names a rollup that calls a function, and whose owner may do so.
+func (h *history) rollupOwnerMayCall(sql, function string) bool {
+	conn := connect(h.t, h.oracle, h.database) // the history's own may be in a failed transaction
+	defer func() { _ = conn.Close(h.ctx) }()
+	result := conn.ExecParams(h.ctx, `
+		SELECT FROM pg_class c JOIN pg_rewrite r ON ev_class = c.oid JOIN pg_depend ON objid = r.oid JOIN pg_proc p ON p.oid = refobjid
+		WHERE starts_with(relnamespace::regnamespace::text, $1) AND relname ~ '^rollup' AND strpos($2, relname) > 0
+			AND proname = $3 AND has_function_privilege(relowner, p.oid, 'EXECUTE')`,
+		[][]byte{[]byte(h.prefix), []byte(sql), []byte(function)}, nil, nil, nil).Read()
+	require.NoError(h.t, result.Err)
+	return len(result.Rows) > 0
 }
 
 // freeze runs statements that drop old slices, and checks that each rollup keeps its rows.
