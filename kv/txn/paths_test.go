@@ -1,0 +1,193 @@
+package txn
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// pathsEnv returns a node on which rows change their storage format only when the test asks for it.
+func pathsEnv(t testing.TB) *env {
+	return newEnv(t, func(o *Options) {
+		o.SealQuiet, o.CollectInterval, o.lookupRows = -1, -1, 50
+		o.Terms = func(dst []int64, _ *schema.Table, _ *schema.Index, _ int, value []byte) []int64 {
+			return append(dst, int64(len(value)))
+		}
+	})
+}
+
+// pathsTable creates a table of 400 rows, with an index on v and an inverted one on the length of host.
+func (e *env) pathsTable(sliced bool, key []int) *schema.Table {
+	tbl := e.table(func(t *schema.Table) {
+		if t.Key = key; !sliced {
+			t.Time, t.Width, t.Origin = -1, 0, 0
+		}
+		t.Indexes = []schema.Index{
+			{ID: 7, Name: "v", State: schema.IndexReady, Keys: []schema.IndexKey{{Column: 3}}},
+			{ID: 8, Name: "host", State: schema.IndexReady, Keys: []schema.IndexKey{{Column: 2}}, Inverted: true},
+		}
+	})
+	var rows []row
+	for i := range int64(400) {
+		rows = append(rows, row{i * 1e4, i, strings.Repeat("h", int(i%20)), i % 50})
+	}
+	e.insert(tbl, rows...)
+	return tbl
+}
+
+func intDatums(values ...int) (list []vector.Datum) {
+	for _, v := range values {
+		list = append(list, vector.IntDatum(int64(v)))
+	}
+	return list
+}
+
+// TestPaths records which source serves each kind of table and Spec. A lost shortcut still gives
+// the right rows, so other tests would miss it.
+func TestPaths(t *testing.T) {
+	e := pathsEnv(t)
+	var tbl *schema.Table
+	datadriven.RunTest(t, "testdata/paths", func(t *testing.T, d *datadriven.TestData) string {
+		ints := func(name string) (list []int) {
+			d.MaybeScanArgs(t, name, &list)
+			return list
+		}
+		switch d.Cmd {
+		case "table":
+			tbl = e.pathsTable(d.HasArg("sliced"), ints("key"))
+			return ""
+		case "seal":
+			require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+			return ""
+		}
+		s := Spec{
+			Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true,
+			Key: intDatums(ints("key")...), KeyIn: intDatums(ints("in")...),
+		}
+		if columns := ints("columns"); columns != nil {
+			s.Columns = columns
+		}
+		for _, from := range intDatums(ints("from")...) {
+			s.KeyLo = &IndexBound{Value: from}
+		}
+		for _, i := range ints("index") {
+			s.Index, s.Ranges = tbl.Indexes[i].ID, []IndexRange{{Equal: intDatums(ints("equal")...)}}
+		}
+		var order string
+		d.MaybeScanArgs(t, "order", &order)
+		s.Order.By = map[string]OrderBy{"slice": SliceOrder, "key": KeyOrder, "index": IndexOrder}[order]
+		tx := e.begin(ReadCommitted)
+		defer func() { require.NoError(t, tx.Rollback(bg)) }()
+		if d.HasArg("after-insert") {
+			require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{id: 1000}})))
+			require.NoError(t, tx.Statement(bg))
+		}
+		return describePath(t, tx, s)
+	})
+}
+
+func describePath(t *testing.T, tx *Txn, s Spec) string {
+	sc, err := tx.Scan(bg, s)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, sc.Close()) }()
+	r, err := sc.Open()
+	require.NoError(t, err)
+	defer func() { require.NoError(t, r.Close()) }()
+	var morsels []string
+	for {
+		m, err := r.Next()
+		require.NoError(t, err)
+		if m == nil {
+			kept, known := sc.Shards()
+			return fmt.Sprintf("%s, %d of %d shards\n%s", sourceOf(r), kept, known, strings.Join(morsels, ", "))
+		}
+		text := fmt.Sprint(m.Rows(), " from ", formatOf(m))
+		if _, _, ok := m.Times(); ok {
+			text += " with times"
+		}
+		morsels = append(morsels, text)
+	}
+}
+
+func sourceOf(r *Reader) string {
+	entries := "ranges"
+	if r.merge != nil {
+		entries = "a merge"
+	} else if r.index != nil && r.index.terms != nil {
+		entries = "terms"
+	}
+	switch {
+	case r.scan.row != nil:
+		return "one key"
+	case r.index != nil && r.index.cover != nil:
+		return "covering index over " + entries
+	case r.index != nil:
+		return "index over " + entries
+	case r.merge != nil:
+		return "merge"
+	case slices.ContainsFunc(r.units, func(u unit) bool { return u.keys != nil }):
+		return "keys"
+	case r.columnar != nil:
+		return "columns"
+	}
+	return "versions"
+}
+
+func formatOf(m *Morsel) string {
+	switch _, sealed := m.Segment(); {
+	case sealed:
+		return "a segment"
+	case m.window.columnar != nil:
+		return "parts"
+	case m.entries != nil:
+		return "entries"
+	}
+	return "versions"
+}
+
+// BenchmarkShortReads has the reads of a queue's statements, which should allocate little.
+func BenchmarkShortReads(b *testing.B) {
+	e := pathsEnv(b)
+	tbl := e.pathsTable(false, []int{1})
+	for e.cachedShards() == 0 {
+		e.all(tbl)
+	}
+	all, limit := []int{0, 1, 2, 3}, Order{By: IndexOrder, Wanted: 10}
+	for _, c := range []struct {
+		name string
+		spec Spec
+	}{
+		{"key", Spec{Columns: all, Key: intDatums(7)}},
+		{"list", Spec{Columns: all, KeyIn: intDatums(1, 2, 3, 5, 8, 13, 21, 34)}},
+		{"index", Spec{Columns: all, Index: tbl.Indexes[0].ID, Ranges: []IndexRange{{}}, Order: limit}},
+		{"covering", Spec{Columns: []int{3, Locator}, Index: tbl.Indexes[0].ID, Ranges: []IndexRange{{}}, Order: limit}},
+		{"merge", Spec{Columns: all, Order: Order{By: KeyOrder, Wanted: 10}}},
+	} {
+		c.spec.Table = tbl
+		b.Run(c.name, func(b *testing.B) {
+			b.ReportAllocs()
+			var column vector.Vector
+			for b.Loop() {
+				tx := e.begin(ReadCommitted)
+				sc, err := tx.Scan(bg, c.spec)
+				e.must(err)
+				r, err := sc.Open()
+				e.must(err)
+				m, err := r.Next()
+				e.must(err)
+				e.must(m.Decode(0, 0, m.Rows(), &column))
+				e.must(r.Close())
+				e.must(sc.Close())
+				e.must(tx.Commit(bg))
+			}
+		})
+	}
+}
