@@ -13,8 +13,8 @@ import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/scan/scantest"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
@@ -62,9 +62,9 @@ func (c *cluster) coordinator() *fragment.Coordinator {
 	return &fragment.Coordinator{Router: c, Network: wire.Loopback(func(schema.NodeID) *wire.Mux { return &c.mux }), Version: "test"}
 }
 
-func (c *cluster) Divisible(context.Context, scan.Spec) (bool, error) { return !c.local, nil }
+func (c *cluster) Divisible(context.Context, read.Spec) (bool, error) { return !c.local, nil }
 
-func (c *cluster) AtSites(ctx context.Context, _ scan.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
+func (c *cluster) AtSites(ctx context.Context, _ read.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
 	errs := make([]error, c.sites)
 	var all sync.WaitGroup
 	for i := range c.sites {

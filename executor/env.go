@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/executor/values"
 	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
@@ -94,23 +95,18 @@ func (t *Bound) ScansLeft(plan physical.Node) bool {
 }
 
 // Scan is that of scan.Store.
-func (t *Bound) Scan(ctx context.Context, s scan.Spec) (scan.Rows, error) {
-	rows, err := t.Txn.Scan(ctx, txn.Spec(s))
+func (t *Bound) Scan(ctx context.Context, s read.Spec) (read.Scan, error) {
+	rows, err := t.Txn.Scan(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	t.scans.Add(1)
-	return overScan{rows}, nil
-}
-
-// Divisible is that of fragment.Router.
-func (t *Bound) Divisible(ctx context.Context, s scan.Spec) (bool, error) {
-	return t.Txn.Divisible(ctx, txn.Spec(s))
+	return rows, nil
 }
 
 // AtSites is that of fragment.Router.
-func (t *Bound) AtSites(ctx context.Context, s scan.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
-	err := t.Txn.AtSites(ctx, txn.Spec(s), open)
+func (t *Bound) AtSites(ctx context.Context, s read.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
+	err := t.Txn.AtSites(ctx, s, open)
 	if err == nil {
 		t.scans.Add(1)
 	}
@@ -119,31 +115,21 @@ func (t *Bound) AtSites(ctx context.Context, s scan.Spec, open func(context.Cont
 
 // VisitsOf returns the Visit of a node's transactions.
 func VisitsOf(db *txn.DB) Visit {
-	return func(ctx context.Context, read []byte) (Txn, func(), error) {
-		t, err := db.Visit(ctx, read)
+	return func(ctx context.Context, request []byte) (Txn, func(), error) {
+		v, err := db.Visit(ctx, request)
 		if err != nil {
 			return nil, nil, err
 		}
-		return Over(t), func() { _ = t.Rollback(ctx) }, nil // a visit holds nothing but memory
+		return siteTxn{reads: v}, v.Close, nil
 	}
 }
 
-type overScan struct{ *txn.Scan }
-
-func (s overScan) Open() (scan.Reader, error) {
-	r, err := s.Scan.Open()
-	if err != nil {
-		return nil, err
-	}
-	return overReader{r}, nil
+// siteTxn is the Txn of a fragment. It has no write.Store, because no node of a fragment writes.
+type siteTxn struct {
+	write.Store
+	reads scan.Store
 }
 
-type overReader struct{ *txn.Reader }
-
-func (r overReader) Next() (scan.Morsel, error) {
-	m, err := r.Reader.Next()
-	if m == nil || err != nil {
-		return nil, err // not a nil *txn.Morsel in an interface
-	}
-	return m, nil
+func (t siteTxn) Scan(ctx context.Context, s read.Spec) (read.Scan, error) {
+	return t.reads.Scan(ctx, s)
 }

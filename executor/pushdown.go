@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 )
@@ -181,7 +182,7 @@ func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err er
 }
 
 // send reads the right sides of the joins and starts f, or returns the node that prevents it.
-func (p *pushdown) send(q *op.Context, b *builder, f *fragment.Fragment, spec scan.Spec) (stays physical.Node, err error) {
+func (p *pushdown) send(q *op.Context, b *builder, f *fragment.Fragment, spec read.Spec) (stays physical.Node, err error) {
 	var sides []*fragment.Side
 	for _, j := range p.split.Joins {
 		if complete, err := p.readSide(q, b, j); !complete || err != nil {

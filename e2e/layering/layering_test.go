@@ -23,7 +23,9 @@ var order = []string{
 
 	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/keysort", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex", "kv/txn", "kv/balancer", "kv/heal", "kv/sim",
+	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
+	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
+	"kv/txn", "kv/balancer", "kv/heal", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
@@ -65,8 +67,8 @@ var doors = map[string]string{
 
 // never lists imports that order would allow and the architecture does not.
 var never = map[string][]string{
-	"planner": {"kv/store", "kv/mvcc", "kv/replica", "kv/txn"}, // planning touches no stored data
-	"sql":     {"kv/store", "kv/mvcc", "kv/replica", "kv/txn", "meta/etcd", "meta/catalog", "meta/cluster"},
+	"planner": {"kv/store", "kv/mvcc", "kv/replica", "kv/read", "kv/txn"}, // planning touches no stored data
+	"sql":     {"kv/store", "kv/mvcc", "kv/replica", "kv/read", "kv/txn", "meta/etcd", "meta/catalog", "meta/cluster"},
 	"kv":      {"meta/catalog"},
 }
 

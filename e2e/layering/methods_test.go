@@ -21,6 +21,7 @@ func TestLargeTypesDoNotGrow(t *testing.T) {
 	}{
 		{"server/session", "Session", 262},
 		{"planner/bind", "Binder", 356},
+		{"kv/txn", "Txn", 114},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			methods := countMethods(t, c.pkg, c.name)

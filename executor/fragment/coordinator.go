@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/sort"
 	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
@@ -25,10 +25,10 @@ const stopGrace = time.Second
 type Router interface {
 	// Divisible reports whether other nodes lead shards of a scan, and each row can be found by
 	// exactly one site.
-	Divisible(ctx context.Context, s scan.Spec) (bool, error)
+	Divisible(ctx context.Context, s read.Spec) (bool, error)
 	// AtSites calls open concurrently for each site, and again for the new leaders if a site fails
 	// to open. It returns nil only if each shard belongs to exactly one call that returned nil.
-	AtSites(ctx context.Context, s scan.Spec, open func(ctx context.Context, node schema.NodeID, read []byte) error) error
+	AtSites(ctx context.Context, s read.Spec, open func(ctx context.Context, node schema.NodeID, read []byte) error) error
 }
 
 // Coordinator starts the fragments of one transaction.
@@ -50,7 +50,7 @@ type Running struct {
 
 // Start opens a fragment on the sites of spec. sides are the complete right sides of Split.Joins,
 // which are not needed afterwards. The sites measure their operators if profiled is set.
-func (c *Coordinator) Start(q *op.Context, f *Fragment, spec scan.Spec, sides []*Side, profiled bool) (*Running, error) {
+func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []*Side, profiled bool) (*Running, error) {
 	m := request{
 		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled,
 		paced: profiled || f.split.Scan.Order.By != physical.NoOrder && f.rows == math.MaxInt64,

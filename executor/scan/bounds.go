@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -22,9 +22,9 @@ const microsPerDay = 24 * 3600 * 1000 * 1000
 // SpecOf evaluates the bounds and the key of a plan's scan. ok is false when no
 // row can match, since one of them is NULL or they exclude each other; exact says that no
 // bound had to be left out.
-func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
+func SpecOf(q *op.Context, n *physical.Scan) (s read.Spec, exact, ok bool) {
 	exact = true
-	s = Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
+	s = read.Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
 	s.Sums, s.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
 	if n.OnePerRun {
 		s.Runs = append(s.Runs, n.FirstOf[0])
@@ -103,7 +103,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		if s.KeyIn != nil {
 			// The list is sorted. Evaluating the least and the greatest of a hundred parameters
 			// would cost more than looking the keys up.
-			s.KeyLo, s.KeyHi = &txn.IndexBound{Value: s.KeyIn[0]}, &txn.IndexBound{Value: s.KeyIn[len(s.KeyIn)-1]}
+			s.KeyLo, s.KeyHi = &read.IndexBound{Value: s.KeyIn[0]}, &read.IndexBound{Value: s.KeyIn[len(s.KeyIn)-1]}
 			break
 		}
 		d, err := compute.Eval(q, b.Value)
@@ -113,7 +113,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 		if d.Null {
 			return s, exact, false
 		}
-		end := &txn.IndexBound{Value: d, Strict: b.Op == physical.Less && !infinite(b.Value, d) || b.Op == physical.Greater}
+		end := &read.IndexBound{Value: d, Strict: b.Op == physical.Less && !infinite(b.Value, d) || b.Op == physical.Greater}
 		if b.Op >= physical.Equal && *keyLo == nil {
 			*keyLo = end
 		}
@@ -121,8 +121,8 @@ func SpecOf(q *op.Context, n *physical.Scan) (s Spec, exact, ok bool) {
 			*keyHi = end
 		}
 	}
-	s.Order = txn.Order{
-		By: txn.OrderBy(n.Order.By), Desc: n.Order.Desc, NullsFirst: n.Order.NullsFirst,
+	s.Order = read.Order{
+		By: read.OrderBy(n.Order.By), Desc: n.Order.Desc, NullsFirst: n.Order.NullsFirst,
 		Skip: n.Order.Skip, Groups: n.Order.Groups, Wanted: n.Order.Wanted,
 	}
 	if s.Nulls && len(s.Key) == 0 && s.KeyIn == nil && s.Index == 0 && slices.ContainsFunc(n.Filter, func(e expr.Expr) bool { return isNullTime(n, e) }) {
@@ -147,7 +147,7 @@ func leadsOf(q *op.Context, n *physical.Scan) (values []vector.Datum, known bool
 	if vector.KindOf(n.Table.Columns[n.Table.SortedBy()[0]].Type) == vector.Int32 { // a join's keys may be wider
 		values = slices.DeleteFunc(values, func(d vector.Datum) bool { return d.I < math.MinInt32 || d.I > math.MaxInt32 })
 	}
-	slices.SortFunc(values, txn.CompareLeads)
+	slices.SortFunc(values, read.CompareLeads)
 	return slices.Compact(values), known
 }
 

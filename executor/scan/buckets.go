@@ -12,10 +12,10 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// timeSeeker is a Reader that can skip rows by their time; see txn.Reader.
+// timeSeeker is a Reader that can skip rows by their time; see read.Narrower.
 type timeSeeker interface {
 	KeepTimes(lo, hi int64)
-	StopAfterStretch()
+	StopAfterWindow()
 }
 
 // Counting computes each bucket twice, and the first series usually shows the earliest buckets of the
@@ -86,7 +86,7 @@ func (c *bucketCounter) count(s *Scan, b *vector.Batch) error {
 	s.source.endAfter(b.Seq)
 	last := c.first[c.enough-1].time
 	if seeker, ok := s.reader.(timeSeeker); ok {
-		seeker.StopAfterStretch()
+		seeker.StopAfterWindow()
 		if c.flip == 0 {
 			seeker.KeepTimes(math.MinInt64, last)
 		} else {

@@ -4,20 +4,20 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/hash"
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// leadSeeker is a Reader that can seek by the first column of the table's order; see txn.Reader.
+// leadSeeker is a Reader that can seek by the first column of the table's order; see read.Narrower.
 type leadSeeker interface {
 	KeepLeads(values []vector.Datum)
 	SkipLeads(values []vector.Datum)
-	StopAfterStretch()
+	StopAfterWindow()
 }
 
-// endSeeker is a Reader that can go straight to the first or last row of each series; see txn.Reader.
+// endSeeker is a Reader that can go straight to the first or last row of each series; see read.Narrower.
 type endSeeker interface{ KeepEnds(last bool) }
 
 // wantsEnds reports whether the open scan needs only the first row of each series within its time
@@ -67,7 +67,7 @@ func (t *leadTracker) note(key *vector.Vector, fresh []uint32) {
 
 // narrow is called before the rows of a new stretch are read. It reports whether every series that
 // was asked for has its row, so that the scan can end.
-func (t *leadTracker) narrow(f *firsts, reader Reader) (complete bool, err error) {
+func (t *leadTracker) narrow(f *firsts, reader read.Reader) (complete bool, err error) {
 	if t.keys == f.table.Len() {
 		return false, nil
 	}
@@ -75,7 +75,7 @@ func (t *leadTracker) narrow(f *firsts, reader Reader) (complete bool, err error
 	seeker, seeks := reader.(leadSeeker)
 	if t.pending == nil {
 		if seeks {
-			slices.SortFunc(t.given, txn.CompareLeads)
+			slices.SortFunc(t.given, read.CompareLeads)
 			seeker.SkipLeads(t.given)
 		}
 		return false, nil
@@ -92,13 +92,13 @@ func (t *leadTracker) narrow(f *firsts, reader Reader) (complete bool, err error
 
 // stopIfComplete spares the reader the start of another stretch if every series that was asked for
 // has its row. That start is a large part of a query for a few series. t may be nil.
-func (t *leadTracker) stopIfComplete(f *firsts, reader Reader) error {
+func (t *leadTracker) stopIfComplete(f *firsts, reader read.Reader) error {
 	if t == nil || t.pending == nil || len(t.pending) > maxCheckedLeads || f.table.Len()-t.keys < len(t.pending) || len(f.table.Fresh()) == 0 {
 		return nil
 	}
 	left, err := t.missing(f)
 	if seeker, ok := reader.(leadSeeker); ok && err == nil && len(left) == 0 {
-		seeker.StopAfterStretch()
+		seeker.StopAfterWindow()
 	}
 	return err
 }

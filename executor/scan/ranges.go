@@ -8,8 +8,8 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
@@ -22,12 +22,12 @@ const maxRanges = 1 << 12
 // rangesOf evaluates the conditions on the index of a plan's scan: disjoint ranges in
 // the order of the index, none when all rows must be read. ok is false when no row can
 // match.
-func rangesOf(q *op.Context, n *physical.Scan) (ranges []txn.IndexRange, ok bool) {
+func rangesOf(q *op.Context, n *physical.Scan) (ranges []read.IndexRange, ok bool) {
 	x := n.Table.Index(n.Index)
 	if x.Inverted {
 		return termRanges(q, n, x)
 	}
-	ranges = []txn.IndexRange{{}}
+	ranges = []read.IndexRange{{}}
 	conds := n.IndexConds
 	for len(conds) > 0 {
 		c := &conds[0]
@@ -54,10 +54,10 @@ func rangesOf(q *op.Context, n *physical.Scan) (ranges []txn.IndexRange, ok bool
 		if len(values) == 0 {
 			return nil, false
 		}
-		next := make([]txn.IndexRange, 0, len(values)*len(ranges))
+		next := make([]read.IndexRange, 0, len(values)*len(ranges))
 		for _, r := range ranges {
 			for _, v := range values {
-				next = append(next, txn.IndexRange{Equal: append(slices.Clone(r.Equal), v)})
+				next = append(next, read.IndexRange{Equal: append(slices.Clone(r.Equal), v)})
 			}
 		}
 		ranges, conds = next, conds[1:]
@@ -70,11 +70,11 @@ func rangesOf(q *op.Context, n *physical.Scan) (ranges []txn.IndexRange, ok bool
 
 // hintsOf evaluates what a scan can test on the entries of its index. It leaves a comparison with
 // NULL, or with a value that cannot be evaluated, to the filter.
-func hintsOf(q *op.Context, n *physical.Scan) txn.EntryHints {
-	hints := txn.EntryHints{SkipLocked: n.SkipLocked, Strength: replica.Strength(n.LockStrength)}
+func hintsOf(q *op.Context, n *physical.Scan) read.EntryHints {
+	hints := read.EntryHints{SkipLocked: n.SkipLocked, Strength: replica.Strength(n.LockStrength)}
 	for _, c := range n.EntryConds {
 		if d, err := compute.Eval(q, c.Values[0]); err == nil && !d.Null {
-			hints.Comparisons = append(hints.Comparisons, txn.EntryComparison{
+			hints.Comparisons = append(hints.Comparisons, read.EntryComparison{
 				Key: c.Key, Value: d,
 				Below: c.Op < physical.KeyEqual, Same: c.Op != physical.KeyLess && c.Op != physical.KeyGreater, Over: c.Op > physical.KeyEqual,
 			})
@@ -142,7 +142,7 @@ func evaluate(q *op.Context, c *physical.KeyCond) (values []vector.Datum, known 
 
 // rangeOf returns the narrowest range that conditions on one key leave, without what
 // cannot be evaluated; any is false when there is none.
-func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r txn.IndexRange, any bool) {
+func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r read.IndexRange, any bool) {
 	lower := func(v vector.Datum, strict bool) { r.Lo = tighter(r.Lo, v, strict, t, 1) }
 	upper := func(v vector.Datum, strict bool) { r.Hi = tighter(r.Hi, v, strict, t, -1) }
 	for i := range conds {
@@ -179,14 +179,14 @@ func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r txn.Index
 
 // tighter returns the narrower of a bound, which may be nil, and one at v; side is 1
 // for lower bounds and -1 for upper ones.
-func tighter(b *txn.IndexBound, v vector.Datum, strict bool, t types.Type, side int) *txn.IndexBound {
+func tighter(b *read.IndexBound, v vector.Datum, strict bool, t types.Type, side int) *read.IndexBound {
 	if b != nil {
 		switch side * bytes.Compare(keys.Append(nil, t, v), keys.Append(nil, t, b.Value)) {
 		case -1:
 			return b
 		case 0:
-			return &txn.IndexBound{Value: v, Strict: strict || b.Strict}
+			return &read.IndexBound{Value: v, Strict: strict || b.Strict}
 		}
 	}
-	return &txn.IndexBound{Value: v, Strict: strict}
+	return &read.IndexBound{Value: v, Strict: strict}
 }

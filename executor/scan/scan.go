@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/filter"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -26,9 +27,9 @@ type Source struct {
 
 	mu     sync.Mutex // guards what follows
 	opened bool
-	rows   Rows    // nil when no row can match
-	lo, hi int64   // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
-	sample *sample // nil for all rows; it does not change
+	rows   read.Scan // nil when no row can match
+	lo, hi int64     // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
+	sample *sample   // nil for all rows; it does not change
 	err    error
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
@@ -131,8 +132,8 @@ type Scan struct {
 	drawn   []uint16
 
 	q      *op.Context
-	reader Reader
-	morsel Morsel
+	reader read.Reader
+	morsel read.Morsel
 	how    *reading // of the morsel
 	at     int      // next row of the morsel
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/scan/scantest"
 	"github.com/dejaq/fasti/kv/invariants"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/vector/vectortest"
@@ -276,16 +277,16 @@ func TestScanErrors(t *testing.T) {
 // fixed is a store of one morsel that is given again and again without work.
 type fixed struct{ cols []vector.Vector }
 
-func (f *fixed) Scan(context.Context, scan.Spec) (scan.Rows, error) { return f, nil }
+func (f *fixed) Scan(context.Context, read.Spec) (read.Scan, error) { return f, nil }
 func (f *fixed) Shards() (kept, known int)                          { return 1, 1 }
 func (f *fixed) Small(int64) bool                                   { return false }
 func (f *fixed) Begun() int                                         { return 1 }
-func (f *fixed) Open() (scan.Reader, error)                         { return fixedReader{f}, nil }
+func (f *fixed) Open() (read.Reader, error)                         { return fixedReader{f}, nil }
 func (f *fixed) Close() error                                       { return nil }
 
 type fixedReader struct{ *fixed }
 
-func (r fixedReader) Next() (scan.Morsel, error) { return r.fixed, nil }
+func (r fixedReader) Next() (read.Morsel, error) { return r.fixed, nil }
 func (f *fixed) Rows() int                       { return f.cols[0].Len }
 func (f *fixed) Seq() uint64                     { return 1 }
 

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 )
 
@@ -16,7 +17,7 @@ type segmentCounts struct {
 }
 
 // count takes in a morsel, which is read unless out.
-func (c *segmentCounts) count(s *Source, m Morsel, out bool) {
+func (c *segmentCounts) count(s *Source, m read.Morsel, out bool) {
 	id, ok := m.Segment()
 	if !ok {
 		return

@@ -3,7 +3,7 @@ package scan
 import (
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
@@ -11,7 +11,7 @@ import (
 )
 
 // termRanges is rangesOf for an inverted index. Each range lists terms that a row must all have.
-func termRanges(q *op.Context, n *physical.Scan, x *schema.Index) (ranges []txn.IndexRange, ok bool) {
+func termRanges(q *op.Context, n *physical.Scan, x *schema.Index) (ranges []read.IndexRange, ok bool) {
 	search := inverted.All()
 	for _, c := range n.IndexConds {
 		d, err := compute.Eval(q, c.Values[0])
@@ -26,7 +26,7 @@ func termRanges(q *op.Context, n *physical.Scan, x *schema.Index) (ranges []txn.
 	if search.IsAll() {
 		return nil, true
 	}
-	ranges = make([]txn.IndexRange, len(search))
+	ranges = make([]read.IndexRange, len(search))
 	for i, terms := range search {
 		for _, term := range terms {
 			ranges[i].Equal = append(ranges[i].Equal, vector.IntDatum(term))

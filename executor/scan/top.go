@@ -51,7 +51,7 @@ func (s *Scan) skipBeyondUnwanted(wanted []uint16) {
 	if best == math.MaxInt64 {
 		return
 	}
-	seeker.StopAfterStretch()
+	seeker.StopAfterWindow()
 	if flip == 0 {
 		seeker.KeepTimes(math.MinInt64, best)
 	} else {

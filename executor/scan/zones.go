@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
@@ -73,7 +74,7 @@ func openZones(q *op.Context, kept, all []zone) []zone {
 }
 
 // excludes reports whether no row of a morsel meets the condition.
-func (z *zone) excludes(m Morsel) (bool, error) {
+func (z *zone) excludes(m read.Morsel) (bool, error) {
 	if z.kind == vector.Bytes {
 		d, err := m.Dictionary(z.column)
 		if d == nil || !d.Sorted || err != nil {

@@ -53,8 +53,15 @@ func NewSeeker(r store.Reader) (*Seeker, error) {
 // NewLiveSeeker is NewSeeker for the live store, which it opens only when it needs it. It may report
 // no version for a key that was deleted at or before since.
 func NewLiveSeeker(data *store.Store, since schema.Timestamp) *Seeker {
+	s := new(Seeker)
+	s.OpenLive(data, since)
+	return s
+}
+
+// OpenLive is NewLiveSeeker in the memory of a Seeker that is new or has been closed.
+func (s *Seeker) OpenLive(data *store.Store, since schema.Timestamp) {
 	dir, _ := directory.NewReader(data.Reader()) // only a snapshot can be refused
-	return &Seeker{reader: data.Reader(), dir: dir, since: since}
+	*s = Seeker{key: s.key[:0], reader: data.Reader(), dir: dir, since: since}
 }
 
 // InDirectory reports whether the shard of the last lookup is in the directory.

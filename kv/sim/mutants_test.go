@@ -211,7 +211,7 @@ var allMutants = []struct {
 		{"server/node/jobs.go", "n.clock.Confirmed()", "n.opts.Testing.Clock(), ctx.Err()"},
 	}},
 	{"an overdue decision lets its tables be read", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
-		{"kv/txn/txn.go", "case t.isBarred(id):", "case t.isBarred(0):"},
+		{"kv/txn/txn.go", "if t.isBarred(id) {", "if t.isBarred(0) {"},
 	}},
 	{"an overdue decision forgets the tables that were only locked", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
 		{"kv/txn/publish.go", "Storages(tablelock.RowShare)", "Storages(tablelock.AccessExclusive)"},
@@ -248,7 +248,7 @@ var allMutants = []struct {
 		{"kv/liveness/liveness.go", "if len(held) == 0 {", "if len(held) == 0 || true {"},
 	}},
 	{"the reads of a serializable transaction are not validated", [2]string{}, []edit{
-		{"kv/txn/commit.go", "request.Validate = reads.validate", "_ = reads.validate"},
+		{"kv/txn/commit.go", "request.Validate = reads.Validate", "_ = reads.Validate"},
 	}},
 	{"a validator ignores transactions that are committing below it", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/replica/validate.go", "if u.id.Table != reads.Table {", "if u.id.Table != reads.Table || true {"},
@@ -260,7 +260,7 @@ var allMutants = []struct {
 		{"kv/replica/admit.go", "r.LockTerm != l.term {", "r.LockTerm != l.term && false {"},
 	}},
 	{"a chunk number is used again while a delayed Stage may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
-		{"kv/txn/piece.go", "if l.delayed && n < l.high", "if l.delayed && false && n < l.high"},
+		{"kv/internal/writebuf/buffer.go", "if buf.delayed && n < buf.high", "if buf.delayed && false && n < buf.high"},
 	}},
 	{"a transaction goes on while a delayed Unlock may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/txn/lock.go", "errors.Join(errs...); err != nil {", "errors.Join(errs...); err != nil && false {"},
@@ -272,7 +272,7 @@ var allMutants = []struct {
 		{"kv/liveness/liveness.go", "|| isOpen(txn)", "|| isOpen(txn) && false"},
 	}},
 	{"a remote scan that breaks off counts as complete", [2]string{}, []edit{
-		{"kv/txn/scan_remote.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
+		{"kv/internal/remotescan/stream.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
 	}},
 	{"a caller shares timestamps that were requested before it came", [2]string{}, []edit{
 		{"kv/route/oracle.go", "\tif o.next == b {\n\t\to.next = nil\n\t}\n", "\tif o.next == b && false {\n\t\to.next = nil\n\t}\n\tdefer func() {\n\t\to.mu.Lock()\n\t\tdefer o.mu.Unlock()\n\t\tif o.next == b {\n\t\t\to.next = nil\n\t\t}\n\t}()\n"},

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -81,7 +82,7 @@ func (a *Advisory) unlock(send func(context.Context) error) error {
 	} else if len(a.held) == 0 && !a.inTxn {
 		a.term.Store(0)
 	}
-	return groupError(err)
+	return txnerr.FromGroup(err)
 }
 
 // request asks for, or gives back, the lock of a key.
@@ -133,7 +134,7 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 		_ = a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, r) })
 	}
 	if !granted {
-		return false, groupError(err)
+		return false, txnerr.FromGroup(err)
 	}
 	if a.endedBefore(term) {
 		a.lost()

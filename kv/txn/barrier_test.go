@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -32,7 +33,7 @@ func TestKeyBarrier(t *testing.T) {
 			e.insert(history, row{1, 1, "a", 1})
 			look := func(ctx context.Context, id int64) error {
 				tx := e.begin(ReadCommitted)
-				s, err := tx.Scan(ctx, Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64, Key: []vector.Datum{vector.IntDatum(id)}})
+				s, err := tx.Scan(ctx, read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64, Key: []vector.Datum{vector.IntDatum(id)}})
 				if err == nil {
 					err = s.Close()
 				}
@@ -40,7 +41,7 @@ func TestKeyBarrier(t *testing.T) {
 				return err
 			}
 			tx := e.begin(ReadCommitted)
-			rows := scan(t, tx, Spec{Table: tbl})[:1]
+			rows := scan(t, tx, read.Spec{Table: tbl})[:1]
 			require.Equal(t, int64(1), rows[0].id)
 			changed := batchOf([]row{{1, 1, "a", 2}})
 			require.NoError(t, tx.Update(bg, tbl, locatorsOf(rows), changed, changed))

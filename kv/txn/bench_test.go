@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -180,7 +181,7 @@ func BenchmarkLoad(b *testing.B) {
 				}
 				require.NoError(b, tx.Commit(bg))
 				took += time.Since(start)
-				e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+				e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 				require.NoError(b, e.db.Seal(bg, tbl.ID))
 				require.NoError(b, e.data.Flush())
 			}
@@ -217,7 +218,7 @@ func BenchmarkScan(b *testing.B) {
 	}
 	require.NoError(b, tx.Commit(bg))
 	tx = e.begin(ReadCommitted)
-	sc, err := tx.Scan(bg, Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64}) // waits until all is applied
+	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64}) // waits until all is applied
 	require.NoError(b, err)
 	require.NoError(b, sc.Close())
 	from, _ := keys.GroupBounds(0)
@@ -238,7 +239,7 @@ func BenchmarkScan(b *testing.B) {
 				b.ReportAllocs()
 				began := cpu(b)
 				for b.Loop() {
-					require.Equal(b, rows, e.read(tbl, columns, func(m *Morsel) {
+					require.Equal(b, rows, e.read(tbl, columns, func(m read.Morsel) {
 						for i := range columns {
 							require.NoError(b, m.Decode(i, 0, m.Rows(), &out[i]))
 						}
@@ -251,9 +252,9 @@ func BenchmarkScan(b *testing.B) {
 }
 
 // read gives f the morsels of a whole table and returns the number of rows.
-func (e *env) read(tbl *schema.Table, columns []int, f func(*Morsel)) (n int) {
+func (e *env) read(tbl *schema.Table, columns []int, f func(read.Morsel)) (n int) {
 	tx := e.begin(ReadCommitted)
-	sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: columns, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true})
+	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: columns, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true})
 	require.NoError(e.t, err)
 	r, err := sc.Open()
 	require.NoError(e.t, err)
@@ -280,7 +281,7 @@ func (e *env) changeOne(tbl *schema.Table, of int) {
 	for o := range tbl.Columns {
 		columns = append(columns, o)
 	}
-	e.read(tbl, append(columns, Locator), func(m *Morsel) {
+	e.read(tbl, append(columns, read.Locator), func(m read.Morsel) {
 		cols := make([]vector.Vector, len(columns)+1)
 		var sel []uint16
 		for i := range cols {
@@ -328,7 +329,7 @@ func BenchmarkSmall(b *testing.B) {
 			at, found, began := int64(0), 0, cpu(b)
 			for b.Loop() {
 				at = (at + 7919) % different
-				e.scan(Spec{Table: accounts, Columns: []int{3}, Key: []vector.Datum{vector.IntDatum(at)}}, func(m *Morsel, _ []vector.Vector) { found += m.Rows() })
+				e.scan(read.Spec{Table: accounts, Columns: []int{3}, Key: []vector.Datum{vector.IntDatum(at)}}, func(m read.Morsel, _ []vector.Vector) { found += m.Rows() })
 			}
 			b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-µs/op")
 			require.Equal(b, b.N, found)

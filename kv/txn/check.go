@@ -10,9 +10,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -89,7 +91,7 @@ type checker struct {
 
 // scan gives all rows with their locators to f, loaded into the table as row i.
 func (c *checker) scan(ctx context.Context, f func(i uint16, at *located) error) error {
-	return c.read(ctx, true, func(b *vector.Batch, _ *unit) error {
+	return c.read(ctx, true, func(b *vector.Batch) error {
 		n := len(c.w.tbl.Columns)
 		full := &vector.Batch{Len: b.Len, Cols: b.Cols[:n:n]}
 		if c.derive != nil {
@@ -116,13 +118,13 @@ func (c *checker) scan(ctx context.Context, f func(i uint16, at *located) error)
 
 // read gives all rows to f: the columns of the table, and the locators if asked for, without
 // which rows come from columnar copies where there are any.
-func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batch, u *unit) error) (err error) {
-	spec := Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batch) error) (err error) {
+	spec := read.Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 	for o := range c.w.tbl.Columns {
 		spec.Columns = append(spec.Columns, o)
 	}
 	if locators {
-		spec.Columns = append(spec.Columns, Locator)
+		spec.Columns = append(spec.Columns, read.Locator)
 	}
 	s, err := c.t.Scan(ctx, spec)
 	if err != nil {
@@ -150,7 +152,7 @@ func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batc
 			}
 			b.Cols = append(b.Cols, &cols[i])
 		}
-		if err := f(b, &r.units[r.unit]); err != nil {
+		if err := f(b); err != nil {
 			return err
 		}
 	}
@@ -162,10 +164,10 @@ func (c *checker) row(i uint16, at *located) error {
 	c.rows[at.shard]++
 	count(c.versions, segment.Block(w.tbl, at.shard.Start), c.rowHash(int(i)))
 	if c.key = w.appendRowKey(c.key[:0], int(i), c.ids(i, at)); string(c.key) != string(at.rowKey) {
-		c.report(fmt.Errorf("a row of %s is stored under key %x, but its columns give key %x", shardText(w.tbl, at.shard), at.rowKey, c.key))
+		c.report(fmt.Errorf("a row of %s is stored under key %x, but its columns give key %x", read.ShardText(w.tbl, at.shard), at.rowKey, c.key))
 	}
 	if p := w.route.placeOf(w.enc.Columns(), int(i), layout.Place{}, math.MinInt64); p.Start != at.shard.Start || len(w.route.Hashed) > 0 && p.Partition != at.shard.Partition {
-		c.report(fmt.Errorf("the row at key %x of %s belongs to another shard", at.rowKey, shardText(w.tbl, at.shard)))
+		c.report(fmt.Errorf("the row at key %x of %s belongs to another shard", at.rowKey, read.ShardText(w.tbl, at.shard)))
 	}
 	c.entriesOf(i, at, func(id schema.TableID) { count(c.want, id, c.entryHash()) })
 	return nil
@@ -242,9 +244,9 @@ func (c *checker) checkShards() error {
 	for _, g := range c.t.db.opts.Host.Groups() {
 		for _, s := range g.Shards(id) {
 			if known, ok := c.t.view.Shard(s.ID); !ok || known.Group != g.ID() {
-				c.report(fmt.Errorf("group %d has %s, which does not belong there", g.ID(), shardText(c.w.tbl, s.ID)))
+				c.report(fmt.Errorf("group %d has %s, which does not belong there", g.ID(), read.ShardText(c.w.tbl, s.ID)))
 			} else if n := c.rows[s.ID]; n != s.Rows {
-				c.report(fmt.Errorf("%s has %d rows, but its stored row count is %d", shardText(c.w.tbl, s.ID), n, s.Rows))
+				c.report(fmt.Errorf("%s has %d rows, but its stored row count is %d", read.ShardText(c.w.tbl, s.ID), n, s.Rows))
 			}
 		}
 	}
@@ -265,7 +267,7 @@ func (c *checker) checkChunks() error {
 				damage = r.Verify(id, h)
 			}
 			if damage != nil {
-				c.report(fmt.Errorf("the segment from %s on: %w", shardText(c.w.tbl, schema.ShardID{Start: id.Block}), damage))
+				c.report(fmt.Errorf("the segment from %s on: %w", read.ShardText(c.w.tbl, schema.ShardID{Start: id.Block}), damage))
 			}
 		}))
 	}
@@ -274,7 +276,7 @@ func (c *checker) checkChunks() error {
 
 // checkCopies compares the rows as columnar copies have them.
 func (c *checker) checkCopies(ctx context.Context) error {
-	err := c.read(ctx, false, func(b *vector.Batch, _ *unit) error {
+	err := c.read(ctx, false, func(b *vector.Batch) error {
 		c.w.enc.Load(b)
 		for i := range b.Len {
 			at := c.w.route.placeOf(c.w.enc.Columns(), i, layout.Place{}, math.MinInt64) // a batch may span blocks
@@ -287,7 +289,7 @@ func (c *checker) checkCopies(ctx context.Context) error {
 	}
 	for block, s := range c.versions {
 		if have := c.columns[block]; have == nil || *have != *s {
-			c.report(fmt.Errorf("the columnar copy of %s differs from its rows", shardText(c.w.tbl, schema.ShardID{Start: block})))
+			c.report(fmt.Errorf("the columnar copy of %s differs from its rows", read.ShardText(c.w.tbl, schema.ShardID{Start: block})))
 		}
 	}
 	return nil
@@ -411,7 +413,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 			}
 			_, value, ok, err := seek.NewestAt(c.key, mvcc.MaxTimestamp)
 			if failed = err; err == nil && (!ok || string(value) != string(c.value)) {
-				name(id, "the row at key %x of %s has no entry, or a wrong one", at.rowKey, shardText(c.w.tbl, at.shard))
+				name(id, "the row at key %x of %s has no entry, or a wrong one", at.rowKey, read.ShardText(c.w.tbl, at.shard))
 			}
 		})
 		return failed
@@ -429,7 +431,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 		if wrong[id] <= 0 {
 			return nil
 		}
-		locator, err := appendLocator(nil, key, value)
+		locator, err := indexkey.AppendLocator(nil, key, value)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -48,7 +49,7 @@ func TestCheck(t *testing.T) {
 				e.insert(tbl, row{i * 300_000, i, fmt.Sprint("h", i%5), i % 7})
 			}
 			tx := e.begin(ReadCommitted)
-			rows := scan(t, tx, Spec{Table: tbl})[:20]
+			rows := scan(t, tx, read.Spec{Table: tbl})[:20]
 			old := batchOf(rowsOf(rows))
 			require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows), old.Rows(), old))
 			require.NoError(t, tx.Commit(bg))
@@ -102,7 +103,7 @@ func TestCheckChunk(t *testing.T) {
 	tx := e.begin(ReadCommitted)
 	require.NoError(t, tx.Insert(bg, tbl, flightBatch(0, 1000)))
 	require.NoError(t, tx.Commit(bg))
-	e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+	e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
 	require.Empty(t, e.check(tbl))
 

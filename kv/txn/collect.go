@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
@@ -32,7 +33,7 @@ type readers struct {
 // enter holds for t what it may read from now on. A transaction that has written keeps
 // the timestamp that it held before: its writes are checked at it.
 func (r *readers) enter(t *Txn) {
-	if t.hold != 0 && (len(t.lists) > 0 || t.nesting.needsOldSnapshot()) {
+	if t.hold != 0 && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
 		return
 	}
 	r.mu.Lock()
@@ -46,7 +47,7 @@ func (r *readers) read(t *Txn, at schema.Timestamp) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.newest = max(r.newest, at)
-	if len(t.lists) == 0 && !t.nesting.needsOldSnapshot() {
+	if len(t.buffered.Buffers) == 0 && !t.nesting.needsOldSnapshot() {
 		t.hold = at
 	}
 }
@@ -168,7 +169,7 @@ func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, cont
 	}
 	for _, g := range db.ledGroups() {
 		n, e := collect(g, ctx, h)
-		removed, err = removed+n, errors.Join(err, groupError(e))
+		removed, err = removed+n, errors.Join(err, txnerr.FromGroup(e))
 	}
 	return removed, errors.Join(err, db.removeUnused(ctx, h.All))
 }

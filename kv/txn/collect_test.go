@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -60,7 +61,7 @@ func TestCollect(t *testing.T) {
 	require.NoError(t, committed.Statement(bg))
 	for range 3 {
 		write(func(tx *Txn) {
-			found, err := tryScan(tx, Spec{Table: tbl})
+			found, err := tryScan(tx, read.Spec{Table: tbl})
 			require.NoError(t, err)
 			changed := slices.Clone(rowsOf(found))
 			for i := range changed {
@@ -74,14 +75,14 @@ func TestCollect(t *testing.T) {
 	collect()
 	require.Equal(t, 500, e.stored(), "four versions of each row, and its entry")
 	require.NoError(t, repeatable.Statement(bg))
-	found, err := tryScan(repeatable, Spec{Table: tbl})
+	found, err := tryScan(repeatable, read.Spec{Table: tbl})
 	require.NoError(t, err)
 	require.ElementsMatch(t, rows, rowsOf(found))
 	require.NoError(t, repeatable.Rollback(bg))
 	collect()
 	require.Equal(t, 200, e.stored())
 	write(func(tx *Txn) {
-		found, err := tryScan(tx, Spec{Table: tbl})
+		found, err := tryScan(tx, read.Spec{Table: tbl})
 		require.NoError(t, err)
 		require.NoError(t, tx.Delete(bg, tbl, locatorsOf(found), vector.Rows{N: len(found)}, batchOf(rowsOf(found))))
 	})
@@ -98,19 +99,19 @@ func TestCollectedByTheNext(t *testing.T) {
 	tbl := e.table(func(tbl *schema.Table) { tbl.Key = []int{0, 1} })
 	e.insert(tbl, row{0, 1, "a", 1})
 	old := e.begin(RepeatableRead)
-	require.Len(t, scan(t, old, Spec{Table: tbl}), 1)
+	require.Len(t, scan(t, old, read.Spec{Table: tbl}), 1)
 	tx := e.begin(ReadCommitted)
-	found := scan(t, tx, Spec{Table: tbl})
+	found := scan(t, tx, read.Spec{Table: tbl})
 	require.NoError(t, tx.Update(bg, tbl, locatorsOf(found), batchOf([]row{{0, 1, "a", 2}}), batchOf(rowsOf(found))))
 	require.NoError(t, tx.Commit(bg))
-	require.Len(t, scan(t, old, Spec{Table: tbl}), 1)
+	require.Len(t, scan(t, old, read.Spec{Table: tbl}), 1)
 	now, err := e.db.Now(bg)
 	require.NoError(t, err)
 	for _, g := range e.host.Groups() {
 		_, err := g.Collect(bg, replica.Horizons{All: now})
 		require.NoError(t, err)
 	}
-	_, err = tryScan(old, Spec{Table: tbl})
+	_, err = tryScan(old, read.Spec{Table: tbl})
 	require.ErrorIs(t, err, replica.ErrTooOld)
 	require.NoError(t, old.Rollback(bg))
 }
@@ -137,7 +138,7 @@ func TestCollectParts(t *testing.T) {
 	}
 	change := func(which func(row) bool, remove bool) {
 		tx := e.begin(ReadCommitted)
-		found := slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return !which(f.row) })
+		found := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return !which(f.row) })
 		if old := batchOf(rowsOf(found)); remove {
 			require.NoError(t, tx.Delete(bg, tbl, locatorsOf(found), vector.Rows{N: len(found)}, old))
 		} else {

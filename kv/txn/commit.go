@@ -13,6 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/readset"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -31,13 +34,13 @@ const (
 
 // participant is a group in which a transaction has writes.
 type participant struct {
-	list   *list
+	list   *writebuf.Buffer
 	staged uint32
 	rest   []byte
 }
 
 func (p *participant) finish() (err error) {
-	p.staged, p.rest, err = p.list.finish()
+	p.staged, p.rest, err = p.list.Finish()
 	return err
 }
 
@@ -64,7 +67,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	parts, err := t.finish()
 	if err != nil {
 		_ = t.abandon(ctx)
-		return groupError(err)
+		return txnerr.FromGroup(err)
 	}
 	held, err := t.heldLocks(publish != nil)
 	switch {
@@ -80,15 +83,15 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		return err
 	}
 	// A transaction without writes is serialized at its snapshot, and CommitWith has validated already.
-	var reads *validator
+	var reads *readset.Validator
 	if len(parts) > 0 && publish == nil {
-		if reads = t.newValidator(); reads != nil && reads.readsOnlyWrittenRows(parts) {
+		if reads = t.newValidator(); reads != nil && readsOnlyWrittenRows(reads, parts) {
 			reads = nil
 		}
 	}
 	// The only participant checks its own locks when it commits.
 	onePhase := len(parts) == 1 && publish == nil && reads == nil &&
-		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.group.ID() })
+		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.Group.ID() })
 	switch {
 	case len(parts) == 0 && publish != nil:
 		var with With
@@ -164,11 +167,11 @@ func (t *Txn) endUnknown(withDDL bool) {
 // finish stages what has to be staged and returns the participants in order of their
 // groups. The lists that are empty, because of a savepoint, are not among them.
 func (t *Txn) finish() ([]participant, error) {
-	if len(t.lists) == 0 {
+	if len(t.buffered.Buffers) == 0 {
 		return nil, nil
 	}
-	parts := make([]participant, len(t.lists))
-	for i, l := range t.lists {
+	parts := make([]participant, len(t.buffered.Buffers))
+	for i, l := range t.buffered.Buffers {
 		parts[i].list = l
 	}
 	var err error
@@ -185,7 +188,7 @@ func (t *Txn) finish() ([]participant, error) {
 		return nil, err
 	}
 	parts = slices.DeleteFunc(parts, func(p participant) bool { return p.staged == 0 && len(p.rest) == 0 })
-	slices.SortFunc(parts, func(a, b participant) int { return int(a.list.group.ID()) - int(b.list.group.ID()) })
+	slices.SortFunc(parts, func(a, b participant) int { return int(a.list.Group.ID()) - int(b.list.Group.ID()) })
 	return parts, nil
 }
 
@@ -196,7 +199,7 @@ func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
 		Session: t.Session, LockTimeout: t.Timeout, Again: t.Again,
 	}
 	for _, l := range t.locked {
-		if l.group == p.list.group {
+		if l.group == p.list.Group {
 			w.LockTerm = l.term
 		}
 	}
@@ -227,21 +230,21 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 	attempt, err := t.attempt(ctx)
 	if err == nil {
 		r := replica.CommitRequest{Write: t.write(p, attempt)}
-		t.committedAt, err = p.list.group.Commit(ctx, r)
+		t.committedAt, err = p.list.Group.Commit(ctx, r)
 		if errors.Is(err, replica.ErrUnknown) {
 			var o replica.Outcome
-			o, err = t.learn(p.list.group, attempt, func(limited context.Context) (replica.Outcome, error) {
+			o, err = t.learn(p.list.Group, attempt, func(limited context.Context) (replica.Outcome, error) {
 				if ctx.Err() != nil { // the request may have been waiting for a lock, and must not do so again
 					return replica.Outcome{}, context.Cause(ctx)
 				}
-				ts, err := p.list.group.Commit(limited, r)
+				ts, err := p.list.Group.Commit(limited, r)
 				return replica.Outcome{Committed: true, TS: ts}, err
 			})
 			t.committedAt = o.TS
 		} else if err == nil { // which has released the locks there
-			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.group && l.term != 0 })
+			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.Group && l.term != 0 })
 			if !t.db.shared() { // otherwise a copy of the request may still be on its way
-				p.list.recycle()
+				p.list.Recycle()
 			}
 		}
 	}
@@ -256,9 +259,9 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 // there: reservations and chunks.
 func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) {
 	var groups []*route.Group
-	for _, l := range t.lists {
-		if (l.reserved || l.high > 0) && (l != p.list || !committed) {
-			groups = append(groups, l.group)
+	for _, l := range t.buffered.Buffers {
+		if l.NeedsRelease() && (l != p.list || !committed) {
+			groups = append(groups, l.Group)
 		}
 	}
 	if err := t.db.release(ctx, t.id, groups); err != nil {
@@ -270,17 +273,17 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 // commitTwo commits a transaction of several groups: all promise, then the anchor
 // decides, then all carry it out, which nobody waits for. With publish, that decides.
 // reads, unless nil, is validated at the commit timestamp.
-func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *validator, publish func(ctx context.Context, with With) error) error {
+func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, publish func(ctx context.Context, with With) error) error {
 	ids := make([]schema.GroupID, len(parts))
 	groups := make([]*route.Group, len(parts))
 	for i, p := range parts {
-		ids[i], groups[i] = p.list.group.ID(), p.list.group
+		ids[i], groups[i] = p.list.Group.ID(), p.list.Group
 	}
 	// Groups of which savepoints have taken back all writes only have to forget.
 	var others []*route.Group
-	for _, l := range t.lists {
-		if (l.reserved || l.high > 0) && !slices.Contains(groups, l.group) {
-			others = append(others, l.group)
+	for _, l := range t.buffered.Buffers {
+		if l.NeedsRelease() && !slices.Contains(groups, l.Group) {
+			others = append(others, l.Group)
 		}
 	}
 	anchor := groups[0]
@@ -304,7 +307,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	defer cancel()
 	request := replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held}
 	if reads != nil {
-		request.Validate = reads.validate
+		request.Validate = reads.Validate
 	}
 	decide := func(ctx context.Context) (replica.Outcome, error) { return anchor.DecideWith(ctx, request) }
 	o, err := decide(ctx)
@@ -316,7 +319,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		return err // the groups' sweepers carry out what was decided
 	case err != nil:
 		t.db.abort(t.id, anchor, append(groups, others...))
-		return t.commitError(reads.explain(err))
+		return t.commitError(reads.Explain(err))
 	case !o.Committed:
 		t.db.abort(t.id, anchor, append(groups, others...))
 		return ErrConflict
@@ -333,7 +336,7 @@ func (t *Txn) prepare(ctx context.Context, parts []participant, ids []schema.Gro
 	for i, p := range parts {
 		wg.Go(func() {
 			r := replica.PrepareRequest{Write: t.write(p, attempt), Anchor: ids[0], Participants: ids}
-			errs[i] = p.list.group.Prepare(ctx, r)
+			errs[i] = p.list.Group.Prepare(ctx, r)
 		})
 	}
 	wg.Wait()
@@ -420,7 +423,7 @@ func (t *Txn) commitError(err error) error {
 	case errors.Is(err, replica.ErrExpired):
 		return errors.Join(ErrUnknown, err)
 	}
-	return groupError(err)
+	return txnerr.FromGroup(err)
 }
 
 // duplicateAt returns the error for a key that a group has found taken.
@@ -435,7 +438,7 @@ func (w *table) duplicateAt(dup *replica.DuplicateKeyError) error {
 		for i := range w.entries.list {
 			if x := &w.entries.list[i]; x.ID == id {
 				e.Index = x.Index
-				e.Key, _ = x.decode(dup.Key) // an error leaves the detail out
+				e.Key, _ = x.Decode(dup.Key) // an error leaves the detail out
 			}
 		}
 	}

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -48,13 +51,12 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	if len(rows) == 0 {
 		return nil
 	}
-	lookUpOwn := t.seen
 	if latest {
 		view, err := t.db.awaitViews(ctx, 0) // those writes may have created shards
 		if err != nil {
 			return err
 		}
-		t.view, lookUpOwn = view, t.latest
+		t.view = view
 	}
 	w.load(b, rows)
 	at := -1
@@ -63,8 +65,8 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			at = i
 		}
 	}
-	own, remote := &ownVersions{}, t.db.shared()
-	seek := t.newProber(tbl.Storage(), t.readTS, remote)
+	own, remote := &writebuf.Lookup{}, t.db.shared()
+	seek := t.statement().newProber(tbl.Storage(), remote)
 	locators := make([][]byte, len(rows))
 	var arena []byte // of the locators
 	// Neighbouring rows mostly share their uniqueness shard, which is then looked up once.
@@ -83,7 +85,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 				continue
 			}
 			key = w.entryKey(at, row)
-			h = w.entries.list[at].place(&w.route.Layout, p, key)
+			h = w.entries.list[at].Place(&w.route.Layout, p, key)
 		}
 		moved := first == nil || h != home
 		if moved {
@@ -94,9 +96,9 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		}
 		if moved && !remote { // a probe passes the barrier itself
 			if len(rows) == 1 && at < 0 {
-				err = t.keyBarrier(ctx, first[0].Group, first[0].ID, key)
+				err = t.statement().local().KeyBarrier(ctx, first[0].Group, first[0].ID, key)
 			} else {
-				err = t.barrier(ctx, first[0].Group, tbl.Storage())
+				err = t.statement().local().Barrier(ctx, first[0].Group, tbl.Storage())
 			}
 			if err != nil {
 				return err
@@ -107,42 +109,55 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			arena = make([]byte, 0, max(size, min(size*(len(rows)-i), 16<<10)))
 		}
 		locator := (&mvcc.Write{Shard: first[0].ID, Index: at >= 0, Key: key}).AppendLocator(arena, first[0].Group)
-		if t.bytes > 0 {
-			own.want(locator, i)
+		if t.buffered.Bytes() > 0 {
+			own.Want(locator, i)
 		} else if at < 0 && local != nil && local.Free(first[0].ID, locator) {
 			continue
 		}
 		locators[i], arena = locator, locator[len(locator):]
 		if remote {
-			seek.want(first[0].Group, locators[i])
+			seek.Want(first[0].Group, locators[i])
 		}
 	}
-	if err := lookUpOwn(ctx, tbl.Storage(), own); err != nil {
+	if err := w.lookUpOwn(ctx, own, latest); err != nil {
 		return err
 	}
-	if err := seek.run(ctx); err != nil {
+	if err := seek.Run(ctx); err != nil {
 		return err
 	}
 	err = w.conflicts(&seek, own, at >= 0, rows, locators, dst)
-	return errors.Join(err, seek.close())
+	return errors.Join(err, seek.Close())
 }
 
-func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []uint16, locators [][]byte, dst *vector.Builder) (err error) {
+// lookUpOwn fills own from the writes that the statement sees, or with latest from all writes.
+func (w *table) lookUpOwn(ctx context.Context, own *writebuf.Lookup, latest bool) error {
+	tbl, err := w.inBuffers()
+	switch {
+	case err != nil:
+		return err
+	case latest:
+		return own.FillLatest(ctx, &w.t.buffered, tbl)
+	}
+	return own.FillSeen(ctx, &w.t.buffered, tbl)
+}
+
+func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed bool, rows []uint16, locators [][]byte, dst *vector.Builder) (err error) {
 	for i, row := range rows {
 		d := vector.NullDatum
 		if locators[i] != nil {
-			value, found := own.get(i)
-			if !found {
-				if _, value, _, err = seek.newest(locators[i]); err != nil {
+			written := own.Get(i)
+			value := written.Value
+			if !written.Found {
+				if _, value, _, err = seek.Newest(locators[i]); err != nil {
 					return err
 				}
 			}
 			switch {
 			case len(value) == 0:
-			case found && own.values[own.of[i]].unseen:
+			case written.Found && written.Unseen:
 				d = vector.StringDatum("")
 			case indexed:
-				l, err := appendLocator(nil, locators[i], value)
+				l, err := indexkey.AppendLocator(nil, locators[i], value)
 				if err != nil {
 					return err
 				}
@@ -160,8 +175,8 @@ func (w *table) conflicts(seek *prober, own *ownVersions, indexed bool, rows []u
 			}
 		}
 		// The caller goes on to insert a key that is free, and the commit checks that write.
-		if w.t.reads != nil && d.S != "" {
-			w.t.noteRow(w.tbl, []byte(d.S))
+		if d.S != "" && w.t.recordsReads(w.tbl) {
+			w.t.reads.AddRow(w.tbl.Storage(), []byte(d.S))
 		}
 		if err := dst.AppendDatums([]vector.Datum{d}); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -230,7 +231,7 @@ func (l *lane) step(e *env, ids []schema.TableID, n int64, r *rand.Rand) error {
 				return err
 			}
 			tbl := e.catalog.Table(id)
-			old, err := readAll(tx, Spec{Table: tbl}, true, false)
+			old, err := readAll(tx, read.Spec{Table: tbl}, true, false)
 			if err != nil {
 				return err
 			}

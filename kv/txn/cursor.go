@@ -2,6 +2,8 @@ package txn
 
 import (
 	"context"
+
+	"github.com/dejaq/fasti/kv/internal/localscan"
 )
 
 // Cursor is the snapshot of a query that continues after later statements have begun. It keeps the
@@ -22,7 +24,7 @@ func (t *Txn) OpenCursor() *Cursor {
 func (c *Cursor) record() {
 	c.state = c.t.Suspend(false)
 	c.t.Resume(&c.state)
-	c.state.barriers = map[barrierKey]struct{}{} // the transaction reuses its map for newer snapshots
+	c.state.barriers = localscan.Barriers{} // the transaction reuses its map for newer snapshots
 }
 
 // Enter makes the cursor's query the current statement. The caller must have suspended the statement

@@ -10,6 +10,11 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/readset"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -18,7 +23,6 @@ import (
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -55,7 +59,7 @@ type Options struct {
 	// StageBytes is how much of a transaction's writes in one group stays in memory
 	// before it is staged. Default 4 MiB.
 	StageBytes int
-	// StageCalls is how many pieces of a group are on their way into the log at once.
+	// StageCalls is how many chunks of a group are on their way into the log at once.
 	// Default 4.
 	StageCalls int
 	// UnitShards is how many neighbouring shards one worker of a scan takes at a
@@ -222,16 +226,16 @@ type DB struct {
 	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 
-	sorted      writeindex.Space // for the sortedWrites of all transactions
-	siteIndexes siteIndexes
-	pieces      atomic.Int64 // bytes of the pieceCaches of all scans
-	sparePieces sync.Pool    // of *piece; see Txn.newPiece
-	spareTables sync.Pool    // of *table
-	morsels     sync.Pool    // of *Morsel, with the memory they have grown to
+	// These are what the packages of the read path know of the DB; see initReadPath.
+	buffers    writebuf.Env
+	local      localscan.Env
+	sites      remotescan.Env
+	validation readset.Env
+
+	spareTables sync.Pool // of *table
 	resolver    resolver
 	states      stateKeeper
 	sealer      *seal.Sealer
-	changes     *changeCache
 
 	exports   exports
 	xids      xids
@@ -244,9 +248,8 @@ func New(o Options) (*DB, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), changes: newChangeCache(o.Data)}
+	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch)}
 	db.halted, db.halt = context.WithCancel(context.Background())
-	db.sorted = writeindex.Space{MaxBytes: o.Data.CacheBytes() / sortedPart, NewFile: o.Data.NewTempFile, CheckDisk: o.CheckTempSpace}
 	db.readers.open = make(map[*Txn]struct{})
 	if db.opts.TableWaits == nil {
 		db.opts.TableWaits = new(replica.WaitCounter)
@@ -255,7 +258,6 @@ func New(o Options) (*DB, error) {
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
 	o.Host.AllowJournals(db.mayJournal)
-	db.morsels.New = func() any { return new(Morsel) }
 	if o.Peers != nil {
 		db.router = o.Peers.Router
 	} else {
@@ -265,6 +267,7 @@ func New(o Options) (*DB, error) {
 			return nil, err
 		}
 	}
+	db.initReadPath()
 	db.peers.shared.Store(o.Peers != nil && !o.Peers.Alone)
 	db.resolver.start(db)
 	db.states.start(db)
@@ -293,16 +296,8 @@ func (db *DB) Close() error {
 	db.resolver.close()
 	db.halt()
 	db.peers.close()
-	db.changes.share.Hold(0)
+	db.local.Columns.Changes.Close()
 	return nil
-}
-
-// group returns a group that has a replica here.
-func (db *DB) group(id schema.GroupID) (*replica.Group, error) {
-	if g := db.opts.Host.Group(id); g != nil {
-		return g, nil
-	}
-	return nil, groupError(replica.ErrNotLeader)
 }
 
 // codec returns the codec of a table's descriptor.
@@ -345,7 +340,7 @@ func (db *DB) stamp(ctx context.Context, n int) (schema.Timestamp, *cluster.View
 func (db *DB) stampWithRev(ctx context.Context, n int) (schema.Timestamp, int64, *cluster.View, error) {
 	ts, rev, err := db.opts.Oracle.Now(ctx, n)
 	if err != nil {
-		return 0, 0, nil, groupError(err)
+		return 0, 0, nil, txnerr.FromGroup(err)
 	}
 	db.noteRev(rev)
 	v, err := db.awaitViews(ctx, rev)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -46,7 +47,7 @@ func (e *env) leaveDirectory(tbl *schema.Table) {
 // change commits a transaction that is given all rows of a table.
 func (e *env) change(tbl *schema.Table, f func(tx *Txn, all []found)) {
 	tx := e.begin(ReadCommitted)
-	f(tx, scan(e.t, tx, Spec{Table: tbl}))
+	f(tx, scan(e.t, tx, read.Spec{Table: tbl}))
 	e.must(tx.Commit(bg))
 }
 
@@ -68,8 +69,8 @@ func TestCachedScanContinuesInStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e, tbl, rows := cachedTable(t, 2000)
 			tx := e.begin(ReadCommitted)
-			sc, err := tx.Scan(bg, Spec{
-				Table: tbl, Columns: []int{3, 0, 2, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: KeyOrder, Desc: desc},
+			sc, err := tx.Scan(bg, read.Spec{
+				Table: tbl, Columns: []int{3, 0, 2, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: read.Order{By: read.KeyOrder, Desc: desc},
 			})
 			require.NoError(t, err)
 			r, err := sc.Open()
@@ -144,7 +145,7 @@ func TestOldSnapshotOfCachedShard(t *testing.T) {
 	e.insert(tbl, row{0, -1, "a", 0})
 	e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
 	require.Empty(t, e.all(tbl))
-	seen := scan(t, old, Spec{Table: tbl})
+	seen := scan(t, old, read.Spec{Table: tbl})
 	require.Equal(t, rows, rowsOf(seen))
 	e.deleteAll(old, tbl, seen)
 	require.ErrorIs(t, old.Commit(bg), ErrConflict)

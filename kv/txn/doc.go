@@ -1,5 +1,5 @@
 // Package txn coordinates transactions. It buffers a transaction's writes, routes rows to shards
-// and shards to replication groups, commits in one or two phases, and scans the rows that a
+// and shards to replication groups, commits in one or two phases, and decides which rows a
 // statement may see. It is the only package that knows both where data is placed (meta/cluster)
 // and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
 // ARCHITECTURE.md defines the terms slice, shard, part and segment.
@@ -12,9 +12,9 @@
 // DB skips the network calls described here. When a second node joins, the first calls DB.Share,
 // which turns those calls on.
 //
-// A node that reads the groups that it leads for a coordinator is called a site (site.go). The
+// A node that reads the groups that it leads for a coordinator is called a site (remotescan). The
 // coordinator sends the read timestamp and the transaction's uncommitted writes. The site scans
-// them through a read-only stand-in for the transaction (Visit). AtSites lets the executor run
+// them through a Visit, which can do nothing else. AtSites lets the executor run
 // parts of a plan in the same way.
 //
 // Each timestamp comes with a revision of the metadata. A statement waits until this node's copies
@@ -51,20 +51,7 @@
 //
 // # Index entries
 //
-// An index entry is a key of kind keys.KindIndex: the index ID (u32 BE), then the indexed values
-// as keys.AppendIndexed encodes them. The row key follows if other rows may have the same values,
-// that is, if the index is not unique or one of the values is NULL.
-//
-//	index                                  shard that stores the entry
-//	not unique                             the row's shard
-//	unique, includes the time column and   overflow number 0 of the row's slice and partition
-//	the partition columns
-//	any other unique index                 partition IndexPartition + hash(values) % 8
-//
-// The first byte of an entry's value says how to find the row:
-//
-//	1   the row is in this shard; a uvarint follows: the length of the row key that ends the entry
-//	2   the row's locator follows
+// Package indexkey describes the format of index entries, and which shard stores each.
 //
 // The transaction that writes a row also writes its index entries, and unique entries are checked
 // like primary keys. An index therefore agrees with its table at every timestamp.
@@ -75,7 +62,7 @@
 // bigint, and the row key. The entries are stored in the row's shard. Options.Terms computes the terms.
 // An update in place writes only the terms that it adds or removes, and does not even compute them
 // if the indexed values keep their bytes. A scan intersects and unites the entries of its terms, shard
-// by shard, in the order of the row keys (inverted_scan.go).
+// by shard, in the order of the row keys.
 //
 // # Building an index
 //
@@ -101,15 +88,15 @@
 //
 // # Buffered writes
 //
-// A transaction has one write buffer (type list) for each group. The buffer is a sequence of
-// chunks (type piece), and each chunk is an mvcc.WriteSet of at most 1 MiB or of one longer row.
-// When a group's chunks in memory exceed Options.StageBytes, the oldest are staged: they are
-// written to the group's Raft log, a few at a time, but stay invisible.
+// A transaction has one write buffer for each group (package writebuf). Large buffers are staged in
+// the group's Raft log, where they stay invisible until the commit. A savepoint records the length of
+// each buffer. So does the start of a statement, because it sees only what was written before.
 //
-// A savepoint records the length of each buffer. So does the start of a statement, because a
-// statement sees only the chunks written before it began; scans overlay those chunks on the stored
-// rows. After several scans have read the chunks, the transaction indexes them (sortedWrites). The
-// indexes of all transactions may use a sixteenth of the cache size, and temporary files beyond that.
+// # Reading
+//
+// Package read defines what a scan asks for and returns. Packages localscan, colscan and remotescan
+// do the reading. They cannot see a Txn, only the narrow view of it in statement.go. Every read begins
+// in scan.go, which records it for validation and decides whether the statement must restart.
 //
 // # Locks
 //
@@ -152,30 +139,7 @@
 // The sealer also copies idle shards into segments (package segment). It then replaces their parts
 // with sealed parts, which only point into the segment.
 //
-// A scan reads a shard from its segment if the shard's newest commit is at or below the read
-// timestamp and the transaction has not written to the shard itself. There are two exceptions. A
-// scan that needs row locators uses the segment only if the locators are row IDs and the shard is
-// unchanged. A scan for a prefix of the primary key reads the parts.
-//
-// If the shard has changed since the segment was written, the scan finds the difference by
-// comparing the row keys of both (changes.go). It leaves out the replaced rows and appends the new
-// ones. The difference is cached until the shard changes again.
-//
-// If a shard was sorted as a whole, a scan with Spec.Leads searches for the rows with those values
-// instead of reading all rows (seek.go). In other shards and in parts it reads the lead column first,
-// and leaves out the unwanted rows at both ends of each morsel. In a large shard that the time
-// bounds cut, a scan skips rows by the minima and maxima of the time column (seek_time.go). If time
-// is the second column of the order, it instead searches the run of each series for the time bounds,
-// or takes only the run's first or last row (Reader.KeepEnds), and gathers those rows (seek_runs.go).
-//
-// A Morsel also reports what is known about its rows without decoding
-// them (Times, Dictionary, Sorted), which lets the executor skip most work.
-//
-// # Point lookups
-//
-// A scan for a complete primary key looks the row up when the scan opens: first in the
-// transaction's own writes, then in the group's row cache (replica.Group.Newest), then in the
-// store. If the row may be in a part, the ordinary scan is used.
+// Package colscan says when a scan reads a segment, and how it learns of later changes.
 //
 // # Garbage collection
 //
@@ -188,26 +152,13 @@
 //
 // Tables with a gc_ttl retain more versions, for transactions that read the past (ReadAt). Each
 // group knows below which timestamp it has discarded versions, so such a read is either exact or
-// fails with a *PastError. A catalog change that commits together with rows takes effect at the
+// fails with a *read.PastError. A catalog change that commits together with rows takes effect at the
 // rows' commit timestamp (Options.Settle), so that no reader sees one without the other.
-//
-// # Ordered scans
-//
-// A scan in KeyOrder merges the shards of a table without a time column by row key, forward or
-// backward, and reads only versions. A scan in IndexOrder merges index entries in the same way and
-// looks up their rows one by one. A merge reads each key range in growing batches, so that a caller
-// that stops early has read little. If time is the first key column in which the rows differ, the
-// merge proceeds by scan windows.
-//
-// A scan in SliceOrder reads the slices forward or backward in scan windows (stretches) of one
-// slice, then two, four and so on, up to 16. All times in one window precede all times in the next,
-// whichever shards, groups and segments hold them. Rows whose time is NULL form their own window at
-// the start or the end.
 //
 // # Serializable transactions, shared snapshots and XIDs
 //
-// A Serializable transaction records its reads (readset.go), and Commit validates them at the commit
-// timestamp (validate.go). Every method that tells its caller something about rows must record that,
+// A Serializable transaction records its reads (package readset), and Commit validates them at the commit
+// timestamp. Every method that tells its caller something about rows must record that,
 // unless the rows come from an earlier scan. export.go lets other transactions read a transaction's
 // snapshot. xid.go has the transaction IDs that SQL shows.
 //

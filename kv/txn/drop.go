@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -128,7 +130,7 @@ func (db *DB) settleStorage(ctx context.Context, groups []*route.Group, storage 
 }
 
 func (db *DB) readBarriers(ctx context.Context, groups []*route.Group, storage schema.TableID, ts schema.Timestamp) error {
-	return groupError(inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		if db.opts.Cluster.View().Level() < cluster.LevelTableBarrier {
 			return groups[i].ReadBarrier(ctx, ts)
 		}

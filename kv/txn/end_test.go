@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -94,7 +95,7 @@ func TestTruncateCancelled(t *testing.T) {
 		err := e.db.Truncate(ctx, tbl)
 		cancel()
 		tx := e.begin(ReadCommitted)
-		n := len(scan(t, tx, Spec{Table: tbl}))
+		n := len(scan(t, tx, read.Spec{Table: tbl}))
 		require.NoError(t, tx.Rollback(bg))
 		if err != nil {
 			require.Zero(t, n%30, "%v", err)
@@ -131,14 +132,14 @@ func TestTruncateBesideReader(t *testing.T) {
 	for _, i := range []Isolation{ReadCommitted, RepeatableRead} {
 		tx := e.begin(i)
 		require.NoError(t, e.db.Truncate(bg, tbl))
-		_, err := tryScan(tx, Spec{Table: tbl})
+		_, err := tryScan(tx, read.Spec{Table: tbl})
 		require.ErrorIs(t, err, ErrTableGone)
-		require.Len(t, scan(t, tx, Spec{Table: other}), 1)
+		require.Len(t, scan(t, tx, read.Spec{Table: other}), 1)
 		if require.Equal(t, i == ReadCommitted, tx.Outdated()); tx.Outdated() {
 			require.NoError(t, tx.Restart())
 		}
 		require.NoError(t, tx.Statement(bg))
-		require.Empty(t, scan(t, tx, Spec{Table: tbl}))
+		require.Empty(t, scan(t, tx, read.Spec{Table: tbl}))
 		require.NoError(t, tx.Rollback(bg))
 		e.insert(tbl, row{0, 1, "a", 1})
 	}
@@ -155,7 +156,7 @@ func TestWrittenTogether(t *testing.T) {
 		tx := e.begin(ReadCommitted)
 		require.NoError(t, tx.Insert(bg, keyed, batchOf([]row{{0, int64(100 + sliced.ID), "b", 1}})))
 		require.NoError(t, tx.Insert(bg, sliced, batchOf([]row{{0, 1, "b", 1}})))
-		require.Len(t, tx.lists, 1)
+		require.Len(t, tx.buffered.Buffers, 1)
 		require.NoError(t, tx.Commit(bg))
 	}
 }

@@ -7,171 +7,15 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 )
-
-// entryHoming is where the entries of an index are; doc.go says more.
-type entryHoming uint8
-
-const (
-	entryLocal entryHoming = iota // in the shard of the row
-	entryPlace                    // in sequence 0 of the row's place
-	entryIndex                    // in a shard of homes
-)
-
-// The first byte of an entry's value.
-const (
-	entryHere    = 1 // uvarint: how many bytes at the key's end are the row key
-	entryLocator = 2 // the row's locator
-)
-
-// index is an index of a table as transactions write it.
-type index struct {
-	*schema.Index
-	homing entryHoming
-	// timed: a key is the time column.
-	timed bool
-	keys  []indexKey
-	pred  int // column of the batch with the predicate, -1 for none
-	// sources are the columns of the batch from which an inverted index takes its terms. Its keys
-	// are then those of its entries: just the term.
-	sources []int
-}
-
-type indexKey struct {
-	column int // of the batch
-	typ    types.Type
-	order  keys.Order
-}
-
-// newIndexes describes the indexes of a table that have entries.
-func newIndexes(s *layout.Layout) []index {
-	t := s.Table
-	var all []index
-	derived := len(t.Columns)
-	for i := range t.Indexes {
-		if t.Indexes[i].State == schema.IndexImplied {
-			continue
-		}
-		x := index{Index: &t.Indexes[i], pred: -1}
-		columns := make([]int, 0, len(x.Keys))
-		for k, key := range x.Keys {
-			c := key.Column
-			if c < 0 {
-				c = derived
-				derived++
-			} else {
-				columns = append(columns, c)
-			}
-			x.keys = append(x.keys, indexKey{c, t.KeyType(x.Index, k), keys.Order{Desc: key.Desc, NullsFirst: key.NullsFirst}})
-		}
-		if x.Inverted {
-			for _, k := range x.keys {
-				x.sources = append(x.sources, k.column)
-			}
-			x.keys = []indexKey{termKey()}
-		}
-		if x.Predicate != "" {
-			x.pred = derived
-			derived++
-		}
-		if x.Unique {
-			x.timed = t.Sliced() && slices.Contains(columns, t.Time)
-			x.homing = entryIndex
-			spread := t.Partitions == 1 || len(s.Hashed) > 0
-			for _, o := range s.Hashed {
-				spread = spread && slices.Contains(columns, o)
-			}
-			if spread && (x.timed || !t.Sliced()) {
-				x.homing = entryPlace
-			}
-		}
-		all = append(all, x)
-	}
-	return all
-}
-
-// appendKeys appends the index's id and the keys of a row of a batch, and reports
-// whether one of them is NULL.
-func (x *index) appendKeys(dst []byte, cols []*vector.Vector, row int) (key []byte, null bool) {
-	dst = binary.BigEndian.AppendUint32(dst, uint32(x.ID))
-	for i := range x.keys {
-		k := &x.keys[i]
-		null = null || cols[k.column].IsNull(row)
-		dst = keys.AppendIndexed(dst, k.typ, k.order, cols[k.column], row)
-	}
-	return dst, null
-}
-
-// holds reports whether the index has an entry of a row.
-func (x *index) holds(cols []*vector.Vector, row int) bool {
-	if x.pred < 0 {
-		return true
-	}
-	p := cols[x.pred]
-	return !p.IsNull(row) && p.Bool(row)
-}
-
-// judges reports whether the keys of an entry belong to one row only.
-func (x *index) judges(null bool) bool { return x.Unique && (!null || x.NullsNotDistinct) }
-
-// place returns the place of an entry that is not local, of a row at a place.
-func (x *index) place(s *layout.Layout, at layout.Place, entryKeys []byte) layout.Place {
-	if x.homing == entryPlace {
-		return at
-	}
-	h := layout.Place{Partition: schema.IndexPartition + uint16(xxhash.Sum64(entryKeys)%layout.KeyPartitions)}
-	switch {
-	case x.timed && at.Partition != schema.NullPartition:
-		h.Start = at.Start
-	case s.Table.Sliced():
-		h.Start = s.Table.SliceStart(0)
-	}
-	return h
-}
-
-// decode returns the keys of an entry.
-func (x *index) decode(entry []byte) ([]vector.Datum, error) {
-	if len(entry) < 4 {
-		return nil, &keys.FormatError{Reason: "short entry", Bytes: entry}
-	}
-	ds := make([]vector.Datum, len(x.keys))
-	rest := entry[4:]
-	var err error
-	for i, k := range x.keys {
-		if ds[i], rest, err = keys.DecodeIndexed(rest, k.typ, k.order); err != nil {
-			return nil, err
-		}
-	}
-	return ds, nil
-}
-
-// appendLocator appends the locator of the row of an entry, which has a store key
-// (without its version) and a value.
-func appendLocator(dst, key, value []byte) ([]byte, error) {
-	if len(value) > 1 {
-		switch value[0] {
-		case entryLocator:
-			return append(dst, value[1:]...), nil
-		case entryHere:
-			n, size := binary.Uvarint(value[1:])
-			if size > 0 && n <= uint64(len(key)-keys.RowOffset) {
-				at := len(dst)
-				dst = append(dst, key[:keys.RowOffset]...)
-				dst[at+4] = byte(keys.KindRow)
-				return append(dst, key[len(key)-int(n):]...), nil
-			}
-		}
-	}
-	return nil, &keys.FormatError{Reason: "no value of an entry", Bytes: value}
-}
 
 // entryState is what is known of the entries of a batch's rows in one index.
 type entryState struct {
@@ -199,7 +43,7 @@ func (e *entryState) key(start uint32, row int) []byte { return e.buf[start:e.en
 
 // entries is what a transaction keeps of the indexes of a table.
 type entries struct {
-	list []index
+	list []indexkey.Index
 	// own tells which judged keys the transaction has made and removed; stale says
 	// that it has to be made anew.
 	own   *keySet
@@ -222,7 +66,7 @@ type entries struct {
 
 func (w *table) initEntries() {
 	e := &w.entries
-	e.list, e.own = newIndexes(&w.route.Layout), e.own.reused()
+	e.list, e.own = indexkey.Of(&w.route.Layout), e.own.reused()
 	n := len(e.list)
 	e.state, e.starts = slices.Grow(e.state[:0], n)[:n], slices.Grow(e.starts[:0], n)[:n]
 }
@@ -235,21 +79,21 @@ func (w *table) loadEntries(cols []*vector.Vector, n int, rows []uint16) {
 		e.reset(n)
 		if x.Inverted {
 			for _, r := range rows {
-				e.todo[r], e.judged[r] = x.holds(cols, int(r)), false
+				e.todo[r], e.judged[r] = x.Holds(cols, int(r)), false
 			}
 			continue
 		}
-		e.buf = slices.Grow(e.buf, len(rows)*(4+9*len(x.keys))) // exact for keys of eight bytes
+		e.buf = slices.Grow(e.buf, len(rows)*(4+9*len(x.Fields))) // exact for keys of eight bytes
 		starts := slices.Grow(w.entries.starts[i][:0], n)[:n]
 		for _, r := range rows {
-			if !x.holds(cols, int(r)) {
+			if !x.Holds(cols, int(r)) {
 				continue
 			}
 			starts[r] = uint32(len(e.buf))
 			var null bool
-			e.buf, null = x.appendKeys(e.buf, cols, int(r))
+			e.buf, null = x.AppendKeys(e.buf, cols, int(r))
 			e.ends[r] = uint32(len(e.buf))
-			e.todo[r], e.judged[r], e.check[r], e.home[r] = true, x.judges(null), mvcc.None, nil
+			e.todo[r], e.judged[r], e.check[r], e.home[r] = true, x.IsUniqueKey(null), mvcc.None, nil
 		}
 		w.entries.starts[i] = starts
 	}
@@ -266,7 +110,7 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 	groups := make(map[schema.GroupID]struct{})
 	for i := range w.entries.list {
 		x, e := &w.entries.list[i], &w.entries.state[i]
-		if x.homing == entryLocal {
+		if x.Placement == indexkey.WithRow {
 			continue
 		}
 		for _, u := range runs {
@@ -279,7 +123,7 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 					return err
 				}
 				e.home[r] = h
-				groups[h.home.group.ID()] = struct{}{}
+				groups[h.home.Group.ID()] = struct{}{}
 				judged = judged || e.judged[r]
 			}
 		}
@@ -310,31 +154,31 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.judge(own, &seek, cols, runs), seek.close())
+	return errors.Join(w.judge(own, &seek, cols, runs), seek.Close())
 }
 
 // probeEntries looks up the unique keys of loaded rows at their homes.
-func (w *table) probeEntries(ctx context.Context, seek *prober, runs []run) error {
+func (w *table) probeEntries(ctx context.Context, seek *remotescan.Prober, runs []run) error {
 	for i := range w.entries.list {
 		e := &w.entries.state[i]
 		for _, u := range runs {
 			for _, r := range u.rows {
 				if e.todo[r] && e.judged[r] {
-					seek.want(e.home[r].home.group.ID(), w.homedEntry(e.home[r], w.entryKey(i, r)))
+					seek.Want(e.home[r].home.Group.ID(), w.homedEntry(e.home[r], w.entryKey(i, r)))
 				}
 			}
 		}
 	}
-	return seek.run(ctx)
+	return seek.Run(ctx)
 }
 
 // homedEntry returns the store key of an entry at its home. It is valid until the next call.
 func (w *table) homedEntry(home *target, key []byte) []byte {
-	w.entries.key = append(keys.AppendIndexPrefix(w.entries.key[:0], home.home.group.ID(), home.first()), key...)
+	w.entries.key = append(keys.AppendIndexPrefix(w.entries.key[:0], home.home.Group.ID(), home.first()), key...)
 	return w.entries.key
 }
 
-func (w *table) judge(own *keySet, seek *prober, cols []*vector.Vector, runs []run) error {
+func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vector, runs []run) error {
 	for i := range w.entries.list {
 		x, e := &w.entries.list[i], &w.entries.state[i]
 		for _, u := range runs {
@@ -353,7 +197,7 @@ func (w *table) judge(own *keySet, seek *prober, cols []*vector.Vector, runs []r
 				if w.unseen {
 					continue
 				}
-				ts, value, ok, err := seek.newest(w.homedEntry(e.home[r], key))
+				ts, value, ok, err := seek.Newest(w.homedEntry(e.home[r], key))
 				if err != nil {
 					return err
 				}
@@ -379,8 +223,8 @@ func (tg *target) first() schema.ShardID {
 }
 
 // entryHome returns the target whose first shard has an entry that is not local.
-func (w *table) entryHome(ctx context.Context, x *index, at layout.Place, key []byte) (*target, error) {
-	h := w.route.target(x.place(&w.route.Layout, at, key))
+func (w *table) entryHome(ctx context.Context, x *indexkey.Index, at layout.Place, key []byte) (*target, error) {
+	h := w.route.target(x.Place(&w.route.Layout, at, key))
 	if h.resolved {
 		return h, nil
 	}
@@ -389,10 +233,10 @@ func (w *table) entryHome(ctx context.Context, x *index, at layout.Place, key []
 
 // entryTaken is the error for a row of a batch whose keys are another's; others says
 // that it is not one of the transaction's own.
-func (w *table) entryTaken(x *index, cols []*vector.Vector, row int, others bool) error {
+func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, others bool) error {
 	var ds []vector.Datum
-	for _, k := range x.keys {
-		ds = append(ds, vector.At(cols[k.column], row))
+	for _, k := range x.Fields {
+		ds = append(ds, vector.At(cols[k.Column], row))
 	}
 	if others && w.inserting && w.arbiters[x.ID] {
 		return w.t.overtaken(&ConflictError{Table: w.tbl})
@@ -402,7 +246,7 @@ func (w *table) entryTaken(x *index, cols []*vector.Vector, row int, others bool
 
 // putEntries writes the entries of rows that have been put into a shard. ids are the
 // row ids, by row, of a table without a primary key.
-func (w *table) putEntries(l *list, shard schema.ShardID, rows []uint16, ids []uint64) error {
+func (w *table) putEntries(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, ids []uint64) error {
 	for i := range w.entries.list {
 		e := &w.entries.state[i]
 		for _, r := range rows {
@@ -419,7 +263,7 @@ func (w *table) putEntries(l *list, shard schema.ShardID, rows []uint16, ids []u
 			if h := e.home[r]; h != nil {
 				to, in = h.home, h.first()
 			}
-			w.makeEntry(i, r, l.group.ID(), shard, ids, e.home[r] == nil)
+			w.makeEntry(i, r, l.Group.ID(), shard, ids, e.home[r] == nil)
 			kind := mvcc.Replace
 			if w.inserting && !e.judged[r] { // the entry ends with the key of a new row
 				kind = mvcc.Insert
@@ -442,10 +286,10 @@ func (w *table) makeEntry(i int, r uint16, g schema.GroupID, shard schema.ShardI
 		s.key = w.appendRowKey(s.key, int(r), ids)
 	}
 	if local {
-		s.value = binary.AppendUvarint(append(s.value[:0], entryHere), uint64(len(s.key)-n))
+		s.value = indexkey.AppendLocalValue(s.value[:0], len(s.key)-n)
 		return
 	}
-	s.value = keys.AppendRowPrefix(append(s.value[:0], entryLocator), g, shard)
+	s.value = indexkey.AppendRowShard(s.value[:0], g, shard)
 	s.value = w.appendRowKey(s.value, int(r), ids)
 }
 
@@ -460,29 +304,29 @@ func (w *table) appendRowKey(dst []byte, row int, ids []uint64) []byte {
 	return binary.BigEndian.AppendUint64(dst, ids[row])
 }
 
-func (w *table) putEntry(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
-	if len(key) > maxKey {
-		return &TooLargeError{What: "key", Size: len(key), Limit: maxKey}
+func (w *table) putEntry(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
+	if len(key) > writebuf.MaxKey {
+		return &TooLargeError{What: "key", Size: len(key), Limit: writebuf.MaxKey}
 	}
 	if w.entries.divert != nil {
-		return w.entries.divert(l.group.ID(), shard, key, value)
+		return w.entries.divert(l.Group.ID(), shard, key, value)
 	}
-	p, err := l.room(len(key) + len(value))
+	ws, err := l.Room(len(key) + len(value))
 	if err != nil {
 		return err
 	}
-	before := p.ws.Len()
-	p.ws.Begin(shard, w.seenAt())
-	p.ws.AddEntry(kind, check, key, value)
-	return l.wrote(p, before)
+	before := ws.Len()
+	ws.Begin(shard, w.seenAt())
+	ws.AddEntry(kind, check, key, value)
+	return l.Wrote(ws, before)
 }
 
 // dropEntry removes the entry of a stored row in an index. key has the index's id and
 // the keys of the row.
-func (w *table) dropEntry(ctx context.Context, own *keySet, x *index, r *located, key []byte, null bool) error {
-	judged := x.judges(null)
+func (w *table) dropEntry(ctx context.Context, own *keySet, x *indexkey.Index, r *located, key []byte, null bool) error {
+	judged := x.IsUniqueKey(null)
 	l, shard := r.list, r.shard
-	if x.homing != entryLocal {
+	if x.Placement != indexkey.WithRow {
 		h, err := w.entryHome(ctx, x, r.place(), key)
 		if err != nil {
 			return err
@@ -515,11 +359,11 @@ func (w *table) dropEntries(ctx context.Context, own *keySet, r *located, old []
 			}
 			continue
 		}
-		if !x.holds(old, i) {
+		if !x.Holds(old, i) {
 			continue
 		}
 		var null bool
-		w.entries.key, null = x.appendKeys(w.entries.key[:0], old, i)
+		w.entries.key, null = x.AppendKeys(w.entries.key[:0], old, i)
 		if err := w.dropEntry(ctx, own, x, r, w.entries.key, null); err != nil {
 			return err
 		}
@@ -540,11 +384,11 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 			}
 			continue
 		}
-		if !x.holds(old, i) {
+		if !x.Holds(old, i) {
 			continue
 		}
 		var null bool
-		w.entries.key, null = x.appendKeys(w.entries.key[:0], old, i)
+		w.entries.key, null = x.AppendKeys(w.entries.key[:0], old, i)
 		if e.todo[i] && x.State != schema.IndexBuilding && bytes.Equal(w.entries.key, w.entryKey(k, uint16(i))) {
 			e.todo[i] = false
 			continue
@@ -568,27 +412,13 @@ func (w *table) ownEntries() (*keySet, error) {
 	for i := range s.list {
 		unique[s.list[i].ID] = s.list[i].Unique
 	}
-	for _, l := range w.t.lists {
-		for i, p := range l.pieces {
-			open := l.open && i == len(l.pieces)-1
-			if !open && !p.has(w.tbl.Storage()) {
-				continue
-			}
-			ws, err := l.bytes(p, i, nil)
-			if err != nil {
-				return nil, err
-			}
-			it := mvcc.ReadWrites(ws)
-			for it.Next() {
-				k := &it.Write
-				if k.Index && k.Shard.Table == w.tbl.Storage() && len(k.Key) > 4 && unique[schema.TableID(binary.BigEndian.Uint32(k.Key))] {
-					s.own.set(k.Key, !k.Kind.Tombstone())
-				}
-			}
-			if err := it.Err(); err != nil {
-				return nil, err
-			}
+	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
+		if k.Index && len(k.Key) > 4 && unique[schema.TableID(binary.BigEndian.Uint32(k.Key))] {
+			s.own.set(k.Key, !k.Kind.Tombstone())
 		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	s.stale = false
 	return s.own.atLevel(w.t.level), nil

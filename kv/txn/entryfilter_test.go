@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -54,19 +55,19 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()
 	check := func(rows []row) {
 		for range 20 {
-			var hints EntryHints
+			var hints read.EntryHints
 			want := slices.Clone(rows)
 			for _, key := range [][]int{{1}, {1, 1}, {2}, {1, 2}}[random.IntN(4)] {
 				value, flags := random.Int64N([]int64{1: 7, 2: 1500}[key]), 1+random.IntN(6)
-				hints.Comparisons = append(hints.Comparisons, EntryComparison{
+				hints.Comparisons = append(hints.Comparisons, read.EntryComparison{
 					Key: key, Value: vector.IntDatum(value), Below: flags&1 != 0, Same: flags&2 != 0, Over: flags&4 != 0,
 				})
 				want = slices.DeleteFunc(want, func(r row) bool {
 					return flags>>(cmp.Compare([]int64{1: r.v, 2: r.id}[key], value)+1)&1 == 0
 				})
 			}
-			for _, order := range []Order{{By: IndexOrder}, {By: IndexOrder, Desc: true}} {
-				got, err := readInOrder(tx, Spec{Table: tbl, Index: tbl.Indexes[0].ID, Ranges: []IndexRange{{}}, Hints: hints, Order: order})
+			for _, order := range []read.Order{{By: read.IndexOrder}, {By: read.IndexOrder, Desc: true}} {
+				got, err := readInOrder(tx, read.Spec{Table: tbl, Index: tbl.Indexes[0].ID, Ranges: []read.IndexRange{{}}, Hints: hints, Order: order})
 				require.NoError(t, err)
 				slices.SortFunc(got, func(a, b row) int { return cmp.Compare(a.id, b.id) })
 				require.True(t, slices.Equal(want, got), "%+v, %+v: %d rows instead of %d", hints, order, len(got), len(want))
@@ -86,7 +87,7 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	e.collectAll(tbl)
 	check(rows[:700])
 
-	e.deleteAll(tx, tbl, slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.id >= 100 }))
+	e.deleteAll(tx, tbl, slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.id >= 100 }))
 	e.must(tx.Insert(bg, tbl, batchOf(rows[1400:1500])))
 	e.must(tx.Statement(bg))
 	check(slices.Concat(rows[100:700], rows[1400:1500]))

@@ -18,8 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
@@ -259,7 +261,7 @@ type found struct {
 // two readers taking turns. It reads twice: with locators, which takes the rows of changed shards
 // from versions, and without, which takes what it can from segments; in whole and in
 // selected rows. All must give the same.
-func scan(t testing.TB, tx *Txn, s Spec) (rows []found) {
+func scan(t testing.TB, tx *Txn, s read.Spec) (rows []found) {
 	t.Helper()
 	rows, err := tryScan(tx, s)
 	require.NoError(t, err)
@@ -269,7 +271,22 @@ func scan(t testing.TB, tx *Txn, s Spec) (rows []found) {
 // fromSegments counts the shards that scans of tests have read from segments.
 var fromSegments atomic.Int64
 
-func tryScan(tx *Txn, s Spec) (rows []found, err error) {
+// segmentShards returns how many shards a scan has read from segments.
+func segmentShards(sc read.Scan) int {
+	if local, ok := sc.(*localscan.Scan); ok {
+		return local.Segments()
+	}
+	return 0
+}
+
+// narrower returns the hints of a reader that must have them.
+func (e *env) narrower(r read.Reader) read.Narrower {
+	n, ok := r.(read.Narrower)
+	require.True(e.t, ok)
+	return n
+}
+
+func tryScan(tx *Txn, s read.Spec) (rows []found, err error) {
 	if rows, err = readAll(tx, s, true, false); err != nil {
 		return nil, err
 	}
@@ -300,13 +317,13 @@ func tryScan(tx *Txn, s Spec) (rows []found, err error) {
 	return rows, err
 }
 
-func readAll(tx *Txn, s Spec, locators, selected bool) (rows []found, err error) {
+func readAll(tx *Txn, s read.Spec, locators, selected bool) (rows []found, err error) {
 	if s.Lo == 0 && s.Hi == 0 {
 		s.Lo, s.Hi, s.Nulls = math.MinInt64, math.MaxInt64, true
 	}
 	s.Columns = []int{3, 0, 2, 1}
 	if locators {
-		s.Columns = append(s.Columns, Locator)
+		s.Columns = append(s.Columns, read.Locator)
 	}
 	sc, err := tx.Scan(bg, s)
 	if err != nil {
@@ -314,13 +331,13 @@ func readAll(tx *Txn, s Spec, locators, selected bool) (rows []found, err error)
 	}
 	defer func() {
 		if !locators {
-			fromSegments.Add(int64(sc.Segments()))
+			fromSegments.Add(int64(segmentShards(sc)))
 		}
 		if e := sc.Close(); err == nil {
 			err = e
 		}
 	}()
-	var readers [2]*Reader
+	var readers [2]read.Reader
 	for i := range readers {
 		if readers[i], err = sc.Open(); err != nil {
 			return nil, err
@@ -342,7 +359,7 @@ func readAll(tx *Txn, s Spec, locators, selected bool) (rows []found, err error)
 			return nil, fmt.Errorf("morsel %d twice", m.Seq())
 		}
 		seen[m.Seq()] = true
-		if err := tellsTruth(m); err != nil {
+		if err := tellsTruth(s.Table, m); err != nil {
 			return nil, err
 		}
 		if rows, err = decodeRows(rows, m, len(s.Columns), selected); err != nil {
@@ -356,7 +373,7 @@ func readAll(tx *Txn, s Spec, locators, selected bool) (rows []found, err error)
 }
 
 // tellsTruth holds what a morsel of readAll or readInOrder says of its rows against them.
-func tellsTruth(m *Morsel) error {
+func tellsTruth(tbl *schema.Table, m read.Morsel) error {
 	rows, err := decodeRows(nil, m, 4, false)
 	if err != nil {
 		return err
@@ -380,7 +397,7 @@ func tellsTruth(m *Morsel) error {
 		if i > 0 && m.Sorted() {
 			before := rows[i-1]
 			series := strings.Compare(before.host, r.host)
-			if m.table.SortedBy()[0] == 1 { // the primary key (id, ts)
+			if tbl.SortedBy()[0] == 1 { // the primary key (id, ts)
 				series = cmp.Compare(before.id, r.id)
 			}
 			if cmp.Or(series, cmp.Compare(before.ts, r.ts)) > 0 {
@@ -402,7 +419,7 @@ func tellsTruth(m *Morsel) error {
 }
 
 // readInOrder returns the rows of a scan as one reader gives them.
-func readInOrder(tx *Txn, s Spec) (rows []row, err error) {
+func readInOrder(tx *Txn, s read.Spec) (rows []row, err error) {
 	if s.Lo == 0 && s.Hi == 0 {
 		s.Lo, s.Hi, s.Nulls = math.MinInt64, math.MaxInt64, true
 	}
@@ -423,7 +440,7 @@ func readInOrder(tx *Txn, s Spec) (rows []row, err error) {
 		if m == nil || err != nil {
 			return rowsOf(all), err
 		}
-		if err := tellsTruth(m); err != nil {
+		if err := tellsTruth(s.Table, m); err != nil {
 			return nil, err
 		}
 		if all, err = decodeRows(all, m, len(s.Columns), false); err != nil {
@@ -433,7 +450,7 @@ func readInOrder(tx *Txn, s Spec) (rows []row, err error) {
 }
 
 // decodeRows appends the rows of m: in one piece, or the even ones and then the odd.
-func decodeRows(rows []found, m *Morsel, columns int, selected bool) ([]found, error) {
+func decodeRows(rows []found, m read.Morsel, columns int, selected bool) ([]found, error) {
 	var c [5]vector.Vector
 	add := func(n int) {
 		for j := range n {
@@ -521,7 +538,7 @@ func (e *env) insert(tbl *schema.Table, rows ...row) {
 func (e *env) all(tbl *schema.Table) []row {
 	e.t.Helper()
 	tx := e.begin(ReadCommitted)
-	rows := rowsOf(scan(e.t, tx, Spec{Table: tbl}))
+	rows := rowsOf(scan(e.t, tx, read.Spec{Table: tbl}))
 	require.NoError(e.t, tx.Commit(bg))
 	return rows
 }

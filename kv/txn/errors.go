@@ -1,12 +1,11 @@
 package txn
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -16,7 +15,7 @@ import (
 var (
 	// ErrConflict is what a ConflictError unwraps to (SQLSTATE 40001). After Commit
 	// returned it the transaction is rolled back.
-	ErrConflict = errors.New("txn: could not serialize access due to concurrent update")
+	ErrConflict = txnerr.ErrConflict
 	// ErrDuplicateKey is what a DuplicateKeyError unwraps to (23505).
 	ErrDuplicateKey = errors.New("txn: duplicate key")
 	// ErrTooLarge is what a TooLargeError unwraps to (54000).
@@ -26,35 +25,24 @@ var (
 	ErrUnknown = errors.New("txn: outcome of the commit unknown")
 	// ErrNoGroup is returned when a group that a statement needs has no leader that this
 	// node can reach (57P03).
-	ErrNoGroup = errors.New("txn: replication group not available")
+	ErrNoGroup = txnerr.ErrNoGroup
 	// ErrLost is returned by statements and Commit when what a group had granted the
 	// transaction, such as its locks, has ended with the term of the group's leader. Nothing
 	// was committed (40001).
-	ErrLost = errors.New("txn: the leader of a replication group has changed")
+	ErrLost = txnerr.ErrLost
 	// ErrTableGone is returned by statements and Commit when a table they write was
 	// dropped or changed meanwhile (40001: the statement is planned anew).
-	ErrTableGone = errors.New("txn: table changed")
+	ErrTableGone = txnerr.ErrTableGone
 	// ErrIndexNewer is returned by a scan in the order of an index that is newer than
 	// the transaction's snapshot: another plan would do, else the transaction has to be
 	// run again (40001).
-	ErrIndexNewer = errors.New("txn: index newer than the snapshot")
+	ErrIndexNewer = txnerr.ErrIndexNewer
 	// ErrDone is returned by every method of a transaction that has committed or
 	// rolled back.
 	ErrDone = errors.New("txn: transaction is over")
 	// ErrClosed is returned after DB.Close.
-	ErrClosed = errors.New("txn: closed")
+	ErrClosed = txnerr.ErrClosed
 )
-
-// groupError says in this package's words that a group, or the oracle in one, has not served
-// a request by which alone nothing commits.
-func groupError(err error) error {
-	switch {
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrClosed), errors.Is(err, replica.ErrUnknown):
-		return errors.Join(ErrNoGroup, err)
-	}
-	return err
-}
 
 // ConflictError says that another transaction changed a row that this one changes
 // too, after this one's statement had read it.
@@ -70,18 +58,6 @@ func (e *ConflictError) Error() string {
 
 // Unwrap lets errors.Is(err, ErrConflict) hold.
 func (e *ConflictError) Unwrap() error { return ErrConflict }
-
-// PastError says that a transaction that reads the past (ReadAt) goes too far back for a table.
-type PastError struct {
-	Table *schema.Table
-	// Newer: the table did not have its present name and columns then. Else rows have been
-	// changed since, and what they were is gone.
-	Newer bool
-}
-
-func (e *PastError) Error() string {
-	return fmt.Sprintf("txn: timestamp too old for table %s (newer: %v)", e.Table.Name, e.Newer)
-}
 
 // LockedError says that another transaction has locked a row for which this one did not
 // want to wait (55P03).

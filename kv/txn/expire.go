@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -18,7 +19,7 @@ import (
 )
 
 // ErrBusy is returned by Expire when transactions write the table for longer than it waits.
-var ErrBusy = errors.New("txn: another transaction is writing the table")
+var ErrBusy = txnerr.ErrBusy
 
 // ErrWritten is returned by Txn.DropSlices when the slices have been written since they were selected.
 var ErrWritten = errors.New("txn: another transaction has written to the slices")

@@ -70,7 +70,7 @@ func (db *DB) fillSome(ctx context.Context, t *schema.Table, restores bool, next
 	tx := db.Begin(ReadCommitted)
 	tx.guarded, tx.restores = true, restores
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
-	for tx.bytes < min(fillBytes, db.opts.MaxTxnBytes/2) {
+	for tx.buffered.Bytes() < min(fillBytes, db.opts.MaxTxnBytes/2) {
 		b, err := next()
 		if err != nil {
 			return rows, false, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -50,7 +51,7 @@ func TestFill(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, gone)
 	require.Same(t, e.catalog.View().Table("public", "f"), e.catalog.View().TableByID(tbl.ID))
-	require.Len(t, scan(t, e.begin(ReadCommitted), Spec{Table: tbl}), 5000)
+	require.Len(t, scan(t, e.begin(ReadCommitted), read.Spec{Table: tbl}), 5000)
 
 	failed := errors.New("no more")
 	for name, end := range map[string]func(*catalog.Tx) error{
@@ -99,14 +100,14 @@ func TestNewStorage(t *testing.T) {
 	old := e.table(func(t *schema.Table) { t.Key = []int{1} })
 	e.insert(old, row{0, 1, "a", 1}, row{5e6, 2, "b", 2})
 	before := e.begin(RepeatableRead)
-	require.Len(t, scan(t, before, Spec{Table: old}), 2)
+	require.Len(t, scan(t, before, read.Spec{Table: old}), 2)
 
 	late := e.begin(ReadCommitted)
 	waited := make(chan error, 1)
 	anew, change := e.begin(ReadCommitted), e.catalog.Begin()
 	require.NoError(t, anew.ChangeTable(bg, old.Storage()))
 	go func() { waited <- late.Insert(bg, old, batchOf([]row{{0, 3, "late", 3}})) }()
-	require.Len(t, scan(t, anew, Spec{Table: old}), 2)
+	require.Len(t, scan(t, anew, read.Spec{Table: old}), 2)
 	draft, err := change.Draft(bg, old)
 	require.NoError(t, err)
 	rows := []*vector.Batch{batchOf([]row{{0, 1, "new", 1}}), nil}
@@ -133,13 +134,13 @@ func TestNewStorage(t *testing.T) {
 		require.NoError(t, late.Rollback(bg))
 	}
 	tbl := e.catalog.View().TableByID(old.ID)
-	require.Len(t, scan(t, e.begin(ReadCommitted), Spec{Table: tbl}), 1)
-	_, err = before.Scan(bg, Spec{Table: tbl})
+	require.Len(t, scan(t, e.begin(ReadCommitted), read.Spec{Table: tbl}), 1)
+	_, err = before.Scan(bg, read.Spec{Table: tbl})
 	require.ErrorIs(t, err, ErrTableGone)
 
 	require.NoError(t, e.db.Recover(bg, e.catalog.View().Stores))
 	require.Empty(t, e.cluster.View().AllShards(old.Storage()))
-	require.Len(t, scan(t, e.begin(ReadCommitted), Spec{Table: tbl}), 1)
-	_, err = e.begin(ReadCommitted).Scan(bg, Spec{Table: old})
+	require.Len(t, scan(t, e.begin(ReadCommitted), read.Spec{Table: tbl}), 1)
+	_, err = e.begin(ReadCommitted).Scan(bg, read.Spec{Table: old})
 	require.ErrorIs(t, err, ErrTableGone)
 }

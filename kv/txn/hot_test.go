@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -59,7 +60,7 @@ func TestHotShardIsPacked(t *testing.T) {
 	reader, seen := e.begin(RepeatableRead), slices.Clone(want)
 	stream(20)
 	expect(2, 20)
-	require.Equal(t, seen, rowsOf(scan(t, reader, Spec{Table: tbl})))
+	require.Equal(t, seen, rowsOf(scan(t, reader, read.Spec{Table: tbl})))
 	require.NoError(t, reader.Commit(bg))
 	stream(10)
 	expect(3, 0)
@@ -154,7 +155,7 @@ func changeNewest(e *env, tbl *schema.Table, id, step int64, want []row, rng *ra
 	if err := tx.Statement(bg); err != nil {
 		return nil, err
 	}
-	own, err := tryScan(tx, Spec{Table: tbl})
+	own, err := tryScan(tx, read.Spec{Table: tbl})
 	own = slices.DeleteFunc(own, func(f found) bool { return f.id != id })
 	if err != nil || !slices.Equal(want, rowsOf(own)) {
 		return nil, errors.Join(fmt.Errorf("rows %v, not %v", rowsOf(own), want), err, tx.Rollback(bg))

@@ -9,8 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -111,41 +110,23 @@ func (b *builder) announce() (over func()) {
 
 // findOwn looks through the writes of the transaction.
 func (b *builder) findOwn(ctx context.Context) error {
-	all, err := b.t.written(ctx, b.tbl.Storage())
+	all, err := b.t.statement().OwnWrites(ctx, b.tbl.Storage())
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	b.own = newKeySet()
-	for group, w := range all {
-		from, to := keys.KindBounds(group, keys.KindRow)
-		err := w.older.Scan(from, to, false, func(key, _ []byte) bool {
-			b.own.set(key, true)
-			return true
-		})
-		if err != nil {
-			return err
-		}
-		err = w.each(func(key []byte, k *mvcc.Write) {
-			if !k.Index {
-				b.own.set(key, true)
-			}
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return all.EachRow(func(locator []byte) { b.own.set(locator, true) })
 }
 
 // entries makes the entries of the rows that the transaction has written, or of the
 // others.
 func (b *builder) entries(ctx context.Context, own bool) (err error) {
 	b.read.Store(0)
-	spec := Spec{Table: b.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	spec := read.Spec{Table: b.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 	for c := range b.tbl.Columns {
 		spec.Columns = append(spec.Columns, c)
 	}
-	spec.Columns = append(spec.Columns, Locator)
+	spec.Columns = append(spec.Columns, read.Locator)
 	rows, err := b.t.Scan(ctx, spec)
 	if err != nil {
 		return err
@@ -181,7 +162,7 @@ func (b *builder) entries(ctx context.Context, own bool) (err error) {
 
 // apart makes the entries of the next rows in a transaction of their own; more is false at
 // the end.
-func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (more bool, err error) {
+func (b *builder) apart(ctx context.Context, r read.Reader, cols []vector.Vector) (more bool, err error) {
 	tx := b.t.db.Begin(ReadCommitted)
 	tx.guarded = true
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
@@ -202,12 +183,12 @@ func (b *builder) apart(ctx context.Context, r *Reader, cols []vector.Vector) (m
 }
 
 // some makes the entries of the next rows of a reader, in w; of own rows of all.
-func (b *builder) some(ctx context.Context, w *table, r *Reader, cols []vector.Vector, own bool) (more bool, err error) {
+func (b *builder) some(ctx context.Context, w *table, r read.Reader, cols []vector.Vector, own bool) (more bool, err error) {
 	most := math.MaxInt
 	if b.concurrent {
 		most = 1 // one morsel: writers may be waiting for its rows
 	}
-	for done := 0; own || done < most && w.t.bytes < w.t.db.nextBuildBytes(); {
+	for done := 0; own || done < most && w.t.buffered.Bytes() < w.t.db.nextBuildBytes(); {
 		if err := admission.Pace(ctx); err != nil {
 			return false, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -88,7 +89,7 @@ func TestDroppedIndex(t *testing.T) {
 	defer func() { require.NoError(t, reader.Rollback(bg)) }()
 	indexed := e.catalog.Table(tbl.ID)
 	through := func() error {
-		sc, err := reader.Scan(bg, Spec{Table: indexed, Columns: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Index: x.ID, Order: Order{By: IndexOrder}})
+		sc, err := reader.Scan(bg, read.Spec{Table: indexed, Columns: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Index: x.ID, Order: read.Order{By: read.IndexOrder}})
 		if err != nil {
 			return err
 		}

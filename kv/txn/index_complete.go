@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -70,22 +72,22 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 		}
 		return err
 	}
-	seek := b.t.newProber(b.tbl.Storage(), b.t.readTS, b.t.db.shared())
-	defer func() { err = errors.Join(err, seek.close()) }()
-	if seek.remote() {
+	seek := b.t.statement().newProber(b.tbl.Storage(), b.t.db.shared())
+	defer func() { err = errors.Join(err, seek.Close()) }()
+	if seek.Remote() {
 		err = eachEntry(func(uint16) error {
 			if group := schema.GroupID(binary.BigEndian.Uint32(key)); group != schema.SystemGroup {
-				seek.want(group, key)
+				seek.Want(group, key)
 			}
 			return nil
 		})
 	}
 	if err == nil {
-		err = seek.run(ctx)
+		err = seek.Run(ctx)
 	}
 	if err == nil {
 		err = eachEntry(func(r uint16) error {
-			_, value, ok, err := seek.newest(key)
+			_, value, ok, err := seek.Newest(key)
 			listed := len(missing) > 0 && missing[len(missing)-1] == r // an inverted index has several entries for a row
 			if !listed && (!ok || !bytes.Equal(value, w.entries.value)) {
 				missing = append(missing, r)
@@ -119,7 +121,7 @@ func (b *builder) lock(ctx context.Context, w *table, locators *vector.Vector, r
 		}
 	}
 	// A request for each group.
-	slices.SortStableFunc(wanted, func(a, b wantedKey) int { return cmp.Compare(a.list.group.ID(), b.list.group.ID()) })
+	slices.SortStableFunc(wanted, func(a, b wantedKey) int { return cmp.Compare(a.list.Group.ID(), b.list.Group.ID()) })
 	k := locker{w: w, strength: replica.Share, wait: replica.SkipLocked, brief: true}
 	for _, x := range wanted {
 		kind := mvcc.Lock
@@ -149,7 +151,7 @@ func (b *builder) lock(ctx context.Context, w *table, locators *vector.Vector, r
 // wantedKey is what has to be locked for the entry of a row: its own key, or that of the entry.
 type wantedKey struct {
 	row   uint16
-	list  *list
+	list  *writebuf.Buffer
 	shard schema.ShardID
 	index bool
 	key   []byte
@@ -168,10 +170,10 @@ func (x *wantedKey) await(ctx context.Context, t *Txn) error {
 // index i; w.entries.value is its value then.
 func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids []uint64) []byte {
 	x := &w.entries.list[i]
-	group, in := at.list.group.ID(), at.shard
-	w.makeEntry(i, r, group, in, ids, x.homing == entryLocal)
-	if x.homing != entryLocal {
-		group, in = w.firstAt(x.place(&w.route.Layout, at.place(), w.entryKey(i, r)))
+	group, in := at.list.Group.ID(), at.shard
+	w.makeEntry(i, r, group, in, ids, x.Placement == indexkey.WithRow)
+	if x.Placement != indexkey.WithRow {
+		group, in = w.firstAt(x.Place(&w.route.Layout, at.place(), w.entryKey(i, r)))
 	}
 	return append(keys.AppendIndexPrefix(dst, group, in), w.entries.key...)
 }

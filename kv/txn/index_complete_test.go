@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -22,7 +23,7 @@ func TestCompleteIndex(t *testing.T) {
 	change := func(tbl *schema.Table, id, v int64) *Txn {
 		tx := e.begin(ReadCommitted)
 		tx.Early = true
-		old := slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.id != id })
+		old := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.id != id })
 		before := batchOf(rowsOf(old))
 		if old[0].v = v; v == 0 {
 			require.NoError(t, tx.Delete(bg, tbl, locatorsOf(old), before.Rows(), before))
@@ -67,7 +68,7 @@ func TestCompleteIndex(t *testing.T) {
 		"entry made after the writer began": {passes: []func(*schema.Table){
 			func(*schema.Table) { open = e.begin(RepeatableRead) },
 			func(tbl *schema.Table) {
-				old := scan(t, open, Spec{Table: tbl})
+				old := scan(t, open, read.Spec{Table: tbl})
 				b := batchOf(rowsOf(old))
 				e.must(open.Delete(bg, tbl, locatorsOf(old), b.Rows(), b))
 				e.must(open.Commit(bg))

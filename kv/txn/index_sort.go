@@ -9,9 +9,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/keysort"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -49,7 +52,7 @@ type entrySorter struct {
 }
 
 // sortedEntries makes the entries of all rows of a reader through an entrySorter.
-func (b *builder) sortedEntries(ctx context.Context, r *Reader, cols []vector.Vector) (err error) {
+func (b *builder) sortedEntries(ctx context.Context, r read.Reader, cols []vector.Vector) (err error) {
 	db := b.t.db
 	tx := db.Begin(ReadCommitted) // it only encodes the entries
 	tx.guarded = true
@@ -100,7 +103,7 @@ func (s *entrySorter) endRun(ctx context.Context) error {
 	s.share.Hold(2 * int64(s.run.Bytes()))
 	run := s.run.Take()
 	s.committer.Go(func() (err error) {
-		defer s.db.survivePanic(&err)
+		defer s.db.sites.SurvivePanic(&err)
 		return s.commit(ctx, run)
 	})
 	return nil
@@ -110,9 +113,9 @@ func (s *entrySorter) endRun(ctx context.Context) error {
 func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) error {
 	out := &s.out
 	for _, bucket := range run {
-		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), shardOfKey(bucket.Prefix)
+		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), localscan.ShardOfKey(bucket.Prefix)
 		for key, value := range bucket.Sorted() {
-			if out.tx == nil || out.list.group.ID() != group || out.tx.bytes >= out.limit {
+			if out.tx == nil || out.list.Group.ID() != group || out.tx.buffered.Bytes() >= out.limit {
 				if err := out.restart(ctx, group); err != nil {
 					return err
 				}
@@ -132,8 +135,8 @@ type entryWriter struct {
 	tbl   *schema.Table
 	tx    *Txn // nil between two transactions
 	table *table
-	list  *list
-	limit int64 // of tx.bytes
+	list  *writebuf.Buffer
+	limit int64 // of the bytes that tx writes
 	// previous commits the transaction before it, so that sorting goes on while the replicas write files.
 	previous errgroup.Group
 }
@@ -165,7 +168,7 @@ func (w *entryWriter) commit(ctx context.Context) error {
 	tx := w.tx
 	w.tx = nil
 	w.previous.Go(func() (err error) {
-		defer w.db.survivePanic(&err)
+		defer w.db.sites.SurvivePanic(&err)
 		return tx.Commit(ctx)
 	})
 	return nil

@@ -6,6 +6,10 @@ import (
 	"errors"
 	"math"
 
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -46,7 +50,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 		}
 	}
 	w.load(b, rows)
-	w.inserting, w.unseen = true, t.Again && !t.Early && t.bytes == 0 || w.leaveKeysToCommit(rows)
+	w.inserting, w.unseen = true, t.Again && !t.Early && t.buffered.Bytes() == 0 || w.leaveKeysToCommit(rows)
 	err = w.insert(ctx, b.Cols, rows, ids)
 	w.inserting, w.unseen = false, false
 	if err == nil {
@@ -57,8 +61,8 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 
 // checkRoom returns an error if a group that the transaction has written to may not grow.
 func (t *Txn) checkRoom() error {
-	for _, l := range t.lists {
-		if err := t.db.opts.Room(l.group.ID()); err != nil {
+	for _, l := range t.buffered.Buffers {
+		if err := t.db.opts.Room(l.Group.ID()); err != nil {
 			return err
 		}
 	}
@@ -177,25 +181,25 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 }
 
 // pack appends loaded rows with new ids to a shard, as parts.
-func (w *table) pack(l *list, shard schema.ShardID, rows []uint16, ids []uint64) error {
+func (w *table) pack(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, ids []uint64) error {
 	for len(rows) > 0 {
 		n := w.enc.FitPart(rows, replica.MaxInline/2)
 		if n < w.t.db.opts.packRows {
 			return w.put(l, shard, mvcc.Insert, mvcc.None, rows, ids)
 		}
 		w.part = w.enc.AppendPart(w.part[:0], rows[:n], ids)
-		if len(w.part) > replica.MaxInline-2*blockRoom {
+		if len(w.part) > replica.MaxInline-2*writebuf.BlockRoom {
 			return w.put(l, shard, mvcc.Insert, mvcc.None, rows, ids)
 		}
-		p, err := l.room(len(w.part) + blockRoom)
+		ws, err := l.Room(len(w.part) + writebuf.BlockRoom)
 		if err != nil {
 			return err
 		}
-		before := p.ws.Len()
-		p.ws.Begin(shard, w.t.readTS)
-		w.announce(&p.ws, shard, 1, w.loadedTimes(mvcc.Pack, rows[:n]))
-		p.ws.Add(mvcc.Pack, mvcc.None, binary.BigEndian.AppendUint64(nil, ids[rows[0]]), w.part)
-		if err := l.wrote(p, before); err != nil {
+		before := ws.Len()
+		ws.Begin(shard, w.t.readTS)
+		w.announce(ws, shard, 1, w.loadedTimes(mvcc.Pack, rows[:n]))
+		ws.Add(mvcc.Pack, mvcc.None, binary.BigEndian.AppendUint64(nil, ids[rows[0]]), w.part)
+		if err := l.Wrote(ws, before); err != nil {
 			return err
 		}
 		rows = rows[n:]
@@ -212,25 +216,25 @@ func (w *table) seenAt() schema.Timestamp {
 }
 
 // put appends writes of loaded rows to a shard.
-func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, rows []uint16, ids []uint64) error {
+func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, rows []uint16, ids []uint64) error {
 	for len(rows) > 0 {
 		_, need := w.enc.Fit(rows[:1], math.MaxInt)
 		switch {
-		case need > maxRow && (!w.t.restores || need > maxRestoredRow):
-			return &TooLargeError{What: "row", Size: need, Limit: maxRow}
-		case need > maxKey && len(w.tbl.Key) > 0 && len(w.enc.Key(int(rows[0]))) > maxKey:
-			return &TooLargeError{What: "key", Size: len(w.enc.Key(int(rows[0]))), Limit: maxKey}
+		case need > writebuf.MaxRow && (!w.t.restores || need > writebuf.MaxRestoredRow):
+			return &TooLargeError{What: "row", Size: need, Limit: writebuf.MaxRow}
+		case need > writebuf.MaxKey && len(w.tbl.Key) > 0 && len(w.enc.Key(int(rows[0]))) > writebuf.MaxKey:
+			return &TooLargeError{What: "key", Size: len(w.enc.Key(int(rows[0]))), Limit: writebuf.MaxKey}
 		}
-		p, err := l.room(need)
+		ws, err := l.Room(need)
 		if err != nil {
 			return err
 		}
-		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-blockRoom-p.ws.Len()))
-		before := p.ws.Len()
-		p.ws.Begin(shard, w.seenAt())
-		w.announce(&p.ws, shard, n, w.loadedTimes(kind, rows[:n]))
-		w.enc.AppendWrites(&p.ws, kind, check, rows[:n], size, ids)
-		if err := l.wrote(p, before); err != nil {
+		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-writebuf.BlockRoom-ws.Len()))
+		before := ws.Len()
+		ws.Begin(shard, w.seenAt())
+		w.announce(ws, shard, n, w.loadedTimes(kind, rows[:n]))
+		w.enc.AppendWrites(ws, kind, check, rows[:n], size, ids)
+		if err := l.Wrote(ws, before); err != nil {
 			return err
 		}
 		rows = rows[n:]
@@ -239,15 +243,15 @@ func (w *table) put(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mv
 }
 
 // putKey appends a single write that changes no row: a stub, its tombstone or a lock.
-func (w *table) putKey(l *list, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
-	p, err := l.room(len(key) + len(value))
+func (w *table) putKey(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
+	ws, err := l.Room(len(key) + len(value))
 	if err != nil {
 		return err
 	}
-	before := p.ws.Len()
-	p.ws.Begin(shard, w.seenAt())
-	p.ws.Add(kind, check, key, value)
-	return l.wrote(p, before)
+	before := ws.Len()
+	ws.Begin(shard, w.seenAt())
+	ws.Add(kind, check, key, value)
+	return l.Wrote(ws, before)
 }
 
 // insertKeyed adds rows with primary keys: it looks for duplicates among what the
@@ -281,7 +285,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, seek.close()) }()
+	defer func() { err = errors.Join(err, seek.Close()) }()
 	if remote {
 		if err := w.probeKeys(ctx, &seek, runs); err != nil {
 			return err
@@ -296,21 +300,21 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 }
 
 // probeKeys looks up the primary keys of loaded rows at their homes.
-func (w *table) probeKeys(ctx context.Context, seek *prober, runs []run) error {
+func (w *table) probeKeys(ctx context.Context, seek *remotescan.Prober, runs []run) error {
 	for _, u := range runs {
 		for _, row := range u.rows {
 			_, l, err := w.locateHome(ctx, u.to, w.enc.Key(int(row)))
 			if err != nil {
 				return err
 			}
-			seek.want(l.group.ID(), w.locator)
+			seek.Want(l.Group.ID(), w.locator)
 		}
 	}
-	return seek.run(ctx)
+	return seek.Run(ctx)
 }
 
 // locateHome returns the home of a key whose row belongs to tg, and sets w.locator to the key there.
-func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *list, error) {
+func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *writebuf.Buffer, error) {
 	shard, l := tg.first(), tg.home
 	if w.route.KeyCheck != layout.InRowPlace {
 		h, err := w.homeOf(ctx, tg.Place, key)
@@ -319,7 +323,7 @@ func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.
 		}
 		shard, l = h.shard.ID, h.list
 	}
-	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.group.ID(), shard), key...)
+	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.Group.ID(), shard), key...)
 	return shard, l, nil
 }
 
@@ -329,18 +333,18 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	if len(runs) == 1 && len(runs[0].rows) == 1 && w.t.isolation == ReadCommitted {
 		to, key := runs[0].to, w.enc.Key(int(runs[0].rows[0]))
 		if w.route.KeyCheck == layout.InRowPlace {
-			return w.t.keyBarrier(ctx, to.home.group.ID(), to.first(), key)
+			return w.t.statement().local().KeyBarrier(ctx, to.home.Group.ID(), to.first(), key)
 		}
 		h, err := w.homeOf(ctx, to.Place, key)
 		if err != nil {
 			return err
 		}
-		return w.t.keyBarrier(ctx, h.list.group.ID(), h.shard.ID, key)
+		return w.t.statement().local().KeyBarrier(ctx, h.list.Group.ID(), h.shard.ID, key)
 	}
 	groups := make(map[schema.GroupID]struct{})
 	for _, u := range runs {
 		if w.route.KeyCheck == layout.InRowPlace {
-			groups[u.to.home.group.ID()] = struct{}{}
+			groups[u.to.home.Group.ID()] = struct{}{}
 			continue
 		}
 		for _, row := range u.rows {
@@ -348,7 +352,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 			if err != nil {
 				return err
 			}
-			groups[h.list.group.ID()] = struct{}{}
+			groups[h.list.Group.ID()] = struct{}{}
 		}
 	}
 	return w.catchUpIn(ctx, groups)
@@ -358,7 +362,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{}) error {
 	if w.t.isolation == ReadCommitted {
 		for g := range groups {
-			if err := w.t.barrier(ctx, g, 0); err != nil {
+			if err := w.t.statement().local().Barrier(ctx, g, 0); err != nil {
 				return err
 			}
 		}
@@ -368,20 +372,20 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 	// was committed.
 	ts, _, err := w.t.db.opts.Oracle.Now(ctx, 1)
 	if err != nil {
-		return groupError(err)
+		return txnerr.FromGroup(err)
 	}
 	for id := range groups {
 		if err := w.t.db.leader(id).ReadBarrier(ctx, ts); err != nil {
-			return groupError(err)
+			return txnerr.FromGroup(err)
 		}
 	}
 	return nil
 }
 
-func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u run) error {
+func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotescan.Prober, u run) error {
 	tg := u.to
 	empty := w.unseen // or the home is, which then needs no look at single keys
-	if g := tg.home.group.Local(); !empty && g != nil && !seek.remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
+	if g := tg.home.Group.Local(); !empty && g != nil && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
 		home := tg.shard.ID
 		home.Sequence = 0
 		var newest [1]schema.Timestamp
@@ -402,8 +406,8 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u
 	}
 	own.reserve(len(u.rows))
 	for i, row := range u.rows {
-		if i%prefetchRows == 0 && !empty && !seek.remote() && w.route.KeyCheck == layout.InRowPlace {
-			w.prefetchKeys(tg.home.group.ID(), tg.first(), u.rows[i:min(i+prefetchRows, len(u.rows))])
+		if i%localscan.PrefetchRows == 0 && !empty && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace {
+			w.prefetchKeys(tg.home.Group.ID(), tg.first(), u.rows[i:min(i+localscan.PrefetchRows, len(u.rows))])
 		}
 		key := w.enc.Key(int(row))
 		c := mvcc.Absent
@@ -433,26 +437,26 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *prober, u
 
 // committed reports whether a key has a row now, by what its group has applied. That a single one has
 // none is remembered for Commit, which asks again.
-func (w *table) committed(ctx context.Context, seek *prober, tg *target, key []byte, single bool) (bool, error) {
+func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *target, key []byte, single bool) (bool, error) {
 	shard, l, err := w.locateHome(ctx, tg, key)
 	if err != nil {
 		return false, err
 	}
 	var local *replica.Group // a probe has used the leader's memory already
-	if !seek.remote() {
-		local = l.group.Local()
+	if !seek.Remote() {
+		local = l.Group.Local()
 	}
 	if local != nil && local.Free(shard, w.locator) {
 		return false, nil
 	}
-	ts, value, ok, err := seek.newest(w.locator)
+	ts, value, ok, err := seek.Newest(w.locator)
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
-	if local != nil && regularWithKey(w.tbl) {
-		seek.seeker.Missed(true)
+	if local != nil && localscan.RegularWithKey(w.tbl) {
+		seek.Seeker.Missed(true)
 	}
-	if err == nil && !ok && single && local != nil && !seek.seeker.InDirectory() {
+	if err == nil && !ok && single && local != nil && !seek.Seeker.InDirectory() {
 		local.Found(shard, w.locator, 0, nil, w.t.readTS)
 	}
 	return ok && len(value) > 0, err

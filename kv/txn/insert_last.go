@@ -3,6 +3,8 @@ package txn
 import (
 	"bytes"
 	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/indexkey"
 )
 
 // ExpectOnlyInsert says that the transaction will commit right after its next Insert. If that is its
@@ -13,8 +15,8 @@ func (t *Txn) ExpectOnlyInsert() { t.onlyInsert = true }
 // ExpectOnlyInsert. That must not change which of several bad rows is reported.
 func (w *table) leaveKeysToCommit(rows []uint16) bool {
 	t := w.t
-	if !t.onlyInsert || t.Early || t.bytes > 0 || t.isolation != ReadCommitted || w.codec.RowID() ||
-		slices.ContainsFunc(w.entries.list, func(x index) bool { return x.Unique }) {
+	if !t.onlyInsert || t.Early || t.buffered.Bytes() > 0 || t.isolation != ReadCommitted || w.codec.RowID() ||
+		slices.ContainsFunc(w.entries.list, func(x indexkey.Index) bool { return x.Unique }) {
 		return false
 	}
 	distinct := newKeySet()

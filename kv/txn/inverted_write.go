@@ -1,33 +1,23 @@
 package txn
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 )
 
-// termKey is the only key of an inverted index's entries.
-func termKey() indexKey { return indexKey{column: -1, typ: types.Of(types.Int8)} }
-
-// appendTerm appends the ID of an inverted index and a term, which is how its entries begin.
-func (x *index) appendTerm(dst []byte, term int64) []byte {
-	dst = binary.BigEndian.AppendUint32(dst, uint32(x.ID))
-	return keys.AppendIndexedDatum(dst, x.keys[0].typ, x.keys[0].order, vector.IntDatum(term))
-}
-
 // termsOf returns the sorted, distinct terms of a row of a batch. It reuses the memory of buf.
-func (w *table) termsOf(buf []int64, x *index, cols []*vector.Vector, row int) []int64 {
+func (w *table) termsOf(buf []int64, x *indexkey.Index, cols []*vector.Vector, row int) []int64 {
 	terms := buf[:0]
-	if !x.holds(cols, row) {
+	if !x.Holds(cols, row) {
 		return terms
 	}
-	for i, c := range x.sources {
+	for i, c := range x.Sources {
 		if !cols[c].IsNull(row) {
 			terms = w.t.db.opts.Terms(terms, w.tbl, x.Index, i, cols[c].Bytes(row))
 		}
@@ -37,15 +27,15 @@ func (w *table) termsOf(buf []int64, x *index, cols []*vector.Vector, row int) [
 }
 
 // makeTermEntry sets w.entries.key and w.entries.value to the entry of a term of a row.
-func (w *table) makeTermEntry(x *index, term int64, rowKey []byte) {
+func (w *table) makeTermEntry(x *indexkey.Index, term int64, rowKey []byte) {
 	s := &w.entries
-	s.key = append(x.appendTerm(s.key[:0], term), rowKey...)
-	s.value = binary.AppendUvarint(append(s.value[:0], entryHere), uint64(len(rowKey)))
+	s.key = append(x.AppendTerm(s.key[:0], term), rowKey...)
+	s.value = indexkey.AppendLocalValue(s.value[:0], len(rowKey))
 }
 
 // writeTerms adds or retracts the entries of a row, for those of terms that are not in except. Both
 // lists are sorted.
-func (w *table) writeTerms(x *index, at *located, kind mvcc.WriteKind, terms, except []int64) error {
+func (w *table) writeTerms(x *indexkey.Index, at *located, kind mvcc.WriteKind, terms, except []int64) error {
 	for _, term := range terms {
 		if _, found := slices.BinarySearch(except, term); found {
 			continue
@@ -63,7 +53,7 @@ func (w *table) writeTerms(x *index, at *located, kind mvcc.WriteKind, terms, ex
 }
 
 // putTerms writes the entries of a loaded row that has been put into a shard.
-func (w *table) putTerms(x *index, l *list, shard schema.ShardID, row int, ids []uint64) error {
+func (w *table) putTerms(x *indexkey.Index, l *writebuf.Buffer, shard schema.ShardID, row int, ids []uint64) error {
 	s, kind := &w.entries, mvcc.Replace
 	if w.inserting { // the entries end with the key of a new row
 		kind = mvcc.Insert
@@ -73,7 +63,7 @@ func (w *table) putTerms(x *index, l *list, shard schema.ShardID, row int, ids [
 }
 
 // dropTerms removes the entries of a stored row, which is a row of old.
-func (w *table) dropTerms(x *index, at *located, old []*vector.Vector, row int) error {
+func (w *table) dropTerms(x *indexkey.Index, at *located, old []*vector.Vector, row int) error {
 	s := &w.entries
 	s.oldTerms = w.termsOf(s.oldTerms, x, old, row)
 	return w.writeTerms(x, at, mvcc.Retract, s.oldTerms, nil)
@@ -81,10 +71,10 @@ func (w *table) dropTerms(x *index, at *located, old []*vector.Vector, row int) 
 
 // changeTerms writes the difference between the entries of a stored row and those of the loaded row
 // that replaces it in place.
-func (w *table) changeTerms(x *index, at *located, old []*vector.Vector, row int) error {
+func (w *table) changeTerms(x *indexkey.Index, at *located, old []*vector.Vector, row int) error {
 	s := &w.entries
 	complete := x.State != schema.IndexBuilding // otherwise the stored row may have no entries yet
-	if complete && x.sameSources(old, s.loaded, row) {
+	if complete && x.SameSources(old, s.loaded, row) {
 		return nil
 	}
 	s.oldTerms, s.terms = w.termsOf(s.oldTerms, x, old, row), w.termsOf(s.terms, x, s.loaded, row)
@@ -95,16 +85,6 @@ func (w *table) changeTerms(x *index, at *located, old []*vector.Vector, row int
 		return w.writeTerms(x, at, mvcc.Replace, s.terms, s.oldTerms)
 	}
 	return w.writeTerms(x, at, mvcc.Replace, s.terms, nil)
-}
-
-// sameSources reports whether a row has the same indexed values in two batches.
-func (x *index) sameSources(a, b []*vector.Vector, row int) bool {
-	return x.holds(a, row) == x.holds(b, row) && !slices.ContainsFunc(x.sources, func(c int) bool {
-		if a[c].IsNull(row) || b[c].IsNull(row) {
-			return a[c].IsNull(row) != b[c].IsNull(row)
-		}
-		return !bytes.Equal(a[c].Bytes(row), b[c].Bytes(row))
-	})
 }
 
 // eachStoredEntry calls f for each entry that loaded row r should have in index i. During the call,
@@ -119,7 +99,7 @@ func (w *table) eachStoredEntry(key *[]byte, i int, r uint16, at *located, ids [
 	s.terms = w.termsOf(s.terms, x, s.loaded, int(r))
 	for _, term := range s.terms {
 		w.makeTermEntry(x, term, at.rowKey)
-		*key = append(keys.AppendIndexPrefix((*key)[:0], at.list.group.ID(), at.shard), s.key...)
+		*key = append(keys.AppendIndexPrefix((*key)[:0], at.list.Group.ID(), at.shard), s.key...)
 		if err := f(); err != nil {
 			return err
 		}

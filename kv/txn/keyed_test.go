@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -43,7 +44,7 @@ func TestKeysAtOnce(t *testing.T) {
 					add, err = 1, tx.Insert(bg, tbl, batchOf([]row{r}))
 				} else if err == nil {
 					var all []found
-					all, err = tryScan(tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(r.id), vector.IntDatum(r.ts)}})
+					all, err = tryScan(tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(r.id), vector.IntDatum(r.ts)}})
 					if len(all) > 1 {
 						t.Errorf("%v", all)
 					}
@@ -101,7 +102,7 @@ func TestKeysOfSealedRows(t *testing.T) {
 	gone := map[row]bool{rows[0]: true, rows[len(rows)-3]: true, rows[len(rows)/2+2]: true} // a first, a last, a middle one
 	tx := e.begin(ReadCommitted)
 	for r := range gone {
-		e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, Spec{Table: tbl, Key: key(r)})), vector.Rows{N: 1}, nil))
+		e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, read.Spec{Table: tbl, Key: key(r)})), vector.Rows{N: 1}, nil))
 	}
 	e.must(tx.Commit(bg))
 	require.Len(t, e.all(tbl), len(rows)-len(gone)) // all groups have the commit
@@ -153,7 +154,7 @@ func BenchmarkKeyed(b *testing.B) {
 			require.NoError(b, tx.Insert(bg, tbl, batch))
 		}
 		require.NoError(b, tx.Commit(bg))
-		e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+		e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 		for range 3 {
 			require.NoError(b, e.db.Seal(bg, tbl.ID))
 		}
@@ -178,7 +179,7 @@ func BenchmarkKeyed(b *testing.B) {
 		}
 		run("select by key", 1, func(i int) {
 			n := 0
-			e.scan(Spec{Table: tbl, Columns: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}, Key: key(i)}, func(m *Morsel, _ []vector.Vector) { n += m.Rows() })
+			e.scan(read.Spec{Table: tbl, Columns: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}, Key: key(i)}, func(m read.Morsel, _ []vector.Vector) { n += m.Rows() })
 			require.Equal(b, 1, n)
 		})
 		codec, err := mvcc.NewCodec(tbl)
@@ -224,13 +225,13 @@ func BenchmarkKeyed(b *testing.B) {
 		require.NoError(b, seek.Close())
 		run("one host", rows/100, func(i int) {
 			n := 0
-			e.scan(Spec{Table: tbl, Columns: []int{0, 2}, Key: key(i)[:1], Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) { n += m.Rows() })
+			e.scan(read.Spec{Table: tbl, Columns: []int{0, 2}, Key: key(i)[:1], Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) { n += m.Rows() })
 			require.Equal(b, rows/100, n)
 		})
-		for name, columns := range map[string][]int{"sum": {2}, "with locators": {0, 2, Locator}} {
+		for name, columns := range map[string][]int{"sum": {2}, "with locators": {0, 2, read.Locator}} {
 			run(name, rows, func(int) {
 				n := 0
-				e.scan(Spec{Table: tbl, Columns: columns, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) { n += m.Rows() })
+				e.scan(read.Spec{Table: tbl, Columns: columns, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) { n += m.Rows() })
 				require.Equal(b, rows, n)
 			})
 		}

@@ -211,27 +211,14 @@ func (w *table) ownKeys() (*keySet, error) {
 		return w.keys.atLevel(w.t.level), nil
 	}
 	w.keys = w.keys.emptied()
-	for _, l := range w.t.lists {
-		for i, p := range l.pieces {
-			open := l.open && i == len(l.pieces)-1
-			if !open && !p.has(w.tbl.Storage()) {
-				continue
-			}
-			ws, err := l.bytes(p, i, nil)
-			if err != nil {
-				return nil, err
-			}
-			it := mvcc.ReadWrites(ws)
-			for it.Next() {
-				// One home knows all about a key, in order.
-				if k := &it.Write; k.Shard.Table == w.tbl.Storage() && w.route.ChecksKeys(k.Shard) && k.Kind != mvcc.Lock && !k.Index {
-					w.keys.set(k.Key, !k.Kind.Tombstone())
-				}
-			}
-			if err := it.Err(); err != nil {
-				return nil, err
-			}
+	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
+		// One home knows all about a key, in order.
+		if w.route.ChecksKeys(k.Shard) && k.Kind != mvcc.Lock && !k.Index {
+			w.keys.set(k.Key, !k.Kind.Tombstone())
 		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	w.stale = false
 	return w.keys.atLevel(w.t.level), nil

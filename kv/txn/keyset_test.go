@@ -3,12 +3,15 @@ package txn
 import (
 	"errors"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -23,17 +26,19 @@ func TestRollbackKeepsEarlierWork(t *testing.T) {
 		e.must(tx.Statement(bg))
 		e.must(tx.Insert(bg, tbl, batchOf([]row{{0, id, "a", id}})))
 	}
-	sets, pieces := map[*keySet]bool{}, map[*piece]bool{}
+	sets, chunks := map[*keySet]bool{}, map[*mvcc.WriteSet]bool{}
 	for id := range int64(50) {
 		insert(id) // the previous round has rolled this key back
 		mark := tx.Savepoint()
 		insert(id + 1)
 		e.must(tx.RollbackTo(mark))
 		w := tx.tables[tbl.Storage()]
-		sets[w.keys], sets[w.entries.own], pieces[tx.lists[0].pieces[0]] = true, true, true
+		open, err := tx.buffered.Buffers[0].Room(0)
+		e.must(err)
+		sets[w.keys], sets[w.entries.own], chunks[open] = true, true, true
 	}
 	require.Len(t, sets, 2)
-	require.Len(t, pieces, 1)
+	require.Len(t, chunks, 1)
 	e.must(tx.Commit(bg))
 }
 
@@ -79,7 +84,7 @@ func TestInsertAfterLongDelete(t *testing.T) {
 	}
 	tx := e.begin(ReadCommitted)
 	defer func() { e.must(tx.Rollback(bg)) }()
-	scan, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{Locator}, Lo: allTimes.Lo, Hi: allTimes.Hi})
+	scan, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{read.Locator}, Lo: math.MinInt64, Hi: math.MaxInt64})
 	e.must(err)
 	reader, err := scan.Open()
 	e.must(err)

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -149,7 +152,7 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 		if g < 0 {
 			g, groups = len(groups), append(groups, &locker{w: w, wait: replica.SkipLocked, strength: s, only: true})
 			if g == 0 { // usually the only one; each key may need a block of its own
-				groups[0].keys.Grow(min(len(rows)*(blockRoom+len(at.rowKey)), replica.MaxInline))
+				groups[0].keys.Grow(min(len(rows)*(writebuf.BlockRoom+len(at.rowKey)), replica.MaxInline))
 				groups[0].got = make([]replica.Locked, 0, len(rows))
 			}
 		}
@@ -177,8 +180,8 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 func flushAll(ctx context.Context, groups []*locker) (err error) {
 	var remote []*locker
 	for _, k := range groups {
-		if k.list.group.Local() == nil {
-			k.w.t.lockedIn(k.list.group)
+		if k.list.Group.Local() == nil {
+			k.w.t.lockedIn(k.list.Group)
 			remote = append(remote, k)
 		} else if err := k.flush(ctx); err != nil {
 			return err
@@ -188,7 +191,7 @@ func flushAll(ctx context.Context, groups []*locker) (err error) {
 		return nil
 	}
 	answers := make([]lockAnswer, len(remote))
-	_ = inParallel(ctx, len(remote), func(ctx context.Context, i int) error {
+	_ = remotescan.InParallel(ctx, len(remote), func(ctx context.Context, i int) error {
 		answers[i] = remote[i].send(ctx)
 		return nil
 	})
@@ -207,19 +210,19 @@ type locker struct {
 	only     bool // nothing is changed: then a row that is gone is told as a changed one
 	brief    bool // as replica.LockRequest has it
 	limit    int  // as replica.LockRequest has it
-	list     *list
+	list     *writebuf.Buffer
 	keys     mvcc.WriteSet
 	got      []replica.Locked
 }
 
 // fits reports whether a key can join the request that is being collected.
-func (k *locker) fits(l *list, key []byte) bool {
-	return k.list == l && k.keys.Len()+blockRoom+len(key) <= replica.MaxInline
+func (k *locker) fits(l *writebuf.Buffer, key []byte) bool {
+	return k.list == l && k.keys.Len()+writebuf.BlockRoom+len(key) <= replica.MaxInline
 }
 
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
-func (k *locker) add(ctx context.Context, l *list, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
+func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
 	if !k.fits(l, key) {
 		if err := k.flush(ctx); err != nil {
 			return err
@@ -240,7 +243,7 @@ func (k *locker) flush(ctx context.Context) error {
 	if k.keys.Len() == 0 {
 		return nil
 	}
-	k.w.t.lockedIn(k.list.group) // the group must be unlocked whatever becomes of the request
+	k.w.t.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
 	return k.record(k.send(ctx))
 }
 
@@ -258,14 +261,14 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 	r := replica.LockRequest{
 		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
-	k.got, a.term, a.err = k.list.group.Lock(ctx, &r, k.got)
+	k.got, a.term, a.err = k.list.Group.Lock(ctx, &r, k.got)
 	return a
 }
 
 // record notes in the transaction what a request has locked.
 func (k *locker) record(a lockAnswer) error {
 	t, from, term, err := k.w.t, a.from, a.term, a.err
-	at := t.lockedIn(k.list.group)
+	at := t.lockedIn(k.list.Group)
 	if at.term == 0 {
 		at.term = term
 	}
@@ -313,7 +316,7 @@ func (w *table) lockError(err error) error {
 	case errors.Is(err, replica.ErrLocksLost):
 		return errors.Join(ErrLost, err)
 	}
-	return groupError(err)
+	return txnerr.FromGroup(err)
 }
 
 // optional drops the error of a lock that a write can do without, since Commit takes it
@@ -348,7 +351,7 @@ func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows [
 
 // lockKey locks the key of a write that somebody else's insert may want, if the
 // transaction locks early.
-func (w *table) lockKey(ctx context.Context, l *list, shard schema.ShardID, index bool, key []byte) error {
+func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, index bool, key []byte) error {
 	if !w.t.Early {
 		return nil
 	}
@@ -447,8 +450,8 @@ func (t *Txn) Restart() error {
 		return ErrDone
 	}
 	t.broken, t.outdated = nil, false
-	for _, l := range t.lists {
-		if err := l.cut(l.seen); err != nil && t.broken == nil {
+	for _, l := range t.buffered.Buffers {
+		if err := l.Cut(l.Seen); err != nil && t.broken == nil {
 			t.broken = err
 		}
 	}
@@ -487,7 +490,7 @@ func (t *Txn) unlockRemote(groups []*route.Group, from uint32) {
 	ctx, cancel := context.WithTimeout(t.db.halted, limit)
 	defer cancel()
 	errs := make([]error, len(groups))
-	_ = inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	_ = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		errs[i] = groups[i].Unlock(ctx, t.id, from)
 		return nil
 	})
@@ -514,7 +517,7 @@ func (t *Txn) heldLocks(withDDL bool) (held []replica.HeldLocks, err error) {
 	for _, l := range t.locked {
 		add(l.group, l.term, l.unwritten)
 	}
-	if a := t.Advisory; a != nil && a.term.Load() != 0 && (withDDL || len(t.lists) > 0) {
+	if a := t.Advisory; a != nil && a.term.Load() != 0 && (withDDL || len(t.buffered.Buffers) > 0) {
 		add(a.group(), a.term.Load(), true)
 	}
 	return held, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -25,8 +26,8 @@ func (e *env) early(i Isolation) *Txn {
 	return tx
 }
 
-// statement runs f as a statement until it is not outdated, as a session does.
-func statement(tx *Txn, f func() error) error {
+// runStatement runs f as a statement until it is not outdated, as a session does.
+func runStatement(tx *Txn, f func() error) error {
 	for {
 		if err := tx.Statement(bg); err != nil {
 			return err
@@ -43,8 +44,8 @@ func statement(tx *Txn, f func() error) error {
 
 // add adds n to v of the rows with an id.
 func add(t testing.TB, tx *Txn, tbl *schema.Table, id, n int64) error {
-	return statement(tx, func() error {
-		all, err := readAll(tx, Spec{Table: tbl}, true, false)
+	return runStatement(tx, func() error {
+		all, err := readAll(tx, read.Spec{Table: tbl}, true, false)
 		if err != nil {
 			return err
 		}
@@ -126,7 +127,7 @@ func TestInsertWaits(t *testing.T) {
 	for i, change := range []func(*schema.Table){keyed, byID, unique} {
 		tbl := e.table(change)
 		insert := func(tx *Txn, id int64) error {
-			return statement(tx, func() error { return tx.Insert(bg, tbl, batchOf([]row{{0, id, "", id}})) })
+			return runStatement(tx, func() error { return tx.Insert(bg, tbl, batchOf([]row{{0, id, "", id}})) })
 		}
 		for _, commits := range []bool{true, false} {
 			id := int64(2 * i)
@@ -152,8 +153,8 @@ func TestInsertWaits(t *testing.T) {
 			}
 			// Now it is there, and a removes it.
 			a, b = e.early(ReadCommitted), e.early(ReadCommitted)
-			require.NoError(t, statement(a, func() error {
-				all, err := readAll(a, Spec{Table: tbl}, true, false)
+			require.NoError(t, runStatement(a, func() error {
+				all, err := readAll(a, read.Spec{Table: tbl}, true, false)
 				for _, f := range all {
 					if f.id == id && err == nil {
 						err = a.Delete(bg, tbl, locatorsOf([]found{f}), vector.Rows{N: 1}, batchOf([]row{f.row}))
@@ -180,7 +181,7 @@ func TestLockRows(t *testing.T) {
 	tbl := e.table(nil)
 	e.insert(tbl, row{0, 1, "a", 1}, row{0, 2, "b", 2}, row{1e6, 3, "c", 3})
 	lock := func(tx *Txn, s replica.Strength, wait replica.Wait, at ...int) ([]uint16, error) {
-		all := scan(t, tx, Spec{Table: tbl})
+		all := scan(t, tx, read.Spec{Table: tbl})
 		var sel []uint16
 		for _, i := range at {
 			sel = append(sel, uint16(i))
@@ -226,7 +227,7 @@ func TestLockRows(t *testing.T) {
 	}
 	require.NoError(t, a.Restart())
 	require.NoError(t, a.Statement(bg))
-	require.Len(t, scan(t, a, Spec{Table: tbl}), 13)
+	require.Len(t, scan(t, a, read.Spec{Table: tbl}), 13)
 	require.NoError(t, a.Insert(bg, tbl, batchOf(rows(200, 5))))
 	require.NoError(t, a.Commit(bg))
 	require.Len(t, e.all(tbl), 18)
@@ -368,7 +369,7 @@ func TestSameUpdateTwice(t *testing.T) {
 			tbl := e.table(change)
 			e.insert(tbl, row{1, 1, "a", 1})
 			first, second := e.begin(iso), e.begin(iso)
-			old := scan(t, second, Spec{Table: tbl})
+			old := scan(t, second, read.Spec{Table: tbl})
 			update := func(tx *Txn) error {
 				return tx.Update(bg, tbl, locatorsOf(old), batchOf([]row{{1, 2, "a", 1}}), batchOf(rowsOf(old)))
 			}
@@ -417,7 +418,7 @@ func TestWritesWithoutLocks(t *testing.T) {
 			e.insert(tbl, rows...)
 			tx := e.begin(ReadCommitted)
 			tx.Early = c.early
-			old := scan(t, tx, Spec{Table: tbl})
+			old := scan(t, tx, read.Spec{Table: tbl})
 			var err error
 			if c.to == nil {
 				err = tx.Delete(bg, tbl, locatorsOf(old), vector.Rows{N: len(old)}, nil)

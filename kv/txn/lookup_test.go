@@ -1,12 +1,14 @@
 package txn
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -29,27 +31,30 @@ func TestIndexWorthReading(t *testing.T) {
 	for part := range slices.Chunk(rows, vector.MaxRows) {
 		e.insert(tbl, part...)
 	}
-	hosts := func(n int) (ranges []IndexRange) {
+	hosts := func(n int) (ranges []read.IndexRange) {
 		for i := range n {
-			ranges = append(ranges, IndexRange{Equal: []vector.Datum{vector.StringDatum(strconv.Itoa(4 * i))}})
+			ranges = append(ranges, read.IndexRange{Equal: []vector.Datum{vector.StringDatum(strconv.Itoa(4 * i))}})
 		}
 		return ranges
 	}
 	tx := e.begin(ReadCommitted)
 	for _, c := range []struct {
 		name   string
-		ranges []IndexRange
+		ranges []read.IndexRange
 		worth  bool
 	}{
 		{"one row", hosts(1), true},
 		{"some rows", hosts(200), true},
 		{"a quarter", hosts(4000), false},
-		{"most", []IndexRange{{Equal: []vector.Datum{vector.StringDatum("most")}}}, false},
-		{"all", []IndexRange{{NotNull: true}}, false},
+		{"most", []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("most")}}}, false},
+		{"all", []read.IndexRange{{NotNull: true}}, false},
 	} {
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1, 2, 3}, Lo: -1 << 62, Hi: 1 << 62, Index: 7, Ranges: c.ranges})
+		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1, 2, 3}, Lo: -1 << 62, Hi: 1 << 62, Index: 7, Ranges: c.ranges})
 		require.NoError(t, err, c.name)
-		require.Equal(t, c.worth, sc.index != nil, c.name)
+		r, err := sc.Open()
+		require.NoError(t, err, c.name)
+		require.Equal(t, c.worth, fmt.Sprint(r) == "index over ranges", c.name)
+		require.NoError(t, r.Close())
 		require.NoError(t, sc.Close())
 	}
 	require.NoError(t, tx.Rollback(bg))

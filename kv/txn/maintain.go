@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -23,8 +25,6 @@ const (
 	methodMaintain = "site.maintain"
 	methodCompact  = "node.compact"
 	methodBeatNow  = "node.beat"
-	// groupCalls bounds how many groups are asked at once.
-	groupCalls = 32
 )
 
 type taskKind uint8
@@ -73,7 +73,7 @@ func (db *DB) maintain(ctx context.Context, groups []*route.Group, t task) (coun
 	}
 	counts, errs := make([]int, len(groups)), make([]error, len(groups))
 	var all errgroup.Group
-	all.SetLimit(groupCalls)
+	all.SetLimit(remotescan.GroupCalls)
 	for i, g := range groups {
 		all.Go(func() error {
 			if local := g.Local(); local != nil {
@@ -89,7 +89,7 @@ func (db *DB) maintain(ctx context.Context, groups []*route.Group, t task) (coun
 	for _, n := range counts {
 		count += n
 	}
-	return count, groupError(errors.Join(errs...))
+	return count, txnerr.FromGroup(errors.Join(errs...))
 }
 
 func (db *DB) serveMaintenance() []func() {
@@ -104,7 +104,7 @@ func (db *DB) serveMaintenance() []func() {
 			out.Int(int64(count))
 			return err
 		}),
-		db.router.Handle(siteRead(methodUnwritten), serveUnwritten),
+		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
 		mux.Handle(methodCompact, func(ctx context.Context, request []byte) ([]byte, error) {
 			r := wire.NewReader(request)
 			storage := route.ReadTableID(r)
@@ -169,18 +169,7 @@ func (db *DB) allGroups() (groups []*route.Group) {
 
 // groupsOf returns the groups that have shards of a storage.
 func (db *DB) groupsOf(storage schema.TableID) []*route.Group {
-	return db.groupsWith(nil, db.opts.Cluster.View().AllShards(storage))
-}
-
-// groupsWith adds the groups of the shards to a list that has each group once.
-func (db *DB) groupsWith(groups []*route.Group, shards []schema.Shard) []*route.Group {
-	for i := range shards {
-		id := shards[i].Group
-		if (i == 0 || id != shards[i-1].Group) && !slices.ContainsFunc(groups, func(g *route.Group) bool { return g.ID() == id }) {
-			groups = append(groups, db.leader(id))
-		}
-	}
-	return groups
+	return db.sites.GroupsWith(nil, db.opts.Cluster.View().AllShards(storage))
 }
 
 // advanceSafepoint does at once what the heartbeats would do within some tenths of a second: the

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -216,7 +217,7 @@ func testIndexes() []schema.Index {
 
 // checkOrder compares what comes in the order of an index with the rows that there should
 // be, sorted by its keys behind the first skip; those that agree in them by the primary key.
-func checkOrder(t *rapid.T, tx *Txn, tbl *schema.Table, want []row, index string, ranges []IndexRange, skip int) {
+func checkOrder(t *rapid.T, tx *Txn, tbl *schema.Table, want []row, index string, ranges []read.IndexRange, skip int) {
 	x := tbl.IndexNamed(tbl.Name + "_" + index)
 	if x == nil || x.State == schema.IndexImplied {
 		return
@@ -261,7 +262,7 @@ func checkOrder(t *rapid.T, tx *Txn, tbl *schema.Table, want []row, index string
 		return 0
 	}
 	for _, desc := range []bool{false, true} {
-		s := Spec{Table: tbl, Index: x.ID, Ranges: ranges, Order: Order{By: IndexOrder, Desc: desc, Skip: skip}}
+		s := read.Spec{Table: tbl, Index: x.ID, Ranges: ranges, Order: read.Order{By: read.IndexOrder, Desc: desc, Skip: skip}}
 		got, err := readInOrder(tx, s)
 		require.NoError(t, err)
 		if desc {
@@ -298,52 +299,52 @@ func checkIndexes(t *rapid.T, tx *Txn, tbl *schema.Table, want []row) {
 	for i, c := range []struct {
 		index string
 		keep  func(row) bool
-		rng   []IndexRange
+		rng   []read.IndexRange
 	}{
-		{"host", func(row) bool { return true }, []IndexRange{{}}},
-		{"v", func(row) bool { return true }, []IndexRange{{}}},
-		{"all", func(row) bool { return true }, []IndexRange{{}}},
-		{"cover", func(row) bool { return true }, []IndexRange{{}}},
-		{"host", func(r row) bool { return r.host == host }, []IndexRange{{Equal: []vector.Datum{vector.StringDatum(host)}}}},
-		{"host", func(r row) bool { return r.host < host }, []IndexRange{{Hi: &IndexBound{vector.StringDatum(host), true}}}},
-		{"host", func(r row) bool { return r.host >= host }, []IndexRange{{Lo: &IndexBound{vector.StringDatum(host), false}}}},
-		{"v", func(r row) bool { return r.v == v }, []IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}}},
-		{"v", func(r row) bool { return r.v > v && r.v <= v+5 }, []IndexRange{{Lo: &IndexBound{vector.IntDatum(v), true}, Hi: &IndexBound{vector.IntDatum(v + 5), false}}}},
-		{"host", func(row) bool { return true }, []IndexRange{{NotNull: true}}},
-		{"all", func(r row) bool { return r.ts != null }, []IndexRange{{NotNull: true}}},
-		{"all", func(r row) bool { return r.ts == null }, []IndexRange{{Equal: []vector.Datum{vector.NullDatum}}}},
-		{"host", func(r row) bool { return r.host != "a" }, []IndexRange{{Equal: []vector.Datum{vector.StringDatum("b")}}, {Equal: []vector.Datum{vector.StringDatum("")}}}},
-		{"v", func(r row) bool { return r.v == v || r.v > v+2 }, []IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}, {Lo: &IndexBound{vector.IntDatum(v + 2), true}}}},
-		{"v", func(row) bool { return false }, []IndexRange{{Lo: &IndexBound{vector.IntDatum(v + 2), true}, Hi: &IndexBound{vector.IntDatum(v), true}}}},
+		{"host", func(row) bool { return true }, []read.IndexRange{{}}},
+		{"v", func(row) bool { return true }, []read.IndexRange{{}}},
+		{"all", func(row) bool { return true }, []read.IndexRange{{}}},
+		{"cover", func(row) bool { return true }, []read.IndexRange{{}}},
+		{"host", func(r row) bool { return r.host == host }, []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum(host)}}}},
+		{"host", func(r row) bool { return r.host < host }, []read.IndexRange{{Hi: &read.IndexBound{vector.StringDatum(host), true}}}},
+		{"host", func(r row) bool { return r.host >= host }, []read.IndexRange{{Lo: &read.IndexBound{vector.StringDatum(host), false}}}},
+		{"v", func(r row) bool { return r.v == v }, []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}}},
+		{"v", func(r row) bool { return r.v > v && r.v <= v+5 }, []read.IndexRange{{Lo: &read.IndexBound{vector.IntDatum(v), true}, Hi: &read.IndexBound{vector.IntDatum(v + 5), false}}}},
+		{"host", func(row) bool { return true }, []read.IndexRange{{NotNull: true}}},
+		{"all", func(r row) bool { return r.ts != null }, []read.IndexRange{{NotNull: true}}},
+		{"all", func(r row) bool { return r.ts == null }, []read.IndexRange{{Equal: []vector.Datum{vector.NullDatum}}}},
+		{"host", func(r row) bool { return r.host != "a" }, []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("b")}}, {Equal: []vector.Datum{vector.StringDatum("")}}}},
+		{"v", func(r row) bool { return r.v == v || r.v > v+2 }, []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}, {Lo: &read.IndexBound{vector.IntDatum(v + 2), true}}}},
+		{"v", func(row) bool { return false }, []read.IndexRange{{Lo: &read.IndexBound{vector.IntDatum(v + 2), true}, Hi: &read.IndexBound{vector.IntDatum(v), true}}}},
 	} {
 		x := tbl.IndexNamed(tbl.Name + "_" + c.index)
 		if x == nil || x.State == schema.IndexImplied {
 			continue
 		}
-		rows, err := tryScan(tx, Spec{Table: tbl, Index: x.ID, Ranges: c.rng})
+		rows, err := tryScan(tx, read.Spec{Table: tbl, Index: x.ID, Ranges: c.rng})
 		require.NoError(t, err)
 		some := slices.DeleteFunc(slices.Clone(want), func(r row) bool { return !c.keep(r) })
 		require.Equal(t, fmt.Sprint(some), fmt.Sprint(rowsOf(rows)), "%d: index %s", i, c.index)
 		checkOrder(t, tx, tbl, some, c.index, c.rng, 0)
 	}
 	if x := tbl.IndexNamed(tbl.Name + "_cover"); x != nil {
-		rows, err := tryScan(tx, Spec{Table: tbl})
+		rows, err := tryScan(tx, read.Spec{Table: tbl})
 		require.NoError(t, err)
-		entries, err := tryScan(tx, Spec{Table: tbl, Index: x.ID, Ranges: []IndexRange{{}}})
+		entries, err := tryScan(tx, read.Spec{Table: tbl, Index: x.ID, Ranges: []read.IndexRange{{}}})
 		require.NoError(t, err)
 		require.Equal(t, rows, entries, "entries name their rows")
 	}
-	var hosts []IndexRange // in the order of the index
+	var hosts []read.IndexRange // in the order of the index
 	some := slices.DeleteFunc(slices.Clone(want), func(r row) bool { return r.host == "a" })
 	for _, h := range []string{"", "b"} {
-		hosts = append(hosts, IndexRange{Equal: []vector.Datum{vector.StringDatum(h)}})
+		hosts = append(hosts, read.IndexRange{Equal: []vector.Datum{vector.StringDatum(h)}})
 	}
 	for skip := range 2 {
 		checkOrder(t, tx, tbl, some, "due", hosts, skip)
 	}
 	at := slices.DeleteFunc(some, func(r row) bool { return r.ts == null || r.ts > 1e6 })
 	for i := range hosts {
-		hosts[i].Hi = &IndexBound{vector.IntDatum(1e6), false}
+		hosts[i].Hi = &read.IndexBound{vector.IntDatum(1e6), false}
 	}
 	checkOrder(t, tx, tbl, at, "due", hosts, 1)
 }
@@ -405,7 +406,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 	// check compares a scan with the model, and returns its rows.
 	check := func(x *modelTxn) (rows []found, view map[string]row) {
 		view = x.view()
-		spec := Spec{Table: tbl}
+		spec := read.Spec{Table: tbl}
 		rows, err := tryScan(x.tx, spec)
 		require.NoError(t, err)
 		want := slices.SortedFunc(maps.Values(view), compareRows)
@@ -574,7 +575,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		case op <= 3:
 			var batch []row
 			var want error
-			x.tx.Again = x.tx.bytes == 0 && len(x.points) == 0 && rapid.Bool().Draw(t, "alone")
+			x.tx.Again = x.tx.buffered.Bytes() == 0 && len(x.points) == 0 && rapid.Bool().Draw(t, "alone")
 			for range rapid.IntRange(1, 7).Draw(t, "rows") {
 				r := drawRow()
 				batch = append(batch, r)
@@ -701,7 +702,7 @@ func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
 		reader := e.begin(RepeatableRead)
 
 		deleter := e.begin(ReadCommitted)
-		rows := scan(t, deleter, Spec{Table: tbl})
+		rows := scan(t, deleter, read.Spec{Table: tbl})
 		require.NoError(t, deleter.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: 1}, batchOf([]row{old})))
 		require.NoError(t, deleter.Commit(bg))
 
@@ -709,7 +710,7 @@ func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
 		require.ErrorIs(t, reader.Insert(bg, tbl, batchOf([]row{{0, 1, "", 2}})), ErrConflict, shape.name)
 		require.NoError(t, reader.RollbackTo(before))
 		require.NoError(t, reader.Statement(bg))
-		byHost := Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []IndexRange{{}}}
+		byHost := read.Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []read.IndexRange{{}}}
 		require.Equal(t, []row{old}, rowsOf(scan(t, reader, byHost)), shape.name)
 		require.NoError(t, reader.Commit(bg))
 	}

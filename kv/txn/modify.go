@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -24,7 +26,7 @@ const smallUpdates = 1 << 20
 
 // located is a row by its locator.
 type located struct {
-	list   *list
+	list   *writebuf.Buffer
 	shard  schema.ShardID
 	rowKey []byte
 }
@@ -37,7 +39,7 @@ func (w *table) locate(l []byte, last *located) (r located, err error) {
 		return r, fmt.Errorf("%w: %x", errLocator, l)
 	}
 	r.shard, r.rowKey = shard, key
-	if last.list != nil && last.list.group.ID() == g {
+	if last.list != nil && last.list.Group.ID() == g {
 		r.list = last.list
 		return r, nil
 	}
@@ -97,15 +99,15 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 
 // delete removes a row, and its stub if it does not lie at home. row is its position in the old rows.
 func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16) error {
-	p, err := r.list.room(len(r.rowKey))
+	ws, err := r.list.Room(len(r.rowKey))
 	if err != nil {
 		return err
 	}
-	before := p.ws.Len()
-	p.ws.Begin(r.shard, w.seenAt())
-	w.announce(&p.ws, r.shard, 1, w.deletedTime(r.rowKey, row))
-	p.ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)
-	if err := r.list.wrote(p, before); err != nil {
+	before := ws.Len()
+	ws.Begin(r.shard, w.seenAt())
+	w.announce(ws, r.shard, 1, w.deletedTime(r.rowKey, row))
+	ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)
+	if err := r.list.Wrote(ws, before); err != nil {
 		return err
 	}
 	if w.route.KeyCheck == layout.NoKey {
@@ -128,7 +130,7 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 }
 
 // homeOfRow returns the home of a row that lies elsewhere.
-func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *list, error) {
+func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *writebuf.Buffer, error) {
 	if w.route.KeyCheck == layout.InKeyShard {
 		h, err := w.homeOf(ctx, r.place(), r.rowKey)
 		if err != nil {
@@ -156,7 +158,7 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 }
 
 func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
-	if t.bytes >= smallUpdates {
+	if t.buffered.Bytes() >= smallUpdates {
 		if err := t.checkRoom(); err != nil {
 			return t.fail(err)
 		}
@@ -176,7 +178,7 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 		return t.fail(err)
 	}
 	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
-	referred := (t.Again || len(tbl.Referrers) > 0) && slices.ContainsFunc(w.entries.list, func(x index) bool { return x.Referable() })
+	referred := (t.Again || len(tbl.Referrers) > 0) && slices.ContainsFunc(w.entries.list, func(x indexkey.Index) bool { return x.Referable() })
 	locked := t.Early || referred && strength == replica.Update
 	if locked {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {
@@ -209,7 +211,7 @@ func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []ui
 			if !x.Referable() {
 				continue
 			}
-			if w.entries.key, _ = x.appendKeys(w.entries.key[:0], old.Cols, int(row)); !bytes.Equal(w.entries.key, w.entryKey(i, row)) {
+			if w.entries.key, _ = x.AppendKeys(w.entries.key[:0], old.Cols, int(row)); !bytes.Equal(w.entries.key, w.entryKey(i, row)) {
 				return replica.Update, nil
 			}
 		}

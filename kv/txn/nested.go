@@ -1,11 +1,10 @@
 package txn
 
 import (
-	"bytes"
-	"context"
 	"maps"
-	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -18,8 +17,8 @@ import (
 type Suspended struct {
 	readTS, present schema.Timestamp
 	moment, changes uint64
-	barriers        map[barrierKey]struct{}
-	seen            []position // by list
+	barriers        localscan.Barriers
+	seen            []writebuf.Position // by buffer
 	arbiters        map[schema.TableID]map[schema.TableID]bool
 	firstChange     int
 	statement       uint64
@@ -61,14 +60,14 @@ func (e *SelfModifiedError) Error() string { return "txn: row was changed by an 
 func (t *Txn) Suspend(changesRows bool) Suspended {
 	s := Suspended{
 		readTS: t.readTS, present: t.present, moment: t.moment, changes: t.changes, barriers: t.barriers,
-		seen: make([]position, len(t.lists)), firstChange: t.nesting.firstChange, changesRows: changesRows,
+		seen: make([]writebuf.Position, len(t.buffered.Buffers)), firstChange: t.nesting.firstChange, changesRows: changesRows,
 		statement: t.nesting.statement,
 	}
 	if t.isolation == ReadCommitted {
 		t.barriers = nil // Statement would clear the map
 	}
-	for i, l := range t.lists {
-		s.seen[i] = l.seen
+	for i, l := range t.buffered.Buffers {
+		s.seen[i] = l.Seen
 	}
 	for id, w := range t.tables {
 		if len(w.arbiters) > 0 {
@@ -96,9 +95,9 @@ func (t *Txn) Resume(s *Suspended) {
 	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
 		t.readTS, t.present, t.moment, t.changes, t.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
 	}
-	for i, l := range t.lists {
-		if l.seen = (position{}); i < len(s.seen) {
-			l.seen = s.seen[i]
+	for i, l := range t.buffered.Buffers {
+		if l.Seen = (writebuf.Position{}); i < len(s.seen) {
+			l.Seen = s.seen[i]
 		}
 	}
 	for id, w := range t.tables {
@@ -142,30 +141,6 @@ func (n *nesting) noteWriter(storage schema.TableID) {
 // WrittenByFunction reports whether an inner statement of the current one may have written a table.
 func (t *Txn) WrittenByFunction(tbl *schema.Table) bool {
 	return t.nesting.lastWriter[tbl.Storage()] > t.nesting.statement
-}
-
-// latest is seen for all of the transaction's writes, including those that the statement does not
-// see. It marks the keys that have got their present value since the statement began.
-func (t *Txn) latest(ctx context.Context, id schema.TableID, o *ownVersions) error {
-	seen := make([]position, len(t.lists))
-	for i, l := range t.lists {
-		seen[i], l.seen = l.seen, l.end()
-	}
-	err := t.seen(ctx, id, o)
-	for i, l := range t.lists {
-		l.seen = seen[i]
-	}
-	if err != nil || !slices.ContainsFunc(o.values, func(v ownVersion) bool { return len(v.value) > 0 }) {
-		return err
-	}
-	before := ownVersions{places: o.places, values: make([]ownVersion, len(o.values))}
-	if err := t.seen(ctx, id, &before); err != nil {
-		return err
-	}
-	for i := range o.values {
-		o.values[i].unseen = !bytes.Equal(o.values[i].value, before.values[i].value)
-	}
-	return nil
 }
 
 // cut forgets the changes after the first length ones, which have been undone.

@@ -8,13 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // inOrder reads a scan with one reader: the times of each stretch, sorted, null for
 // NULL; it stops after so many stretches.
-func inOrder(t *testing.T, tx *Txn, s Spec, stretches int) (times [][]int64, begun int) {
+func inOrder(t *testing.T, tx *Txn, s read.Spec, stretches int) (times [][]int64, begun int) {
 	t.Helper()
 	sc, err := tx.Scan(bg, s)
 	require.NoError(t, err)
@@ -77,8 +79,8 @@ func TestSliceOrder(t *testing.T) {
 				own := []row{{-1e6, 600, "own", 0}, {1000e6, 601, "own", 0}, {null, 602, "own", 0}}
 				require.NoError(t, tx.Insert(bg, tbl, batchOf(own)))
 				require.NoError(t, tx.Statement(bg))
-				for _, o := range []Order{{By: SliceOrder, Desc: false, NullsFirst: false}, {By: SliceOrder, Desc: false, NullsFirst: true}, {By: SliceOrder, Desc: true, NullsFirst: false}, {By: SliceOrder, Desc: true, NullsFirst: true}} {
-					s := Spec{Table: tbl, Columns: []int{0, 2}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true, Order: o}
+				for _, o := range []read.Order{{By: read.SliceOrder, Desc: false, NullsFirst: false}, {By: read.SliceOrder, Desc: false, NullsFirst: true}, {By: read.SliceOrder, Desc: true, NullsFirst: false}, {By: read.SliceOrder, Desc: true, NullsFirst: true}} {
+					s := read.Spec{Table: tbl, Columns: []int{0, 2}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true, Order: o}
 					got, _ := inOrder(t, tx, s, -1)
 					var all []int64
 					for _, stretch := range got {
@@ -117,7 +119,7 @@ func TestSliceOrder(t *testing.T) {
 					require.GreaterOrEqual(t, n, 17)
 					require.LessOrEqual(t, n, 21)
 				}
-				_, begun := inOrder(t, tx, Spec{Table: tbl, Columns: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: SliceOrder, Desc: true, NullsFirst: true}}, 2)
+				_, begun := inOrder(t, tx, read.Spec{Table: tbl, Columns: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: read.Order{By: read.SliceOrder, Desc: true, NullsFirst: true}}, 2)
 				require.LessOrEqual(t, begun, 16, "the first slice, the next two, and one morsel of the next four")
 				require.NoError(t, tx.Rollback(bg))
 				require.NoError(t, e.db.Seal(bg, tbl.ID))
@@ -150,16 +152,16 @@ func TestKeyOrder(t *testing.T) {
 			e.insert(tbl, rows...)
 			old := e.begin(RepeatableRead)
 			check := func(tx *Txn) {
-				all := rowsOf(scan(t, tx, Spec{Table: tbl}))
+				all := rowsOf(scan(t, tx, read.Spec{Table: tbl}))
 				five, nine := vector.IntDatum(5), vector.IntDatum(200)
-				for _, s := range []Spec{
+				for _, s := range []read.Spec{
 					{},
 					{Key: []vector.Datum{vector.StringDatum("b")}},
-					{Key: []vector.Datum{vector.StringDatum("b")}, KeyLo: &IndexBound{five, false}, KeyHi: &IndexBound{nine, false}},
-					{Key: []vector.Datum{vector.StringDatum("c")}, KeyLo: &IndexBound{five, true}, KeyHi: &IndexBound{nine, true}},
-					{KeyLo: &IndexBound{vector.StringDatum("a"), true}},
-					{KeyHi: &IndexBound{vector.StringDatum("b"), true}},
-					{KeyLo: &IndexBound{vector.StringDatum("c"), false}, KeyHi: &IndexBound{vector.StringDatum("a"), true}},
+					{Key: []vector.Datum{vector.StringDatum("b")}, KeyLo: &read.IndexBound{five, false}, KeyHi: &read.IndexBound{nine, false}},
+					{Key: []vector.Datum{vector.StringDatum("c")}, KeyLo: &read.IndexBound{five, true}, KeyHi: &read.IndexBound{nine, true}},
+					{KeyLo: &read.IndexBound{vector.StringDatum("a"), true}},
+					{KeyHi: &read.IndexBound{vector.StringDatum("b"), true}},
+					{KeyLo: &read.IndexBound{vector.StringDatum("c"), false}, KeyHi: &read.IndexBound{vector.StringDatum("a"), true}},
 				} {
 					want := []row{}
 					for _, r := range all {
@@ -170,7 +172,7 @@ func TestKeyOrder(t *testing.T) {
 							}
 							v = vector.IntDatum(r.id)
 						}
-						c := func(b *IndexBound) int { return cmp.Or(cmp.Compare(v.I, b.Value.I), cmp.Compare(v.S, b.Value.S)) }
+						c := func(b *read.IndexBound) int { return cmp.Or(cmp.Compare(v.I, b.Value.I), cmp.Compare(v.S, b.Value.S)) }
 						if s.KeyLo != nil && (c(s.KeyLo) < 0 || c(s.KeyLo) == 0 && s.KeyLo.Strict) ||
 							s.KeyHi != nil && (c(s.KeyHi) > 0 || c(s.KeyHi) == 0 && s.KeyHi.Strict) {
 							continue
@@ -183,7 +185,7 @@ func TestKeyOrder(t *testing.T) {
 					plain := append([]row{}, rowsOf(scan(t, tx, s))...)
 					slices.SortFunc(plain, byKey)
 					require.Equal(t, want, plain, "%+v", s)
-					s.Order.By = KeyOrder
+					s.Order.By = read.KeyOrder
 					for range 2 {
 						got, err := readInOrder(tx, s)
 						require.NoError(t, err)
@@ -194,13 +196,13 @@ func TestKeyOrder(t *testing.T) {
 						firsts := slices.CompactFunc(slices.Clone(want), func(a, b row) bool { return a.host == b.host })
 						require.Equal(t, firsts, append([]row{}, got...), "%+v", s)
 						slices.Reverse(want)
-						s.Order = Order{By: KeyOrder, Desc: true}
+						s.Order = read.Order{By: read.KeyOrder, Desc: true}
 					}
 				}
 			}
 			check(old)
 			tx := e.begin(ReadCommitted)
-			some := scan(t, tx, Spec{Table: tbl})
+			some := scan(t, tx, read.Spec{Table: tbl})
 			require.NoError(t, tx.Delete(bg, tbl, locatorsOf(some[100:120]), vector.Rows{N: 20}, nil))
 			require.NoError(t, tx.Statement(bg))
 			require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{1, -1, "b", 9}, {1, 1000, "a", 9}, {1, 5, "d", 9}})))
@@ -232,8 +234,8 @@ func TestSmall(t *testing.T) {
 		hi    int64
 		lead  []vector.Datum
 		takes int64
-	}{{1, nil, 0}, {2, nil, 1600 + shardRows}, {2e6, nil, 2 * (1600 + shardRows)}, {2e6, []vector.Datum{a}, 2 * (25 + shardRows)}} {
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1}, Lo: 1, Hi: c.hi, Leads: c.lead})
+	}{{1, nil, 0}, {2, nil, 1600 + localscan.ShardRows}, {2e6, nil, 2 * (1600 + localscan.ShardRows)}, {2e6, []vector.Datum{a}, 2 * (25 + localscan.ShardRows)}} {
+		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1}, Lo: 1, Hi: c.hi, Leads: c.lead})
 		require.NoError(t, err)
 		require.True(t, sc.Small(c.takes), "%+v", c)
 		require.False(t, c.takes > 0 && sc.Small(c.takes-1), "%+v", c)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -39,7 +40,7 @@ func TestPackColumns(t *testing.T) {
 	}
 	use := func(tbl *schema.Table) {
 		tx := e.begin(ReadCommitted)
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{0}, Lo: -1 << 62, Hi: 1 << 62})
+		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{0}, Lo: -1 << 62, Hi: 1 << 62})
 		require.NoError(t, err)
 		require.NoError(t, sc.Close())
 		require.NoError(t, tx.Rollback(bg))
@@ -110,7 +111,7 @@ func TestPackWithoutRoom(t *testing.T) {
 	}
 	full = errors.New("no room")
 	tx := e.begin(ReadCommitted)
-	found := slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.id%5 == 0 })
+	found := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.id%5 == 0 })
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(found), vector.Rows{N: len(found)}, batchOf(rowsOf(found))))
 	require.NoError(t, tx.Commit(bg))
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
@@ -133,7 +134,7 @@ func TestLongRows(t *testing.T) {
 	}
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	require.Equal(t, rows/4, e.count(keys.KindPart))
-	require.Equal(t, rows, e.read(tbl, []int{2}, func(m *Morsel) { require.Equal(t, 4, m.Rows()) }))
+	require.Equal(t, rows, e.read(tbl, []int{2}, func(m read.Morsel) { require.Equal(t, 4, m.Rows()) }))
 
 	e.db.sealer.Close()
 	e.db.opts.SealRows = 1

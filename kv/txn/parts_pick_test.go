@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/colscan"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -23,7 +25,7 @@ func TestPickSeriesFromParts(t *testing.T) {
 			tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{lead, 0}, 1e9 })
 			// The integers of all series agree in their low bits with those of some others.
 			rowAt := func(step, s int64) row {
-				return row{step, s%20 - 10 + s/20*filterBits, fmt.Sprint("h", s), step*series + s}
+				return row{step, s%20 - 10 + s/20*colscan.FilterBits, fmt.Sprint("h", s), step*series + s}
 			}
 			leadOf := func(r row) vector.Datum {
 				if lead == 1 {
@@ -47,28 +49,28 @@ func TestPickSeriesFromParts(t *testing.T) {
 			write(270, steps, 1)
 
 			rng := rand.New(rand.NewPCG(1, uint64(lead)))
-			check := func(count int, lo, hi int64) (wanted, read int) {
-				spec := Spec{Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: lo, Hi: hi}
+			check := func(count int, lo, hi int64) (wanted, returned int) {
+				spec := read.Spec{Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: lo, Hi: hi}
 				for _, s := range rng.Perm(series)[:count] {
 					spec.Leads = append(spec.Leads, leadOf(rowAt(0, int64(s))))
 				}
-				slices.SortFunc(spec.Leads, CompareLeads)
+				slices.SortFunc(spec.Leads, read.CompareLeads)
 				unwanted := func(r row) bool {
 					return r.ts < lo || r.ts >= hi || count > 0 && !slices.Contains(spec.Leads, leadOf(r))
 				}
 				var got []row
-				e.scan(spec, func(m *Morsel, out []vector.Vector) {
+				e.scan(spec, func(m read.Morsel, out []vector.Vector) {
 					for i := range m.Rows() {
 						got = append(got, row{out[0].Int(i), out[1].Int(i), string(out[2].Bytes(i)), out[3].Int(i)})
 					}
 				})
-				read = len(got)
+				returned = len(got)
 				got, want := slices.DeleteFunc(got, unwanted), slices.DeleteFunc(e.all(tbl), unwanted)
 				for _, rows := range [][]row{got, want} {
 					slices.SortFunc(rows, func(a, b row) int { return int(a.v - b.v) })
 				}
 				require.True(t, slices.Equal(want, got), "%d series in [%d, %d): %d rows, not %d", count, lo, hi, len(got), len(want))
-				return len(want), read
+				return len(want), returned
 			}
 			checkAll := func() {
 				for _, count := range []int{0, 1, 3, 10, 30} {
@@ -77,10 +79,10 @@ func TestPickSeriesFromParts(t *testing.T) {
 					}
 				}
 			}
-			wanted, read := check(2, math.MinInt64, math.MaxInt64)
-			require.Equal(t, []int{2 * steps, 2 * steps}, []int{wanted, read})
-			_, read = check(0, 0, 10)
-			require.Less(t, read, steps*series/2)
+			wanted, returned := check(2, math.MinInt64, math.MaxInt64)
+			require.Equal(t, []int{2 * steps, 2 * steps}, []int{wanted, returned})
+			_, returned = check(0, 0, 10)
+			require.Less(t, returned, steps*series/2)
 			checkAll()
 
 			e.change(tbl, func(tx *Txn, all []found) {
@@ -104,10 +106,10 @@ func TestLargePartAfterSmallOne(t *testing.T) {
 		}
 		e.insert(tbl, rows...)
 	}
-	read := 0
-	e.scan(Spec{Table: tbl, Columns: []int{0}, Lo: 0, Hi: int64(total)}, func(m *Morsel, _ []vector.Vector) {
-		read += m.Rows()
-		require.LessOrEqual(t, read, total)
+	returned := 0
+	e.scan(read.Spec{Table: tbl, Columns: []int{0}, Lo: 0, Hi: int64(total)}, func(m read.Morsel, _ []vector.Vector) {
+		returned += m.Rows()
+		require.LessOrEqual(t, returned, total)
 	})
-	require.Equal(t, total, read)
+	require.Equal(t, total, returned)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -44,7 +45,7 @@ func TestReadAt(t *testing.T) {
 		rows, next := map[int64]row{}, int64(0)
 		for range rapid.IntRange(2, 12).Draw(t, "steps") {
 			tx := e.begin(ReadCommitted)
-			all, err := tryScan(tx, Spec{Table: tbl})
+			all, err := tryScan(tx, read.Spec{Table: tbl})
 			require.NoError(t, err)
 			var some []found
 			for _, f := range all {
@@ -92,8 +93,8 @@ func TestReadAt(t *testing.T) {
 			p := rapid.SampledFrom(past).Draw(t, "moment")
 			tx = e.db.Begin(ReadCommitted)
 			require.NoError(t, tx.ReadAt(bg, p.at))
-			all, err = tryScan(tx, Spec{Table: tbl})
-			if gone := (*PastError)(nil); tbl.History == 0 && errors.As(err, &gone) {
+			all, err = tryScan(tx, read.Spec{Table: tbl})
+			if gone := (*read.PastError)(nil); tbl.History == 0 && errors.As(err, &gone) {
 				t.Log("refused")
 			} else {
 				require.NoError(t, err)
@@ -144,9 +145,9 @@ func TestReadAtHalf(t *testing.T) {
 		for at, rows := range map[schema.Timestamp]int{half: 0, now: 2} {
 			tx := e.db.Begin(ReadCommitted)
 			require.NoError(t, tx.ReadAt(bg, at))
-			all, err := tryScan(tx, Spec{Table: tbl})
+			all, err := tryScan(tx, read.Spec{Table: tbl})
 			if rows == 0 {
-				var past *PastError
+				var past *read.PastError
 				require.ErrorAs(t, err, &past)
 				require.True(t, past.Newer)
 			} else {
@@ -167,7 +168,7 @@ func TestReadAtKeeps(t *testing.T) {
 	write := func(v int64) {
 		for _, tbl := range []*schema.Table{with, without} {
 			tx := e.begin(ReadCommitted)
-			if old := scan(t, tx, Spec{Table: tbl}); len(old) > 0 {
+			if old := scan(t, tx, read.Spec{Table: tbl}); len(old) > 0 {
 				require.NoError(t, tx.Update(bg, tbl, locatorsOf(old), batchOf([]row{{1, 1, "a", v}}), batchOf(rowsOf(old))))
 			} else {
 				require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{1, 1, "a", v}})))
@@ -186,9 +187,9 @@ func TestReadAtKeeps(t *testing.T) {
 	_, err = e.db.Collect(bg)
 	require.NoError(t, err)
 	require.Equal(t, 3+1, e.stored())
-	require.Equal(t, []row{{1, 1, "a", 0}}, rowsOf(scan(t, tx, Spec{Table: with})))
-	_, err = tx.Scan(bg, Spec{Table: without})
-	var past *PastError
+	require.Equal(t, []row{{1, 1, "a", 0}}, rowsOf(scan(t, tx, read.Spec{Table: with})))
+	_, err = tx.Scan(bg, read.Spec{Table: without})
+	var past *read.PastError
 	require.ErrorAs(t, err, &past)
 	require.False(t, past.Newer)
 	require.NoError(t, tx.Commit(bg))

@@ -3,13 +3,13 @@ package txn
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -68,7 +68,7 @@ func TestPaths(t *testing.T) {
 			require.NoError(t, e.db.Seal(bg, tbl.Storage()))
 			return ""
 		}
-		s := Spec{
+		s := read.Spec{
 			Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true,
 			Key: intDatums(ints("key")...), KeyIn: intDatums(ints("in")...),
 		}
@@ -76,14 +76,14 @@ func TestPaths(t *testing.T) {
 			s.Columns = columns
 		}
 		for _, from := range intDatums(ints("from")...) {
-			s.KeyLo = &IndexBound{Value: from}
+			s.KeyLo = &read.IndexBound{Value: from}
 		}
 		for _, i := range ints("index") {
-			s.Index, s.Ranges = tbl.Indexes[i].ID, []IndexRange{{Equal: intDatums(ints("equal")...)}}
+			s.Index, s.Ranges = tbl.Indexes[i].ID, []read.IndexRange{{Equal: intDatums(ints("equal")...)}}
 		}
 		var order string
 		d.MaybeScanArgs(t, "order", &order)
-		s.Order.By = map[string]OrderBy{"slice": SliceOrder, "key": KeyOrder, "index": IndexOrder}[order]
+		s.Order.By = map[string]read.OrderBy{"slice": read.SliceOrder, "key": read.KeyOrder, "index": read.IndexOrder}[order]
 		tx := e.begin(ReadCommitted)
 		defer func() { require.NoError(t, tx.Rollback(bg)) }()
 		if d.HasArg("after-insert") {
@@ -94,7 +94,7 @@ func TestPaths(t *testing.T) {
 	})
 }
 
-func describePath(t *testing.T, tx *Txn, s Spec) string {
+func describePath(t *testing.T, tx *Txn, s read.Spec) string {
 	sc, err := tx.Scan(bg, s)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, sc.Close()) }()
@@ -107,7 +107,7 @@ func describePath(t *testing.T, tx *Txn, s Spec) string {
 		require.NoError(t, err)
 		if m == nil {
 			kept, known := sc.Shards()
-			return fmt.Sprintf("%s, %d of %d shards\n%s", sourceOf(r), kept, known, strings.Join(morsels, ", "))
+			return fmt.Sprintf("%v, %d of %d shards\n%s", r, kept, known, strings.Join(morsels, ", "))
 		}
 		text := fmt.Sprint(m.Rows(), " from ", formatOf(m))
 		if _, _, ok := m.Times(); ok {
@@ -117,40 +117,13 @@ func describePath(t *testing.T, tx *Txn, s Spec) string {
 	}
 }
 
-func sourceOf(r *Reader) string {
-	entries := "ranges"
-	if r.merge != nil {
-		entries = "a merge"
-	} else if r.index != nil && r.index.terms != nil {
-		entries = "terms"
-	}
-	switch {
-	case r.scan.row != nil:
-		return "one key"
-	case r.index != nil && r.index.cover != nil:
-		return "covering index over " + entries
-	case r.index != nil:
-		return "index over " + entries
-	case r.merge != nil:
-		return "merge"
-	case slices.ContainsFunc(r.units, func(u unit) bool { return u.keys != nil }):
-		return "keys"
-	case r.columnar != nil:
-		return "columns"
-	}
-	return "versions"
-}
-
-func formatOf(m *Morsel) string {
-	switch _, sealed := m.Segment(); {
-	case sealed:
+func formatOf(m read.Morsel) string {
+	if _, sealed := m.Segment(); sealed {
 		return "a segment"
-	case m.window.columnar != nil:
-		return "parts"
-	case m.entries != nil:
-		return "entries"
 	}
-	return "versions"
+	return map[string]string{
+		"*colscan.morsel": "parts", "*read.BatchMorsel": "entries", "*localscan.versionMorsel": "versions",
+	}[fmt.Sprintf("%T", m)]
 }
 
 // BenchmarkShortReads has the reads of a queue's statements, which should allocate little.
@@ -160,16 +133,16 @@ func BenchmarkShortReads(b *testing.B) {
 	for e.cachedShards() == 0 {
 		e.all(tbl)
 	}
-	all, limit := []int{0, 1, 2, 3}, Order{By: IndexOrder, Wanted: 10}
+	all, limit := []int{0, 1, 2, 3}, read.Order{By: read.IndexOrder, Wanted: 10}
 	for _, c := range []struct {
 		name string
-		spec Spec
+		spec read.Spec
 	}{
-		{"key", Spec{Columns: all, Key: intDatums(7)}},
-		{"list", Spec{Columns: all, KeyIn: intDatums(1, 2, 3, 5, 8, 13, 21, 34)}},
-		{"index", Spec{Columns: all, Index: tbl.Indexes[0].ID, Ranges: []IndexRange{{}}, Order: limit}},
-		{"covering", Spec{Columns: []int{3, Locator}, Index: tbl.Indexes[0].ID, Ranges: []IndexRange{{}}, Order: limit}},
-		{"merge", Spec{Columns: all, Order: Order{By: KeyOrder, Wanted: 10}}},
+		{"key", read.Spec{Columns: all, Key: intDatums(7)}},
+		{"list", read.Spec{Columns: all, KeyIn: intDatums(1, 2, 3, 5, 8, 13, 21, 34)}},
+		{"index", read.Spec{Columns: all, Index: tbl.Indexes[0].ID, Ranges: []read.IndexRange{{}}, Order: limit}},
+		{"covering", read.Spec{Columns: []int{3, read.Locator}, Index: tbl.Indexes[0].ID, Ranges: []read.IndexRange{{}}, Order: limit}},
+		{"merge", read.Spec{Columns: all, Order: read.Order{By: read.KeyOrder, Wanted: 10}}},
 	} {
 		c.spec.Table = tbl
 		b.Run(c.name, func(b *testing.B) {

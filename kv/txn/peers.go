@@ -9,6 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
@@ -51,7 +54,7 @@ type peerState struct {
 	heartbeat *manager.Heartbeat
 	// answered is when the manager last answered a heartbeat.
 	answered atomic.Pointer[time.Time]
-	// freshTerms maps a group to the term in which this leader has taken a timestamp; see verify.
+	// freshTerms maps a group to the term in which this leader has taken a timestamp; see site.Verify.
 	freshTerms sync.Map
 	// coordinators is the last result of noteCoordinators.
 	coordinators atomic.Pointer[live.View]
@@ -89,12 +92,10 @@ func (db *DB) startPeers() {
 	}
 	p.open, p.heartbeat = map[replica.TxnID]*Advisory{}, o.Manager.Heartbeat(db.self())
 	mux := db.router.Mux()
+	p.remove = append(p.remove, db.sites.Serve()...)
 	p.remove = append(p.remove,
-		db.router.Handle(siteRead(methodProbe), db.serveProbe),
-		db.router.Handle(siteRead(methodFetch), db.serveFetch),
-		db.router.Handle(siteRead(methodChanges), db.serveChanges),
-		db.router.Handle(siteRead(methodValidateReads), db.serveValidateReads),
-		mux.HandleStream(methodScan, db.serveScan),
+		db.router.Handle(remotescan.Method(methodChanges), db.serveChanges),
+		db.validation.Serve(),
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
 		mux.Handle(methodLease, db.serveLease),
 		mux.Handle(methodRunning, db.serveRunning),
@@ -106,8 +107,8 @@ func (db *DB) startPeers() {
 	p.loops.Go(func() { db.whileShared(ctx, manager.BeatEvery, func() { _ = db.beat(ctx, p.heartbeat.Tick) }) })
 	p.loops.Go(func() { db.whileShared(ctx, claimsEvery, func() { db.tendClaims(ctx) }) })
 	p.loops.Go(func() {
-		db.whileShared(ctx, time.Second, func() { db.siteIndexes.evict(siteIndexIdle) })
-		db.siteIndexes.evict(0)
+		db.whileShared(ctx, time.Second, func() { db.buffers.EvictSiteIndexes(writebuf.SiteIndexIdle) })
+		db.buffers.EvictSiteIndexes(0)
 	})
 }
 
@@ -182,7 +183,7 @@ func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timest
 		if ctx.Err() == nil && !db.Connected() {
 			db.loseAdvisory(math.MaxUint64)
 		}
-		return groupError(err)
+		return txnerr.FromGroup(err)
 	}
 	p := &db.peers
 	now := time.Now()
@@ -234,7 +235,7 @@ func (db *DB) horizon() schema.Timestamp {
 // announce returns when every later timestamp comes with a revision of at least rev.
 func (db *DB) announce(ctx context.Context, rev int64) error {
 	if err := db.opts.Oracle.Announce(ctx, rev); err != nil {
-		return groupError(err)
+		return txnerr.FromGroup(err)
 	}
 	db.noteRev(rev)
 	return nil

@@ -82,7 +82,7 @@ func TestNoContactEndsAdvisoryLocks(t *testing.T) {
 }
 
 // Another coordinator has stored a change of the catalog, and has not committed its rows yet. A later
-// statement of a REPEATABLE READ transaction sees that catalog, so it must finish the decision.
+// runStatement of a REPEATABLE READ transaction sees that catalog, so it must finish the decision.
 // Otherwise the catalog could not tell it that the rows are newer than its snapshot.
 func TestRepeatableReadFinishesDecisions(t *testing.T) {
 	e := newEnv(t, nil)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -232,5 +233,5 @@ func (db *DB) finish(ctx context.Context, d live.Decision) error {
 // Now returns a timestamp above that of every commit that has ended.
 func (db *DB) Now(ctx context.Context) (schema.Timestamp, error) {
 	ts, _, err := db.opts.Oracle.Now(ctx, 1)
-	return ts, groupError(err)
+	return ts, txnerr.FromGroup(err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -29,16 +30,16 @@ func BenchmarkReadings(b *testing.B) {
 				require.NoError(b, tx.Insert(bg, tbl, batch))
 			}
 			require.NoError(b, tx.Commit(bg))
-			e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+			e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 			require.NoError(b, e.db.Seal(bg, tbl.ID))
 			require.NoError(b, e.data.Flush())
 			return tbl
 		}
 		tbl := load()
 
-		whole := Spec{Table: tbl, Columns: []int{2}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+		whole := read.Spec{Table: tbl, Columns: []int{2}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 		floats := make([]float64, 0, rows)
-		e.scan(whole, func(m *Morsel, out []vector.Vector) { floats = append(floats, out[0].F64...) })
+		e.scan(whole, func(m read.Morsel, out []vector.Vector) { floats = append(floats, out[0].F64...) })
 		require.Len(b, floats, rows)
 		coefficients := make([]int64, rows)
 		for i, f := range floats {
@@ -48,7 +49,7 @@ func BenchmarkReadings(b *testing.B) {
 		var ints int64
 		b.Run(name+"/sum of floats", func(b *testing.B) {
 			beside(b, rows, func() {
-				e.scan(whole, func(_ *Morsel, out []vector.Vector) {
+				e.scan(whole, func(_ read.Morsel, out []vector.Vector) {
 					sum += sumOf(out[0].F64)
 				})
 			}, func() {
@@ -56,9 +57,9 @@ func BenchmarkReadings(b *testing.B) {
 			})
 		})
 		whole.Decimals, whole.Sums = []int{0}, []int{0}
-		coefficientsOf := func(spec Spec) func() {
+		coefficientsOf := func(spec read.Spec) func() {
 			return func() {
-				e.scan(spec, func(_ *Morsel, out []vector.Vector) {
+				e.scan(spec, func(_ read.Morsel, out []vector.Vector) {
 					if v := &out[0]; v.Form == vector.Packed {
 						ints += v.Ints.Sum(0, v.Len)
 					} else { // rows that have changed
@@ -71,7 +72,7 @@ func BenchmarkReadings(b *testing.B) {
 			beside(b, rows, coefficientsOf(whole), func() { ints += sumOf(coefficients) })
 		})
 		for _, columns := range []int{1, 10} {
-			spec := Spec{Table: tbl, Columns: []int{1}, Runs: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+			spec := read.Spec{Table: tbl, Columns: []int{1}, Runs: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 			for i := range columns {
 				spec.Columns, spec.Sums = append(spec.Columns, 2+i), append(spec.Sums, 1+i)
 			}
@@ -79,7 +80,7 @@ func BenchmarkReadings(b *testing.B) {
 			sums := make([]int64, 100*columns) // of a host in an hour; who wants all hours adds these up
 			b.Run(fmt.Sprintf("%s/by hour and host, columns=%d", name, columns), func(b *testing.B) {
 				beside(b, rows, func() {
-					e.scan(spec, func(_ *Morsel, out []vector.Vector) {
+					e.scan(spec, func(_ read.Morsel, out []vector.Vector) {
 						if out[0].Form != vector.Runs {
 							b.Fatal("hosts come in no runs")
 						}
@@ -100,12 +101,12 @@ func BenchmarkReadings(b *testing.B) {
 		}
 		lead := vector.StringDatum("host_7")
 		for _, hours := range []int{1, 12} {
-			spec := Spec{Table: tbl, Columns: []int{0, 1, 2}, Lo: 20 * 3600e6, Hi: int64(20+hours) * 3600e6, Leads: []vector.Datum{lead}}
+			spec := read.Spec{Table: tbl, Columns: []int{0, 1, 2}, Lo: 20 * 3600e6, Hi: int64(20+hours) * 3600e6, Leads: []vector.Datum{lead}}
 			b.Run(fmt.Sprintf("%s/one host, hours=%d", name, hours), func(b *testing.B) {
 				began := cpu(b)
 				for b.Loop() {
 					n := 0
-					e.scan(spec, func(m *Morsel, _ []vector.Vector) { n += m.Rows() })
+					e.scan(spec, func(m read.Morsel, _ []vector.Vector) { n += m.Rows() })
 					require.InDelta(b, 360*hours, n, 90) // whole slices
 				}
 				used := cpu(b) - began
@@ -114,7 +115,7 @@ func BenchmarkReadings(b *testing.B) {
 			})
 		}
 		b.Run(name+"/last of each host", func(b *testing.B) {
-			newest := Spec{Table: tbl, Runs: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: Order{By: SliceOrder, Desc: true}}
+			newest := read.Spec{Table: tbl, Runs: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: read.Order{By: read.SliceOrder, Desc: true}}
 			for o := range tbl.Columns {
 				newest.Columns = append(newest.Columns, o)
 			}
@@ -161,7 +162,7 @@ func middle(d []time.Duration) time.Duration {
 }
 
 // scan gives f the morsels of a scan and their columns.
-func (e *env) scan(s Spec, f func(*Morsel, []vector.Vector)) {
+func (e *env) scan(s read.Spec, f func(read.Morsel, []vector.Vector)) {
 	tx := e.begin(ReadCommitted)
 	sc, err := tx.Scan(bg, s)
 	e.must(err)
@@ -185,7 +186,7 @@ func (e *env) scan(s Spec, f func(*Morsel, []vector.Vector)) {
 }
 
 // lastOfEach decodes the last row of each host of the newest slice, and returns how many there are.
-func (e *env) lastOfEach(s Spec) (hosts int) {
+func (e *env) lastOfEach(s read.Spec) (hosts int) {
 	tx := e.begin(ReadCommitted)
 	sc, err := tx.Scan(bg, s)
 	e.must(err)

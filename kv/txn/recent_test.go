@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/read"
 )
 
 // A query does not wait for a commit that waits for the disk, and does not see it. It sees the commit
@@ -35,7 +37,7 @@ func TestQueryReadsBelowPendingCommits(t *testing.T) {
 	}
 	expect := func(tx *Txn, rows []row) {
 		t.Helper()
-		require.Equal(t, rows, rowsOf(scan(t, tx, Spec{Table: tbl})))
+		require.Equal(t, rows, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
 		require.NoError(t, tx.Commit(bg))
 	}
 

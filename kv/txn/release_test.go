@@ -12,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -71,7 +73,7 @@ func TestRelease(t *testing.T) {
 
 			// Every seventh row is changed, every eleventh removed, and some come late.
 			tx := e.begin(ReadCommitted)
-			old := scan(t, tx, Spec{Table: tbl})
+			old := scan(t, tx, read.Spec{Table: tbl})
 			var changed, removed []found
 			rows = rows[:0]
 			for i, f := range old {
@@ -112,7 +114,7 @@ func TestRelease(t *testing.T) {
 			seal()
 			same()
 			tx = e.begin(ReadCommitted)
-			sc, err := tx.Scan(bg, Spec{Table: wider, Columns: []int{4}, Lo: -1 << 62, Hi: 1 << 62})
+			sc, err := tx.Scan(bg, read.Spec{Table: wider, Columns: []int{4}, Lo: -1 << 62, Hi: 1 << 62})
 			require.NoError(t, err)
 			r, err := sc.Open()
 			require.NoError(t, err)
@@ -155,11 +157,11 @@ func TestAppendToReleasedShard(t *testing.T) {
 			}
 			check := func(tx *Txn, want []row) {
 				t.Helper()
-				got := rowsOf(scan(t, tx, Spec{Table: tbl}))
+				got := rowsOf(scan(t, tx, read.Spec{Table: tbl}))
 				slices.SortFunc(got, compareRows)
 				require.Equal(t, slices.SortedFunc(slices.Values(want), compareRows), got)
 			}
-			for len(rows) < appendedMinRows {
+			for len(rows) < colscan.AppendedMinRows {
 				add(vector.MaxRows)
 			}
 			for range 3 {
@@ -176,9 +178,9 @@ func TestAppendToReleasedShard(t *testing.T) {
 			require.NoError(t, older.Rollback(bg))
 
 			// Deleting a new row keeps the segment's rows valid. Deleting its last row does not.
-			for _, id := range []int{appendedMinRows, appendedMinRows - 1} {
+			for _, id := range []int{colscan.AppendedMinRows, colscan.AppendedMinRows - 1} {
 				tx := e.begin(ReadCommitted)
-				gone := slices.DeleteFunc(scan(t, tx, Spec{Table: tbl}), func(f found) bool { return f.row != rows[id] })
+				gone := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.row != rows[id] })
 				require.Len(t, gone, 1)
 				require.NoError(t, tx.Delete(bg, tbl, locatorsOf(gone), vector.Rows{N: 1}, batchOf(rowsOf(gone))))
 				require.NoError(t, tx.Commit(bg))
@@ -258,7 +260,7 @@ func TestSegmentOfNothing(t *testing.T) {
 	}
 	require.NotZero(t, e.count(keys.KindSegment))
 	tx := e.begin(ReadCommitted)
-	rows := scan(t, tx, Spec{Table: tbl})
+	rows := scan(t, tx, read.Spec{Table: tbl})
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: len(rows)}, batchOf(rowsOf(rows))))
 	require.NoError(t, tx.Commit(bg))
 	for range 2 {
@@ -287,7 +289,7 @@ func TestReleasedRowsRemoved(t *testing.T) {
 	seal()
 	require.Equal(t, 1, e.count(keys.KindPart))
 	tx := e.begin(ReadCommitted)
-	all := scan(t, tx, Spec{Table: tbl})
+	all := scan(t, tx, read.Spec{Table: tbl})
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(all), vector.Rows{N: len(all)}, batchOf(rowsOf(all))))
 	require.NoError(t, tx.Commit(bg))
 	require.Empty(t, e.all(tbl))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -20,7 +21,7 @@ import (
 
 // sortedRows returns how many rows of a table are read in morsels that say they are sorted.
 func (e *env) sortedRows(tbl *schema.Table) (n int) {
-	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) {
+	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) {
 		if m.Sorted() {
 			n += m.Rows()
 		}
@@ -80,7 +81,7 @@ func TestSortInSeveralPasses(t *testing.T) {
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 
 	var got, want []int64
-	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, out []vector.Vector) {
+	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, out []vector.Vector) {
 		require.True(t, m.Sorted())
 		got = append(got, out[0].I64[:m.Rows()]...)
 	})
@@ -104,7 +105,7 @@ func TestReorderShardsLeftUnsorted(t *testing.T) {
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 
 	ids := map[segment.ID]bool{}
-	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) {
+	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) {
 		id, ok := m.Segment()
 		require.True(t, ok)
 		ids[id] = true
@@ -146,7 +147,7 @@ func TestSortedRowIDsAreCompact(t *testing.T) {
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 
 	var id segment.ID
-	e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, _ []vector.Vector) { id, _ = m.Segment() })
+	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) { id, _ = m.Segment() })
 	data := e.db.opts.Data.Reader()
 	h, err := segment.Find(data, id)
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 )
@@ -122,7 +123,7 @@ func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*route.Gr
 	for _, g := range groups {
 		all.Go(func() error { return g.Resolve(ctx, txn, replica.Outcome{}) })
 	}
-	return groupError(all.Wait())
+	return txnerr.FromGroup(all.Wait())
 }
 
 // abort decides against a transaction that may be prepared somewhere, and tells its

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
@@ -40,8 +41,8 @@ type target struct {
 	// shard is the last sequence of the place, list its group's; resolved says that
 	// they are known.
 	shard    schema.Shard
-	list     *list
-	home     *list // of sequence 0
+	list     *writebuf.Buffer
+	home     *writebuf.Buffer // of sequence 0
 	resolved bool
 	// granted is how many more rows the group has promised; unused without a cap.
 	granted int64

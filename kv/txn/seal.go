@@ -69,7 +69,7 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *se
 		return nil, err
 	}
 	mark := db.opts.Data.Mark()
-	if err := t.barrier(ctx, g, 0); err != nil {
+	if err := t.statement().local().Barrier(ctx, g, 0); err != nil {
 		return nil, err
 	}
 	snap := db.directory().NewSnapshot(mark, func(id schema.GroupID) bool { return id == g }, directory.AllTables, t.readTS)

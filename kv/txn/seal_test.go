@@ -13,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -23,7 +25,7 @@ import (
 // segments returns how many shards a scan of the whole table reads from segments.
 func (e *env) segments(tx *Txn, tbl *schema.Table) int64 {
 	before := fromSegments.Load()
-	scan(e.t, tx, Spec{Table: tbl})
+	scan(e.t, tx, read.Spec{Table: tbl})
 	return (fromSegments.Load() - before) / 2 // scan reads without locators twice
 }
 
@@ -50,35 +52,35 @@ func TestSegments(t *testing.T) {
 			}
 			e.insert(tbl, rows...)
 			old := e.begin(RepeatableRead)
-			want := rowsOf(scan(t, old, Spec{Table: tbl}))
+			want := rowsOf(scan(t, old, read.Spec{Table: tbl}))
 			require.Len(t, want, len(rows))
 			require.Zero(t, e.segments(old, tbl))
 			require.NoError(t, e.db.Seal(bg, tbl.ID))
 			all := e.segments(old, tbl)
 			require.Positive(t, all)
-			require.Equal(t, want, rowsOf(scan(t, old, Spec{Table: tbl})))
+			require.Equal(t, want, rowsOf(scan(t, old, read.Spec{Table: tbl})))
 
 			// The snapshot before a change reads as it did.
 			tx := e.begin(ReadCommitted)
-			f := scan(t, tx, Spec{Table: tbl})[10]
+			f := scan(t, tx, read.Spec{Table: tbl})[10]
 			changed := f.row
 			changed.v = -1
 			require.NoError(t, tx.Update(bg, tbl, locatorsOf([]found{f}), batchOf([]row{changed}), batchOf([]row{f.row})))
 			require.NoError(t, tx.Statement(bg))
-			require.Contains(t, rowsOf(scan(t, tx, Spec{Table: tbl})), changed)
+			require.Contains(t, rowsOf(scan(t, tx, read.Spec{Table: tbl})), changed)
 			require.NoError(t, tx.Commit(bg))
 			now := e.begin(ReadCommitted)
 			require.Equal(t, all, e.segments(now, tbl))
-			require.Contains(t, rowsOf(scan(t, now, Spec{Table: tbl})), changed)
+			require.Contains(t, rowsOf(scan(t, now, read.Spec{Table: tbl})), changed)
 			require.Equal(t, all-1, e.segments(old, tbl))
-			require.Equal(t, want, rowsOf(scan(t, old, Spec{Table: tbl})))
+			require.Equal(t, want, rowsOf(scan(t, old, read.Spec{Table: tbl})))
 			require.NoError(t, e.db.Seal(bg, tbl.ID))
 			require.NoError(t, now.Statement(bg))
 			require.Equal(t, all, e.segments(now, tbl))
 			require.Equal(t, all-1, e.segments(old, tbl), "the segment is newer than the snapshot")
-			require.Equal(t, want, rowsOf(scan(t, old, Spec{Table: tbl})))
+			require.Equal(t, want, rowsOf(scan(t, old, read.Spec{Table: tbl})))
 			if tbl.Sliced() {
-				part := scan(t, now, Spec{Table: tbl, Lo: 700 * step, Hi: 1400 * step})
+				part := scan(t, now, read.Spec{Table: tbl, Lo: 700 * step, Hi: 1400 * step})
 				require.NotEmpty(t, part)
 				require.Less(t, len(part), len(want))
 			}
@@ -105,9 +107,9 @@ func TestSums(t *testing.T) {
 	require.NoError(t, tx.Commit(bg))
 	compare := func() (packed int) {
 		var sums [2]int64
-		for i, spec := range []Spec{{Columns: []int{3}}, {Columns: []int{3}, Decimals: []int{0}, Sums: []int{0}}} {
+		for i, spec := range []read.Spec{{Columns: []int{3}}, {Columns: []int{3}, Decimals: []int{0}, Sums: []int{0}}} {
 			spec.Table, spec.Lo, spec.Hi = tbl, math.MinInt64, math.MaxInt64
-			e.scan(spec, func(_ *Morsel, out []vector.Vector) {
+			e.scan(spec, func(_ read.Morsel, out []vector.Vector) {
 				if out[0].Form == vector.Packed {
 					packed++
 					sums[i] += out[0].Ints.Sum(0, out[0].Len)
@@ -140,7 +142,7 @@ func TestSortedShardsOfOneSlice(t *testing.T) {
 	e.insert(tbl, rows...)
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	tx := e.begin(ReadCommitted)
-	read, err := readInOrder(tx, Spec{Table: tbl, Order: Order{By: SliceOrder}})
+	read, err := readInOrder(tx, read.Spec{Table: tbl, Order: read.Order{By: read.SliceOrder}})
 	require.NoError(t, err)
 	require.Len(t, read, len(rows))
 	require.NoError(t, tx.Rollback(bg))
@@ -175,7 +177,7 @@ func TestSealSorts(t *testing.T) {
 			}
 			require.NoError(t, e.db.Seal(bg, tbl.ID))
 			var values []int64
-			e.scan(Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m *Morsel, out []vector.Vector) {
+			e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, out []vector.Vector) {
 				values = append(values, out[0].I64[:m.Rows()]...)
 			})
 			require.Len(t, values, len(rows))
@@ -191,7 +193,7 @@ func TestChangesOfLargeShard(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(nil)
 	tx := e.begin(ReadCommitted)
-	for at := range changesTwice/4000 + 1 {
+	for at := range colscan.ChangesTwice/4000 + 1 {
 		rows := make([]row, 4000)
 		for i := range rows {
 			rows[i] = row{1, int64(at), "a", int64(i)}
@@ -203,7 +205,7 @@ func TestChangesOfLargeShard(t *testing.T) {
 	e.insert(tbl, row{1, 1, "b", 1})
 	// A shard that has only grown needs no search for changes, so a sealed row is deleted too.
 	tx = e.begin(ReadCommitted)
-	gone := scan(t, tx, Spec{Table: tbl})[:1]
+	gone := scan(t, tx, read.Spec{Table: tbl})[:1]
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(gone), vector.Rows{N: 1}, batchOf(rowsOf(gone))))
 	require.NoError(t, tx.Commit(bg))
 	tx = e.begin(ReadCommitted)
@@ -221,7 +223,7 @@ func TestSegmentOfOlderColumns(t *testing.T) {
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	tx := e.begin(ReadCommitted)
 	read := func(tbl *schema.Table, column int) (segments int, values []vector.Datum) {
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{column}, Lo: -1 << 62, Hi: 1 << 62})
+		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{column}, Lo: -1 << 62, Hi: 1 << 62})
 		require.NoError(t, err)
 		r, err := sc.Open()
 		require.NoError(t, err)
@@ -233,7 +235,7 @@ func TestSegmentOfOlderColumns(t *testing.T) {
 				values = append(values, vector.At(&v, i))
 			}
 		}
-		segments = sc.Segments()
+		segments = segmentShards(sc)
 		require.NoError(t, r.Close())
 		require.NoError(t, sc.Close())
 		return segments, values
@@ -313,7 +315,7 @@ func TestSize(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, tbl, flightBatch(at, 4000)))
 	}
 	require.NoError(t, tx.Commit(bg))
-	e.read(tbl, nil, func(*Morsel) {}) // when all groups have the commit
+	e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 	require.NoError(t, e.data.Flush())
 	size := func(id schema.TableID) int {
 		n, err := e.db.opts.Host.Size(id)

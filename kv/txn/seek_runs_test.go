@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/colscan"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -31,15 +33,24 @@ func seriesRows(r *rand.Rand, series, maxRun int) (rows []row) {
 
 func seriesName(id int) string { return fmt.Sprintf("host_%04d", id) }
 
+// runEnd says which rows of each series a test asks for.
+type runEnd uint8
+
+const (
+	wholeRuns runEnd = iota
+	firstRows
+	lastRows
+)
+
 // readNumbers returns the column v of the rows that a scan returns. v must be the first of Spec.Columns.
-func (e *env) readNumbers(s Spec, end runEnd) (numbers []int64) {
+func (e *env) readNumbers(s read.Spec, end runEnd) (numbers []int64) {
 	tx := e.begin(ReadCommitted)
 	sc, err := tx.Scan(bg, s)
 	e.must(err)
 	reader, err := sc.Open()
 	e.must(err)
 	if end != wholeRuns {
-		reader.KeepEnds(end == lastRows)
+		e.narrower(reader).KeepEnds(end == lastRows)
 	}
 	var all, last vector.Vector
 	for {
@@ -65,7 +76,7 @@ func (e *env) readNumbers(s Spec, end runEnd) (numbers []int64) {
 }
 
 // wantedRows returns the rows that a scan must not leave out. ids is nil if all series are wanted.
-func wantedRows(rows []row, s Spec, ids []int, end runEnd) []row {
+func wantedRows(rows []row, s read.Spec, ids []int, end runEnd) []row {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
 		return r.ts < s.Lo || r.ts >= s.Hi || ids != nil && !slices.Contains(ids, int(r.id))
 	})
@@ -100,11 +111,11 @@ func TestSeekRuns(t *testing.T) {
 			for some := range slices.Chunk(rows, vector.MaxRows) {
 				e.insert(tbl, some...)
 			}
-			e.read(tbl, nil, func(*Morsel) {}) // waits until all groups have the commits
+			e.read(tbl, nil, func(read.Morsel) {}) // waits until all groups have the commits
 			require.NoError(t, e.db.Seal(bg, tbl.ID))
 
 			for range 100 {
-				s := Spec{Table: tbl, Columns: []int{3, 0}, Lo: r.Int64N(2e6) / 1e4 * 1e4}
+				s := read.Spec{Table: tbl, Columns: []int{3, 0}, Lo: r.Int64N(2e6) / 1e4 * 1e4}
 				s.Hi = s.Lo + 1 + r.Int64N(2e6)>>r.IntN(8)
 				var ids []int
 				if r.IntN(2) == 0 {
@@ -127,7 +138,7 @@ func TestSeekRuns(t *testing.T) {
 				}
 				// At least half the rows of a morsel are wanted. A run has an end in each of its row groups
 				// and slices. Without a lead condition or ends, a slice within the bounds is read whole.
-				if c.maxRun > 2*minRunRows && (ids == nil || end != wholeRuns) {
+				if c.maxRun > 2*colscan.MinRunRows && (ids == nil || end != wholeRuns) {
 					ends := 2 * (c.series + 1 + len(rows)/c.groupRows)
 					require.LessOrEqual(t, len(got), 2*(len(want)+ends), "[%d, %d) of %v, end %d", s.Lo, s.Hi, ids, end)
 				}
@@ -151,11 +162,11 @@ func TestSeekRunsOfDistantSeries(t *testing.T) {
 	for some := range slices.Chunk(rows, vector.MaxRows) {
 		e.insert(tbl, some...)
 	}
-	e.read(tbl, nil, func(*Morsel) {}) // waits until all groups have the commits
+	e.read(tbl, nil, func(read.Morsel) {}) // waits until all groups have the commits
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 
 	ids := []int{0, 4, 8}
-	s := Spec{Table: tbl, Columns: []int{3, 0, 1}, Lo: 100, Hi: 100 + ownMorselRows}
+	s := read.Spec{Table: tbl, Columns: []int{3, 0, 1}, Lo: 100, Hi: 100 + colscan.OwnMorselRows}
 	for _, id := range ids {
 		s.Leads = append(s.Leads, vector.IntDatum(int64(id)))
 	}

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
@@ -65,8 +67,8 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 	// A transaction in one group commits in one phase, so a new run starts in that group. In a cluster
 	// this holds only for the table's first rows: a load in time order would otherwise stay on one node.
 	beside := schema.GroupID(0)
-	if len(w.t.lists) == 1 && (!w.directed || !view.Spread()) {
-		beside = w.t.lists[0].group.ID()
+	if len(w.t.buffered.Buffers) == 1 && (!w.directed || !view.Spread()) {
+		beside = w.t.buffered.Buffers[0].Group.ID()
 	}
 	shards, err := w.t.db.openShards(ctx, w.tbl, ids, beside)
 	if err != nil {
@@ -122,14 +124,14 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	}
 	// A small statement that is run again after a conflict leaves it to its commit to find the room,
 	// which saves a call. If that fails, the second run comes here with Early.
-	if w.unseen && !tg.overflowed && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.group.Local() == nil {
+	if w.unseen && !tg.overflowed && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.Group.Local() == nil {
 		return n, nil
 	}
 	for {
 		if tg.granted < int64(n) {
 			wanted := []route.Reservation{{Shard: tg.shard.ID, Rows: int64(n) - tg.granted}}
-			if err := tg.list.group.Reserve(ctx, w.t.id, wanted); err != nil {
-				return 0, groupError(err)
+			if err := tg.list.Group.Reserve(ctx, w.t.id, wanted); err != nil {
+				return 0, txnerr.FromGroup(err)
 			}
 			tg.grant(wanted[0].Rows)
 		}
@@ -144,7 +146,7 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 
 func (tg *target) grant(rows int64) {
 	tg.granted += rows
-	tg.list.reserved = tg.list.reserved || rows > 0
+	tg.list.Reserved = tg.list.Reserved || rows > 0
 }
 
 // reserveAhead reserves room for all runs of a batch with one call for each group, since a load
@@ -153,8 +155,8 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 	if len(runs) == 1 || w.tbl.MaxRows == 0 || !w.t.db.shared() {
 		return nil
 	}
-	lists := w.t.lists
-	return inParallel(ctx, len(lists), func(ctx context.Context, i int) error {
+	lists := w.t.buffered.Buffers
+	return remotescan.InParallel(ctx, len(lists), func(ctx context.Context, i int) error {
 		var targets []*target
 		var wanted []route.Reservation
 		for _, u := range runs {
@@ -166,8 +168,8 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 		if len(wanted) == 0 {
 			return nil
 		}
-		if err := lists[i].group.Reserve(ctx, w.t.id, wanted); err != nil {
-			return groupError(err)
+		if err := lists[i].Group.Reserve(ctx, w.t.id, wanted); err != nil {
+			return txnerr.FromGroup(err)
 		}
 		for j, tg := range targets {
 			tg.grant(wanted[j].Rows)
@@ -230,7 +232,7 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 		}
 	}
 	if err := all.Wait(); err != nil {
-		return nil, groupError(err)
+		return nil, txnerr.FromGroup(err)
 	}
 	db.states.set(schema.ShardOpen, fresh...)
 	return shards, nil
@@ -243,7 +245,7 @@ func createError(err error) error {
 	case errors.Is(err, cluster.ErrNoGroup), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrUnavailable):
 		return errors.Join(ErrNoGroup, err)
 	}
-	return groupError(err)
+	return txnerr.FromGroup(err)
 }
 
 // stateKeeper tells the metadata which shards are open and full, a little later and

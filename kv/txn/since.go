@@ -3,11 +3,12 @@ package txn
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -17,10 +18,6 @@ import (
 
 // Uncommitted stands for the commit timestamp of a transaction's own writes.
 const Uncommitted schema.Timestamp = math.MaxUint64
-
-// TimeRange is the times in [Lo, Hi), counted like Spec.Lo and Spec.Hi. math.MaxInt64 as Hi includes
-// +infinity.
-type TimeRange struct{ Lo, Hi int64 }
 
 // ChangedRange is a range of times, as in TimeRange, whose rows may have changed. No commit above
 // Newest has changed them.
@@ -62,11 +59,10 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 	if err := t.beginRead(ctx); err != nil {
 		return ChangeSet{}, err
 	}
-	if t.visit != nil {
-		return ChangeSet{}, errors.New("txn: only the coordinator can ask for changes")
+	q := changeQuery{t.statement().Point(tbl.Storage()), read.TimeRangeOf(tbl, lo, hi), min(since, t.readTS)}
+	if t.recordsReads(tbl) {
+		t.reads.AddTimes(tbl.Storage(), q.bounds)
 	}
-	q := changeQuery{t.readPoint(tbl.Storage()), boundsOf(tbl, lo, hi), min(since, t.readTS)}
-	t.noteTimes(tbl, q.bounds)
 	set, err := t.committedChanges(ctx, &q)
 	if err := cmp.Or(t.checkTable(tbl), err); err != nil {
 		return ChangeSet{}, t.scanError(tbl, err)
@@ -85,17 +81,19 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 
 // StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has shards. The
 // statement finds no rows at other times.
-func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []TimeRange, err error) {
+func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []read.TimeRange, err error) {
 	if err := t.beginRead(ctx); err != nil {
 		return nil, err
 	}
 	if err := t.checkTable(tbl); err != nil {
 		return nil, t.scanError(tbl, err)
 	}
-	bounds := boundsOf(tbl, lo, hi)
-	t.noteTimes(tbl, bounds)
+	bounds := read.TimeRangeOf(tbl, lo, hi)
+	if t.recordsReads(tbl) {
+		t.reads.AddTimes(tbl.Storage(), bounds)
+	}
 	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
-		r, last := bounds.clip(timesOf(&s)), len(ranges)-1
+		r, last := bounds.Clip(read.SliceTimes(&s)), len(ranges)-1
 		switch {
 		case r.Lo >= r.Hi:
 		case last >= 0 && r.Lo <= ranges[last].Hi:
@@ -107,31 +105,9 @@ func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64)
 	return ranges, nil
 }
 
-// boundsOf returns the range that a caller asks about. A range of +infinity alone begins one
-// microsecond earlier, because it would look empty otherwise.
-func boundsOf(tbl *schema.Table, lo, hi int64) TimeRange {
-	if !tbl.Sliced() {
-		return TimeRange{math.MinInt64, math.MaxInt64}
-	}
-	return TimeRange{min(lo, math.MaxInt64-1), hi}
-}
-
-// clip returns the part of r that is in s. The result is empty if Lo >= Hi.
-func (r TimeRange) clip(s mvcc.TimeSpan) TimeRange {
-	return TimeRange{max(r.Lo, min(s.First, math.MaxInt64-1)), min(r.Hi, min(s.Last, math.MaxInt64-1)+1)}
-}
-
-// timesOf returns the times of a shard's slice, or all times for a shard of a regular table.
-func timesOf(s *schema.Shard) mvcc.TimeSpan {
-	if s.ID.Start == 0 && s.End == 0 {
-		return replica.AllTimes
-	}
-	return mvcc.TimeSpan{First: s.ID.Start, Last: s.End - 1}
-}
-
 // add adds a change as far as it is within bounds. The ranges need flatten afterwards.
-func (c *ChangeSet) add(bounds TimeRange, times mvcc.TimeSpan, newest schema.Timestamp) {
-	if r := bounds.clip(times); r.Lo < r.Hi {
+func (c *ChangeSet) add(bounds read.TimeRange, times mvcc.TimeSpan, newest schema.Timestamp) {
+	if r := bounds.Clip(times); r.Lo < r.Hi {
 		c.Ranges = append(c.Ranges, ChangedRange{r.Lo, r.Hi, newest})
 	}
 }
@@ -170,8 +146,8 @@ func flatten(ranges []ChangedRange) (flat []ChangedRange) {
 
 // changeQuery is the question that ChangedSince asks the leader of each group.
 type changeQuery struct {
-	point  readPoint
-	bounds TimeRange
+	point  read.Point
+	bounds read.TimeRange
 	since  schema.Timestamp
 }
 
@@ -180,23 +156,23 @@ func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeS
 	if t.view.Level() < cluster.LevelTimeHints {
 		return ChangeSet{[]ChangedRange{{q.bounds.Lo, q.bounds.Hi, Uncommitted}}, Uncommitted}, nil
 	}
-	groups, _ := t.view.ShardGroups(q.point.storage, q.bounds.Lo, q.bounds.Hi, true)
+	groups, _ := t.view.ShardGroups(q.point.Storage, q.bounds.Lo, q.bounds.Hi, true)
 	if !t.db.shared() {
 		for _, id := range groups {
-			g, err := t.db.group(id)
+			g, err := t.db.local.Group(id)
 			if err == nil {
-				err = t.barrier(ctx, id, q.point.storage)
+				err = t.statement().local().Barrier(ctx, id, q.point.Storage)
 			}
 			if err != nil {
 				return set, err
 			}
 			set.addGroup(g, t.view, q)
 		}
-		return set, t.remembered(q.point.storage)
+		return set, t.remembered(q.point.Storage)
 	}
 	sets := make([]ChangeSet, len(groups))
-	err = inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		return t.db.atLeader(ctx, groups[i], methodChanges, func(g *replica.Group) (err error) {
+	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		return t.db.sites.AtLeader(ctx, groups[i], methodChanges, func(g *replica.Group) (err error) {
 			sets[i], err = t.db.changesHere(ctx, g, q)
 			return err
 		}, q.write, func(r *wire.Reader) { sets[i] = readChangeSet(r) })
@@ -209,14 +185,14 @@ func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeS
 
 // addGroup adds the changes of a group whose read barrier the caller has passed.
 func (c *ChangeSet) addGroup(g *replica.Group, view *cluster.View, q *changeQuery) {
-	for _, change := range g.Changes(nil, q.point.storage, q.since) {
+	for _, change := range g.Changes(nil, q.point.Storage, q.since) {
 		// The view has every shard with commits that the statement sees (X1).
 		switch s, ok := view.Shard(change.Shard); {
 		case !ok || !s.State.Live():
 		case s.ID.Partition == schema.NullPartition:
 			c.Nulls = max(c.Nulls, change.Newest)
 		case !s.ID.Index():
-			c.add(q.bounds.clip(timesOf(&s)), change.Times, change.Newest)
+			c.add(q.bounds.Clip(read.SliceTimes(&s)), change.Times, change.Newest)
 		}
 	}
 }
@@ -224,22 +200,22 @@ func (c *ChangeSet) addGroup(g *replica.Group, view *cluster.View, q *changeQuer
 // changesHere answers a query at the leader of a group, in a cluster.
 func (db *DB) changesHere(ctx context.Context, g *replica.Group, q *changeQuery) (set ChangeSet, err error) {
 	mark := db.opts.Data.Mark()
-	view, err := db.awaitViews(ctx, q.point.rev)
+	view, err := db.awaitViews(ctx, q.point.Rev)
 	if err == nil {
-		_, err = g.TableBarrier(ctx, q.point.present, q.point.storage)
+		_, err = g.TableBarrier(ctx, q.point.Present, q.point.Storage)
 	}
 	if err != nil {
 		return set, err
 	}
 	set.addGroup(g, view, q)
 	set.Ranges = flatten(set.Ranges)
-	return set, db.verify(ctx, &q.point, mark, g)
+	return set, site{db}.VerifyGroup(ctx, q.point, mark, g)
 }
 
 const methodChanges = "site.changes"
 
 func (db *DB) serveChanges(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
-	defer db.survivePanic(&err)
+	defer db.sites.SurvivePanic(&err)
 	q := readChangeQuery(in)
 	if err := in.Done(); err != nil {
 		return err
@@ -250,14 +226,14 @@ func (db *DB) serveChanges(ctx context.Context, g *replica.Group, in *wire.Reade
 }
 
 func (q *changeQuery) write(w *wire.Writer) {
-	q.point.write(w)
+	q.point.Write(w)
 	w.Int(q.bounds.Lo)
 	w.Int(q.bounds.Hi)
 	w.Uint(uint64(q.since))
 }
 
 func readChangeQuery(r *wire.Reader) changeQuery {
-	return changeQuery{readReadPoint(r), TimeRange{r.Int(), r.Int()}, route.ReadTimestamp(r)}
+	return changeQuery{read.DecodePoint(r), read.TimeRange{Lo: r.Int(), Hi: r.Int()}, route.ReadTimestamp(r)}
 }
 
 func (c *ChangeSet) write(w *wire.Writer) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
@@ -43,7 +44,7 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 	require.NoError(t, err)
 	for _, r := range view {
 		if r.ts != null && lo <= r.ts && r.ts < hi {
-			require.True(t, slices.ContainsFunc(stored, func(s TimeRange) bool { return s.Lo <= r.ts && r.ts < s.Hi }), "%v in %v", r, stored)
+			require.True(t, slices.ContainsFunc(stored, func(s read.TimeRange) bool { return s.Lo <= r.ts && r.ts < s.Hi }), "%v in %v", r, stored)
 		}
 	}
 	for _, s := range snapshots {
@@ -65,13 +66,13 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 }
 
 // changedSince returns the ranges in which a new transaction is told of changes.
-func (e *env) changedSince(tbl *schema.Table, since schema.Timestamp) (ranges []TimeRange) {
+func (e *env) changedSince(tbl *schema.Table, since schema.Timestamp) (ranges []read.TimeRange) {
 	tx := e.begin(ReadCommitted)
 	defer func() { e.must(tx.Rollback(bg)) }()
 	set, err := tx.ChangedSince(bg, tbl, math.MinInt64, math.MaxInt64, since)
 	e.must(err)
 	for _, r := range set.Ranges {
-		ranges = append(ranges, TimeRange{r.Lo, r.Hi})
+		ranges = append(ranges, read.TimeRange{r.Lo, r.Hi})
 	}
 	return ranges
 }
@@ -96,26 +97,26 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		require.Empty(t, e.changedSince(tbl, since), shape.name)
 
 		e.insert(tbl, row{400, 4, "a", 4})
-		require.Equal(t, []TimeRange{{400, 401}}, e.changedSince(tbl, since), shape.name)
+		require.Equal(t, []read.TimeRange{{400, 401}}, e.changedSince(tbl, since), shape.name)
 
 		since = e.timestamp()
 		tx := e.begin(ReadCommitted)
-		rows := scan(t, tx, Spec{Table: tbl})[1:2]
+		rows := scan(t, tx, read.Spec{Table: tbl})[1:2]
 		e.must(tx.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: 1}, batchOf(rowsOf(rows))))
 		e.must(tx.Statement(bg))
 		own, err := tx.ChangedSince(bg, tbl, 0, 1000, since)
 		e.must(err)
 		require.Equal(t, ChangeSet{Ranges: []ChangedRange{{200, 201, Uncommitted}}}, own, shape.name)
 		e.must(tx.Commit(bg))
-		require.Equal(t, []TimeRange{{200, 201}}, e.changedSince(tbl, since), shape.name)
+		require.Equal(t, []read.TimeRange{{200, 201}}, e.changedSince(tbl, since), shape.name)
 
 		since = e.timestamp()
 		tx = e.begin(ReadCommitted)
-		rows = scan(t, tx, Spec{Table: tbl})[:1]
+		rows = scan(t, tx, read.Spec{Table: tbl})[:1]
 		e.must(tx.Update(bg, tbl, locatorsOf(rows), batchOf([]row{{150, 1, "a", 1}}), batchOf(rowsOf(rows))))
 		e.must(tx.Commit(bg))
 		got := e.changedSince(tbl, since)
-		require.Equal(t, TimeRange{100, 151}, TimeRange{got[0].Lo, got[len(got)-1].Hi}, shape.name)
+		require.Equal(t, read.TimeRange{100, 151}, read.TimeRange{got[0].Lo, got[len(got)-1].Hi}, shape.name)
 	}
 }
 
@@ -127,20 +128,20 @@ func TestChangedSinceFallsBackToTheSlice(t *testing.T) {
 	// The old time of a deleted row is unknown.
 	since := e.timestamp()
 	tx := e.begin(ReadCommitted)
-	e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, Spec{Table: tbl})[:1]), vector.Rows{N: 1}, nil))
+	e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, read.Spec{Table: tbl})[:1]), vector.Rows{N: 1}, nil))
 	e.must(tx.Insert(bg, tbl, batchOf([]row{{700, 3, "a", 3}})))
 	e.must(tx.Commit(bg))
-	require.Equal(t, []TimeRange{{0, 1e6}}, e.changedSince(tbl, since))
+	require.Equal(t, []read.TimeRange{{0, 1e6}}, e.changedSince(tbl, since))
 
 	// A restart loses the change log, but not the newest commit of each shard.
 	since = e.timestamp()
 	e.insert(tbl, row{5e6 + 1, 4, "a", 4})
 	e.must(e.data.Flush())
 	e.crash(0, 1)
-	require.Equal(t, []TimeRange{{5e6, 6e6}}, e.changedSince(tbl, since))
+	require.Equal(t, []read.TimeRange{{5e6, 6e6}}, e.changedSince(tbl, since))
 	since = e.timestamp()
 	e.insert(tbl, row{5e6 + 2, 5, "a", 5}, row{math.MaxInt64, 6, "a", 6}, row{math.MinInt64, 7, "a", 7})
-	want := []TimeRange{{math.MinInt64, math.MinInt64 + 1}, {5e6 + 2, 5e6 + 3}, {math.MaxInt64 - 1, math.MaxInt64}}
+	want := []read.TimeRange{{math.MinInt64, math.MinInt64 + 1}, {5e6 + 2, 5e6 + 3}, {math.MaxInt64 - 1, math.MaxInt64}}
 	require.Equal(t, want, e.changedSince(tbl, since))
 }
 

@@ -1,7 +1,9 @@
 package txn
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,14 +13,23 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
+)
+
+// These are part of the protocol between releases.
+const (
+	methodProbe, methodFetch, methodScan = "site.probe", "site.fetch", "site.scan"
+	// sendLocators is the first byte of a request for a scan's locators instead of its rows.
+	sendLocators = 2
 )
 
 // testSite is a node that leads all groups, and a transaction whose reads reach it as messages.
@@ -28,18 +39,31 @@ type testSite struct {
 	// tx has uncommitted writes, rows is what it sees, and point is where it reads.
 	tx    *Txn
 	rows  []found
-	point readPoint
+	point read.Point
 	// caller belongs to a node without replicas. Its calls pass through network.
-	caller  *DB
+	caller  *remotescan.Env
 	network *tap
 }
 
 // tap remembers the last request and answer of each method. If forged is set, that is the answer to
-// every probe and fetch.
+// every probe and fetch, and the only batch of every scan.
 type tap struct {
 	wire.Network
 	requests, answers map[string][]byte
 	forged            []byte
+	// serveScan returns the messages with which the site answers a scan.
+	serveScan func(ctx context.Context, request []byte) ([][]byte, error)
+}
+
+func (n *tap) Stream(ctx context.Context, _ schema.NodeID, method string, request []byte) (wire.Stream, error) {
+	if n.forged != nil {
+		return &recordedStream{received: [][]byte{{0}, n.forged}, end: io.EOF}, nil
+	}
+	messages, err := n.serveScan(ctx, request)
+	if len(messages) > 1 {
+		n.requests[method], n.answers[method] = request, messages[1]
+	}
+	return &recordedStream{received: messages, end: cmp.Or(err, io.EOF)}, nil
 }
 
 func (n *tap) Call(ctx context.Context, node schema.NodeID, method string, request []byte) ([]byte, error) {
@@ -69,15 +93,15 @@ func newTestSite(t testing.TB, seed uint64) *testSite {
 	t.Cleanup(func() { s.must(s.tx.Rollback(bg)) })
 	s.must(s.tx.Insert(bg, s.tbl, batchOf(rows[8:])))
 	s.must(s.tx.Statement(bg))
-	s.rows = scan(t, s.tx, Spec{Table: s.tbl})
+	s.rows = scan(t, s.tx, read.Spec{Table: s.tbl})
 	require.Len(t, s.rows, len(rows))
 
 	// A site serves only coordinators that are registered.
 	node := s.cluster.Node()
 	session, err := s.registry.Register(bg, node+1, true)
 	s.must(err)
-	s.point = s.tx.readPoint(s.tbl.Storage())
-	s.point.txn = replica.NewTxnIDs(session.Node, session.Epoch).Next()
+	s.point = s.tx.statement().Point(s.tbl.Storage())
+	s.point.Txn = replica.NewTxnIDs(session.Node, session.Epoch).Next()
 	s.db.peers.shared.Store(true)
 
 	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: store.MemFS()})
@@ -89,12 +113,12 @@ func newTestSite(t testing.TB, seed uint64) *testSite {
 	host, err := replica.Open(replica.Options{Log: log, Data: data, Node: session.Node, Epoch: 1})
 	s.must(err)
 	t.Cleanup(func() { s.must(host.Close()) })
-	s.network = &tap{Network: s.db.Network(), requests: map[string][]byte{}, answers: map[string][]byte{}}
-	s.caller = &DB{router: route.New(route.Options{
+	s.network = &tap{Network: s.db.Network(), requests: map[string][]byte{}, answers: map[string][]byte{}, serveScan: s.serveScan}
+	s.caller = &remotescan.Env{Local: &s.db.local, Router: route.New(route.Options{
 		Host: host, Self: session.Node, Network: s.network,
 		Replicas: func(schema.GroupID) []schema.NodeID { return []schema.NodeID{node} },
 	})}
-	t.Cleanup(s.caller.router.Close)
+	t.Cleanup(s.caller.Router.Close)
 	return s
 }
 
@@ -105,31 +129,46 @@ func (s *testSite) locators() (list [][]byte) {
 	return list
 }
 
-func (s *testSite) probe() ([]version, error) {
-	group, _, _, err := mvcc.SplitLocator(s.locators()[0])
-	s.must(err)
-	return s.caller.probe(bg, group, &s.point, s.locators())
+// foreignStatement makes a statement appear to be of another node.
+type foreignStatement struct {
+	statement
+	point read.Point
+}
+
+func (f foreignStatement) Point(schema.TableID) read.Point { return f.point }
+
+// remote returns the transaction's statement as if the caller's node ran it.
+func (s *testSite) remote() *remotescan.Statement {
+	st := s.tx.statement().remote()
+	st.Env, st.Coordinator = s.caller, foreignStatement{s.tx.statement(), s.point}
+	return st
+}
+
+// probe reports for each row whether the site has found it.
+func (s *testSite) probe() (found []bool, err error) {
+	p := s.caller.NewProber(s.point)
+	for _, l := range s.locators() {
+		group, _, _, err := mvcc.SplitLocator(l)
+		s.must(err)
+		p.Want(group, l)
+	}
+	if err := p.Run(bg); err != nil {
+		return nil, err
+	}
+	for _, l := range s.locators() {
+		_, _, ok, err := p.Newest(l)
+		s.must(err)
+		found = append(found, ok)
+	}
+	return found, p.Close()
 }
 
 func (s *testSite) fetch() ([]row, error) {
-	f, err := s.tx.newRowFetcher(bg, s.tbl, siteColumns)
-	s.must(err)
-	f.db, f.point = s.caller, s.point
-	pending := s.locators()
-	return drain((&remoteScan{ctx: bg}).fetchFrom(f, func() (locators [][]byte, _ error) {
-		locators, pending = pending, nil
-		return locators, nil
-	}))
-}
-
-func drain(next batchSource) (rows []row, err error) {
-	for {
-		b, err := next()
-		if b == nil || err != nil {
-			return rows, err
-		}
-		rows = appendBatch(rows, b)
+	dst, all := vector.NewBuilder(read.KindsOf(s.tbl, siteColumns)...), vector.Batch{Len: len(s.rows)}
+	if _, err := s.remote().Fetch(bg, s.tbl, siteColumns, locatorsOf(s.rows), all.Rows().Selection(), dst, true); err != nil {
+		return nil, err
 	}
+	return appendBatch(nil, dst.Batch()), nil
 }
 
 func appendBatch(rows []row, b *vector.Batch) []row {
@@ -139,23 +178,46 @@ func appendBatch(rows []row, b *vector.Batch) []row {
 	return rows
 }
 
-func (s *testSite) scanRequest(mode scanMode, order Order) []byte {
-	read, err := s.tx.encodeRead(&s.point, s.db.allGroups())
-	s.must(err)
-	var w wire.Writer
-	w.Uint(uint64(mode))
-	w.Bytes(read)
-	(&Spec{Table: s.tbl, Columns: siteColumns, Order: order}).write(&w)
-	return w.B
-}
-
-// serveScan returns the messages with which the site answers a scan, from after msgOpened.
-func (s *testSite) serveScan(ctx context.Context, request []byte) ([][]byte, error) {
-	var out recordedStream
-	if err := s.db.serveScan(ctx, request, &out); err != nil {
+func (s *testSite) scanRemotely(order read.OrderBy) (_ []row, err error) {
+	sc, err := s.remote().Open(bg, &read.Spec{Table: s.tbl, Columns: []int{3, 0, 2, 1}, Order: read.Order{By: order}})
+	if err != nil {
 		return nil, err
 	}
-	return out.sent[1:], nil
+	r, err := sc.Open()
+	s.must(err)
+	defer func() { err = errors.Join(err, r.Close(), sc.Close()) }()
+	var all []found
+	for {
+		m, err := r.Next()
+		if m == nil || err != nil {
+			return rowsOf(all), err
+		}
+		if all, err = decodeRows(all, m, 4, false); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// locatorRequest returns a request for the locators of all rows.
+func (s *testSite) locatorRequest() []byte {
+	_, err := s.scanRemotely(read.KeyOrder)
+	s.must(err)
+	return append([]byte{sendLocators}, s.network.requests[methodScan][1:]...)
+}
+
+// visitRequest returns the argument of DB.Visit for a scan, without sending it.
+func (s *testSite) visitRequest() (request []byte) {
+	s.must(s.remote().AtSites(bg, &read.Spec{Table: s.tbl}, func(_ context.Context, _ schema.NodeID, r []byte) error {
+		request = r
+		return nil
+	}))
+	return request
+}
+
+func (s *testSite) serveScan(ctx context.Context, request []byte) ([][]byte, error) {
+	var out recordedStream
+	err := s.db.sites.ServeScan(ctx, request, &out)
+	return out.sent, err
 }
 
 // recordedStream stores what is sent. Recv returns the messages in received, and then end.
@@ -179,24 +241,6 @@ func (p *recordedStream) Recv() (message []byte, err error) {
 	return message, nil
 }
 
-func replay(kinds []vector.Kind, messages ...[]byte) []*siteStream {
-	return []*siteStream{{ctx: bg, scan: &Scan{}, stream: &recordedStream{received: messages, end: io.EOF}, decoder: vector.NewBlockDecoder(kinds...)}}
-}
-
-func (s *testSite) readRows(messages ...[]byte) (rows []row, err error) {
-	return drain(mergeSlices(replay(kindsOf(s.tbl, siteColumns), messages...)))
-}
-
-func readLocators(messages ...[]byte) (all [][]byte, err error) {
-	for next := mergeLocators(replay(entryColumns(), messages...), Order{By: KeyOrder}); ; {
-		locators, err := next()
-		if len(locators) == 0 || err != nil {
-			return all, err
-		}
-		all = append(all, locators...)
-	}
-}
-
 // Probes, fetches and scans return the same through messages as the transaction sees on its own node.
 func TestSiteMessages(t *testing.T) {
 	for seed := range uint64(2) {
@@ -205,25 +249,28 @@ func TestSiteMessages(t *testing.T) {
 		for _, r := range s.rows {
 			want = append(want, r.row)
 		}
-		versions, err := s.probe()
+		exists, err := s.probe()
 		require.NoError(t, err)
-		for i, v := range versions {
-			require.Equal(t, want[i].id < 8, v.found, "a probe finds only committed rows")
+		for i, found := range exists {
+			require.Equal(t, want[i].id < 8, found, "a probe finds only committed rows")
 		}
 		fetched, err := s.fetch()
 		require.NoError(t, err)
 		require.Equal(t, want, fetched)
 
-		messages, err := s.serveScan(bg, s.scanRequest(sendRows, Order{}))
-		require.NoError(t, err)
-		scanned, err := s.readRows(messages...)
+		scanned, err := s.scanRemotely(read.NoOrder)
 		require.NoError(t, err)
 		require.ElementsMatch(t, want, scanned)
 
-		messages, err = s.serveScan(bg, s.scanRequest(sendLocators, Order{By: KeyOrder}))
+		messages, err := s.serveScan(bg, s.locatorRequest())
 		require.NoError(t, err)
-		locators, err := readLocators(messages...)
+		const header = 4 // the kind, two small numbers and an empty sort key
+		b, err := vector.NewBlockDecoder(vector.Bytes, vector.Bytes, vector.Int64).Decode(messages[1][header:])
 		require.NoError(t, err)
+		var locators [][]byte
+		for i := range b.Len {
+			locators = append(locators, b.Cols[0].Bytes(i))
+		}
 		require.ElementsMatch(t, s.locators(), locators)
 	}
 }
@@ -265,18 +312,15 @@ func (s *testSite) decoders() []decoder {
 		}}
 	}
 	scan := func(ctx context.Context, message []byte) error { _, err := s.serveScan(ctx, message); return err }
-	rows, locators := s.scanRequest(sendRows, Order{}), s.scanRequest(sendLocators, Order{By: KeyOrder})
-	first := func(request []byte) []byte {
-		messages, err := s.serveScan(bg, request)
-		s.must(err)
-		return messages[0]
-	}
+	locators := s.locatorRequest()
+	_, err = s.scanRemotely(read.NoOrder)
+	s.must(err)
+	rows := s.network.requests[methodScan]
 	return []decoder{
 		call(methodProbe), call(methodFetch), serve("scan of rows", rows, scan), serve("scan of locators", locators, scan),
 		answer(methodProbe, func() error { _, err := s.probe(); return err }),
 		answer(methodFetch, func() error { _, err := s.fetch(); return err }),
-		{"rows", first(rows), func(message []byte) error { _, err := s.readRows(message); return err }},
-		{"locators", first(locators), func(message []byte) error { _, err := readLocators(message); return err }},
+		answer(methodScan, func() error { _, err := s.scanRemotely(read.NoOrder); return err }),
 	}
 }
 
@@ -294,23 +338,6 @@ func TestDamagedSiteMessages(t *testing.T) {
 			require.NotPanics(t, func() { _ = d.receive(damaged) }, "%s: %x", d.name, damaged)
 		}
 	}
-}
-
-// No site sends these messages, although their blocks have a correct checksum.
-func TestInvalidBatchMessages(t *testing.T) {
-	message := func(kind byte, rows int) []byte {
-		b := vector.NewBuilder(entryColumns()...)
-		for range rows {
-			require.NoError(t, b.AppendDatums([]vector.Datum{vector.StringDatum("locator"), vector.StringDatum("key"), vector.IntDatum(0)}))
-		}
-		return new(vector.BlockEncoder).Append([]byte{kind, 0, 0, 0}, b.Batch())
-	}
-	_, err := readLocators(message(msgBatch, 1))
-	require.NoError(t, err)
-	_, err = readLocators(message(msgPaused+1, 1))
-	require.ErrorIs(t, err, wire.ErrCorrupt, "an unknown kind")
-	_, err = readLocators(message(msgBatch, 0))
-	require.ErrorIs(t, err, wire.ErrCorrupt, "no rows")
 }
 
 func FuzzSiteMessages(f *testing.F) {

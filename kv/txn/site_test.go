@@ -28,5 +28,5 @@ func TestSiteWaitsForShardsWithOwnWrites(t *testing.T) {
 	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{ts: 0, id: 1}})))
 	require.NoError(t, tx.Statement(bg))
 	require.Less(t, e.db.neededRev(), created, "no timestamp has told this node of the shard")
-	require.GreaterOrEqual(t, tx.readPoint(tbl.Storage()).rev, created)
+	require.GreaterOrEqual(t, tx.statement().Point(tbl.Storage()).Rev, created)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -15,12 +16,12 @@ import (
 func TestLongTransaction(t *testing.T) {
 	e := newEnv(t, nil)
 	for _, memory := range []int64{e.data.CacheBytes(), 0} {
-		e.db.sorted.MaxBytes = memory
+		e.db.buffers.Space.MaxBytes = memory
 		tbl := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
 		tx := e.begin(ReadCommitted)
 		find := func(id int64) []found {
 			require.NoError(t, tx.Statement(bg))
-			return scan(t, tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(id)}})
+			return scan(t, tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(id)}})
 		}
 		var want []row
 		for i := range int64(300) {
@@ -37,15 +38,19 @@ func TestLongTransaction(t *testing.T) {
 			require.Equal(t, want[i/2:i/2+1], rowsOf(find(i/2)))
 			require.Equal(t, want[i/3:i/3+1], rowsOf(find(i/3)))
 		}
-		require.Equal(t, want, rowsOf(scan(t, tx, Spec{Table: tbl})))
-		l := tx.lists[0]
-		require.Len(t, l.pieces, 1)
-		s := l.sorted[tbl.Storage()]
-		require.Less(t, s.index.View(l.seen.inIndex()).Runs(), 10)
-		require.Less(t, l.seen.offset-s.end.offset, 200)
+		require.Equal(t, want, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
+		buf := tx.buffered.Buffers[0]
+		open, err := buf.Room(0)
+		require.NoError(t, err)
+		require.EqualValues(t, tx.buffered.Bytes(), open.Len(), "one chunk has all writes")
+		views, err := tx.statement().OwnWrites(bg, tbl.Storage())
+		require.NoError(t, err)
+		runs, unsorted := views[buf.Group.ID()].Backlog()
+		require.Less(t, runs, 10)
+		require.Less(t, unsorted, 200)
 		require.NoError(t, tx.Commit(bg))
 		require.Equal(t, want, e.all(tbl))
-		require.Zero(t, e.db.sorted.Used(), "memory is given back")
+		require.Zero(t, e.db.buffers.Space.Used(), "memory is given back")
 	}
 }
 
@@ -71,12 +76,12 @@ func TestOwnPartsKeepColumns(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, &less, b))
 		for range scans {
 			require.NoError(t, tx.Statement(bg))
-			_, err := tx.written(bg, tbl.Storage())
+			_, err := tx.statement().OwnWrites(bg, tbl.Storage())
 			require.NoError(t, err)
 		}
 		require.NoError(t, tx.RollbackTo(mark))
 		require.NoError(t, tx.Statement(bg))
-		got := rowsOf(scan(t, tx, Spec{Table: tbl}))
+		got := rowsOf(scan(t, tx, read.Spec{Table: tbl}))
 		require.NoError(t, tx.Rollback(bg))
 		require.Equal(t, want, got)
 	}
@@ -93,7 +98,7 @@ func TestLoadStaysPacked(t *testing.T) {
 	}
 	for range 2 * e.db.opts.sortWalks {
 		require.NoError(t, tx.Statement(bg))
-		require.Empty(t, scan(t, tx, Spec{Table: tbl, Lo: 5e6, Hi: 6e6}))
+		require.Empty(t, scan(t, tx, read.Spec{Table: tbl, Lo: 5e6, Hi: 6e6}))
 	}
-	require.Zero(t, e.db.sorted.Used())
+	require.Zero(t, e.db.buffers.Space.Used())
 }

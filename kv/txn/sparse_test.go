@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -36,9 +37,9 @@ func TestSparseScan(t *testing.T) {
 			e.insert(tbl, rows...)
 
 			tx := e.begin(ReadCommitted)
-			morsels := countMorsels(t, tx, Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64})
+			morsels := countMorsels(t, tx, read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64})
 			require.Less(t, morsels, len(rows)/50)
-			inOrder, err := readInOrder(tx, Spec{Table: tbl})
+			inOrder, err := readInOrder(tx, read.Spec{Table: tbl})
 			require.NoError(t, err)
 			require.True(t, slices.Equal(rows, inOrder))
 			require.NoError(t, tx.Commit(bg))
@@ -52,7 +53,7 @@ func TestSparseScan(t *testing.T) {
 			// Each of these changes hides a row of a span segment, also where a unit crosses into the next span.
 			tx = e.begin(ReadCommitted)
 			var some []found
-			for i, f := range scan(t, tx, Spec{Table: tbl}) {
+			for i, f := range scan(t, tx, read.Spec{Table: tbl}) {
 				if i%16 == 7 {
 					some = append(some, f)
 				}
@@ -85,7 +86,7 @@ func TestSparseScan(t *testing.T) {
 			tx = e.begin(ReadCommitted)
 			lo, hi := rows[4].ts, rows[1500].ts+1
 			within := slices.DeleteFunc(want, func(r row) bool { return r.ts < lo || r.ts >= hi })
-			require.True(t, slices.Equal(within, rowsOf(scan(t, tx, Spec{Table: tbl, Lo: lo, Hi: hi}))))
+			require.True(t, slices.Equal(within, rowsOf(scan(t, tx, read.Spec{Table: tbl, Lo: lo, Hi: hi}))))
 			require.NoError(t, tx.Commit(bg))
 		})
 	}
@@ -103,21 +104,21 @@ func TestSparseOrderAndIndex(t *testing.T) {
 	require.NoError(t, e.cluster.ReportGroup(bg, &cluster.GroupStatus{Group: 1, Leader: 1, Term: 1, Shards: counts}))
 
 	tx := e.begin(ReadCommitted)
-	all := Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}
+	all := read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}
 	ordered := all
-	ordered.Order.By = SliceOrder
+	ordered.Order.By = read.SliceOrder
 	require.Less(t, countMorsels(t, tx, ordered), len(rows)/32)
 	got, err := readInOrder(tx, ordered)
 	require.NoError(t, err)
 	require.True(t, slices.Equal(rows, got))
 
 	indexed := all
-	indexed.Index, indexed.Ranges = tbl.Indexes[0].ID, []IndexRange{{Equal: []vector.Datum{vector.StringDatum("none")}}}
+	indexed.Index, indexed.Ranges = tbl.Indexes[0].ID, []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("none")}}}
 	require.Equal(t, countMorsels(t, tx, all), countMorsels(t, tx, indexed), "all rows are read")
 	require.NoError(t, tx.Commit(bg))
 }
 
-func countMorsels(t *testing.T, tx *Txn, s Spec) (morsels int) {
+func countMorsels(t *testing.T, tx *Txn, s read.Spec) (morsels int) {
 	sc, err := tx.Scan(bg, s)
 	require.NoError(t, err)
 	r, err := sc.Open()

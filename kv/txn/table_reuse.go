@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
@@ -35,7 +36,7 @@ func (w *table) release() {
 	w.enc.Release()
 	db, r, e := w.t.db, &w.route, &w.entries
 	// An index build that diverts its entries writes no bytes, but has large buffers.
-	if w.t.bytes > maxRecycledPiece || len(r.targets) > maxReusedTargets || e.divert != nil {
+	if w.t.buffered.Bytes() > writebuf.MaxRecycledBytes || len(r.targets) > maxReusedTargets || e.divert != nil {
 		return
 	}
 	for _, tg := range r.targets {

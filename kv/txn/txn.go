@@ -5,15 +5,16 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/readset"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -43,13 +44,13 @@ type Txn struct {
 	// isolation is ReadCommitted or RepeatableRead. A serializable transaction has the latter, and
 	// also reads, which is nil otherwise. readsSince is its snapshot, even during Newest.
 	isolation  Isolation
-	reads      *readSet
+	reads      *readset.Set
 	readsSince schema.Timestamp
 	done       bool
 	// guarded: who runs the transaction holds the lock of the table that it writes, or
 	// nobody else knows the table.
 	guarded bool
-	// restores allows rows up to maxRestoredRow.
+	// restores allows rows up to writebuf.MaxRestoredRow.
 	restores bool
 	locks    tablelock.Holder
 	// onlyInsert is set by ExpectOnlyInsert.
@@ -71,7 +72,7 @@ type Txn struct {
 	// moment and changes are when the statement began, for DB.emptied and tablelock.Manager.Changed.
 	moment   uint64
 	changes  uint64
-	barriers map[barrierKey]struct{}
+	barriers localscan.Barriers
 	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
 	// wait for one below their horizon.
 	present schema.Timestamp
@@ -82,8 +83,6 @@ type Txn struct {
 	stamped   time.Time
 	lastStamp schema.Timestamp
 	spareIDs  int
-	// visit is set if the transaction stands in for one of another node.
-	visit *visit
 	// settleLater tries once more to end a commit of unknown outcome, and reports whether it is over.
 	settleLater func(context.Context) bool
 	// registered means that leaders are told that the transaction is open when they ask.
@@ -118,21 +117,15 @@ type Txn struct {
 
 	nesting nesting
 
-	lists  []*list // in order of their first use
-	tables map[schema.TableID]*table
-	bytes  int64 // written, in all lists
-
-	// ctx ends with the transaction; it is made when the first chunk is staged.
-	ctx     context.Context
-	cancel  context.CancelFunc
-	ctxOnce sync.Once
+	buffered writebuf.Set
+	tables   map[schema.TableID]*table
 }
 
 // Begin starts a transaction. It costs nothing until the first Statement. The caller
 // ends it with Commit or Rollback.
 func (db *DB) Begin(i Isolation) *Txn {
 	t := &Txn{db: db, id: db.ids.Next()}
-	t.locks.Txn = t.id
+	t.locks.Txn, t.buffered = t.id, db.buffers.NewSet(t.id)
 	t.SetIsolation(i)
 	return t
 }
@@ -141,7 +134,7 @@ func (db *DB) Begin(i Isolation) *Txn {
 func (t *Txn) SetIsolation(i Isolation) {
 	t.isolation, t.reads, t.readsSince = i, nil, t.readTS
 	if i == Serializable {
-		t.isolation, t.reads = RepeatableRead, newReadSet()
+		t.isolation, t.reads = RepeatableRead, readset.New()
 	}
 }
 
@@ -170,8 +163,8 @@ func (t *Txn) Statement(ctx context.Context) error {
 	if t.outdated {
 		return ErrConflict // nobody has begun the last one again
 	}
-	for _, l := range t.lists {
-		l.seen = l.end()
+	for _, l := range t.buffered.Buffers {
+		l.Seen = l.End()
 	}
 	t.nesting.beginStatement()
 	for _, w := range t.tables {
@@ -244,7 +237,7 @@ func (t *Txn) rowIDs(ctx context.Context, n int) (schema.Timestamp, error) {
 	}
 	t.spareIDs = 0 // ids ascend within a transaction
 	first, _, err := t.db.opts.Oracle.Now(ctx, n)
-	return first, groupError(err)
+	return first, txnerr.FromGroup(err)
 }
 
 // Newest lets the statements that f runs see what is committed by now, also under RepeatableRead: for
@@ -264,7 +257,7 @@ func (t *Txn) Newest(f func() error) error {
 
 // ReadAt makes all statements of the transaction read at a timestamp that is over: at or
 // below one that the oracle has given. It comes before the first statement, and the
-// transaction must not write. Scans of tables of which it may miss something return a *PastError.
+// transaction must not write. Scans of tables of which it may miss something return a *read.PastError.
 func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 	if err := t.usable(); err != nil {
 		return err
@@ -282,141 +275,37 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 // checkTable returns an error if the statement cannot read a table, as far as this node knows.
 func (t *Txn) checkTable(tbl *schema.Table) error {
 	id := tbl.Storage()
-	switch {
-	case t.isBarred(id):
+	if t.isBarred(id) {
 		return errUndecided
-	case t.past && t.readTS < tbl.Changed:
-		return &PastError{Table: tbl, Newer: true}
-	case t.db.emptied.Since(id, t.moment) || t.db.gone.has(id) || t.readTS < tbl.Since:
-		// A snapshot may have the rows of some groups only, or of none. A later one will do.
+	}
+	err := t.db.local.CheckTable(tbl, t.readTS, t.past)
+	if err == nil && t.db.emptied.Since(id, t.moment) {
 		return ErrTableGone
 	}
-	return nil
+	return err
 }
 
-// remembered is DB.verify on a single node, where all groups are led here.
+// remembered is site.Verify on a single node, where all groups are led here.
 func (t *Txn) remembered(storage schema.TableID) error {
 	if t.present < t.db.opts.Host.Horizon() {
 		return replica.ErrTooOld
 	}
 	if t.past && slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS }) {
-		return errForgotten
+		return txnerr.ErrForgotten
 	}
 	return nil
 }
 
-// barrierKey names a read barrier that a statement has passed. The storage 0 stands for all tables.
-type barrierKey struct {
-	group   schema.GroupID
-	storage schema.TableID
-}
-
-// hasPassed reports whether the statement has passed a barrier that covers a storage in a group.
-func (t *Txn) hasPassed(id schema.GroupID, storage schema.TableID) bool {
-	_, ok := t.barriers[barrierKey{group: id}]
-	if !ok {
-		_, ok = t.barriers[barrierKey{id, storage}]
-	}
-	return ok
-}
-
-// barrier makes sure that a snapshot taken afterwards has everything of a storage in a group that
-// was committed at the read timestamp. The storage 0 stands for all tables.
-func (t *Txn) barrier(ctx context.Context, id schema.GroupID, storage schema.TableID) error {
-	if t.hasPassed(id, storage) {
-		return nil
-	}
-	g, err := t.db.group(id)
-	if err != nil {
-		return err
-	}
-	whole, err := g.TableBarrier(ctx, t.present, storage)
-	if err != nil {
-		return groupError(err)
-	}
-	t.passed(id, storage, whole)
-	return nil
-}
-
-// passed notes that a group has all that the statement sees of a storage, or with whole of all.
-func (t *Txn) passed(id schema.GroupID, storage schema.TableID, whole bool) {
-	if whole {
-		storage = 0
-	}
-	if t.barriers == nil {
-		t.barriers = make(map[barrierKey]struct{})
-	}
-	t.barriers[barrierKey{id, storage}] = struct{}{}
-}
-
-// keyBarrier is barrier for one key of a shard, which does not wait for transactions that
-// write others.
-func (t *Txn) keyBarrier(ctx context.Context, group schema.GroupID, shard schema.ShardID, key []byte) error {
-	if t.hasPassed(group, shard.Table) {
-		return nil
-	}
-	g, err := t.db.group(group)
-	if err != nil {
-		return err
-	}
-	return groupError(g.KeyBarrier(ctx, t.present, &mvcc.Write{Shard: shard, Key: key}))
-}
-
-// catchUp is barrier for the groups of some shards of one storage, at once.
-func (t *Txn) catchUp(ctx context.Context, shards []schema.Shard) error {
-	var missing []*replica.Group
-	for i := range shards {
-		id := shards[i].Group
-		if i > 0 && id == shards[i-1].Group {
-			continue
-		}
-		if t.hasPassed(id, shards[i].ID.Table) || slices.ContainsFunc(missing, func(g *replica.Group) bool { return g.ID() == id }) {
-			continue
-		}
-		g, err := t.db.group(id)
-		if err != nil {
-			return err
-		}
-		if g.Settled(t.present) {
-			t.passed(id, 0, true)
-			continue
-		}
-		missing = append(missing, g)
-	}
-	switch len(missing) {
-	case 0:
-		return nil
-	case 1:
-		return t.barrier(ctx, missing[0].ID(), shards[0].ID.Table)
-	}
-	all, ctx := errgroup.WithContext(ctx)
-	storage, whole := shards[0].ID.Table, make([]bool, len(missing))
-	for i, g := range missing {
-		all.Go(func() (err error) {
-			whole[i], err = g.TableBarrier(ctx, t.present, storage)
-			return err
-		})
-	}
-	if err := all.Wait(); err != nil {
-		return groupError(err)
-	}
-	for i, g := range missing {
-		t.passed(g.ID(), storage, whole[i])
-	}
-	return nil
-}
-
-// list returns the list of the transaction's writes in a group.
-func (t *Txn) list(id schema.GroupID) (*list, error) {
-	for _, l := range t.lists {
-		if l.group.ID() == id {
+// list returns the buffer of the transaction's writes in a group.
+func (t *Txn) list(id schema.GroupID) (*writebuf.Buffer, error) {
+	for _, l := range t.buffered.Buffers {
+		if l.Group.ID() == id {
 			return l, nil
 		}
 	}
 	t.register()
-	l := &list{txn: t, group: t.db.leader(id)}
-	t.lists = append(t.lists, l)
-	return l, nil
+	// A transaction with eager locks may stay open for long.
+	return t.buffered.Add(t.db.leader(id), !t.Early), nil
 }
 
 // register has to come before the first request that leaves something with a leader.
@@ -429,14 +318,6 @@ func (t *Txn) register() {
 
 // MaxTxnBytes returns the bound on what one transaction writes.
 func (db *DB) MaxTxnBytes() int64 { return db.opts.MaxTxnBytes }
-
-// grow accounts for n more bytes of writes.
-func (t *Txn) grow(n int) error {
-	if t.bytes += int64(n); t.bytes > t.db.opts.MaxTxnBytes {
-		return &TooLargeError{Limit: t.db.opts.MaxTxnBytes}
-	}
-	return nil
-}
 
 // usable returns why the transaction takes no statement.
 func (t *Txn) usable() error {
@@ -454,11 +335,11 @@ type table struct {
 	t   *Txn
 	tbl *schema.Table
 	// version is that of the descriptor of the first write: the one that others know.
-	version uint32
-	codec   *mvcc.Codec
-	whole   *mvcc.Codec // of unpacker; nil before it is needed
-	enc     *mvcc.Encoder
-	route   router
+	version  uint32
+	codec    *mvcc.Codec
+	unpacker *mvcc.Codec // nil until inBuffers needs it
+	enc      *mvcc.Encoder
+	route    router
 	// directed is set once a target of route has got its shard.
 	directed bool
 	// keys tells which primary keys the transaction has made and removed; nil for a
@@ -590,12 +471,12 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	if err := t.db.settleStorage(ctx, groups, storage); err != nil {
 		return err
 	}
-	return inParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	return remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		last, err := groups[i].LastCommit(ctx, storage)
 		if err == nil && last > t.readTS {
 			return ErrConflict
 		}
-		return groupError(err)
+		return txnerr.FromGroup(err)
 	})
 }
 
@@ -651,7 +532,7 @@ func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
 
 // Mark is a point in a transaction's writes: a savepoint.
 type Mark struct {
-	ends  []position // by list
+	ends  []writebuf.Position // by buffer
 	level uint32
 	// changes is the length of nesting.log.
 	changes int
@@ -660,12 +541,10 @@ type Mark struct {
 // Savepoint returns the present point of the transaction.
 func (t *Txn) Savepoint() Mark {
 	t.level++
-	m := Mark{ends: make([]position, len(t.lists)), level: t.level, changes: len(t.nesting.log)}
-	for i, l := range t.lists {
-		if l.held > t.db.opts.StageBytes { // too much lies in memory: sealing stages it
-			_ = t.fail(l.seal())
-		}
-		m.ends[i] = l.end()
+	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, changes: len(t.nesting.log)}
+	for i, l := range t.buffered.Buffers {
+		_ = t.fail(l.Spill())
+		m.ends[i] = l.End()
 	}
 	return m
 }
@@ -678,12 +557,12 @@ func (t *Txn) RollbackTo(m Mark) error {
 		return ErrDone
 	}
 	t.broken, t.outdated = nil, false
-	for i, l := range t.lists {
-		var at position
+	for i, l := range t.buffered.Buffers {
+		var at writebuf.Position
 		if i < len(m.ends) {
 			at = m.ends[i]
 		}
-		if err := l.cut(at); err != nil && t.broken == nil {
+		if err := l.Cut(at); err != nil && t.broken == nil {
 			t.broken = err
 		}
 	}
@@ -718,28 +597,12 @@ func (t *Txn) Rollback(ctx context.Context) error {
 	if t.done {
 		return nil
 	}
-	if t.visit != nil {
-		t.endVisit()
-		return nil
-	}
 	return t.abandon(ctx)
 }
 
 // abandon ends the transaction without a commit.
 func (t *Txn) abandon(ctx context.Context) error {
-	var groups []*route.Group
-	if t.cancel != nil {
-		// A call of Stage that is given up may still take effect after its group was
-		// told to forget the transaction; so they end by themselves, if they do.
-		late := time.AfterFunc(releaseTimeout, t.cancel)
-		defer late.Stop()
-	}
-	for _, l := range t.lists {
-		l.wg.Wait()
-		if l.high > 0 || l.reserved {
-			groups = append(groups, l.group)
-		}
-	}
+	groups := t.buffered.Abandon(releaseTimeout)
 	t.end()
 	return t.db.release(ctx, t.id, groups)
 }
@@ -752,9 +615,7 @@ func (t *Txn) end() {
 	}
 	t.endSharing()
 	t.db.readers.leave(t)
-	if t.cancel != nil {
-		t.cancel()
-	}
+	t.buffered.Close()
 	t.unlock(0)
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return !slices.Contains(t.kept, h.Storage) })
 	if t.registered {
@@ -764,8 +625,5 @@ func (t *Txn) end() {
 	for _, w := range t.tables {
 		w.release()
 	}
-	for _, l := range t.lists {
-		l.unsort(position{})
-	}
-	t.lists, t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil, nil
+	t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil
 }

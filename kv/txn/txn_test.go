@@ -13,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
@@ -42,11 +44,11 @@ func TestInsertScan(t *testing.T) {
 
 	tx := e.begin(ReadCommitted)
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()
-	require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: math.MaxInt64 - 1, Hi: math.MaxInt64}), 1)
-	require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MinInt64 + 1}), 1)
-	require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: -6e6, Hi: -4e6}), 1)
-	require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: 1, Hi: 1, Nulls: true}), 1)
-	sc, err := tx.Scan(bg, Spec{Table: tbl, Lo: 0, Hi: 1000e6, Columns: []int{0}})
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: math.MaxInt64 - 1, Hi: math.MaxInt64}), 1)
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MinInt64 + 1}), 1)
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: -6e6, Hi: -4e6}), 1)
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: 1, Hi: 1, Nulls: true}), 1)
+	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Lo: 0, Hi: 1000e6, Columns: []int{0}})
 	require.NoError(t, err)
 	kept, known := sc.Shards()
 	require.NoError(t, sc.Close())
@@ -63,32 +65,32 @@ func TestOwnWrites(t *testing.T) {
 		e.insert(tbl, row{0, 1, "a", 1}, row{5e6, 2, "b", 2})
 		tx := e.begin(ReadCommitted)
 		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, 3, "c", 3}})))
-		require.Len(t, scan(t, tx, Spec{Table: tbl}), 2)
+		require.Len(t, scan(t, tx, read.Spec{Table: tbl}), 2)
 		require.NoError(t, tx.Statement(bg))
-		require.Equal(t, []row{{0, 1, "a", 1}, {0, 3, "c", 3}, {5e6, 2, "b", 2}}, rowsOf(scan(t, tx, Spec{Table: tbl})))
+		require.Equal(t, []row{{0, 1, "a", 1}, {0, 3, "c", 3}, {5e6, 2, "b", 2}}, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
 		mark := tx.Savepoint()
 
 		// Move one row to another slice, change one in place, delete one.
-		rows := scan(t, tx, Spec{Table: tbl})
+		rows := scan(t, tx, read.Spec{Table: tbl})
 		require.NoError(t, tx.Update(bg, tbl, locatorsOf(rows[:2]), batchOf([]row{{9e6, 1, "moved", 1}, {0, 3, "c", 33}}), nil))
 		require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows[2:]), vector.Rows{N: 1}, nil))
-		require.Len(t, scan(t, tx, Spec{Table: tbl}), 3)
+		require.Len(t, scan(t, tx, read.Spec{Table: tbl}), 3)
 		second := tx.Savepoint()
 		require.NoError(t, tx.Statement(bg))
 		want := []row{{0, 3, "c", 33}, {9e6, 1, "moved", 1}}
-		require.Equal(t, want, rowsOf(scan(t, tx, Spec{Table: tbl})))
-		require.Equal(t, want[1:], rowsOf(scan(t, tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1), vector.IntDatum(9e6)}})))
-		require.Empty(t, scan(t, tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1), vector.IntDatum(0)}}))
-		require.Equal(t, want[1:], rowsOf(scan(t, tx, Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1)}})))
+		require.Equal(t, want, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
+		require.Equal(t, want[1:], rowsOf(scan(t, tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1), vector.IntDatum(9e6)}})))
+		require.Empty(t, scan(t, tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1), vector.IntDatum(0)}}))
+		require.Equal(t, want[1:], rowsOf(scan(t, tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(1)}})))
 		require.Equal(t, []row{{0, 1, "a", 1}, {5e6, 2, "b", 2}}, e.all(tbl))
 
 		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{20e6, 4, "d", 4}})))
 		require.NoError(t, tx.RollbackTo(second))
 		require.NoError(t, tx.Statement(bg))
-		require.Equal(t, want, rowsOf(scan(t, tx, Spec{Table: tbl})))
+		require.Equal(t, want, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
 		require.NoError(t, tx.RollbackTo(mark))
 		require.NoError(t, tx.Statement(bg))
-		require.Equal(t, []row{{0, 1, "a", 1}, {0, 3, "c", 3}, {5e6, 2, "b", 2}}, rowsOf(scan(t, tx, Spec{Table: tbl})))
+		require.Equal(t, []row{{0, 1, "a", 1}, {0, 3, "c", 3}, {5e6, 2, "b", 2}}, rowsOf(scan(t, tx, read.Spec{Table: tbl})))
 		require.NoError(t, tx.Commit(bg))
 		require.ErrorIs(t, tx.Statement(bg), ErrDone)
 		require.Equal(t, []row{{0, 1, "a", 1}, {0, 3, "c", 3}, {5e6, 2, "b", 2}}, e.all(tbl))
@@ -180,7 +182,7 @@ func TestAtomic(t *testing.T) {
 					if err := tx.Statement(bg); err != nil {
 						return err
 					}
-					rows, err := tryScan(tx, Spec{Table: tbl})
+					rows, err := tryScan(tx, read.Spec{Table: tbl})
 					if err != nil || from == to {
 						return err
 					}
@@ -210,7 +212,7 @@ func TestAtomic(t *testing.T) {
 				}
 				tx := e.db.Begin(RepeatableRead)
 				sum := int64(0)
-				rows, err := tryScan(tx, Spec{Table: tbl})
+				rows, err := tryScan(tx, read.Spec{Table: tbl})
 				for _, r := range rows {
 					sum += r.v
 				}
@@ -241,7 +243,7 @@ func TestConflict(t *testing.T) {
 		e.insert(tbl, row{0, 1, "a", 0})
 		a, b := e.begin(ReadCommitted), e.begin(ReadCommitted)
 		for i, tx := range []*Txn{a, b} {
-			rows := scan(t, tx, Spec{Table: tbl})
+			rows := scan(t, tx, read.Spec{Table: tbl})
 			rows[0].v = int64(i + 1)
 			require.NoError(t, tx.Update(bg, tbl, locatorsOf(rows), batchOf(rowsOf(rows)), nil))
 		}
@@ -273,7 +275,7 @@ func TestSameChange(t *testing.T) {
 			var both [2]*Txn
 			for k := range both {
 				both[k] = e.begin(ReadCommitted)
-				old := scan(t, both[k], Spec{Table: tbl})[i : i+1]
+				old := scan(t, both[k], read.Spec{Table: tbl})[i : i+1]
 				changed := rowsOf(old)
 				changed[0].host = "b"
 				require.NoError(t, both[k].Update(bg, tbl, locatorsOf(old), batchOf(changed), batchOf(rowsOf(old))))
@@ -308,12 +310,12 @@ func TestLarge(t *testing.T) {
 	mark := tx.Savepoint()
 	require.NoError(t, tx.Statement(bg))
 	require.NoError(t, load(tx, 12000, 12000))
-	require.Len(t, scan(t, tx, Spec{Table: tbl}), 12000)
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl}), 12000)
 	require.NoError(t, tx.Statement(bg))
-	require.Len(t, scan(t, tx, Spec{Table: tbl}), 24000)
+	require.Len(t, scan(t, tx, read.Spec{Table: tbl}), 24000)
 	require.NoError(t, tx.RollbackTo(mark))
 	require.NoError(t, tx.Statement(bg))
-	rows := scan(t, tx, Spec{Table: tbl})
+	rows := scan(t, tx, read.Spec{Table: tbl})
 	require.Len(t, rows, 12000)
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows[:4000]), vector.Rows{N: 4000}, nil))
 	require.Empty(t, e.all(tbl))
@@ -326,7 +328,7 @@ func TestLarge(t *testing.T) {
 	require.ErrorIs(t, err, ErrTooLarge)
 	require.ErrorIs(t, tx.Commit(bg), ErrTooLarge)
 	tx = e.begin(ReadCommitted)
-	require.ErrorIs(t, tx.Insert(bg, tbl, batchOf([]row{{0, 1, strings.Repeat("y", maxRow), 1}})), ErrTooLarge)
+	require.ErrorIs(t, tx.Insert(bg, tbl, batchOf([]row{{0, 1, strings.Repeat("y", writebuf.MaxRow), 1}})), ErrTooLarge)
 	require.NoError(t, tx.Rollback(bg))
 	require.Len(t, e.all(tbl), 8000)
 }
@@ -385,7 +387,7 @@ func TestKeysMove(t *testing.T) {
 	tbl := e.table(func(t *schema.Table) { t.Key = []int{1} })
 	e.insert(tbl, row{0, 1, "a", 1}, row{9e6, 2, "b", 2})
 	tx := e.begin(ReadCommitted)
-	rows := scan(t, tx, Spec{Table: tbl})
+	rows := scan(t, tx, read.Spec{Table: tbl})
 	require.NoError(t, tx.Update(bg, tbl, locatorsOf(rows), batchOf([]row{{0, 2, "a", 1}, {9e6, 1, "b", 2}}), nil))
 	require.NoError(t, tx.Commit(bg))
 	require.Equal(t, []row{{0, 2, "a", 1}, {9e6, 1, "b", 2}}, e.all(tbl))
@@ -479,8 +481,8 @@ func TestNullsBetween(t *testing.T) {
 			continue
 		}
 		tx := e.begin(ReadCommitted)
-		require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64}), 200)
-		require.Len(t, scan(t, tx, Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}), 201)
+		require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64}), 200)
+		require.Len(t, scan(t, tx, read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}), 201)
 		require.NoError(t, tx.Rollback(bg))
 		return
 	}
@@ -496,13 +498,13 @@ func TestPiecesOfScans(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, i, strings.Repeat("x", 100<<10), 1}})))
 	}
 	require.NoError(t, tx.Statement(bg))
-	for _, l := range tx.lists {
-		l.wg.Wait()
+	for _, l := range tx.buffered.Buffers {
+		require.NoError(t, l.Wait())
 	}
 	most := e.data.CacheBytes() / cachePart
-	var open []*Scan
+	var open []read.Scan
 	for range 5 {
-		sc, err := tx.Scan(bg, Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64})
+		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64})
 		require.NoError(t, err)
 		r, err := sc.Open()
 		require.NoError(t, err)
@@ -515,14 +517,14 @@ func TestPiecesOfScans(t *testing.T) {
 		require.NoError(t, r.Close())
 		open = append(open, sc)
 	}
-	kept := e.db.pieces.Load()
+	kept := e.db.buffers.CachedBytes()
 	for _, sc := range open {
 		require.NoError(t, sc.Close())
 	}
 	require.NoError(t, tx.Rollback(bg))
 	require.LessOrEqual(t, kept, most)
 	require.Greater(t, kept, most/2)
-	require.Zero(t, e.db.pieces.Load())
+	require.Zero(t, e.db.buffers.CachedBytes())
 }
 
 // A transaction that cannot read back what it wrote before a savepoint does not commit without it.
@@ -535,10 +537,10 @@ func TestRollbackToLostPiece(t *testing.T) {
 	for i := range int64(3) {
 		require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, i, strings.Repeat("x", 600<<10), 0}})))
 	}
-	l := tx.lists[0]
-	require.NoError(t, l.wait())
+	l := tx.buffered.Buffers[0]
+	require.NoError(t, l.Wait())
 	b := e.data.NewBatch()
-	require.NoError(t, b.Delete(keys.Chunk(l.group.ID(), tx.id, 0), nil))
+	require.NoError(t, b.Delete(keys.Chunk(l.Group.ID(), tx.id, 0), nil))
 	require.NoError(t, errors.Join(e.data.Apply(b), b.Close()))
 	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)
 	require.ErrorIs(t, tx.RollbackTo(mark), store.ErrNotFound)

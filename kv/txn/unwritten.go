@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -52,11 +54,11 @@ func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]sc
 	unwritten := make(map[schema.ShardID]bool)
 	for _, g := range db.groupsOf(storage) {
 		var ids []schema.ShardID
-		err := g.Call(ctx, siteRead(methodUnwritten),
+		err := g.Call(ctx, remotescan.Method(methodUnwritten),
 			func(w *wire.Writer) { w.Uint(uint64(storage)) },
 			func(r *wire.Reader) { ids = route.ReadShardIDs(r) })
 		if err != nil {
-			return nil, groupError(err)
+			return nil, txnerr.FromGroup(err)
 		}
 		for _, id := range ids {
 			unwritten[id] = true

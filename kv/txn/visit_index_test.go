@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -9,7 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/read"
 )
 
 // A long transaction writes, rolls back and scans through messages, while the site sometimes loses its
@@ -19,27 +21,30 @@ func TestSiteIndex(t *testing.T) {
 	for seed := range uint64(2) {
 		s, rng := newTestSite(t, seed), rand.New(rand.NewPCG(seed, 1))
 		tx, small, refused := s.tx, 0, 0
-		tx.id = s.point.txn // under which the site looks for staged pieces
+		tx.id, tx.buffered.Txn = s.point.Txn, s.point.Txn // under which the site looks for staged chunks
 		s.db.peers.shared.Store(false)
-		scanRemotely := func() ([][]byte, error) {
-			request := s.scanRequest(sendRows, Order{})
-			if len(request) < siteIndexBytes {
+		s.network.serveScan = func(ctx context.Context, request []byte) ([][]byte, error) {
+			if len(request) < writebuf.SiteIndexBytes {
 				small++
 			}
 			s.db.peers.shared.Store(true)
 			defer s.db.peers.shared.Store(false)
-			return s.serveScan(bg, request)
+			messages, err := s.serveScan(ctx, request)
+			if errors.Is(Errors().Decode(err), writebuf.ErrNoSiteIndex) {
+				refused++
+			}
+			return messages, err
 		}
-		require.NoError(t, tx.Insert(bg, s.tbl, batchOf([]row{{0, 99, strings.Repeat("x", siteIndexBytes), 0}})))
+		require.NoError(t, tx.Insert(bg, s.tbl, batchOf([]row{{0, 99, strings.Repeat("x", writebuf.SiteIndexBytes), 0}})))
 		mark := tx.Savepoint()
 		for i := range int64(rounds) {
 			text := strings.Repeat("y", 500)
 			switch i {
 			case 30:
-				s.db.siteIndexes.evict(0)
+				s.db.buffers.EvictSiteIndexes(0)
 			case 60:
-				s.scanRequest(sendRows, Order{})
-			case 100, 110: // such a row is staged, and ends the piece before it
+				s.visitRequest()
+			case 100, 110: // such a row is staged, and ends the chunk before it
 				text = strings.Repeat("z", 1<<20)
 			}
 			require.NoError(t, tx.Insert(bg, s.tbl, batchOf([]row{{0, 100 + i, text, i}})))
@@ -50,41 +55,40 @@ func TestSiteIndex(t *testing.T) {
 				mark = tx.Savepoint()
 			}
 			require.NoError(t, tx.Statement(bg))
-			messages, err := scanRemotely()
-			if errors.Is(Errors().Decode(err), errNoSiteIndex) {
-				refused++
-				tx.forgetSiteIndexes(s.tbl.Storage(), s.db.allGroups())
-				messages, err = scanRemotely()
-			}
+			got, err := s.scanRemotely(read.NoOrder)
 			require.NoError(t, err)
-			got, err := s.readRows(messages...)
-			require.NoError(t, err)
-			require.ElementsMatch(t, rowsOf(scan(t, tx, Spec{Table: s.tbl})), got)
+			require.ElementsMatch(t, rowsOf(scan(t, tx, read.Spec{Table: s.tbl})), got)
 		}
 		require.Equal(t, 2, refused)
 		require.Greater(t, small, rounds/2)
 		require.NoError(t, tx.Rollback(bg))
-		s.db.siteIndexes.evict(0)
-		require.Zero(t, s.db.sorted.Used())
+		s.db.buffers.EvictSiteIndexes(0)
+		require.Zero(t, s.db.buffers.Space.Used())
 	}
 }
 
 // FuzzIndexUpdate applies arbitrary updates, which must not make a site panic.
 func FuzzIndexUpdate(f *testing.F) {
 	s := newTestSite(f, 1)
-	read, err := s.tx.encodeRead(&s.point, nil)
-	require.NoError(f, err)
-	l := s.tx.lists[0]
-	parts, err := l.partsAfter(position{}, s.tbl.Storage())
-	require.NoError(f, err)
-	var w wire.Writer
-	w.Len(1)
-	(&indexUpdate{group: l.group.ID(), seen: l.seen, parts: parts}).write(&w)
-	f.Add(w.B)
+	// Only a large transaction sends updates, and only after some scans.
+	s.db.peers.shared.Store(false)
+	s.must(s.tx.Insert(bg, s.table(nil), batchOf([]row{{host: strings.Repeat("x", writebuf.SiteIndexBytes)}})))
+	s.db.peers.shared.Store(true)
+	var whole []byte
+	for range s.db.opts.sortWalks {
+		whole = s.visitRequest()
+	}
+	// The two kinds of request differ first in the byte that ends the list of whole buffers.
+	request, head := s.visitRequest(), 1
+	require.NotEqual(f, whole, request)
+	for request[head-1] == whole[head-1] {
+		head++
+	}
+	f.Add(request[head:])
 	f.Fuzz(func(_ *testing.T, updates []byte) {
-		if visit, err := s.db.Visit(bg, slices.Concat(read, updates)); err == nil {
-			visit.endVisit()
+		if visit, err := s.db.Visit(bg, slices.Concat(request[:head], updates)); err == nil {
+			visit.Close()
 		}
-		s.db.siteIndexes.evict(0)
+		s.db.buffers.EvictSiteIndexes(0)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -171,7 +172,7 @@ func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Ti
 		}
 	}
 	lists := make([][]schema.Timestamp, len(nodes))
-	err = inParallel(ctx, len(nodes), func(ctx context.Context, i int) (err error) {
+	err = remotescan.InParallel(ctx, len(nodes), func(ctx context.Context, i int) (err error) {
 		if i == 0 {
 			lists[i], err = db.runningHere(ctx, at)
 		} else {

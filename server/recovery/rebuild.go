@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -136,7 +137,7 @@ func (r *repair) scan(ctx context.Context, t *schema.Table, f func(*vector.Batch
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	spec := txn.Spec{Table: t, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	spec := read.Spec{Table: t, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 	for i := range t.Columns {
 		spec.Columns = append(spec.Columns, i)
 	}

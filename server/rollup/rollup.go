@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -76,7 +77,7 @@ func (r *rollup) readState(ctx context.Context, tx *txn.Txn) (state, error) {
 
 // readRecord returns a row of the state table, or nil if there is none with that key.
 func (r *rollup) readRecord(ctx context.Context, tx *txn.Txn, key int64) (_ []byte, err error) {
-	scan, err := tx.Scan(ctx, txn.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(key)}})
+	scan, err := tx.Scan(ctx, read.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(key)}})
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
@@ -34,9 +35,9 @@ func (s *Session) translate(err error) error {
 	var end *catalog.SequenceEndError
 	var conflict *txn.ConflictError
 	var locked *txn.LockedError
-	var damaged *txn.DamagedError
+	var damaged *read.DamagedError
 	var deadlock *replica.DeadlockError
-	var past *txn.PastError
+	var past *read.PastError
 	var modified *txn.SelfModifiedError
 	switch {
 	case errors.As(err, &modified):

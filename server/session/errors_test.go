@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -31,7 +32,7 @@ func TestTranslate(t *testing.T) {
 		sqlerr.QueryCanceled:                {context.Canceled, fmt.Errorf("%w: %w", replica.ErrUnknown, context.Canceled)},
 		sqlerr.DiskFull:                     {etcd.ErrNoSpace},
 		sqlerr.LockNotAvailable:             {replica.ErrLockTimeout},
-		sqlerr.SnapshotTooOld:               {&txn.PastError{Table: &schema.Table{}}},
+		sqlerr.SnapshotTooOld:               {&read.PastError{Table: &schema.Table{}}},
 	} {
 		for _, err := range errs {
 			var e *sqlerr.Error

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -82,7 +83,7 @@ func spreadWindows(starts []int64) []window {
 
 // visit offers s the rows of a window until it has used the budget. ended reports that it saw all.
 func visit(ctx context.Context, x *txn.Txn, s *sample, w window, budget int) (used int, ended bool, err error) {
-	scan, err := x.Scan(ctx, txn.Spec{Table: s.table, Columns: s.ordinals, Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo})
+	scan, err := x.Scan(ctx, read.Spec{Table: s.table, Columns: s.ordinals, Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo})
 	if err != nil {
 		return 0, false, err
 	}

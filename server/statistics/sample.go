@@ -21,7 +21,7 @@ const (
 	nullHash = 0
 )
 
-// decoder gives the values of some rows of one column, as txn.Morsel does.
+// decoder gives the values of some rows of one column, as read.Morsel does.
 type decoder interface {
 	Rows() int
 	DecodeSel(col int, rows []uint16, out *vector.Vector) error

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/scan"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -24,7 +25,7 @@ type Columns struct {
 var _ scan.Store = (*Columns)(nil)
 
 // Scan begins a scan of all rows.
-func (c *Columns) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
+func (c *Columns) Scan(_ context.Context, s read.Spec) (read.Scan, error) {
 	return &columnsScan{columns: s.Columns, batches: c.Tables[s.Table.ID], times: max(c.Times, 1)}, nil
 }
 
@@ -40,7 +41,7 @@ func (s *columnsScan) Begun() int                { return len(s.batches) }
 func (s *columnsScan) Small(int64) bool          { return false }
 func (s *columnsScan) Close() error              { return nil }
 
-func (s *columnsScan) Open() (scan.Reader, error) {
+func (s *columnsScan) Open() (read.Reader, error) {
 	return &columnsReader{scan: s, parts: make([]vector.Scratch, len(s.columns))}, nil
 }
 
@@ -52,7 +53,7 @@ type columnsReader struct {
 	parts []vector.Scratch
 }
 
-func (r *columnsReader) Next() (scan.Morsel, error) {
+func (r *columnsReader) Next() (read.Morsel, error) {
 	s := r.scan
 	if r.seq = s.next.Add(1) - 1; r.seq >= int64(s.times*len(s.batches)) {
 		return nil, nil
@@ -73,7 +74,7 @@ func (r *columnsReader) Segment() (id segment.ID, ok bool)          { return id,
 func (r *columnsReader) Sorted() bool                               { return false }
 func (r *columnsReader) Dictionary(int) (*vector.Dictionary, error) { return nil, nil }
 
-func (r *columnsReader) Decode(col int, from, to int, out *vector.Vector) error {
+func (r *columnsReader) Decode(col, from, to int, out *vector.Vector) error {
 	*out = *r.parts[col].Slice(r.batch.Cols[r.scan.columns[col]], from, to)
 	return nil
 }

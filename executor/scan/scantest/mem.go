@@ -14,7 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/executor/scan"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/txn"
@@ -35,7 +35,7 @@ type Mem struct {
 	// Open counts scans and readers that are not closed.
 	Open atomic.Int64
 	// Specs are the scans asked for.
-	Specs []scan.Spec
+	Specs []read.Spec
 	// Decoded counts values decoded, per position in Spec.Columns.
 	Decoded [64]atomic.Int64
 
@@ -211,7 +211,7 @@ func (m *Mem) Clear(id schema.TableID) { delete(m.tables, id) }
 // Scan begins a scan of all rows, whatever the bounds; of a key only the rows
 // that have it. In SliceOrder each time is a slice; KeyOrder is for keys of integers
 // and texts.
-func (m *Mem) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
+func (m *Mem) Scan(_ context.Context, s read.Spec) (read.Scan, error) {
 	return m.scanPart(s, 0, 1), nil
 }
 
@@ -222,11 +222,11 @@ type Part struct {
 }
 
 // Scan reads the rows of the part.
-func (p Part) Scan(_ context.Context, s scan.Spec) (scan.Rows, error) {
+func (p Part) Scan(_ context.Context, s read.Spec) (read.Scan, error) {
 	return p.scanPart(s, p.Index, p.Parts), nil
 }
 
-func (m *Mem) scanPart(s scan.Spec, index, parts uint64) scan.Rows {
+func (m *Mem) scanPart(s read.Spec, index, parts uint64) read.Scan {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Specs = append(m.Specs, s)
@@ -242,10 +242,10 @@ func (m *Mem) scanPart(s scan.Spec, index, parts uint64) scan.Rows {
 	}
 	m.Open.Add(1)
 	shards := slices.Collect(slices.Chunk(rows, n))
-	if s.Order.By == txn.SliceOrder {
+	if s.Order.By == read.SliceOrder {
 		shards = slicesOf(s, rows)
 	}
-	if s.Order.By == txn.KeyOrder {
+	if s.Order.By == read.KeyOrder {
 		slices.SortFunc(rows, func(a, b row) int {
 			c := slices.CompareFunc(keyOf(s.Table, a.vals), keyOf(s.Table, b.vals), func(x, y vector.Datum) int {
 				return cmp.Or(cmp.Compare(x.I, y.I), cmp.Compare(x.S, y.S))
@@ -261,7 +261,7 @@ func (m *Mem) scanPart(s scan.Spec, index, parts uint64) scan.Rows {
 }
 
 // slicesOf cuts rows by their time, in the order that s asks for.
-func slicesOf(s scan.Spec, rows []row) (shards [][]row) {
+func slicesOf(s read.Spec, rows []row) (shards [][]row) {
 	at := func(r row) vector.Datum { return r.vals[s.Table.Time] }
 	slices.SortStableFunc(rows, func(a, b row) int {
 		x, y := at(a), at(b)
@@ -289,7 +289,7 @@ func slicesOf(s scan.Spec, rows []row) (shards [][]row) {
 
 type memScan struct {
 	mem    *Mem
-	spec   scan.Spec
+	spec   read.Spec
 	shards [][]row
 	next   atomic.Int64
 	read   atomic.Int64
@@ -301,7 +301,7 @@ func (s *memScan) Begun() int { return min(int(s.next.Load()), len(s.shards)) }
 
 func (s *memScan) Small(int64) bool { return false }
 
-func (s *memScan) Open() (scan.Reader, error) {
+func (s *memScan) Open() (read.Reader, error) {
 	s.mem.Open.Add(1)
 	return &memReader{scan: s}, nil
 }
@@ -318,7 +318,7 @@ type memReader struct {
 	morsel  memMorsel
 }
 
-func (r *memReader) Next() (scan.Morsel, error) {
+func (r *memReader) Next() (read.Morsel, error) {
 	m := r.scan.mem
 	if m.Fail != nil && r.scan.read.Add(1) > m.FailAfter {
 		return nil, m.Fail
@@ -339,7 +339,7 @@ func (r *memReader) Next() (scan.Morsel, error) {
 	r.morsel = memMorsel{scan: r.scan, rows: slices.Clone(r.left[:n])}
 	r.left = r.left[n:]
 	r.morsel.seq = r.morsel.rows[0].id
-	if r.scan.spec.Order.By == txn.SliceOrder {
+	if r.scan.spec.Order.By == read.SliceOrder {
 		r.morsel.seq = r.stretch
 	}
 	return &r.morsel, nil

@@ -1,0 +1,505 @@
+package colscan
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	// changesBytes bounds the changes that are kept of all segments, and so does their share
+	// of the cache; changesMost those of one: of a segment with more its changed shards are
+	// read from versions.
+	changesBytes = 64 << 20
+	changesMost  = 16 << 20
+	// ChangesTwice is from how many rows of a shard on its changes are looked for only when
+	// a second scan wants the same: to find them costs about as much as to read the versions.
+	ChangesTwice = 64 << 10
+	// changesSorted bounds the rows of a shard that are sorted by their ids to be compared.
+	changesSorted = 1 << 20
+)
+
+// changes are what has become of the rows of a segment since it was written: which of them
+// count no more, and what has come instead. They never change; new ones take their place.
+type changes struct {
+	codec  *mvcc.Codec
+	header *segment.Header
+	shards []changedShard // by their number in the header
+	hidden []uint32       // rows of the segment, ascending
+	// inGroups has the same by row group, as rows of it; nil before changes were looked for.
+	inGroups [][]uint16
+	added    []*vector.Vector // rows, by column of the table, in the order of their shards
+}
+
+// changedShard is a shard of a segment as of its commit last: its hidden rows end at hidden,
+// its added ones at added, and begin where those of the shard before end.
+type changedShard struct {
+	last          schema.Timestamp
+	hidden, added int
+}
+
+// unchanged returns the changes of a segment that has none.
+func unchanged(c *mvcc.Codec, h *segment.Header) *changes {
+	x := &changes{codec: c, header: h, shards: make([]changedShard, len(h.Shards))}
+	for i := range h.Shards {
+		x.shards[i].last = h.Shards[i].LastTS
+	}
+	return x
+}
+
+// of reports whether x, which may be nil, are changes of a segment, with the columns of a
+// codec.
+func (x *changes) of(c *mvcc.Codec, h *segment.Header) bool {
+	return x != nil && x.codec == c && (x.header == h ||
+		x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards) && slices.Equal(x.header.Groups, h.Groups))
+}
+
+// last returns the commit as of which the segment and x, which may be nil, have shard number i.
+func (x *changes) last(h *segment.Header, i int) schema.Timestamp {
+	if x == nil {
+		return h.Shards[i].LastTS
+	}
+	return x.shards[i].last
+}
+
+// addedOf returns where the added rows of shard number i are.
+func (x *changes) addedOf(i int) (from, to int) {
+	if x == nil {
+		return 0, 0
+	}
+	if i > 0 {
+		from = x.shards[i-1].added
+	}
+	return from, x.shards[i].added
+}
+
+// hiddenIn returns the hidden ones of rows [from, to) of a row group. The caller must not change them.
+func (x *changes) hiddenIn(group, from, to int) []uint16 {
+	if x == nil || x.inGroups == nil {
+		return nil
+	}
+	rows := x.inGroups[group]
+	rows = rows[below(rows, from):]
+	return rows[:below(rows, to)]
+}
+
+// below returns how many of rows, which rise, are below one. It is a binary search without branches, which would be
+// guessed wrong half of the time.
+func below(rows []uint16, row int) (n int) {
+	for left := len(rows); left > 0; left /= 2 {
+		n += (left + 1) / 2 & ((int(rows[n+(left-1)/2]) - row) >> (bits.UintSize - 1))
+	}
+	return n
+}
+
+// regroup makes inGroups of hidden.
+func (x *changes) regroup() {
+	x.inGroups = make([][]uint16, len(x.header.Groups))
+	all, first := make([]uint16, 0, len(x.hidden)), uint32(0)
+	for i, g := range x.header.Groups {
+		from := len(all)
+		for len(all) < len(x.hidden) && x.hidden[len(all)] < first+g.Rows {
+			all = append(all, uint16(x.hidden[len(all)]-first))
+		}
+		x.inGroups[i], first = all[from:], first+g.Rows
+	}
+}
+
+func (x *changes) size() int64 {
+	n := int64(6*len(x.hidden) + 24*(len(x.shards)+len(x.inGroups)))
+	for _, v := range x.added {
+		n += v.Memory()
+	}
+	return n
+}
+
+// ChangeCache keeps the changes of segments that were read last.
+type ChangeCache struct {
+	mu     sync.Mutex
+	blocks map[segment.ID]*changedBlock
+	size   int64
+	clock  uint64
+	share  *store.Share
+	most   int64 // bytes
+}
+
+// Close returns the cache's share of memory to the store.
+func (c *ChangeCache) Close() { c.share.Hold(0) }
+
+// NewChangeCache returns an empty cache, which takes its memory from the store's cache.
+func NewChangeCache(s *store.Store) *ChangeCache {
+	share, most := s.Share()
+	return &ChangeCache{blocks: map[segment.ID]*changedBlock{}, share: share, most: min(most, changesBytes)}
+}
+
+// changedBlock has the changes of one segment.
+type changedBlock struct {
+	// Guarded by the cache's mu:
+	size int64
+	used uint64
+
+	mu     sync.Mutex // held while changes are looked for
+	now    *changes
+	wanted map[schema.ShardID]schema.Timestamp // large shards that were asked for once
+	// tooMany are shards with more changes than are kept, as of their commits.
+	tooMany map[schema.ShardID]schema.Timestamp
+}
+
+func (c *ChangeCache) block(id segment.ID) *changedBlock {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	b := c.blocks[id]
+	if b == nil {
+		b = &changedBlock{wanted: map[schema.ShardID]schema.Timestamp{}, tooMany: map[schema.ShardID]schema.Timestamp{}}
+		c.blocks[id] = b
+	}
+	c.clock++
+	b.used = c.clock
+	return b
+}
+
+// grew notes the size of a block, and drops those that were used longest ago while there is
+// too much.
+func (c *ChangeCache) grew(id segment.ID, b *changedBlock, size int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.blocks[id] != b {
+		return // dropped meanwhile
+	}
+	size += 256
+	c.size += size - b.size
+	b.size = size
+	for c.size > c.most && len(c.blocks) > 1 {
+		var oldest segment.ID
+		least := uint64(1<<64 - 1)
+		for id, o := range c.blocks {
+			if o != b && o.used < least {
+				oldest, least = id, o.used
+			}
+		}
+		c.size -= c.blocks[oldest].size
+		delete(c.blocks, oldest)
+	}
+	c.share.Hold(c.size)
+}
+
+// changes returns the changes of a segment in which the shards with these numbers are as of
+// their commits last, as far as that pays; nil if there are none at all.
+func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last []schema.Timestamp) (*changes, error) {
+	s := &c.scan
+	if !s.has(h, s.Codec.KeyColumns()) || s.Codec.RowID() && !slices.Contains(h.Columns, segment.RowIDs) {
+		return nil, nil
+	}
+	b := s.Env.Changes.block(id)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	old := b.now
+	if !old.of(s.Codec, h) {
+		old = unchanged(s.Codec, h)
+		b.now = old
+		s.Env.Changes.grew(id, b, old.size())
+		clear(b.wanted)
+		clear(b.tooMany)
+	}
+	var renew []int
+	for i, n := range numbers {
+		sh := &h.Shards[n]
+		if old.shards[n].last == last[i] || b.tooMany[sh.ID] == last[i] {
+			continue
+		}
+		if c.parts != nil { // a shard that was packed since is read from its parts
+			from, to := keys.ShardBounds(id.Group, sh.ID)
+			packed, err := c.parts.Alone(from, to)
+			if packed && err == nil { // not when late rows lie beside those that only a segment has
+				packed, err = c.parts.Unsealed(from, to)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if packed {
+				continue
+			}
+		}
+		if sh.Rows >= ChangesTwice && b.wanted[sh.ID] != last[i] {
+			b.wanted[sh.ID] = last[i]
+			continue
+		}
+		renew = append(renew, i)
+	}
+	if len(renew) == 0 {
+		return old, nil
+	}
+	f, err := newChangeFinder(c, id, old)
+	if err != nil {
+		return nil, err
+	}
+	x, err := f.find(numbers, last, renew)
+	if err = f.close(err); err != nil && !errors.Is(err, errTooMany) {
+		return nil, err
+	}
+	size := int64(0)
+	if err == nil {
+		size = x.size()
+	}
+	if err != nil || size > min(changesMost, s.Env.Changes.most) {
+		for _, i := range renew {
+			b.tooMany[h.Shards[numbers[i]].ID] = last[i]
+		}
+		return old, nil
+	}
+	b.now = x
+	s.Env.Changes.grew(id, b, size)
+	return x, nil
+}
+
+// changeFinder compares the rows of a segment's shards with their versions, both in the order of
+// the row keys.
+type changeFinder struct {
+	scan *Scan
+	id   segment.ID
+	old  *changes
+	out  *changes
+	rows *mvcc.Scanner
+	m    mvcc.Morsel
+	cols []vector.Vector
+	add  *vector.Builder
+
+	reader *segment.Reader
+	// The keys of rows [first, first+len(ends)) of the segment, one after the other.
+	keyed  []schema.ColumnID
+	chunks []segment.Chunk
+	group  int // whose chunks are read, -1 for none
+	parts  []vector.Vector
+	first  int
+	ends   []int
+	arena  []byte
+	// byID are the rows of the present shard when the segment has them in another order.
+	byID []numbered
+}
+
+// numbered is a row of a segment with its row id.
+type numbered struct {
+	id  uint64
+	row uint32
+}
+
+func newChangeFinder(c *Source, id segment.ID, old *changes) (*changeFinder, error) {
+	s := &c.scan
+	f := &changeFinder{scan: s, id: id, old: old, out: unchanged(s.Codec, old.header), reader: c.reader, group: -1}
+	kinds := make([]vector.Kind, len(s.Spec.Table.Columns))
+	for i := range kinds {
+		kinds[i] = vector.KindOf(s.Codec.Table().Columns[i].Type)
+	}
+	f.add, f.cols = vector.NewBuilder(kinds...), make([]vector.Vector, len(kinds))
+	for _, o := range s.Codec.KeyColumns() {
+		f.keyed = append(f.keyed, s.Codec.Table().Columns[o].ID)
+	}
+	if s.Codec.RowID() {
+		f.keyed = append(f.keyed, segment.RowIDs.ID)
+	}
+	f.chunks, f.parts = make([]segment.Chunk, len(f.keyed)), make([]vector.Vector, len(f.keyed))
+	var err error
+	f.rows, err = mvcc.NewScanner(s.Snap, s.Codec, s.At, true)
+	return f, err
+}
+
+func (f *changeFinder) close(err error) error {
+	if e := f.rows.Close(); err == nil {
+		err = e
+	}
+	return err
+}
+
+// find returns the changes with the shards numbers[i], i in renew, as of last[i], and all
+// others as they were.
+func (f *changeFinder) find(numbers []int, last []schema.Timestamp, renew []int) (*changes, error) {
+	row := 0
+	for n := range f.old.shards {
+		sh := &f.old.header.Shards[n]
+		if len(renew) > 0 && numbers[renew[0]] == n {
+			before := len(f.out.hidden)
+			if err := f.shard(sh, row); err != nil {
+				return nil, err
+			}
+			slices.Sort(f.out.hidden[before:])
+			f.out.shards[n].last = last[renew[0]]
+			renew = renew[1:]
+		} else if err := f.keep(n); err != nil {
+			return nil, err
+		}
+		f.out.shards[n].hidden, f.out.shards[n].added = len(f.out.hidden), f.add.Len()+f.m.Rows()
+		row += int(sh.Rows)
+	}
+	err := f.flush()
+	f.out.added = f.add.Columns()
+	f.out.regroup()
+	return f.out, err
+}
+
+// keep takes over what is known of shard number n.
+func (f *changeFinder) keep(n int) error {
+	old := &f.old.shards[n]
+	from, to := f.old.addedOf(n)
+	hidden := 0
+	if n > 0 {
+		hidden = f.old.shards[n-1].hidden
+	}
+	f.out.shards[n].last = old.last
+	f.out.hidden = append(f.out.hidden, f.old.hidden[hidden:old.hidden]...)
+	if from == to {
+		return nil
+	}
+	if err := f.flush(); err != nil {
+		return err
+	}
+	rows := make([]uint32, to-from)
+	for i := range rows {
+		rows[i] = uint32(from + i)
+	}
+	return f.add.AppendRows(f.old.added, rows)
+}
+
+// shard compares a shard, whose rows begin at row of the segment, with its versions.
+func (f *changeFinder) shard(sh *segment.Shard, row int) error {
+	from, to := keys.ShardBounds(f.id.Group, sh.ID)
+	f.rows.Seek(from, to, nil)
+	first, end := row, row+int(sh.Rows)
+	// The table's order may have changed since the statement was planned, or since the segment was written.
+	codec := f.scan.Codec
+	sorted := codec.Packs() && (len(codec.Table().OrderBy) > 0 || codec.RowID() && len(f.old.header.Order) > 0)
+	if sorted {
+		if err := f.sort(first, end); err != nil {
+			return err
+		}
+	}
+	for {
+		key, value, ts, ok, err := f.rows.NextVersion(sh.LastTS)
+		if err != nil {
+			return err
+		}
+		cmp := -1 // the row of the segment is before the version's
+		for ; row < end && cmp < 0; row++ {
+			var sealed []byte
+			at := uint32(row)
+			if sorted {
+				at = f.byID[row-first].row
+				f.arena = binary.BigEndian.AppendUint64(f.arena[:0], f.byID[row-first].id)
+				sealed = f.arena
+			} else if sealed, err = f.key(row); err != nil {
+				return err
+			}
+			if ok {
+				cmp = bytes.Compare(sealed, key[keys.RowOffset:])
+			}
+			if cmp > 0 {
+				break
+			}
+			if cmp < 0 || ts > sh.LastTS {
+				f.out.hidden = append(f.out.hidden, at)
+			}
+		}
+		if !ok {
+			return nil
+		}
+		if cmp == 0 && ts <= sh.LastTS {
+			continue
+		}
+		if err := f.rows.Add(&f.m, key, value); err != nil {
+			return err
+		}
+		if f.m.Full() {
+			if err := f.flush(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// sort fills byID with rows [from, to) of the segment.
+func (f *changeFinder) sort(from, to int) error {
+	if to-from > changesSorted {
+		return errTooMany
+	}
+	f.byID = f.byID[:0]
+	for row := from; row < to; row++ {
+		id, err := f.key(row)
+		if err != nil {
+			return err
+		}
+		f.byID = append(f.byID, numbered{binary.BigEndian.Uint64(id), uint32(row)})
+	}
+	f.first, f.ends = 0, f.ends[:0] // their memory is used for single keys
+	slices.SortFunc(f.byID, func(a, b numbered) int { return cmp.Compare(a.id, b.id) })
+	return nil
+}
+
+// errTooMany ends a search that has found more than is kept.
+var errTooMany = errors.New("txn: too many changes over a segment")
+
+// flush moves the rows of the morsel to the builder.
+func (f *changeFinder) flush() error {
+	b := vector.Batch{Len: f.m.Rows()}
+	if b.Len == 0 {
+		return nil
+	}
+	for o := range f.cols {
+		if err := f.m.Decode(o, 0, b.Len, &f.cols[o]); err != nil {
+			return err
+		}
+		b.Cols = append(b.Cols, &f.cols[o])
+	}
+	f.m.Reset()
+	if f.add.Bytes() > changesMost {
+		return errTooMany
+	}
+	return f.add.Append(&b)
+}
+
+// key returns the row key of a row of the segment; rows are asked for in order.
+func (f *changeFinder) key(row int) ([]byte, error) {
+	if row >= f.first+len(f.ends) || row < f.first {
+		if err := f.readKeys(row); err != nil {
+			return nil, err
+		}
+	}
+	i, from := row-f.first, 0
+	if i > 0 {
+		from = f.ends[i-1]
+	}
+	return f.arena[from:f.ends[i]], nil
+}
+
+// readKeys makes the keys of the rows from one on.
+func (f *changeFinder) readKeys(row int) error {
+	group, start := f.old.header.Group(row)
+	if group != f.group {
+		f.group = -1
+		for i, id := range f.keyed {
+			if err := f.reader.Read(f.id, f.old.header, id, group, &f.chunks[i]); err != nil {
+				return err
+			}
+		}
+		f.group = group
+	}
+	n := min(int(f.old.header.Groups[group].Rows)-(row-start), vector.MaxRows)
+	for i := range f.chunks {
+		f.chunks[i].Decode(row-start, row-start+n, &f.parts[i])
+	}
+	f.first, f.ends, f.arena = row, f.ends[:0], f.arena[:0]
+	for i := range n {
+		f.arena = f.scan.Codec.AppendKeyRow(f.arena, f.parts, i)
+		f.ends = append(f.ends, len(f.arena))
+	}
+	return nil
+}

@@ -1,0 +1,327 @@
+package colscan
+
+import (
+	"errors"
+	"slices"
+	"sort"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file finds out where the rows of a unit are stored.
+
+// extent is a run of a unit's rows that are stored in the same way.
+type extent struct {
+	kind     extentKind
+	id       segment.ID
+	header   *segment.Header
+	changes  *changes
+	at, end  int    // rows, of a segment or of what was added to it
+	shard    sealed // of a segment: the one that has row at, or one before it
+	from, to []byte // keys, of versions and parts
+	begun    bool   // of parts
+}
+
+type extentKind uint8
+
+const (
+	fromVersions extentKind = iota
+	fromParts               // rows without versions
+	fromSegment
+	fromAdded
+)
+
+// foundSegment is a segment that a reader has looked up, and where the last unit has ended in it.
+type foundSegment struct {
+	id     segment.ID
+	header *segment.Header // nil if there is none that serves the scan
+	passed sealed
+}
+
+// maxFoundSpans bounds Source.spans.
+const maxFoundSpans = 256
+
+// cachedRows bounds what one scan adds to the cache: some 128 KiB a column.
+const cachedRows = 1 << 17
+
+// AppendedMinRows is the size from which a shard that has only grown is read as its segment followed
+// by its new rows. Smaller shards use the cache of changes, which saves some seeks in each scan but
+// compares the whole shard after every commit.
+const AppendedMinRows = 1 << 14
+
+// sealed is where a segment has a shard: its number, -1 for nowhere, and its first row.
+type sealed struct{ number, row int }
+
+// extents says where the rows of u are: in their order, but for those that were added to
+// segments, and those that have versions beside parts, which come last.
+func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
+	var err error
+	if c.parts != nil {
+		c.parts.Ahead(u.To)
+	}
+	if len(c.scan.Spec.Key) > 0 {
+		dst = append(dst, extent{kind: fromParts, from: u.From, to: u.To})
+	} else {
+		dst, err = c.blocks(u, dst)
+	}
+	for i := range dst {
+		if err != nil || dst[i].kind != fromParts {
+			continue
+		}
+		var alone bool
+		if alone, err = c.parts.Alone(dst[i].from, dst[i].to); !alone && err == nil {
+			dst = append(dst, extent{from: c.parts.FirstVersion(), to: dst[i].to})
+		}
+	}
+	return dst, err
+}
+
+// blocks is extents without the rows that have versions beside parts. Most blocks of a sparse unit
+// have no segment, so it seeks from one segment to the next instead of asking for each block.
+func (c *Source) blocks(u *read.Unit, dst []extent) ([]extent, error) {
+	if !u.Sparse {
+		return c.stored(u, dst)
+	}
+	t := c.scan.Spec.Table
+	for rest := u.Shards; len(rest) > 0; {
+		id := segment.ID{Group: u.Group, Table: t.Storage(), Block: segment.Block(t, rest[0].Start)}
+		next, found, err := c.reader.NextBlock(id)
+		if err != nil {
+			return nil, err
+		}
+		n := len(rest)
+		if found && next == id.Block {
+			n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) > next })
+			block := read.Unit{Group: u.Group, First: rest[0], Last: rest[n-1], Block: next, Shards: rest[:n]}
+			if dst, err = c.stored(&block, dst); err != nil {
+				return nil, err
+			}
+		} else {
+			if found {
+				n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) >= next })
+			}
+			if dst, err = c.fromSpans(u.Group, rest[:n], dst); err != nil {
+				return nil, err
+			}
+		}
+		rest = rest[n:]
+	}
+	return dst, nil
+}
+
+// stored is blocks for a unit within one block.
+func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
+	id := segment.ID{Group: u.Group, Table: c.scan.Spec.Table.Storage(), Block: u.Block}
+	if c.block.id != id {
+		if err := c.lookUp(id, &c.block); err != nil {
+			return nil, err
+		}
+	}
+	if c.block.header == nil {
+		return c.fromSpans(u.Group, u.Shards, dst)
+	}
+	return c.fromSegment(&c.block, u.Shards, dst)
+}
+
+// lookUp finds a segment. A damaged one counts as none, because the rows or their parts will tell.
+func (c *Source) lookUp(id segment.ID, found *foundSegment) error {
+	*found = foundSegment{id: id}
+	if !readsSegments(c.scan.Spec, c.scan.Codec) {
+		return nil
+	}
+	h, err := c.cache.Find(c.reader, id)
+	if err != nil && !errors.Is(err, segment.ErrCorrupt) {
+		return err
+	}
+	if h != nil && c.scan.has(h, c.scan.Spec.Columns) {
+		found.header = h
+	}
+	return nil
+}
+
+// fromSpans adds the extents of neighbouring shards whose blocks have no segments.
+func (c *Source) fromSpans(g schema.GroupID, shards []schema.ShardID, dst []extent) (_ []extent, err error) {
+	// The header of a span segment lists thousands of shards, which is too much for a short scan.
+	if c.scan.Kept < c.scan.Env.SpanShards {
+		return c.unsealed(dst, g, shards[0], shards[len(shards)-1]), nil
+	}
+	t := c.scan.Spec.Table
+	for len(shards) > 0 {
+		span, ok := segment.Span(t, shards[0].Start)
+		n := 1
+		found := new(foundSegment)
+		if ok {
+			n = sort.Search(len(shards), func(i int) bool {
+				other, ok := segment.Span(t, shards[i].Start)
+				return !ok || other != span
+			})
+			if found, err = c.span(segment.ID{Group: g, Table: t.Storage(), Block: span}); err != nil {
+				return nil, err
+			}
+		}
+		if found.header == nil {
+			dst = c.unsealed(dst, g, shards[0], shards[n-1])
+		} else if dst, err = c.fromSegment(found, shards[:n], dst); err != nil {
+			return nil, err
+		}
+		shards = shards[n:]
+	}
+	return dst, nil
+}
+
+// span returns a span segment.
+func (c *Source) span(id segment.ID) (*foundSegment, error) {
+	if found := c.spans[id]; found != nil {
+		return found, nil
+	}
+	if c.spans == nil || len(c.spans) == maxFoundSpans {
+		c.spans = make(map[segment.ID]*foundSegment)
+	}
+	found := new(foundSegment)
+	c.spans[id] = found
+	return found, c.lookUp(id, found)
+}
+
+// fromSegment adds the extents of neighbouring shards that a segment may have.
+func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst []extent) ([]extent, error) {
+	id, h := found.id, found.header
+	x, err := c.find(found, shards)
+	if err != nil {
+		return nil, err
+	}
+	c.added = c.added[:0]
+	rows, served := 0, 0
+	for i, sh := range shards {
+		p := c.places[i]
+		prev := len(dst) - 1
+		if bound := c.appended[p.number]; bound != nil {
+			n := int(h.Shards[p.number].Rows)
+			served, rows = served+1, rows+n
+			_, end := keys.ShardBounds(id.Group, sh)
+			dst = append(dst,
+				extent{kind: fromSegment, id: id, header: h, at: p.row, end: p.row + n, shard: p},
+				extent{kind: fromParts, from: bound, to: end})
+			continue
+		}
+		if p.number < 0 || c.last[i] > c.scan.At || c.last[i] != x.last(h, p.number) {
+			dst = c.unsealed(dst, id.Group, sh, sh)
+			continue
+		}
+		served++
+		n := int(h.Shards[p.number].Rows)
+		rows += n
+		// A unit may come to a span segment twice, and know more of its changes the second time.
+		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].end == p.row {
+			dst[prev].end += n
+		} else if n > 0 {
+			dst = append(dst, extent{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
+		}
+		if from, to := x.addedOf(p.number); from < to {
+			if prev := len(c.added) - 1; prev >= 0 && c.added[prev].end == from {
+				c.added[prev].end = to
+			} else {
+				c.added = append(c.added, extent{kind: fromAdded, changes: x, at: from, end: to})
+			}
+		}
+	}
+	c.scan.Progress.shards.Add(int64(served))
+	c.first = c.scan.Progress.rows.Add(int64(rows)) <= cachedRows
+	return append(dst, c.added...), nil
+}
+
+// unsealed adds neighbouring shards that no segment serves to the extents.
+func (c *Source) unsealed(dst []extent, g schema.GroupID, first, last schema.ShardID) []extent {
+	kind := fromVersions
+	if c.parts != nil {
+		kind = fromParts
+	}
+	from, _ := keys.ShardBounds(g, first)
+	_, to := keys.ShardBounds(g, last)
+	if prev := len(dst) - 1; prev >= 0 && dst[prev].kind == kind {
+		dst[prev].to = to
+		return dst
+	}
+	return append(dst, extent{kind: kind, from: from, to: to})
+}
+
+// find fills last and places for some shards, and returns the changes of their segment as
+// far as they matter and are known, else nil.
+func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, error) {
+	id, h := found.id, found.header
+	g, err := c.scan.Env.Group(id.Group)
+	if err != nil {
+		return nil, err
+	}
+	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
+	g.LastTS(shards, c.last)
+	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
+	clear(c.appended)
+	at, row := found.passed.number, found.passed.row
+	if at > 0 && h.Shards[at-1].ID.Compare(shards[0]) >= 0 {
+		at, row = 0, 0
+	}
+	for i, sh := range shards {
+		for at < len(h.Shards) && h.Shards[at].ID.Compare(sh) < 0 {
+			row += int(h.Shards[at].Rows)
+			at++
+		}
+		if at == len(h.Shards) || h.Shards[at].ID != sh {
+			c.places = append(c.places, sealed{number: -1})
+			continue
+		}
+		c.places = append(c.places, sealed{at, row})
+		if c.last[i] == h.Shards[at].LastTS {
+			continue
+		}
+		appended, err := c.findAppended(id, h, at)
+		if err != nil {
+			return nil, err
+		}
+		// What is newer than the segment and at or below the read timestamp.
+		if !appended && c.last[i] <= c.scan.At {
+			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
+		}
+	}
+	if found.passed = (sealed{at, row}); len(c.changed) == 0 || c.locators {
+		return nil, nil
+	}
+	return c.changes(id, h, c.changed, c.commits)
+}
+
+// findAppended reports whether a shard of a segment has only grown, and enters it in c.appended.
+func (c *Source) findAppended(id segment.ID, h *segment.Header, number int) (bool, error) {
+	if c.parts == nil || h.Shards[number].Rows < AppendedMinRows {
+		return false, nil
+	}
+	bound, err := c.parts.Appended(id, &h.Shards[number])
+	if bound == nil {
+		return false, err
+	}
+	if c.appended == nil {
+		c.appended = map[int][]byte{}
+	}
+	c.appended[number] = bound
+	return true, nil
+}
+
+// has reports whether a segment has columns of the table. One that was added with
+// a default is read from versions: a segment does not say which default it was
+// written with, and a change of the catalog may have failed since.
+func (s *Scan) has(h *segment.Header, columns []int) bool {
+	for _, o := range columns {
+		if o == read.Locator {
+			if !slices.Contains(h.Columns, segment.RowIDs) {
+				return false
+			}
+			continue
+		}
+		col := &s.Spec.Table.Columns[o]
+		if col.Missing != nil || !slices.Contains(h.Columns, segment.Column{ID: col.ID, Type: col.Type.ID}) {
+			return false
+		}
+	}
+	return true
+}

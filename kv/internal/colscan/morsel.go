@@ -1,0 +1,61 @@
+package colscan
+
+import (
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+// morsel presents a window as a read.Morsel.
+type morsel struct {
+	*read.Origin
+	window window
+}
+
+func (m *morsel) Rows() int { return m.window.rows }
+
+func (m *morsel) Sorted() bool { return m.window.sorted }
+
+func (m *morsel) inSegment() bool { return m.window.extent.kind == fromSegment }
+
+func (m *morsel) Segment() (id segment.ID, ok bool) { return m.window.extent.id, m.inSegment() }
+
+func (m *morsel) Times() (lo, hi int64, ok bool) {
+	if m.inSegment() {
+		return read.ShardTimes(m.Table, m.window.first, m.window.last)
+	}
+	return read.ShardTimes(m.Table, m.First, m.Last)
+}
+
+func (m *morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
+	w := &m.window
+	if !m.inSegment() {
+		return lo, hi, false, nil
+	}
+	ch, err := w.chunk(col)
+	if err != nil {
+		return lo, hi, false, m.Explain(err)
+	}
+	to := w.from + w.rows + len(w.hidden)
+	if w.picked != nil {
+		to = int(w.picked[w.rows-1]) + 1
+	}
+	lo, hi, ok = ch.Bounds(w.from, to)
+	return lo, hi, ok, nil
+}
+
+func (m *morsel) Dictionary(col int) (*vector.Dictionary, error) {
+	if !m.inSegment() {
+		return nil, nil
+	}
+	d, err := m.window.dictionary(col)
+	return d, m.Explain(err)
+}
+
+func (m *morsel) Decode(col, from, to int, out *vector.Vector) error {
+	return m.Explain(m.window.decode(col, from, to, out))
+}
+
+func (m *morsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error {
+	return m.Explain(m.window.decodeSel(col, rows, out))
+}

@@ -1,0 +1,279 @@
+package colscan
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+// This file finds the rows that have certain values in the lead column, which is the first column
+// of Table.SortedBy. It may keep other rows too, so the caller of a scan still applies its conditions.
+
+const (
+	// seekRows is about how many rows can be read in the time of one binary search.
+	seekRows = 16
+	// gapRows is the longest run of unwanted rows that a morsel includes instead of ending before it.
+	gapRows = 64
+	// maxSkipRanges bounds the ranges that SkipLeads searches for in each shard.
+	maxSkipRanges = 64
+	// skippedGroups is how many row groups must be left for each wanted range, so that a binary search
+	// opens fewer chunks than reading them in order.
+	skippedGroups = 4
+	// seekChunks is how many chunks a Source that seeks takes through the cache. It reads so few rows
+	// of each that opening the chunk would otherwise dominate.
+	seekChunks = 2048
+)
+
+// leadRange is a range of lead values that includes both ends. A range of text has a single value.
+type leadRange struct{ lo, hi vector.Datum }
+
+// seeker holds the lead values that a Source looks for.
+type seeker struct {
+	column int         // position of the lead column in Spec.Columns
+	ranges []leadRange // disjoint and in order; nil if all rows are wanted
+	nulls  bool        // rows whose lead value is NULL are wanted too
+	// ranges[next:] can still occur in shard number shard of the segment with this header.
+	header      *segment.Header
+	shard, next int
+	chunks      int // taken through the cache so far
+	values      vector.Vector
+}
+
+// usualRanges is for how many ranges leadRanges makes room at once.
+const usualRanges = 64
+
+// leadRanges merges consecutive integers, so that a dense set of IDs costs only two searches.
+func leadRanges(values []vector.Datum) (ranges []leadRange) {
+	ranges = slices.Grow(ranges, min(len(values), usualRanges))
+	for _, d := range values {
+		if last := len(ranges) - 1; last >= 0 && d.I != math.MinInt64 && d.I-1 == ranges[last].hi.I {
+			ranges[last].hi = d
+		} else {
+			ranges = append(ranges, leadRange{d, d})
+		}
+	}
+	return ranges
+}
+
+// KeepLeads implements read.Narrower.
+func (c *Source) KeepLeads(values []vector.Datum) {
+	c.seeker.want(leadRanges(values), false)
+}
+
+// SkipLeads implements read.Narrower.
+func (c *Source) SkipLeads(values []vector.Datum) {
+	skipped := leadRanges(values)
+	if len(skipped) == 0 || len(skipped) > maxSkipRanges ||
+		values[0].I == math.MinInt64 || values[len(values)-1].I == math.MaxInt64 {
+		return
+	}
+	var others []leadRange
+	lo := vector.IntDatum(math.MinInt64)
+	for _, s := range skipped {
+		others = append(others, leadRange{lo, vector.IntDatum(s.lo.I - 1)})
+		lo = vector.IntDatum(s.hi.I + 1)
+	}
+	c.seeker.want(append(others, leadRange{lo, vector.IntDatum(math.MaxInt64)}), true)
+}
+
+func (s *seeker) want(ranges []leadRange, nulls bool) {
+	if s.column >= 0 {
+		s.ranges, s.nulls, s.header = ranges, nulls, nil
+	}
+}
+
+// leadColumn returns the position of the lead column in Columns, or -1 if it cannot be searched.
+func leadColumn(s *read.Spec) int {
+	if !s.Table.Searched() {
+		return -1
+	}
+	return slices.Index(s.Columns, s.Table.SortedBy()[0])
+}
+
+// seek moves src to the next wanted rows of its shard among the next n, and returns how many rows to
+// read from there. It returns 0 after it has moved src past unwanted rows. start is the first row of
+// the row group.
+func (c *Source) seek(src *extent, w *window, start, n int) (int, error) {
+	s, shardEnd := &c.seeker, src.shard.end(src.header)
+	if s.enter(src) {
+		src.at = shardEnd
+		return 0, nil
+	}
+	ch, err := w.chunk(s.column)
+	if err != nil {
+		return 0, err
+	}
+	from, to := src.at-start, min(src.at+n, shardEnd)-start
+	first, end, searched := 0, 0, false
+	if sh := &src.header.Shards[s.shard]; sh.Sorted && c.ordered(src.header) && len(s.ranges)*seekRows <= max(int(sh.Rows), 4*seekRows) {
+		first, end, searched = s.search(ch, from, to)
+	}
+	if !searched {
+		first, end = s.trimChunk(ch, from, min(to, from+vector.MaxRows))
+	}
+	src.at = start + first
+	return end - first, nil
+}
+
+// skipGroups moves src past the row groups of its shard that precede the next wanted value, and reports
+// whether there were any. It finds them by binary search, which opens few of their chunks. n is the
+// number of rows that src has left in the row group of w.
+func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
+	s, h := &c.seeker, src.header
+	end := min(src.end, src.shard.end(h))
+	if s.ranges == nil || s.nulls || !h.Shards[src.shard.number].Sorted || !c.ordered(h) || s.enter(src) ||
+		(end-src.at)/int(h.Groups[w.group].Rows) < skippedGroups*(len(s.ranges)-s.next) {
+		return false, nil
+	}
+	// The first probe is the current row group, because that often has more wanted rows.
+	before, probe := src.at, *w
+	for row := src.at + n - 1; src.at < end; row = (src.at + end) / 2 {
+		probe.group, probe.start = c.groups.Group(h, row)
+		groupEnd := min(end, probe.start+int(h.Groups[probe.group].Rows))
+		last := groupEnd - 1 - probe.start
+		leads, ok, err := probe.searcher(s.column, last, last+1)
+		if err != nil {
+			return false, err
+		}
+		if ok && leads.At(last) < leads.Key(s.ranges[s.next].lo) {
+			src.at = groupEnd
+		} else {
+			end = probe.start
+		}
+	}
+	return src.at > before, nil
+}
+
+// enter notes the shard of src that is about to be searched. It reports whether no wanted value can
+// occur in the rest of that shard.
+func (s *seeker) enter(src *extent) (exhausted bool) {
+	if s.header != src.header || s.shard != src.shard.number {
+		s.header, s.shard, s.next = src.header, src.shard.number, 0
+	}
+	return s.ranges != nil && s.next == len(s.ranges)
+}
+
+// search returns the next wanted rows among the sorted rows [from, to) of a chunk. If there are none,
+// first and end are to. ok is false if the chunk's encoding cannot be searched.
+func (s *seeker) search(ch *segment.Chunk, from, to int) (first, end int, ok bool) {
+	first, end = to, to
+	for i := s.next; i < len(s.ranges); i++ {
+		r := &s.ranges[i]
+		lo, hi, ok := ch.Search(from, to, r.lo)
+		if !ok {
+			return 0, 0, false
+		}
+		if r.hi.I != r.lo.I && lo < to {
+			_, hi, _ = ch.Search(lo, to, r.hi)
+		}
+		switch found := first < to; {
+		case lo == to, found && (lo-end > gapRows || end-first >= vector.MaxRows):
+			return first, end, true
+		case lo == hi && !found:
+			s.next = i + 1 // a greater value follows, so the shard has no more rows in this range
+		case lo == hi:
+		case found:
+			end = hi
+		default:
+			first, end = lo, hi
+		}
+		if from = hi; from == to {
+			break
+		}
+	}
+	return first, end, true
+}
+
+// trimChunk returns rows [from, to) of a chunk without the unwanted ones at both ends. If all are
+// unwanted, first and end are to.
+func (s *seeker) trimChunk(ch *segment.Chunk, from, to int) (first, end int) {
+	if !s.nulls { // bounds say nothing about NULLs
+		if lo, hi, ok := ch.Bounds(from, to); ok && !s.overlaps(lo.I, hi.I) {
+			return to, to
+		}
+	}
+	ch.DecodeRuns(from, to, nil, &s.values)
+	first, end = s.trim(&s.values)
+	return from + first, from + end
+}
+
+// trimPart is trimChunk for a part. An insert usually sorts its parts, so a series has one run.
+func (c *Source) trimPart(p *mvcc.Part, from, to int) (first, end int, err error) {
+	s := &c.seeker
+	if s.ranges == nil || from == to {
+		return from, to, nil
+	}
+	if outside, err := c.outsideTimes(p, from, to); outside || err != nil {
+		return to, to, err
+	}
+	if err := p.Decode(c.scan.Codec, c.scan.Spec.Columns[s.column], from, to, &s.values); err != nil {
+		return 0, 0, err
+	}
+	first, end = s.trim(&s.values)
+	return from + first, from + end, nil
+}
+
+// trim returns the rows of v from its first wanted value to its last. If there are none, first and
+// end are v.Len.
+func (s *seeker) trim(v *vector.Vector) (first, end int) {
+	values := v
+	if v.Form == vector.Runs {
+		values = &vector.Vector{Kind: v.Kind, Len: len(v.Ends), I32: v.I32, I64: v.I64, Codes: v.Codes, Dict: v.Dict}
+		if v.Dict != nil {
+			values.Form = vector.Dict
+		}
+	}
+	for first < values.Len && !s.wants(values, first) {
+		first++
+	}
+	if first == values.Len {
+		return v.Len, v.Len
+	}
+	for end = values.Len; !s.wants(values, end-1); {
+		end--
+	}
+	if v.Form != vector.Runs {
+		return first, end
+	}
+	if first > 0 {
+		first = int(v.Ends[first-1])
+	}
+	return first, int(v.Ends[end-1])
+}
+
+// wants reports whether row i of the lead column has a wanted value.
+func (s *seeker) wants(v *vector.Vector, i int) bool {
+	switch {
+	case v.IsNull(i):
+		return s.nulls
+	case v.Kind != vector.Bytes:
+		x := v.Int(i)
+		return s.overlaps(x, x)
+	}
+	text := v.Bytes(i)
+	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].lo.S >= string(text) })
+	return at < len(s.ranges) && s.ranges[at].lo.S == string(text)
+}
+
+// overlaps reports whether a wanted integer lies between lo and hi.
+func (s *seeker) overlaps(lo, hi int64) bool {
+	if hi < s.ranges[0].lo.I || lo > s.ranges[len(s.ranges)-1].hi.I {
+		return false
+	}
+	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].hi.I >= lo })
+	return s.ranges[at].lo.I <= hi
+}
+
+// caches reports whether the next chunk is to be taken through the cache.
+func (c *Source) caches() bool {
+	if c.seeker.chunks == seekChunks || !c.seeksFew() {
+		return false
+	}
+	c.seeker.chunks++
+	return true
+}

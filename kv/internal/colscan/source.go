@@ -1,0 +1,250 @@
+package colscan
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Env has what the column scans of a node share.
+type Env struct {
+	// Group returns a group that has a replica on this node.
+	Group   func(schema.GroupID) (*replica.Group, error)
+	Changes *ChangeCache
+	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
+	// shards are read several at a time.
+	SearchRows int
+	// SpanShards is the number of shards from which a scan reads span segments.
+	SpanShards int
+}
+
+// Scan describes the scan for which a Source reads.
+type Scan struct {
+	Env   *Env
+	Spec  *read.Spec
+	Codec *mvcc.Codec
+	At    schema.Timestamp
+	Snap  *store.Snapshot
+	// Kept is the number of shards in the whole scan.
+	Kept     int
+	Progress *Progress
+}
+
+// Progress counts what all Sources of one scan have found in segments.
+type Progress struct{ shards, rows atomic.Int64 }
+
+// Shards returns how many shards have been read from segments so far.
+func (p *Progress) Shards() int { return int(p.shards.Load()) }
+
+// Versions reads the rows that are not available column by column.
+type Versions interface {
+	read.Reader
+	// TakeOver starts on a unit and reports true if all of it has to be read row by row, for example
+	// because the transaction has written to it.
+	TakeOver(u *read.Unit) (bool, error)
+	// SeekVersions starts on the row versions in a range of store keys, without the rows of parts.
+	SeekVersions(from, to []byte)
+}
+
+// Serves reports whether a scan without an index should use a Source. That is not worth it for a
+// few rows that are found by their key.
+func Serves(spec *read.Spec, codec *mvcc.Codec) bool {
+	if spec.Order.By == read.KeyOrder || spec.KeyLo != nil || spec.KeyHi != nil {
+		return false
+	}
+	if fixed := len(spec.Key); fixed > 0 {
+		return codec.Packs() && fixed < len(spec.Table.Key)
+	}
+	return codec.Packs() || readsSegments(spec, codec)
+}
+
+// readsSegments reports whether the scan may read segments, which have no locators but row ids.
+func readsSegments(spec *read.Spec, codec *mvcc.Codec) bool {
+	return codec.RowID() && codec.Packs() || !slices.Contains(spec.Columns, read.Locator)
+}
+
+// Source reads shards from their segments and parts. It is a read.Source and a read.Narrower.
+type Source struct {
+	scan Scan
+	// pending has the extents of the unit that are left. inVersions means that versions is reading
+	// the one before them.
+	pending    []extent
+	versions   Versions
+	inVersions bool
+	morsel     morsel
+
+	reader *segment.Reader
+	// cache has the headers, and the chunks of the first cachedRows that a scan comes to: who reads
+	// few rows often reads them again, and opening a chunk costs more than they do.
+	cache *segment.Cache
+	first bool   // the unit is among these
+	slots []slot // by column of the scan
+	// seeker finds the rows of the wanted series.
+	seeker seeker
+	times  timeRange // of the wanted rows
+	runs   runSeeker
+	// locators are asked for: then changed shards are not read from segments.
+	locators bool
+	order    []schema.ColumnID // by which the table says that rows are sorted
+	all      vector.Vector
+	near     []uint16
+	rows     []uint32
+
+	// Of a unit, by its shards: their newest commits and places in the segment.
+	last    []schema.Timestamp
+	places  []sealed
+	added   []extent
+	changed []int // numbers in the segment of those that have changed, and their commits
+	commits []schema.Timestamp
+	// appended has the bounds at which new rows begin in the shards that have only grown, by their
+	// numbers in the segment.
+	appended map[int][]byte
+
+	// block is the segment of the block that was looked up last. spans holds span segments, of which
+	// a scan goes back and forth between those of several groups.
+	block  foundSegment
+	spans  map[segment.ID]*foundSegment
+	groups segment.Cursor
+
+	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
+	// that did not fit.
+	parts  *mvcc.Parts // nil for other tables
+	packs  []pack
+	ahead  bool
+	picker *partPicker // nil until it is used
+	// gone are the rows of packs that have versions: those of packs[i] end at goneEnd[i].
+	gone    []uint16
+	goneEnd []int
+}
+
+// slot holds the chunk of a column that was read last.
+type slot struct {
+	header *segment.Header
+	group  int
+	chunk  segment.Chunk
+	shared bool            // it is one of the cache
+	reader *segment.Reader // of this column alone, which the chunk aliases; nil before it is used
+	// domain is that of the column in the segment named by domainOf, read by reader.
+	domain   segment.Domain
+	values   *vector.Dictionary
+	domainOf *segment.Header
+	// decimals: floats may come as vector.Scaled; sums: as vector.Packed; runs: values as vector.Runs.
+	decimals, sums, runs bool
+	picked               vector.Scratch
+	// spare is the memory of the caller's vector while that has rows of picked: they are few
+	// where they were added to a segment, and the next ones would not find room.
+	spare vector.Vector
+	lent  bool
+	// Of a window of several parts, once it was asked for.
+	joined *vector.Builder
+	ready  bool
+}
+
+// closedSources keeps the buffers of closed Sources, because a short scan would take longer to
+// allocate them than to use them.
+var closedSources = sync.Pool{New: func() any { return new(Source) }}
+
+// New returns a Source. It takes over versions and closes it, also after an error.
+func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
+	spec, codec := s.Spec, s.Codec
+	r, err := segment.NewReader(s.Snap)
+	if err != nil {
+		return nil, errors.Join(err, versions.Close())
+	}
+	c := closedSources.Get().(*Source) //nolint:errcheck // the pool holds only *Source
+	c.versions, c.morsel.Origin = versions, origin
+	c.scan, c.reader, c.cache, c.locators = s, r, segment.CacheOf(s.Snap), slices.Contains(spec.Columns, read.Locator)
+	c.runs.column = runColumn(spec)
+	slots := max(len(spec.Columns), c.runs.column+1)
+	c.slots = slices.Grow(c.slots, slots)[:slots]
+	for _, o := range spec.Table.SortedBy() {
+		c.order = append(c.order, spec.Table.Columns[o].ID)
+	}
+	c.times = timeRangeOf(spec)
+	c.seeker.column = leadColumn(spec)
+	c.seeker.want(leadRanges(spec.Leads), false)
+	for _, i := range spec.Decimals {
+		c.slots[i].decimals = true
+	}
+	for _, i := range spec.Sums {
+		c.slots[i].sums = true
+	}
+	for _, i := range spec.Runs {
+		c.slots[i].runs = true
+	}
+	if codec.Packs() {
+		parts, err := mvcc.NewParts(s.Snap, s.At)
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		c.parts = parts
+	}
+	return c, nil
+}
+
+// Close implements read.Source.
+func (c *Source) Close() error {
+	err := errors.Join(c.versions.Close(), c.reader.Close())
+	for i := range c.slots {
+		s := &c.slots[i]
+		if s.reader != nil {
+			err = errors.Join(err, s.reader.Close())
+		}
+		*s = slot{chunk: segment.Chunk{Chunk: s.chunk.Spare()}}
+	}
+	if c.parts != nil {
+		err = errors.Join(err, c.parts.Close())
+		if c.picker != nil {
+			pickers.Put(c.picker)
+		}
+	}
+	runs, codes := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0]
+	*c = Source{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
+	c.runs, c.all.Codes = runs, codes
+	closedSources.Put(c)
+	return err
+}
+
+func (c *Source) String() string { return "columns" }
+
+// Seek implements read.Source.
+func (c *Source) Seek(units []read.Unit) (err error) {
+	c.pending = c.pending[:0]
+	if c.inVersions, err = c.versions.TakeOver(&units[0]); !c.inVersions && err == nil {
+		c.pending, err = c.extents(&units[0], c.pending)
+	}
+	return err
+}
+
+// Next implements read.Source.
+func (c *Source) Next() (read.Morsel, error) {
+	for {
+		if c.inVersions {
+			if m, err := c.versions.Next(); m != nil || err != nil {
+				return m, err
+			}
+			c.inVersions = false
+		}
+		if len(c.pending) == 0 {
+			return nil, nil
+		}
+		if e := &c.pending[0]; e.kind == fromVersions {
+			c.versions.SeekVersions(e.from, e.to)
+			c.inVersions = true
+		} else if ok, err := c.nextWindow(e, &c.morsel.window); err != nil {
+			return nil, err
+		} else if ok {
+			return &c.morsel, nil
+		}
+		c.pending = c.pending[1:]
+	}
+}

@@ -1,0 +1,308 @@
+package localscan
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+const (
+	// mergeKeys bounds the keys that a merge holds, of all streams together, but for
+	// streamKeys of each.
+	mergeKeys  = 1 << 16
+	streamKeys = 16
+	// streamBytes ends what a stream reads at a time, whatever the number of keys.
+	streamBytes = 1 << 20
+)
+
+// merge is a cursor that returns the keys of several ranges in ascending or descending order. One
+// scanner serves all ranges. Each range is read in growing batches, so that a caller that stops
+// early has read little.
+type merge struct {
+	scan    *Scan
+	rows    *mvcc.Scanner
+	filter  *entryFilter // nil for none
+	desc    bool
+	entries bool     // the keys are entries of an index; else rows, and stubs do not count
+	batch   int      // the next result of batchSize
+	most    int      // keys that a stream reads at a time
+	streams []stream // a heap, the one with the next key on top
+	given   bool     // the key on top has been given
+	// group, if not nil, returns where in a key its group ends: of the keys that agree up
+	// to there only the first is given.
+	group func(key []byte) (int, error)
+	last  []byte // of the group that was given last, without what is skipped
+}
+
+// stream is one range of a merge.
+type stream struct {
+	from, to []byte         // what has not been read; from is nil at the end
+	edge     []byte         // memory of the one of them that moves
+	own      *mvcc.Overlay  // the transaction's newer writes in the whole range, nil for none
+	older    *writebuf.View // has its indexed writes
+	skip     int            // bytes of a key that have no part in the order
+	arena    []byte
+	ends     []int // in arena, of keys and values in turn
+	at       int   // in ends, of the next key
+	want     int   // keys to read the next time
+	leaps    int   // groups passed within the keys read last
+}
+
+func newMerge(s *Scan, rows *mvcc.Scanner, filter *entryFilter) merge {
+	return merge{scan: s, rows: rows, filter: filter, desc: s.spec.Order.Desc, entries: s.index != nil, group: s.groupEnds()}
+}
+
+func (m *merge) String() string { return "a merge" }
+
+func (m *merge) close() error { return m.rows.Close() }
+
+func (m *merge) seek(units []read.Unit) error {
+	sc, own, n := m.scan, m.scan.own, len(units)
+	if m.entries {
+		own = sc.index.own
+	}
+	m.batch, m.most = sc.spec.Order.FirstRows(), max(mergeKeys/n, streamKeys)
+	m.streams, m.given = slices.Grow(m.streams[:0], n), false
+	first := (m.batch + n - 1) / n
+	if n > 1 {
+		first += first / 2 // the keys are spread unevenly, and a second read takes four times as many
+	}
+	// Read the first keys of each range, and make a heap of the ranges that have any.
+	for i := range units {
+		u := &units[i]
+		newer, err := own[u.Group].Newer(&sc.cache, sc.snap, u)
+		if err != nil {
+			return err
+		}
+		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first}
+		if err := m.read(&s); err != nil {
+			return err
+		}
+		if s.at < len(s.ends) {
+			m.streams = append(m.streams, s)
+		}
+	}
+	for i := len(m.streams)/2 - 1; i >= 0; i-- {
+		m.down(i)
+	}
+	return nil
+}
+
+func (m *merge) batchSize() int {
+	n := m.batch
+	m.batch = min(4*n, vector.MaxRows)
+	return n
+}
+
+// read reads the next keys of a stream; there are none at its end.
+func (m *merge) read(s *stream) error {
+	s.arena, s.ends, s.at, s.leaps = s.arena[:0], s.ends[:0], 0, 0
+	for len(s.ends) == 0 && s.from != nil && bytes.Compare(s.from, s.to) < 0 {
+		if err := m.readBatch(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readBatch reads keys of a stream, but stops after a few of the transaction's own writes. A
+// statement with a LIMIT thus does not pay for all of them.
+func (m *merge) readBatch(s *stream) error {
+	older, stop, err := s.older.Indexed(s.from, s.to, m.desc, max(s.want, 1))
+	if err != nil {
+		return err
+	}
+	from, to := s.from, s.to
+	if stop != nil && m.desc {
+		from = stop
+	} else if stop != nil {
+		to = stop
+	}
+	if own := s.own.Within(from, to).Over(older); m.desc {
+		m.rows.SeekLast(from, to, own)
+	} else {
+		m.rows.Seek(from, to, own)
+	}
+	for len(s.ends) < 2*s.want && len(s.arena) < streamBytes {
+		key, value, ok, err := m.filter.next(m.rows, m.desc)
+		if err != nil {
+			return err
+		}
+		if !ok {
+			if s.want = min(4*s.want, m.most); m.desc && stop != nil {
+				s.to = stop
+			} else {
+				s.from = stop // nil ends the stream
+			}
+			return nil
+		}
+		if !m.entries && mvcc.IsStub(value) {
+			continue
+		}
+		if s.ends == nil { // the other keys probably have a similar length
+			s.arena, s.ends = make([]byte, 0, min(s.want*(len(key)+len(value)), streamBytes)), make([]int, 0, 2*s.want)
+		}
+		s.arena = append(s.arena, key...)
+		s.ends = append(s.ends, len(s.arena))
+		s.arena = append(s.arena, value...)
+		s.ends = append(s.ends, len(s.arena))
+	}
+	s.want = min(4*s.want, m.most)
+	last, _ := s.entry(len(s.ends) - 2)
+	if m.desc {
+		s.edge = keys.AppendEnd(append(s.edge[:0], last...))
+		s.to = s.edge
+	} else {
+		s.edge = keys.AppendAfter(s.edge[:0], last)
+		s.from = s.edge
+	}
+	return nil
+}
+
+// entry returns the key that ends at ends[at], and its value.
+func (s *stream) entry(at int) (key, value []byte) {
+	from := 0
+	if at > 0 {
+		from = s.ends[at-1]
+	}
+	return s.arena[from:s.ends[at]], s.arena[s.ends[at]:s.ends[at+1]]
+}
+
+// next returns the next key and its value, valid until the next call; ok is false at the
+// end.
+func (m *merge) next() (key, value []byte, ok bool, err error) {
+	if m.given {
+		if err := m.pass(); err != nil {
+			return nil, nil, false, err
+		}
+	}
+	if m.given = len(m.streams) > 0; !m.given {
+		return nil, nil, false, nil
+	}
+	key, value = m.streams[0].entry(m.streams[0].at)
+	return key, value, true, nil
+}
+
+// pass moves behind the key on top, and behind all of its group.
+func (m *merge) pass() error {
+	s := &m.streams[0]
+	if m.group == nil {
+		s.at += 2
+		return m.settle()
+	}
+	key, _ := s.entry(s.at)
+	end, err := m.group(key)
+	if err != nil {
+		return err
+	}
+	m.last = append(m.last[:0], key[s.skip:end]...)
+	for len(m.streams) > 0 {
+		s := &m.streams[0]
+		key, _ := s.entry(s.at)
+		if !bytes.HasPrefix(key[s.skip:], m.last) {
+			return nil
+		}
+		if err := m.leap(s, key[:s.skip+len(m.last)]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leap moves the stream on top behind the keys that begin with prefix, one of which is
+// its next.
+func (m *merge) leap(s *stream, prefix []byte) error {
+	s.leaps++
+	for s.at += 2; s.at < len(s.ends); s.at += 2 {
+		if key, _ := s.entry(s.at); !bytes.HasPrefix(key, prefix) {
+			return m.settle()
+		}
+	}
+	if s.from != nil {
+		// As many as held few groups were too many, or too few.
+		if s.want = max(len(s.ends)/8, 2); 4*s.leaps > len(s.ends)/2 {
+			s.want = min(2*len(s.ends), m.most)
+		}
+		if m.desc {
+			s.edge = keys.AppendEnd(bytes.Clone(prefix))
+			s.to = s.edge
+		} else {
+			s.edge = keys.AppendAfter(nil, prefix)
+			s.from = s.edge
+		}
+	}
+	return m.settle()
+}
+
+// settle puts the stream on top, which has moved on, where it belongs.
+func (m *merge) settle() error {
+	s := &m.streams[0]
+	if s.at == len(s.ends) {
+		if err := m.read(s); err != nil {
+			return err
+		}
+	}
+	if s.at == len(s.ends) {
+		last := len(m.streams) - 1
+		m.streams[0] = m.streams[last]
+		m.streams = slices.Delete(m.streams, last, last+1)
+	}
+	m.down(0)
+	return nil
+}
+
+// down restores the heap from position i downwards.
+func (m *merge) down(i int) {
+	for {
+		first := i
+		for c := 2*i + 1; c <= 2*i+2 && c < len(m.streams); c++ {
+			if m.before(c, first) {
+				first = c
+			}
+		}
+		if first == i {
+			return
+		}
+		m.streams[i], m.streams[first] = m.streams[first], m.streams[i]
+		i = first
+	}
+}
+
+func (m *merge) before(i, j int) bool {
+	a, b := &m.streams[i], &m.streams[j]
+	x, _ := a.entry(a.at)
+	y, _ := b.entry(b.at)
+	c := bytes.Compare(x[a.skip:], y[b.skip:])
+	return c < 0 != m.desc && c != 0
+}
+
+// groupEnds returns how keys are grouped in the scan's order; nil when they are not.
+func (s *Scan) groupEnds() func(key []byte) (int, error) {
+	n := s.spec.Order.Groups
+	if n == 0 {
+		return nil
+	}
+	return func(key []byte) (int, error) {
+		rest, err := key[keys.RowOffset:], error(nil)
+		if s.index != nil {
+			rest = rest[4:]
+		}
+		for i := range n {
+			if s.index != nil {
+				k := &s.index.index.Fields[i]
+				_, rest, err = keys.DecodeIndexed(rest, k.Type, k.Order)
+			} else {
+				rest, err = keys.Skip(rest, s.spec.Table.Columns[s.spec.Table.Key[i]].Type, false)
+			}
+			if err != nil {
+				return 0, err
+			}
+		}
+		return len(key) - len(rest), nil
+	}
+}

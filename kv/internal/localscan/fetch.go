@@ -1,0 +1,119 @@
+package localscan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Fetcher collects rows by their locators, from the live store. The caller passes the barriers first.
+type Fetcher struct{ rowReader }
+
+// NewFetcher returns a Fetcher of some columns, which the caller closes.
+func (e *Env) NewFetcher(codec *mvcc.Codec, at schema.Timestamp, columns []int) (Fetcher, error) {
+	rows, err := mvcc.NewScanner(e.Data.Reader(), codec, at, true)
+	if err != nil {
+		return Fetcher{}, err
+	}
+	rows.ReadOnly(columns)
+	return Fetcher{rowReader{rows, newMorsel(nil, columns)}}, nil
+}
+
+// Full reports whether the caller must not add more rows before a Reset.
+func (f *Fetcher) Full() bool { return f.morsel.rows.Full() }
+
+// Add adds the row with a locator, and reports whether it exists. own is what the transaction has
+// written there.
+func (f *Fetcher) Add(locator []byte, own writebuf.Version) (exists bool, err error) {
+	before := f.morsel.Rows()
+	err = f.add(locator, own)
+	return f.morsel.Rows() > before, err
+}
+
+// Batch decodes the rows that have been added. They are valid until Reset or Close.
+func (f *Fetcher) Batch() (b vector.Batch, err error) {
+	m := f.morsel
+	if b.Len = m.Rows(); b.Len == 0 {
+		return b, nil
+	}
+	cols := make([]vector.Vector, len(m.columns))
+	b.Cols = make([]*vector.Vector, len(cols))
+	for i, c := range m.columns {
+		if err := m.rows.Decode(c, 0, b.Len, &cols[i]); err != nil {
+			return b, err
+		}
+		b.Cols[i] = &cols[i]
+	}
+	return b, nil
+}
+
+// Reset drops the rows that have been added.
+func (f *Fetcher) Reset() { f.morsel.rows.Reset() }
+
+// Fetch appends some columns of the rows with the selected locators to dst, and returns their
+// number. Every row must exist. Unless all is set, it stops after one morsel.
+func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (count int, err error) {
+	tbl := codec.Table()
+	written, err := sn.Owner.OwnWrites(ctx, tbl.Storage())
+	if err != nil {
+		return 0, err
+	}
+	own := &writebuf.Lookup{}
+	for i, row := range sel {
+		l := locators.Bytes(int(row))
+		g, shard, key, err := mvcc.SplitLocator(l)
+		if err != nil {
+			return 0, err
+		}
+		if len(sel) == 1 {
+			err = sn.KeyBarrier(ctx, g, shard, key)
+		} else {
+			err = sn.Barrier(ctx, g, shard.Table)
+		}
+		if err != nil {
+			return 0, err
+		}
+		if len(written) > 0 {
+			own.Want(l, i)
+		}
+	}
+	if err := own.Fill(written); err != nil {
+		return 0, err
+	}
+	f, err := sn.Env.NewFetcher(codec, sn.At, columns)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for count < len(sel) && (all || count == 0) {
+		for f.Reset(); count < len(sel) && !f.Full(); count++ {
+			if count%PrefetchRows == 0 && len(sel) > 1 {
+				var ahead [PrefetchRows][]byte
+				n := min(PrefetchRows, len(sel)-count)
+				for i := range n {
+					ahead[i] = locators.Bytes(int(sel[count+i]))
+				}
+				sn.Env.Host.Directory().Prefetch(ahead[:n])
+			}
+			l := locators.Bytes(int(sel[count]))
+			if exists, err := f.Add(l, own.Get(count)); err != nil {
+				return 0, err
+			} else if !exists {
+				return 0, fmt.Errorf("txn: table %s has no row %x", tbl.Name, l)
+			}
+		}
+		b, err := f.Batch()
+		if err == nil {
+			err = dst.Append(&b)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
+}

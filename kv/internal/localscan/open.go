@@ -1,0 +1,137 @@
+package localscan
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Open opens a scan of groups that this node leads.
+func (sn *Snapshot) Open(ctx context.Context, spec *read.Spec) (read.Scan, error) {
+	if n := len(spec.Key); n > 0 && n == len(spec.Table.Key) && spec.Index == 0 && sn.Scope == nil {
+		return sn.openKey(ctx, spec)
+	}
+	sc, err := sn.OpenUnits(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	return sc, nil
+}
+
+// OpenUnits is Open without the shortcut for a single key.
+func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, error) {
+	codec, err := sn.Env.Codec(spec.Table)
+	if err != nil {
+		return nil, err
+	}
+	sc := sn.newScan(spec, codec)
+	mark, indexed := sn.Env.Data.Mark(), false
+	if spec.Index != 0 {
+		indexed, err = sn.useIndex(ctx, sc)
+	}
+	if !indexed && err == nil {
+		err = sn.useRows(ctx, sc)
+	}
+	if err == nil {
+		err = sn.takeSnapshot(ctx, sc, mark)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return sc, nil
+}
+
+// openKey opens a scan of one whole primary key.
+func (sn *Snapshot) openKey(ctx context.Context, spec *read.Spec) (read.Scan, error) {
+	tbl, sp, mark := spec.Table, layout.Of(spec.Table), sn.Env.Data.Mark()
+	codec, err := sn.Env.Codec(tbl)
+	if err != nil {
+		return nil, err
+	}
+	own, err := sn.Owner.OwnWrites(ctx, tbl.Storage())
+	if err != nil {
+		return nil, err
+	}
+	shards, err := sn.shardOfRow(ctx, spec, codec, &sp, own)
+	if err != nil {
+		return nil, err
+	}
+	var locator, value []byte
+	if len(shards) > 0 {
+		sh := &shards[0]
+		locator = LocatorOf(codec, sh, spec.Key)
+		if err := sn.KeyBarrier(ctx, sh.Group, sh.ID, locator[keys.RowOffset:]); err != nil {
+			return nil, err
+		}
+		if codec.Packs() && codec.PacksIn(sh.ID) { // only a scanner can take a row out of a part
+			sc := sn.newScan(spec, codec)
+			sc.own = own
+			sc.cutRows(shards)
+			if err := sn.takeSnapshot(ctx, sc, mark); err != nil {
+				return nil, err
+			}
+			return sc, nil
+		}
+		if value, err = sn.valueOf(locator, own, sh); err != nil {
+			origin := read.Origin{Host: sn.Env.Host, Table: tbl, First: sh.ID, Last: sh.ID}
+			return nil, origin.Explain(err)
+		}
+	}
+	if err := sn.Owner.Verify(ctx, tbl, 0, mark, nil); err != nil {
+		return nil, err
+	}
+	return sn.NewRowScan(spec, codec, locator, value), nil
+}
+
+func (sn *Snapshot) newScan(spec *read.Spec, codec *mvcc.Codec) *Scan {
+	return &Scan{
+		env: sn.Env, spec: *spec, codec: codec, at: sn.At, known: sn.View.ShardCount(spec.Table.Storage()),
+		singleSlices: sn.Scope != nil && sn.Scope.SingleSlices,
+	}
+}
+
+// useRows passes the barriers and finds the units of a scan without an index.
+func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
+	if sc.own, err = sn.Owner.OwnWrites(ctx, sc.spec.Table.Storage()); err != nil {
+		return err
+	}
+	if sc.spec.KeyIn != nil {
+		if sn.worthLookup(sc) {
+			return sn.lookUp(ctx, sc)
+		}
+		sc.spec.KeyIn = nil
+	}
+	shards, err := sn.keep(ctx, sc)
+	if err != nil {
+		return err
+	}
+	if err := sn.readFrom(ctx, sc, shards); err != nil {
+		return err
+	}
+	sc.cutRows(shards)
+	return nil
+}
+
+// takeSnapshot gives a scan that has passed its barriers a snapshot of the store, and verifies it.
+// After an error the scan is closed.
+func (sn *Snapshot) takeSnapshot(ctx context.Context, sc *Scan, mark store.Mark) error {
+	var reads func(schema.GroupID) bool // nil stands for all groups
+	if sc.groups != nil {
+		reads = sc.reads
+	}
+	sc.snap = sn.Env.Host.Directory().NewSnapshot(mark, reads, sc.spec.Table.Storage(), sc.at)
+	var index schema.TableID
+	if sc.index != nil {
+		index = sc.spec.Index
+	}
+	if err := sn.Owner.Verify(ctx, sc.spec.Table, index, mark, sc.groups); err != nil {
+		return errors.Join(err, sc.Close())
+	}
+	return nil
+}

@@ -1,0 +1,211 @@
+package localscan
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file selects the shards that a scan has to read, by its time bounds and its primary key.
+
+var errKeysInScope = errors.New("txn: a lookup of whole keys cannot be divided among nodes")
+
+// keep returns the shards that may hold rows of the scan.
+func (sn *Snapshot) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
+	switch s := &sc.spec; {
+	case len(s.Key) == 0:
+		return sn.rowShards(s), nil
+	case len(s.Key) < len(s.Table.Key):
+		return sn.PrefixShards(s), nil
+	case sn.Scope != nil:
+		return nil, errKeysInScope
+	default:
+		sp := layout.Of(s.Table)
+		return sn.shardOfRow(ctx, s, sc.codec, &sp, sc.own)
+	}
+}
+
+// rowShards returns the shards within the time bounds of a scan.
+func (sn *Snapshot) rowShards(s *read.Spec) []schema.Shard {
+	lo, hi, nulls := s.Times()
+	return sn.shards(s.Table.Storage(), lo, hi, nulls)
+}
+
+// shards returns the shards of a sliced table that may hold times in [lo, hi).
+func (sn *Snapshot) shards(id schema.TableID, lo, hi int64, nulls bool) []schema.Shard {
+	if lo >= hi && lo != math.MaxInt64 {
+		lo, hi = math.MinInt64, math.MinInt64 // no time at all
+	}
+	if sn.Scope == nil {
+		return sn.View.Shards(id, lo, hi, nulls)
+	}
+	return sn.View.ShardsIn(id, lo, hi, nulls, func(g schema.GroupID) bool {
+		_, wanted := sn.Scope.Witnesses[g]
+		return wanted
+	})
+}
+
+// keyBounds is what the leading columns of a primary key say about where its rows are.
+type keyBounds struct {
+	// at has the slice if timed is set, and the partition if partitioned is.
+	at                 layout.Place
+	timed, partitioned bool
+	lo, hi             int64
+}
+
+func boundsOfKey(s *read.Spec, sp *layout.Layout, key []vector.Datum) keyBounds {
+	tbl := s.Table
+	fixed := func(o int) (vector.Datum, bool) {
+		i := slices.Index(tbl.Key, o)
+		if i < 0 || i >= len(key) {
+			return vector.Datum{}, false
+		}
+		return key[i], true
+	}
+	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
+	timed := !tbl.Sliced()
+	at := layout.Place{}
+	if tbl.Sliced() {
+		lo, hi = s.Lo, s.Hi
+		if d, ok := fixed(tbl.Time); ok {
+			us := sp.Micros(d.I)
+			timed = true
+			at.Start = tbl.SliceStart(us)
+			lo, hi = max(lo, at.Start), min(hi, tbl.SliceEnd(at.Start))
+			if us == math.MaxInt64 {
+				hi = s.Hi
+			}
+		}
+	}
+	partition := tbl.Partitions == 1
+	if !partition && len(sp.Hashed) > 0 {
+		partition = true
+		var buf []byte
+		for _, o := range sp.Hashed {
+			d, ok := fixed(o)
+			if !ok {
+				partition = false
+				break
+			}
+			buf = keys.AppendNullable(buf, tbl.Columns[o].Type, d)
+		}
+		if partition {
+			at.Partition = sp.PartitionOf(buf)
+		}
+	}
+	return keyBounds{at, timed, partition, lo, hi}
+}
+
+// PrefixShards returns the shards that may hold rows of a scan that fixes a part of the primary
+// key.
+func (sn *Snapshot) PrefixShards(s *read.Spec) []schema.Shard {
+	tbl, sp := s.Table, layout.Of(s.Table)
+	b := boundsOfKey(s, &sp, s.Key)
+	shards := sn.shards(tbl.Storage(), b.lo, b.hi, s.Nulls && !sp.KeyHasTime)
+	if b.partitioned && tbl.Partitions > 1 {
+		shards = slices.DeleteFunc(shards, func(sh schema.Shard) bool {
+			return sh.ID.Partition != b.at.Partition && sh.ID.Partition != schema.NullPartition
+		})
+	}
+	return shards
+}
+
+// HomeShards returns the uniqueness shard of a whole key, followed by the overflow shards of that slice. It
+// returns none if the home does not exist. The slice belongs to the view.
+func (sn *Snapshot) HomeShards(s *read.Spec, codec *mvcc.Codec, sp *layout.Layout, key []vector.Datum) []schema.Shard {
+	home := boundsOfKey(s, sp, key).at
+	if sp.KeyCheck != layout.InRowPlace {
+		home = sp.KeyPlace(home, codec.AppendKeyPrefix(nil, key))
+	}
+	shards := sn.View.Slice(s.Table.Storage(), home.Start, home.Partition)
+	if len(shards) == 0 || !shards[0].State.Live() {
+		return nil
+	}
+	return shards
+}
+
+// shardOfRow returns the one shard that can have the row of the whole key s.Key, or none. If there
+// are several candidates, it looks the key up in its uniqueness shard.
+func (sn *Snapshot) shardOfRow(ctx context.Context, s *read.Spec, codec *mvcc.Codec, sp *layout.Layout, own writebuf.Views) ([]schema.Shard, error) {
+	shards := sn.HomeShards(s, codec, sp, s.Key)
+	if len(shards) == 0 || sp.KeyCheck == layout.InRowPlace && len(shards) == 1 {
+		return shards, nil
+	}
+	home := &shards[0]
+	locator := LocatorOf(codec, home, s.Key)
+	if err := sn.KeyBarrier(ctx, home.Group, home.ID, locator[keys.RowOffset:]); err != nil {
+		return nil, err
+	}
+	value, err := sn.valueOf(locator, own, home)
+	if len(value) == 0 || err != nil {
+		return nil, err
+	}
+	if !mvcc.IsStub(value) {
+		return shards[:1:1], nil
+	}
+	sh, ok, err := sn.FollowStub(value)
+	if !ok {
+		return nil, err
+	}
+	return []schema.Shard{sh}, nil
+}
+
+// FollowStub returns the shard that a forwarding entry names. ok is false if it has been dropped.
+func (sn *Snapshot) FollowStub(stub []byte) (sh schema.Shard, ok bool, err error) {
+	id, err := mvcc.StubShard(stub)
+	if err != nil {
+		return sh, false, err
+	}
+	sh, ok = sn.View.Shard(id)
+	return sh, ok && sh.State.Live(), nil
+}
+
+// IndexShards returns the index that a scan's Spec names, the shards with its rows, and those with
+// its entries. The index is nil if it cannot be used at the statement's timestamp, or if there are
+// too many ranges to seek.
+func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes []schema.Shard, err error) {
+	tbl := s.Table
+	sp := layout.Of(tbl)
+	all := indexkey.Of(&sp)
+	i := slices.IndexFunc(all, func(x indexkey.Index) bool { return x.ID == s.Index })
+	ordered := s.Order.By == read.IndexOrder
+	if i < 0 || all[i].State != schema.IndexReady || all[i].Since > sn.At {
+		if ordered {
+			err = txnerr.ErrIndexNewer
+		}
+		return nil, nil, nil, err
+	}
+	x = &all[i]
+	if sn.Env.Dropped(x.ID) { // the plan is older than the end of the index
+		return nil, nil, nil, txnerr.ErrTableGone
+	}
+	// A fragment's plan still names an index that the coordinator has decided against. The site then
+	// has been given the groups of the rows, which need not have the entries of those rows.
+	if sn.Scope != nil && sn.Scope.Index != x.ID && x.Placement != indexkey.WithRow {
+		return nil, nil, nil, nil
+	}
+	rows = sn.rowShards(s)
+	if len(s.Ranges)*len(rows) > MaxUnits && !ordered && !sn.sendsLocators() {
+		return nil, nil, nil, nil
+	}
+	switch x.Placement {
+	case indexkey.WithRow:
+		homes = rows
+	case indexkey.InRowPlace:
+		homes = slices.DeleteFunc(slices.Clone(rows), func(s schema.Shard) bool { return s.ID.Sequence > 0 })
+	case indexkey.Hashed:
+		homes = slices.DeleteFunc(sn.only(sn.View.AllShards(tbl.Storage())), func(s schema.Shard) bool { return !s.ID.Index() || !s.State.Live() })
+	}
+	return x, rows, homes, nil
+}

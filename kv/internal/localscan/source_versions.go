@@ -1,0 +1,65 @@
+package localscan
+
+import (
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+)
+
+// versionSource reads ranges of row keys row by row. The scanner merges the store, the directory and
+// the transaction's own writes.
+type versionSource struct {
+	rowReader
+	scan *Scan
+	// inRange means that the scanner has more rows. pending has the ranges that follow them.
+	inRange bool
+	pending []read.Unit
+}
+
+func newVersionSource(s *Scan, origin *read.Origin) (*versionSource, error) {
+	rows, err := s.newRowReader(origin)
+	if err != nil {
+		return nil, err
+	}
+	return &versionSource{rowReader: rows, scan: s}, nil
+}
+
+func (v *versionSource) String() string { return "versions" }
+
+func (v *versionSource) Seek(units []read.Unit) error {
+	v.pending, v.inRange, v.morsel.inOrigin = units, false, true
+	if ranges := units[0].Ranges; ranges != nil {
+		v.pending, v.morsel.inOrigin = ranges, false
+	}
+	return nil
+}
+
+func (v *versionSource) ownWrites(u *read.Unit) (*mvcc.Overlay, error) {
+	return v.scan.own[u.Group].Overlay(&v.scan.cache, v.scan.snap, u)
+}
+
+func (v *versionSource) seekRange(u *read.Unit, own *mvcc.Overlay) {
+	if v.inRange = true; u.Point {
+		v.scanner.SeekKey(u.From[:len(u.From)-1], own)
+	} else {
+		v.scanner.Seek(u.From, u.To, own)
+	}
+}
+
+func (v *versionSource) Next() (_ read.Morsel, err error) {
+	rows := &v.morsel.rows
+	for rows.Reset(); v.inRange || len(v.pending) > 0; {
+		if !v.inRange {
+			own, err := v.ownWrites(&v.pending[0])
+			if err != nil {
+				return nil, err
+			}
+			v.seekRange(&v.pending[0], own)
+			v.pending = v.pending[1:]
+		}
+		// The scanner stops within a range when the morsel is full.
+		if v.inRange, err = v.scanner.Fill(rows); err != nil || v.inRange && rows.Rows() > 0 {
+			break
+		}
+	}
+	return v.morsel.orNil(err)
+}

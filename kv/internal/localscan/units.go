@@ -1,0 +1,160 @@
+package localscan
+
+import (
+	"bytes"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file divides the selected shards into the units of work that a scan's Readers take.
+
+// cutRows makes the units and windows of a scan without an index. The shards are in order.
+func (s *Scan) cutRows(shards []schema.Shard) {
+	s.kept = len(shards)
+	switch o, most := s.spec.Order, s.env.UnitShards; o.By {
+	case read.SliceOrder:
+		s.windows = []int{}
+		s.cutSlices(shards, o.Desc, o.NullsFirst, func(shards []schema.Shard) { s.addUnits(shards, most, most) })
+	case read.KeyOrder:
+		s.windows = []int{}
+		s.addWindow(func() { s.addUnits(shards, 1, 1) })
+	default:
+		s.cut(shards, most)
+	}
+}
+
+// cut makes units of the shards, which are in order.
+func (s *Scan) cut(shards []schema.Shard, most int) {
+	if s.spec.KeyLo != nil || s.spec.KeyHi != nil {
+		s.addUnits(shards, 1, 1) // the range is one of each shard
+		return
+	}
+	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
+		s.addUnits(shards, most, most) // a unit for each partition would cost more than its rows
+		return
+	}
+	// Small enough that all workers find work until the end, large enough that
+	// seeking does not show.
+	s.addUnits(shards, max(1, min(most, len(shards)/64)), max(1, min(sparseUnitShards, len(shards)/16)))
+}
+
+// fitsMorsel reports whether the shards together have no more rows than one morsel.
+func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
+	rows := int64(0)
+	for i := range shards {
+		g := s.env.Host.Group(shards[i].Group)
+		if g == nil {
+			return false
+		}
+		st, _ := g.Shard(shards[i].ID)
+		if rows += st.Rows; rows > vector.MaxRows {
+			return false
+		}
+	}
+	return true
+}
+
+const (
+	// A unit that has fewer than sparseBlockShards shards at the end of its block goes on in the
+	// following blocks, up to sparseUnitShards. Otherwise a series with one row a day would cost
+	// several seeks and a morsel for each row.
+	sparseBlockShards = 48
+	sparseUnitShards  = 1024
+)
+
+// addUnits adds units of the shards, which are in order. A unit takes at most most shards, and a
+// sparse one at most mostSparse.
+func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
+	before := len(s.units)
+	prefix := s.codec.AppendKeyPrefix(nil, s.spec.Key)
+	byGroup := make(map[schema.GroupID]int) // open unit
+	null := schema.ShardID{Table: s.spec.Table.Storage(), Partition: schema.NullPartition}
+	columns := s.readsColumns()
+	open := 0 // the unit of the shard before
+	for j := range shards {
+		sh := &shards[j]
+		ok := j > 0 && shards[j-1].Group == sh.Group
+		// Going back to an earlier unit loses the order; where partitions alternate, keeping it would
+		// cost too much.
+		if !ok && s.spec.Table.Partitions > 1 {
+			open, ok = byGroup[sh.Group]
+		}
+		if ok && len(s.spec.Key) == 0 && s.joins(s.units[open].Last, sh.ID, null) {
+			u := &s.units[open]
+			if !u.Sparse && segment.Block(s.spec.Table, sh.ID.Start) == u.Block {
+				ok = u.Count < most
+			} else if ok = u.Count < mostSparse && (u.Sparse || u.Count < sparseBlockShards); ok {
+				u.Sparse = true
+			}
+			if ok {
+				u.Last = sh.ID
+				u.Count++
+				if columns {
+					u.Shards = append(u.Shards, sh.ID)
+				}
+				continue
+			}
+		}
+		open, byGroup[sh.Group] = len(s.units), len(s.units)
+		u := read.Unit{Group: sh.Group, First: sh.ID, Last: sh.ID, Block: segment.Block(s.spec.Table, sh.ID.Start), Count: 1}
+		if columns {
+			u.Shards = append(make([]schema.ShardID, 0, min(most, len(shards)-j)), sh.ID)
+		}
+		s.units = append(s.units, u)
+	}
+	for i := range s.units[before:] {
+		setKeyRange(&s.units[before+i], &s.spec, prefix)
+	}
+}
+
+// KeyRange returns the range of row keys that a Spec asks for, as a unit of an arbitrary shard.
+func KeyRange(spec *read.Spec, codec *mvcc.Codec) (u read.Unit) {
+	setKeyRange(&u, spec, codec.AppendKeyPrefix(nil, spec.Key))
+	return u
+}
+
+// setKeyRange sets the range of store keys of a unit whose shards are set. prefix encodes spec.Key.
+func setKeyRange(u *read.Unit, spec *read.Spec, prefix []byte) {
+	u.Skip = keys.RowOffset
+	if len(prefix) > 0 {
+		u.Point = len(spec.Key) == len(spec.Table.Key)
+		u.From, u.To = keys.Bounds(append(keys.AppendRowPrefix(nil, u.Group, u.First), prefix...))
+	} else {
+		u.From, _ = keys.ShardBounds(u.Group, u.First)
+		_, u.To = keys.ShardBounds(u.Group, u.Last)
+	}
+	if spec.KeyLo != nil || spec.KeyHi != nil {
+		u.From, u.To = restrict(spec, append(keys.AppendRowPrefix(nil, u.Group, u.First), prefix...), u.From, u.To)
+	}
+}
+
+// restrict narrows the range of keys that begin with prefix by the scan's bounds of
+// the next key column.
+func restrict(spec *read.Spec, prefix, from, to []byte) ([]byte, []byte) {
+	bound := func(b *read.IndexBound, upper bool) []byte {
+		col := spec.Table.Key[len(spec.Key)]
+		at := keys.Append(bytes.Clone(prefix), spec.Table.Columns[col].Type, b.Value)
+		if b.Strict != upper {
+			return keys.AppendAfter(nil, at) // behind all keys with the value
+		}
+		return keys.AppendEnd(at)
+	}
+	if spec.KeyLo != nil {
+		from = bound(spec.KeyLo, false)
+	}
+	if spec.KeyHi != nil {
+		to = bound(spec.KeyHi, true)
+	}
+	return from, to
+}
+
+// joins reports whether all rows between two shards of one group belong together:
+// only the rows without a time may lie between, unasked for or asked for apart.
+func (s *Scan) joins(a, b, null schema.ShardID) bool {
+	return s.spec.Nulls && s.spec.Order.By != read.SliceOrder || a.Compare(null) >= 0 || null.Compare(b) >= 0
+}

@@ -1,0 +1,101 @@
+package localscan
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A window is sorted as a whole, so it is kept to windowSlices slices. Where slices have so few
+// rows that the cost of a window itself would dominate, it takes about windowRows rows instead.
+const (
+	windowSlices = 16
+	windowRows   = 1024
+)
+
+// maxWindow returns how many slices a window of the scan may have, by the reported row count.
+func (s *Scan) maxWindow() int {
+	if s.singleSlices {
+		return 1
+	}
+	rows, _, _ := s.env.View().TableRows(s.spec.Table.Storage())
+	if rows == 0 {
+		return windowSlices
+	}
+	count := int64(s.known / s.spec.Table.Partitions)
+	return int(min(max(windowRows*count/rows, windowSlices), windowRows))
+}
+
+// cutSlices has the shards, which are in order, cut into windows by their slices, as far as
+// readers come: the first is one slice, since a reader may want no more than a few rows, and each is
+// twice as long as the one before. cut makes the units of one.
+func (s *Scan) cutSlices(shards []schema.Shard, desc, nullsFirst bool, cut func([]schema.Shard)) {
+	without := func(sh schema.Shard) bool { return sh.ID.Partition == schema.NullPartition }
+	var null []schema.Shard
+	if i := slices.IndexFunc(shards, without); i >= 0 { // they stand together
+		n := 1
+		for i+n < len(shards) && without(shards[i+n]) {
+			n++
+		}
+		null, shards = shards[i:i+n], slices.Concat(shards[:i], shards[i+n:])
+	}
+	want, most := 1, s.maxWindow()
+	s.cutNext = func() bool {
+		from, to := 0, 0 // of shards
+		switch {
+		case nullsFirst && len(null) > 0 || len(shards) == 0:
+			if len(null) == 0 {
+				return false
+			}
+			s.addWindow(func() { cut(null) })
+			null = nil
+			return true
+		case desc:
+			from, to = len(shards), len(shards)
+			for range want {
+				from = sliceFrom(shards[:from])
+			}
+		default:
+			for range want {
+				to += sliceTo(shards[to:])
+			}
+		}
+		before := len(s.units)
+		s.addWindow(func() { cut(shards[from:to]) })
+		if desc {
+			// A full shard usually has earlier times than the one that follows it. A reader that sees the
+			// latest rows first can skip more of the others.
+			slices.Reverse(s.units[before:])
+		}
+		if want = min(2*want, most); desc {
+			shards = shards[:from]
+		} else {
+			shards = shards[to:]
+		}
+		return true
+	}
+}
+
+// addWindow makes a window of the units that cut makes, if there are any.
+func (s *Scan) addWindow(cut func()) {
+	from := len(s.units)
+	if cut(); len(s.units) > from {
+		s.windows = append(s.windows, from)
+	}
+}
+
+// sliceTo returns how many of the shards, which are in order, are of the first's slice.
+func sliceTo(shards []schema.Shard) (n int) {
+	for n < len(shards) && shards[n].ID.Start == shards[0].ID.Start {
+		n++
+	}
+	return n
+}
+
+// sliceFrom returns where the shards of the last one's slice begin.
+func sliceFrom(shards []schema.Shard) (at int) {
+	for at = len(shards); at > 0 && shards[at-1].ID.Start == shards[len(shards)-1].ID.Start; {
+		at--
+	}
+	return at
+}

@@ -1,0 +1,151 @@
+package remotescan
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// writeSpec appends a Spec for a site. Decimals, Sums and Runs are left out, because rows travel in
+// plain form. The Spec must be the end of its message.
+func writeSpec(w *wire.Writer, s *read.Spec) {
+	route.WriteTable(w, s.Table)
+	writeColumns(w, s.Columns)
+	w.Int(s.Lo)
+	w.Int(s.Hi)
+	w.Bool(s.Nulls)
+	writeDatums(w, s.Key)
+	w.Bool(s.KeyIn != nil)
+	writeDatums(w, s.KeyIn)
+	if w.Bool(len(s.Leads) == 1); len(s.Leads) == 1 {
+		writeDatum(w, s.Leads[0])
+	}
+	writeBound(w, s.KeyLo)
+	writeBound(w, s.KeyHi)
+	w.Uint(uint64(s.Index))
+	wire.WriteList(w, s.Ranges, func(r read.IndexRange) {
+		writeDatums(w, r.Equal)
+		writeBound(w, r.Lo)
+		writeBound(w, r.Hi)
+		w.Bool(r.NotNull)
+	})
+	w.Uint(uint64(s.Order.By))
+	w.Bool(s.Order.Desc)
+	w.Bool(s.Order.NullsFirst)
+	w.Len(s.Order.Skip)
+	w.Len(s.Order.Groups)
+	w.Len(min(s.Order.Wanted, math.MaxInt32))
+	if len(s.Leads) > 1 { // only from cluster.LevelSeveralLeads on
+		writeDatums(w, s.Leads)
+	}
+}
+
+// readSpec reads what writeSpec wrote, and checks what a scan would use as an index into a slice.
+func readSpec(r *wire.Reader) (s read.Spec) {
+	if s.Table = route.ReadTable(r); s.Table == nil {
+		return s
+	}
+	s.Columns, s.Lo, s.Hi, s.Nulls, s.Key = readColumns(r, s.Table), r.Int(), r.Int(), r.Bool(), readDatums(r)
+	if has, values := r.Bool(), readDatums(r); has {
+		s.KeyIn = append([]vector.Datum{}, values...)
+	}
+	if r.Bool() {
+		s.Leads = []vector.Datum{readDatum(r)}
+	}
+	s.KeyLo, s.KeyHi, s.Index = readBound(r), readBound(r), route.ReadTableID(r)
+	s.Ranges = wire.ReadList(r, func() read.IndexRange {
+		return read.IndexRange{Equal: readDatums(r), Lo: readBound(r), Hi: readBound(r), NotNull: r.Bool()}
+	})
+	count := func() int { return int(r.UintMax(math.MaxInt32)) }
+	s.Order = read.Order{
+		By: read.OrderBy(r.UintMax(uint64(read.IndexOrder))), Desc: r.Bool(), NullsFirst: r.Bool(),
+		Skip: count(), Groups: count(), Wanted: count(),
+	}
+	if rest := r.Rest(); len(rest) > 0 {
+		tail := wire.NewReader(rest)
+		if s.Leads = readDatums(tail); tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
+			r.Fail("invalid lead values")
+		}
+	}
+
+	used, ordered := len(s.Key), len(s.Table.Key)
+	if s.KeyIn != nil || s.KeyLo != nil || s.KeyHi != nil {
+		used++
+	}
+	if x := s.Table.Index(s.Index); x != nil && x.Inverted {
+		malformed := func(span read.IndexRange) bool {
+			return len(span.Equal) == 0 || len(span.Equal) > localscan.MaxRangeTerms
+		}
+		if s.Order.By != read.NoOrder || len(s.Ranges) == 0 || slices.ContainsFunc(s.Ranges, malformed) {
+			r.Fail("invalid search of an inverted index")
+		}
+	} else if x != nil {
+		if s.Order.By == read.IndexOrder {
+			ordered = len(x.Keys)
+		}
+		for _, span := range s.Ranges {
+			if len(span.Equal) > len(x.Keys) {
+				r.Fail("too many keys of the index")
+			}
+		}
+	}
+	if used > len(s.Table.Key) || s.Order.Groups > ordered {
+		r.Fail("too many keys")
+	}
+	return s
+}
+
+func writeColumns(w *wire.Writer, columns []int) {
+	wire.WriteList(w, columns, func(o int) { w.Int(int64(o)) })
+}
+
+func readColumns(r *wire.Reader, t *schema.Table) []int {
+	return wire.ReadList(r, func() int {
+		o := r.Int()
+		if o != read.Locator && (o < 0 || o >= int64(len(t.Columns))) {
+			r.Fail("no such column")
+		}
+		return int(o)
+	})
+}
+
+func writeBound(w *wire.Writer, b *read.IndexBound) {
+	if w.Bool(b != nil); b != nil {
+		writeDatum(w, b.Value)
+		w.Bool(b.Strict)
+	}
+}
+
+func readBound(r *wire.Reader) *read.IndexBound {
+	if !r.Bool() {
+		return nil
+	}
+	return &read.IndexBound{Value: readDatum(r), Strict: r.Bool()}
+}
+
+func writeDatums(w *wire.Writer, list []vector.Datum) {
+	wire.WriteList(w, list, func(d vector.Datum) { writeDatum(w, d) })
+}
+
+func readDatums(r *wire.Reader) []vector.Datum {
+	return wire.ReadList(r, func() vector.Datum { return readDatum(r) })
+}
+
+func writeDatum(w *wire.Writer, d vector.Datum) {
+	w.Bool(d.Null)
+	w.Int(d.I)
+	w.Uint(math.Float64bits(d.F))
+	w.Uint(d.W[0])
+	w.Uint(d.W[1])
+	w.String(d.S)
+}
+
+func readDatum(r *wire.Reader) vector.Datum {
+	return vector.Datum{Null: r.Bool(), I: r.Int(), F: math.Float64frombits(r.Uint()), W: [2]uint64{r.Uint(), r.Uint()}, S: r.String()}
+}

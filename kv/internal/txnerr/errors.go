@@ -1,0 +1,43 @@
+package txnerr
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// These errors keep their identity between nodes.
+var (
+	ErrConflict   = errors.New("txn: could not serialize access due to concurrent update")
+	ErrNoGroup    = errors.New("txn: replication group not available")
+	ErrLost       = errors.New("txn: the leader of a replication group has changed")
+	ErrTableGone  = errors.New("txn: table changed")
+	ErrIndexNewer = errors.New("txn: index newer than the snapshot")
+	ErrClosed     = errors.New("txn: closed")
+	ErrBusy       = errors.New("txn: another transaction is writing the table")
+)
+
+// ErrForgotten stands for a *read.PastError where the table's descriptor is not at hand.
+var ErrForgotten = errors.New("txn: old versions have been collected")
+
+// WithTable turns ErrForgotten into a *read.PastError of a table. It returns other errors unchanged.
+func WithTable(tbl *schema.Table, err error) error {
+	if errors.Is(err, ErrForgotten) {
+		return &read.PastError{Table: tbl}
+	}
+	return err
+}
+
+// FromGroup adds ErrNoGroup to an error which says that a group has not served a request. It must
+// not be used for a request that may have committed a transaction.
+func FromGroup(err error) error {
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrClosed), errors.Is(err, replica.ErrUnknown):
+		return errors.Join(ErrNoGroup, err)
+	}
+	return err
+}

@@ -1,0 +1,130 @@
+package read
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Locator, in Spec.Columns, asks for the row's locator: bytes by which Update and
+// Delete find the row.
+const Locator = mvcc.Locator
+
+// Spec says what a scan reads.
+type Spec struct {
+	Table *schema.Table
+	// Columns lists ordinals of Table.Columns, or Locator. Column i of a Morsel is
+	// Columns[i].
+	Columns []int
+	// Decimals lists positions in Columns of floats that may come as vector.Scaled, Sums those of
+	// them that may come as vector.Packed too.
+	Decimals, Sums []int
+	// Runs lists positions in Columns that may come as vector.Runs.
+	Runs []int
+	// Lo and Hi restrict a sliced table to the shards that may hold times in
+	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in. Rows
+	// of those shards with other times may be left out, but need not be.
+	Lo, Hi int64
+	// Nulls takes in the rows whose time is NULL.
+	Nulls bool
+	// Key fixes the leading columns of the primary key; only rows that have them
+	// are read. Values are of the columns' types and not NULL.
+	Key []vector.Datum
+	// KeyIn, if not nil, are the values that the key column behind those that Key fixes
+	// may have: different ones, not NULL. Where it costs less all rows are read.
+	KeyIn []vector.Datum
+	// Leads, unless empty, are the wanted values of the first column of Table.SortedBy, which has
+	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
+	// and sorted by CompareLeads.
+	Leads []vector.Datum
+	// Series estimates how many values that column has, or is 0. It is not sent to sites.
+	Series int
+	// Index, if not 0, is an index of the table through which rows are looked for: only
+	// those in Ranges, which must not overlap, and within a shard in its order. When
+	// it cannot be used yet at the statement's timestamp, all rows are read.
+	Index  schema.TableID
+	Ranges []IndexRange
+	// Order asks for the rows in an order; txn.ErrIndexNewer when that is an index's that
+	// cannot be used yet.
+	Order Order
+	// KeyLo and KeyHi restrict the key column behind those that Key fixes. No segments are
+	// read then.
+	KeyLo, KeyHi *IndexBound
+	// FilterLo and FilterHi are bounds of the same column that the caller applies itself. They only
+	// narrow what a serializable transaction records, and are not sent to sites.
+	FilterLo, FilterHi *IndexBound
+	// Hints let a scan through Index leave rows out. They are not sent to sites.
+	Hints EntryHints
+}
+
+// Times returns the time bounds of a scan as the view of the shards takes them.
+func (s *Spec) Times() (lo, hi int64, nulls bool) {
+	switch {
+	case !s.Table.Sliced():
+		return math.MinInt64, math.MaxInt64, true
+	case s.Lo >= s.Hi && s.Lo != math.MaxInt64:
+		return math.MinInt64, math.MinInt64, s.Nulls // no time at all
+	}
+	return s.Lo, s.Hi, s.Nulls
+}
+
+// CompareLeads orders the values of Spec.Leads.
+func CompareLeads(a, b vector.Datum) int {
+	if a.I != b.I {
+		return cmp.Compare(a.I, b.I)
+	}
+	return cmp.Compare(a.S, b.S)
+}
+
+// KindsOf returns the kinds of the columns of a scan.
+func KindsOf(t *schema.Table, columns []int) []vector.Kind {
+	kinds := make([]vector.Kind, len(columns))
+	for i, o := range columns {
+		if kinds[i] = vector.Bytes; o != Locator {
+			kinds[i] = vector.KindOf(t.Columns[o].Type)
+		}
+	}
+	return kinds
+}
+
+// IndexRange is a range of an index: its leading keys are Equal, values of their types
+// or NULL, and the next one lies between Lo and Hi, if it has them; it is then, and
+// with NotNull, not NULL.
+//
+// For an inverted index, Equal lists one or more terms, as integers. The range has the rows that have
+// all of them. Such ranges may overlap, and the scan still returns each row once.
+type IndexRange struct {
+	Equal   []vector.Datum
+	Lo, Hi  *IndexBound
+	NotNull bool
+}
+
+// IndexBound is one end of an IndexRange.
+type IndexBound struct {
+	Value  vector.Datum // not NULL
+	Strict bool         // the value itself is outside
+}
+
+// EntryHints name rows that a scan through an index may leave out, judging by their index entries
+// alone. The scan may also return them, so the caller must apply its conditions again.
+type EntryHints struct {
+	// Comparisons are ordered by Key.
+	Comparisons []EntryComparison
+	// SkipLocked leaves out rows that other transactions hold against a lock of this Strength.
+	SkipLocked bool
+	Strength   replica.Strength
+}
+
+// EntryComparison is a condition on one value of an index entry.
+type EntryComparison struct {
+	// Key is a position among the keys of the index. The position after the last one stands for the
+	// first column of the primary key, which the entries of a non-unique index end with.
+	Key int
+	// Value is not NULL. The flags say which entries are wanted, by how they compare with it.
+	Value             vector.Datum
+	Below, Same, Over bool
+}

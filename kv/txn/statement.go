@@ -1,0 +1,126 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// statement is all that the read path sees of a transaction: the localscan.Owner and the
+// remotescan.Coordinator of its current statement.
+type statement struct{ t *Txn }
+
+func (t *Txn) statement() statement { return statement{t} }
+
+// local returns the snapshot for reads on this node. It is small enough to be inlined, like remote,
+// so the result stays on the caller's stack.
+func (s statement) local() *localscan.Snapshot {
+	t := s.t
+	return &localscan.Snapshot{
+		Env: &t.db.local, Owner: s, Txn: t.id, At: t.readTS, Present: t.present, View: t.view, Barriers: &t.barriers,
+	}
+}
+
+// remote returns the snapshot for reads in a cluster.
+func (s statement) remote() *remotescan.Statement {
+	return &remotescan.Statement{Env: &s.t.db.sites, Local: *s.local(), Coordinator: s}
+}
+
+func (s statement) CheckTable(tbl *schema.Table) error { return s.t.checkTable(tbl) }
+
+func (s statement) Verify(ctx context.Context, tbl *schema.Table, index schema.TableID, mark store.Mark, groups []*replica.Group) (err error) {
+	if db := s.t.db; db.shared() {
+		point := s.Point(tbl.Storage())
+		point.Index = index
+		err = site{db}.Verify(ctx, point, mark, groups)
+	} else {
+		err = s.t.remembered(tbl.Storage())
+	}
+	return cmp.Or(s.t.checkTable(tbl), err)
+}
+
+// Point returns the point at which the current statement reads a table.
+func (s statement) Point(storage schema.TableID) read.Point {
+	t := s.t
+	rev := t.db.neededRev()
+	if t.isolation != ReadCommitted && t.tables[storage] != nil && t.view != nil {
+		// The transaction may have written to a shard that another node created after its only
+		// timestamp. A site that does not know that shard yet would leave those rows out.
+		rev = max(rev, t.view.Rev())
+	}
+	return read.Point{
+		Txn: t.id, At: t.readTS, Present: t.present, Rev: rev, Storage: storage,
+		Locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), Past: t.past,
+	}
+}
+
+func (s statement) OwnWrites(ctx context.Context, storage schema.TableID) (writebuf.Views, error) {
+	w := s.t.tables[storage]
+	if w == nil {
+		return nil, nil
+	}
+	tbl, err := w.inBuffers()
+	if err != nil {
+		return nil, err
+	}
+	return s.t.buffered.Views(ctx, tbl)
+}
+
+func (s statement) Written(storage schema.TableID) (writes *writebuf.Set, tbl *schema.Table, packed bool) {
+	if w := s.t.tables[storage]; w != nil {
+		tbl, packed = w.tbl, w.part != nil
+	}
+	return &s.t.buffered, tbl, packed
+}
+
+func (s statement) Pin() remotescan.Pin {
+	holder := &Txn{db: s.t.db}
+	s.t.db.readers.pin(holder, s.t)
+	return scanPin{holder}
+}
+
+// scanPin holds the timestamp of a remote scan.
+type scanPin struct{ holder *Txn }
+
+func (p scanPin) Release() { p.holder.db.readers.leave(p.holder) }
+
+// newProber returns a prober of the committed versions that the statement sees. The caller closes it.
+func (s statement) newProber(storage schema.TableID, remote bool) remotescan.Prober {
+	if remote {
+		return s.t.db.sites.NewProber(s.Point(storage))
+	}
+	return s.t.db.sites.NewLocalProber(s.t.readTS, s.t.readTS)
+}
+
+// newKeyProber returns a prober for checks of uniqueness, which have to see every commit so far. On
+// a single node it has run already.
+func (w *table) newKeyProber(ctx context.Context, remote bool) (p remotescan.Prober, err error) {
+	t := w.t
+	if !remote {
+		p = t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.readTS)
+		err = p.Run(ctx)
+		return p, err
+	}
+	point := t.statement().Point(w.tbl.Storage())
+	if point.At = mvcc.MaxTimestamp; t.isolation != ReadCommitted {
+		point.Present, err = t.db.Now(ctx)
+	}
+	return t.db.sites.NewProber(point), err
+}
+
+// inBuffers describes the table to the write buffers.
+func (w *table) inBuffers() (_ writebuf.Table, err error) {
+	if w.unpacker == nil {
+		w.unpacker, err = writebuf.Unpacker(w.tbl, w.codec)
+	}
+	return writebuf.Table{Storage: w.tbl.Storage(), Codec: w.unpacker, Packed: w.part != nil}, err
+}
