@@ -154,9 +154,7 @@ func (w *entryWriter) restart(ctx context.Context, group schema.GroupID) (err er
 	if w.table, err = w.tx.writes(ctx, w.tbl); err != nil {
 		return err
 	}
-	if w.list, err = w.tx.list(group); err != nil {
-		return err
-	}
+	w.list = w.tx.buffer(group)
 	return w.tx.checkRoom()
 }
 

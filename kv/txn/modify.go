@@ -43,8 +43,8 @@ func (w *table) locate(l []byte, last *located) (r located, err error) {
 		r.list = last.list
 		return r, nil
 	}
-	r.list, err = w.t.list(g)
-	return r, err
+	r.list = w.t.buffer(g)
+	return r, nil
 }
 
 func (r *located) place() layout.Place {
@@ -144,8 +144,7 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 	if !ok {
 		return id, nil, ErrTableGone
 	}
-	l, err := w.t.list(s.Group)
-	return id, l, err
+	return id, w.t.buffer(s.Group), nil
 }
 
 // Update replaces the rows that locators name by the rows of b that count: row i of

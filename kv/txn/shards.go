@@ -75,29 +75,22 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		return err
 	}
 	for i, tg := range targets {
-		if err := w.direct(tg, shards[i]); err != nil {
-			return err
-		}
+		w.direct(tg, shards[i])
 	}
 	return nil
 }
 
 // direct sends the rows of a target to a shard from now on.
-func (w *table) direct(tg *target, s schema.Shard) (err error) {
-	if tg.list, err = w.t.list(s.Group); err != nil {
-		return err
-	}
+func (w *table) direct(tg *target, s schema.Shard) {
+	tg.list = w.t.buffer(s.Group)
 	if s.ID.Sequence == 0 {
 		tg.home = tg.list
 	} else if tg.home == nil {
 		first := w.t.db.opts.Cluster.View().Slice(w.tbl.Storage(), tg.Start, tg.Partition)
-		if tg.home, err = w.t.list(first[0].Group); err != nil {
-			return err
-		}
+		tg.home = w.t.buffer(first[0].Group)
 	}
 	tg.shard, tg.granted, tg.resolved = s, 0, true
 	w.directed = true
-	return nil
 }
 
 // next sends the rows of a target, whose shard is full, to the following sequence.
@@ -113,7 +106,8 @@ func (w *table) next(ctx context.Context, tg *target) error {
 	}
 	w.t.db.states.set(schema.ShardFull, tg.shard.ID)
 	tg.overflowed = true
-	return w.direct(tg, shards[0])
+	w.direct(tg, shards[0])
+	return nil
 }
 
 // reserve makes sure that the target takes at least one of n more rows, and returns

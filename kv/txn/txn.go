@@ -296,16 +296,16 @@ func (t *Txn) remembered(storage schema.TableID) error {
 	return nil
 }
 
-// list returns the buffer of the transaction's writes in a group.
-func (t *Txn) list(id schema.GroupID) (*writebuf.Buffer, error) {
+// buffer returns the buffer of the transaction's writes in a group.
+func (t *Txn) buffer(id schema.GroupID) *writebuf.Buffer {
 	for _, l := range t.buffered.Buffers {
 		if l.Group.ID() == id {
-			return l, nil
+			return l
 		}
 	}
 	t.register()
 	// A transaction with eager locks may stay open for long.
-	return t.buffered.Add(t.db.leader(id), !t.Early), nil
+	return t.buffered.Add(t.db.leader(id), !t.Early)
 }
 
 // register has to come before the first request that leaves something with a leader.
