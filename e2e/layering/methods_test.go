@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLargeTypesDoNotGrow counts the methods of the two types that attract every new feature. Lower a
+// TestLargeTypesDoNotGrow counts the methods of the types that attract every new feature. Lower a
 // limit when you remove methods, and never raise it.
 func TestLargeTypesDoNotGrow(t *testing.T) {
 	for _, c := range []struct {

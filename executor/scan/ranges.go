@@ -141,8 +141,8 @@ func evaluate(q *op.Context, c *physical.KeyCond) (values []vector.Datum, known 
 }
 
 // rangeOf returns the narrowest range that conditions on one key leave, without what
-// cannot be evaluated; any is false when there is none.
-func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r read.IndexRange, any bool) {
+// cannot be evaluated; ok is false when there is none.
+func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r read.IndexRange, ok bool) {
 	lower := func(v vector.Datum, strict bool) { r.Lo = tighter(r.Lo, v, strict, t, 1) }
 	upper := func(v vector.Datum, strict bool) { r.Hi = tighter(r.Hi, v, strict, t, -1) }
 	for i := range conds {

@@ -10,8 +10,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Locator, in Spec.Columns, asks for the row's locator: bytes by which Update and
-// Delete find the row.
+// Locator can be listed in Spec.Columns. It asks for the bytes by which Txn.Update and Txn.Delete
+// find the row.
 const Locator = mvcc.Locator
 
 // Spec says what a scan reads.

@@ -306,16 +306,16 @@ func checkIndexes(t *rapid.T, tx *Txn, tbl *schema.Table, want []row) {
 		{"all", func(row) bool { return true }, []read.IndexRange{{}}},
 		{"cover", func(row) bool { return true }, []read.IndexRange{{}}},
 		{"host", func(r row) bool { return r.host == host }, []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum(host)}}}},
-		{"host", func(r row) bool { return r.host < host }, []read.IndexRange{{Hi: &read.IndexBound{vector.StringDatum(host), true}}}},
-		{"host", func(r row) bool { return r.host >= host }, []read.IndexRange{{Lo: &read.IndexBound{vector.StringDatum(host), false}}}},
+		{"host", func(r row) bool { return r.host < host }, []read.IndexRange{{Hi: &read.IndexBound{Value: vector.StringDatum(host), Strict: true}}}},
+		{"host", func(r row) bool { return r.host >= host }, []read.IndexRange{{Lo: &read.IndexBound{Value: vector.StringDatum(host), Strict: false}}}},
 		{"v", func(r row) bool { return r.v == v }, []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}}},
-		{"v", func(r row) bool { return r.v > v && r.v <= v+5 }, []read.IndexRange{{Lo: &read.IndexBound{vector.IntDatum(v), true}, Hi: &read.IndexBound{vector.IntDatum(v + 5), false}}}},
+		{"v", func(r row) bool { return r.v > v && r.v <= v+5 }, []read.IndexRange{{Lo: &read.IndexBound{Value: vector.IntDatum(v), Strict: true}, Hi: &read.IndexBound{Value: vector.IntDatum(v + 5), Strict: false}}}},
 		{"host", func(row) bool { return true }, []read.IndexRange{{NotNull: true}}},
 		{"all", func(r row) bool { return r.ts != null }, []read.IndexRange{{NotNull: true}}},
 		{"all", func(r row) bool { return r.ts == null }, []read.IndexRange{{Equal: []vector.Datum{vector.NullDatum}}}},
 		{"host", func(r row) bool { return r.host != "a" }, []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("b")}}, {Equal: []vector.Datum{vector.StringDatum("")}}}},
-		{"v", func(r row) bool { return r.v == v || r.v > v+2 }, []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}, {Lo: &read.IndexBound{vector.IntDatum(v + 2), true}}}},
-		{"v", func(row) bool { return false }, []read.IndexRange{{Lo: &read.IndexBound{vector.IntDatum(v + 2), true}, Hi: &read.IndexBound{vector.IntDatum(v), true}}}},
+		{"v", func(r row) bool { return r.v == v || r.v > v+2 }, []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(v)}}, {Lo: &read.IndexBound{Value: vector.IntDatum(v + 2), Strict: true}}}},
+		{"v", func(row) bool { return false }, []read.IndexRange{{Lo: &read.IndexBound{Value: vector.IntDatum(v + 2), Strict: true}, Hi: &read.IndexBound{Value: vector.IntDatum(v), Strict: true}}}},
 	} {
 		x := tbl.IndexNamed(tbl.Name + "_" + c.index)
 		if x == nil || x.State == schema.IndexImplied {
@@ -344,7 +344,7 @@ func checkIndexes(t *rapid.T, tx *Txn, tbl *schema.Table, want []row) {
 	}
 	at := slices.DeleteFunc(some, func(r row) bool { return r.ts == null || r.ts > 1e6 })
 	for i := range hosts {
-		hosts[i].Hi = &read.IndexBound{vector.IntDatum(1e6), false}
+		hosts[i].Hi = &read.IndexBound{Value: vector.IntDatum(1e6), Strict: false}
 	}
 	checkOrder(t, tx, tbl, at, "due", hosts, 1)
 }

@@ -157,11 +157,11 @@ func TestKeyOrder(t *testing.T) {
 				for _, s := range []read.Spec{
 					{},
 					{Key: []vector.Datum{vector.StringDatum("b")}},
-					{Key: []vector.Datum{vector.StringDatum("b")}, KeyLo: &read.IndexBound{five, false}, KeyHi: &read.IndexBound{nine, false}},
-					{Key: []vector.Datum{vector.StringDatum("c")}, KeyLo: &read.IndexBound{five, true}, KeyHi: &read.IndexBound{nine, true}},
-					{KeyLo: &read.IndexBound{vector.StringDatum("a"), true}},
-					{KeyHi: &read.IndexBound{vector.StringDatum("b"), true}},
-					{KeyLo: &read.IndexBound{vector.StringDatum("c"), false}, KeyHi: &read.IndexBound{vector.StringDatum("a"), true}},
+					{Key: []vector.Datum{vector.StringDatum("b")}, KeyLo: &read.IndexBound{Value: five, Strict: false}, KeyHi: &read.IndexBound{Value: nine, Strict: false}},
+					{Key: []vector.Datum{vector.StringDatum("c")}, KeyLo: &read.IndexBound{Value: five, Strict: true}, KeyHi: &read.IndexBound{Value: nine, Strict: true}},
+					{KeyLo: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
+					{KeyHi: &read.IndexBound{Value: vector.StringDatum("b"), Strict: true}},
+					{KeyLo: &read.IndexBound{Value: vector.StringDatum("c"), Strict: false}, KeyHi: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
 				} {
 					want := []row{}
 					for _, r := range all {

@@ -72,7 +72,7 @@ func (e *env) changedSince(tbl *schema.Table, since schema.Timestamp) (ranges []
 	set, err := tx.ChangedSince(bg, tbl, math.MinInt64, math.MaxInt64, since)
 	e.must(err)
 	for _, r := range set.Ranges {
-		ranges = append(ranges, read.TimeRange{r.Lo, r.Hi})
+		ranges = append(ranges, read.TimeRange{Lo: r.Lo, Hi: r.Hi})
 	}
 	return ranges
 }
@@ -97,7 +97,7 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		require.Empty(t, e.changedSince(tbl, since), shape.name)
 
 		e.insert(tbl, row{400, 4, "a", 4})
-		require.Equal(t, []read.TimeRange{{400, 401}}, e.changedSince(tbl, since), shape.name)
+		require.Equal(t, []read.TimeRange{{Lo: 400, Hi: 401}}, e.changedSince(tbl, since), shape.name)
 
 		since = e.timestamp()
 		tx := e.begin(ReadCommitted)
@@ -108,7 +108,7 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		e.must(err)
 		require.Equal(t, ChangeSet{Ranges: []ChangedRange{{200, 201, Uncommitted}}}, own, shape.name)
 		e.must(tx.Commit(bg))
-		require.Equal(t, []read.TimeRange{{200, 201}}, e.changedSince(tbl, since), shape.name)
+		require.Equal(t, []read.TimeRange{{Lo: 200, Hi: 201}}, e.changedSince(tbl, since), shape.name)
 
 		since = e.timestamp()
 		tx = e.begin(ReadCommitted)
@@ -116,7 +116,7 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		e.must(tx.Update(bg, tbl, locatorsOf(rows), batchOf([]row{{150, 1, "a", 1}}), batchOf(rowsOf(rows))))
 		e.must(tx.Commit(bg))
 		got := e.changedSince(tbl, since)
-		require.Equal(t, read.TimeRange{100, 151}, read.TimeRange{got[0].Lo, got[len(got)-1].Hi}, shape.name)
+		require.Equal(t, read.TimeRange{Lo: 100, Hi: 151}, read.TimeRange{Lo: got[0].Lo, Hi: got[len(got)-1].Hi}, shape.name)
 	}
 }
 
@@ -131,17 +131,17 @@ func TestChangedSinceFallsBackToTheSlice(t *testing.T) {
 	e.must(tx.Delete(bg, tbl, locatorsOf(scan(t, tx, read.Spec{Table: tbl})[:1]), vector.Rows{N: 1}, nil))
 	e.must(tx.Insert(bg, tbl, batchOf([]row{{700, 3, "a", 3}})))
 	e.must(tx.Commit(bg))
-	require.Equal(t, []read.TimeRange{{0, 1e6}}, e.changedSince(tbl, since))
+	require.Equal(t, []read.TimeRange{{Lo: 0, Hi: 1e6}}, e.changedSince(tbl, since))
 
 	// A restart loses the change log, but not the newest commit of each shard.
 	since = e.timestamp()
 	e.insert(tbl, row{5e6 + 1, 4, "a", 4})
 	e.must(e.data.Flush())
 	e.crash(0, 1)
-	require.Equal(t, []read.TimeRange{{5e6, 6e6}}, e.changedSince(tbl, since))
+	require.Equal(t, []read.TimeRange{{Lo: 5e6, Hi: 6e6}}, e.changedSince(tbl, since))
 	since = e.timestamp()
 	e.insert(tbl, row{5e6 + 2, 5, "a", 5}, row{math.MaxInt64, 6, "a", 6}, row{math.MinInt64, 7, "a", 7})
-	want := []read.TimeRange{{math.MinInt64, math.MinInt64 + 1}, {5e6 + 2, 5e6 + 3}, {math.MaxInt64 - 1, math.MaxInt64}}
+	want := []read.TimeRange{{Lo: math.MinInt64, Hi: math.MinInt64 + 1}, {Lo: 5e6 + 2, Hi: 5e6 + 3}, {Lo: math.MaxInt64 - 1, Hi: math.MaxInt64}}
 	require.Equal(t, want, e.changedSince(tbl, since))
 }
 
