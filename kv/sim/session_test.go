@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/read"
+	kvread "github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/kv/txn"
@@ -134,7 +134,7 @@ func (w *world) all() (found map[byte]string) {
 		x := c.db.Begin(txn.ReadCommitted)
 		err := x.Statement(c.ctx)
 		if err == nil {
-			found, _, err = scan(c.ctx, x, read.Spec{Table: w.meta.table, Columns: []int{0, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, 0)
+			found, _, err = scan(c.ctx, x, kvread.Spec{Table: w.meta.table, Columns: []int{0, 1}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, 0)
 		}
 		return errors.Join(err, x.Rollback(c.ctx))
 	})
@@ -312,7 +312,7 @@ func (r *runner) statement(k byte, a action) error {
 
 func (r *runner) execute(k byte, a action) error {
 	ctx, x, tbl, t := r.ctx, r.x, r.table, r.t
-	spec := read.Spec{Table: tbl, Columns: []int{0, 1, read.Locator}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	spec := kvread.Spec{Table: tbl, Columns: []int{0, 1, kvread.Locator}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
 	if a == readAll {
 		spec.Columns = spec.Columns[:2] // without locators the scan reads segments too
 	} else if len(tbl.Key) > 0 {
@@ -358,7 +358,7 @@ func (r *runner) execute(k byte, a action) error {
 }
 
 // scan returns the values by their keys, and the locator of the row with key k if it is asked for.
-func scan(ctx context.Context, x *txn.Txn, spec read.Spec, k byte) (found map[byte]string, locators *vector.Vector, err error) {
+func scan(ctx context.Context, x *txn.Txn, spec kvread.Spec, k byte) (found map[byte]string, locators *vector.Vector, err error) {
 	sc, err := x.Scan(ctx, spec)
 	if err != nil {
 		return nil, nil, err
