@@ -106,7 +106,7 @@ func (c *Collector) judgePart(b *store.Batch, part *Part) (removed int, err erro
 	if part.Sealed() {
 		return 0, nil
 	}
-	if c.changed, err = c.parts.Changed(c.changed[:0], part); err != nil || len(c.changed) < part.rows {
+	if c.changed, err = c.parts.changed(c.changed[:0], part, true); err != nil || len(c.changed) < part.rows {
 		return 0, err
 	}
 	if err := b.Delete(PartBound(keys.AppendEnd(bytes.Clone(part.Locator))), nil); err != nil {

@@ -18,7 +18,7 @@ const (
 	metOften = 32
 )
 
-// met are the sealed parts with a primary key that Find has met, in order. Rows that are checked or fetched
+// met are the parts with a primary key that Find has met, in order. Rows that are checked or fetched
 // by their keys go from part to part and back, and the store takes as long to find one as the part takes to find a row.
 type met struct {
 	parts []*metPart // those behind the length are used again
@@ -32,6 +32,7 @@ type metPart struct {
 	rows        int
 	columns     []schema.ColumnID // of the key
 	sealed      sealedRows
+	isSealed    bool // otherwise its rows have to be read from the store again
 	asked       int  // by unchanged
 	unchanged   bool // no row from first to last has a version
 }
@@ -58,7 +59,7 @@ func (m *met) around(locator []byte) *metPart {
 
 // add remembers a part if it is such a one.
 func (m *met) add(p *Part) {
-	if !p.Sealed() || len(p.keyed.Columns) == 0 || m.around(p.Locator) != nil {
+	if len(p.keyed.Columns) == 0 || m.around(p.Locator) != nil {
 		return
 	}
 	if len(m.parts) == metMost {
@@ -71,7 +72,7 @@ func (m *met) add(p *Part) {
 	}
 	*x = metPart{
 		first: append(x.first[:0], p.Locator...), last: append(x.last[:0], p.last()...), columns: append(x.columns[:0], p.keyed.Columns...),
-		ts: p.TS, rows: p.rows, sealed: p.sealed,
+		ts: p.TS, rows: p.rows, sealed: p.sealed, isSealed: p.Sealed(),
 	}
 	x.sealed.rows, x.sealed.places, x.sealed.order = nil, nil, nil // memory of p
 	m.parts, m.near = slices.Insert(m.parts, m.behind(p.Locator), x), x

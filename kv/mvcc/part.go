@@ -454,6 +454,8 @@ type Parts struct {
 	group []byte
 	bare  []bare
 	met   met
+	// No part has a row in [gapFrom, gapTo). A queue leaves such gaps when whole parts have been consumed.
+	gapFrom, gapTo []byte
 
 	versions *store.Iterator // nil for who only uses Find, Seek and Next
 	// What is known of versions: the first at or behind the bound looked is the one under the
@@ -515,6 +517,7 @@ func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
 // Close releases the reader.
 func (p *Parts) Close() error {
 	p.met.reset()
+	p.gapTo = nil
 	err := errors.Join(p.segments.close(), p.it.Close())
 	if p.versions != nil {
 		err = errors.Join(err, p.versions.Close())
@@ -554,7 +557,10 @@ func (p *Parts) noneStored(from, to []byte) (bool, error) {
 
 // Changed appends the numbers of the rows of a part that have a version at or below the
 // timestamp: the part does not count for them. It is cheap for parts in order.
-func (p *Parts) Changed(dst []uint16, of *Part) ([]uint16, error) {
+func (p *Parts) Changed(dst []uint16, of *Part) ([]uint16, error) { return p.changed(dst, of, false) }
+
+// changed is Changed. With leadingOnly it stops at the first row that has no version.
+func (p *Parts) changed(dst []uint16, of *Part, leadingOnly bool) ([]uint16, error) {
 	p.key = keys.AppendEnd(append(p.key[:0], of.Locator...))
 	to := of.end()
 	if alone, err := p.noneStored(p.key, to); alone || err != nil {
@@ -570,6 +576,10 @@ func (p *Parts) Changed(dst []uint16, of *Part) ([]uint16, error) {
 			row, ok, err := of.lower(k[keys.RowOffset:n])
 			if err != nil {
 				return dst, err
+			}
+			if leadingOnly && row > len(dst)-before {
+				p.looked = nil
+				return dst, nil
 			}
 			if ok && (len(dst) == before || dst[len(dst)-1] != uint16(row)) {
 				dst = append(dst, uint16(row))
@@ -667,7 +677,8 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 // there is none. Both are valid until the next call.
 func (p *Parts) Find(locator []byte) (*Part, int, error) {
 	q := &p.part
-	if slices.ContainsFunc(p.bare, func(b bare) bool { return b.has(locator) }) {
+	if slices.ContainsFunc(p.bare, func(b bare) bool { return b.has(locator) }) ||
+		bytes.Compare(locator, p.gapTo) < 0 && bytes.Compare(locator, p.gapFrom) >= 0 {
 		return nil, 0, nil
 	}
 	if !bytes.Equal(p.group, locator[:kindOffset+1]) {
@@ -692,9 +703,15 @@ func (p *Parts) Find(locator []byte) (*Part, int, error) {
 
 // moveTo loads the only part that may have the row with a locator, and reports whether there is one.
 func (p *Parts) moveTo(locator []byte) (ok bool, err error) {
-	if m := p.met.around(locator); m != nil {
+	if m := p.met.around(locator); m != nil && m.isSealed {
 		p.part.become(m)
 		return true, nil
+	} else if m != nil {
+		// Pebble copies the value when it seeks backward, and a part can have a megabyte.
+		p.key = keys.AppendEnd(append(p.key[:0], m.first...))
+		if p.key[kindOffset] = byte(keys.KindPart); p.it.SeekGE(p.key) && bytes.Equal(p.it.Key(), p.key) {
+			return p.load(false)
+		}
 	}
 	// Parts do not overlap: no other than the last that begins at or before the row can have it.
 	p.key = keys.AppendAfter(p.key[:0], locator)
@@ -703,7 +720,9 @@ func (p *Parts) moveTo(locator []byte) (ok bool, err error) {
 		return false, p.noteBare(locator)
 	}
 	if ok, err = p.load(false); ok && err == nil {
-		p.met.add(&p.part)
+		if p.met.add(&p.part); !p.part.Sealed() && bytes.Compare(locator, p.part.last()) > 0 {
+			return false, p.noteBare(locator)
+		}
 	}
 	return ok, err
 }
@@ -722,8 +741,13 @@ func (p *Parts) noteBare(locator []byte) error {
 		copy(b.after[:], p.shardAt())
 	}
 	vector.Fill(b.before[:], 0xff)
+	p.gapFrom, p.gapTo = append(p.gapFrom[:0], locator...), p.gapTo[:0]
 	if p.it.SeekGE(p.key) {
 		copy(b.before[:], p.shardAt())
+		next := p.it.Key()
+		p.gapTo = append(append(p.gapTo, p.group...), next[kindOffset+1:len(next)-1]...)
+	} else if p.it.Error() == nil {
+		p.gapTo = append(append(p.gapTo, p.group...), b.before[:]...)
 	}
 	if err := p.it.Error(); err != nil || !b.has(locator) {
 		return err
