@@ -255,6 +255,11 @@ func (v *through) conflict(c *ast.OnConflict) (*ast.OnConflict, error) {
 		if err != nil {
 			return nil, err
 		}
+		for _, column := range v.view.View.Columns {
+			if column.Name == ref.Parts[0] {
+				v.access.Reads(column.ID)
+			}
+		}
 		out.Target[i] = &ast.ColumnRef{Node: ref.Node, Parts: names[0].Parts}
 	}
 	var err error
