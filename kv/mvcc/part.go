@@ -731,7 +731,7 @@ func (p *Parts) moveTo(locator []byte) (ok bool, err error) {
 func (p *Parts) shardAt() []byte { return p.it.Key()[kindOffset+1 : keys.RowOffset] }
 
 // noteBare remembers the shards behind the part under the iterator, if there is one, and before the next, when the
-// shard of a locator is among them.
+// shard of a locator is among them. It also remembers the gap from the locator to the next part.
 func (p *Parts) noteBare(locator []byte) error {
 	if err := p.it.Error(); err != nil {
 		return err

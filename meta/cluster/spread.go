@@ -114,16 +114,16 @@ func followsKeys(v *View, t *schema.Table) bool {
 
 // keyGroup returns the group of the first uniqueness shard of a table for which followsKeys holds. Before
 // there is one, it returns the group of any other shard, or 0.
-func (ts *tableShards) keyGroup(t *schema.Table) schema.GroupID {
-	start := t.SliceStart(0)
-	for _, r := range ts.holding(start, schema.IndexPartition) {
+func (t *tableShards) keyGroup(table *schema.Table) schema.GroupID {
+	start := table.SliceStart(0)
+	for _, r := range t.holding(start, schema.IndexPartition) {
 		for i := range r.shards {
 			if s := &r.shards[i]; s.ID.Index() && s.ID.Start == start {
 				return s.Group
 			}
 		}
 	}
-	for _, runs := range [][]*run{ts.sliced, ts.null} {
+	for _, runs := range [][]*run{t.sliced, t.null} {
 		if len(runs) > 0 {
 			return runs[0].shards[0].Group
 		}
