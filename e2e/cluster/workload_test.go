@@ -246,7 +246,7 @@ func (w *workload) runSession(m *member, step func(context.Context, *pgx.Conn) e
 			w.failures[code]++
 			w.mu.Unlock()
 		default:
-			w.errorf(m, "an error that no retry cures: %v", err)
+			w.errorf(m, "an error that no retry cures: %v (%#[1]v)", err)
 			return
 		}
 		time.Sleep(rand.N(2 * w.pause))

@@ -33,9 +33,13 @@ type Edge struct {
 	For, Behind int64
 }
 
-// ServeWaits lets the manager read the waits of this node, until remove is called.
-func ServeWaits(mux *wire.Mux, edges func() []Edge) (remove func()) {
-	return mux.Handle(methodWaits, func(context.Context, []byte) ([]byte, error) {
+// ServeWaits lets the manager read the waits of this node, until remove is called. Before a reading
+// that is to confirm a cycle, it calls unlockEnded, which is replica.Host.UnlockEnded.
+func ServeWaits(mux *wire.Mux, edges func() []Edge, unlockEnded func(context.Context)) (remove func()) {
+	return mux.Handle(methodWaits, func(ctx context.Context, request []byte) ([]byte, error) {
+		if len(request) > 0 {
+			unlockEnded(ctx)
+		}
 		var w wire.Writer
 		wire.WriteList(&w, edges(), func(e Edge) {
 			w.Uint(uint64(e.Waiter))
@@ -48,15 +52,20 @@ func ServeWaits(mux *wire.Mux, edges func() []Edge) (remove func()) {
 	})
 }
 
-// gather returns the waits of all nodes that answer in time.
-func gather(ctx context.Context, router *route.Router, v *live.View) []Edge {
+// gather returns the waits of all nodes that answer in time. With confirm, the nodes first release
+// the locks of ended transactions.
+func gather(ctx context.Context, router *route.Router, v *live.View, confirm bool) []Edge {
+	var request []byte
+	if confirm {
+		request = []byte{1} // nodes of earlier releases ignore the request
+	}
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	edges := make([][]Edge, len(v.Coordinators()))
 	var all sync.WaitGroup
 	for i, c := range v.Coordinators() {
 		all.Go(func() {
-			response, err := router.Network().Call(ctx, c.Node, methodWaits, nil)
+			response, err := router.Network().Call(ctx, c.Node, methodWaits, request)
 			r := wire.NewReader(response)
 			session := func() replica.SessionID { return replica.SessionID(r.Uint()) }
 			list := wire.ReadList(r, func() Edge {
@@ -72,7 +81,9 @@ func gather(ctx context.Context, router *route.Router, v *live.View) []Edge {
 }
 
 // Waits returns the waits of all nodes that answer in time.
-func (c *Client) Waits(ctx context.Context) []Edge { return gather(ctx, c.router, c.registry.View()) }
+func (c *Client) Waits(ctx context.Context) []Edge {
+	return gather(ctx, c.router, c.registry.View(), false)
+}
 
 // Deadlock implements replica.Options.Deadlock. For a session that waits for a cluster-wide table
 // lock, yield means that it should withdraw its request for a moment. If the manager cannot be
@@ -92,7 +103,7 @@ func (c *Client) Deadlock(ctx context.Context, waiter replica.SessionID) (yield 
 
 // detector searches for cycles, one search at a time.
 type detector struct {
-	gather func(context.Context) []Edge
+	gather func(ctx context.Context, confirm bool) []Edge
 
 	turn       chan struct{} // holds a token during a search, and guards the fields below
 	graph      graph
@@ -100,7 +111,7 @@ type detector struct {
 	victims    map[replica.SessionID]time.Time
 }
 
-func (d *detector) init(gather func(context.Context) []Edge) {
+func (d *detector) init(gather func(ctx context.Context, confirm bool) []Edge) {
 	d.gather, d.turn, d.victims = gather, make(chan struct{}, 1), map[replica.SessionID]time.Time{}
 }
 
@@ -125,7 +136,7 @@ func (d *detector) search(ctx context.Context, waiter replica.SessionID) (yield 
 	// Waiters that asked during one gathering share the next.
 	if !d.gatheredAt.After(asked) {
 		began := time.Now()
-		edges := d.gather(ctx)
+		edges := d.gather(ctx, false)
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
@@ -138,7 +149,7 @@ func (d *detector) search(ctx context.Context, waiter replica.SessionID) (yield 
 	// The nodes were read at different moments. Edges that are in two readings existed together
 	// between them, so only those count.
 	first := d.graph
-	stable := newGraph(slices.DeleteFunc(d.gather(ctx), func(e Edge) bool { return !slices.Contains(first.from[e.Waiter], e) }))
+	stable := newGraph(slices.DeleteFunc(d.gather(ctx, true), func(e Edge) bool { return !slices.Contains(first.from[e.Waiter], e) }))
 	if cycle := stable.cycle(waiter, false, d.victims); cycle != nil {
 		d.victims[waiter] = time.Now()
 		e := &replica.DeadlockError{}

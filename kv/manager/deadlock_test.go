@@ -24,7 +24,7 @@ func queued(waiter, blocker replica.SessionID) Edge {
 // detectorOf returns a detector whose gatherings find one reading after the other, and then the last again.
 func detectorOf(readings ...[]Edge) *detector {
 	d := new(detector)
-	d.init(func(context.Context) []Edge {
+	d.init(func(context.Context, bool) []Edge {
 		edges := append([]Edge{}, readings[0]...)
 		if len(readings) > 1 {
 			readings = readings[1:]

@@ -62,7 +62,9 @@ type report struct {
 // Serve answers other nodes until Close.
 func Serve(o Options) *Server {
 	s := &Server{opts: o, reports: map[live.Coordinator]report{}}
-	s.detector.init(func(ctx context.Context) []Edge { return gather(ctx, o.Router, o.Registry.View()) })
+	s.detector.init(func(ctx context.Context, confirm bool) []Edge {
+		return gather(ctx, o.Router, o.Registry.View(), confirm)
+	})
 	s.remove = append(s.serveShards(),
 		o.Router.Handle(route.Reading(methodBeat), s.serveBeat),
 		o.Router.Handle(route.Reading(methodDeadlock), s.detector.serve))

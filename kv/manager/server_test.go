@@ -274,13 +274,23 @@ func TestDamagedRequests(t *testing.T) {
 func TestWaitsMessage(t *testing.T) {
 	n := startNode(t, 1)
 	mux, edges := n.opts.Router.Mux(), []Edge{queued(1, 1<<63), {waits(2, 3).WaitEdge, 4, 5}}
-	ServeWaits(mux, func() []Edge { return edges })
+	ServeWaits(mux, func() []Edge { return edges }, func(context.Context) {})
 	require.Equal(t, edges, n.client.Waits(t.Context()))
 	valid, err := n.opts.Router.Network().Call(t.Context(), 1, methodWaits, nil)
 	require.NoError(t, err)
 	for size := range valid {
 		require.Empty(t, n.readWaits(t.Context(), mux, valid[:size]))
 	}
+}
+
+// A cycle through the locks of an ended transaction is gone in the reading that would confirm it.
+func TestCycleThroughEndedTransaction(t *testing.T) {
+	n := startNode(t, 1)
+	edges := []Edge{waits(1, 2), waits(2, 1)}
+	ServeWaits(n.opts.Router.Mux(), func() []Edge { return edges }, func(context.Context) { edges = edges[:1] })
+	_, err := n.client.Deadlock(t.Context(), 1)
+	require.NoError(t, err)
+	require.Len(t, edges, 1)
 }
 
 func (n *node) readWaits(ctx context.Context, mux *wire.Mux, answer []byte) []Edge {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,7 +44,12 @@ const overtakings = 16
 // The groups are looked at one after the other. A circle that is found is therefore
 // looked at again: if each of its waits still is what it was, all of them were there
 // between the two looks.
-func (h *Host) deadlock(w *rowlock.Waiter) error {
+func (h *Host) deadlock(ctx context.Context, w *rowlock.Waiter) error {
+	if circleOf(h.waits(), w, true) == nil {
+		return nil
+	}
+	// This may call other nodes, so it runs before the lock is taken.
+	h.UnlockEnded(ctx)
 	h.detecting.Lock()
 	defer h.detecting.Unlock()
 	for range overtakings {

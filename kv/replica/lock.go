@@ -344,7 +344,7 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 				return err
 			}
 		}
-		if err := l.g.h.deadlock(w); err != nil {
+		if err := l.g.h.deadlock(ctx, w); err != nil {
 			return err
 		}
 		if err := l.clusterDeadlock(ctx, w); err != nil {

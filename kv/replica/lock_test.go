@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -278,4 +280,27 @@ func TestDeadlockOfThree(t *testing.T) {
 	require.ErrorAs(t, victims[0], &d)
 	require.Len(t, d.Circle, 4)
 	require.Equal(t, d.Circle[0], d.Circle[3])
+}
+
+// If a request to unlock is lost, the session's next transaction can wait for the locks of its last
+// one. That looks like a session that waits for itself, and must not be reported as a deadlock.
+func TestNoDeadlockWithEndedTransaction(t *testing.T) {
+	var ended atomic.Pointer[TxnID]
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) {
+		o.DeadlockTimeout, o.SweepInterval = time.Millisecond, time.Hour
+		o.Ended = func(_ context.Context, txns []TxnID) []TxnID {
+			return slices.DeleteFunc(txns, func(txn TxnID) bool { return ended.Load() == nil || txn != *ended.Load() })
+		}
+	}})
+	defer n.close()
+	n.openShards(0, 1)
+	lock := func(txn TxnID) error {
+		_, _, err := n.g(1).Lock(t.Context(), &LockRequest{Txn: txn, Session: 7, Strength: Update, Keys: keysOf(1, "a")}, nil)
+		return err
+	}
+	first := n.ids.Next()
+	require.NoError(t, lock(first))
+	require.ErrorAs(t, lock(n.ids.Next()), new(*DeadlockError), "the first transaction is still open")
+	ended.Store(&first)
+	require.NoError(t, lock(n.ids.Next()))
 }

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/rowlock"
 )
@@ -38,6 +40,43 @@ func (h *Host) WaitEdges() (edges []WaitEdge) {
 		}
 	}
 	return edges
+}
+
+// askHoldersTimeout bounds UnlockEnded. It leaves time to answer the manager, which waits for half a second.
+const askHoldersTimeout = 300 * time.Millisecond
+
+// UnlockEnded releases the locks of ended transactions that somebody on this node waits for.
+//
+// Such locks remain for some seconds if a request to unlock was lost. They still bear the name of
+// their session, which may be waiting in its next transaction, so they can close a cycle that is no
+// deadlock. A search therefore calls UnlockEnded before it confirms a cycle.
+func (h *Host) UnlockEnded(ctx context.Context) {
+	groupsOf := map[TxnID][]*Group{}
+	for _, x := range h.waits() {
+		for _, b := range x.blockers {
+			if b.Lasting && !slices.Contains(groupsOf[b.Txn], x.l.g) {
+				groupsOf[b.Txn] = append(groupsOf[b.Txn], x.l.g)
+			}
+		}
+	}
+	var ended, unknown []TxnID
+	for txn := range groupsOf {
+		if h.opts.Gone(txn.Node(), txn.Epoch()) {
+			ended = append(ended, txn)
+		} else {
+			unknown = append(unknown, txn)
+		}
+	}
+	if len(unknown) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, askHoldersTimeout)
+		defer cancel()
+		ended = append(ended, h.opts.Ended(ctx, unknown)...)
+	}
+	for _, txn := range ended {
+		for _, g := range groupsOf[txn] {
+			g.Unlock(txn, 0)
+		}
+	}
 }
 
 // clusterDeadlock asks Options.Deadlock about a waiter and acts on the answer.

@@ -99,7 +99,7 @@ func (db *DB) startPeers() {
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
 		mux.Handle(methodLease, db.serveLease),
 		mux.Handle(methodRunning, db.serveRunning),
-		manager.ServeWaits(mux, db.waitEdges),
+		manager.ServeWaits(mux, db.waitEdges, db.opts.Host.UnlockEnded),
 		liveness.ServeEnded(mux, db.self(), db.isOpen, func() int64 {
 			_, changed := o.Catalog()
 			return changed
