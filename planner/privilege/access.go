@@ -30,13 +30,20 @@ type Access struct {
 	// Below is set for a view that the statement writes through. It is the access to the view's relation,
 	// which needs Select only if the statement reads the view.
 	Below *Access
+	// OnCall marks the use of a sequence that is checked by each call, as in PostgreSQL. Check skips
+	// it, so that a statement which never makes the call succeeds.
+	OnCall bool
 }
 
 // SequenceCall returns what a call of nextval, currval or setval over a sequence needs.
 func SequenceCall(function string, o *schema.Object) *Access {
-	need := map[string]schema.Privilege{
-		"nextval": schema.Usage | schema.Update, "currval": schema.Usage | schema.Select, "setval": schema.Update,
-	}[function]
+	need := schema.Update
+	switch function {
+	case "nextval":
+		need = schema.Usage | schema.Update
+	case "currval":
+		need = schema.Usage | schema.Select
+	}
 	return &Access{Relation: o.ID, Kind: o.Kind.String(), Name: o.Name, Need: need, Any: true}
 }
 
@@ -64,7 +71,7 @@ func Check(v *catalog.View, role schema.ObjectID, list []*Access) error {
 		if a.As != 0 {
 			as = a.As
 		}
-		if !a.allowed(v, as) {
+		if !a.OnCall && !a.allowed(v, as) {
 			return Denied(a.Kind, a.Name)
 		}
 	}

@@ -44,7 +44,11 @@ func (r *Resolver) RequireObject(o *schema.Object, need schema.Privilege) *privi
 
 // RequireSequence notes a call of a function over a sequence.
 func (r *Resolver) RequireSequence(function string, o *schema.Object) {
-	r.Access = append(r.Access, privilege.SequenceCall(function, o))
+	a := privilege.SequenceCall(function, o)
+	// An identity column needs no privilege on its sequence, and a running statement cannot tell that
+	// column's calls from those that name the sequence. So the latter are checked beforehand.
+	a.OnCall = !o.Sequence.Identity
+	r.Access = append(r.Access, a)
 }
 
 // ColumnIDs returns the ids of columns by ordinal.

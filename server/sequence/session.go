@@ -61,22 +61,36 @@ func (s *Session) lookup(id uint32) (*schema.Object, error) {
 	return o, nil
 }
 
-// lookupWritable is lookup for a function that changes the sequence. A read-only transaction may
-// change only temporary ones.
-func (s *Session) lookupWritable(id uint32, function string) (*schema.Object, error) {
+// lookupAllowed is lookup for a function that needs a privilege. The sequences of identity columns
+// have been checked by the planner or by Find, if a call names them.
+func (s *Session) lookupAllowed(id uint32, function string) (*schema.Object, error) {
 	o, err := s.lookup(id)
+	if err == nil && !o.Sequence.Identity {
+		err = s.checkPrivilege(o, function)
+	}
+	return o, err
+}
+
+// lookupWritable is lookupAllowed for a function that changes the sequence. A read-only transaction
+// may change only temporary ones.
+func (s *Session) lookupWritable(id uint32, function string) (*schema.Object, error) {
+	o, err := s.lookupAllowed(id, function)
 	if err == nil && !schema.TemporaryNamespace(o.Namespace) && s.conn.ReadOnly() {
 		err = sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)
 	}
 	return o, err
 }
 
-// Find makes the checks that the planner makes when a literal names the sequence.
+// Find checks a call whose sequence is not known until the statement runs.
 func (s *Session) Find(id uint32, function string) error {
 	o, err := s.lookup(id)
 	if err != nil {
 		return err
 	}
+	return s.checkPrivilege(o, function)
+}
+
+func (s *Session) checkPrivilege(o *schema.Object, function string) error {
 	role, err := s.conn.Role()
 	if err != nil {
 		return err
@@ -149,7 +163,7 @@ func (s *Session) setCurrent(id schema.ObjectID, v int64) {
 
 // Current is currval.
 func (s *Session) Current(id uint32) (int64, error) {
-	o, err := s.lookup(id)
+	o, err := s.lookupAllowed(id, "currval")
 	if err != nil {
 		return 0, err
 	}
@@ -185,11 +199,16 @@ func (s *Session) Set(ctx context.Context, id uint32, v int64, called bool) erro
 	if err != nil {
 		return err
 	}
+	return s.Restore(ctx, o, v, called)
+}
+
+// Restore is Set without a check of privileges. A restore may be replacing the role that runs it.
+func (s *Session) Restore(ctx context.Context, o *schema.Object, v int64, called bool) error {
 	if q := o.Sequence; v < q.Min || v > q.Max {
 		return sqlerr.New(sqlerr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, o.Name, q.Min, q.Max)
 	}
 	delete(s.cached, o.ID)
-	_, err = s.call(ctx, request{op: opSet, object: o, to: catalog.Counter{Last: v, Used: called}})
+	_, err := s.call(ctx, request{op: opSet, object: o, to: catalog.Counter{Last: v, Used: called}})
 	if err == nil && called {
 		s.setCurrent(o.ID, v)
 	}

@@ -113,7 +113,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		o := s.view().All().ObjectByID(state.ID)
 		last := min(max(state.Last, o.Sequence.Min), o.Sequence.Max)
 		leave := s.visitDatabase(o.Database)
-		err := s.sequences.Set(ctx, uint32(state.ID), last, state.Called || last != state.Last)
+		err := s.sequences.Restore(ctx, o, last, state.Called || last != state.Last)
 		leave()
 		if err != nil {
 			return nil, err

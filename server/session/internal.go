@@ -106,7 +106,8 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 	s.lockEagerly()
 	// As in PostgreSQL, the BEFORE triggers, defaults and checks of a referential action run as the
 	// table's owner, because the client may have no privileges on that table or on what they use.
-	if i := slices.IndexFunc(p.Access, writesRows); p.Routines && i >= 0 {
+	needsRole := p.Routines || slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return a.OnCall })
+	if i := slices.IndexFunc(p.Access, writesRows); needsRole && i >= 0 {
 		if table := s.view().TableByID(schema.TableID(p.Access[i].Relation)); table != nil {
 			s.saveForRestart()
 			restore, err := s.routines.ActAsOwner(table)
@@ -146,7 +147,7 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 	})
 }
 
-// mayUseSequences checks the sequences that SET DEFAULT calls, for the owner of the table that it changes.
+// mayUseSequences checks the identity sequences that SET DEFAULT names, for the owner of the table that it changes.
 func (s *Session) mayUseSequences(p *plan) error {
 	view, owner := s.view(), schema.BootstrapRole
 	var calls []*privilege.Access
