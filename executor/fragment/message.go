@@ -91,7 +91,7 @@ func (m *request) encode(version string) []byte {
 	w.Bytes(physical.Encode(m.plan))
 	wire.WriteList(&w, m.chunks, w.Len)
 	o := &m.options
-	wire.WriteList(&w, o.Params, func(d vector.Datum) { writeDatum(&w, d) })
+	wire.WriteList(&w, o.Params, func(d vector.Datum) { w.Datum(d) })
 	writeTime(&w, o.Now)
 	writeTime(&w, o.Clock)
 	writeTime(&w, o.Expiry)
@@ -115,7 +115,7 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	plan := r.Bytes()
 	m.chunks = wire.ReadList(r, func() int { return int(r.UintMax(MaxSideBytes/messageBytes + 1)) })
 	o := &m.options
-	o.Params = wire.ReadList(r, func() vector.Datum { return readDatum(r) })
+	o.Params = wire.ReadList(r, r.Datum)
 	o.Now, o.Clock, o.Expiry, o.Values = readTime(r), readTime(r), readTime(r), readSettings(r, zones)
 	o.BatchRows, o.MemoryLimit, o.WorkMem = int(r.UintMax(vector.MaxRows)), r.Int(), r.Int()
 	m.fileLimit, m.paced, m.profiled = r.Int(), r.Bool(), r.Bool()
@@ -126,19 +126,6 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 		return nil, nil, err
 	}
 	return m, read, checkPlan(m.plan, len(m.chunks))
-}
-
-func writeDatum(w *wire.Writer, d vector.Datum) {
-	w.Bool(d.Null)
-	w.Int(d.I)
-	w.Uint(math.Float64bits(d.F))
-	w.Uint(d.W[0])
-	w.Uint(d.W[1])
-	w.String(d.S)
-}
-
-func readDatum(r *wire.Reader) vector.Datum {
-	return vector.Datum{Null: r.Bool(), I: r.Int(), F: math.Float64frombits(r.Uint()), W: [2]uint64{r.Uint(), r.Uint()}, S: r.String()}
 }
 
 func writeTime(w *wire.Writer, t time.Time) {

@@ -24,7 +24,7 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Bool(s.KeyIn != nil)
 	writeDatums(w, s.KeyIn)
 	if w.Bool(len(s.Leads) == 1); len(s.Leads) == 1 {
-		writeDatum(w, s.Leads[0])
+		w.Datum(s.Leads[0])
 	}
 	writeBound(w, s.KeyLo)
 	writeBound(w, s.KeyHi)
@@ -56,7 +56,7 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 		s.KeyIn = append([]vector.Datum{}, values...)
 	}
 	if r.Bool() {
-		s.Leads = []vector.Datum{readDatum(r)}
+		s.Leads = []vector.Datum{r.Datum()}
 	}
 	s.KeyLo, s.KeyHi, s.Index = readBound(r), readBound(r), route.ReadTableID(r)
 	s.Ranges = wire.ReadList(r, func() read.IndexRange {
@@ -117,7 +117,7 @@ func readColumns(r *wire.Reader, t *schema.Table) []int {
 
 func writeBound(w *wire.Writer, b *read.IndexBound) {
 	if w.Bool(b != nil); b != nil {
-		writeDatum(w, b.Value)
+		w.Datum(b.Value)
 		w.Bool(b.Strict)
 	}
 }
@@ -126,26 +126,13 @@ func readBound(r *wire.Reader) *read.IndexBound {
 	if !r.Bool() {
 		return nil
 	}
-	return &read.IndexBound{Value: readDatum(r), Strict: r.Bool()}
+	return &read.IndexBound{Value: r.Datum(), Strict: r.Bool()}
 }
 
 func writeDatums(w *wire.Writer, list []vector.Datum) {
-	wire.WriteList(w, list, func(d vector.Datum) { writeDatum(w, d) })
+	wire.WriteList(w, list, w.Datum)
 }
 
 func readDatums(r *wire.Reader) []vector.Datum {
-	return wire.ReadList(r, func() vector.Datum { return readDatum(r) })
-}
-
-func writeDatum(w *wire.Writer, d vector.Datum) {
-	w.Bool(d.Null)
-	w.Int(d.I)
-	w.Uint(math.Float64bits(d.F))
-	w.Uint(d.W[0])
-	w.Uint(d.W[1])
-	w.String(d.S)
-}
-
-func readDatum(r *wire.Reader) vector.Datum {
-	return vector.Datum{Null: r.Bool(), I: r.Int(), F: math.Float64frombits(r.Uint()), W: [2]uint64{r.Uint(), r.Uint()}, S: r.String()}
+	return wire.ReadList(r, r.Datum)
 }
