@@ -367,7 +367,10 @@ func readAll(tx *Txn, s read.Spec, locators, selected bool) (rows []found, err e
 		}
 	}
 	slices.SortFunc(rows, func(a, b found) int {
-		return cmp.Or(compareRows(a.row, b.row), strings.Compare(a.locator, b.locator))
+		if order := compareRows(a.row, b.row); order != 0 {
+			return order
+		}
+		return strings.Compare(a.locator, b.locator)
 	})
 	return rows, nil
 }
@@ -453,6 +456,9 @@ func readInOrder(tx *Txn, s read.Spec) (rows []row, err error) {
 func decodeRows(rows []found, m read.Morsel, columns int, selected bool) ([]found, error) {
 	var c [5]vector.Vector
 	add := func(n int) {
+		if cap(rows)-len(rows) < n {
+			rows = slices.Grow(rows, max(n, len(rows))) // append grows long slices by only a quarter
+		}
 		for j := range n {
 			f := found{row{c[1].Int(j), c[3].Int(j), string(c[2].Bytes(j)), c[0].Int(j)}, ""}
 			if columns == len(c) {
@@ -492,7 +498,14 @@ func decodeRows(rows []found, m read.Morsel, columns int, selected bool) ([]foun
 }
 
 func compareRows(a, b row) int {
-	return cmp.Or(cmp.Compare(a.ts, b.ts), cmp.Compare(a.id, b.id), cmp.Compare(a.v, b.v), cmp.Compare(a.host, b.host))
+	// cmp.Or evaluates all its arguments, and the tests sort millions of rows.
+	switch {
+	case a.ts != b.ts:
+		return cmp.Compare(a.ts, b.ts)
+	case a.id != b.id:
+		return cmp.Compare(a.id, b.id)
+	}
+	return cmp.Or(cmp.Compare(a.v, b.v), cmp.Compare(a.host, b.host))
 }
 
 func rowsOf(f []found) []row {

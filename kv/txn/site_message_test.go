@@ -28,8 +28,8 @@ import (
 // These are part of the protocol between releases.
 const (
 	methodProbe, methodFetch, methodScan = "site.probe", "site.fetch", "site.scan"
-	// sendLocators is the first byte of a request for a scan's locators instead of its rows.
-	sendLocators = 2
+	// These are the first byte of a request for a scan's rows by slice, and for its locators.
+	sendSlices, sendLocators = 1, 2
 )
 
 // testSite is a node that leads all groups, and a transaction whose reads reach it as messages.
@@ -43,6 +43,9 @@ type testSite struct {
 	// caller belongs to a node without replicas. Its calls pass through network.
 	caller  *remotescan.Env
 	network *tap
+	// leaderless makes the next search for a leader fail. An ordered scan then cannot rely on one
+	// site, and merges the sites' messages.
+	leaderless bool
 }
 
 // tap remembers the last request and answer of each method. If forged is set, that is the answer to
@@ -116,7 +119,13 @@ func newTestSite(t testing.TB, seed uint64) *testSite {
 	s.network = &tap{Network: s.db.Network(), requests: map[string][]byte{}, answers: map[string][]byte{}, serveScan: s.serveScan}
 	s.caller = &remotescan.Env{Local: &s.db.local, Router: route.New(route.Options{
 		Host: host, Self: session.Node, Network: s.network,
-		Replicas: func(schema.GroupID) []schema.NodeID { return []schema.NodeID{node} },
+		Replicas: func(schema.GroupID) []schema.NodeID {
+			if s.leaderless {
+				s.leaderless = false
+				return nil
+			}
+			return []schema.NodeID{node}
+		},
 	})}
 	t.Cleanup(s.caller.Router.Close)
 	return s
@@ -272,6 +281,21 @@ func TestSiteMessages(t *testing.T) {
 			locators = append(locators, b.Cols[0].Bytes(i))
 		}
 		require.ElementsMatch(t, s.locators(), locators)
+	}
+}
+
+// The locators and slices that a real site sends pass through the coordinator's merges whole.
+func TestMergedSiteMessages(t *testing.T) {
+	for order, mode := range map[read.OrderBy]byte{read.KeyOrder: sendLocators, read.SliceOrder: sendSlices} {
+		s := newTestSite(t, 1)
+		s.leaderless = true
+		got, err := s.scanRemotely(order)
+		require.NoError(t, err)
+		require.Equal(t, mode, s.network.requests[methodScan][0])
+		require.ElementsMatch(t, rowsOf(s.rows), got)
+		if order == read.KeyOrder {
+			require.True(t, slices.IsSortedFunc(got, func(a, b row) int { return cmp.Compare(a.id, b.id) }))
+		}
 	}
 }
 
