@@ -66,6 +66,9 @@ DEFERRED = bin/test/deferred
 # packages_with returns patterns for the packages outside e2e whose tests contain a text.
 packages_with = $(addprefix %/,$(shell grep -rl --include='*_test.go' '$1' meta kv sql planner executor server cmd | sed 's,/[^/]*$$,,'))
 ORACLES = $(filter $(call packages_with,FASTI_PG),$(PACKAGES))
+# The race detector has nothing to find in the SQL front end and the file readers, unless a package or its tests mention concurrency.
+CONCURRENT = ^[[:space:]]*go |\.Go\b|\.Parallel\b|"sync|"unsafe"|kv/invariants|meta/etcd|server/embedded
+SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep -qsE '$(CONCURRENT)' $$d/*.go || echo %/$$d; done)
 
 # These tests measure how soon a statement stops, so they run after the others.
 TIMED = TestCancelWithin
@@ -96,7 +99,7 @@ test-e2e: test-binary
 	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 2 "$$@"
 
 test-race: test-binary
-	@set -- $(UNITS); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
+	@set -- $(filter-out $(SEQUENTIAL),$(UNITS)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
 	@set -- $(filter %/kv/txn,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 # e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
