@@ -165,7 +165,7 @@ func Granted(t Target, grantor, grantee schema.ObjectID, p schema.Privilege, opt
 		if grantee == 0 {
 			return nil, sqlerr.New(sqlerr.InvalidGrantOperation, "grant options can only be granted to roles")
 		}
-		if grantee != owner(t.Owner) && circular(list, owner(t.Owner), grantor, grantee, p) {
+		if circular(list, owner(t.Owner), grantor, grantee, p) {
 			return nil, sqlerr.New(sqlerr.InvalidGrantOperation, "grant options cannot be granted back to your own grantor")
 		}
 	}
