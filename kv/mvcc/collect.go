@@ -41,6 +41,9 @@ func NewCollector(r store.Reader, at, done schema.Timestamp) (*Collector, error)
 	return &Collector{at: at, done: done, it: it, parts: parts}, nil
 }
 
+// SetDone replaces the done of NewCollector for the following keys.
+func (c *Collector) SetDone(done schema.Timestamp) { c.done = done }
+
 // Close releases the Collector.
 func (c *Collector) Close() error { return errors.Join(c.parts.Close(), c.it.Close()) }
 

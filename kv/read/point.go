@@ -21,7 +21,13 @@ type Point struct {
 	Locked bool
 	// Past means that the transaction reads AS OF SYSTEM TIME.
 	Past bool
+	// Placement is the cluster.View.PlacementRev by which the coordinator has chosen the groups.
+	Placement int64
 }
+
+// These flags end an encoded Point. Placement follows only if it is set, which it never is in a
+// cluster with nodes that would not expect it.
+const flagPast, flagPlacement = 1, 2
 
 // Write appends the point to a message.
 func (p *Point) Write(w *wire.Writer) {
@@ -32,13 +38,27 @@ func (p *Point) Write(w *wire.Writer) {
 	w.Uint(uint64(p.Storage))
 	w.Uint(uint64(p.Index))
 	w.Bool(p.Locked)
-	w.Bool(p.Past)
+	flags := uint64(0)
+	if p.Past {
+		flags = flagPast
+	}
+	if p.Placement == 0 {
+		w.Uint(flags)
+		return
+	}
+	w.Uint(flags | flagPlacement)
+	w.Int(p.Placement)
 }
 
 // DecodePoint reads what Point.Write has written.
 func DecodePoint(r *wire.Reader) Point {
-	return Point{
-		route.ReadTxnID(r), route.ReadTimestamp(r), route.ReadTimestamp(r), r.Int(),
-		route.ReadTableID(r), route.ReadTableID(r), r.Bool(), r.Bool(),
+	p := Point{
+		Txn: route.ReadTxnID(r), At: route.ReadTimestamp(r), Present: route.ReadTimestamp(r), Rev: r.Int(),
+		Storage: route.ReadTableID(r), Index: route.ReadTableID(r), Locked: r.Bool(),
 	}
+	flags := r.UintMax(flagPast | flagPlacement)
+	if p.Past = flags&flagPast != 0; flags&flagPlacement != 0 {
+		p.Placement = r.Int()
+	}
+	return p
 }

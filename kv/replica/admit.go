@@ -197,6 +197,9 @@ func (l *leader) room(a *admitted, w *writes) error {
 		if s == nil {
 			return fmt.Errorf("%w: %v", ErrShardNotOpen, id)
 		}
+		if l.g.Moves().readOnly(id) {
+			return ErrMoving
+		}
 		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue

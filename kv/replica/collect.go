@@ -100,6 +100,20 @@ type missed struct {
 	by   schema.Timestamp // the newest commit that has superseded a key
 	next schema.Timestamp // the horizon at which a scan is worth it even if that is below by
 	done schema.Timestamp // nothing that is not in the list is left to collect at or below it
+	// imported is set if the shard may have come from another group, with garbage from below
+	// collector.clean. That lasts until a scan at this timestamp.
+	imported schema.Timestamp
+}
+
+// cleanOf returns the timestamp at or below which a shard has no garbage. ok is false if the group
+// does not have the shard. Its keys may then be an incomplete copy, in which nothing is garbage.
+func (m *machine) cleanOf(id schema.ShardID) (clean schema.Timestamp, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.collector.missed[id].imported == 0 {
+		clean = m.collector.clean
+	}
+	return clean, m.shards[id] != nil
 }
 
 func (m missed) due(at schema.Timestamp) bool { return min(m.by, m.next) <= at }
@@ -190,7 +204,11 @@ func (m *machine) loadCollector() error {
 	}
 	for id, s := range m.shards {
 		if s.supersededTS > m.collector.clean {
-			m.collector.missed[id] = missed{by: s.supersededTS, done: m.collector.clean}
+			x := missed{by: s.supersededTS, done: m.collector.clean}
+			if m.lastMove != 0 {
+				x.imported = x.by
+			}
+			m.collector.missed[id] = x
 		}
 	}
 	return nil
@@ -434,7 +452,7 @@ func damaged(err error) bool { return store.Damage(err) != nil || errors.Is(err,
 
 // keys collects a part of the list whose storages have one horizon.
 func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timestamp) (removed int, err error) {
-	c, err := mvcc.NewCollector(r.m.data.Reader(), at, r.m.collector.clean)
+	c, err := mvcc.NewCollector(r.m.data.Reader(), at, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -446,6 +464,11 @@ func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timesta
 			continue
 		}
 		if id := shardOf(key); id != shard {
+			clean, ok := r.m.cleanOf(id)
+			if !ok {
+				continue
+			}
+			c.SetDone(clean)
 			shard = id
 			if err := r.forgetShard(id); err != nil {
 				return 0, err
@@ -488,11 +511,14 @@ func (r *collection) scan() error {
 		}
 		mu.Lock()
 		if m := c.missed[id]; err != nil {
-			c.missed[id] = missed{max(m.by, at+damagePause), at + damagePause, m.done}
+			c.missed[id] = missed{max(m.by, at+damagePause), at + damagePause, m.done, m.imported}
 		} else if m.by <= at {
 			delete(c.missed, id)
 		} else {
-			c.missed[id] = missed{m.by, at + r.pause(at), at}
+			if m.imported <= at {
+				m.imported = 0
+			}
+			c.missed[id] = missed{m.by, at + r.pause(at), at, m.imported}
 		}
 		mu.Unlock()
 	}
@@ -506,6 +532,10 @@ func (r *collection) shard(id schema.ShardID, prefix []byte, at schema.Timestamp
 		began := time.Now()
 		var next []byte
 		err := r.step(func() (removed int, err error) {
+			if _, ok := r.m.cleanOf(id); !ok {
+				next = nil
+				return 0, nil
+			}
 			c, err := mvcc.NewCollector(r.m.data.Reader(), at, 0)
 			if err != nil {
 				return 0, err

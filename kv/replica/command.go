@@ -30,14 +30,15 @@ const (
 	cmdDropIndex   command = 14
 	// cmdFencedRewrite is a cmdRewrite of a range that the leader has kept writers out of (Fence).
 	cmdFencedRewrite command = 15
+	cmdMove          command = 16 // a step in moving shards to another group
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdFencedRewrite {
+	if c >= cmdCommit && c <= cmdMove {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite",
+			"fenced rewrite", "move",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

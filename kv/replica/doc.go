@@ -46,6 +46,8 @@
 //	                                   versions, u64 LE; not replicated
 //	0x07                               present if all replicas store their rows in the same format
 //	0x08   number u32 BE               a piece of a rewrite whose last piece has not arrived
+//	0x09   move ID u64 BE              a move: phase u8, received pages and count as uvarints, shards
+//	0x0a                               the highest ID of a move that has begun or ended, u64 LE
 //	0x10   shard │ row key │ version   row version (package mvcc)
 //	0x20   shard │ row ID              part: rows stored by column (package mvcc)
 //	'p'    transaction │ chunk         staged write set
@@ -87,6 +89,11 @@
 //	14 drop index    table and index uvarint
 //	15 fenced rewrite  as 13, but the joined pieces begin with the revision that opened the shard, u64,
 //	                 and the parts' commit timestamp replaces the newest commit (from cluster level 3)
+//	16 move          step u8, move ID u64, and the step's arguments (from cluster level 8):
+//	                 0 begin: the record of kind 0x09; 1 receive: page number u64, Page.Pairs; 2 close;
+//	                 3 install: pages, a new timestamp, and the source's horizons of the group and the
+//	                 storage, 4 × u64, then each shard's state (length before it; empty: not open);
+//	                 4 activate; 5 keep and 6 discard: horizon u64
 //
 // # Recovery
 //

@@ -212,6 +212,8 @@ type Host struct {
 	closeErr  error
 	wg        sync.WaitGroup
 	stopped   chan struct{} // closed when no goroutine of the Host runs
+
+	movesBegun atomic.Uint64
 }
 
 // Open recovers the groups from the stores, creates those that are new, campaigns

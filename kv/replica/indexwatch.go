@@ -18,6 +18,7 @@ type indexWatches struct {
 
 type indexWatch struct {
 	added func(schema.TableID, schema.ShardID, []byte)
+	moved func(schema.TableID)
 }
 
 // WatchIndexes calls added for each entry that a committed transaction adds to an index in this
@@ -27,8 +28,11 @@ type indexWatch struct {
 // a reader must pass ReadBarrier with a later timestamp to find the entry. The same transaction may
 // remove the entry again. Entries that arrive in a snapshot are not reported, but a leader never
 // receives one.
-func (g *Group) WatchIndexes(added func(index schema.TableID, shard schema.ShardID, key []byte)) (stop func()) {
-	x, watch := &g.m.watches, &indexWatch{added}
+//
+// The entries of moving shards are not reported either. Instead the applier calls moved when a move
+// has changed the OwnShards of a storage. That function must not call the group.
+func (g *Group) WatchIndexes(added func(index schema.TableID, shard schema.ShardID, key []byte), moved func(storage schema.TableID)) (stop func()) {
+	x, watch := &g.m.watches, &indexWatch{added, moved}
 	x.change(func(list []*indexWatch) []*indexWatch { return append(list, watch) })
 	return func() {
 		x.change(func(list []*indexWatch) []*indexWatch {
@@ -57,5 +61,13 @@ func (x *indexWatches) report(w *mvcc.Write) {
 	}
 	for _, watch := range *list {
 		watch.added(schema.TableID(binary.BigEndian.Uint32(w.Key)), w.Shard, w.Key)
+	}
+}
+
+func (x *indexWatches) reportMoved(storage schema.TableID) {
+	if list := x.list.Load(); list != nil {
+		for _, watch := range *list {
+			watch.moved(storage)
+		}
 	}
 }

@@ -19,15 +19,17 @@ import (
 
 // Kinds of keys in the data store that only this package knows; doc.go draws them.
 const (
-	kindMembers keys.Kind = 0x02
-	kindBound   keys.Kind = 0x03
-	kindFloors  keys.Kind = 0x04
-	kindHorizon keys.Kind = 0x05
-	kindForgot  keys.Kind = 0x06
-	kindAlike   keys.Kind = 0x07
-	kindPiece   keys.Kind = 0x08
-	kindPrep    keys.Kind = 'q'
-	kindPack    keys.Kind = 'y'
+	kindMembers  keys.Kind = 0x02
+	kindBound    keys.Kind = 0x03
+	kindFloors   keys.Kind = 0x04
+	kindHorizon  keys.Kind = 0x05
+	kindForgot   keys.Kind = 0x06
+	kindAlike    keys.Kind = 0x07
+	kindPiece    keys.Kind = 0x08
+	kindMove     keys.Kind = 0x09
+	kindLastMove keys.Kind = 0x0a
+	kindPrep     keys.Kind = 'q'
+	kindPack     keys.Kind = 'y'
 )
 
 // partBytes is when the versions of one entry are applied in parts: so that a batch
@@ -54,6 +56,10 @@ type machine struct {
 	journal *directory.Journal   // locked while an entry is applied; nil before openJournal
 	clock   *commitClock         // the host's
 	watches indexWatches
+	// moves is replicated state that scans read without mu. tap is that of the running Export, or nil.
+	moves      atomic.Pointer[Moves]
+	tap        atomic.Pointer[tap]
+	movesBegun *atomic.Uint64 // the host's
 	// ownsDirectory is set in a machine without a Host.
 	ownsDirectory bool
 
@@ -90,6 +96,8 @@ type replicated struct {
 	packs       []pack                     // where they are stored, by rising index
 	two         map[TxnID]*decision        // records of two-phase transactions
 	newest      schema.Timestamp           // of all records there ever were, or lower after a restart
+	// lastMove is the highest ID of a move that has begun or ended here.
+	lastMove schema.Timestamp
 	// alike: all replicas have their rows in one form. A group whose leaders wrote segments for
 	// themselves, before there was cmdRewrite, is that again when it has had a single replica.
 	alike bool
@@ -148,7 +156,7 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 		shards: map[schema.ShardID]*shard{}, preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
 	}}
-	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
+	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
 		if err := m.load(kind); err != nil {
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
 		}
@@ -156,7 +164,7 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 	if err := m.loadCollector(); err != nil {
 		return nil, fmt.Errorf("load group %d: %w", gid, err)
 	}
-	m.batch = data.NewBatch()
+	m.batch, m.movesBegun = data.NewBatch(), new(atomic.Uint64)
 	m.rows.most = int(data.CacheBytes() / newestPart)
 	m.rows.share, _ = data.Share()
 	return m, nil
@@ -171,6 +179,8 @@ func (m *machine) reload() error {
 	}
 	m.mu.Lock()
 	m.replicated = fresh.replicated
+	m.moves.Store(fresh.moves.Load())
+	m.movesBegun.Add(1)
 	m.collector.renew(&fresh.collector)
 	m.mu.Unlock()
 	return errors.Join(fresh.close(), m.journal.Forget(), m.replayJournal())
@@ -209,6 +219,10 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		m.bound = r.ts()
 	case kindFloors:
 		m.floorOne, m.floorTwo = r.ts(), r.ts()
+	case kindMove:
+		return m.loadMove(key, v)
+	case kindLastMove:
+		m.lastMove = r.ts()
 	case kindAlike:
 		m.alike = true
 	case kindHorizon:
@@ -317,7 +331,7 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 			return err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
-		if cmd == cmdRewrite || cmd == cmdFencedRewrite {
+		if cmd == cmdRewrite || cmd == cmdFencedRewrite || cmd == cmdMove {
 			m.collector.forms.Lock()
 			defer m.collector.forms.Unlock()
 		}
@@ -362,6 +376,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return nil, m.piece(body)
 	case cmdRewrite, cmdFencedRewrite:
 		return nil, m.rewrite(body, cmd == cmdFencedRewrite, res)
+	case cmdMove:
+		return m.move(body, res)
 	case cmdDropIndex:
 		return nil, m.dropIndex(body)
 	}

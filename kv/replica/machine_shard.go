@@ -123,6 +123,9 @@ func (m *machine) openShards(body []byte) (func(), error) {
 		if m.shards[o.ID] != nil || seen[o.ID] {
 			continue
 		}
+		if v := m.moveList().of(o.ID); v != nil && v.Phase == MoveReceiving {
+			continue // the request is from an earlier stay of the shard in this group
+		}
 		seen[o.ID] = true
 		s := &shard{id: o.ID, maxRows: o.MaxRows, openRev: rev}
 		fresh = append(fresh, s)
@@ -142,6 +145,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	}
 	var gone []schema.ShardID
 	for _, s := range m.order.ofTable(table) {
+		m.failExport(s.id)
 		if err := m.journal.Drop(s.id); err != nil {
 			return nil, err
 		}
@@ -177,25 +181,31 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
+	return func() { m.removeShards(gone) }, m.deleteShards(gone)
+}
+
+// deleteShards adds the deletion of all keys of some shards to the batch.
+func (m *machine) deleteShards(gone []schema.ShardID) error {
 	for _, id := range gone {
+		m.failExport(id)
 		if err := m.journal.Drop(id); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for _, s := range m.spans(gone) {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
 			from, to := s.bounds(m.gid, kind)
 			if err := m.batch.DeleteRange(from, to, nil); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
 	for _, id := range gone {
 		if err := m.batch.Delete(keys.ShardState(m.gid, id), nil); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return func() { m.removeShards(gone) }, nil
+	return nil
 }
 
 // span is all shards of a group from the first to the last. Their keys are removed together: after each removed
@@ -214,7 +224,8 @@ func (m *machine) spans(ids []schema.ShardID) (all []span) {
 	next := 0 // the position after that of the shard before
 	for i, id := range ids {
 		at, ok := m.order.findNear(id, next)
-		if i == 0 || at > next {
+		// A shard that is being received has keys, but no position yet.
+		if i == 0 || at > next || m.moveList().Between(ids[i-1], id) {
 			all = append(all, span{first: id})
 		}
 		if next = at; ok {
@@ -233,6 +244,7 @@ func (m *machine) dropIndex(body []byte) error {
 		return err
 	}
 	for _, s := range m.order.ofTable(table) {
+		m.failExport(s.id)
 		if err := m.journal.Remove(s.id); err != nil {
 			return err
 		}

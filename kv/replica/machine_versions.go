@@ -81,7 +81,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 	var s *shard
 	var journal *directory.Shard // of s
 	var err error
-	it := mvcc.ReadWrites(ws)
+	it, export := mvcc.ReadWrites(ws), m.tap.Load()
 	for err == nil && it.Next() {
 		w := &it.Write
 		if s == nil || s.id != w.Shard {
@@ -92,6 +92,9 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 			continue
 		}
 		s.noteTimes(it, ts)
+		if export != nil {
+			export.add(w, ts)
+		}
 		if w.Kind == mvcc.Pack {
 			s, err = nil, m.putPart(s, w, ts)
 			continue

@@ -155,7 +155,9 @@ func (g *Group) Bytes() (total int64) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	for _, s := range g.m.shards {
-		total += s.stat().Bytes
+		if !g.Moves().readOnly(s.id) {
+			total += s.bytes
+		}
 	}
 	return total
 }

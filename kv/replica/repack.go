@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -189,47 +188,31 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 // done again some time.
 func (l Local) alone(w *rewrite) error {
 	g := l.g
-	var begun atomic.Bool
-	done := make(chan error, 1)
-	g.applyq.ask(func() {
-		if !begun.CompareAndSwap(false, true) {
-			return
+	return g.betweenEntries(func() (err error) {
+		g.m.mu.Lock()
+		alive := l.alive()
+		g.m.mu.Unlock()
+		switch {
+		case !alive:
+			return ErrNotLeader
+		case g.shared.Load():
+			return errShared
 		}
-		done <- func() (err error) {
-			g.m.mu.Lock()
-			alive := l.alive()
-			g.m.mu.Unlock()
-			switch {
-			case !alive:
-				return ErrNotLeader
-			case g.shared.Load():
-				return errShared
-			}
-			b := g.m.data.NewBatch()
-			defer func() { err = errors.Join(err, b.Close()) }()
-			g.m.journal.Lock()
-			defer g.m.journal.Unlock()
-			g.m.collector.forms.Lock()
-			defer g.m.collector.forms.Unlock()
-			ok, err := g.m.reshape(b, w)
-			if err == nil {
-				err = g.m.data.Apply(b)
-			}
-			for i, s := range w.shards {
-				*s.done = err == nil && ok[i]
-			}
-			return err
-		}()
-	})
-	select {
-	case err := <-done:
+		b := g.m.data.NewBatch()
+		defer func() { err = errors.Join(err, b.Close()) }()
+		g.m.journal.Lock()
+		defer g.m.journal.Unlock()
+		g.m.collector.forms.Lock()
+		defer g.m.collector.forms.Unlock()
+		ok, err := g.m.reshape(b, w)
+		if err == nil {
+			err = g.m.data.Apply(b)
+		}
+		for i, s := range w.shards {
+			*s.done = err == nil && ok[i]
+		}
 		return err
-	case <-g.ctx.Done():
-		if begun.CompareAndSwap(false, true) {
-			return g.h.closedOr(ErrNotLeader)
-		}
-		return <-done
-	}
+	})
 }
 
 // Pieces of a rewrite that does not fit into an entry wait in the store for the last one. Those of a leader

@@ -126,11 +126,9 @@ func (r *collection) trimJournals() error {
 		}
 		return 0, err
 	})
-	r.m.mu.Lock()
-	clean := r.m.collector.clean
-	r.m.mu.Unlock()
 	for i := 0; i < len(due) && err == nil; i++ {
 		var n int
+		clean, _ := r.m.cleanOf(due[i].Shard)
 		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table), clean)
 		r.removed += n
 	}

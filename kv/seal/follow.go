@@ -33,7 +33,7 @@ func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Durati
 		for n < len(shards) && shards[n].ID.Table == shards[0].ID.Table {
 			n++
 		}
-		if passed := s.passed(shards[:n]); len(passed) > 0 {
+		if passed := s.passed(g, shards[:n]); len(passed) > 0 {
 			found = true
 			_, _, err = s.pack(ctx, g, passed)
 		}
@@ -45,7 +45,7 @@ func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Durati
 
 // passed returns those of the shards of a table, which are in order, that have got many rows and nothing
 // else, and are left alone while a later slice is written. A wrong guess is made once for a shard.
-func (s *Sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
+func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []schema.ShardID) {
 	t := s.node.Table(shards[0].ID.Table)
 	if t == nil || t.History > 0 || s.opts.PackRows <= 0 {
 		return nil
@@ -60,7 +60,7 @@ func (s *Sealer) passed(shards []replica.ShardStat) (passed []schema.ShardID) {
 	})
 	limit := min(ago(FollowInterval), s.node.Horizon())
 	for _, sh := range shards {
-		filled := sh.Rows >= s.opts.SegmentRows && !sh.Changed && s.packed[sh.ID] == 0
+		filled := sh.Rows >= s.opts.SegmentRows && !sh.Changed && s.packed[shardIn{g.ID(), sh.ID}] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start
 		if filled && left && c.PacksIn(sh.ID) && !sh.ID.Index() && !homes.MayForward(view, sh.ID) {
 			passed = append(passed, sh.ID)

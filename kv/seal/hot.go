@@ -47,7 +47,7 @@ func (s *Sealer) packHot(ctx context.Context, g *replica.Group, shards []replica
 	}
 	homes := layout.Of(t)
 	for _, sh := range shards {
-		state, writes := s.hot[sh.ID], g.RowWrites(sh.ID)
+		state, writes := s.hot[shardIn{g.ID(), sh.ID}], g.RowWrites(sh.ID)
 		if writes < state.writes { // the shard was dropped and opened again
 			state = hotShard{}
 		}
@@ -58,7 +58,7 @@ func (s *Sealer) packHot(ctx context.Context, g *replica.Group, shards []replica
 		if done || e != nil { // a corrupt shard is not read again at once
 			state.writes = writes
 		}
-		s.hot[sh.ID], err = state, errors.Join(err, e)
+		s.hot[shardIn{g.ID(), sh.ID}], err = state, errors.Join(err, e)
 	}
 	return err
 }

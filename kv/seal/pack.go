@@ -40,7 +40,7 @@ func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	}
 	last := make([]schema.Timestamp, len(shards))
 	g.LastTS(shards, last)
-	known := func(i int) bool { return s.packed[shards[i]] == last[i] }
+	known := func(i int) bool { return s.packed[shardIn{g.ID(), shards[i]}] == last[i] }
 	if i := 0; !slices.ContainsFunc(shards, func(schema.ShardID) bool { i++; return !known(i - 1) }) {
 		return false, true, nil
 	}
@@ -61,7 +61,7 @@ func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	err = p.shards(ctx, due)
 	for _, x := range due {
 		if done = done && x.Done; x.Done {
-			s.packed[x.ID] = x.Last
+			s.packed[shardIn{g.ID(), x.ID}] = x.Last
 		}
 	}
 	return len(due) > 0, done, err
@@ -77,7 +77,7 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 	defer func() { err = errors.Join(err, it.Close()) }()
 	all = true
 	for i, id := range shards {
-		if s.packed[id] == last[i] {
+		if s.packed[shardIn{p.group.ID(), id}] == last[i] {
 			continue
 		}
 		st, _ := p.group.Shard(id)
@@ -86,7 +86,7 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 			if err := it.Error(); err != nil {
 				return nil, false, err
 			}
-			s.packed[id] = last[i]
+			s.packed[shardIn{p.group.ID(), id}] = last[i]
 			continue
 		}
 		if last[i] > p.horizon {

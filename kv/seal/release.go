@@ -30,7 +30,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		for at < len(h.Shards) && h.Shards[at].ID.Compare(sh) < 0 {
 			at++
 		}
-		if at < len(h.Shards) && h.Shards[at].ID == sh && h.Shards[at].LastTS == last[i] && s.released[sh] != last[i] {
+		if at < len(h.Shards) && h.Shards[at].ID == sh && h.Shards[at].LastTS == last[i] && s.released[shardIn{g.ID(), sh}] != last[i] {
 			due = append(due, sh)
 		}
 	}
@@ -61,7 +61,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 			continue // somebody writes it
 		}
 		if sealed.Rows < uint32(s.opts.PackRows) { // it is not worth it
-			s.released[sh] = last[i]
+			s.released[shardIn{g.ID(), sh}] = last[i]
 			continue
 		}
 		if last[i] > p.horizon {
@@ -85,7 +85,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		if x != nil {
 			out, rows = append(out, *x), append(rows, sealed.Rows)
 		} else {
-			s.released[sh] = last[i]
+			s.released[shardIn{g.ID(), sh}] = last[i]
 		}
 	}
 	if len(out) == 0 {
@@ -96,7 +96,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	}
 	for i := range out {
 		if out[i].Done {
-			s.released[out[i].ID] = out[i].Last
+			s.released[shardIn{g.ID(), out[i].ID}] = out[i].Last
 			s.freed[id.Table] = freedRows{s.freed[id.Table].rows + int64(rows[i]), time.Now()}
 		}
 		done = done && out[i].Done

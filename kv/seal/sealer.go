@@ -60,10 +60,16 @@ type Sealer struct {
 	// table's descriptor that noticeTableChanges saw last.
 	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
-	packed, released map[schema.ShardID]schema.Timestamp
+	packed, released map[shardIn]schema.Timestamp
 	freed            map[schema.TableID]freedRows
-	hot              map[schema.ShardID]hotShard
+	hot              map[shardIn]hotShard
 	unflushed        int // keys that packHotShard has replaced since it last flushed the store
+}
+
+// shardIn names a group's copy of a shard. During a move there are two, which are packed separately.
+type shardIn struct {
+	group schema.GroupID
+	id    schema.ShardID
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
@@ -99,9 +105,9 @@ func Start(node Coordinator, o Options) *Sealer {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Sealer{node: node, opts: o, cancel: cancel, state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
-	s.packed, s.released = map[schema.ShardID]schema.Timestamp{}, map[schema.ShardID]schema.Timestamp{}
+	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
 	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
-	s.storages, s.hot = map[schema.TableID]uint32{}, map[schema.ShardID]hotShard{}
+	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
 	s.reordered = map[segment.ID]bool{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(o.Admission.Ensure(ctx), o.Quiet) })
@@ -351,7 +357,7 @@ func (s *Sealer) renew(g *replica.Group) {
 	}
 }
 
-// RemoveOrphans deletes the segments of a table in a group whose shards have all been dropped.
+// RemoveOrphans deletes the segments of a table in a group whose shards have all been dropped or moved.
 func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table schema.TableID) error {
 	for !s.mu.TryLock() { // a pass may take minutes
 		select {
@@ -363,12 +369,22 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 	defer s.mu.Unlock()
 	// Blocks may have lost all their shards, and then no pass comes to them again.
 	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
-	view := s.node.View()
+	// A shard that has moved away may come back in another form, with the same newest commit.
+	isGone := func(k shardIn) bool {
+		if k.group != g.ID() || k.id.Table != table {
+			return false
+		}
+		_, ok := g.Shard(k.id)
+		return !ok
+	}
+	maps.DeleteFunc(s.packed, func(k shardIn, _ schema.Timestamp) bool { return isGone(k) })
+	maps.DeleteFunc(s.released, func(k shardIn, _ schema.Timestamp) bool { return isGone(k) })
+	maps.DeleteFunc(s.hot, func(k shardIn, _ hotShard) bool { return isGone(k) })
 	local := g.Local()
 	var empty []segment.ID
 	err := segment.List(s.opts.Data.Reader(), g.ID(), table, func(id segment.ID, h *segment.Header) {
 		// Whose rows a damaged one has nobody can say.
-		if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := view.Shard(sh.ID); return ok }) {
+		if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := g.Shard(sh.ID); return ok }) {
 			empty = append(empty, id)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -52,7 +53,7 @@ func (n *network) plan(from, to schema.NodeID, method string) (t trip) {
 	}
 	upTo := func(ms int) time.Duration { return time.Duration(n.rng.IntN(ms)) * time.Millisecond }
 	odds := 200
-	if method == n.unlucky {
+	if method == n.unlucky || strings.HasPrefix(method, "move.") {
 		odds = 12
 	}
 	switch n.rng.IntN(odds) {

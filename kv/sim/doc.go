@@ -44,6 +44,7 @@
 //   - Coordinators are declared dead while they run, and may serve their clients for another second.
 //   - Just before a commit, a transaction loses its locks, and a rival changes a locked row.
 //   - A node's copy of the metadata stands still for up to two seconds.
+//   - In every second such world, shards move between groups all the time (package move).
 //   - The balancer moves replicas, those of the system group too, because a node reports a full disk,
 //     stays silent, or stops being a member of the metadata store. A full node also hands its leaders
 //     over and silences its replicas (package heal). So does a node that finds its disk stalled, and
@@ -70,10 +71,11 @@
 //   - S8: a row that a serializable transaction has read, or found missing, does not change before
 //     that transaction commits its writes (I15).
 //
-// Two more rules have scenarios of their own (sickness_test.go):
+// Three more rules have scenarios of their own (sickness_test.go, moves_test.go):
 //
 //   - S9: no damaged replica is dropped before a sound copy has been read.
 //   - S10: a snapshot that was taken without an overdue decision is not used for that decision's tables.
+//   - S11: a move of shards ends by itself after a crash at any step, and only one group takes their writes.
 //
 // # Scenarios and mutants
 //

@@ -14,6 +14,8 @@ var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch e
 
 var directoryModel = [2]string{"kv/directory", "TestModel"}
 
+var moveScenarios = [2]string{"kv/sim", "TestMoveScenarios"}
+
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
 // clients hardly meet has a test of its own.
 var allMutants = []struct {
@@ -227,6 +229,77 @@ var allMutants = []struct {
 	}},
 	{"a listener stays without being caught up", [2]string{"server/notify", "TestKeptListeners"}, []edit{
 		{"server/notify/listener.go", "h.resubscribe = len(h.listeners) > 0", "h.resubscribe = h.uplink == nil"},
+	}},
+
+	// The rules of moving shards.
+	{"a moving shard takes writes in both groups", moveScenarios, []edit{
+		{"kv/replica/admit.go", ".readOnly(id) {", ".readOnly(id) && false {"},
+	}},
+	{"a move's target takes writes before it is activated", moveScenarios, []edit{
+		{"kv/replica/move.go", "v.Phase != MoveActive", "v.Phase < MoveInstalled"},
+	}},
+	{"a move leaves later writes behind", moveScenarios, []edit{
+		{"kv/replica/machine_versions.go", "if export != nil {", "if export != nil && false {"},
+	}},
+	{"a move is not announced", moveScenarios, []edit{
+		{"kv/move/finish.go", "m.opts.Cluster.View().PlacementRev()", "0"},
+	}},
+	{"a site places moved shards by its own view", moveScenarios, []edit{
+		{"kv/internal/remotescan/visit.go", "v.point.Placement)", "v.view.PlacementRev())"},
+	}},
+	{"a scan reads both copies of a moving shard", moveScenarios, []edit{
+		{"kv/internal/localscan/units.go", "s.moves.Between(a, b) {", "s.moves.Between(a, b) && false {"},
+	}},
+	{"a move ends before the safepoint", moveScenarios, []edit{
+		{"kv/move/finish.go", " || m.opts.DB.Safepoint() < horizon", ""},
+	}},
+	{"a move does not wait for row locks", moveScenarios, []edit{
+		{"kv/move/transfer.go", "tablelock.Exclusive", "tablelock.AccessShare"},
+	}},
+	{"a fenced coordinator switches a move", moveScenarios, []edit{
+		{"kv/move/transfer.go", "cluster.OnBehalfOf(ctx, t.opts.Coordinator.Alive())", "ctx"},
+	}},
+	{"a writer keeps the locator of a moved row", moveScenarios, []edit{
+		{"kv/txn/moved.go", "ok && now.Group != found", "ok && now.Group != found && false"},
+	}},
+	{"a move is undone after its switch", [2]string{"meta/cluster", "TestMove"}, []edit{
+		{"meta/cluster/move_update.go", " || stored.State != MoveCopying", ""},
+	}},
+	{"a moving shard is created again beside its old copy", [2]string{"meta/cluster", "TestMove"}, []edit{
+		{"meta/cluster/create.go", "v.MoveOf(id); m != nil", "v.MoveOf(id); m != nil && false"},
+	}},
+	{"a move copies pointers into a segment", [2]string{"kv/sim", "TestMoveSealed"}, []edit{
+		{"kv/replica/export.go", "== keys.KindPart {", "== keys.KindPart && false {"},
+	}},
+	{"a move does not wait for prepared transactions", [2]string{"kv/replica", "TestMoveWaitsForPrepared"}, []edit{
+		{"kv/replica/export.go", "for x.isWritten() {", "for x.isWritten() && false {"},
+	}},
+	{"a move's target claims history that it lacks", [2]string{"kv/replica", "TestMoveKeepsHistory"}, []edit{
+		{"kv/replica/machine_move.go", "v.table(), forgot)", "v.table(), forgot&0)"},
+	}},
+	{"a move's source serves reads after its end", [2]string{"kv/replica", "TestMoveKeepsHistory"}, []edit{
+		{"kv/replica/machine_move.go", "raise(horizon) // before", "raise(0) // before"},
+	}},
+	{"a page of a move is applied twice", [2]string{"kv/replica", "TestMoveIgnoresLateSteps"}, []edit{
+		{"kv/replica/machine_move.go", "return nil, nil // a later page", "v.pages-- // a later page"},
+	}},
+	{"a move begins after its end", [2]string{"kv/replica", "TestMoveIgnoresLateSteps"}, []edit{
+		{"kv/replica/machine_move.go", "id <= m.lastMove {", "id <= m.lastMove && false {"},
+	}},
+	{"a range deletion covers a shard that is moving in", [2]string{"kv/replica", "TestMoveBesideDrops"}, []edit{
+		{"kv/replica/machine_shard.go", " || m.moveList().Between(ids[i-1], id)", ""},
+	}},
+	{"a move outlives the drop of its shard", [2]string{"kv/replica", "TestMoveBesideDrops"}, []edit{
+		{"kv/replica/machine_shard.go", "m.failExport(id)", ""},
+	}},
+	{"the garbage of a moved shard counts as collected", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
+		{"kv/replica/collect.go", ".imported == 0 {", ".imported == 0 || true {"},
+	}},
+	{"a restart forgets the garbage of a moved shard", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
+		{"kv/replica/machine_move.go", "s.supersededTS, at+1)", "s.supersededTS, at&0)"},
+	}},
+	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
+		{"kv/replica/collect.go", "clean, m.shards[id] != nil", "clean, true"},
 	}},
 
 	// The rules of a cluster.

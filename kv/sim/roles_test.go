@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/txn"
@@ -65,7 +66,8 @@ type roles struct {
 // coordinator is one life of a node's coordinator.
 type coordinator struct {
 	live.Coordinator
-	db *txn.DB
+	db    *txn.DB
+	mover *move.Mover
 	// ctx ends when the node closes the coordinator's sessions, which users counts.
 	ctx   context.Context
 	users sync.WaitGroup
@@ -262,6 +264,17 @@ func (r *roles) coordinate(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	c := &coordinator{Coordinator: self, db: db, ctx: ctx}
 	c.users.Go(func() { every(ctx, live.RenewEvery, func(ctx context.Context) { _ = registration.Renew(ctx) }) })
+	c.mover = move.New(move.Options{
+		Cluster: r.cluster, Catalog: r.catalog, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
+		PageBytes: 256, AtStage: r.w.atStage,
+	})
+	c.users.Go(func() {
+		every(ctx, move.FinishEvery, func(ctx context.Context) {
+			if r.systemTerm() != 0 {
+				_ = c.mover.Finish(ctx) // the next call repeats it
+			}
+		})
+	})
 	if db.Sync(ctx) == nil {
 		r.setCoordinator(c)
 		r.w.count(&r.w.Coordinators)
@@ -278,6 +291,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	cancel()
 	db.Halt()
 	c.users.Wait()
+	c.mover.Close()
 	require.NoError(r.w.t, db.Close())
 }
 

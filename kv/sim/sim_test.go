@@ -77,6 +77,10 @@ func (w *world) run() {
 			w.wg.Go(func() { w.client(rng, stop) })
 		}
 	}
+	if w.meta != nil && w.seed%4 == 3 { // the pauses of moves would leave the other worlds fewer commits
+		rng := rand.New(rand.NewPCG(w.seed, 2))
+		w.wg.Go(func() { w.moveShards(rng, stop) })
+	}
 	w.trouble()
 	close(stop)
 	w.heal()

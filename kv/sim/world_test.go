@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -37,6 +38,8 @@ type counts struct {
 	Coordinators, Deaths int
 	// Moves counts the replicas that the balancer has removed from a running node.
 	Moves int
+	// ShardMoves counts the moves of shards that have switched, and FailedMoves the other attempts.
+	ShardMoves, FailedMoves int
 	// Locks counts the row locks that were checked against a commit timestamp (S6).
 	Locks  int
 	Sealed int // faults that met a node with rows that a segment alone has
@@ -73,6 +76,8 @@ type world struct {
 	noSealer  bool      // no coordinator packs rows
 	zombies   bool      // every coordinator serves on after its death
 
+	// stageHook, if set, is called between the steps of each move.
+	stageHook atomic.Pointer[func(move.Stage)]
 	history
 	counts
 }

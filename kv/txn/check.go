@@ -335,7 +335,7 @@ func (c *checker) eachEntry(f func(id schema.TableID, key, value []byte) error) 
 			if x := c.index(id); x == nil || x.State != schema.IndexReady {
 				return nil // of one whose making was given up
 			}
-			return f(id, key, value)
+			return f(id, key, indexkey.CurrentValue(c.t.view, value))
 		})
 		if err != nil {
 			return err
@@ -431,7 +431,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 		if wrong[id] <= 0 {
 			return nil
 		}
-		locator, err := indexkey.AppendLocator(nil, key, value)
+		locator, err := indexkey.AppendLocator(nil, c.t.view, key, value)
 		if err != nil {
 			return err
 		}

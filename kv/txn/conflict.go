@@ -157,7 +157,7 @@ func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed
 			case written.Found && written.Unseen:
 				d = vector.StringDatum("")
 			case indexed:
-				l, err := indexkey.AppendLocator(nil, locators[i], value)
+				l, err := indexkey.AppendLocator(nil, w.t.view, locators[i], value)
 				if err != nil {
 					return err
 				}

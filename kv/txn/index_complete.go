@@ -89,7 +89,7 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 		err = eachEntry(func(r uint16) error {
 			_, value, ok, err := seek.Newest(key)
 			listed := len(missing) > 0 && missing[len(missing)-1] == r // an inverted index has several entries for a row
-			if !listed && (!ok || !bytes.Equal(value, w.entries.value)) {
+			if !listed && (!ok || !bytes.Equal(indexkey.CurrentValue(w.t.view, value), w.entries.value)) {
 				missing = append(missing, r)
 			}
 			return err

@@ -281,6 +281,10 @@ func (db *DB) awaitViews(ctx context.Context, rev int64) (v *cluster.View, err e
 	if err := p.WaitCatalog(ctx, max(v.Rev(), registry.ChangedRev())); err != nil {
 		return nil, err
 	}
+	// A writer that has waited for the lock of a move must find the shards in their new group.
+	if _, err := db.opts.Cluster.WaitRev(ctx, registry.ChangedRev()); err != nil {
+		return nil, err
+	}
 	db.applyClaims(registry)
 	return v, nil
 }

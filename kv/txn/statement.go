@@ -57,8 +57,12 @@ func (s statement) Point(storage schema.TableID) read.Point {
 		// timestamp. A site that does not know that shard yet would leave those rows out.
 		rev = max(rev, t.view.Rev())
 	}
+	placement := int64(0)
+	if t.view != nil {
+		placement = t.view.PlacementRev()
+	}
 	return read.Point{
-		Txn: t.id, At: t.readTS, Present: t.present, Rev: rev, Storage: storage,
+		Txn: t.id, At: t.readTS, Present: t.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
 		Locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), Past: t.past,
 	}
 }

@@ -413,6 +413,9 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 			return nil, err
 		}
 	}
+	if err := t.statement().followMoves(ctx); err != nil {
+		return nil, err
+	}
 	codec, err := t.db.codec(tbl)
 	if err != nil {
 		return nil, err

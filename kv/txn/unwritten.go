@@ -61,7 +61,10 @@ func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]sc
 			return nil, txnerr.FromGroup(err)
 		}
 		for _, id := range ids {
-			unwritten[id] = true
+			// The empty copy that a move has left behind says nothing about the shard.
+			if s, _ := db.opts.Cluster.View().Shard(id); s.Group == g.ID() {
+				unwritten[id] = true
+			}
 		}
 	}
 	if len(unwritten) == 0 {

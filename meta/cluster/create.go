@@ -200,6 +200,10 @@ func (e *runEdit) add(t *schema.Table, id schema.ShardID, group schema.GroupID) 
 
 // choose returns the group of a new shard. spread is nil if one node leads all groups.
 func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader) (schema.GroupID, error) {
+	// A shard can be dropped and created again during its move. The other group may still have the old rows.
+	if m := v.MoveOf(id); m != nil {
+		return m.Owner(), nil
+	}
 	p := placement{table: id.Table, run: e.id, partition: id.Partition, sequence: id.Sequence}
 	if id.Sequence > 0 {
 		before := id

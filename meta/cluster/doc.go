@@ -12,6 +12,10 @@
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
 //	/shards-created       empty; its revision is that of the last creation of shards
+//	/moves/<id>           shards that are moving to another group (encodeMove)
+//	/moves-begun          empty; its revision is that of the last new move
+//	/moves-switched       empty; its revision is that of the last change of a shard's group
+//	/moves-off            present while the manager starts no moves by itself
 //
 // Numbers in keys are decimal, and values are records in the encoding of meta/schema.
 //
@@ -58,8 +62,8 @@
 //
 // # Invariants
 //
-//   - I1: a shard never changes its group, and its state only moves forward: pre, open, full,
-//     dropping, expired.
+//   - I1: a shard changes its group only by a recorded move. Its state only goes forward: pre, open,
+//     full, dropping, expired.
 //   - I2: a shard is created only while its table's descriptor exists and has the layout that the
 //     shard follows. No shard therefore outlives DROP TABLE, and no table mixes two layouts.
 //   - I3: a write succeeds only while this node is the cluster manager, with two exceptions. A

@@ -39,6 +39,9 @@ func (c *Cluster) RemoveGroup(ctx context.Context, id schema.GroupID) error {
 		if g := v.Group(id); g == nil || g.State != GroupSealed || g == v.groups[len(v.groups)-1] {
 			return nil, nil
 		}
+		if slices.ContainsFunc(v.moves, func(m *Move) bool { return m.From == id || m.To == id }) {
+			return nil, nil
+		}
 		for table := range v.tables {
 			if slices.ContainsFunc(v.AllShards(table), func(s schema.Shard) bool { return s.Group == id }) {
 				return nil, nil

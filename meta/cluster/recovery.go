@@ -31,7 +31,7 @@ func SalvagedView(s *etcd.Salvage) (*View, error) {
 func Refound(kvs []etcd.KV, v *View, node schema.NodeID, groups []*Group) []etcd.KV {
 	kvs = slices.DeleteFunc(slices.Clone(kvs), func(kv etcd.KV) bool {
 		return kv.Key == clusterKey || strings.HasPrefix(kv.Key, nodePrefix) || strings.HasPrefix(kv.Key, groupPrefix) ||
-			strings.HasPrefix(kv.Key, statusPrefix)
+			strings.HasPrefix(kv.Key, statusPrefix) || strings.HasPrefix(kv.Key, movePrefix)
 	})
 	kvs = append(kvs,
 		etcd.KV{Key: clusterKey, Value: encodeCluster(uuid.NewString(), max(v.level, firstRollingLevel))},

@@ -25,6 +25,10 @@ type View struct {
 	tables map[schema.TableID]*tableShards
 
 	shardsRev, statusRev int64
+
+	moves        []*Move // by id
+	placementRev int64
+	balancingOff bool
 }
 
 // status is a group's status as stored, and put together once all of it is here.
@@ -293,6 +297,8 @@ func (e *edit) event(ev *etcd.Event) error {
 	case strings.HasPrefix(ev.Key, shardPrefix):
 		e.shardsRev = e.rev
 		return e.shardEvent(ev)
+	case strings.HasPrefix(ev.Key, movesPrefix):
+		return e.moveEvent(ev)
 	case strings.HasPrefix(ev.Key, statusPrefix):
 		e.statusRev = e.rev
 		return e.statusEvent(ev)

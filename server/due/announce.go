@@ -104,7 +104,7 @@ func (t *timer) catchUp(ctx context.Context) error {
 	reached := t.now()
 	return t.read(ctx, func(s *snapshot) error {
 		out := t.newAnnouncer()
-		for _, shard := range t.group.Shards(t.index.storage) {
+		for _, shard := range t.group.OwnShards(t.index.storage) {
 			if !more() {
 				break
 			}

@@ -63,7 +63,7 @@ func (l *leadership) takeReached(now int64) (reached []*expiryWatch) {
 func (e *expiryWatch) nextExpiry(ctx context.Context, now int64) (int64, error) {
 	earliest, reached := int64(never), e.index.clock.Reached(now)
 	err := e.read(ctx, func(s *snapshot) error {
-		for _, shard := range e.group.Shards(e.index.storage) {
+		for _, shard := range e.group.OwnShards(e.index.storage) {
 			at, err := s.first(shard.ID, math.MinInt64, earliest)
 			if earliest = min(earliest, at); err != nil || earliest <= reached {
 				return err

@@ -27,7 +27,7 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 		}
 		late, measured := Lateness{Table: table}, false
 		for _, g := range groups {
-			if g.Serving() == 0 || len(g.Shards(index.storage)) == 0 {
+			if g.Serving() == 0 || len(g.OwnShards(index.storage)) == 0 {
 				continue
 			}
 			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx)
@@ -54,7 +54,7 @@ func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error
 	now := r.opts.Clock().UnixMicro()
 	reached := r.index.clock.Reached(now)
 	err = r.read(ctx, func(s *snapshot) error {
-		for _, shard := range r.group.Shards(r.index.storage) {
+		for _, shard := range r.group.OwnShards(r.index.storage) {
 			at, err := s.first(shard.ID, math.MinInt64, reached+1)
 			if err != nil {
 				return err

@@ -3,6 +3,7 @@ package due
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,8 @@ type leadership struct {
 	mu       sync.Mutex
 	timers   map[schema.TableID]*timer
 	expiries map[schema.TableID]*expiryWatch
+	// moved lists the storages whose shards have come or gone since the last followMoves.
+	moved []schema.TableID
 }
 
 func startLeadership(ctx context.Context, s *Service, g *replica.Group, term uint64) *leadership {
@@ -36,7 +39,7 @@ func startLeadership(ctx context.Context, s *Service, g *replica.Group, term uin
 		timers: map[schema.TableID]*timer{}, expiries: map[schema.TableID]*expiryWatch{},
 	}
 	l.ctx, l.cancel = context.WithCancel(ctx)
-	l.unwatch = g.WatchIndexes(l.entryAdded)
+	l.unwatch = g.WatchIndexes(l.entryAdded, l.shardsMoved)
 	for _, x := range *s.indexes.Load() {
 		l.update(x)
 	}
@@ -56,7 +59,7 @@ func (l *leadership) stop() {
 // update starts or stops watching an index. A timer that goes on catches up, for a new listener.
 func (l *leadership) update(x *trackedIndex) {
 	wanted := x.wanted.Load()
-	if wanted && len(l.group.Shards(x.storage)) == 0 {
+	if wanted && len(l.group.OwnShards(x.storage)) == 0 {
 		return
 	}
 	l.mu.Lock()
@@ -103,6 +106,38 @@ func (l *leadership) entryAdded(index schema.TableID, shard schema.ShardID, key 
 		e.earliest = min(e.earliest, x.clock.UnixMicros(at))
 	default:
 		l.watch(x) // the table's first entry in this group
+	}
+}
+
+// shardsMoved runs in the group's applier.
+func (l *leadership) shardsMoved(storage schema.TableID) {
+	l.mu.Lock()
+	l.moved = append(l.moved, storage)
+	l.mu.Unlock()
+	l.service.wakeUp()
+}
+
+// followMoves reads the indexes of the tables again whose shards have moved, as a new leader would.
+func (l *leadership) followMoves() {
+	l.mu.Lock()
+	moved := l.moved
+	l.moved = nil
+	l.mu.Unlock()
+	if len(moved) == 0 {
+		return
+	}
+	for _, x := range *l.service.indexes.Load() {
+		if !slices.Contains(moved, x.storage) {
+			continue
+		}
+		l.mu.Lock()
+		if t := l.timers[x.id]; t != nil {
+			t.stop()
+		}
+		delete(l.timers, x.id)
+		delete(l.expiries, x.id)
+		l.mu.Unlock()
+		l.update(x)
 	}
 }
 

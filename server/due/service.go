@@ -91,6 +91,10 @@ func (s *Service) ListenersChanged(channel string) {
 	s.mu.Lock()
 	s.changed[channel] = true
 	s.mu.Unlock()
+	s.wakeUp()
+}
+
+func (s *Service) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -115,6 +119,9 @@ func (s *Service) supervise(ctx context.Context) {
 		}
 		s.followLeaders(ctx)
 		s.followListeners()
+		for _, l := range s.led {
+			l.followMoves()
+		}
 		if v := s.opts.Catalog.View(); v.TablesRev() != rev && time.Now().After(notBefore) {
 			rev, notBefore = v.TablesRev(), time.Now().Add(time.Duration(len(v.Tables()))*pausePerTable)
 			s.followCatalog(v)

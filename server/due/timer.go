@@ -124,7 +124,7 @@ func (t *timer) now() int64 { return t.index.clock.Reached(t.opts.Clock().UnixMi
 // scheduleShards sets the first alarm of each shard that exists. It runs before the first fire.
 func (t *timer) scheduleShards(ctx context.Context) error {
 	return t.read(ctx, func(s *snapshot) error {
-		for _, shard := range t.group.Shards(t.index.storage) {
+		for _, shard := range t.group.OwnShards(t.index.storage) {
 			next, err := t.nextAlarm(s, shard.ID, t.reached)
 			if err != nil {
 				return err

@@ -161,7 +161,7 @@ func localUsage(ctx context.Context, g *replica.Group, q Query) (u Usage, err er
 		return u, err
 	}
 	u = newUsage()
-	for _, s := range g.Shards(q.Storage) {
+	for _, s := range g.OwnShards(q.Storage) {
 		u.Tables[s.ID.Table] = u.Tables[s.ID.Table].plus(Totals{Rows: s.Rows, Written: s.Bytes})
 		if q.Shards {
 			u.Shards[s.ID] = Shard{s.State, s.Rows, s.Bytes}

@@ -133,7 +133,7 @@ func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (m
 		}
 	})
 	found := map[int64]Slice{}
-	for _, sh := range g.Shards(q.Storage) {
+	for _, sh := range g.OwnShards(q.Storage) {
 		if sh.ID.Index() || sh.ID.Partition == schema.NullPartition {
 			continue
 		}

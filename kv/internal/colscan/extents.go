@@ -281,7 +281,8 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 			return nil, err
 		}
 		// What is newer than the segment and at or below the read timestamp.
-		if !appended && c.last[i] <= c.scan.At {
+		// A shard that has left the group since the snapshot has no commit by which to cache its changes.
+		if !appended && c.last[i] != 0 && c.last[i] <= c.scan.At {
 			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
 		}
 	}

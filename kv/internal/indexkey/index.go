@@ -1,6 +1,7 @@
 package indexkey
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -153,12 +155,15 @@ func (x *Index) Decode(entry []byte) ([]vector.Datum, error) {
 }
 
 // AppendLocator appends the locator of the row of an entry, which has a store key
-// (without its version) and a value.
-func AppendLocator(dst, key, value []byte) ([]byte, error) {
+// (without its version) and a value. The view says in which group the row is.
+func AppendLocator(dst []byte, view *cluster.View, key, value []byte) ([]byte, error) {
 	if len(value) > 1 {
 		switch value[0] {
 		case entryLocator:
-			return append(dst, value[1:]...), nil
+			at := len(dst)
+			dst = append(dst, value[1:]...)
+			regroup(view, dst[at:])
+			return dst, nil
 		case entryHere:
 			n, size := binary.Uvarint(value[1:])
 			if size > 0 && n <= uint64(len(key)-keys.RowOffset) {
@@ -170,6 +175,25 @@ func AppendLocator(dst, key, value []byte) ([]byte, error) {
 		}
 	}
 	return nil, &keys.FormatError{Reason: "no value of an entry", Bytes: value}
+}
+
+// regroup corrects the group in a stored locator, because the row's shard may have moved since.
+func regroup(view *cluster.View, locator []byte) {
+	if view.PlacementRev() == 0 || len(locator) < keys.RowOffset {
+		return
+	}
+	if s, ok := view.Shard(keys.Shard(locator[keys.RowOffset-keys.ShardLen:])); ok {
+		binary.BigEndian.PutUint32(locator, uint32(s.Group))
+	}
+}
+
+// CurrentValue returns the value of a stored entry as it would be written now.
+func CurrentValue(view *cluster.View, value []byte) []byte {
+	if view.PlacementRev() != 0 && len(value) > 0 && value[0] == entryLocator {
+		value = bytes.Clone(value)
+		regroup(view, value[1:])
+	}
+	return value
 }
 
 // AppendLocalValue appends the value of an entry that is stored in the shard of its row. The key

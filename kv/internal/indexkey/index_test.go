@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -43,10 +44,10 @@ func TestEntryRoundTrip(t *testing.T) {
 
 	key = append(key, rowKey...)
 	for _, value := range [][]byte{AppendLocalValue(nil, len(rowKey)), append(AppendRowShard(nil, 2, shard), rowKey...)} {
-		locator, err := AppendLocator(nil, key, value)
+		locator, err := AppendLocator(nil, new(cluster.View), key, value)
 		require.NoError(t, err)
 		require.Equal(t, append(keys.AppendRowPrefix(nil, 2, shard), rowKey...), locator)
 	}
-	_, err = AppendLocator(nil, key, AppendLocalValue(nil, len(key)))
+	_, err = AppendLocator(nil, new(cluster.View), key, AppendLocalValue(nil, len(key)))
 	require.Error(t, err, "the row key would be longer than the entry")
 }

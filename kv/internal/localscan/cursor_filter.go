@@ -175,7 +175,7 @@ func (f *entryFilter) available(key, value []byte) (ok bool, err error) {
 	if !hints.SkipLocked {
 		return true, nil
 	}
-	if f.locator, err = indexkey.AppendLocator(f.locator[:0], key, value); err != nil {
+	if f.locator, err = indexkey.AppendLocator(f.locator[:0], f.scan.view, key, value); err != nil {
 		return false, err
 	}
 	id, shard, rowKey, err := mvcc.SplitLocator(f.locator)

@@ -51,7 +51,7 @@ func (r *LocatorReader) eachIn(units []read.Unit, f func(locator, sortKey []byte
 		}
 		if r.scan.index == nil {
 			locator = key
-		} else if locator, err = indexkey.AppendLocator(locator[:0], key, value); err != nil {
+		} else if locator, err = indexkey.AppendLocator(locator[:0], r.scan.view, key, value); err != nil {
 			return err
 		}
 		skip, end := len(key), 0

@@ -31,7 +31,8 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 		return nil, err
 	}
 	sc := sn.newScan(spec, codec)
-	mark, indexed := sn.Env.Data.Mark(), false
+	mark, indexed, movesBegun := sn.Env.Data.Mark(), false, sn.Env.Host.MovesBegun()
+	sc.moves = sn.Env.Host.Moves(spec.Table.Storage())
 	if spec.Index != 0 {
 		indexed, err = sn.useIndex(ctx, sc)
 	}
@@ -43,6 +44,12 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 	}
 	if err != nil {
 		return nil, err
+	}
+	if sn.Env.Host.MovesBegun() != movesBegun { // the snapshot may have copies that the units do not avoid
+		if err := sc.Close(); err != nil {
+			return nil, err
+		}
+		return sn.OpenUnits(ctx, spec)
 	}
 	return sc, nil
 }
@@ -91,7 +98,7 @@ func (sn *Snapshot) openKey(ctx context.Context, spec *read.Spec) (read.Scan, er
 
 func (sn *Snapshot) newScan(spec *read.Spec, codec *mvcc.Codec) *Scan {
 	return &Scan{
-		env: sn.Env, spec: *spec, codec: codec, at: sn.At, known: sn.View.ShardCount(spec.Table.Storage()),
+		env: sn.Env, spec: *spec, codec: codec, at: sn.At, view: sn.View, known: sn.View.ShardCount(spec.Table.Storage()),
 		singleSlices: sn.Scope != nil && sn.Scope.SingleSlices,
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -27,6 +28,9 @@ type Scan struct {
 	index *indexScan // nil if the scan uses no index
 	// groups are the replicas that the units lie in or refer to. Only a scan in a cluster lists them.
 	groups []*replica.Group
+	// view has the groups of the shards, and moves the shards of which the store may have a second copy.
+	view  *cluster.View
+	moves replica.Moves
 
 	cutting sync.Mutex // guards the next three fields from the first Open on
 	units   []read.Unit

@@ -122,7 +122,7 @@ func (e *coveringSource) add(key, value []byte) (err error) {
 	}
 	var rowKey []vector.Datum
 	if e.find {
-		if e.at, err = indexkey.AppendLocator(e.at[:0], key, value); err != nil {
+		if e.at, err = indexkey.AppendLocator(e.at[:0], s.view, key, value); err != nil {
 			return err
 		}
 		if e.keyed {

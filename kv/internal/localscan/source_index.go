@@ -73,7 +73,7 @@ func (x *indexSource) readBatch() error {
 		}
 		// If the arena grows, the earlier locators stay valid in its old memory.
 		from := len(x.arena)
-		if x.arena, err = indexkey.AppendLocator(x.arena, key, value); err != nil {
+		if x.arena, err = indexkey.AppendLocator(x.arena, x.scan.view, key, value); err != nil {
 			return err
 		}
 		x.locators = append(x.locators, slices.Clip(x.arena[from:]))

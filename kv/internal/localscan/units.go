@@ -154,7 +154,10 @@ func restrict(spec *read.Spec, prefix, from, to []byte) ([]byte, []byte) {
 }
 
 // joins reports whether all rows between two shards of one group belong together:
-// only the rows without a time may lie between, unasked for or asked for apart.
+// only moving shards and the rows without a time may lie between, unasked for or asked for apart.
 func (s *Scan) joins(a, b, null schema.ShardID) bool {
+	if s.moves.Between(a, b) {
+		return false
+	}
 	return s.spec.Nulls && s.spec.Order.By != read.SliceOrder || a.Compare(null) >= 0 || null.Compare(b) >= 0
 }

@@ -70,7 +70,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 	}
 	c := spanChecker{
 		data: local.Data, group: g.ID(), since: q.point.Present, until: q.point.At,
-		seeker: mvcc.NewLiveSeeker(local.Data, q.point.Present),
+		seeker: mvcc.NewLiveSeeker(local.Data, q.point.Present), view: view.PlacedAt(q.point.Storage, q.point.Placement),
 	}
 	c.answer.changed, err = c.checkGroup(g, view, q)
 	if err = errors.Join(err, c.close()); err != nil {
@@ -92,6 +92,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 type spanChecker struct {
 	data         *store.Store
 	group        schema.GroupID
+	view         *cluster.View
 	since, until schema.Timestamp
 	seeker       *mvcc.Seeker
 	it           *mvcc.Scanner // nil until a range needs it
@@ -203,7 +204,7 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 // checkRowOfEntry checks the row that an index entry names. An update of columns outside the index
 // does not write the entry.
 func (c *spanChecker) checkRowOfEntry(key, value []byte) (changed bool, err error) {
-	locator, err := indexkey.AppendLocator(nil, key, value)
+	locator, err := indexkey.AppendLocator(nil, c.view, key, value)
 	if err != nil {
 		return false, err
 	}

@@ -111,6 +111,7 @@ func (v *Validator) validateTable(ctx context.Context, view *cluster.View, reads
 		point: read.Point{Txn: v.txn, At: commit - 1, Present: v.since, Rev: v.env.NeededRev(), Storage: reads.storage, Locked: true},
 		spans: reads.spans,
 	}
+	q.point.Placement, q.point.Rev = view.PlacementRev(), max(q.point.Rev, view.PlacementRev())
 	// The first round may find index entries whose rows are in other groups. The second checks those rows.
 	for len(q.spans) > 0 {
 		more, err := v.askGroups(ctx, view, &q)

@@ -62,6 +62,8 @@ func (e *Env) Visit(ctx context.Context, request []byte) (_ *Visit, err error) {
 		v.Close()
 		return nil, err
 	}
+	// All sites must agree on the group of a shard, or it would be read twice or not at all.
+	v.view = v.view.PlacedAt(v.point.Storage, v.point.Placement)
 	return v, nil
 }
 

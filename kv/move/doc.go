@@ -1,0 +1,54 @@
+// Package move moves shards from one replication group to another, with their index entries and old
+// versions, while clients use them. The manager drives each move, and decides which are needed.
+//
+// # The protocol
+//
+//	   step      where     effect
+//	1  record    etcd      the move is "copying"
+//	2  begin     both      the groups record it too
+//	3  copy      both      a snapshot of the source's keys, and all later writes, go into the target's log
+//	4  lock      etcd      an EXCLUSIVE lock waits for the table's writers, and holds up new ones
+//	5  close     source    it refuses writes, and waits for the admitted and prepared ones
+//	6  install   target    it gets the last writes and the shards' states, and can serve reads
+//	7  switch    etcd      the shards get their new group; this is the commit point
+//	8  announce  oracle    later timestamps come with that revision
+//	9  activate  target    it takes writes; the lock is released
+//	10 end       both      once the safepoint has passed step 9, the source deletes its copy
+//
+// Writers wait from step 4 to step 9. Readers never wait. A move that fails before step 7 is undone,
+// and a later one is completed. Any manager can do either from the record alone (finish.go).
+//
+// # Invariants
+//
+//   - V1: at most one group takes writes to a shard. The source closes before the last copy, and opens
+//     again only after etcd has recorded that the move is being undone.
+//   - V2: when the target installs the shards, it has every version that the source has committed and
+//     that a reader may need. It refuses the reads of the past that the source would refuse.
+//   - V3: the target takes writes only after the announcement. A statement that does not know of the
+//     switch therefore has a timestamp below all those writes, and the source's copy is right for it.
+//   - V4: all nodes that read for a statement place the shards as its coordinator does
+//     (read.Point.Placement), and no key range of a scan includes the other copy (replica.Moves).
+//   - V5: the source's copy stays until no living coordinator has such a statement. Both groups then
+//     raise their horizons, which refuses the statements of fenced coordinators.
+//   - V6: no open transaction has row locks or writes in the table at the switch. The switch succeeds
+//     only while the coordinator that holds the table's lock is alive.
+//   - V7: a group applies each page once and in order, and begins no move that it has ended.
+//   - V8: garbage collection leaves an incomplete copy alone, and scans all of an installed one.
+//
+// # Why a table lock
+//
+// Row locks, reserved rows and staged writes belong to a group's leader, and a transaction's write
+// buffers and locators name groups. Waiting for the writers is far simpler than carrying all of that
+// over, and aborts none of them. The price is that a table which always has a long writing transaction
+// cannot move. The rows do not depend on the lock, which a fenced coordinator loses at any moment.
+//
+// # Why segments are not copied
+//
+// A segment has all shards of a slice group that are in one group, and the target may have its own for
+// other partitions. So sealed rows travel as ordinary parts, and the target's sealer packs them again.
+//
+// # Why an interrupted copy starts again
+//
+// The snapshot and the later writes exist only in the memory of the source's leader. Another replica has
+// collected other garbage, and its keys would not fit those that were sent.
+package move

@@ -1,0 +1,127 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Options connects a Mover to one coordinator and its node. Fields without a default are required.
+type Options struct {
+	Cluster     *cluster.Cluster
+	Catalog     *catalog.Catalog
+	Router      *route.Router
+	Oracle      txn.Oracle
+	DB          *txn.DB
+	Coordinator live.Coordinator
+	Logger      *slog.Logger
+	// Counters outlives the coordinator. Default: nobody reads them.
+	Counters *Counters
+	// PageBytes is how much is copied with one log entry. Default 512 KiB.
+	PageBytes int
+	// AtStage lets a test cause faults between the steps of a move. Default: nothing.
+	AtStage func(Stage)
+}
+
+// Counters counts what a node has done as the manager.
+type Counters struct{ Switched, Undone, CopiedBytes atomic.Int64 }
+
+// Stage names the step that a move has just taken.
+type Stage int
+
+// These are the stages in their order.
+const (
+	Recorded Stage = iota
+	Exporting
+	Copied
+	Locked
+	Closed
+	Installed
+	Switched
+	Announced
+	// Stages is their number.
+	Stages
+)
+
+var errTableGone = fmt.Errorf("%w: the table has been dropped or rewritten", cluster.ErrCannotMove)
+
+// Mover moves shards. Every coordinator has one, which serves the steps of moves in the groups that
+// its node leads. Move and Finish work only on the manager. It is safe for concurrent use.
+type Mover struct {
+	opts   Options
+	server server
+	remove []func()
+	// turn holds a token during a Move, and running is that move's ID.
+	turn    chan struct{}
+	running atomic.Uint64
+
+	mu sync.Mutex
+	// activated has, by the ID of a move, a timestamp from which on all transactions use its target.
+	activated map[schema.Timestamp]schema.Timestamp
+}
+
+// New returns a Mover. The caller closes it before the DB.
+func New(o Options) *Mover {
+	o.PageBytes, o.Counters = cmp.Or(o.PageBytes, 512<<10), cmp.Or(o.Counters, new(Counters))
+	if o.AtStage == nil {
+		o.AtStage = func(Stage) {}
+	}
+	m := &Mover{opts: o, turn: make(chan struct{}, 1), activated: map[schema.Timestamp]schema.Timestamp{}}
+	m.server = server{opts: &m.opts, turn: make(chan struct{}, 1)}
+	m.remove = m.server.serve()
+	return m
+}
+
+// Close stops serving other nodes.
+func (m *Mover) Close() {
+	for _, remove := range m.remove {
+		remove()
+	}
+	m.server.close()
+}
+
+// Move moves shards to a group, and returns when they take writes there. After an error they are in
+// one of the two groups. In either case, Finish removes the other copy.
+func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	switch t := m.opts.Catalog.Stored(u.Shards[0].Table); {
+	case t == nil:
+		return errTableGone
+	case t.Temporary != 0: // its locks are known only to its own node
+		return fmt.Errorf("%w: the table is temporary", cluster.ErrCannotMove)
+	case m.opts.DB.Safepoint() == 0:
+		return fmt.Errorf("%w: this node is not working in a cluster", cluster.ErrCannotMove)
+	}
+	id, err := m.opts.DB.Now(ctx)
+	if err != nil {
+		return err
+	}
+	m.running.Store(uint64(id))
+	defer m.running.Store(0)
+	t := transfer{Mover: m, record: cluster.Move{ID: id, From: u.Group, To: to, Shards: u.Shards, Reason: reason}}
+	return t.run(ctx)
+}
+
+// call runs a step at the leader of a group. read may be nil.
+func (m *Mover) call(ctx context.Context, group schema.GroupID, name string, request *step, read func(*wire.Reader)) error {
+	if err := m.opts.Router.Group(group).Call(ctx, method(name), request.write, read); err != nil {
+		return fmt.Errorf("%s in group %d: %w", name, group, err)
+	}
+	return nil
+}
