@@ -17,6 +17,9 @@ import (
 
 // This file has the faults of TestStorm that concern a node's disk or clock.
 
+// embeddedNode is the ID of the node that e2e/sicknode runs through package embedded.
+const embeddedNode = 4
+
 // startSickCluster is fastitest.StartCluster with the program of e2e/sicknode.
 func startSickCluster(t *testing.T) *fastitest.Cluster {
 	c := &fastitest.Cluster{Program: filepath.Join(t.TempDir(), "sicknode")}

@@ -173,6 +173,7 @@ func (w *workload) followLogs() func() string {
 
 // TestStorm grows a cluster from three nodes to five and seven, and shrinks it to four. Meanwhile
 // one fault follows another, and clients on every node run transfers, inserts, COPY and queue claims.
+// Shards move all the time, a continuous aggregate is refreshed, and backups are taken.
 // No acknowledged write may be lost or doubled, no read may be stale, and connections to untouched
 // nodes must stay open.
 func TestStorm(t *testing.T) {
@@ -183,6 +184,7 @@ func TestStorm(t *testing.T) {
 	w := startWorkload(t, startSickCluster(t), 200*time.Millisecond)
 	defer w.stop()
 	checkCanaries := w.plantCanaries()
+	finishChores := w.startChores()
 	w.awaitProgress()
 
 	resumed, stalls := map[string][]time.Duration{}, map[string][]time.Duration{}
@@ -203,6 +205,9 @@ func TestStorm(t *testing.T) {
 				length += live.LeaseTTL
 			}
 			victim, peer := w.chooseVictims()
+			if victim.id == embeddedNode && (strings.Contains(f.name, "disk") || strings.Contains(f.name, "clock")) {
+				victim, peer = peer, victim // package embedded has no hooks for these
+			}
 			after, stall := w.strike(f, victim, peer, length)
 			for _, name := range []string{f.name, "all"} {
 				resumed[name], stalls[name] = append(resumed[name], after), append(stalls[name], stall)
@@ -210,6 +215,7 @@ func TestStorm(t *testing.T) {
 		}
 	}
 	w.awaitSettled()
+	finishChores()
 	w.audit()
 	checkCanaries()
 	w.checkDirectories()

@@ -347,7 +347,11 @@ func (w *workload) awaitProgress() {
 // not wait for the replicas to move.
 func (w *workload) resize(size int) {
 	for len(w.members) < size {
-		w.startClients(w.cluster.Add(w.t, fastitest.NodeSpec{}))
+		var spec fastitest.NodeSpec
+		if len(w.cluster.Nodes)+1 == embeddedNode {
+			spec.Args = []string{"--name", "embedded"}
+		}
+		w.startClients(w.cluster.Add(w.t, spec))
 	}
 	for len(w.members) > size {
 		oldest, newest := w.members[0], w.members[len(w.members)-1]

@@ -46,6 +46,9 @@ func run(o node.Options) (err error) {
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+	if o.Config.Name == "embedded" {
+		return runEmbedded(ctx, o)
+	}
 	o.OnStop = func(err error) {
 		o.Logger.Info("stopping", slog.Any("reason", err))
 		stop()

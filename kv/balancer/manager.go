@@ -141,7 +141,7 @@ func (m *manager) ask(ctx context.Context, node schema.NodeID, p *poll) {
 func (m *manager) state() placement.State {
 	view := m.Cluster.View()
 	s := placement.State{
-		Nodes: view.Nodes(), Groups: view.Groups(),
+		Nodes: view.Nodes(), Groups: view.Groups(), MovingShards: len(view.Moves()) > 0,
 		Reports: map[schema.NodeID]*placement.Report{}, Silent: map[schema.NodeID]time.Duration{},
 	}
 	m.mu.Lock()

@@ -62,6 +62,9 @@ type Mover struct {
 	opts   Options
 	server server
 	remove []func()
+	// open ends with Close.
+	open context.Context
+	stop context.CancelFunc
 	// turn holds a token during a Move, and running is that move's ID.
 	turn    chan struct{}
 	running atomic.Uint64
@@ -79,12 +82,18 @@ func New(o Options) *Mover {
 	}
 	m := &Mover{opts: o, turn: make(chan struct{}, 1), activated: map[schema.Timestamp]schema.Timestamp{}}
 	m.server = server{opts: &m.opts, turn: make(chan struct{}, 1)}
-	m.remove = m.server.serve()
+	m.open, m.stop = context.WithCancel(o.DB.Halted())
+	m.remove = append(m.server.serve(),
+		o.Router.Handle(requestMethod(methodRequest), m.serveRequest),
+		o.Router.Handle(requestMethod(methodBalancing), m.serveBalancing),
+		o.Router.Handle(route.Reading(methodSurvey), m.serveSurvey))
 	return m
 }
 
-// Close stops serving other nodes.
+// Close stops serving other nodes, and ends a move that one of them has requested.
 func (m *Mover) Close() {
+	m.stop()
+	m.turn <- struct{}{}
 	for _, remove := range m.remove {
 		remove()
 	}

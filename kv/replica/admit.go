@@ -71,6 +71,7 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 		return nil, err
 	}
 	l.writing[r.Txn] = w.shards
+	l.countJointCommit(r.Tables)
 	return a, nil
 }
 
@@ -200,6 +201,7 @@ func (l *leader) room(a *admitted, w *writes) error {
 		if l.g.Moves().readOnly(id) {
 			return ErrMoving
 		}
+		s.writes += 1 + u.inserts/rowsPerWrite
 		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue

@@ -42,6 +42,8 @@ type leader struct {
 	// writing holds the shards of the transactions whose writes are admitted but not yet applied or
 	// dropped. That includes all prepared transactions.
 	writing map[TxnID][]shardUse
+	// jointCommits is what Group.JointCommits returns.
+	jointCommits map[TablePair]int64
 	// fence guards the rows that are being repacked; nil if there are none.
 	fence *Fence
 	// repacked is the horizon that the rewrites of idle shards will have set once they are applied.

@@ -33,6 +33,8 @@ type shard struct {
 	reserved int64
 	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
 	rowWrites int64
+	// writes is ShardLoad.Writes: the leader's, under mu.
+	writes int64
 
 	// countedTS is the last commit that was reported to the directory. missedTS is the last one that
 	// has made the collector scan the shard. Both are the applier's.

@@ -22,8 +22,8 @@ const FollowInterval = 50 * time.Millisecond
 //
 // It also packs the older rows of the shards that are still being written (hot.go).
 func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Duration) (found bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	if s.renew(g); g.Serving() == 0 {
 		return false, nil
 	}

@@ -93,8 +93,8 @@ type Status struct {
 
 // Status returns a copy of the sealer's state. It waits for a running pass.
 func (s *Sealer) Status() Status {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	status := Status{Settled: maps.Clone(s.settled), Failed: map[segment.ID]time.Duration{}, CachedHeaders: len(s.headers)}
 	for id, f := range s.failed {
 		status.Failed[id] = f.wait

@@ -44,7 +44,7 @@ type Sealer struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex                       // held while sealing
+	turn    chan struct{}                    // holds a token while sealing
 	state   map[schema.GroupID]replica.Local // that the others are known of
 	headers map[segment.ID]*segment.Header
 	settled map[schema.GroupID]uint64 // applied index up to which there is nothing to do
@@ -103,7 +103,7 @@ type failure struct {
 // Start returns a running Sealer. The caller closes it.
 func Start(node Coordinator, o Options) *Sealer {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Sealer{node: node, opts: o, cancel: cancel, state: map[schema.GroupID]replica.Local{}}
+	s := &Sealer{node: node, opts: o, cancel: cancel, turn: make(chan struct{}, 1), state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
 	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
@@ -157,8 +157,8 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 // noticeTableChanges makes the next passes look at all groups if a sorted table's descriptor or
 // the cluster's level has changed. Either can give the sealer work although nothing was written.
 func (s *Sealer) noticeTableChanges() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	if level := s.node.View().Level(); level != s.level {
 		s.level = level
 		clear(s.settled)
@@ -175,8 +175,8 @@ func (s *Sealer) noticeTableChanges() {
 // worthCompacting returns the storages of which the store has many rows twice: as they were written, and in segments. By
 // itself it drops the former when enough new ones have come, which after a load may be never.
 func (s *Sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	for id, freed := range s.freed {
 		all, _, _ := s.node.View().TableRows(id)
 		due := time.Since(freed.at) >= quiet && freed.rows >= s.opts.CompactRows && freed.rows*sealGrowth >= all
@@ -200,8 +200,8 @@ func (s *Sealer) Close() {
 // table if only is 0. A negative quiet selects all that has changed. A slice group that fails does not
 // keep the others from being sealed; unless quiet is negative, it is skipped until its retry is due.
 func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration, only schema.TableID) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	s.renew(g)
 	applied := g.Info().Applied
 	if quiet >= 0 && s.settled[g.ID()] == applied {
@@ -359,14 +359,12 @@ func (s *Sealer) renew(g *replica.Group) {
 
 // RemoveOrphans deletes the segments of a table in a group whose shards have all been dropped or moved.
 func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table schema.TableID) error {
-	for !s.mu.TryLock() { // a pass may take minutes
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	select {
+	case s.turn <- struct{}{}:
+	case <-ctx.Done(): // a pass may take minutes
+		return ctx.Err()
 	}
-	defer s.mu.Unlock()
+	defer func() { <-s.turn }()
 	// Blocks may have lost all their shards, and then no pass comes to them again.
 	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
 	// A shard that has moved away may come back in another form, with the same newest commit.

@@ -69,7 +69,13 @@ func (w *world) run() {
 		w.net.setFair(false)
 	}
 	stop := make(chan struct{})
-	for range clients {
+	// A move needs a moment without long writers, and all nodes. So its worlds have fewer clients, and begin
+	// with no faults but those of the network.
+	moves, sessions := w.seed%4 == 3, clients
+	if moves {
+		sessions /= 2
+	}
+	for range sessions {
 		rng := rand.New(rand.NewPCG(w.seed, w.rng.Uint64()))
 		if w.meta != nil {
 			w.wg.Go(func() { w.session(rng, stop) })
@@ -77,9 +83,10 @@ func (w *world) run() {
 			w.wg.Go(func() { w.client(rng, stop) })
 		}
 	}
-	if w.meta != nil && w.seed%4 == 3 { // the pauses of moves would leave the other worlds fewer commits
+	if moves {
 		rng := rand.New(rand.NewPCG(w.seed, 2))
 		w.wg.Go(func() { w.moveShards(rng, stop) })
+		time.Sleep(8 * time.Second)
 	}
 	w.trouble()
 	close(stop)

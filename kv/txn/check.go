@@ -412,7 +412,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 				return
 			}
 			_, value, ok, err := seek.NewestAt(c.key, mvcc.MaxTimestamp)
-			if failed = err; err == nil && (!ok || string(value) != string(c.value)) {
+			if failed = err; err == nil && (!ok || string(indexkey.CurrentValue(c.t.view, value)) != string(c.value)) {
 				name(id, "the row at key %x of %s has no entry, or a wrong one", at.rowKey, read.ShardText(c.w.tbl, at.shard))
 			}
 		})

@@ -14,8 +14,8 @@ const minLeaderGain = 2 << 20
 // separately, because only the open ones take new shards.
 type leaderships map[*node][]*group
 
-// placeLeaders plans the handovers.
-func (p *planner) placeLeaders() {
+// placeLeaders plans the handovers. With byBytes it also evens out the bytes that the nodes lead.
+func (p *planner) placeLeaders(byBytes bool) {
 	led := map[cluster.GroupState]leaderships{cluster.GroupOpen: {}, cluster.GroupSealed: {}, cluster.GroupSystem: {}}
 	for _, g := range p.groups {
 		if g.leader != nil {
@@ -31,7 +31,7 @@ func (p *planner) placeLeaders() {
 	for _, state := range []cluster.GroupState{cluster.GroupOpen, cluster.GroupSealed} {
 		p.evenLeaders(led[state])
 	}
-	if !slices.ContainsFunc(p.groups, func(g *group) bool { return g.handing || g.changed }) {
+	if byBytes && !slices.ContainsFunc(p.groups, func(g *group) bool { return g.handing || g.changed }) {
 		p.evenLedBytes(led)
 	}
 }

@@ -92,6 +92,8 @@ type State struct {
 	Reports map[schema.NodeID]*Report
 	// Silent says for how long each of the other nodes has not answered this manager.
 	Silent map[schema.NodeID]time.Duration
+	// MovingShards is set while shards move between groups. Their plan relies on the present leaders.
+	MovingShards bool
 }
 
 // Plan is the result of a round.
@@ -143,7 +145,7 @@ func Next(s State, policy Policy) Plan {
 	p.resize()
 	p.evenReplicas()
 	p.evenBytes()
-	p.placeLeaders()
+	p.placeLeaders(!s.MovingShards)
 	for _, g := range p.groups {
 		if g.changed {
 			p.plan.Groups = append(p.plan.Groups, &g.Group)

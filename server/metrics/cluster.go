@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -16,6 +17,7 @@ import (
 type ClusterState struct {
 	Nodes  []*cluster.Node
 	Groups []*cluster.Group
+	Moves  []*cluster.Move
 	// Unreachable lists the nodes to which this node cannot connect.
 	Unreachable []schema.NodeID
 	// IsManager is true on the node that is the cluster's manager.
@@ -64,6 +66,24 @@ func (c *Collector) addCluster(read func() ClusterState) {
 		s.add(groups, float64(len(short)), "under_replicated")
 		s.add(groups, float64(len(lost)), "unavailable")
 		s.add(manager, oneIf(state.IsManager))
+	})
+}
+
+func (c *Collector) addMoves(read func() ClusterState, counters *move.Counters) {
+	open := c.gauge("fasti_cluster_moves", "Unfinished moves of shards by state, as this node sees them.", "state")
+	ended := c.counter("fasti_moves_total", "Moves of shards that this node has switched or undone as the manager.", "outcome")
+	copied := c.counter("fasti_move_copied_bytes_total", "Bytes that this node has copied between groups as the manager.")
+	c.addReader(func(s *samples) {
+		var counts [cluster.MoveUndoing + 1]float64
+		for _, m := range read().Moves {
+			counts[m.State]++
+		}
+		for state, count := range counts {
+			s.add(open, count, cluster.MoveState(state).String())
+		}
+		s.add(ended, float64(counters.Switched.Load()), "switched")
+		s.add(ended, float64(counters.Undone.Load()), "undone")
+		s.add(copied, float64(counters.CopiedBytes.Load()))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -21,6 +22,7 @@ import (
 type Counters struct {
 	TableWaits replica.WaitCounter
 	Jobs       jobs.Counters
+	Moves      move.Counters
 	dueDelay   prometheus.Histogram
 }
 
@@ -72,6 +74,7 @@ func New(o Options) *Collector {
 	c.addQueues(o.Queues, o.Counters.dueDelay)
 	c.addJobs(&o.Counters.Jobs)
 	c.addCluster(o.Cluster)
+	c.addMoves(o.Cluster, &o.Counters.Moves)
 	c.addMetadata(o.Metadata)
 	c.addReplicas(o.Host)
 	c.addDisk(o.Disk)

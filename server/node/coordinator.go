@@ -128,6 +128,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
 	n.startJobs(c)
+	n.startMover(c)
 	remover := &expiry.Remover{
 		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log,
 		Expired: n.dueTimers.Expired, InCharge: n.expires,

@@ -53,7 +53,7 @@ func (n *Node) troubles() []string {
 // record is frozen, so the nodes that this node cannot reach count as down too.
 func (n *Node) clusterState() metrics.ClusterState {
 	view := n.cluster.View()
-	state := metrics.ClusterState{Nodes: view.Nodes(), Groups: view.Groups(), Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0}
+	state := metrics.ClusterState{Nodes: view.Nodes(), Groups: view.Groups(), Moves: view.Moves(), Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0}
 	if n.reachesMajority(state.Nodes, state.Unreachable) {
 		return state
 	}

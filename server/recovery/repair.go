@@ -50,7 +50,7 @@ func (r *repair) run(ctx context.Context) error {
 			_ = r.sql.Close(context.WithoutCancel(ctx))
 		}
 	}()
-	steps := []func(context.Context) error{r.adoptOrDropShards, r.openMissingShards}
+	steps := []func(context.Context) error{r.settleMoves, r.adoptOrDropShards, r.openMissingShards}
 	if !r.metadataComplete {
 		skipIDs := func(ctx context.Context) error { return r.node.Catalog.SkipIDs(ctx, r.lastStorage, objectIDGap) }
 		steps = append(steps, skipIDs, r.advanceSequences)

@@ -150,6 +150,10 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 			}
 		}
 	}
+	best := bestCopies{}
+	for _, g := range p.groups {
+		best.consider(view, g.id, g.state.Shards)
+	}
 	for _, g := range p.groups {
 		for i := range g.state.Shards {
 			s := &g.state.Shards[i]
@@ -159,7 +163,11 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 			switch {
 			case isNew && !p.catalog.Stores(s.ID.Table):
 				unowned += s.Rows
-			case ok && known.Group == g.id && known.State.Live(), !ok && isNew:
+			case best[s.ID].group != g.id:
+			case ok && known.State.Live() && (known.Group != g.id || !p.metadataComplete && view.MoveOf(s.ID) != nil):
+				// The other group of a move may have had later commits.
+				set(s.ID, doubtful, s.LastTS)
+			case ok && known.State.Live(), !ok && isNew:
 				set(s.ID, g.condition, s.LastTS)
 			}
 		}

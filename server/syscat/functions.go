@@ -61,6 +61,10 @@ func functionNamed(name string) code {
 		return (*call).terminateBackend
 	case "drain_node":
 		return requestNodeState(cluster.NodeDraining)
+	case "move_shards":
+		return (*call).moveShards
+	case "balance_shards":
+		return (*call).balanceShards
 	case "rotate_secret":
 		return (*call).rotateSecret
 	case "undrain_node":

@@ -12,7 +12,7 @@ import (
 )
 
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
-	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text"
+	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text, moves_in int4, moves_out int4"
 
 func (r *Reader) nodeRows() [][]vector.Datum {
 	groups, health := r.monitor.Groups(r.q.Go), r.monitor.Health(r.q.Go)
@@ -36,6 +36,11 @@ func (r *Reader) nodeRows() [][]vector.Datum {
 			}
 		}
 	}
+	movesIn, movesOut := map[schema.NodeID]int{}, map[schema.NodeID]int{}
+	for _, m := range view.Moves() {
+		movesIn[view.Leader(m.To)]++
+		movesOut[view.Leader(m.From)]++
+	}
 	var rows [][]vector.Datum
 	for _, n := range view.Nodes() {
 		state := n.State.String()
@@ -51,7 +56,7 @@ func (r *Reader) nodeRows() [][]vector.Datum {
 			number(n.ID), text(n.Name), text(state), text(n.Version), text(n.SQL), text(n.RPC),
 			text(roleNames(n)), number(n.Epoch), number(led[n.ID]),
 			orNull(n.Zone == "", text(n.Zone)), number(replicas[n.ID]), text(metadataRole(n)), vector.BoolDatum(n.Full), number(n.Level),
-			orNull(health[n.ID] == "", text(health[n.ID])),
+			orNull(health[n.ID] == "", text(health[n.ID])), number(movesIn[n.ID]), number(movesOut[n.ID]),
 		})
 	}
 	return rows

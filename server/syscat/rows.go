@@ -39,6 +39,7 @@ func fastiTables() []fastiTable {
 		},
 		{name{catalog.Fasti, "nodes"}, withoutCounts((*Reader).nodeRows), nodeColumns},
 		{name{catalog.Fasti, "jobs"}, withoutCounts((*Reader).jobRows), jobColumns},
+		{name{catalog.Fasti, "moves"}, withoutCounts((*Reader).moveRows), moveColumns},
 	}
 }
 

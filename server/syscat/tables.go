@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -24,6 +25,8 @@ import (
 // Tables is the set of system tables of a node. It may be used by any number of
 // goroutines.
 type Tables struct {
+	// Mover runs fasti.move_shards. The node sets it before the first statement.
+	Mover *move.Mover
 	// RotateSecret runs fasti.rotate_secret. The node sets it before the first statement.
 	RotateSecret func(context.Context) (report string, err error)
 

@@ -125,6 +125,11 @@ drain_node(int4) void v
 undrain_node(int4) void v
 decommission_node(int4) void v
 rotate_secret() text v
+move_shards(regclass,int4) int8 v
+move_shards(regclass,int4,int4) int8 v
+move_shards(regclass,int4,int4,timestamp) int8 v
+balance_shards() bool v
+balance_shards(bool) bool v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

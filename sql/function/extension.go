@@ -11,7 +11,8 @@ func (s *Signature) OfExtension() bool {
 	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
-// ManagesNodes reports whether name is that of a function that changes the state of nodes.
+// ManagesNodes reports whether name is that of a function that changes the state of nodes, or what they store.
 func ManagesNodes(name string) bool {
-	return name == "drain_node" || name == "undrain_node" || name == "decommission_node" || name == "rotate_secret"
+	return name == "drain_node" || name == "undrain_node" || name == "decommission_node" || name == "rotate_secret" ||
+		name == "move_shards" || name == "balance_shards"
 }

@@ -15,6 +15,21 @@ interface Job {
   groups_total: string;
 }
 
+/** A row of fasti.moves. */
+interface Move {
+  move_id: string;
+  table_name: string | null;
+  from_group: string;
+  to_group: string;
+  from_node: string;
+  to_node: string;
+  state: string;
+  reason: string;
+  shards: string;
+  shards_copied: string;
+  bytes_copied: string;
+}
+
 const refresh = { refreshMs: 3000 };
 const urgency = ({ tone }: Health) => ["bad", "warn", "good", "plain"].indexOf(tone);
 
@@ -93,10 +108,35 @@ const jobFields: Field<Job>[] = [
   ),
 ];
 
+const groupOn = (group: string, node: string) => (
+  <>
+    group {group} on <NodeLabel node={node} />
+  </>
+);
+
+const moveFields: Field<Move>[] = [
+  { title: "Table", cell: (move) => move.table_name ?? "–" },
+  { title: "From", cell: (move) => groupOn(move.from_group, move.from_node) },
+  { title: "To", cell: (move) => groupOn(move.to_group, move.to_node) },
+  { title: "Reason", cell: (move) => move.reason },
+  { title: "State", cell: (move) => move.state },
+  numberField("Copied", (move) => move.bytes_copied, formatBytes),
+  numberField(
+    "Shards",
+    (move) => move.shards_copied,
+    (copied, move) => (
+      <Meter share={Number(copied) / Number(move.shards)}>
+        {copied} of {move.shards}
+      </Meter>
+    ),
+  ),
+];
+
 export function ClusterPage({ ownNode }: { ownNode: number }) {
   const nodes = useRows<Node>("SELECT * FROM fasti.nodes ORDER BY node_id", refresh);
   const groups = useRows<Group>("SELECT * FROM fasti.groups ORDER BY group_id", refresh);
   const jobs = useRows<Job>("SELECT * FROM fasti.jobs ORDER BY node_id", refresh);
+  const moves = useRows<Move>("SELECT * FROM fasti.moves ORDER BY move_id DESC", refresh);
   return (
     <div class="page">
       <h1>Cluster</h1>
@@ -113,6 +153,13 @@ export function ClusterPage({ ownNode }: { ownNode: number }) {
         <Card title="Drains and decommissions">
           <Loaded from={jobs}>
             {(rows) => <DataTable rows={rows} fields={jobFields} rowKey={(job) => job.node_id} />}
+          </Loaded>
+        </Card>
+      )}
+      {moves.rows && moves.rows.length > 0 && (
+        <Card title="Moving shards">
+          <Loaded from={moves}>
+            {(rows) => <DataTable rows={rows} fields={moveFields} rowKey={(move) => move.move_id} />}
           </Loaded>
         </Card>
       )}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+var fullGrowth = flag.Bool("growth", false, "run TestGrowth with 100 queues and a year of slices and check its pauses, and run TestGrowthByLoad")
+
+// writeUntil runs statements in the background. stop ends that, and returns how long each has taken.
+func writeUntil(c client, pause time.Duration, statement func() string) (stop func() []time.Duration) {
+	var stopped atomic.Bool
+	var writer sync.WaitGroup
+	var times []time.Duration
+	writer.Go(func() {
+		for ; !stopped.Load(); time.Sleep(pause) {
+			began := time.Now()
+			switch _, err := c.try("%s", statement()); {
+			case err == nil:
+				times = append(times, time.Since(began))
+			case sqlstate(err) != "40001" && sqlstate(err) != "57P03": // leaders change too
+				c.t.Error(err)
+				return
+			}
+		}
+	})
+	return func() []time.Duration {
+		stopped.Store(true)
+		writer.Wait()
+		return times
+	}
+}
+
+// awaitTrue waits for the balancer, which may take minutes on a busy machine. The query's first column
+// is the condition, and the others explain a failure.
+func (c client) awaitTrue(sql string) {
+	c.t.Helper()
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		got, err := c.try("%s", sql)
+		if err == nil && got[0] == 't' {
+			c.t.Logf("after %v: %s", time.Since(began).Round(time.Second), got)
+			return
+		}
+		require.Less(c.t, time.Since(began), 5*time.Minute, "%s: %s, %v", sql, got, err)
+	}
+}
+
+// TestGrowth fills queues and slices on one node, and adds four nodes while a client writes. In the end
+// no node leads more than 30 % of the rows or of the queues, and tables that commit together share a group.
+func TestGrowth(t *testing.T) {
+	t.Parallel()
+	queues, messages, days := 20, 2000, 10
+	if *fullGrowth {
+		queues, messages, days = 100, 5000, 365
+	}
+	c := &fastitest.Cluster{}
+	first := c.Add(t, fastitest.NodeSpec{})
+	admin := client{t, first.Connect(t)}
+	for i := range queues {
+		admin.run(`CREATE TABLE queue%d (id int PRIMARY KEY, at timestamptz, attempts int) WITH (due_column = 'at');
+			INSERT INTO queue%[1]d SELECT generate_series(1, %d), now(), 0`, i, messages)
+	}
+	admin.run(`CREATE TABLE reading (at timestamp NOT NULL, n int) WITH (time_column = 'at');
+		INSERT INTO reading SELECT '2024-01-01'::timestamp + i * interval '1 minute', 0 FROM generate_series(1, %d) i`, days*1440)
+	admin.run("CREATE TABLE receipt (id int PRIMARY KEY, n int); INSERT INTO receipt VALUES (1, 0)")
+	stop := writeUntil(client{t, first.Connect(t)}, 20*time.Millisecond, func() string {
+		switch rand.IntN(3) {
+		case 0:
+			return fmt.Sprintf("INSERT INTO reading VALUES ('2024-01-01'::timestamp + interval '%d hours', 1)", rand.IntN(24*days))
+		case 1:
+			return "WITH r AS (UPDATE receipt SET n = n + 1) UPDATE queue0 SET attempts = attempts + 1 WHERE id = 1"
+		}
+		return fmt.Sprintf("UPDATE queue%d SET attempts = attempts + 1, at = now() WHERE id = %d", rand.IntN(queues), 1+rand.IntN(messages))
+	})
+	defer stop()
+	for range 4 {
+		c.Add(t, fastitest.NodeSpec{})
+	}
+	admin.awaitTrue(`SELECT max(rows) <= 0.3 * sum(rows) AND max(queues) <= 0.3 * sum(queues) AND NOT EXISTS (TABLE fasti.moves), array_agg(rows), array_agg(queues)
+		FROM (SELECT sum(rows) AS rows, count(DISTINCT table_name) FILTER (WHERE table_name LIKE 'queue%') AS queues FROM fasti.shards GROUP BY leader) n`)
+	admin.awaitTrue("SELECT count(DISTINCT group_id) = 1 FROM fasti.shards WHERE table_name IN ('queue0', 'receipt')")
+	times := stop()
+
+	all := "SELECT n, 1 - n AS loaded FROM reading"
+	for i := range queues {
+		all += fmt.Sprintf(" UNION ALL SELECT attempts, 1 FROM queue%d", i)
+	}
+	require.Equal(t, fmt.Sprintf("%d|%d", len(times), queues*messages+days*1440), admin.run("SELECT sum(n), sum(loaded) FROM (%s) a", all))
+	var pauses []time.Duration
+	for _, n := range c.Nodes {
+		for _, match := range regexp.MustCompile(`moved shards.* pause=(\S+)`).FindAllStringSubmatch(n.Log(), -1) {
+			pause, err := time.ParseDuration(match[1])
+			require.NoError(t, err)
+			pauses = append(pauses, pause)
+		}
+	}
+	slices.Sort(pauses)
+	t.Logf("%d moves paused writers for %v (median) and at most %v; the slowest of %d writes took %v",
+		len(pauses), pauses[len(pauses)/2], slices.Max(pauses), len(times), slices.Max(times))
+	if *fullGrowth {
+		require.Less(t, slices.Max(pauses), time.Second)
+	}
+}
+
+// TestGrowthByLoad writes three tiny tables of one group, which only their load can separate.
+func TestGrowthByLoad(t *testing.T) {
+	if !*fullGrowth {
+		t.Skip("needs a steady rate of writes; make cluster-growth runs it")
+	}
+	c := fastitest.StartCluster(t)
+	admin := client{t, c.Connect(t)}
+	for i := range 3 {
+		admin.run("CREATE TABLE busy%d (id int PRIMARY KEY, n int); INSERT INTO busy%[1]d SELECT generate_series(1, 50), 0", i)
+		admin.run("SELECT fasti.move_shards('busy%d', 1)", i)
+		defer writeUntil(client{t, c.Connect(t)}, 20*time.Millisecond, func() string { return fmt.Sprintf("UPDATE busy%d SET n = n + 1", i) })()
+	}
+	admin.awaitTrue("SELECT count(DISTINCT leader) = 3 FROM fasti.shards")
+}

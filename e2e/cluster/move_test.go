@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// freeGroup selects a group that has no rows of a table.
+const freeGroup = "SELECT min(group_id) FROM fasti.groups WHERE group_id > 0 AND group_id NOT IN (SELECT group_id FROM fasti.shards WHERE table_name = '%s')"
+
+// move moves shards of a table to a group that has none yet. selection is empty, or has further
+// arguments after a comma. On a busy machine an attempt can run out of time.
+func (c client) move(table, selection string) {
+	c.t.Helper()
+	to := c.run(freeGroup, table)
+	retry(c.t, func(r require.TestingT) {
+		_, err := c.try("SELECT fasti.move_shards('%s', %s%s)", table, to, selection)
+		require.NoError(r, err)
+	})
+	require.NotEqual(c.t, to, c.run(freeGroup, table))
+}
+
+func (c client) requireFailure(state, sql string) {
+	c.t.Helper()
+	_, err := c.try("%s", sql)
+	requireState(c.t, state, err)
+}
+
+// TestMoveShards moves shards on request, under each feature that knows where rows are stored.
+func TestMoveShards(t *testing.T) {
+	t.Parallel()
+	c := fastitest.StartCluster(t)
+	run := func(name string, test func(t *testing.T, a, b client)) {
+		t.Run(name, func(t *testing.T) { test(t, client{t, c.Nodes[1].Connect(t)}, client{t, c.Nodes[2].Connect(t)}) })
+	}
+	run("requests", func(t *testing.T, a, b client) {
+		require.Equal(t, "t", b.run("SELECT fasti.balance_shards()"))
+		a.run("SELECT fasti.balance_shards(false); CREATE ROLE plain; CREATE TEMP TABLE mine AS SELECT 1 AS n")
+		require.Equal(t, "f", b.run("SELECT fasti.balance_shards()"))
+		a.requireFailure("42704", "SELECT fasti.move_shards('mine', 999)")
+		a.requireFailure("22023", "SELECT fasti.move_shards('mine', 1, 99)")
+		a.requireFailure("42809", "SELECT fasti.move_shards('pg_class', 1)")
+		a.requireFailure("55000", "SELECT fasti.move_shards('mine', 1), fasti.move_shards('mine', 2)")
+		a.requireFailure("42501", "SET ROLE plain; SELECT fasti.move_shards('mine', 1)")
+		a.requireFailure("42501", "SET ROLE plain; SELECT fasti.balance_shards(true)")
+	})
+	run("unique indexes and history", func(t *testing.T, a, b client) {
+		a.run("CREATE TABLE person (id serial PRIMARY KEY, mail text UNIQUE, n int) WITH (gc_ttl = '1 hour'); CREATE INDEX ON person (n)")
+		a.run("INSERT INTO person (mail, n) SELECT 'm' || i, 0 FROM generate_series(1, 500) i")
+		before := a.run("SELECT clock_timestamp() FROM pg_sleep(0.05)")
+		a.run("SELECT pg_sleep(0.05); UPDATE person SET n = 1")
+		for _, selection := range []string{", 3", ""} {
+			a.move("person", selection)
+			a.await("0", "SELECT count(*) FROM fasti.moves")
+			b.run("INSERT INTO person (mail) SELECT 'm' || i FROM generate_series(1, 500) i ON CONFLICT (mail) DO UPDATE SET n = person.n + 1")
+		}
+		require.Equal(t, "7|3", b.run("SELECT id, n FROM person WHERE mail = 'm7'"))
+		require.Equal(t, "500", b.run("SELECT count(*) FROM person WHERE n = 3"))
+		require.Equal(t, "500|0", b.run("SELECT count(*), sum(n) FROM person AS OF SYSTEM TIME '%s'", before))
+		b.requireFailure("23505", "INSERT INTO person (mail) VALUES ('m9')")
+	})
+	run("serializable", func(_ *testing.T, a, b client) {
+		a.run("CREATE TABLE seat (id int PRIMARY KEY, code text UNIQUE, n int); INSERT INTO seat SELECT i, i::text, 0 FROM generate_series(1, 500) i")
+		b.run("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM seat WHERE code = '1'")
+		a.move("seat", "")
+		a.run("UPDATE seat SET n = 1 WHERE id = 1")
+		b.run("UPDATE seat SET n = 1 WHERE id = 2")
+		b.requireFailure("40001", "COMMIT")
+	})
+	run("packed slices", func(t *testing.T, a, b client) {
+		a.run(`CREATE TABLE cpu (at timestamp NOT NULL, host text, gone int, v numeric(9,2), f float8)
+			WITH (time_column = 'at', slice = '6 hours', partitions = 2, partition_by = 'host', order_by = 'host');
+			INSERT INTO cpu SELECT '2024-01-01'::timestamp + i * interval '10 s', 'h' || i %% 7, i, i / 4.0, nullif(i %% 9, 0) FROM generate_series(0, 29999) i`)
+		a.run("VACUUM cpu")
+		a.run("ALTER TABLE cpu DROP gone; ALTER TABLE cpu ADD later int DEFAULT 5")
+		a.run("CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', at) AS day, sum(v) AS v FROM cpu GROUP BY 1")
+		a.run("DELETE FROM cpu WHERE v < 3")
+		const sum = "SELECT count(*), sum(v), sum(f), sum(later), max(host), sum(v) = (SELECT sum(v) FROM daily) FROM cpu"
+		want := a.run(sum)
+		b.run("BEGIN ISOLATION LEVEL REPEATABLE READ; DECLARE c CURSOR FOR SELECT v FROM cpu ORDER BY at; FETCH c")
+		a.move("cpu", ", 1, '2024-01-02'")
+		require.Equal(t, want, a.run(sum))
+		require.Equal(t, "switched|requested|t", a.run("SELECT state, reason, shards = shards_copied FROM fasti.moves WHERE table_name = 'cpu' AND state <> 'undoing'"))
+		require.Equal(t, "t", a.run("SELECT sum(moves_in) > 0 AND sum(moves_in) = sum(moves_out) FROM fasti.nodes"))
+		a.run("UPDATE cpu SET v = 0 WHERE v > 7490")
+		require.Equal(t, want, b.run(sum))
+		require.Equal(t, "7499.75", b.run("MOVE 29986 c; FETCH ALL c"))
+		b.run("COMMIT")
+
+		// Both partitions then share a group, and so a segment.
+		want = a.run(sum)
+		a.move("cpu", "")
+		a.run("VACUUM cpu")
+		a.move("cpu", ", 0")
+		a.await("0", "SELECT count(*) FROM fasti.moves")
+		require.Equal(t, want, b.run(sum))
+	})
+	run("changes before the old copy is gone", func(t *testing.T, a, b client) {
+		a.run(`CREATE TABLE log (at timestamp PRIMARY KEY, n int) WITH (time_column = 'at'); CREATE TABLE scratch AS SELECT 1 AS n;
+			INSERT INTO log SELECT '2024-01-01'::timestamp + i * interval '1 hour', i FROM generate_series(0, 9) i`)
+		b.run("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE log")
+		a.move("log", "")
+		a.move("scratch", "")
+		a.run("SELECT drop_chunks('log', older_than => '2024-01-01 04:30'::timestamp)")
+		a.run("INSERT INTO log VALUES ('2024-01-01', 100); TRUNCATE scratch")
+		a.run("CREATE UNIQUE INDEX CONCURRENTLY ON log (n, at)")
+		b.run("COMMIT")
+		a.await("0", "SELECT count(*) FROM fasti.moves")
+		require.Equal(t, "6|135|0", b.run("SELECT count(*), sum(n), (SELECT count(*) FROM scratch) FROM log"))
+	})
+	run("due and expired rows", func(t *testing.T, a, b client) {
+		a.run("CREATE TABLE task (id int PRIMARY KEY, at timestamptz, until timestamptz) WITH (due_column = 'at', ttl_column = 'until')")
+		b.run("LISTEN task_due")
+		a.run("INSERT INTO task VALUES (1, now() + interval '2 s', NULL), (2, NULL, now() + interval '2 s')")
+		a.move("task", "")
+		_, err := b.nextNotification()
+		require.NoError(t, err)
+		a.await("1", "SELECT id FROM task")
+	})
+	run("recovery with two copies", func(t *testing.T, a, b client) {
+		b.run("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE person")
+		a.move("person", "")
+		a.run("DELETE FROM person WHERE id > 100")
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		dir := c.Nodes[0].Dir
+		runRecover(t, dir, "--yes", "--from", c.Nodes[1].Dir, "--from", c.Nodes[2].Dir)
+		requireUndamaged(t, dir)
+		require.Equal(t, "100|1", startRecovered(t, dir).run("UPDATE person SET n = 0 WHERE mail = 'm7'; SELECT count(*), count(*) FILTER (WHERE n = 0) FROM person"))
+	})
+}

@@ -1,0 +1,221 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	// BalanceEvery is how often the manager should call Balancer.Round.
+	BalanceEvery = 3 * time.Second
+	// planLife is how long moves of one plan are started. Its measurements are too old after that.
+	planLife = time.Minute
+	// A bundle rests for firstRest after a move or a failure, and four times as long after each further
+	// one, up to maxRest. Loads that come and go therefore cannot keep it moving.
+	firstRest, maxRest = 15 * time.Second, 6 * time.Hour
+	// maxFutilePause bounds the time between detailed surveys of a cluster that no move can improve.
+	maxFutilePause = 2 * time.Minute
+	// The manager remembers up to maxJoint pairs of tables that commit together, each for jointLife after
+	// the last report of it.
+	maxJoint, jointLife = 1 << 16, 24 * time.Hour
+	// batchBytes is up to which size the units of a table share a move, and so a pause of its writers.
+	batchBytes = 256 << 20
+)
+
+// Balancer starts the moves that even out the nodes. A new manager's Balancer begins without a memory.
+// One goroutine at a time may use it.
+type Balancer struct {
+	mover   *Mover
+	surveys surveys
+	// active is set from when the cluster is uneven until no move is left. Only then are surveys detailed.
+	active bool
+	futile rest
+	// rests is keyed by the first shard of a unit.
+	rests map[schema.ShardID]rest
+	joint map[replica.TablePair]time.Time
+	// stragglers are the remainders of bundles that have moved in part.
+	stragglers []batch
+}
+
+// rest is a pause that grows each time.
+type rest struct {
+	until  time.Time
+	length time.Duration
+}
+
+func (r rest) next(longest time.Duration) rest {
+	length := min(max(4*r.length, firstRest), longest)
+	return rest{time.Now().Add(length), length}
+}
+
+// batch is one or more bundles with the same source and target.
+type batch struct {
+	bundle
+	to     schema.GroupID
+	reason cluster.MoveReason
+}
+
+// NewBalancer returns a Balancer that uses a Mover.
+func NewBalancer(m *Mover) *Balancer {
+	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, joint: map[replica.TablePair]time.Time{}}
+}
+
+// Round surveys the cluster, and moves shards if it has been uneven for some rounds with the same leaders.
+func (b *Balancer) Round(ctx context.Context) error {
+	view := b.mover.opts.Cluster.View()
+	if !view.BalancesShards() || !view.Spread() {
+		b.surveys = nil
+		return nil
+	}
+	// A group that does not answer is no news here. The health checks report it.
+	s, failure := b.mover.survey(ctx, view, b.active)
+	if b.remember(s); failure != nil || !isCalm(view) {
+		b.surveys, b.futile = nil, rest{}
+		return nil
+	}
+	b.surveys = b.surveys.with(s)
+	if stragglers := b.dueStragglers(view); len(stragglers) > 0 {
+		return b.carryOut(ctx, stragglers)
+	}
+	groups := b.surveys.weighGroups(view)
+	if !b.active {
+		b.active = placement.Uneven(groups) && time.Now().After(b.futile.until)
+		return nil
+	}
+	if len(b.surveys) < keptSurveys || slices.ContainsFunc(b.surveys, func(s *survey) bool { return !s.detailed }) {
+		return nil
+	}
+	batches := b.plan(view, groups)
+	if len(batches) == 0 {
+		b.active, b.futile = false, b.futile.next(maxFutilePause)
+		return nil
+	}
+	b.futile = rest{}
+	return b.carryOut(ctx, batches)
+}
+
+// isCalm reports whether all replicas are in place and every data node leads groups. Otherwise the
+// shares of the nodes are about to change, and repairs need the disks more.
+func isCalm(view *cluster.View) bool {
+	leads := map[schema.NodeID]bool{}
+	for _, g := range view.Groups()[1:] {
+		if slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool { return !r.Voter() || !view.Up(r.Node) }) {
+			return false
+		}
+		leads[view.Leader(g.ID)] = true
+	}
+	return !slices.ContainsFunc(view.Nodes(), func(n *cluster.Node) bool {
+		return n.Data && n.Epoch > 0 && view.Up(n.ID) && (n.State != cluster.NodeActive || !leads[n.ID])
+	})
+}
+
+// remember notes which tables commit together, and forgets what is too old.
+func (b *Balancer) remember(s *survey) {
+	maps.DeleteFunc(b.joint, func(_ replica.TablePair, at time.Time) bool { return s.at.Sub(at) > jointLife })
+	maps.DeleteFunc(b.rests, func(_ schema.ShardID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	for _, g := range s.groups {
+		for pair, count := range g.joint {
+			if count >= minJointCommits && len(b.joint) < maxJoint {
+				b.joint[pair] = s.at
+			}
+		}
+	}
+}
+
+// mustWait reports whether a part of a bundle is moving or resting.
+func (b *Balancer) mustWait(view *cluster.View, x bundle) bool {
+	now := time.Now()
+	return slices.ContainsFunc(x.units, func(u cluster.Unit) bool { return now.Before(b.rests[u.Shards[0]].until) || isMoving(view, u) })
+}
+
+// dueStragglers removes and returns the stragglers that have rested.
+func (b *Balancer) dueStragglers(view *cluster.View) (due []batch) {
+	b.stragglers = slices.DeleteFunc(b.stragglers, func(x batch) bool {
+		if b.mustWait(view, x.bundle) {
+			return false
+		}
+		// An operator or a drop may have dealt with them meanwhile.
+		x.units = slices.DeleteFunc(x.units, func(u cluster.Unit) bool { s, _ := view.Shard(u.Shards[0]); return s.Group != u.Group })
+		due = append(due, x)
+		return true
+	})
+	return due
+}
+
+func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (batches []batch) {
+	var tables []weighedTable
+	for _, storage := range view.Tables() {
+		t := b.mover.opts.Catalog.Stored(storage)
+		if t == nil || t.Temporary != 0 {
+			continue
+		}
+		weighed := weighedTable{Table: t, together: view.KeepsTogether(t)}
+		for _, u := range view.Units(storage) {
+			weighed.units = append(weighed.units, bundle{placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, []cluster.Unit{u}})
+		}
+		tables = append(tables, weighed)
+	}
+	bundles := slices.DeleteFunc(bundlesOf(tables, maps.Keys(b.joint)), func(x bundle) bool { return b.mustWait(view, x) })
+	weights := make([]placement.Bundle, len(bundles))
+	for i := range bundles {
+		weights[i] = bundles[i].Bundle
+	}
+	type path struct {
+		storage  schema.TableID
+		from, to schema.GroupID
+	}
+	positions := map[path]int{}
+	for _, m := range placement.NextShardMoves(groups, weights) {
+		x := batch{bundles[m.Bundle], m.To, cluster.MoveForSize}
+		if m.For == placement.Writes {
+			x.reason = cluster.MoveForLoad
+		}
+		p := path{x.units[0].Shards[0].Table, x.Group, x.to}
+		if i, ok := positions[p]; ok && batches[i].Weight.Plus(x.Weight)[placement.Bytes] <= batchBytes {
+			batches[i].Weight, batches[i].units = batches[i].Weight.Plus(x.Weight), append(batches[i].units, x.units...)
+		} else {
+			positions[p], batches = len(batches), append(batches, x)
+		}
+	}
+	return batches
+}
+
+func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
+	b.surveys = nil
+	// A table that cannot be locked now would hold its writers up again with each further attempt.
+	failed, began := map[schema.TableID]bool{}, time.Now()
+	for _, x := range batches {
+		view := b.mover.opts.Cluster.View()
+		isStraggler := x.reason == cluster.MoveForAffinity
+		if !isStraggler && (time.Since(began) > planLife || !view.BalancesShards() || !isCalm(view) || len(view.Moves()) > cluster.MaxMoves/2) {
+			break
+		}
+		units := view.MergeUnits(x.units)
+		for i, u := range units {
+			storage := u.Shards[0].Table
+			if !failed[storage] {
+				err := b.mover.Move(ctx, u, x.to, x.reason)
+				failed[storage], errs = err != nil, errors.Join(errs, err)
+			}
+			if !failed[storage] {
+				continue
+			}
+			if isFamily := x.Weight[placement.Tables] > 0; isFamily && (i > 0 || isStraggler) && len(b.stragglers) < cluster.MaxMoves {
+				b.stragglers = append(b.stragglers, batch{bundle{x.Bundle, units[i:]}, x.to, cluster.MoveForAffinity})
+			}
+			break
+		}
+		for _, u := range x.units {
+			b.rests[u.Shards[0]] = b.rests[u.Shards[0]].next(maxRest)
+		}
+	}
+	return errs
+}

@@ -1,0 +1,92 @@
+package move
+
+import (
+	"iter"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// maxSmallBytes is the size up to which a table stays in one group with its relatives. The partitions
+// or slice groups of a larger one move separately.
+const maxSmallBytes = 1 << 30
+
+// bundle is a placement.Bundle with its shards.
+type bundle struct {
+	placement.Bundle
+	units []cluster.Unit
+}
+
+// weighedTable is a table with a bundle for each of its units.
+type weighedTable struct {
+	*schema.Table
+	// together is cluster.View.KeepsTogether.
+	together bool
+	units    []bundle
+}
+
+// families is a union-find structure of table IDs.
+type families map[schema.TableID]schema.TableID
+
+func (f families) root(id schema.TableID) schema.TableID {
+	for f[id] != id {
+		f[id], id = f[f[id]], f[id]
+	}
+	return id
+}
+
+// join makes one family of two. It does nothing unless both tables are listed.
+func (f families) join(a, b schema.TableID) {
+	if f[a] != 0 && f[b] != 0 {
+		f[f.root(a)] = f.root(b)
+	}
+}
+
+// bundlesOf says which units must move together, so that transactions of one phase do not need two
+// afterwards. Those are the units of a small table that is kept together, and of the small tables in
+// the same group that foreign keys or common transactions tie to it.
+func bundlesOf(tables []weighedTable, joint iter.Seq[replica.TablePair]) (bundles []bundle) {
+	small := families{}
+	for _, t := range tables {
+		bytes := 0.0
+		for _, u := range t.units {
+			bytes += u.Weight[placement.Bytes]
+		}
+		if t.together && bytes <= maxSmallBytes {
+			small[t.ID] = t.ID
+		}
+	}
+	for _, t := range tables {
+		for _, key := range t.ForeignKeys {
+			small.join(t.ID, key.Table)
+		}
+	}
+	for pair := range joint {
+		small.join(pair[0], pair[1])
+	}
+	type tableIn struct {
+		table schema.TableID
+		group schema.GroupID
+	}
+	positions, counted := map[tableIn]int{}, map[tableIn]bool{}
+	for _, t := range tables {
+		if small[t.ID] == 0 {
+			bundles = append(bundles, t.units...)
+			continue
+		}
+		for _, u := range t.units {
+			if own := (tableIn{t.ID, u.Group}); !counted[own] {
+				counted[own], u.Weight[placement.Tables] = true, 1
+			}
+			family := tableIn{small.root(t.ID), u.Group}
+			if i, ok := positions[family]; ok {
+				bundles[i].Weight, bundles[i].units = bundles[i].Weight.Plus(u.Weight), append(bundles[i].units, u.units...)
+			} else {
+				positions[family], bundles = len(bundles), append(bundles, u)
+			}
+		}
+	}
+	return bundles
+}

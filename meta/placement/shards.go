@@ -1,0 +1,186 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file decides which shards move to other groups. Queries and writes run at the leaders, so it
+// evens out what the nodes lead. Handing whole groups over is cheaper, and Next has done that before.
+
+// Measure is something that the nodes should lead equal shares of.
+type Measure int
+
+// Tables counts those that are kept in one group, such as queues, because each may become busy at any
+// moment. Writes is a rate per second.
+const (
+	Bytes Measure = iota
+	Rows
+	Tables
+	Writes
+	measures
+)
+
+// Weight has a value for each Measure.
+type Weight [measures]float64
+
+// Plus returns the sum of two weights.
+func (w Weight) Plus(o Weight) Weight {
+	for m := range w {
+		w[m] += o[m]
+	}
+	return w
+}
+
+// negligible is by how much a node may exceed the mean in any case. Less is not worth a move.
+func negligible() Weight { return Weight{Bytes: 1 << 20, Rows: 10_000, Tables: 4, Writes: 100} }
+
+// WeighedGroup is a group with the weight of all its shards.
+type WeighedGroup struct {
+	ID     schema.GroupID
+	Leader schema.NodeID
+	Weight Weight
+	// TakesShards means that the group may be the target of a move.
+	TakesShards bool
+}
+
+// Bundle is a set of shards in one group that move together or not at all.
+type Bundle struct {
+	Group  schema.GroupID
+	Weight Weight
+}
+
+// ShardMove moves a bundle, which is given by its position, mainly to even out one measure.
+type ShardMove struct {
+	Bundle int
+	To     schema.GroupID
+	For    Measure
+}
+
+// shares is what each node leads.
+type shares struct {
+	led  map[schema.NodeID]Weight
+	mean Weight
+}
+
+func newShares(groups []WeighedGroup) *shares {
+	s := &shares{led: map[schema.NodeID]Weight{}}
+	for _, g := range groups {
+		s.led[g.Leader], s.mean = s.led[g.Leader].Plus(g.Weight), s.mean.Plus(g.Weight)
+	}
+	for m := range s.mean {
+		s.mean[m] /= float64(len(s.led))
+	}
+	return s
+}
+
+// relative makes the values of different measures comparable.
+func (s *shares) relative(m Measure, value float64) float64 {
+	return value / max(s.mean[m], negligible()[m])
+}
+
+// penalty grows with the square of what a node leads beyond 110 % of the mean.
+func (s *shares) penalty(m Measure, led float64) float64 {
+	excess := s.relative(m, max(0, led-s.mean[m]-max(s.mean[m]/10, negligible()[m]/4)))
+	return excess * excess
+}
+
+// overlap is large if two weights are large in the same measures.
+func (s *shares) overlap(a, b Weight) (sum float64) {
+	for m := range measures {
+		sum += s.relative(m, a[m]) * s.relative(m, b[m])
+	}
+	return sum
+}
+
+// relief returns by how much a node's penalty falls without a bundle, and in which measure most.
+func (s *shares) relief(node schema.NodeID, w Weight) (sum float64, main Measure) {
+	var most float64
+	for m := range measures {
+		if w[m] < min(s.mean[m]/500, negligible()[m]) {
+			continue // moving crumbs does not help a node with one large table
+		}
+		led := s.led[node][m]
+		gain := s.penalty(m, led) - s.penalty(m, led-w[m])
+		if sum += gain; gain > most {
+			most, main = gain, m
+		}
+	}
+	return sum, main
+}
+
+// burden returns by how much a node's penalty rises with a bundle.
+func (s *shares) burden(node schema.NodeID, w Weight) (sum float64) {
+	for m, led := range s.led[node] {
+		sum += s.penalty(Measure(m), led+w[m]) - s.penalty(Measure(m), led)
+	}
+	return sum
+}
+
+// Uneven reports whether a node leads 20 % more than the mean of some measure. NextShardMoves aims at
+// 10 %, so a cluster that has been evened out needs a real change to become uneven again.
+func Uneven(groups []WeighedGroup) bool {
+	s := newShares(groups)
+	for led := range maps.Values(s.led) {
+		for m := range measures {
+			if led[m] > s.mean[m]+max(s.mean[m]/5, negligible()[m]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// NextShardMoves returns moves that even out the nodes, at most one for each bundle. Each move lowers
+// the sum of all penalties, so repeated plans come to rest. It must also relieve its source by twice
+// as much as it burdens its target, so noise in the measurements does not send a bundle back.
+func NextShardMoves(groups []WeighedGroup, bundles []Bundle) (moves []ShardMove) {
+	s, groups := newShares(groups), slices.Clone(groups)
+	leaders := map[schema.GroupID]schema.NodeID{}
+	for _, g := range groups {
+		leaders[g.ID] = g.Leader
+	}
+	// Large bundles go first, and the small ones fill the gaps.
+	order, sizes := make([]int, len(bundles)), make([]float64, len(bundles))
+	for i, b := range bundles {
+		order[i], sizes[i] = i, s.overlap(b.Weight, b.Weight)
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(sizes[b], sizes[a]) })
+	for _, i := range order {
+		from, w := leaders[bundles[i].Group], bundles[i].Weight
+		relief, main := s.relief(from, w)
+		if relief == 0 {
+			continue
+		}
+		to := s.bestTarget(groups, from, w)
+		if to == nil || 2*s.burden(to.Leader, w) >= relief {
+			continue
+		}
+		left := s.led[from]
+		for m := range left {
+			left[m] -= w[m]
+		}
+		s.led[from], s.led[to.Leader], to.Weight = left, s.led[to.Leader].Plus(w), to.Weight.Plus(w)
+		moves = append(moves, ShardMove{Bundle: i, To: to.ID, For: main})
+	}
+	return moves
+}
+
+// bestTarget returns the lightest group of the other node that a weight burdens least, or nil.
+func (s *shares) bestTarget(groups []WeighedGroup, from schema.NodeID, w Weight) (best *WeighedGroup) {
+	var least [3]float64
+	for i := range groups {
+		g := &groups[i]
+		if !g.TakesShards || g.Leader == from {
+			continue
+		}
+		cost := [3]float64{s.burden(g.Leader, w), s.overlap(s.led[g.Leader], w), s.overlap(g.Weight, w)}
+		if best == nil || slices.Compare(cost[:], least[:]) < 0 {
+			best, least = g, cost
+		}
+	}
+	return best
+}
