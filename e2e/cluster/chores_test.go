@@ -37,9 +37,9 @@ func moveAnyUnit(ctx context.Context, conn *pgx.Conn, _ *member) error {
 	return err
 }
 
-// startChores starts that work, which may fail under faults but must never give a wrong result. finish
-// ends it, and checks a restored backup.
-func (w *workload) startChores() (finish func()) {
+// startChores starts that work, which may fail under faults but must never give a wrong result. After
+// stop, check ends the clients too, and compares a restored backup with the cluster.
+func (w *workload) startChores() (stop, check func()) {
 	t, place := w.t, w.t.TempDir()
 	client{t, w.cluster.Connect(t)}.run(`CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS
 		SELECT time_bucket('1 hour', at) AS hour, count(*) AS n FROM event GROUP BY 1 WITH NO DATA`)
@@ -82,8 +82,7 @@ func (w *workload) startChores() (finish func()) {
 	}
 	repeat("backups", 10*time.Second, backUp)
 
-	return func() {
-		stop()
+	return stop, func() {
 		chores.Wait()
 		w.stop()
 		fastitest.AwaitValue(t, w.members[0].dsn, "SELECT count(*) FROM fasti.moves", "0")

@@ -22,6 +22,8 @@ import (
 
 var stormFlag = flag.Duration("storm", 0, "for how long TestStorm runs; also enables the slow tests of single faults")
 
+var stormNodes = flag.Int("storm-nodes", 7, "the most nodes that TestStorm runs, for a machine that cannot carry seven")
+
 var onlyFaults = flag.String("storm-faults", "", "a regular expression that selects the faults of TestStorm by name")
 
 func skipUnlessStorm(t *testing.T) {
@@ -184,7 +186,7 @@ func TestStorm(t *testing.T) {
 	w := startWorkload(t, startSickCluster(t), 200*time.Millisecond)
 	defer w.stop()
 	checkCanaries := w.plantCanaries()
-	finishChores := w.startChores()
+	stopChores, checkChores := w.startChores()
 	w.awaitProgress()
 
 	resumed, stalls := map[string][]time.Duration{}, map[string][]time.Duration{}
@@ -193,6 +195,7 @@ func TestStorm(t *testing.T) {
 		size  int
 		until float64 // as a share of the storm's length
 	}{{3, 0.1}, {5, 0.65}, {7, 0.8}, {4, 1}} {
+		stage.size = min(stage.size, *stormNodes)
 		t.Logf("%s the cluster goes to %d nodes", time.Now().Format("15:04:05.000"), stage.size)
 		w.resize(stage.size) // the next faults hit while replicas move
 		for first := true; !t.Failed() && (first || time.Since(began).Seconds() < stage.until*stormFlag.Seconds()); first = false {
@@ -214,8 +217,9 @@ func TestStorm(t *testing.T) {
 			}
 		}
 	}
+	stopChores()
 	w.awaitSettled()
-	finishChores()
+	checkChores()
 	w.audit()
 	checkCanaries()
 	w.checkDirectories()

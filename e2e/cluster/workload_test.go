@@ -348,8 +348,8 @@ func (w *workload) awaitProgress() {
 func (w *workload) resize(size int) {
 	for len(w.members) < size {
 		var spec fastitest.NodeSpec
-		if len(w.cluster.Nodes)+1 == embeddedNode {
-			spec.Args = []string{"--name", "embedded"}
+		if len(w.cluster.Nodes)+1 == embeddedNode && w.cluster.Program != "" {
+			spec.Args = []string{"--embedded"}
 		}
 		w.startClients(w.cluster.Add(w.t, spec))
 	}

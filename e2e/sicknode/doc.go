@@ -11,5 +11,5 @@
 // The faults spare etcd, which opens its files and reads the clock by itself. The environment variable
 // TEST_DIRECTORY, a size such as 16KiB, bounds the memory of kv/directory.
 //
-// With "--name embedded" the node runs through package embedded instead, and has none of these faults.
+// With --embedded the node runs through package embedded instead, and has none of these faults.
 package main

@@ -12,6 +12,8 @@ import (
 	"github.com/dejaq/fasti/server/node"
 )
 
+const embeddedFlag = "--embedded"
+
 // runEmbedded runs the node through package embedded until ctx ends.
 func runEmbedded(ctx context.Context, o node.Options) error {
 	c := o.Config

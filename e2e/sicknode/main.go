@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -34,7 +35,8 @@ func run(o node.Options) (err error) {
 	if len(os.Args) < 2 || os.Args[1] != "start" {
 		return errors.New("usage: sicknode start [flags]")
 	}
-	if o.Config, err = config.Parse(os.Args[2:], os.LookupEnv, os.Stderr); err != nil {
+	args := slices.DeleteFunc(slices.Clone(os.Args[2:]), func(arg string) bool { return arg == embeddedFlag })
+	if o.Config, err = config.Parse(args, os.LookupEnv, os.Stderr); err != nil {
 		return err
 	}
 	if o.Testing.DirectoryBytes, err = config.ParseSize(cmp.Or(os.Getenv("TEST_DIRECTORY"), "0")); err != nil {
@@ -46,7 +48,7 @@ func run(o node.Options) (err error) {
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if o.Config.Name == "embedded" {
+	if slices.Contains(os.Args, embeddedFlag) {
 		return runEmbedded(ctx, o)
 	}
 	o.OnStop = func(err error) {

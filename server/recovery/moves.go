@@ -23,11 +23,13 @@ type shardCopy struct {
 type bestCopies map[schema.ShardID]shardCopy
 
 // consider looks at the shards of a group. Of equal copies, the one that the metadata names wins.
-func (b bestCopies) consider(view *cluster.View, group schema.GroupID, shards []replica.ShardStat) {
+func (b bestCopies) consider(p *plan, group schema.GroupID, shards []replica.ShardStat) {
+	view := p.metadata.cluster
 	for _, s := range shards {
 		known, ok := view.Shard(s.ID)
 		named := !ok || known.Group == group
-		if !named && view.Level() < cluster.LevelShardMoves {
+		owner := p.groups[known.Group]
+		if certain := p.metadataComplete && owner != nil && owner.condition == complete; !named && (certain || view.Level() < cluster.LevelShardMoves) {
 			continue
 		}
 		if best := b[s.ID]; s.LastTS > best.newest || s.LastTS == best.newest && named {
@@ -49,7 +51,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 				return err
 			}
 		}
-		best.consider(view, g.ID(), g.Shards(0))
+		best.consider(r.plan, g.ID(), g.Shards(0))
 	}
 	for _, g := range r.node.Host.Groups() {
 		var spare, moved []schema.ShardID

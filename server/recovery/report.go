@@ -152,7 +152,7 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 	}
 	best := bestCopies{}
 	for _, g := range p.groups {
-		best.consider(view, g.id, g.state.Shards)
+		best.consider(p, g.id, g.state.Shards)
 	}
 	for _, g := range p.groups {
 		for i := range g.state.Shards {

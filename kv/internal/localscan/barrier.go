@@ -19,13 +19,16 @@ type Barriers map[barrierKey]struct{}
 type barrierKey struct {
 	group   schema.GroupID
 	storage schema.TableID
+	// placement makes a barrier void once shards have moved. This node may have been deposed since it
+	// passed, and then lacks the shards that have come to the group.
+	placement int64
 }
 
 // hasPassed reports whether the statement has passed a barrier that covers a storage in a group.
 func (sn *Snapshot) hasPassed(id schema.GroupID, storage schema.TableID) bool {
-	_, ok := (*sn.Barriers)[barrierKey{group: id}]
+	_, ok := (*sn.Barriers)[barrierKey{id, 0, sn.View.PlacementRev()}]
 	if !ok {
-		_, ok = (*sn.Barriers)[barrierKey{id, storage}]
+		_, ok = (*sn.Barriers)[barrierKey{id, storage, sn.View.PlacementRev()}]
 	}
 	return ok
 }
@@ -56,7 +59,7 @@ func (sn *Snapshot) passed(id schema.GroupID, storage schema.TableID, whole bool
 	if *sn.Barriers == nil {
 		*sn.Barriers = make(Barriers)
 	}
-	(*sn.Barriers)[barrierKey{id, storage}] = struct{}{}
+	(*sn.Barriers)[barrierKey{id, storage, sn.View.PlacementRev()}] = struct{}{}
 }
 
 // KeyBarrier is Barrier for one key of a shard, which does not wait for transactions that
