@@ -152,6 +152,13 @@ func TestOverdueDecision(t *testing.T) {
 			early = append(early, r)
 		}
 
+		// The janitor's work goes on for the other tables.
+		_, err = c.manager().up().roles.cluster.SetShardState(ctx, []schema.ShardID{{Table: quiet.ID}}, schema.ShardDropping)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.ErrorIs(t, home.coordinator.db.Recover(ctx, func(schema.TableID) bool { return true }), txn.ErrBusy)
+		require.Empty(t, home.cluster.View().AllShards(quiet.ID))
+
 		w.net.lostGroups.Clear()
 		require.NoError(t, <-done)
 		w.settle()

@@ -151,12 +151,19 @@ func (g *gone) note(id schema.TableID) { g.at(id).Store(uint32(id)) }
 func (g *gone) has(id schema.TableID) bool { return g.at(id).Load() == uint32(id) }
 
 // Recover finishes what dead coordinators have left halfway: it removes the shards of storages for
-// which exists is false, and those that were being dropped or had expired.
+// which exists is false, and those that were being dropped or had expired. It returns ErrBusy for
+// the tables of an unfinished decision.
 func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) error {
 	view := db.opts.Cluster.View()
+	isUndecided, err := db.undecidedStorages(ctx)
+	if err != nil {
+		return err
+	}
 	var errs []error
 	for _, id := range view.Tables() {
 		switch {
+		case isUndecided(id):
+			errs = append(errs, ErrBusy)
 		case !exists(id):
 			errs = append(errs, db.DropTable(ctx, id))
 		case slices.ContainsFunc(view.AllShards(id), func(s schema.Shard) bool { return !s.State.Live() }) && db.isPublic(id): // a temporary table is its session's business

@@ -142,6 +142,20 @@ func storagesOf(d live.Decision) (storages []schema.TableID) {
 	return storages
 }
 
+// undecidedStorages returns a function that reports whether a stored decision may concern a storage.
+func (db *DB) undecidedStorages(ctx context.Context) (_ func(schema.TableID) bool, err error) {
+	var stored []live.Decision
+	if db.shared() {
+		stored, err = db.storedDecisions(ctx)
+	}
+	return func(id schema.TableID) bool {
+		return slices.ContainsFunc(stored, func(d live.Decision) bool {
+			storages := storagesOf(d)
+			return len(storages) == 0 || slices.Contains(storages, id)
+		})
+	}, err
+}
+
 // isBarred reports whether a storage belongs to a decision that the transaction has found overdue.
 func (t *Txn) isBarred(storage schema.TableID) bool { return slices.Contains(t.barred, storage) }
 

@@ -62,7 +62,14 @@ func (j *janitor) pass(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(c.db.FinishDecisions(ctx), c.catalog.SweepDrafts(ctx), n.sweepTemporary(ctx, c, 0)); err != nil {
+	// A decision whose anchor is lost holds up only its own tables, which DB.Recover leaves alone.
+	return errors.Join(c.db.FinishDecisions(ctx), j.removeRemains(ctx))
+}
+
+// removeRemains removes the drafts, tables and shards that nobody will use again.
+func (j *janitor) removeRemains(ctx context.Context) error {
+	n, c := j.n, j.c
+	if err := errors.Join(c.catalog.SweepDrafts(ctx), n.sweepTemporary(ctx, c, 0)); err != nil {
 		return err
 	}
 	state := n.tableState()
