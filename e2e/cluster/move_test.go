@@ -70,6 +70,14 @@ func TestMoveShards(t *testing.T) {
 		b.run("UPDATE seat SET n = 1 WHERE id = 2")
 		b.requireFailure("40001", "COMMIT")
 	})
+	run("a cursor that locks", func(t *testing.T, a, b client) {
+		a.run("CREATE TABLE turn (id int PRIMARY KEY, n int); INSERT INTO turn VALUES (1, 0), (2, 0)")
+		b.run("BEGIN; DECLARE c CURSOR FOR SELECT n FROM turn ORDER BY id FOR UPDATE")
+		a.move("turn", "")
+		a.run("UPDATE turn SET n = 5")
+		require.Equal(t, "5", b.run("FETCH c"))
+		a.requireFailure("55P03", "SELECT FROM turn FOR UPDATE NOWAIT")
+	})
 	run("packed slices", func(t *testing.T, a, b client) {
 		a.run(`CREATE TABLE cpu (at timestamp NOT NULL, host text, gone int, v numeric(9,2), f float8)
 			WITH (time_column = 'at', slice = '6 hours', partitions = 2, partition_by = 'host', order_by = 'host');

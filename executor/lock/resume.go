@@ -89,11 +89,13 @@ func (l *Lock) ResumeAfterConflicts(s Snapshot, rebuild func() (op.Operator, err
 	}
 }
 
-// keyOf returns the locators of a row of the current batch.
+// keyOf returns the locators of a row of the current batch, without their groups.
 func (l *Lock) keyOf(row uint16) string {
+	const groupLen = 4
 	var key []byte
 	for _, r := range l.node.Rows {
 		locator := l.b.Cols[r.Locator].Bytes(int(row))
+		locator = locator[min(groupLen, len(locator)):] // a shard can move once a savepoint has released the locks
 		key = append(binary.AppendUvarint(key, uint64(len(locator))), locator...)
 	}
 	return string(key)

@@ -153,7 +153,7 @@ func (b *Balancer) dueStragglers(view *cluster.View) (due []batch) {
 func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (batches []batch) {
 	var tables []weighedTable
 	for _, storage := range view.Tables() {
-		t := b.mover.opts.Catalog.Stored(storage)
+		t := b.mover.opts.Table(storage)
 		if t == nil || t.Temporary != 0 {
 			continue
 		}

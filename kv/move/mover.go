@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/wire"
-	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -20,12 +19,13 @@ import (
 // Options connects a Mover to one coordinator and its node. Fields without a default are required.
 type Options struct {
 	Cluster     *cluster.Cluster
-	Catalog     *catalog.Catalog
 	Router      *route.Router
 	Oracle      txn.Oracle
 	DB          *txn.DB
 	Coordinator live.Coordinator
 	Logger      *slog.Logger
+	// Table is txn.Options.Table.
+	Table func(storage schema.TableID) *schema.Table
 	// Counters outlives the coordinator. Default: nobody reads them.
 	Counters *Counters
 	// PageBytes is how much is copied with one log entry. Default 512 KiB.
@@ -109,7 +109,7 @@ func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, rea
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	switch t := m.opts.Catalog.Stored(u.Shards[0].Table); {
+	switch t := m.opts.Table(u.Shards[0].Table); {
 	case t == nil:
 		return errTableGone
 	case t.Temporary != 0: // its locks are known only to its own node

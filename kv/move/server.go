@@ -158,7 +158,7 @@ func (s *server) codecOf(ctx context.Context, storage schema.TableID) (*mvcc.Cod
 	if err := s.opts.DB.Sync(ctx); err != nil {
 		return nil, err
 	}
-	t := s.opts.Catalog.Stored(storage)
+	t := s.opts.Table(storage)
 	if t == nil {
 		return nil, errTableGone
 	}

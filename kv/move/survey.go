@@ -101,7 +101,7 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 		if i > 0 && s.ID.Table == shards[i-1].ID.Table {
 			continue
 		}
-		if t := m.opts.Catalog.Stored(s.ID.Table); t != nil && t.Temporary == 0 && view.KeepsTogether(t) {
+		if t := m.opts.Table(s.ID.Table); t != nil && t.Temporary == 0 && view.KeepsTogether(t) {
 			tables++
 		}
 	}

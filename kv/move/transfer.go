@@ -173,7 +173,7 @@ func (t *transfer) switchOver(ctx context.Context, tx *txn.Txn) error {
 	if err := errors.Join(t.catchUp(ctx), tx.Statement(ctx)); err != nil {
 		return err
 	}
-	if t.opts.Catalog.Stored(m.Storage()) == nil {
+	if t.opts.Table(m.Storage()) == nil {
 		return errTableGone
 	}
 	if err := t.call(ctx, m.To, methodInstall, &step{id: m.ID, at: tx.ReadTS(), page: t.sent, data: summary}, nil); err != nil {

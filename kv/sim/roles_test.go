@@ -265,7 +265,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	c := &coordinator{Coordinator: self, db: db, ctx: ctx}
 	c.users.Go(func() { every(ctx, live.RenewEvery, func(ctx context.Context) { _ = registration.Renew(ctx) }) })
 	c.mover = move.New(move.Options{
-		Cluster: r.cluster, Catalog: r.catalog, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
+		Cluster: r.cluster, Table: r.catalog.Stored, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
 		PageBytes: 256, AtStage: r.w.atStage,
 	})
 	c.users.Go(func() {

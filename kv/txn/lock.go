@@ -75,7 +75,9 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		if locators.IsNull(int(row)) {
 			continue
 		}
-		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+		if at, err = w.locate(locators.Bytes(int(row)), &at); errors.Is(err, errMoved) && t.isolation == ReadCommitted {
+			continue // the statement is outdated as by a changed row, after which even a cursor can go on
+		} else if err != nil {
 			return held, err
 		}
 		if err := k.add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {

@@ -150,8 +150,8 @@ func (db *DB) undecidedStorages(ctx context.Context) (_ func(schema.TableID) boo
 	}
 	return func(id schema.TableID) bool {
 		return slices.ContainsFunc(stored, func(d live.Decision) bool {
-			storages := storagesOf(d)
-			return len(storages) == 0 || slices.Contains(storages, id)
+			named := storagesOf(d)
+			return len(named) == 0 || slices.Contains(named, id)
 		})
 	}, err
 }

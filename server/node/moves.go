@@ -12,7 +12,7 @@ import (
 func (n *Node) startMover(c *coordinator) {
 	log := n.log.With(slog.String("component", "move"))
 	mover := move.New(move.Options{
-		Cluster: n.cluster, Catalog: c.catalog, Router: n.routing.router, Oracle: n.routing.oracle, DB: c.db,
+		Cluster: n.cluster, Table: c.catalog.Stored, Router: n.routing.router, Oracle: n.routing.oracle, DB: c.db,
 		Coordinator: c.registration.Coordinator, Logger: log, Counters: &n.counters.Moves,
 	})
 	c.onClose(func(context.Context) error { mover.Close(); return nil })
