@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
+	"github.com/dejaq/fasti/server/prom/query"
 )
 
 // spareProcessors is how many more goroutines may run at once than there are cores (see kv/admission).
@@ -91,7 +92,7 @@ func start(flags *config.Flags) int {
 		<-signals
 		os.Exit(1)
 	}()
-	n, err := node.Start(ctx, node.Options{Config: c, Workers: cores, Logger: logger, OnFatal: func(err error) {
+	n, err := node.Start(ctx, node.Options{Config: c, PromQL: query.New(), Workers: cores, Logger: logger, OnFatal: func(err error) {
 		logger.Error("fatal error; exiting", slog.Any("error", err))
 		os.Exit(1)
 	}, OnStop: func(err error) { full <- err }})

@@ -43,7 +43,8 @@ var order = []string{
 
 	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/quota", "server/udf", "server/session", "server/admin",
-	"server/ingest/point", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
+	"server/ingest/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
+	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
 	"cmd/internal/place", "cmd/internal/backup", "cmd/internal/demo",
@@ -62,6 +63,7 @@ var doors = map[string]string{
 	"github.com/jackc/pgproto3":          "server/pgwire",
 	"github.com/parquet-go/parquet-go":   "cmd/internal/parquetfile",
 	"github.com/minio/minio-go":          "cmd/internal/place",
+	"github.com/prometheus/prometheus":   "server/prom/query e2e/promql",
 	"github.com/xdg-go/scram":            "server/auth",
 }
 

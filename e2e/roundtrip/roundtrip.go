@@ -21,6 +21,8 @@ type Options struct {
 	// ReadView reports whether to compare the rows of an ordinary view. By default none is read,
 	// because a view may depend on the clock or have side effects. The name is qualified and quoted.
 	ReadView func(name string) bool
+	// Use, unless nil, is called with each copy after it has been compared.
+	Use func(*fastitest.Server)
 }
 
 // method is a set of ways to copy a server.
@@ -56,6 +58,9 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 				found = append(found, err.Error())
 			} else {
 				found = append(found, compare(original, copied, m)...)
+			}
+			if options.Use != nil {
+				options.Use(node)
 			}
 		}
 		for _, problem := range found {

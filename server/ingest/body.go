@@ -11,6 +11,7 @@ import (
 	"github.com/golang/snappy"
 
 	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/prom/sample"
 )
 
 const (
@@ -22,14 +23,17 @@ const (
 
 // buffers is the memory that one request passes on to another.
 type buffers struct {
-	body  []byte
-	batch point.Batch
+	body    []byte
+	batch   point.Batch
+	samples sample.Batch
 }
 
 // reservation is one request's share of Options.MaxMemory.
 type reservation struct {
 	total        *atomic.Int64
 	bytes, limit int64
+	// advice tells the client how to need less.
+	advice string
 }
 
 // grow reserves more memory. It refuses instead of waiting, because requests that each hold a part
@@ -39,7 +43,7 @@ func (r *reservation) grow(bytes int) error {
 	maxRequestMemory := r.limit / 4 * 3 // leaves room for small requests
 	switch total := r.total.Add(int64(bytes)); {
 	case r.bytes > maxRequestMemory:
-		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; send smaller batches", maxRequestMemory>>20)
+		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; %s", maxRequestMemory>>20, r.advice)
 	case total > r.limit:
 		return refuse(http.StatusServiceUnavailable, "too many large requests are in progress")
 	}

@@ -5,6 +5,12 @@
 //	POST /api/v1/write   Prometheus remote write 1.0
 //	GET  /ping, /health  the health checks of InfluxDB's clients
 //
+// It also serves the Prometheus-compatible endpoint (docs/prometheus.md), with the packages in server/prom:
+//
+//	POST      /prometheus/api/v1/write            remote write 1.0 and 2.0
+//	POST      /prometheus/api/v1/otlp/v1/metrics  OTLP
+//	GET, POST /prometheus/api/v1/...              PromQL and the other read routes
+//
 // It authenticates a request, bounds its memory and chooses its status code. Package point decodes
 // the body, and package load stores the points. docs/ingest.md describes what users see.
 //

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/server/ingest/load"
 	"github.com/dejaq/fasti/server/ingest/point"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/prom/store"
 )
 
 const (
@@ -29,11 +30,13 @@ const (
 // Database is a node that can run statements.
 type Database interface {
 	load.Database
+	// Samples returns the storage of the routes under /prometheus.
+	Samples() *store.Store
 	// Authenticate is pgwire.Server.Authenticate.
 	Authenticate(context.Context, pgwire.Credentials) (provedPassword bool, err error)
 }
 
-// Options configures a Handler. All fields are required.
+// Options configures a Handler. All fields but PromQL are required.
 type Options struct {
 	// Database returns nil while the node cannot run statements.
 	Database func() Database
@@ -41,8 +44,11 @@ type Options struct {
 	IsReady func() bool
 	// Strict refuses the requests that name an unknown database or retention policy.
 	Strict bool
-	// MaxMemory bounds the bodies and the decoded points of all requests together.
+	// MaxMemory bounds the bodies and the decoded points of all write requests together. The read
+	// requests have a budget of the same size.
 	MaxMemory int64
+	// PromQL answers the read requests.
+	PromQL QueryAPI
 	// IsEncrypted reports whether a request came over TLS.
 	IsEncrypted func(*http.Request) bool
 	Metrics     prometheus.Registerer
@@ -56,6 +62,9 @@ type Handler struct {
 	sessions chan struct{}
 	// memory is the number of bytes that all requests have reserved.
 	memory atomic.Int64
+	// queries and queryMemory are the same for read requests, which must not crowd out writes.
+	queries     chan struct{}
+	queryMemory atomic.Int64
 	// buffers has the *buffers of finished requests, until the next garbage collections.
 	buffers sync.Pool
 
@@ -70,7 +79,7 @@ type Handler struct {
 // New returns a Handler and registers its metrics.
 func New(o Options) *Handler {
 	h := &Handler{
-		opts: o, sessions: make(chan struct{}, maxSessions),
+		opts: o, sessions: make(chan struct{}, maxSessions), queries: make(chan struct{}, maxQueries),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "fasti_ingest_requests_total", Help: "Write requests on the HTTP port, by status code.",
 		}, []string{"code"}),
@@ -90,18 +99,29 @@ func (h *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /write", h.route(lineProtocol))
 	mux.HandleFunc("POST /api/v2/write", h.route(lineProtocol))
 	mux.HandleFunc("POST /api/v1/write", h.route(remoteWrite))
+	mux.HandleFunc("POST /prometheus/api/v1/write", h.observe(h.serveRemoteWrite))
+	mux.HandleFunc("POST /prometheus/api/v1/otlp/v1/metrics", h.observe(h.serveOTLP))
+	mux.HandleFunc("GET /prometheus/api/v1/{route...}", h.serveQuery)
+	mux.HandleFunc("POST /prometheus/api/v1/{route...}", h.serveQuery)
 	mux.HandleFunc("GET /ping", h.ping)
 	mux.HandleFunc("GET /health", h.health)
 }
 
 func (h *Handler) route(p protocol) http.HandlerFunc {
+	return h.observe(func(ctx context.Context, w http.ResponseWriter, r *http.Request) (int, error) {
+		err := h.write(ctx, p, r)
+		return respond(w, err), err
+	})
+}
+
+// observe bounds the time of a write route, counts the status that it has sent, and logs its error.
+func (h *Handler) observe(serve func(context.Context, http.ResponseWriter, *http.Request) (int, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		deadline := time.Now().Add(requestTimeout)
 		ctx, cancel := context.WithDeadline(r.Context(), deadline)
 		defer cancel()
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // fails only for a test's recorder
-		err := h.write(ctx, p, r)
-		status := respond(w, err)
+		status, err := serve(ctx, w, r)
 		h.requests.WithLabelValues(strconv.Itoa(status)).Inc()
 		// A misconfigured sender fails with every request, so at most one a second is logged.
 		if now := time.Now().Unix(); err != nil && h.lastWarning.Swap(now) != now {
@@ -110,16 +130,22 @@ func (h *Handler) route(p protocol) http.HandlerFunc {
 	}
 }
 
-// write stores the points of a request, and returns when they are durable.
-func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error {
+// admitWriter logs a write request in.
+func (h *Handler) admitWriter(ctx context.Context, r *http.Request) (Database, string, error) {
 	if isFromBrowser(r) {
-		return refuse(http.StatusForbidden, "requests from web pages are not allowed")
+		return nil, "", refuse(http.StatusForbidden, "requests from web pages are not allowed")
 	}
 	db := h.opts.Database()
 	if db == nil {
-		return errNotReady()
+		return nil, "", errNotReady()
 	}
 	user, err := h.authenticate(ctx, db, r)
+	return db, user, err
+}
+
+// write stores the points of a request, and returns when they are durable.
+func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error {
+	db, user, err := h.admitWriter(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -127,8 +153,20 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 	if err != nil {
 		return err
 	}
+	return h.withBody(ctx, r, format.encoding, func(buf *buffers, memory *reservation) error {
+		buf.batch.Reserve = memory.grow
+		if err := format.decode(&buf.batch, buf.body); errors.Is(err, point.ErrMalformed) {
+			return refuse(http.StatusBadRequest, "%v", err)
+		} else if err != nil {
+			return err
+		}
+		return h.writePoints(ctx, db, user, r, &buf.batch)
+	})
+}
 
-	memory := reservation{total: &h.memory, limit: h.opts.MaxMemory}
+// withBody reads the body of a write request, waits for its turn, and calls use.
+func (h *Handler) withBody(ctx context.Context, r *http.Request, encoding string, use func(*buffers, *reservation) error) (err error) {
+	memory := reservation{total: &h.memory, limit: h.opts.MaxMemory, advice: "send smaller batches"}
 	defer memory.release()
 	buf, ok := h.buffers.Get().(*buffers)
 	if !ok {
@@ -137,11 +175,12 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 	defer func() {
 		if memory.bytes <= maxPooledBytes {
 			buf.batch.Reset()
+			buf.samples.Reset()
 			h.buffers.Put(buf)
 		}
 	}()
 	// The body is read first, so that slow senders do not hold the sessions.
-	if buf.body, err = readBody(r, format.encoding, buf.body[:0], &memory); err != nil {
+	if buf.body, err = readBody(r, encoding, buf.body[:0], &memory); err != nil {
 		return err
 	}
 	select {
@@ -150,14 +189,11 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	batch := &buf.batch
-	batch.Reserve = memory.grow
-	if err := format.decode(batch, buf.body); errors.Is(err, point.ErrMalformed) {
-		return refuse(http.StatusBadRequest, "%v", err)
-	} else if err != nil {
-		return err
-	}
+	return use(buf, &memory)
+}
 
+// writePoints stores a batch, and returns a refusal if any of its points were rejected.
+func (h *Handler) writePoints(ctx context.Context, db Database, user string, r *http.Request, batch *point.Batch) error {
 	result, err := h.store(ctx, db, user, r, batch)
 	if err != nil {
 		return err

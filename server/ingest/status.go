@@ -20,6 +20,15 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.message }
 
+func (r *refusal) setHeaders(header http.Header) {
+	switch r.status {
+	case http.StatusUnauthorized:
+		header.Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
+	case http.StatusServiceUnavailable:
+		header.Set("Retry-After", "1")
+	}
+}
+
 func refuse(status int, format string, args ...any) error {
 	return &refusal{status, fmt.Sprintf(format, args...)}
 }
@@ -54,11 +63,11 @@ func respond(w http.ResponseWriter, err error) int {
 		return http.StatusNoContent
 	}
 	r := asRefusal(err)
+	r.setHeaders(header)
 	code := "invalid"
 	switch r.status {
 	case http.StatusUnauthorized:
 		code = "unauthorized"
-		header.Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
 	case http.StatusForbidden:
 		code = "forbidden"
 	case http.StatusNotFound:
@@ -69,7 +78,6 @@ func respond(w http.ResponseWriter, err error) int {
 		code = "unsupported media type"
 	case http.StatusServiceUnavailable:
 		code = "unavailable"
-		header.Set("Retry-After", "1")
 	}
 	// Clients of InfluxDB 1 read "error", and those of InfluxDB 2 read "code" and "message".
 	respondJSON(w, r.status, map[string]any{"error": r.message, "code": code, "message": r.message})

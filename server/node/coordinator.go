@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/server/settings"
@@ -36,6 +37,7 @@ type coordinator struct {
 	db           *txn.DB
 	engine       *session.Engine
 	wire         *pgwire.Server
+	samples      *store.Store
 	closers
 	// alone is set while it is registered as the only coordinator.
 	alone atomic.Bool
@@ -135,6 +137,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	}
 	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
+	n.openSamples(c)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/ingest"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/prom/store"
 )
 
 // newIngest returns the handler of line protocol and remote write.
@@ -22,14 +23,24 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 			}
 			return nil
 		},
-		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict, MaxMemory: n.memory.Ingest,
+		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict, MaxMemory: n.memory.Ingest, PromQL: n.opts.PromQL,
 		IsEncrypted: admin.IsEncrypted, Metrics: metrics, Logger: n.log.With(slog.String("component", "ingest")),
 	})
+}
+
+// openSamples starts the storage of the Prometheus endpoint.
+func (n *Node) openSamples(c *coordinator) {
+	c.samples = store.New(store.Options{
+		Engine: c.engine, Server: c.wire, CacheBytes: n.memory.Ingest, Logger: n.log.With(slog.String("component", "prometheus")),
+	})
+	c.onClose(every(store.MaintainEvery, c.samples.MaintainViews))
+	c.onClose(every(store.MaintainEvery, c.samples.MaintainSeries))
 }
 
 // ingestDatabase is a coordinator as package ingest sees it.
 type ingestDatabase struct{ c *coordinator }
 
+func (d ingestDatabase) Samples() *store.Store             { return d.c.samples }
 func (d ingestDatabase) View() *catalog.View               { return d.c.catalog.View() }
 func (d ingestDatabase) CatchUp(ctx context.Context) error { return d.c.engine.CatchUp(ctx) }
 

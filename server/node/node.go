@@ -37,6 +37,7 @@ import (
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/server/due"
+	"github.com/dejaq/fasti/server/ingest"
 	"github.com/dejaq/fasti/server/metrics"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/peer"
@@ -65,6 +66,9 @@ type Options struct {
 	OnStop func(error)
 	// Registerer, unless nil, has the node's metrics from Start until Close.
 	Registerer prometheus.Registerer
+	// PromQL, unless nil, serves the read routes under /prometheus. Set it to New() of the package
+	// server/prom/query. It is optional, because that package depends on Prometheus.
+	PromQL ingest.QueryAPI
 	// Testing is left zero, except by Fasti's own tests.
 	Testing Testing
 	// inspect, unless nil, is called instead of serving.

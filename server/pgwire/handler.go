@@ -81,6 +81,8 @@ type Startup struct {
 	User, Database string
 	// Parameters are the other run-time settings asked for.
 	Parameters map[string]string
+	// IsBackground marks the server's own work on behalf of User, who need not be able to log in.
+	IsBackground bool
 	// PID is the backend process id of this connection, > 0.
 	PID uint32
 	// Client and Server are the ends of the connection, zero for a Unix socket.

@@ -159,6 +159,8 @@ func (s *Session) dispatch(ctx context.Context, p *portal, limit uint32, last bo
 	}()
 	var err error
 	switch tag, ok := "", false; {
+	case p.direct != nil:
+		err = p.direct(ctx, p)
 	case p.cursor != nil:
 		err = s.fetch(ctx, p, limit, w)
 	default:

@@ -176,9 +176,11 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	if err != nil {
 		return nil, err
 	}
-	role, err := e.admit(ctx, st.User)
-	if err == nil {
-		err = e.checkMayConnect(ctx, database, role)
+	role := e.Catalog.View().Object(schema.RoleObject, "", st.User)
+	if role == nil || !st.IsBackground {
+		if role, err = e.admit(ctx, st.User); err == nil {
+			err = e.checkMayConnect(ctx, database, role)
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -80,6 +80,8 @@ type portal struct {
 	measured     stats.Execution
 	isUnrecorded bool
 	charged      int64 // its part of the session's stateMemory
+	// direct, unless nil, runs the statement for a Direct.
+	direct func(context.Context, *portal) error
 }
 
 // planStatement plans st unless the plan it has still holds. Statements that are not

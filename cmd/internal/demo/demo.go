@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
+	"github.com/dejaq/fasti/server/prom/query"
 )
 
 //go:embed flights-100k.csv.gz
@@ -69,7 +70,7 @@ func OrFreePort(address string) string {
 func Run(ctx context.Context, o Options) error {
 	c := config.Default()
 	c.Memory, c.SQL, c.HTTP, c.RPC, c.Cache = true, o.SQL, o.HTTP, "", cacheBytes
-	n, err := node.Start(ctx, node.Options{Config: c, Logger: o.Logger, OnFatal: o.OnFatal})
+	n, err := node.Start(ctx, node.Options{Config: c, PromQL: query.New(), Logger: o.Logger, OnFatal: o.OnFatal})
 	if err == nil {
 		err = serve(ctx, n, o)
 	}

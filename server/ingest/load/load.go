@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -108,13 +109,19 @@ func (l *loader) chooseDatabase(ctx context.Context) error {
 	}
 	view := l.db.View()
 	l.database = view.DatabaseNamed(catalog.DefaultDatabase)
-	if named := view.DatabaseNamed(l.namespace); named != nil && (l.database == nil || !l.view().HoldsTables(l.namespace)) {
+	if named := view.DatabaseNamed(l.namespace); named != nil && (l.database == nil || !isDestination(l.view(), l.namespace)) {
 		l.database, l.namespace = named, ""
 	}
 	if l.database == nil {
 		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", catalog.DefaultDatabase)
 	}
 	return nil
+}
+
+// isDestination reports whether a request can name a schema. Senders often call their database
+// "metrics" or "prometheus", and must not be redirected when package store creates those schemas.
+func isDestination(view *catalog.View, name string) bool {
+	return view.HoldsTables(name) && !store.HasCreated(view, name)
 }
 
 // view returns the node's current copy of the database's catalog.
@@ -128,7 +135,7 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 	if role := view.Object(schema.RoleObject, "", l.session.row[0]); role != nil {
 		l.role = role.ID
 	}
-	if !view.HoldsTables(l.namespace) || strings.HasPrefix(l.namespace, "pg_") {
+	if !isDestination(view, l.namespace) || strings.HasPrefix(l.namespace, "pg_") {
 		if l.namespace != "" && needsNamespace {
 			return ErrUnknownNamespace
 		}

@@ -152,7 +152,7 @@ func (b *Batch) table(name []byte) *Table {
 	if t := b.tableByName[string(name)]; t != nil {
 		return t
 	}
-	short := shorten(string(name))
+	short := Shorten(string(name))
 	t := b.tableByName[short]
 	if t == nil {
 		if b.tableByName == nil {

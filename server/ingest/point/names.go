@@ -20,9 +20,9 @@ const (
 // maxName is the length of the longest SQL identifier.
 const maxName = 63
 
-// shorten returns an SQL identifier for a name. A name that is too long ends with its hash, because
+// Shorten returns an SQL identifier for a name. A name that is too long ends with its hash, because
 // plain truncation would merge names that begin alike.
-func shorten(name string) string {
+func Shorten(name string) string {
 	if len(name) <= maxName {
 		return name
 	}
@@ -46,5 +46,5 @@ func columnName(name string, isLabel bool) string {
 			name += "_"
 		}
 	}
-	return shorten(name)
+	return Shorten(name)
 }

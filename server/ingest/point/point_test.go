@@ -73,8 +73,8 @@ func TestStoredIdentities(t *testing.T) {
 	for _, s := range b.Tables[0].Series {
 		require.Equal(t, "37664b19301f4651", fmt.Sprintf("%016x", uint64(s.ID)))
 	}
-	require.Equal(t, strings.Repeat("n", 50)+"_ce068a195ab3", shorten(strings.Repeat("n", 64)))
-	require.True(t, utf8.ValidString(shorten("x"+strings.Repeat("é", 40))))
+	require.Equal(t, strings.Repeat("n", 50)+"_ce068a195ab3", Shorten(strings.Repeat("n", 64)))
+	require.True(t, utf8.ValidString(Shorten("x"+strings.Repeat("é", 40))))
 }
 
 // TestReserveEndsDecoding checks that decoding stops when memory is refused.

@@ -18,7 +18,7 @@ func (b *Batch) SeparateTagsFromFields(t *Table, stored func(name string) (exist
 		case t.isTag[i]:
 			movesFields[i] = true
 		case exists: // an earlier request may have shown that the column is a tag
-			movesFields[i], _ = stored(shorten(name + "_field"))
+			movesFields[i], _ = stored(Shorten(name + "_field"))
 		}
 	}
 	for _, s := range t.Series {
@@ -41,7 +41,7 @@ func (b *Batch) SeparateTagsFromFields(t *Table, stored func(name string) (exist
 // has that column, nothing moves, so that the point is rejected and does not lose a value.
 func (b *Batch) moveValue(t *Table, span Span, i int, suffix string) {
 	values := b.Values(span)
-	column := b.column(t, shorten(t.Columns[values[i].Column]+suffix))
+	column := b.column(t, Shorten(t.Columns[values[i].Column]+suffix))
 	if !t.isTag[column] && !slices.ContainsFunc(values, func(v Value) bool { return v.Column == column }) {
 		values[i].Column = column
 	}

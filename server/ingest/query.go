@@ -1,0 +1,119 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/dejaq/fasti/server/prom/store"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	// QueryTimeout bounds a read request under /prometheus, including its wait for other queries.
+	QueryTimeout = 2 * time.Minute
+	// maxQueries bounds the read requests that run concurrently. Further requests wait.
+	maxQueries = 8
+	// maxFormBytes bounds the body of a read request.
+	maxFormBytes = 256 << 10
+)
+
+// QueryAPI answers the read routes under /prometheus/api/v1. server/prom/query implements it.
+type QueryAPI interface {
+	Answer(context.Context, Query) (Answer, error)
+}
+
+// Query is a read request of a client that has logged in.
+type Query struct {
+	// Route is the rest of the path, such as "query_range".
+	Route  string
+	Params url.Values
+	Reader *store.Reader
+	// Reserve charges memory to the request until its answer is sent.
+	Reserve func(bytes int) error
+}
+
+// Answer writes the JSON of a successful Query. It is called after the Reader is closed, so that a
+// slow client does not hold a snapshot.
+type Answer func(io.Writer) error
+
+// Refuse gives an error of a QueryAPI an HTTP status. An error that comes from the Query's Reader or
+// Reserve keeps its own.
+func Refuse(status int, err error) error {
+	_, hasStatus := errors.AsType[*refusal](err)
+	if _, isSQL := errors.AsType[*sqlerr.Error](err); isSQL || hasStatus {
+		return err
+	}
+	return &refusal{status, err.Error()}
+}
+
+func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), QueryTimeout)
+	defer cancel()
+	// Setting a deadline fails only for a test's recorder.
+	controller := http.NewResponseController(w)
+	_ = controller.SetReadDeadline(time.Now().Add(2 * QueryTimeout))
+	_ = controller.SetWriteDeadline(time.Now().Add(2 * QueryTimeout))
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, advice: "select fewer samples"}
+	defer memory.release()
+	answer, err := h.query(ctx, r, &memory)
+	if err == nil {
+		w.Header().Set("Content-Type", jsonType)
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		_ = answer(w) // fails only if the client has left
+		return
+	}
+	refused, kind := asRefusal(refusePermanent(err)), "bad_data"
+	switch refused.status {
+	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		refused.status, kind = http.StatusUnprocessableEntity, "execution"
+	case http.StatusNotFound:
+		kind = "not_found"
+	case http.StatusServiceUnavailable:
+		if kind = "unavailable"; errors.Is(err, context.DeadlineExceeded) {
+			kind = "timeout"
+		}
+	}
+	refused.setHeaders(w.Header())
+	respondJSON(w, refused.status, map[string]any{"status": "error", "errorType": kind, "error": refused.message})
+}
+
+func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservation) (answer Answer, err error) {
+	// Grafana's proxy passes on the headers of its own pages, so not every browser is refused.
+	if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
+		return nil, refuse(http.StatusForbidden, "requests from other sites are not allowed")
+	}
+	if h.opts.PromQL == nil {
+		return nil, refuse(http.StatusNotFound, "this program was built without PromQL")
+	}
+	db := h.opts.Database()
+	if db == nil {
+		return nil, errNotReady()
+	}
+	user, err := h.authenticate(ctx, db, r)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.ParseForm(); err != nil {
+		return nil, refuse(http.StatusBadRequest, "the parameters are invalid or exceed the limit of %d KiB: %v", maxFormBytes>>10, err)
+	}
+	select {
+	case h.queries <- struct{}{}:
+		defer func() { <-h.queries }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the node is at its limit of %d concurrent queries: %w", maxQueries, context.Cause(ctx))
+	}
+	login := loginOf(user, r)
+	login.Database = cmp.Or(r.Form.Get("db"), login.Database)
+	err = db.Samples().Read(ctx, login, func(ctx context.Context, reader *store.Reader) error {
+		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow})
+		return err
+	})
+	return answer, err
+}

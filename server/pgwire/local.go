@@ -1,0 +1,56 @@
+package pgwire
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"runtime/debug"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// RunLocal opens a session without a client and calls use with it, on the caller's goroutine. The
+// caller has authenticated startup.User. The session takes a connection slot and a process ID, and
+// canceling or terminating it ends the context that use gets. Its replies are discarded.
+func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context.Context, Handler, *Writer) error) (err error) {
+	s.accepting.Lock()
+	if s.closing.Load() {
+		s.accepting.Unlock()
+		return fatal(sqlerr.CannotConnectNow, "the database system is shutting down")
+	}
+	s.conns.Add(1)
+	s.accepting.Unlock()
+	defer s.conns.Done()
+	defer func() {
+		if p := recover(); p != nil {
+			s.opts.Logger.Error("connection panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+			err = fatal(sqlerr.InternalError, "internal error: %v", p)
+		}
+	}()
+
+	// Signals set deadlines on a connection, which a closed pipe ignores.
+	unused, _ := net.Pipe()
+	_ = unused.Close()
+	c := newConn(s, unused)
+	c.out.w = io.Discard
+	if err := s.registry.add(c); err != nil {
+		return err
+	}
+	defer s.registry.remove(c)
+	if err := s.takeSlot(s.opts.Account(startup.User).Superuser); err != nil {
+		return err
+	}
+	defer s.sessions.Add(-1)
+	defer c.running.close()
+	return c.run(func(running context.Context) error {
+		defer context.AfterFunc(ctx, func() { c.interrupt(context.Cause(ctx)) })()
+		startup.PID, startup.Interrupt, startup.Terminate, startup.Wake = c.pid, c.signal, c.terminate, c.wake
+		handler, err := s.open(running, startup, func(string, string) {})
+		if err != nil {
+			return err
+		}
+		defer handler.Close()
+		return use(running, handler, &c.writer)
+	})
+}

@@ -1,0 +1,239 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/storage"
+
+	"github.com/dejaq/fasti/server/ingest"
+	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/prom/store"
+)
+
+const (
+	// engineVersion is the release of Prometheus in go.mod. Grafana chooses its requests by it.
+	engineVersion = "3.3.1"
+	// maxSamples bounds the samples that the engine holds for one query, including its result.
+	maxSamples = 5_000_000
+	// maxSteps is Prometheus's bound for the steps of a range query.
+	maxSteps = 11_000
+	// subqueryStep is the step of a subquery that names none.
+	subqueryStep   = time.Minute
+	maxAnnotations = 10
+)
+
+// API is an ingest.QueryAPI. It is safe for concurrent use.
+type API struct{ engine *promql.Engine }
+
+// New returns an API.
+func New() *API {
+	return &API{promql.NewEngine(promql.EngineOpts{
+		MaxSamples: maxSamples, Timeout: ingest.QueryTimeout, EnableAtModifier: true, EnableNegativeOffset: true,
+		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
+	})}
+}
+
+// request is one call of the API.
+type request struct {
+	params
+	answer
+	engine  *promql.Engine
+	reader  *store.Reader
+	reserve func(bytes int) error
+}
+
+// Answer implements ingest.QueryAPI.
+func (a *API) Answer(ctx context.Context, q ingest.Query) (ingest.Answer, error) {
+	r := &request{params: params{Values: q.Params}, engine: a.engine, reader: q.Reader, reserve: q.Reserve}
+	timeout := min(r.duration("timeout", ingest.QueryTimeout), ingest.QueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := r.route(ctx, q.Route)
+	if err == nil {
+		return r.write, nil
+	}
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		return nil, fmt.Errorf("the query exceeds its time limit of %v: %w", timeout, context.DeadlineExceeded)
+	}
+	if _, ok := errors.AsType[badData](err); ok {
+		return nil, ingest.Refuse(http.StatusBadRequest, err)
+	}
+	if _, ok := errors.AsType[limitError](err); ok {
+		return nil, ingest.Refuse(http.StatusUnprocessableEntity, err)
+	}
+	return nil, err
+}
+
+func (r *request) route(ctx context.Context, route string) error {
+	switch route {
+	case "query", "query_range":
+		return r.evaluate(ctx, route == "query_range")
+	case "series":
+		return r.listSeries(ctx)
+	case "labels":
+		return r.listLabels(ctx, "")
+	case "metadata":
+		return r.listMetadata(ctx)
+	case "status/buildinfo":
+		r.data = map[string]string{"version": engineVersion, "revision": "fasti", "branch": "", "buildUser": "", "buildDate": "", "goVersion": runtime.Version()}
+		return nil
+	}
+	name, hasPrefix := strings.CutPrefix(route, "label/")
+	if name, hasSuffix := strings.CutSuffix(name, "/values"); hasPrefix && hasSuffix && name != "" {
+		return r.listLabels(ctx, model.UnescapeName(name, model.ValueEncodingEscaping))
+	}
+	return ingest.Refuse(http.StatusNotFound, fmt.Errorf("the route %.100q is not supported", route))
+}
+
+// prepare returns nil after it has set r.err.
+func (r *request) prepare(ctx context.Context, isRange bool) (query promql.Query) {
+	text, source := r.Get("query"), NewQueryable(r.reader, r.reserve)
+	options := promql.NewPrometheusQueryOpts(false, r.duration("lookback_delta", 0))
+	var err error
+	if isRange {
+		r.require("start", "end", "step")
+		start, end := r.timeRange()
+		step := r.duration("step", time.Second)
+		if (end.UnixMilli()-start.UnixMilli())/step.Milliseconds() > maxSteps {
+			r.fail("step", "the query exceeds the limit of %d points for each series; choose a longer step", maxSteps)
+		}
+		if r.checkLength("query", text) {
+			query, err = r.engine.NewRangeQuery(ctx, source, options, text, start, end, step)
+		}
+	} else if at := r.time("time", time.Now()); r.checkLength("query", text) {
+		query, err = r.engine.NewInstantQuery(ctx, source, options, text, at)
+	}
+	if err != nil {
+		r.fail("query", "%v", err)
+		return nil
+	}
+	return query
+}
+
+func (r *request) evaluate(ctx context.Context, isRange bool) error {
+	limit := r.limit()
+	// The query is not closed, because that would recycle its result before it is sent.
+	query := r.prepare(ctx, isRange)
+	if query == nil {
+		return r.err
+	}
+	if s, ok := query.Statement().(*parser.EvalStmt); ok {
+		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
+			return err
+		}
+	}
+	result := query.Exec(ctx)
+	if _, ok := errors.AsType[promql.ErrTooManySamples](result.Err); ok {
+		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", maxSamples))
+	}
+	if result.Err != nil {
+		return ingest.Refuse(http.StatusUnprocessableEntity, result.Err)
+	}
+	r.warnings, r.infos = result.Warnings.AsStrings(r.Get("query"), maxAnnotations, maxAnnotations)
+	switch v := result.Value.(type) {
+	case promql.Matrix:
+		r.data = truncate(&r.answer, v, limit)
+		return r.reserve(v.TotalSamples() * pointBytes)
+	case promql.Vector:
+		r.data = map[string]any{"resultType": v.Type(), "result": truncate(&r.answer, v, limit)}
+	default:
+		r.data = map[string]any{"resultType": v.Type(), "result": v}
+	}
+	return nil
+}
+
+// checkSubqueries bounds the steps of the subqueries below a node that is evaluated over so many
+// seconds. The engine counts only the steps that have a sample, and cannot be canceled within a series.
+func checkSubqueries(node parser.Node, seconds float64) error {
+	if s, ok := node.(*parser.SubqueryExpr); ok {
+		if seconds += s.Range.Seconds(); seconds/cmp.Or(s.Step, subqueryStep).Seconds() > maxSamples {
+			return limitError(fmt.Sprintf("a subquery exceeds the limit of %d steps", maxSamples))
+		}
+	}
+	for _, child := range parser.Children(node) {
+		if err := checkSubqueries(child, seconds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *request) querier() *querier {
+	start, end := r.timeRange()
+	return &querier{r.reader, r.reserve, start.UnixMilli(), end.UnixMilli()}
+}
+
+func (r *request) listSeries(ctx context.Context) error {
+	r.require("match[]")
+	q, selectors, limit := r.querier(), r.selectors(), r.limit()
+	if r.err != nil {
+		return r.err
+	}
+	var all []labels.Labels
+	for _, matchers := range selectors {
+		set := q.Select(ctx, true, &storage.SelectHints{Start: q.from, End: q.to, Func: "series"}, matchers...)
+		for set.Next() {
+			all = append(all, set.At().Labels())
+		}
+		if err := set.Err(); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(all, labels.Compare)
+	r.data = truncate(&r.answer, slices.CompactFunc(all, labels.Equal), limit)
+	return nil
+}
+
+// listLabels lists the values of a label, or the names of all labels if name is empty.
+func (r *request) listLabels(ctx context.Context, name string) (err error) {
+	q, selectors, limit := r.querier(), r.selectors(), r.limit()
+	if r.err != nil {
+		return r.err
+	}
+	if len(selectors) == 0 {
+		selectors = append(selectors, nil)
+	}
+	var all, texts []string
+	for _, matchers := range selectors {
+		if name == "" {
+			texts, _, err = q.LabelNames(ctx, nil, matchers...)
+		} else {
+			texts, _, err = q.LabelValues(ctx, name, nil, matchers...)
+		}
+		if err != nil {
+			return err
+		}
+		all = append(all, texts...)
+	}
+	slices.Sort(all)
+	r.data = truncate(&r.answer, slices.Compact(all), limit)
+	return nil
+}
+
+func (r *request) listMetadata(ctx context.Context) error {
+	wanted, limit := r.Get("metric"), r.limit()
+	if r.err != nil {
+		return r.err
+	}
+	families := map[string][]map[string]string{}
+	r.data = families
+	return r.reader.Metadata(ctx, func(family string, m sample.Metadata) error {
+		if len(families) == limit || wanted != "" && wanted != family {
+			return nil
+		}
+		families[family] = []map[string]string{{"type": m.Type, "help": m.Help, "unit": m.Unit}}
+		return r.reserve(2 * (seriesBytes + len(family) + len(m.Help) + len(m.Unit)))
+	})
+}

@@ -1,0 +1,197 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/dejaq/fasti/server/prom/store"
+)
+
+const (
+	// maxSeries bounds the series that one selector matches.
+	maxSeries = 500_000
+	// maxAlternatives is the most values of a matcher such as a=~"x|y" that are looked up one by one.
+	maxAlternatives = 64
+	// These estimate the memory of an element, without its texts.
+	seriesBytes, labelBytes, pointBytes = 256, 48, 16
+)
+
+// limitError says that a query is too large, so that repeating it is useless.
+type limitError string
+
+func (e limitError) Error() string { return string(e) }
+
+// NewQueryable returns the storage for one request. reserve is told about the memory that it loads.
+func NewQueryable(r *store.Reader, reserve func(bytes int) error) storage.Queryable {
+	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return &querier{r, reserve, from, to}, nil })
+}
+
+type querier struct {
+	reader   *store.Reader
+	reserve  func(bytes int) error
+	from, to int64
+}
+
+func (q *querier) Close() error { return nil }
+
+// Select always sorts, because the last digits of a sum depend on the order of the series.
+func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+	if hints == nil {
+		hints = &storage.SelectHints{Start: q.from, End: q.to}
+	}
+	found, err := q.findSeries(ctx, matchers)
+	if err == nil && len(found) > 0 {
+		if hints.Func == "series" { // Prometheus's convention for a caller that needs no samples
+			err = q.keepActive(ctx, found, hints)
+		} else {
+			err = q.loadSamples(ctx, found, hints)
+		}
+	}
+	if err != nil {
+		return storage.ErrSeriesSet(err)
+	}
+	return &seriesSet{rest: slices.SortedFunc(maps.Values(found), func(a, b *series) int { return labels.Compare(a.labels, b.labels) })}
+}
+
+// lookups returns sets of labels for the index. Each matching series has one of the sets.
+func lookups(matchers []*labels.Matcher) []map[string]string {
+	common := map[string]string{}
+	for _, m := range matchers {
+		if m.Type == labels.MatchEqual && m.Value != "" {
+			common[m.Name] = m.Value
+		}
+	}
+	var name string
+	var alternatives []string
+	for _, m := range matchers {
+		if m.Type != labels.MatchRegexp || m.Matches("") || common[m.Name] != "" {
+			continue
+		}
+		if values := m.SetMatches(); len(values) == 1 {
+			common[m.Name] = values[0]
+		} else if len(values) > 1 && len(values) <= maxAlternatives && (name == "" || m.Name == labels.MetricName) {
+			name, alternatives = m.Name, values
+		}
+	}
+	// Filtering the series of one metric is usually cheaper than several lookups.
+	if name == "" || common[labels.MetricName] != "" {
+		return []map[string]string{common}
+	}
+	sets := make([]map[string]string, len(alternatives))
+	for i, value := range alternatives {
+		sets[i] = maps.Clone(common)
+		sets[i][name] = value
+	}
+	return sets
+}
+
+func (q *querier) findSeries(ctx context.Context, matchers []*labels.Matcher) (map[int64]*series, error) {
+	found := map[int64]*series{}
+	builder := labels.NewScratchBuilder(16)
+	visit := func(id int64, stored store.Labels) error {
+		for _, m := range matchers {
+			if !m.Matches(string(stored.Get([]byte(m.Name)))) {
+				return nil
+			}
+		}
+		if len(found) == maxSeries {
+			return limitError(fmt.Sprintf("a selector exceeds the limit of %d series", maxSeries))
+		}
+		builder.Reset()
+		for name, value := range stored.All() {
+			builder.Add(string(name), string(value))
+		}
+		builder.Sort()
+		s := &series{labels: builder.Labels()}
+		found[id] = s
+		return q.reserve(seriesBytes + labelBytes*s.labels.Len() + len(stored))
+	}
+	for _, having := range lookups(matchers) {
+		if err := q.reader.Series(ctx, having, visit); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// keepActive removes the series that have no sample in the range.
+func (q *querier) keepActive(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
+	newest, err := q.reader.Newest(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End)
+	maps.DeleteFunc(found, func(id int64, _ *series) bool {
+		_, isActive := newest[id]
+		return !isActive
+	})
+	return err
+}
+
+// loadSamples is keepActive that also reads the samples.
+func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
+	var s *series
+	var current int64
+	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(id, time int64, value float64) error {
+		if s == nil || id != current {
+			s, current = found[id], id
+		}
+		before := cap(s.points)
+		if s.points = append(s.points, point{time, value}); cap(s.points) > before {
+			return q.reserve((cap(s.points) - before) * pointBytes)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for id, s := range found {
+		if s.sort(); len(s.points) == 0 {
+			delete(found, id)
+		}
+	}
+	return nil
+}
+
+func (q *querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	names, err := q.distinct(ctx, matchers, func(name, _ []byte) []byte { return name })
+	return names, nil, err
+}
+
+func (q *querier) LabelValues(ctx context.Context, label string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	values, err := q.distinct(ctx, matchers, func(name, value []byte) []byte {
+		if string(name) != label {
+			return nil
+		}
+		return value
+	})
+	return values, nil, err
+}
+
+// distinct returns the sorted texts that pick returns for the labels of the matching series.
+// Without matchers it ignores the time range, which would need a search for every series.
+func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(name, value []byte) []byte) ([]string, error) {
+	texts := map[string]bool{}
+	if len(matchers) > 0 {
+		set := q.Select(ctx, false, &storage.SelectHints{Start: q.from, End: q.to, Func: "series"}, matchers...)
+		for set.Next() {
+			set.At().Labels().Range(func(l labels.Label) { texts[string(pick([]byte(l.Name), []byte(l.Value)))] = true })
+		}
+		delete(texts, "")
+		return slices.Sorted(maps.Keys(texts)), set.Err()
+	}
+	err := q.reader.Series(ctx, nil, func(_ int64, stored store.Labels) error {
+		for name, value := range stored.All() {
+			if text := pick(name, value); len(text) > 0 && !texts[string(text)] {
+				texts[string(text)] = true
+				if err := q.reserve(labelBytes + 2*len(text)); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	return slices.Sorted(maps.Keys(texts)), err
+}

@@ -1,0 +1,65 @@
+package sample
+
+import "google.golang.org/protobuf/encoding/protowire"
+
+// A protobuf tag is a field's number times 8, plus one of these wire types.
+const (
+	varint    = uint64(protowire.VarintType)
+	fixed64   = uint64(protowire.Fixed64Type)
+	delimited = uint64(protowire.BytesType)
+)
+
+// fields reads the fields of a protobuf message without allocating.
+type fields struct {
+	rest []byte
+	// tag and one of bytes and number describe the current field.
+	tag, number uint64
+	bytes       []byte
+	err         error
+}
+
+// next moves to the next field. It returns false at the end, and once err is set.
+func (f *fields) next() bool {
+	return len(f.rest) > 0 && f.err == nil && f.read()
+}
+
+func (f *fields) read() bool {
+	m := f.rest
+	// Most fields are short strings with a small number.
+	if len(m) >= 2 && m[0]&0x87 == byte(delimited) && m[0] >= 8 && m[1] < 0x80 && int(m[1]) <= len(m)-2 {
+		end := 2 + int(m[1])
+		f.tag, f.bytes, f.rest = uint64(m[0]), m[2:end], m[end:]
+		return true
+	}
+	number, typ, n := protowire.ConsumeTag(m)
+	if n > 0 {
+		m, f.tag = m[n:], protowire.EncodeTag(number, typ)
+		switch typ {
+		case protowire.BytesType:
+			f.bytes, n = protowire.ConsumeBytes(m)
+		case protowire.VarintType:
+			f.number, n = protowire.ConsumeVarint(m)
+		case protowire.Fixed64Type:
+			f.number, n = protowire.ConsumeFixed64(m)
+		default:
+			n = protowire.ConsumeFieldValue(number, typ, m)
+		}
+	}
+	if n < 0 {
+		f.err = ErrMalformed
+		return false
+	}
+	f.rest = m[n:]
+	return true
+}
+
+// eachNested calls visit with the content of each length-delimited field that has the number.
+func eachNested(message []byte, number uint64, visit func([]byte) error) error {
+	f := fields{rest: message}
+	for f.next() {
+		if f.tag == number<<3|delimited {
+			f.err = visit(f.bytes)
+		}
+	}
+	return f.err
+}

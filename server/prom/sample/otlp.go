@@ -1,0 +1,290 @@
+package sample
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/otlptranslator"
+	common "go.opentelemetry.io/proto/otlp/common/v1"
+	otlp "go.opentelemetry.io/proto/otlp/metrics/v1"
+	resource "go.opentelemetry.io/proto/otlp/resource/v1"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	// unmarshalFactor estimates the memory for one byte of a message that has only empty elements.
+	unmarshalFactor = 64
+	// maxNesting bounds the depth of messages, and so of the arrays and maps in an attribute.
+	maxNesting = 32
+	// The field numbers on the way from a request to its metrics.
+	otlpResources, otlpResource, otlpScopes, otlpMetrics = 1, 1, 2, 2
+)
+
+// DecodeOTLP decodes an ExportMetricsServiceRequest in protobuf. It unmarshals one metric at a
+// time, because the structs are much larger than the message.
+func (b *Batch) DecodeOTLP(body []byte) error {
+	largest := 0
+	unmarshal := func(message []byte, into proto.Message) error {
+		if err := b.grow(max(0, len(message)-largest) * unmarshalFactor); err != nil {
+			return err
+		}
+		largest = max(largest, len(message))
+		if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxNesting}).Unmarshal(message, into); err != nil {
+			return fmt.Errorf("%w: %w", ErrMalformed, err)
+		}
+		return nil
+	}
+	return eachNested(body, otlpResources, func(message []byte) error {
+		var r resource.Resource
+		if err := eachNested(message, otlpResource, func(m []byte) error { return unmarshal(m, &r) }); err != nil {
+			return err
+		}
+		t := newTarget(b, &r)
+		err := eachNested(message, otlpScopes, func(scope []byte) error {
+			return eachNested(scope, otlpMetrics, func(m []byte) error {
+				var metric otlp.Metric
+				if err := unmarshal(m, &metric); err != nil {
+					return err
+				}
+				return t.addMetric(&metric)
+			})
+		})
+		return cmp.Or(err, t.addInfo())
+	})
+}
+
+// DecodeOTLPJSON is DecodeOTLP for the JSON encoding.
+func (b *Batch) DecodeOTLPJSON(body []byte) error {
+	if err := b.grow(len(body) * unmarshalFactor); err != nil {
+		return err
+	}
+	var request otlp.MetricsData // it has the same fields as the request
+	err := protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxNesting}.Unmarshal(body, &request)
+	if err == nil {
+		body, err = proto.Marshal(&request)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %.200s", ErrMalformed, err.Error())
+	}
+	return b.DecodeOTLP(body)
+}
+
+// target translates the metrics of one OTLP resource.
+type target struct {
+	batch *Batch
+	// identity has the labels job and instance, and info has the resource's other attributes.
+	identity map[string][]byte
+	info     []*common.KeyValue
+	// newest is the greatest time of a point, in nanoseconds.
+	newest uint64
+	// labels and point belong to the data point that is being added.
+	labels map[string][]byte
+	point  dataPoint
+	// err is the first error of Batch.Reserve.
+	err error
+}
+
+type dataPoint interface {
+	GetAttributes() []*common.KeyValue
+	GetTimeUnixNano() uint64
+	GetFlags() uint32
+}
+
+func newTarget(b *Batch, r *resource.Resource) *target {
+	t := &target{batch: b, identity: map[string][]byte{}}
+	var namespace string
+	for _, a := range r.GetAttributes() {
+		switch a.GetKey() {
+		case "service.name":
+			t.identity["job"] = []byte(attributeText(a.GetValue()))
+		case "service.instance.id":
+			t.identity["instance"] = []byte(attributeText(a.GetValue()))
+		case "service.namespace":
+			namespace = attributeText(a.GetValue())
+		default:
+			t.info = append(t.info, a)
+		}
+	}
+	if job, ok := t.identity["job"]; ok && namespace != "" {
+		t.identity["job"] = append([]byte(namespace+"/"), job...)
+	}
+	return t
+}
+
+// addInfo adds the series target_info, through which queries find the attributes of the resource.
+func (t *target) addInfo() error {
+	if len(t.info) > 0 && len(t.identity) > 0 && t.newest > 0 {
+		t.beginPoint(&otlp.NumberDataPoint{Attributes: t.info, TimeUnixNano: t.newest})
+		t.add("target_info", 1)
+	}
+	return t.err
+}
+
+func (t *target) addMetric(m *otlp.Metric) error {
+	const delta = otlp.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
+	numbers := slices.Concat(m.GetGauge().GetDataPoints(), m.GetSum().GetDataPoints())
+	histograms, summaries := m.GetHistogram().GetDataPoints(), m.GetSummary().GetDataPoints()
+	points := len(numbers) + len(histograms) + len(summaries)
+	named, typ := otlptranslator.Metric{Name: m.GetName(), Unit: m.GetUnit(), Type: otlptranslator.MetricTypeGauge}, "gauge"
+	switch {
+	case m.GetExponentialHistogram() != nil:
+		t.batch.Reject(len(m.GetExponentialHistogram().GetDataPoints()), "metric %.100q: native histograms are not supported", m.GetName())
+		return nil
+	case m.GetSum().GetAggregationTemporality() == delta, m.GetHistogram().GetAggregationTemporality() == delta:
+		t.batch.Reject(points, "metric %.100q: delta temporality is not supported", m.GetName())
+		return nil
+	case len(m.GetName())+len(m.GetUnit()) > MaxKeyBytes:
+		t.batch.Reject(points, "metric %.100q: the name exceeds the limit of %d bytes", m.GetName(), MaxKeyBytes)
+		return nil
+	case m.GetSum().GetIsMonotonic():
+		named.Type, typ = otlptranslator.MetricTypeMonotonicCounter, "counter"
+	case m.GetSum() != nil:
+		named.Type = otlptranslator.MetricTypeNonMonotonicCounter
+	case m.GetHistogram() != nil:
+		named.Type, typ = otlptranslator.MetricTypeHistogram, "histogram"
+	case m.GetSummary() != nil:
+		named.Type, typ = otlptranslator.MetricTypeSummary, "summary"
+	}
+	name, err := (&otlptranslator.MetricNamer{WithMetricSuffixes: true}).Build(named)
+	if err != nil {
+		t.batch.Reject(points, "metric %.100q: %.200s", m.GetName(), err.Error())
+		return nil
+	}
+	for _, p := range numbers {
+		t.beginPoint(p)
+		t.add(name, cmp.Or(p.GetAsDouble(), float64(p.GetAsInt())))
+	}
+	for _, p := range histograms {
+		t.addHistogram(name, p)
+	}
+	for _, p := range summaries {
+		t.beginPoint(p)
+		t.add(name+"_sum", p.GetSum())
+		t.add(name+"_count", float64(p.GetCount()))
+		for _, q := range p.GetQuantileValues() {
+			t.labels["quantile"] = formatFloat(q.GetQuantile())
+			t.add(name, q.GetValue())
+		}
+	}
+	unit := (&otlptranslator.UnitNamer{}).Build(m.GetUnit())
+	return cmp.Or(t.err, t.batch.addMetadata([]byte(name), typ, []byte(m.GetDescription()), []byte(unit)))
+}
+
+func (t *target) addHistogram(name string, p *otlp.HistogramDataPoint) {
+	t.beginPoint(p)
+	if p.Sum != nil {
+		t.add(name+"_sum", p.GetSum())
+	}
+	t.add(name+"_count", float64(p.GetCount()))
+	// A bucket of Prometheus includes all lower ones.
+	var total uint64
+	for i := range min(len(p.GetExplicitBounds()), len(p.GetBucketCounts())) {
+		total += p.GetBucketCounts()[i]
+		t.labels["le"] = formatFloat(p.GetExplicitBounds()[i])
+		t.add(name+"_bucket", float64(total))
+	}
+	t.labels["le"] = []byte("+Inf")
+	t.add(name+"_bucket", float64(p.GetCount()))
+}
+
+func (t *target) beginPoint(p dataPoint) {
+	t.point, t.labels, t.newest = p, map[string][]byte{}, max(t.newest, p.GetTimeUnixNano())
+	// Attributes such as a.b and a_b get one label, which lists their values in the order of the keys.
+	attributes := p.GetAttributes()
+	slices.SortStableFunc(attributes, func(a, b *common.KeyValue) int { return cmp.Compare(a.GetKey(), b.GetKey()) })
+	for _, a := range attributes {
+		text := attributeText(a.GetValue())
+		if text == "" || len(t.labels) > MaxLabels {
+			continue
+		}
+		name, err := (&otlptranslator.LabelNamer{PreserveMultipleUnderscores: true}).Build(a.GetKey())
+		if err != nil {
+			name = a.GetKey() // it has no ASCII letter or digit
+		}
+		if earlier, ok := t.labels[name]; ok {
+			t.labels[name] = append(earlier, ';')
+		}
+		t.labels[name] = append(t.labels[name], text...)
+	}
+	for name := range t.identity {
+		// As in a scrape. Overwriting the attribute would merge the series that differ only in it.
+		if own, ok := t.labels[name]; ok && !slices.Equal(own, t.identity[name]) {
+			for t.labels[name] != nil {
+				name = "exported_" + name
+			}
+			t.labels[name] = own
+		}
+	}
+	maps.Copy(t.labels, t.identity)
+}
+
+// add adds one sample of the current point.
+func (t *target) add(metric string, value float64) {
+	if t.err != nil {
+		return
+	}
+	if t.point.GetFlags()&uint32(otlp.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK) != 0 {
+		value = math.Float64frombits(StaleBits)
+	}
+	b := t.batch
+	b.beginSeries()
+	b.addLabel([]byte(NameLabel), []byte(metric))
+	for name, text := range t.labels {
+		// A name that is cut here still exceeds the limit.
+		b.addLabel([]byte(name[:min(len(name), MaxKeyBytes)]), text)
+	}
+	t.err = cmp.Or(b.addSample(int64(t.point.GetTimeUnixNano()/1e6), value), b.endSeries())
+}
+
+func formatFloat(f float64) []byte { return strconv.AppendFloat(nil, f, 'f', -1, 64) }
+
+// attributeText returns a string as it is, and any other value in JSON.
+func attributeText(v *common.AnyValue) string {
+	switch plain := plainValue(v).(type) {
+	case nil:
+		return ""
+	case string:
+		return plain
+	default:
+		text, _ := json.Marshal(plain) // plainValue returns nothing that JSON lacks
+		return string(text)
+	}
+}
+
+func plainValue(v *common.AnyValue) any {
+	switch v := v.GetValue().(type) {
+	case *common.AnyValue_StringValue:
+		return v.StringValue
+	case *common.AnyValue_BoolValue:
+		return v.BoolValue
+	case *common.AnyValue_IntValue:
+		return v.IntValue
+	case *common.AnyValue_DoubleValue:
+		if math.IsNaN(v.DoubleValue) || math.IsInf(v.DoubleValue, 0) {
+			return string(formatFloat(v.DoubleValue))
+		}
+		return v.DoubleValue
+	case *common.AnyValue_BytesValue:
+		return base64.StdEncoding.EncodeToString(v.BytesValue)
+	case *common.AnyValue_ArrayValue:
+		list := []any{}
+		for _, element := range v.ArrayValue.GetValues() {
+			list = append(list, plainValue(element))
+		}
+		return list
+	case *common.AnyValue_KvlistValue:
+		members := map[string]any{}
+		for _, member := range v.KvlistValue.GetValues() {
+			members[member.GetKey()] = plainValue(member.GetValue())
+		}
+		return members
+	}
+	return nil
+}

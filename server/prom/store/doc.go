@@ -1,0 +1,47 @@
+// Package store keeps Prometheus series in ordinary tables. It uses them only through SQL sessions
+// (session.Direct), so replication, backups and privileges need nothing of their own.
+//
+// # Layout
+//
+// layout.sql creates version 1 of the layout, in the schema prometheus of any database. The version
+// is in prometheus.state, and covers the tables, hashKey and the protocol below. A node refuses a
+// version that it does not know.
+//
+// A series gets the next free ID, which is never reused. A writer finds the ID by the index on the
+// hash and then compares all labels, so equal hashes do no harm. A staleness marker is a NULL value,
+// because aggregates skip NULL, and because a text dump would lose the bits of Prometheus's NaN.
+//
+// # Why no sample is stored twice
+//
+// The samples have no primary key, which would make each ten times as expensive. Instead, a node
+// remembers for each series a time after which it has no samples. A later sample is certainly new.
+// Any other sample is looked for in the table. Three rules keep that correct:
+//
+//  1. Within a node, a request claims its series in the cache until its transaction has ended.
+//  2. Between nodes, state.writer decides. It is a random token that one node knows. That node's
+//     transactions lock the row FOR SHARE, and so run concurrently. Any other node locks the row FOR
+//     UPDATE, which waits for them, and stores a new token in the transaction of its request.
+//     A remembered time counts only under the token with which it was learned.
+//  3. After a commit whose outcome is unknown, the node forgets its token. The next request
+//     therefore waits for the outcome, and then looks in the table. A restart has the same effect.
+//
+// A transaction that has lost its row lock cannot commit (docs/commit-protocol.md), so the rules
+// hold through failovers. They also ensure that no series is created twice.
+//
+// # Removing series
+//
+// A trigger raises state.generation when series are deleted or changed, by retention or by a user.
+// That waits for the running writers, and a cached ID counts only in its generation.
+//
+// Proving that a series has no samples takes too long to block the writers. A sweep therefore marks
+// its candidates in series.sweep, and raises the generation so that writers look them up again. A
+// writer clears the mark of a series that it looks up. The sweep then searches for samples, and
+// deletes the series that have none and still have its mark.
+//
+// # Maintenance
+//
+// A node maintains only the databases to which it has written since it started. A restore that has
+// loaded the series but not yet their samples is therefore left alone. Maintenance runs as the
+// owner of the tables. It creates the views metrics.<name> (views.go), and deletes the series
+// whose samples have expired (retention.go).
+package store

@@ -1,0 +1,98 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"math"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/sql/json"
+)
+
+// Reader reads one snapshot of a database with the privileges of a client. It is not safe for
+// concurrent use. Times are Unix milliseconds, and ranges include both ends.
+type Reader struct {
+	conn *session.Direct
+	// isEmpty says that nothing was ever written to the database.
+	isEmpty bool
+}
+
+// Read calls use with a Reader, which is valid until use returns.
+func (s *Store) Read(ctx context.Context, login Login, use func(context.Context, *Reader) error) error {
+	return session.RunDirect(ctx, s.opts.Server, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
+		l, err := findLayout(conn.View())
+		if err == nil {
+			err = conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+		}
+		if err == nil && l != nil {
+			_, err = readState(ctx, conn, "")
+		}
+		if err == nil {
+			err = use(ctx, &Reader{conn, l == nil})
+		}
+		if err != nil {
+			return err
+		}
+		return conn.Exec(ctx, "COMMIT")
+	})
+}
+
+// scan calls each for every row of a query.
+func (r *Reader) scan(ctx context.Context, query string, params []vector.Datum, each func(columns []*vector.Vector, row int) error) error {
+	if r.isEmpty {
+		return nil
+	}
+	return r.conn.Scan(ctx, query, params, func(columns []*vector.Vector) error {
+		for row := range columns[0].Len {
+			if err := each(columns, row); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Series visits the series that have all the given labels. The Labels are valid during the visit.
+func (r *Reader) Series(ctx context.Context, having map[string]string, visit func(id int64, labels Labels) error) error {
+	query, params := "SELECT id, labels FROM prometheus.series", []vector.Datum(nil)
+	if len(having) > 0 {
+		object, err := appendLabels(nil, new(json.Builder), maps.All(having))
+		if err != nil {
+			return err
+		}
+		query, params = query+" WHERE labels @> $1::jsonb", []vector.Datum{vector.StringDatum(string(object))}
+	}
+	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error { return visit(c[0].I64[row], c[1].Bytes(row)) })
+}
+
+// Samples visits the samples of some series in no particular order, including staleness markers.
+func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(id, time int64, value float64) error) error {
+	return r.scan(ctx, `SELECT series_id, "time", value`+inRange, rangeParams(ids, from, to), func(c []*vector.Vector, row int) error {
+		value := c[2].F64[row]
+		if c[2].IsNull(row) {
+			value = math.Float64frombits(sample.StaleBits)
+		}
+		return visit(c[0].I64[row], toMillis(c[1].I64[row]), value)
+	})
+}
+
+// Newest returns the time of the last sample in a range, for each of the series that has one.
+func (r *Reader) Newest(ctx context.Context, ids []int64, from, to int64) (map[int64]int64, error) {
+	// The planner answers this form by seeking, from the newest slice backwards.
+	const query = `SELECT DISTINCT ON (series_id) series_id, "time"` + inRange + ` ORDER BY series_id, "time" DESC`
+	newest := map[int64]int64{}
+	return newest, r.scan(ctx, query, rangeParams(ids, from, to), func(c []*vector.Vector, row int) error {
+		newest[c[0].I64[row]] = toMillis(c[1].I64[row])
+		return nil
+	})
+}
+
+// Metadata visits the families of metrics in the order of their names.
+func (r *Reader) Metadata(ctx context.Context, visit func(family string, m sample.Metadata) error) error {
+	return r.scan(ctx, "SELECT metric, type, help, unit FROM prometheus.metadata ORDER BY metric", nil, func(c []*vector.Vector, row int) error {
+		text := func(column int) string { return string(c[column].Bytes(row)) }
+		return visit(text(0), sample.Metadata{Type: text(1), Help: text(2), Unit: text(3)})
+	})
+}

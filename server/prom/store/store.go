@@ -1,0 +1,163 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/maphash"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	// MaintainEvery is how often the node calls MaintainViews and MaintainSeries.
+	MaintainEvery = time.Second
+	// retryAfter is the pause in the maintenance after a failure.
+	retryAfter = 10 * time.Second
+)
+
+// Options configures a Store. All fields are required.
+type Options struct {
+	Engine *session.Engine
+	// Server opens the sessions of Engine.
+	Server *pgwire.Server
+	// CacheBytes bounds the cache of series.
+	CacheBytes int64
+	Logger     *slog.Logger
+}
+
+// Login is an authenticated client.
+type Login struct {
+	User, Database string
+	Client         netip.AddrPort
+}
+
+// Store serves all databases for one coordinator. It is safe for concurrent use.
+type Store struct {
+	opts  Options
+	cache cache
+	seed  maphash.Seed
+
+	mu sync.Mutex
+	// databases has an element for each existing database that a request has written to.
+	databases map[schema.ObjectID]*database
+}
+
+// database is what the node remembers of one database, apart from its series.
+type database struct {
+	id schema.ObjectID
+	// token is the last value that this node has put into state.writer, or 0.
+	token atomic.Int64
+	// written is the ID of the samples table to which this node has last committed a request.
+	written atomic.Uint64
+	views   viewState
+	// sweeper belongs to MaintainSeries.
+	sweeper sweeper
+
+	// mu guards the fields below.
+	mu sync.Mutex
+	// lastID is the greatest series ID that this node has handed out, even if it is not committed.
+	lastID int64
+	// described has hashes of metadata that this node has stored since describedAt.
+	described   map[uint64]bool
+	describedAt time.Time
+}
+
+// New returns a Store. It creates no tables until the first write.
+func New(o Options) *Store {
+	return &Store{opts: o, cache: cache{limit: o.CacheBytes}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
+}
+
+func (s *Store) database(id schema.ObjectID) *database {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.databases[id] == nil {
+		s.databases[id] = &database{id: id}
+	}
+	return s.databases[id]
+}
+
+// startup overrides the defaults of the role on which the statements must not depend. A writer that
+// did not see all rows would store duplicates, so row-level security makes its statements fail.
+func (l Login) startup(writes bool) pgwire.Startup {
+	parameters := map[string]string{
+		"application_name": "fasti prometheus", "search_path": "pg_catalog",
+		"default_transaction_isolation": "read committed", "lock_timeout": "10s",
+	}
+	if writes {
+		parameters["row_security"] = "off"
+	}
+	return pgwire.Startup{User: l.User, Database: l.Database, Client: l.Client, Parameters: parameters}
+}
+
+// asOwner calls use in a session of the role that owns the tables.
+func (s *Store) asOwner(ctx context.Context, db *database, use func(context.Context, *session.Direct) error) error {
+	view := s.opts.Engine.Catalog.View().In(db.id)
+	l, err := findLayout(view)
+	if l == nil {
+		return err
+	}
+	// Otherwise the triggers of one owner would run with the privileges of another.
+	owner := cmp.Or(l.samples.Owner, schema.BootstrapRole)
+	if slices.ContainsFunc([]*schema.Table{l.state, l.totals, l.series}, func(t *schema.Table) bool { return cmp.Or(t.Owner, schema.BootstrapRole) != owner }) {
+		return errors.New("the tables in the schema prometheus must have one owner")
+	}
+	role, named := view.ObjectByID(owner), view.Database()
+	if role == nil || named == nil {
+		return nil // they are being dropped
+	}
+	startup := Login{User: role.Name, Database: named.Name}.startup(true)
+	startup.IsBackground = true
+	return session.RunDirect(ctx, s.opts.Server, startup, func(ctx context.Context, conn *session.Direct) error {
+		if _, err := readState(ctx, conn, ""); err != nil {
+			return err
+		}
+		return use(ctx, conn)
+	})
+}
+
+// MaintainViews creates the views of new metrics. It runs no statement unless there is work. Only
+// one goroutine may call it.
+func (s *Store) MaintainViews(ctx context.Context) {
+	s.maintain(ctx, func(db *database, _ *schema.Table) error { return s.maintainViews(ctx, db) })
+}
+
+// MaintainSeries is like MaintainViews, but removes expired series, which can take minutes.
+func (s *Store) MaintainSeries(ctx context.Context) {
+	s.cache.evictIdle(time.Now())
+	s.maintain(ctx, func(db *database, samples *schema.Table) error { return s.removeExpired(ctx, db, samples) })
+}
+
+// maintain calls work for each database to whose present tables the node has written.
+func (s *Store) maintain(ctx context.Context, work func(db *database, samples *schema.Table) error) {
+	s.mu.Lock()
+	view := s.opts.Engine.Catalog.View()
+	maps.DeleteFunc(s.databases, func(id schema.ObjectID, _ *database) bool { return view.In(id).Database() == nil })
+	databases := slices.Collect(maps.Values(s.databases))
+	s.mu.Unlock()
+	var err error
+	for _, db := range databases {
+		if samples := view.In(db.id).Table(tableSchema, "samples"); samples != nil && uint64(samples.ID) == db.written.Load() {
+			err = errors.Join(err, work(db, samples))
+		}
+	}
+	// Several nodes may do the same work at once. The one that loses needs no pause.
+	if err == nil || ctx.Err() != nil || sqlerr.Code(err) == sqlerr.SerializationFailure {
+		return
+	}
+	s.opts.Logger.Warn("failed to maintain the Prometheus tables", slog.Any("error", err))
+	select {
+	case <-ctx.Done():
+	case <-time.After(retryAfter):
+	}
+}

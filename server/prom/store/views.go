@@ -1,0 +1,236 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Each metric has an ordinary view, so that tools list it, and users can grant it and build on it.
+// The views are derived from the series, and a failure to create them never fails a write.
+
+const (
+	// maxViews is the number of views in a database at which no more are created.
+	maxViews = 10_000
+	// maxLabelColumns bounds the labels of a view, and maxLabelName the bytes of their names.
+	maxLabelColumns, maxLabelName = 250, 62
+	// scriptBytes bounds the DDL of one catalog change, which must fit into an etcd request.
+	scriptBytes = 96 << 10
+	// A request with at most promptSeries new series creates their views before it is answered.
+	// A node does that promptChanges times a minute, and leaves the rest to MaintainViews.
+	promptSeries, promptChanges = 100, 10
+	promptTimeout               = 5 * time.Second
+	// maxViewDelay is how many calls of MaintainViews may pass while more series keep arriving.
+	maxViewDelay = 5
+	// fixedColumns counts the columns before the labels.
+	fixedColumns = 3
+)
+
+// viewState says which series may lack a view or a column. The zero value stands for all series,
+// because the node may have stopped before it created their views.
+type viewState struct {
+	mu sync.Mutex
+	// from is the least ID of such a series, or math.MaxInt64.
+	from int64
+	// isGrowing says that series have arrived since the last MaintainViews, which has waited delay times.
+	isGrowing bool
+	delay     int
+	// prompt counts the requests that have created their own views in minute.
+	prompt, minute int64
+}
+
+func (v *viewState) markPending(from int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.from, v.isGrowing = min(v.from, from), true
+}
+
+func (v *viewState) takePending() (from int64, isDue bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.isGrowing && v.delay < maxViewDelay {
+		v.isGrowing, v.delay = false, v.delay+1
+		return 0, false
+	}
+	from, v.from, v.delay = v.from, math.MaxInt64, 0
+	return from, from != math.MaxInt64
+}
+
+func (v *viewState) allowPrompt() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if minute := time.Now().Unix() / 60; minute != v.minute {
+		v.minute, v.prompt = minute, 0
+	}
+	v.prompt++
+	return v.prompt <= promptChanges
+}
+
+// announceSeries follows the commit of count new series with consecutive IDs.
+func (s *Store) announceSeries(ctx context.Context, db *database, first, count int64) {
+	db.views.markPending(first)
+	if count <= promptSeries && db.views.allowPrompt() {
+		ctx, cancel := context.WithTimeout(ctx, promptTimeout)
+		defer cancel()
+		_ = s.updateViews(ctx, db, first) // MaintainViews tries again and logs the failure
+	}
+}
+
+func (s *Store) maintainViews(ctx context.Context, db *database) error {
+	from, isDue := db.views.takePending()
+	if !isDue {
+		return nil
+	}
+	err := s.updateViews(ctx, db, from)
+	if err != nil {
+		db.views.markPending(from)
+	}
+	return err
+}
+
+// metricView is the view that a metric should have.
+type metricView struct {
+	metric string
+	// labels are in the order of their columns. The first stored ones exist already.
+	labels  []string
+	stored  int
+	exists  bool
+	options []string
+}
+
+// updateViews creates the views and columns for the series with an ID of at least from.
+func (s *Store) updateViews(ctx context.Context, db *database, from int64) error {
+	return s.asOwner(ctx, db, func(ctx context.Context, conn *session.Direct) error {
+		views, err := planViews(ctx, conn, from)
+		if err != nil {
+			return err
+		}
+		var script []string
+		size := 0
+		for _, metric := range slices.Sorted(maps.Keys(views)) {
+			v := views[metric]
+			if v == nil || v.exists && len(v.labels) == v.stored {
+				continue
+			}
+			script = append(script, v.definition())
+			if size += len(script[len(script)-1]); size > scriptBytes {
+				if err := s.defineViews(ctx, conn, script); err != nil {
+					return err
+				}
+				script, size = nil, 0
+			}
+		}
+		return s.defineViews(ctx, conn, script)
+	})
+}
+
+// planViews returns the views by metric. A view is nil if its name belongs to something else.
+func planViews(ctx context.Context, conn *session.Direct, from int64) (map[string]*metricView, error) {
+	current, views := conn.View(), map[string]*metricView{}
+	room := maxViews - len(current.Objects(schema.ViewObject))
+	const query = "SELECT labels FROM prometheus.series WHERE id >= $1::int8"
+	return views, (&Reader{conn: conn}).scan(ctx, query, []vector.Datum{vector.IntDatum(from)}, func(c []*vector.Vector, row int) error {
+		labels := Labels(c[0].Bytes(row))
+		metric := labels.Get([]byte(sample.NameLabel))
+		v, isPlanned := views[string(metric)]
+		if !isPlanned {
+			if v = findView(current, string(metric)); v != nil && !v.exists {
+				if room--; room < 0 {
+					return nil
+				}
+			}
+			views[string(metric)] = v
+		}
+		for name := range labels.All() {
+			if v != nil && len(v.labels) < maxLabelColumns && len(name) <= maxLabelName &&
+				string(name) != sample.NameLabel && !slices.Contains(v.labels, string(name)) {
+				v.labels = append(v.labels, string(name))
+			}
+		}
+		return nil
+	})
+}
+
+// viewMarker is the alias of the samples in the views that may be replaced. It is stored, so it must stay.
+const viewMarker = "generated_by_fasti"
+
+func findView(current *catalog.View, metric string) *metricView {
+	v, name := &metricView{metric: metric}, point.Shorten(metric)
+	if current.Relation(viewSchema, name) == 0 {
+		return v
+	}
+	o := current.Object(schema.ViewObject, viewSchema, name)
+	if o == nil || !strings.Contains(o.View.Text, viewMarker) || len(o.View.Columns) < fixedColumns {
+		return nil
+	}
+	for _, c := range o.View.Columns[fixedColumns:] {
+		if isReserved(c.Name) {
+			c.Name = strings.TrimSuffix(c.Name, "_")
+		}
+		v.labels = append(v.labels, c.Name)
+	}
+	v.exists, v.stored, v.options = true, len(v.labels), o.View.Options
+	return v
+}
+
+// isReserved reports whether the column of a label gets an underscore appended.
+func isReserved(label string) bool {
+	return slices.Contains([]string{"time", "value", "series_id"}, strings.TrimRight(label, "_"))
+}
+
+func (v *metricView) definition() string {
+	literal := func(s string) string { return "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(s) + "'" }
+	name := viewSchema + "." + format.Ident(point.Shorten(v.metric))
+	var sql strings.Builder
+	sql.WriteString("CREATE OR REPLACE VIEW " + name)
+	if len(v.options) > 0 { // replacing a view would reset security_invoker, for example
+		sql.WriteString(" WITH (" + strings.Join(v.options, ", ") + ")")
+	}
+	sql.WriteString(` AS SELECT "time", value, series_id`)
+	slices.Sort(v.labels[v.stored:])
+	for _, label := range v.labels {
+		column := label
+		if isReserved(label) {
+			column += "_"
+		}
+		fmt.Fprintf(&sql, ", s.labels ->> %s AS %s", literal(label), format.Ident(column))
+	}
+	having := fmt.Sprintf("{%q: %s}", sample.NameLabel, json.AppendQuoted(nil, []byte(v.metric)))
+	fmt.Fprintf(&sql, " FROM prometheus.samples %s JOIN prometheus.series s ON s.id = series_id WHERE s.labels @> %s AND value IS NOT NULL;", viewMarker, literal(having))
+	return sql.String()
+}
+
+// defineViews runs definitions in one transaction, and leaves out those whose name is taken.
+func (s *Store) defineViews(ctx context.Context, conn *session.Direct, script []string) error {
+	if len(script) == 0 {
+		return nil
+	}
+	err := conn.Exec(ctx, strings.Join(script, ""))
+	switch code := sqlerr.Code(err); {
+	case !slices.Contains([]string{sqlerr.DuplicateTable, sqlerr.DuplicateObject, sqlerr.WrongObjectType, sqlerr.ProgramLimitExceeded}, code):
+		return err
+	case len(script) == 1:
+		s.opts.Logger.Warn("failed to create the view of a metric", slog.Any("error", err))
+		return nil
+	}
+	if err := s.defineViews(ctx, conn, script[:len(script)/2]); err != nil {
+		return err
+	}
+	return s.defineViews(ctx, conn, script[len(script)/2:])
+}

@@ -1,0 +1,237 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"hash/maphash"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/session"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// backlog is the greatest age of a request for which all later samples of its series are read, in
+// order to learn their newest times. It covers what Prometheus sends again after an outage.
+const backlog = 3 * time.Hour
+
+// writer stores one batch in one transaction.
+type writer struct {
+	*writeBuffers
+	store *Store
+	db    *database
+	conn  *session.Direct
+	batch *sample.Batch
+
+	layout     *layout
+	token      int64
+	generation uint64
+	// created counts the new series, whose IDs begin with firstID.
+	created, firstID int64
+	maxSeries        int64
+}
+
+// writeBuffers is the memory that one request passes on to another.
+type writeBuffers struct {
+	claim
+	// facts is a copy for each entry of the claim. It reaches the cache only after the commit.
+	facts      []facts
+	rows       []row
+	ids, times []int64
+	values     []float64
+}
+
+var spareBuffers = sync.Pool{New: func() any { return new(writeBuffers) }}
+
+// row is a sample with the ID of its series.
+type row struct {
+	id, time int64
+	// sample indexes the batch, and slot indexes the claim.
+	sample, slot int32
+}
+
+func compareRows(a, b row) int {
+	if a.id != b.id {
+		return cmp.Compare(a.id, b.id)
+	}
+	return cmp.Compare(a.time, b.time)
+}
+
+// Write stores a batch atomically, and returns how many of its samples are durable. A sample whose
+// series has one at that time already counts as durable and changes nothing. Samples of series beyond
+// the limit are added to the batch's rejections. After an error, the batch may or may not be stored.
+func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (stored int, err error) {
+	w := writer{store: s, batch: batch}
+	w.writeBuffers = spareBuffers.Get().(*writeBuffers) //nolint:errcheck // the pool holds only this type
+	defer spareBuffers.Put(w.writeBuffers)
+	rejected := batch.Rejected
+	err = session.RunDirect(ctx, s.opts.Server, login.startup(true), func(ctx context.Context, conn *session.Direct) error {
+		if err := s.ensureLayout(ctx, conn); err != nil {
+			return err
+		}
+		w.conn, w.db = conn, s.database(conn.View().DatabaseID())
+		if err := s.cache.acquire(ctx, w.db.id, batch, &w.claim); err != nil {
+			return err
+		}
+		defer s.cache.release(&w.claim)
+		return w.write(ctx)
+	})
+	if err != nil {
+		return 0, err
+	}
+	if w.created > 0 {
+		s.announceSeries(ctx, w.db, w.firstID, w.created)
+	}
+	return len(batch.Samples) - (batch.Rejected - rejected), nil
+}
+
+func (w *writer) write(ctx context.Context) error {
+	// countSeries comes late, because its row lock makes concurrent requests take turns.
+	for _, step := range []func(context.Context) error{w.lock, w.resolveSeries, w.chooseRows, w.insertRows, w.countSeries} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	described, err := w.storeMetadata(ctx)
+	if err != nil {
+		return err
+	}
+	if err := w.conn.Exec(ctx, "COMMIT"); err != nil {
+		w.db.token.CompareAndSwap(w.token, 0)
+		return err
+	}
+	for i, e := range w.entries {
+		e.facts = w.facts[i]
+	}
+	w.db.rememberMetadata(described)
+	w.db.written.Store(uint64(w.layout.samples.ID))
+	return nil
+}
+
+// lock begins the transaction, and keeps other nodes from writing until it ends.
+func (w *writer) lock(ctx context.Context) error {
+	var st state
+	try := func(begin, locking string) (isOwn bool, err error) {
+		if err = w.conn.Exec(ctx, begin); err == nil {
+			st, err = readState(ctx, w.conn, locking)
+		}
+		return st.writer != 0 && st.writer == w.db.token.Load(), err
+	}
+	isOwn, err := try("BEGIN", "FOR SHARE")
+	if err == nil && !isOwn {
+		// Two transactions that both strengthened their shared locks would deadlock.
+		isOwn, err = try("ROLLBACK AND CHAIN", "FOR UPDATE")
+	}
+	if err == nil && !isOwn {
+		st.writer = rand.Int64() | 1
+		w.db.token.Store(st.writer)
+		_, err = w.conn.Rows(ctx, "UPDATE prometheus.state SET writer = $1::int8 WHERE id = 1", vector.IntDatum(st.writer))
+	}
+	if err != nil {
+		return err
+	}
+	if w.layout, err = findLayout(w.conn.View()); w.layout == nil {
+		return cmp.Or[error](err, sqlerr.New(sqlerr.SerializationFailure, "the schema prometheus was changed concurrently"))
+	}
+	// Restored tables can have the same state and other rows, but they have new storage IDs.
+	w.token = st.writer
+	w.generation = maphash.Comparable(w.store.seed, [...]int64{st.generation, int64(w.layout.series.Storage()), int64(w.layout.samples.Storage())})
+	return nil
+}
+
+// chooseRows sets w.rows to the samples that the table lacks, sorted by series and time.
+func (w *writer) chooseRows(ctx context.Context) error {
+	w.rows = w.rows[:0]
+	for i, s := range w.batch.Samples {
+		if slot := w.slots[s.Series]; w.facts[slot].id != 0 {
+			w.rows = append(w.rows, row{w.facts[slot].id, s.Time, int32(i), slot})
+		}
+	}
+	w.batch.Reject(len(w.batch.Samples)-len(w.rows), "the database has reached its limit of %d series (max_series in prometheus.totals)", w.maxSeries)
+	slices.SortFunc(w.rows, func(a, b row) int { return cmp.Or(compareRows(a, b), int(a.sample-b.sample)) })
+	w.rows = slices.CompactFunc(w.rows, func(a, b row) bool { return compareRows(a, b) == 0 })
+
+	// Rows that are far apart in time are looked for separately. Otherwise one old sample would
+	// make the request read the history of all its series.
+	doubtful := map[int64][]row{}
+	for _, r := range w.rows {
+		if f := &w.facts[r.slot]; f.token != w.token || r.time <= f.newest {
+			period := r.time / backlog.Milliseconds()
+			doubtful[period] = append(doubtful[period], r)
+		}
+	}
+	if len(doubtful) == 0 {
+		return nil
+	}
+	isStored := make([]bool, len(w.batch.Samples))
+	for _, rows := range doubtful {
+		if err := w.findStored(ctx, rows, isStored); err != nil {
+			return err
+		}
+	}
+	w.rows = slices.DeleteFunc(w.rows, func(r row) bool { return isStored[r.sample] })
+	return nil
+}
+
+// findStored looks for sorted rows in the table, and learns the newest times of their series.
+func (w *writer) findStored(ctx context.Context, rows []row, isStored []bool) error {
+	var ids []int64
+	from, to, hasUnknown := rows[0].time, rows[0].time, false
+	for _, r := range rows {
+		ids, from, to = append(ids, r.id), min(from, r.time), max(to, r.time)
+		hasUnknown = hasUnknown || w.facts[r.slot].token != w.token
+	}
+	if hasUnknown && time.Since(time.UnixMilli(from)) < backlog {
+		to = math.MaxInt64
+		for _, r := range rows {
+			w.facts[r.slot].newest, w.facts[r.slot].token = from-1, w.token
+		}
+	}
+	return w.conn.Scan(ctx, `SELECT series_id, "time"`+inRange, rangeParams(slices.Compact(ids), from, to), func(columns []*vector.Vector) error {
+		for i := range columns[0].Len {
+			stored := row{id: columns[0].I64[i], time: toMillis(columns[1].I64[i])}
+			at, found := slices.BinarySearchFunc(rows, stored, compareRows)
+			if found {
+				isStored[rows[at].sample] = true
+			} else if at == len(rows) || rows[at].id != stored.id {
+				at-- // the last row of the series
+			}
+			f := &w.facts[rows[at].slot]
+			f.newest = max(f.newest, stored.time)
+		}
+		return nil
+	})
+}
+
+func (w *writer) insertRows(ctx context.Context) error {
+	n := len(w.rows)
+	if n == 0 {
+		return nil
+	}
+	var nulls []uint64
+	w.ids, w.times, w.values = w.ids[:0], w.times[:0], w.values[:0]
+	for i, r := range w.rows {
+		value := w.batch.Samples[r.sample].Value
+		if math.Float64bits(value) == sample.StaleBits {
+			if nulls == nil {
+				nulls = make([]uint64, (n+63)/64)
+			}
+			vector.SetBits(nulls, i, i+1)
+			value = 0
+		}
+		w.ids, w.times, w.values = append(w.ids, r.id), append(w.times, toTimestamp(r.time)), append(w.values, value)
+		w.facts[r.slot].newest = max(w.facts[r.slot].newest, r.time)
+	}
+	return w.conn.Copy(ctx, `COPY prometheus.samples (series_id, "time", value) FROM STDIN`,
+		[]types.ID{types.Int8, types.Timestamptz, types.Float8}, []*vector.Vector{
+			{Kind: vector.Int64, Len: n, I64: w.ids},
+			{Kind: vector.Int64, Len: n, I64: w.times},
+			{Kind: vector.Float64, Len: n, F64: w.values, Nulls: nulls},
+		})
+}

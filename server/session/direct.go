@@ -1,0 +1,200 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Direct is a session whose client is code in this process. Rows pass in both directions as
+// batches, without being encoded. Privileges, triggers and limits apply as for any client.
+type Direct struct {
+	s *Session
+	w *pgwire.Writer
+}
+
+// RunDirect calls use with a new session of server, which must serve an Engine. A transaction that
+// use leaves open is rolled back.
+func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startup, use func(context.Context, *Direct) error) error {
+	return server.RunLocal(ctx, startup, func(ctx context.Context, h pgwire.Handler, w *pgwire.Writer) error {
+		s, ok := h.(*Session)
+		if !ok {
+			return sqlerr.New(sqlerr.InternalError, "%T is not a session", h)
+		}
+		return use(ctx, &Direct{s, w})
+	})
+}
+
+// View returns the catalog of the session's database.
+func (d *Direct) View() *catalog.View { return d.s.view() }
+
+// Exec runs a query string of one or more statements, and discards their results.
+func (d *Direct) Exec(ctx context.Context, text string) error {
+	return d.sync(ctx, d.s.Query(ctx, text, d.w))
+}
+
+// Rows runs a query or a write and returns its rows, which must be few. The text must cast each
+// parameter to the type that its value has.
+func (d *Direct) Rows(ctx context.Context, text string, params ...vector.Datum) (rows [][]vector.Datum, err error) {
+	err = d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
+		return d.s.retry(ctx, p, d.w, func() error {
+			rows = nil
+			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
+				for i := range columns[0].Len {
+					row := make([]vector.Datum, len(columns))
+					for k, v := range columns {
+						row[k] = vector.At(v, i)
+					}
+					rows = append(rows, row)
+				}
+				return nil
+			})
+		})
+	})
+	return rows, err
+}
+
+// Scan is Rows for a query with many rows. each gets flat vectors, which are valid until it returns.
+func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, each func(columns []*vector.Vector) error) error {
+	var refusal error
+	err := d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
+		return d.s.retry(ctx, p, d.w, func() error {
+			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
+				p.committed = true // a second run would repeat these rows
+				refusal = each(columns)
+				return refusal
+			})
+		})
+	})
+	if refusal != nil {
+		return refusal // the session has turned it into an SQL error
+	}
+	return err
+}
+
+// Copy runs a COPY FROM STDIN with the rows of columns, which hold valid values of the given types.
+// If the table has other types, it fails with 40001 (serialization_failure).
+func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns []*vector.Vector) error {
+	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
+		s := d.s
+		plan, err := s.ready(ctx, p.statement)
+		if err == nil {
+			plan, err = s.settled(ctx, p.statement, plan)
+		}
+		if err != nil {
+			return err
+		}
+		if !slices.EqualFunc(plan.Fields, typs, func(f physical.Field, id types.ID) bool { return f.Type.ID == id }) {
+			return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", plan.Copy.Table.Name)
+		}
+		s.tx.ran++
+		s.beginStatement()
+		s.taggedRows = int64(columns[0].Len)
+		return d.runPlan(ctx, p, plan, &vectorSource{columns: columns}, nil)
+	})
+}
+
+// run executes one statement, with body in the place of Session.dispatch.
+func (d *Direct) run(ctx context.Context, text string, params []vector.Datum, body func(context.Context, *portal) error) error {
+	list, err := parse.Parse(text, d.s.parseOptions())
+	if err == nil {
+		st := &statement{text: text, ast: list[0].AST, described: describeForStats(&list[0])}
+		err = d.s.execute(ctx, &portal{statement: st, params: params, direct: body}, 0, true, d.w)
+	}
+	if err != nil {
+		err = d.s.fail(err, text)
+	}
+	return d.sync(ctx, err)
+}
+
+// sync ends an implicit transaction after a statement with the given result.
+func (d *Direct) sync(ctx context.Context, failure error) error {
+	defer d.w.Flush()
+	if err := d.s.Sync(ctx, failure != nil, d.w); failure == nil {
+		return err
+	}
+	return failure
+}
+
+func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vector) error) error {
+	d.s.beginStatement()
+	plan, err := d.s.begin(ctx, p.statement)
+	if err != nil {
+		return err
+	}
+	return d.runPlan(ctx, p, plan, nil, each)
+}
+
+func (d *Direct) runPlan(ctx context.Context, p *portal, plan *plan, input op.Operator, each func([]*vector.Vector) error) (err error) {
+	s := d.s
+	if err := s.writable(plan); err != nil {
+		return err
+	}
+	if p.cursor, err = s.open(ctx, plan.Prepared, p.params, input); err != nil {
+		return err
+	}
+	var flattener flattener
+	for err = p.cursor.next(); err == nil && p.cursor.batch != nil; err = p.cursor.next() {
+		if b := p.cursor.batch; each != nil && b.Count() > 0 && len(b.Cols) > 0 {
+			s.taggedRows += int64(b.Count())
+			if err := each(flattener.flatten(b)); err != nil {
+				return err
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if s.outdated() {
+		return txn.ErrConflict
+	}
+	s.finish(p)
+	return s.endStatement(ctx)
+}
+
+// flattener turns batches into flat vectors of their selected rows.
+type flattener struct {
+	window  vector.Window
+	scratch []vector.Scratch
+	columns []*vector.Vector
+}
+
+func (f *flattener) flatten(b *vector.Batch) []*vector.Vector {
+	if f.columns == nil {
+		f.scratch, f.columns = make([]vector.Scratch, len(b.Cols)), make([]*vector.Vector, len(b.Cols))
+	}
+	if b.Sel != nil {
+		b = f.window.Select(b, b.Sel)
+	}
+	for i, v := range b.Cols {
+		f.columns[i] = f.scratch[i].Flatten(v, b.Rows())
+	}
+	return f.columns
+}
+
+// vectorSource is an operator that returns vectors of any length in batches.
+type vectorSource struct {
+	columns []*vector.Vector
+	window  vector.Window
+	at      int
+}
+
+func (v *vectorSource) Open(*op.Context) error { return nil }
+func (v *vectorSource) Close() error           { return nil }
+
+func (v *vectorSource) Next() (*vector.Batch, error) {
+	from := v.at
+	if v.at = min(from+vector.MaxRows, v.columns[0].Len); v.at == from {
+		return nil, nil
+	}
+	return v.window.Slice(v.columns, from, v.at), nil
+}
