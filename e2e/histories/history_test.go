@@ -315,6 +315,12 @@ func (h *history) finishDatabase() {
 			h.exec("DROP VIEW " + view.qualified() + " CASCADE")
 		}
 	}
+	// A dump repeats each grant as its grantor. Also in PostgreSQL, that fails if the grantor could not make it today.
+	for _, line := range ask(h.ctx, h.postgres, fmt.Sprintf(regrantQuery, h.prefix)).lines {
+		if strings.HasPrefix(line, "GRANT") {
+			h.exec(line)
+		}
+	}
 	// Restoring a dump refreshes the materialized views under these settings, also in PostgreSQL.
 	// They must therefore be current, and those that cannot be refreshed must go. One may read another.
 	h.exec("SET search_path = ''; SET row_security = off")
@@ -328,6 +334,16 @@ func (h *history) finishDatabase() {
 	// PostgreSQL serves all batches, and a small catalog keeps it fast.
 	ask(h.ctx, h.postgres, h.statement(dropSchemas))
 }
+
+// regrantQuery returns statements that give the grantors on a history's relations what they have lost since.
+const regrantQuery = `
+	WITH grants AS (
+		SELECT c.oid::regclass AS relation, relnamespace::regnamespace AS space, grantor::regrole, privilege_type
+		FROM pg_class c, LATERAL (SELECT relacl UNION ALL SELECT attacl FROM pg_attribute WHERE attrelid = c.oid) a (acl), aclexplode(acl)
+		WHERE starts_with(relnamespace::regnamespace::text, '%s') AND relkind <> 'S' AND grantor <> relowner)
+	SELECT concat('GRANT USAGE ON SCHEMA ', space, ' TO ', grantor) FROM grants WHERE NOT has_schema_privilege(grantor, space, 'USAGE')
+	UNION SELECT concat('GRANT ', privilege_type, ' ON ', relation, ' TO ', grantor, ' WITH GRANT OPTION') FROM grants
+	WHERE NOT has_table_privilege(grantor, relation, privilege_type || ' WITH GRANT OPTION')`
 
 const dropSchemas = "DROP SCHEMA IF EXISTS <prefix>schema1, <prefix>schema2, <prefix>schema3 CASCADE"
 
