@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: demo idle-topics footprint prometheus test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
+.PHONY: demo idle-topics footprint prometheus promql test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
@@ -199,8 +199,13 @@ leases: ## 500 workers on three nodes lease messages under kill -9: no two hold 
 	$(GO) test ./e2e/cluster -run TestLeasesUnderKill -leases -count 1 -v -timeout 1h
 
 PROMETHEUS ?= prometheus
-prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through two restarts of the server: no sample is lost or doubled
-	$(GO) test ./e2e/ingest -run TestPrometheus -prometheus $(PROMETHEUS) -count 1 -v
+NODE_EXPORTER ?= prometheus-node-exporter
+prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through restarts: no sample is lost or doubled, and the dashboard agrees
+	$(GO) test ./e2e/ingest -run TestPrometheus -prometheus $(PROMETHEUS) -node-exporter $(NODE_EXPORTER) -count 1 -v
+
+# -mod=mod lets the nested module follow the versions in our go.mod.
+promql: ## Prometheus's own PromQL test suite on Fasti's storage
+	$(GO) test -C e2e/promql -mod=mod -count 1 .
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
