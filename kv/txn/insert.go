@@ -50,7 +50,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 		}
 	}
 	w.load(b, rows)
-	w.inserting, w.unseen = true, t.Again && !t.Early && t.buffered.Bytes() == 0 || w.leaveKeysToCommit(rows)
+	w.inserting, w.unseen = true, !t.Early && (t.OnlyInserts || t.Again && t.buffered.Bytes() == 0) || w.leaveKeysToCommit(rows)
 	err = w.insert(ctx, b.Cols, rows, ids)
 	w.inserting, w.unseen = false, false
 	if err == nil {

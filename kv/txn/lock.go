@@ -22,6 +22,9 @@ import (
 
 // Locking says how a transaction locks. It may change between statements.
 type Locking struct {
+	// OnlyInserts says that the transaction does nothing but insert, and that its caller does not
+	// need to know which row is a duplicate. Unless Early is set, only Commit then looks up the keys.
+	OnlyInserts bool
 	// Session waits for the locks and holds them; 0 for a transaction by itself.
 	Session replica.SessionID
 	// Early makes each write lock its keys at once, waiting for other transactions, as

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/server/ingest"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/prom/store"
+	"github.com/dejaq/fasti/server/session"
 )
 
 // newIngest returns the handler of line protocol and remote write.
@@ -46,6 +47,10 @@ func (d ingestDatabase) CatchUp(ctx context.Context) error { return d.c.engine.C
 
 func (d ingestDatabase) Authenticate(ctx context.Context, c pgwire.Credentials) (bool, error) {
 	return d.c.wire.Authenticate(ctx, c)
+}
+
+func (d ingestDatabase) RunDirect(ctx context.Context, st pgwire.Startup, use func(context.Context, *session.Direct) error) error {
+	return session.RunDirect(ctx, d.c.wire, st, use)
 }
 
 func (d ingestDatabase) Connect(user string) (net.Conn, error) {

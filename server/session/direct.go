@@ -196,5 +196,8 @@ func (v *vectorSource) Next() (*vector.Batch, error) {
 	if v.at = min(from+vector.MaxRows, v.columns[0].Len); v.at == from {
 		return nil, nil
 	}
+	if from == 0 && v.at == v.columns[0].Len {
+		return &vector.Batch{Len: v.at, Cols: v.columns}, nil
+	}
 	return v.window.Slice(v.columns, from, v.at), nil
 }

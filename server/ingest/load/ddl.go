@@ -81,7 +81,7 @@ func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
 	for i, p := range plans {
 		statements[i] = l.ddl(p)
 	}
-	err := l.session.exec(strings.Join(statements, "; "))
+	err := l.session.Exec(ctx, strings.Join(statements, "; "))
 	switch {
 	case isConflict(err), sqlerr.Code(err) == sqlerr.UndefinedTable:
 		return backOff(ctx, attempt)

@@ -1,6 +1,6 @@
 // Package load writes a point.Batch to the database through an ordinary SQL session, so that
 // privileges, constraints and the cluster apply as they do for any client. It reads the catalog
-// directly, but changes nothing except by SQL.
+// directly, but changes nothing except through that session.
 //
 // # Steps
 //
@@ -13,8 +13,9 @@
 //
 // # Duplicates
 //
-// A table's primary key is its series ID and time. Rows are first sent with COPY, which is the
-// cheapest way in. If a key exists, the transaction runs again with INSERT … ON CONFLICT. Writing
+// A table's primary key is its series ID and time. Rows are first simply inserted, for most tables
+// without a plan (session.Direct.InsertAll), which is the cheapest way in.
+// If a key exists, the transaction runs again with INSERT … ON CONFLICT. Writing
 // a batch is therefore idempotent, and no state outside the table is needed: a sender may repeat a
 // request after any failure and through any node. For the same reason, a request need not be atomic.
 //

@@ -115,7 +115,7 @@ func appendKeyValue(dst []byte, b *point.Batch, values point.Span, column int32)
 }
 
 // splitByDefaults returns plans that share the rows of an arranged plan, so that a column with a
-// default is written only for the rows that have a value for it. COPY would store NULL for the others.
+// default is written only for the rows that have a value for it. The others would get NULL.
 func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 	var defaulted []int32
 	for i := range p.target.Columns {
@@ -152,11 +152,9 @@ func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 				return []*plan{p}
 			}
 			part = &plan{Table: p.Table, target: p.target, columns: p.columns, builtin: p.builtin, rows: []int32{0}}
-			for i, column := range p.written {
+			for _, column := range p.written {
 				if lastRow[column] == row+1 || !slices.Contains(defaulted, column) {
-					if part.written = append(part.written, column); i < p.tagColumns {
-						part.tagColumns++
-					}
+					part.written = append(part.written, column)
 				}
 			}
 			byOmitted[string(omitted)], parts = part, append(parts, part)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +14,9 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/prom/store"
+	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -28,8 +29,8 @@ const (
 
 // Database is the node that a batch is written to.
 type Database interface {
-	// Connect returns a connection on which user logs in without a password.
-	Connect(user string) (net.Conn, error)
+	// RunDirect is session.RunDirect.
+	RunDirect(context.Context, pgwire.Startup, func(context.Context, *session.Direct) error) error
 	// View returns the node's current copy of the catalog.
 	View() *catalog.View
 	// CatchUp returns when that copy has all changes that any node has acknowledged.
@@ -63,7 +64,7 @@ var errTableChanged = errors.New("a table was changed concurrently")
 // loader writes one batch.
 type loader struct {
 	db        Database
-	session   *session
+	session   *session.Direct
 	batch     *point.Batch
 	database  *schema.Object
 	namespace string
@@ -89,14 +90,21 @@ func Write(ctx context.Context, db Database, user string, namespace Namespace, b
 	if err != nil {
 		return Result{}, err
 	}
-	if l.session, err = openSession(ctx, db, user, l.database.Name); err == nil {
-		defer l.session.close()
-		err = l.load(ctx, namespace.MustExist)
-	}
+	err = db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
+		l.session = s
+		return l.load(ctx, namespace.MustExist)
+	})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return l.result, err
+}
+
+// startup overrides the role's defaults, on which the statements must not depend.
+func (l *loader) startup() pgwire.Startup {
+	return pgwire.Startup{User: l.user, Database: l.database.Name, Parameters: map[string]string{
+		"application_name": "fasti ingest", "client_min_messages": "error", "default_transaction_isolation": "read committed", "lock_timeout": "10s",
+	}}
 }
 
 // chooseDatabase sets l.database. A schema takes precedence over a database, so that creating a
@@ -128,11 +136,12 @@ func isDestination(view *catalog.View, name string) bool {
 func (l *loader) view() *catalog.View { return l.db.View().In(l.database.ID) }
 
 func (l *loader) load(ctx context.Context, needsNamespace bool) error {
-	if err := l.session.exec("SELECT current_user, pg_catalog.current_schema()"); err != nil {
+	current, err := l.session.Rows(ctx, "SELECT current_user, pg_catalog.current_schema()")
+	if err != nil {
 		return err
 	}
 	view := l.view()
-	if role := view.Object(schema.RoleObject, "", l.session.row[0]); role != nil {
+	if role := view.Object(schema.RoleObject, "", current[0][0].S); role != nil {
 		l.role = role.ID
 	}
 	if !isDestination(view, l.namespace) || strings.HasPrefix(l.namespace, "pg_") {
@@ -140,7 +149,7 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 			return ErrUnknownNamespace
 		}
 		l.result.IgnoredNamespace = l.namespace != ""
-		l.namespace = l.session.row[1]
+		l.namespace = current[0][1].S
 	}
 	if l.namespace == "" {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "the role may use no schema of its search_path")

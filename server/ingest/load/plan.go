@@ -14,6 +14,8 @@ import (
 // column is the column of a tag or field.
 type column struct {
 	name string
+	// ordinal is the position in the table, if the column exists.
+	ordinal int
 	// typ is types.Invalid for a column that the table lacks and that no accepted point needs.
 	typ types.ID
 	// exists says that the table has the column, and used that an accepted point has a value for it.
@@ -42,9 +44,8 @@ type plan struct {
 
 	// builtin has those of the series, time and nanosecond columns that the table has.
 	builtin []column
-	// written has the indexes of the used columns. The first tagColumns of them are never fields.
-	written    []int32
-	tagColumns int
+	// written has the indexes of the used columns.
+	written []int32
 	// rows has, for each row and for the end of the last row, the index in accepted of its first point.
 	rows []int32
 }
@@ -53,13 +54,14 @@ type plan struct {
 // and those that do not. A point that is refused adds no column.
 func (p *plan) match(b *point.Batch, target *schema.Table) {
 	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
-	existing := map[string]types.ID{}
+	existing := map[string]column{}
 	room := point.MaxColumns - 3 // for the built-in columns
 	var changingKey []string
 	if target != nil {
 		changingKey = changingKeyColumns(target)
-		for _, c := range target.Columns {
-			existing[c.Name] = c.Type.ID
+		for i := range target.Columns {
+			c := &target.Columns[i]
+			existing[c.Name] = column{ordinal: i, typ: c.Type.ID, exists: true}
 		}
 		if p.refusal = checkTarget(target, existing); p.refusal != nil {
 			return
@@ -69,14 +71,14 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 	// A table without series IDs is the user's own design, in which a tag may be meant for the key.
 	if _, hasSeries := existing[point.SeriesColumn]; hasSeries || target == nil {
 		b.SeparateTagsFromFields(p.Table, func(name string) (exists, isText bool) {
-			typ, exists := existing[name]
-			return exists, typ == types.Text || typ == types.Varchar
+			c := existing[name]
+			return c.exists, c.typ == types.Text || c.typ == types.Varchar
 		})
 	}
 	p.columns = make([]column, len(p.Columns))
 	for i, name := range p.Columns {
-		typ, exists := existing[name]
-		p.columns[i] = column{name: name, typ: typ, exists: exists}
+		p.columns[i] = existing[name]
+		p.columns[i].name = name
 	}
 
 	seriesFits := make([]bool, len(p.Series))
@@ -109,18 +111,18 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 }
 
 // checkTarget returns an error if a table that a user has created cannot take points.
-func checkTarget(t *schema.Table, columns map[string]types.ID) error {
-	if typ := columns[point.TimeColumn]; typ != types.Timestamptz && typ != types.Timestamp {
+func checkTarget(t *schema.Table, columns map[string]column) error {
+	if typ := columns[point.TimeColumn].typ; typ != types.Timestamptz && typ != types.Timestamp {
 		return errors.New(`the table needs a column "time" of type timestamptz`)
 	}
 	// Without such a key, a request that is sent again would double its points.
 	if !slices.ContainsFunc(t.Key, func(i int) bool { return t.Columns[i].Name == point.TimeColumn }) {
 		return errors.New(`the table needs a primary key that includes "time", such as (series_id, time)`)
 	}
-	if typ, ok := columns[point.SeriesColumn]; ok && typ != types.Int8 {
+	if c := columns[point.SeriesColumn]; c.exists && c.typ != types.Int8 {
 		return errors.New(`the column "series_id" must be of type bigint`)
 	}
-	if typ, ok := columns[point.NanosColumn]; ok && typ != types.Int2 {
+	if c := columns[point.NanosColumn]; c.exists && c.typ != types.Int2 {
 		return errors.New(`the column "time_ns" must be of type smallint`)
 	}
 	return nil

@@ -1,8 +1,8 @@
 package load
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,10 +10,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -30,8 +33,6 @@ const (
 	// maxRowSplits bounds the search for bad rows in a request. Beyond it, a range of rows that the
 	// database refuses is rejected as a whole.
 	maxRowSplits = 5000
-	// copyBytes is the amount of COPY data that is sent at a time.
-	copyBytes = 64 << 10
 )
 
 // rowRange is the rows [from, to) of a plan. One statement writes them.
@@ -44,7 +45,7 @@ func (r rowRange) points() int { return int(r.rows[r.to] - r.rows[r.from]) }
 
 // writeTables writes the accepted points. The transactions of a large request run concurrently, so
 // that one of them computes while another waits for the disk or for other nodes.
-func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
+func (l *loader) writeTables(ctx context.Context, plans []*plan) (err error) {
 	var arranged []*plan
 	for _, p := range plans {
 		p.arrange(l.batch)
@@ -52,7 +53,8 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 	}
 	transactions := divide(arranged)
 	var next atomic.Int64
-	work := func(w *writer) error {
+	work := func(ctx context.Context, s *session.Direct) error {
+		w := &writer{loader: l, session: s}
 		for i := next.Add(1) - 1; i < int64(len(transactions)); i = next.Add(1) - 1 {
 			if err := w.write(ctx, transactions[i], false); err != nil {
 				next.Store(int64(len(transactions))) // the sender has to repeat the request anyway
@@ -65,15 +67,19 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 	for range min(len(transactions), maxWriters) - 1 {
 		group.Go(func() error {
 			// If the role or the node has no connection to spare, the first session does the work.
-			if s, err := openSession(ctx, l.db, l.user, l.database.Name); err == nil {
-				defer s.close()
-				return work(&writer{loader: l, session: s})
+			hasSession := false
+			err := l.db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
+				hasSession = true
+				return work(ctx, s)
+			})
+			if !hasSession {
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
-	group.Go(func() error { return work(&writer{loader: l, session: l.session}) })
-	return group.Wait()
+	defer func() { err = cmp.Or(err, group.Wait()) }()
+	return work(ctx, l.session)
 }
 
 // divide returns the rows of each transaction. No row is in two of them, so their order is free.
@@ -99,7 +105,9 @@ func divide(plans []*plan) (transactions [][]rowRange) {
 // writer runs transactions on one session.
 type writer struct {
 	*loader
-	session *session
+	session  *session.Direct
+	encoder  rowEncoder
+	ordinals []int
 }
 
 // write stores rows in one transaction, or in several if some of the rows have to be rejected.
@@ -109,12 +117,11 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return nil
 	}
 	if !mayExist {
-		err = w.copyRows(ranges)
-		// COPY is not supported for a table with row-level security, but INSERT is.
-		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || sqlerr.Code(err) == sqlerr.FeatureNotSupported || isConflict(err)
+		err = w.insertRows(ctx, ranges)
+		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || isConflict(err)
 	}
 	for attempt := 0; mayExist; attempt++ {
-		if err = w.upsertRows(ranges); !isConflict(err) || attempt == maxAttempts {
+		if err = w.runStatements(ctx, ranges, w.upsertStatement); !isConflict(err) || attempt == maxAttempts {
 			break
 		}
 		if err := backOff(ctx, attempt); err != nil {
@@ -169,59 +176,62 @@ func columnList(columns []column) string {
 	return strings.Join(names, ", ")
 }
 
-// copyRows inserts rows in one transaction, which fails if any of their keys exists.
-func (w *writer) copyRows(ranges []rowRange) error {
-	var sql strings.Builder
-	for _, r := range ranges {
-		fmt.Fprintf(&sql, "COPY %s (%s) FROM STDIN (FORMAT binary);", w.qualified(r.Name), columnList(r.writtenColumns()))
-	}
-	send := func(out *copyStream) error {
-		for i, r := range ranges {
-			if i > 0 {
-				out.endStatement()
-			}
-			encoder := newRowEncoder(r.plan, w.batch)
-			out.data = slices.Grow(out.data, min(copyBytes+1024, 256*(r.to-r.from)))
-			out.data = append(out.data, "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"...)
-			for row := r.from; row < r.to; row++ {
-				out.data = encoder.appendRow(binary.BigEndian.AppendUint16(out.data, uint16(len(r.builtin)+len(r.written))), row)
-				if len(out.data) >= copyBytes {
-					if err := out.flush(); err != nil {
-						return err
-					}
-				}
-			}
-			out.data = append(out.data, 0xff, 0xff)
-		}
-		return nil
-	}
-	// Binary COPY does not name types, so a column that has changed from bigint to float8 since the
-	// planning would take the wrong bits.
-	check := func() error {
-		if slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }) {
-			return errTableChanged
-		}
-		return nil
-	}
-	return w.session.copyIn(sql.String(), len(ranges), send, check)
+// needsPlan reports whether rows must be inserted by an SQL statement.
+func (w *writer) needsPlan(r rowRange) bool {
+	w.ordinals = r.appendOrdinals(w.ordinals[:0])
+	return w.session.NeedsPlan(r.target, w.ordinals)
 }
 
-// upsertRows writes rows in one transaction, and merges them into the rows that exist.
-func (w *writer) upsertRows(ranges []rowRange) error {
-	return w.session.execEach(len(ranges), func(i int) (string, [][]byte) {
-		return w.upsertStatement(ranges[i].plan), w.columnArrays(ranges[i])
+// insertRows inserts rows in one transaction, which fails if any of their keys exists.
+func (w *writer) insertRows(ctx context.Context, ranges []rowRange) error {
+	if slices.ContainsFunc(ranges, w.needsPlan) {
+		return w.runStatements(ctx, ranges, w.insertStatement)
+	}
+	return w.session.InsertAll(ctx, func(yield func(session.TableRows) bool) {
+		for _, r := range ranges {
+			w.ordinals = r.appendOrdinals(w.ordinals[:0])
+			if !yield(session.TableRows{Table: r.target, Ordinals: w.ordinals, Values: w.encoder.encode(w.batch, r)}) {
+				return
+			}
+		}
 	})
 }
 
-// upsertStatement returns an INSERT that takes one array for each column.
+// runStatements runs a statement for each range, in one transaction.
+func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement func(*plan) string) error {
+	if err := w.session.Exec(ctx, "BEGIN"); err != nil {
+		return err
+	}
+	for _, r := range ranges {
+		if _, err := w.session.Rows(ctx, statement(r.plan), w.columnArrays(r)...); err != nil {
+			return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), err)
+		}
+	}
+	// The tables are locked now. A column that has become an integer would have rounded its values.
+	if slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }) {
+		return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), errTableChanged)
+	}
+	return w.session.Exec(ctx, "COMMIT")
+}
+
+// insertStatement returns an INSERT that takes one array for each column.
+func (w *writer) insertStatement(p *plan) string {
+	columns := p.writtenColumns()
+	arrays := make([]string, len(columns))
+	for i, c := range columns {
+		arrays[i] = fmt.Sprintf("$%d::%s[]", i+1, types.Of(c.typ))
+	}
+	return fmt.Sprintf("INSERT INTO %s AS stored (%s) OVERRIDING SYSTEM VALUE SELECT * FROM unnest(%s)",
+		w.qualified(p.Name), columnList(columns), strings.Join(arrays, ", "))
+}
+
+// upsertStatement is insertStatement that merges the rows into those that exist.
 func (w *writer) upsertStatement(p *plan) string {
-	var key, arrays, updates []string
+	var key, updates []string
 	for _, i := range p.target.Key {
 		key = append(key, quote(p.target.Columns[i].Name))
 	}
-	columns := p.writtenColumns()
-	for i, c := range columns {
-		arrays = append(arrays, fmt.Sprintf("$%d::%s[]", i+1, types.Of(c.typ)))
+	for _, c := range p.writtenColumns() {
 		// As in InfluxDB, the row keeps the fields that the new point does not have.
 		if name := quote(c.name); !slices.Contains(key, name) {
 			updates = append(updates, fmt.Sprintf("%[1]s = coalesce(excluded.%[1]s, stored.%[1]s)", name))
@@ -234,29 +244,18 @@ func (w *writer) upsertStatement(p *plan) string {
 	if have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
 		action = "(" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 	}
-	return fmt.Sprintf("INSERT INTO %s AS stored (%s) SELECT * FROM unnest(%s) ON CONFLICT %s",
-		w.qualified(p.Name), columnList(columns), strings.Join(arrays, ", "), action)
+	return w.insertStatement(p) + " ON CONFLICT " + action
 }
 
-// columnArrays returns the parameters of upsertStatement.
-func (w *writer) columnArrays(r rowRange) [][]byte {
-	columns := r.writtenColumns()
-	arrays := make([][]byte, len(columns))
-	for i, c := range columns {
-		// The header has the dimensions, a flag for NULLs, the element type, the length and the lower bound.
-		for _, n := range []uint32{1, 1, types.Of(c.typ).OID(), uint32(r.to - r.from), 1} {
-			arrays[i] = binary.BigEndian.AppendUint32(arrays[i], n)
+// columnArrays returns the parameters of insertStatement.
+func (w *writer) columnArrays(r rowRange) (arrays []vector.Datum) {
+	var array nested.Builder
+	for _, v := range w.encoder.encode(w.batch, r) {
+		array.Reset(v.Kind)
+		for row := range v.Len {
+			array.AppendRow(v, row)
 		}
-	}
-	encoder := newRowEncoder(r.plan, w.batch)
-	var buffer []byte
-	for row := r.from; row < r.to; row++ {
-		buffer = encoder.appendRow(buffer[:0], row)
-		fields := buffer
-		for i := range arrays {
-			n := 4 + max(0, int(int32(binary.BigEndian.Uint32(fields))))
-			arrays[i], fields = append(arrays[i], fields[:n]...), fields[n:]
-		}
+		arrays = append(arrays, vector.StringDatum(string(array.AppendTo(nil))))
 	}
 	return arrays
 }

@@ -1,0 +1,124 @@
+package session
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// A request of a metrics agent can have a few rows for each of a thousand tables. A statement for
+// each table would cost several times as much as the rows, so one statement inserts them all.
+
+// TableRows is rows for some columns of a table.
+type TableRows struct {
+	Table *schema.Table
+	// Ordinals has the position in Table.Columns of each of Values.
+	Ordinals []int
+	Values   []*vector.Vector
+}
+
+// NeedsPlan reports whether an insert into some columns of a table has to evaluate or check anything
+// that the planner derives, such as a default, a cast, a policy or a trigger.
+func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
+	a, err := d.s.authority()
+	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil ||
+		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.view, a.current.ID, t) {
+		return true
+	}
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Type.Mod != -1 || c.Type.Domain != nil || c.Generated || c.Sequence != 0 || c.Default != "" && !slices.Contains(ordinals, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// InsertAll inserts into tables that need no plan, in one statement. It keeps nothing of an element
+// when it takes the next. If a table has changed, it fails with 40001 (serialization_failure).
+func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) error {
+	// The text only names the statement in the statistics and in pg_stat_activity.
+	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, p *portal) error {
+		s := d.s
+		p.done = true
+		if err := s.writable(&plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}); err != nil {
+			return err
+		}
+		s.tx.ran++
+		t, err := s.data(ctx)
+		if err != nil {
+			return err
+		}
+		t.OnlyInserts = s.tx.alone
+		q, err := s.opContext(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer q.Close()
+		store, source := executor.Over(t), new(vectorSource)
+		for rows := range tables {
+			if err := d.checkInsert(rows); err != nil {
+				return err
+			}
+			source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
+			insert, err := write.NewInsert(source, nil, store, rows.Table, nil, nil, nil)
+			if err == nil {
+				err = executor.Run(q, insert, func(*vector.Batch) error { return nil })
+			}
+			if s.outdated() {
+				return txn.ErrConflict
+			}
+			if err != nil {
+				return err
+			}
+			s.taggedRows += int64(rows.Values[0].Len)
+		}
+		if s.tx.status == txImplicit {
+			return s.commit(ctx)
+		}
+		return nil
+	})
+}
+
+// checkInsert makes the checks of the planner. The transaction notices later changes of the table.
+func (d *Direct) checkInsert(rows TableRows) error {
+	a, err := d.s.authority()
+	if err != nil {
+		return err
+	}
+	t := rows.Table
+	namespace := a.view.Object(schema.NamespaceObject, "", t.Namespace)
+	if namespace == nil || a.view.TableByID(t.ID) != t || d.NeedsPlan(t, rows.Ordinals) {
+		return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", t.Name)
+	}
+	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Object(namespace)); have&schema.Usage == 0 {
+		return privilege.Denied("schema", t.Namespace)
+	}
+	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, Need: schema.Insert}
+	need.Inserted = resolve.ColumnIDs(t, rows.Ordinals)
+	return privilege.Check(a.view, a.current.ID, []*privilege.Access{need})
+}
+
+// appendAllColumns appends a vector for each column of the table to an empty slice.
+func (r TableRows) appendAllColumns(columns []*vector.Vector) []*vector.Vector {
+	columns = append(columns, make([]*vector.Vector, len(r.Table.Columns))...)
+	for i, ordinal := range r.Ordinals {
+		columns[ordinal] = r.Values[i]
+	}
+	for i, v := range columns {
+		if v == nil {
+			columns[i] = vector.ConstOf(vector.KindOf(r.Table.Columns[i].Type), vector.NullDatum, r.Values[0].Len)
+		}
+	}
+	return columns
+}
