@@ -99,9 +99,10 @@ type item struct {
 	sure, present *itemCol
 
 	// Inside a stored view, cols are the columns from the time of its creation, and current the
-	// columns of today, which a whole row has. cols[i] is current[currentPlaces[i]].
-	current       []itemCol
-	currentPlaces []int
+	// columns of today, which a whole row has. creationFields has, for each of cols, its place in
+	// current and the name that it had then. Aliases do not rename the fields of a whole row.
+	current        []itemCol
+	creationFields []rowField
 }
 
 type itemCol struct {

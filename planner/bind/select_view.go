@@ -343,7 +343,7 @@ func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Colum
 	}
 	it.name, it.namespace = t.Name.Parts[len(t.Name.Parts)-1], shown.Namespace
 	all := it.cols
-	it.cols, it.current, it.currentPlaces = nil, all, nil
+	it.cols, it.current, it.creationFields = nil, all, nil
 	for k, s := range shown.Columns {
 		i := slices.IndexFunc(cols, func(c schema.Column) bool { return c.ID == s.ID })
 		if i >= 0 {
@@ -351,7 +351,7 @@ func (it *item) show(shown *schema.ViewRef, t *ast.TableRef, cols []schema.Colum
 			if c.name = s.Name; k < len(alias.Cols) { // by its place of then
 				c.name = alias.Cols[k]
 			}
-			it.cols, it.currentPlaces = append(it.cols, c), append(it.currentPlaces, i)
+			it.cols, it.creationFields = append(it.cols, c), append(it.creationFields, rowField{s.Name, i})
 		}
 	}
 	alias.Cols = nil

@@ -20,14 +20,10 @@ type rowField struct {
 // noteCreationFields remembers which fields of def, the type of the whole rows of it, existed when
 // the view was created, and under which names.
 func (b *Binder) noteCreationFields(def *types.Def, it *item) {
-	fields := make([]rowField, len(it.cols))
-	for i, c := range it.cols {
-		fields[i] = rowField{c.name, it.currentPlaces[i]}
-	}
 	if b.creationFields == nil {
 		b.creationFields = map[*types.Def][]rowField{}
 	}
-	b.creationFields[def] = fields
+	b.creationFields[def] = it.creationFields
 }
 
 // visibleFields returns the fields that (x).* stands for, where x has the type def.

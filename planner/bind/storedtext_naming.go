@@ -82,7 +82,11 @@ func (n *naming) noteColumn(ref *ast.ColumnRef, c itemCol) {
 
 // noteField records that name selects field i of a row type.
 func (n *naming) noteField(name *string, row *types.Def, i int) {
-	if n == nil || n.Text.Kind == stored.Query && n.b.creationFields[row] != nil {
+	if n == nil {
+		return
+	}
+	if n.Text.Kind == stored.Query && n.b.creationFields[row] != nil {
+		n.PresentFields[name] = row.Fields[i].Name
 		return // a view finds the fields of its whole rows under their old names
 	}
 	if columns := stored.ColumnsOf(n.b.View(), schema.ObjectID(row.OID)); i < len(columns) {

@@ -15,6 +15,8 @@ type Change struct {
 	// Renames says that something gets another name. Removes says that an object or a column is
 	// dropped, or that a column gets another type.
 	Renames, Removes bool
+	// ForDisplay asks for the names in Uses.PresentFields. The result must not be stored.
+	ForDisplay bool
 	// PrintLiteral returns the text of a literal after the change. If it is nil, literals stay.
 	PrintLiteral func(Literal) string
 

@@ -190,6 +190,11 @@ func (u *Uses) renameColumns(c *Change) {
 }
 
 func (u *Uses) renameFields(c *Change) error {
+	if c.ForDisplay {
+		for name, present := range u.PresentFields {
+			*name = present
+		}
+	}
 	for name, d := range u.Fields {
 		now, ok := c.altered[d.ID]
 		if !ok {

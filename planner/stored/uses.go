@@ -32,6 +32,9 @@ type Uses struct {
 	// Columns has the columns for which no alias can stand: those of a target, and those of the row
 	// that an expression reads. Fields has the fields that are selected from values of a row type.
 	Columns, Fields map[*string]schema.Dependency
+	// PresentFields has the present names of the fields that a Query selects from whole rows. Its
+	// stored text keeps the names that they had at its creation.
+	PresentFields map[*string]string
 	// Constraints has the names in ON CONFLICT ON CONSTRAINT, and those of the primary keys on which
 	// GROUP BY relies, with their tables.
 	Constraints map[*string]*schema.Table
@@ -81,7 +84,7 @@ func NewUses(text Text, tree *Tree) *Uses {
 		Text: text, Tree: tree, source: *text.SQL,
 		Objects: map[*ast.Name]Object{}, Types: map[*ast.TypeName]*types.Def{}, Sequences: map[*ast.Arg]Object{},
 		Sources: map[*ast.TableAlias]Source{}, Targets: map[*string]Object{}, Constraints: map[*string]*schema.Table{},
-		Columns: map[*string]schema.Dependency{}, Fields: map[*string]schema.Dependency{},
+		Columns: map[*string]schema.Dependency{}, Fields: map[*string]schema.Dependency{}, PresentFields: map[*string]string{},
 		Parameters: map[*ast.ColumnRef]Parameter{}, Literals: map[int]Literal{}, ShapelessCasts: map[*ast.Cast]bool{},
 	}
 }

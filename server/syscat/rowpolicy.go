@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
 )
@@ -84,6 +85,8 @@ func (r *Reader) rowPolicyViewRows(e *emitter) error {
 // policyCondition returns a condition of a policy of t with the names that things have now, or "" if
 // the policy lacks that condition.
 func (r *Reader) policyCondition(t *schema.Table, c *schema.RowCondition) string {
+	text, refs := r.withCurrentFields(stored.OfPolicy(t, c))
+	c = &schema.RowCondition{Text: text, Refs: refs}
 	_, table, err := bind.ParsePolicyCondition(c.Text)
 	if err != nil {
 		return ""

@@ -100,8 +100,26 @@ func (r *Reader) viewText(oid uint32, pretty bool) string {
 	if o == nil || o.View == nil {
 		return ""
 	}
-	text := r.shownCasts(r.withCurrentNames(o.View.Text, o.View.Refs), stored.OfView(o).Scope())
+	text := r.shownCasts(r.withCurrentNames(r.withCurrentFields(stored.OfView(o))), stored.OfView(o).Scope())
 	return withNames(text, o.View.Columns, pretty) + ";"
+}
+
+// withCurrentFields returns a stored query and its references, with the present names of the fields
+// that it selects from whole rows. Aliases cannot keep the old names of those, as they do for columns.
+func (r *Reader) withCurrentFields(query stored.Text) (string, []schema.ViewRef) {
+	hasRenamedColumn := func(ref schema.ViewRef) bool {
+		_, columns, known := r.seen(ref)
+		return !slices.Equal(columns, known)
+	}
+	if slices.ContainsFunc(*query.Refs, hasRenamedColumn) {
+		// Errors are ignored, because a broken text must not make the catalog unreadable.
+		if uses, err := (bind.Analyzer{Options: r.storedOptions()}).Analyze(query); err == nil {
+			if sql, refs, err := uses.Rewrite(&stored.Change{ForDisplay: true}); err == nil {
+				return sql, refs
+			}
+		}
+	}
+	return *query.SQL, *query.Refs
 }
 
 // withCurrentNames returns a stored query with the present names of the objects that refs lists.
