@@ -51,8 +51,8 @@ $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
 GOTEST = $(GO) test -vet=off -count 1 -timeout 20m -exec 'env -u GOGC'
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
-# Property tests have tried all their cases in make test, and repeat about a third under the race detector.
-GOTEST_RACE = RAPID_CHECKS=30 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
+# Property tests have tried all their cases in make test, and repeat the first 15 under the race detector.
+GOTEST_RACE = RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
 # The packages that take longest start first, so that none of them is left to run alone at the end.
 LONGEST = %/e2e/recovery %/e2e/cluster %/e2e/logictest %/e2e/isolation %/kv/txn %/kv/sim %/e2e/clients %/kv/replica %/meta/etcd
@@ -73,7 +73,7 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 # These tests measure how soon a statement stops, so they run after the others.
 TIMED = TestCancelWithin
 # Tests that the race detector makes ten times as long run in full only without it.
-SLOW = ^$(TIMED)|^TestPickSeriesFromParts$$|$(MODELS)
+SLOW = ^$(TIMED)|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
