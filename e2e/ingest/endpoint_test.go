@@ -102,6 +102,8 @@ func TestEndpointReads(t *testing.T) {
 	require.Contains(t, c.get(400, instant(strings.Repeat("-", 20000)+"1", 0)), "limit of 16384")
 	require.Contains(t, c.get(422, instant("up[10y:1ms]", 0)), "limit of 5000000")
 	c.get(422, instant("up + on() up", 10))
+	doubling := strings.Repeat("label_join(", 9) + "up" + strings.Repeat(`, "job", "", "job", "job")`, 9)
+	require.Contains(t, c.get(422, instant(doubling, 10)), "limit of 256")
 	c.get(404, "rules")
 	c.post(415, api+"write", "", "Content-Type", "application/x-protobuf;proto=other")
 
@@ -114,9 +116,23 @@ func TestEndpointReads(t *testing.T) {
 	c.expect("SELECT reloptions, (TABLE metrics.mine) FROM pg_class WHERE relname = 'up'", "{security_invoker=true}|1")
 	require.Contains(t, strings.Join(c.rows("EXPLAIN SELECT * FROM metrics.up WHERE job = 'a'"), "\n"), "Seek Cond")
 
-	// The new schemas do not attract the senders of the other routes.
+	// An edited view stays as it is.
+	c.exec("ALTER VIEW metrics.up RENAME COLUMN a TO b")
+	c.push(at(10, 1, "up", "z", "1"), at(10, 1, `o'd"d\`, "z", "1"))
+	fastitest.AwaitValue(t, s.DSN(), `SELECT max(z) FROM metrics."o'd""d\"`, "1")
+	c.expect("SELECT max(b) FROM metrics.up", "new")
+}
+
+// TestEndpointBesideOtherRoutes checks that its schemas and views do not disturb the other senders.
+func TestEndpointBesideOtherRoutes(t *testing.T) {
+	c := start(t)
+	c.exec("CREATE ROLE prometheus LOGIN SUPERUSER; CREATE SCHEMA metrics")
 	c.post(204, "/write?db=metrics", "cpu x=1 1")
-	c.expect("SELECT x FROM public.cpu", "1")
+	c.push(at(1, 1, "m"))
+	c.post(204, "/write?db=metrics", "m x=1 1")
+	c.post(204, "/write?db=prometheus", "cpu x=1 1")
+	c.post(204, "/write?u=prometheus", "cpu x=2 2")
+	c.expect("SELECT sum(x) FROM public.cpu", "3")
 }
 
 // TestEndpointSeries checks the identity of series: equal hashes, the limit, deletion and retention.
@@ -149,6 +165,8 @@ func TestEndpointSeries(t *testing.T) {
 		c.push(at(now, 1, "m", "k", "a"))
 		c.expect(contents, "a|1")
 	}
+	c.exec("ALTER TABLE prometheus.series ADD CHECK ((labels ->> 'port')::int > 0)")
+	c.post(400, api+"write", compress(at(now, 1, "m", "port", "none")))
 	c.exec("UPDATE prometheus.state SET version = 2")
 	require.Contains(t, c.post(503, api+"write", compress(at(now, 1, "m"))), "version 2")
 	require.Contains(t, c.get(503, "labels"), "version 2")
@@ -164,7 +182,7 @@ func TestEndpointPrivileges(t *testing.T) {
 	write, body := api+"write?db=second", compress(at(1, 1, "m", "team", "x"), at(1, 2, "m", "team", "y"))
 	c.post(401, write, body, "Authorization", "Token agent:wrong")
 	c.post(403, write, body, agent...)
-	c.post(404, api+"write?db=missing", body)
+	c.post(404, api+"write?db=agent", body, agent...)
 	c.exec("GRANT CREATE ON DATABASE second TO agent")
 	c.post(204, write, body, agent...)
 	c.post(403, write, body, viewer...)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/ingest/load"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -41,7 +42,9 @@ func refusePermanent(err error) error {
 		return refuse(http.StatusNotFound, "%.200s", e.Message)
 	case e.Code == sqlerr.ProgramLimitExceeded:
 		return refuse(http.StatusRequestEntityTooLarge, "%s", e.Message)
-	case e.Code == sqlerr.CheckViolation, e.Code == sqlerr.NotNullViolation, strings.HasPrefix(e.Code, "P0"):
+	case e.Code == sqlerr.UniqueViolation && strings.Contains(e.Message, "series_pkey"):
+		// The request has lost its lock in a failover, and another node has taken its IDs.
+	case load.IsRowError(err):
 		return refuse(http.StatusBadRequest, "%s (SQLSTATE %s)", e.Message, e.Code)
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/ingest/point"
@@ -136,7 +137,7 @@ func isDestination(view *catalog.View, name string) bool {
 func (l *loader) view() *catalog.View { return l.db.View().In(l.database.ID) }
 
 func (l *loader) load(ctx context.Context, needsNamespace bool) error {
-	current, err := l.session.Rows(ctx, "SELECT current_user, pg_catalog.current_schema()")
+	current, err := l.session.Rows(ctx, "SELECT current_user, pg_catalog.current_schemas(false)")
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,17 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 			return ErrUnknownNamespace
 		}
 		l.result.IgnoredNamespace = l.namespace != ""
-		l.namespace = current[0][1].S
+		path, err := nested.OpenArray([]byte(current[0][1].S))
+		if err != nil {
+			return err
+		}
+		// For a role named prometheus, "$user" in the search path is a schema of package store.
+		l.namespace = ""
+		for i := 0; i < path.Len() && l.namespace == ""; i++ {
+			if name := string(path.Bytes(i)); !store.HasCreated(view, name) {
+				l.namespace = name
+			}
+		}
 	}
 	if l.namespace == "" {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "the role may use no schema of its search_path")
@@ -191,9 +202,9 @@ func isConflict(err error) bool {
 	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected
 }
 
-// isRowError reports whether single rows may have caused err: a bad value, a violated constraint,
+// IsRowError reports whether single rows may have caused err: a bad value, a violated constraint,
 // two rows with one key, a row that is too large, or one that a policy or a function refuses.
-func isRowError(err error) bool {
+func IsRowError(err error) bool {
 	class := errorClass(err)
 	e, _ := errors.AsType[*sqlerr.Error](err)
 	switch class {
@@ -212,7 +223,7 @@ func isRowError(err error) bool {
 // isPermanent reports whether the same statement would fail again. An error that is not known to be
 // permanent counts as temporary, because the sender then keeps its points.
 func isPermanent(err error) bool {
-	return isRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
+	return IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
 }
 
 // backOff waits for a random time before the next attempt, at most 128 ms.

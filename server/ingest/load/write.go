@@ -143,7 +143,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
 	case !w.isCurrent(r.plan):
 		return errTableChanged // the rows may fit the new definition
-	case isRowError(err) && r.to-r.from > 1 && w.rowSplits.Add(1) <= maxRowSplits:
+	case IsRowError(err) && r.to-r.from > 1 && w.rowSplits.Add(1) <= maxRowSplits:
 		middle := (r.from + r.to) / 2
 		return w.writeHalves(ctx, []rowRange{{r.plan, r.from, middle}}, []rowRange{{r.plan, middle, r.to}}, mayExist)
 	}

@@ -29,6 +29,8 @@ const (
 	maxSamples = 5_000_000
 	// maxSteps is Prometheus's bound for the steps of a range query.
 	maxSteps = 11_000
+	// maxLabelCopies bounds how often nested functions can repeat the value of a label.
+	maxLabelCopies = 256
 	// subqueryStep is the step of a subquery that names none.
 	subqueryStep   = time.Minute
 	maxAnnotations = 10
@@ -130,7 +132,7 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 		return r.err
 	}
 	if s, ok := query.Statement().(*parser.EvalStmt); ok {
-		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
+		if err := cmp.Or(checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()), checkLabelGrowth(s.Expr, 1)); err != nil {
 			return err
 		}
 	}
@@ -164,6 +166,28 @@ func checkSubqueries(node parser.Node, seconds float64) error {
 	}
 	for _, child := range parser.Children(node) {
 		if err := checkSubqueries(child, seconds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLabelGrowth bounds the labels that a query builds, which the engine does not count and which
+// can grow exponentially. copies is the factor of the calls around node.
+func checkLabelGrowth(node parser.Node, copies int) error {
+	if call, ok := node.(*parser.Call); ok {
+		switch call.Func.Name {
+		case "label_join":
+			copies *= max(1, len(call.Args)-3)
+		case "label_replace":
+			copies *= max(1, strings.Count(call.Args[2].String(), "$"))
+		}
+	}
+	if copies > maxLabelCopies {
+		return limitError(fmt.Sprintf("label_join and label_replace exceed the limit of %d copies of a label", maxLabelCopies))
+	}
+	for _, child := range parser.Children(node) {
+		if err := checkLabelGrowth(child, copies); err != nil {
 			return err
 		}
 	}

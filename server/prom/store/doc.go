@@ -5,7 +5,8 @@
 //
 // layout.sql creates version 1 of the layout, in the schema prometheus of any database. The version
 // is in prometheus.state, and covers the tables, hashKey and the protocol below. A node refuses a
-// version that it does not know.
+// version that it does not know. A release may add tables, indexes and columns with defaults without
+// raising the version, as long as earlier releases can go on writing.
 //
 // A series gets the next free ID, which is never reused. A writer finds the ID by the index on the
 // hash and then compares all labels, so equal hashes do no harm. A staleness marker is a NULL value,
@@ -30,7 +31,7 @@
 //
 // # Removing series
 //
-// A trigger raises state.generation when series are deleted or changed, by retention or by a user.
+// A trigger raises state.generation when a user deletes or changes series.
 // That waits for the running writers, and a cached ID counts only in its generation.
 //
 // Proving that a series has no samples takes too long to block the writers. A sweep therefore marks

@@ -22,6 +22,7 @@ const (
 	tableSchema, viewSchema = "prometheus", "metrics"
 	// schemaComment marks the schemas that this package has created. It is stored, so it must stay.
 	schemaComment = "Created by the Prometheus endpoint"
+	remedy        = "; restore the schema prometheus, or rename it to start afresh"
 )
 
 //go:embed layout.sql
@@ -47,7 +48,7 @@ func findLayout(view *catalog.View) (l *layout, err error) {
 		t := view.Table(tableSchema, name)
 		for column, id := range needed {
 			if t == nil || !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Name == column && c.Type.ID == id }) {
-				err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "the Prometheus endpoint needs a table prometheus.%s with a column %s of type %s",
+				err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "the Prometheus endpoint needs a table prometheus.%s with a column %s of type %s"+remedy,
 					name, column, types.Of(id))
 			}
 		}
@@ -105,7 +106,7 @@ func readState(ctx context.Context, conn *session.Direct, locking string) (state
 }
 
 func errNoRow(table string) error {
-	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "the table prometheus.%s must have one row", table)
+	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "the table prometheus.%s must have one row"+remedy, table)
 }
 
 // hashKey returns the value of series.hash: the low half of the key's XXH64.

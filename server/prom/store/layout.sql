@@ -32,6 +32,10 @@ CREATE TABLE prometheus.metadata (
 
 CREATE FUNCTION prometheus.series_changed() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
+  -- A sweep deletes only series that no node has cached, and counts them itself.
+  IF pg_catalog.current_setting('prometheus.sweeping', true) = 'on' THEN
+    RETURN NULL;
+  END IF;
   UPDATE prometheus.state SET generation = generation + 1;
   UPDATE prometheus.totals SET series = (SELECT pg_catalog.count(*) FROM prometheus.series);
   RETURN NULL;

@@ -21,7 +21,7 @@ type Reader struct {
 
 // Read calls use with a Reader, which is valid until use returns.
 func (s *Store) Read(ctx context.Context, login Login, use func(context.Context, *Reader) error) error {
-	return session.RunDirect(ctx, s.opts.Server, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
+	return s.run(ctx, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
 		l, err := findLayout(conn.View())
 		if err == nil {
 			err = conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")

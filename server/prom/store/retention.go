@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -52,6 +53,10 @@ func (s *Store) removeExpired(ctx context.Context, db *database, samples *schema
 		oldest = min(oldest, toMillis(slice.Start))
 	}
 	if oldest > w.oldest || time.Since(w.sweptAt) > sweepEvery {
+		// A continuous aggregate outlives the samples, and its series IDs mean nothing without labels.
+		if len(s.opts.Engine.Catalog.View().In(db.id).RollupsOn(schema.ObjectID(samples.ID))) > 0 {
+			return nil
+		}
 		err := s.asOwner(ctx, db, func(ctx context.Context, conn *session.Direct) error { return w.sweep(ctx, conn, oldest) })
 		if err != nil {
 			return err
@@ -107,27 +112,31 @@ func (w *sweeper) findEmpty(ctx context.Context, r *Reader, series []int64) (emp
 // deleteEmpty deletes the candidates, except those that get a sample meanwhile. doc.go says how.
 func (w *sweeper) deleteEmpty(ctx context.Context, r *Reader, candidates []int64) error {
 	mark := vector.IntDatum(rand.Int64())
-	// change runs a statement while no writer runs, and makes all nodes forget their IDs.
-	change := func(statement string, series []int64) error {
-		for ids := range slices.Chunk(series, sweepSeries) {
-			if err := r.conn.Exec(ctx, "BEGIN; UPDATE prometheus.state SET generation = generation + 1"); err != nil {
-				return err
-			}
-			if _, err := r.conn.Rows(ctx, statement, idArray(ids), mark); err != nil {
-				return err
-			}
-			if err := r.conn.Exec(ctx, "COMMIT"); err != nil {
-				return err
-			}
+	for ids := range slices.Chunk(candidates, sweepSeries) {
+		if _, err := r.conn.Rows(ctx, "UPDATE prometheus.series SET sweep = $2::int8 WHERE id = ANY ($1::int8[])", idArray(ids), mark); err != nil {
+			return err
 		}
-		return nil
 	}
-	if err := change("UPDATE prometheus.series SET sweep = $2::int8 WHERE id = ANY ($1::int8[])", candidates); err != nil {
+	// The transaction is explicit, so that it queues for the lock behind the running writers.
+	if err := r.conn.Exec(ctx, "BEGIN; UPDATE prometheus.state SET generation = generation + 1; COMMIT"); err != nil {
 		return err
 	}
 	empty, err := w.findEmpty(ctx, r, candidates)
 	if err != nil {
 		return err
 	}
-	return change("DELETE FROM prometheus.series WHERE id = ANY ($1::int8[]) AND sweep = $2::int8", empty)
+	for ids := range slices.Chunk(empty, sweepSeries) {
+		// The lock waits for writers that have looked a series up and not yet cleared its mark.
+		if err := r.conn.Exec(ctx, "BEGIN; SET LOCAL prometheus.sweeping = 'on'; SELECT 1 FROM prometheus.state FOR UPDATE"); err != nil {
+			return err
+		}
+		deleted, err := r.conn.Rows(ctx, "DELETE FROM prometheus.series WHERE id = ANY ($1::int8[]) AND sweep = $2::int8 RETURNING id", idArray(ids), mark)
+		if err != nil {
+			return err
+		}
+		if err := r.conn.Exec(ctx, fmt.Sprintf("UPDATE prometheus.totals SET series = series - %d; COMMIT", len(deleted))); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -100,6 +100,15 @@ func (l Login) startup(writes bool) pgwire.Startup {
 	return pgwire.Startup{User: l.User, Database: l.Database, Client: l.Client, Parameters: parameters}
 }
 
+// run calls use in a new session. Unlike an SQL login, it does not fall back to the default
+// database if the missing one has the name of the role.
+func (s *Store) run(ctx context.Context, startup pgwire.Startup, use func(context.Context, *session.Direct) error) error {
+	if s.opts.Engine.Catalog.View().DatabaseNamed(startup.Database) == nil {
+		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", startup.Database)
+	}
+	return session.RunDirect(ctx, s.opts.Server, startup, use)
+}
+
 // asOwner calls use in a session of the role that owns the tables.
 func (s *Store) asOwner(ctx context.Context, db *database, use func(context.Context, *session.Direct) error) error {
 	view := s.opts.Engine.Catalog.View().In(db.id)
@@ -118,7 +127,7 @@ func (s *Store) asOwner(ctx context.Context, db *database, use func(context.Cont
 	}
 	startup := Login{User: role.Name, Database: named.Name}.startup(true)
 	startup.IsBackground = true
-	return session.RunDirect(ctx, s.opts.Server, startup, func(ctx context.Context, conn *session.Direct) error {
+	return s.run(ctx, startup, func(ctx context.Context, conn *session.Direct) error {
 		if _, err := readState(ctx, conn, ""); err != nil {
 			return err
 		}

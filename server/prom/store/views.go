@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -9,16 +10,19 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/ingest/point"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -45,6 +49,9 @@ const (
 // viewState says which series may lack a view or a column. The zero value stands for all series,
 // because the node may have stopped before it created their views.
 type viewState struct {
+	// isBlocked says that the log has the warning of mayCreateViews.
+	isBlocked atomic.Bool
+
 	mu sync.Mutex
 	// from is the least ID of such a series, or math.MaxInt64.
 	from int64
@@ -82,10 +89,27 @@ func (v *viewState) allowPrompt() bool {
 	return v.prompt <= promptChanges
 }
 
+// mayCreateViews reports whether the schema of the views is usable. A user's schema with tables is
+// not, because the other write routes may need the names of metrics for tables there.
+func (s *Store) mayCreateViews(db *database) bool {
+	view := s.opts.Engine.Catalog.View().In(db.id)
+	namespace, samples := view.Object(schema.NamespaceObject, "", viewSchema), view.Table(tableSchema, "samples")
+	ok := namespace != nil && samples != nil
+	if ok {
+		have, _ := privilege.Rights(view, cmp.Or(samples.Owner, schema.BootstrapRole), privilege.Object(namespace))
+		ok = have&schema.Create != 0 &&
+			(HasCreated(view, viewSchema) || !slices.ContainsFunc(view.Tables(), func(t *schema.Table) bool { return t.Namespace == viewSchema }))
+	}
+	if wasBlocked := db.views.isBlocked.Swap(!ok); !ok && !wasBlocked {
+		s.opts.Logger.Warn("failed to create the views of metrics: the schema metrics is missing, has other tables, or does not grant CREATE")
+	}
+	return ok
+}
+
 // announceSeries follows the commit of count new series with consecutive IDs.
 func (s *Store) announceSeries(ctx context.Context, db *database, first, count int64) {
 	db.views.markPending(first)
-	if count <= promptSeries && db.views.allowPrompt() {
+	if count <= promptSeries && s.mayCreateViews(db) && db.views.allowPrompt() {
 		ctx, cancel := context.WithTimeout(ctx, promptTimeout)
 		defer cancel()
 		_ = s.updateViews(ctx, db, first) // MaintainViews tries again and logs the failure
@@ -93,6 +117,9 @@ func (s *Store) announceSeries(ctx context.Context, db *database, first, count i
 }
 
 func (s *Store) maintainViews(ctx context.Context, db *database) error {
+	if !s.mayCreateViews(db) {
+		return nil
+	}
 	from, isDue := db.views.takePending()
 	if !isDue {
 		return nil
@@ -112,6 +139,8 @@ type metricView struct {
 	stored  int
 	exists  bool
 	options []string
+	// text is the query of the view that exists.
+	text string
 }
 
 // updateViews creates the views and columns for the series with an ID of at least from.
@@ -125,7 +154,7 @@ func (s *Store) updateViews(ctx context.Context, db *database, from int64) error
 		size := 0
 		for _, metric := range slices.Sorted(maps.Keys(views)) {
 			v := views[metric]
-			if v == nil || v.exists && len(v.labels) == v.stored {
+			if v == nil || v.exists && (len(v.labels) == v.stored || !v.isUnedited()) {
 				continue
 			}
 			script = append(script, v.definition())
@@ -167,16 +196,13 @@ func planViews(ctx context.Context, conn *session.Direct, from int64) (map[strin
 	})
 }
 
-// viewMarker is the alias of the samples in the views that may be replaced. It is stored, so it must stay.
-const viewMarker = "generated_by_fasti"
-
 func findView(current *catalog.View, metric string) *metricView {
 	v, name := &metricView{metric: metric}, point.Shorten(metric)
 	if current.Relation(viewSchema, name) == 0 {
 		return v
 	}
 	o := current.Object(schema.ViewObject, viewSchema, name)
-	if o == nil || !strings.Contains(o.View.Text, viewMarker) || len(o.View.Columns) < fixedColumns {
+	if o == nil || len(o.View.Columns) < fixedColumns {
 		return nil
 	}
 	for _, c := range o.View.Columns[fixedColumns:] {
@@ -185,7 +211,7 @@ func findView(current *catalog.View, metric string) *metricView {
 		}
 		v.labels = append(v.labels, c.Name)
 	}
-	v.exists, v.stored, v.options = true, len(v.labels), o.View.Options
+	v.exists, v.stored, v.options, v.text = true, len(v.labels), o.View.Options, o.View.Text
 	return v
 }
 
@@ -194,26 +220,42 @@ func isReserved(label string) bool {
 	return slices.Contains([]string{"time", "value", "series_id"}, strings.TrimRight(label, "_"))
 }
 
-func (v *metricView) definition() string {
-	literal := func(s string) string { return "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(s) + "'" }
-	name := viewSchema + "." + format.Ident(point.Shorten(v.metric))
+// isUnedited reports whether the stored text of a view is still the generated one. Replacing a view
+// that a user has edited could remove a condition that hides rows.
+func (v *metricView) isUnedited() bool {
+	original := metricView{metric: v.metric, labels: v.labels[:v.stored]}
+	generated, err := parse.Parse(original.query(), parse.Options{})
+	existing, storedErr := parse.Parse(v.text, parse.Options{})
+	// A dump adds parentheses.
+	plain := strings.NewReplacer("(", "", ")", "")
+	return err == nil && storedErr == nil && plain.Replace(format.Stmt(generated[0].AST)) == plain.Replace(format.Stmt(existing[0].AST))
+}
+
+// query spells out everything that the planner adds to the stored text of a view. It is part of the
+// layout: views that were generated with another text get no new columns.
+func (v *metricView) query() string {
+	escape := strings.NewReplacer(`\`, `\\`, "'", "''").Replace
 	var sql strings.Builder
-	sql.WriteString("CREATE OR REPLACE VIEW " + name)
-	if len(v.options) > 0 { // replacing a view would reset security_invoker, for example
-		sql.WriteString(" WITH (" + strings.Join(v.options, ", ") + ")")
-	}
-	sql.WriteString(` AS SELECT "time", value, series_id`)
-	slices.Sort(v.labels[v.stored:])
+	sql.WriteString(`SELECT p."time", p.value, p.series_id`)
 	for _, label := range v.labels {
 		column := label
 		if isReserved(label) {
 			column += "_"
 		}
-		fmt.Fprintf(&sql, ", s.labels ->> %s AS %s", literal(label), format.Ident(column))
+		fmt.Fprintf(&sql, ", s.labels ->> E'%s'::text AS %s", escape(label), format.Ident(column))
 	}
 	having := fmt.Sprintf("{%q: %s}", sample.NameLabel, json.AppendQuoted(nil, []byte(v.metric)))
-	fmt.Fprintf(&sql, " FROM prometheus.samples %s JOIN prometheus.series s ON s.id = series_id WHERE s.labels @> %s AND value IS NOT NULL;", viewMarker, literal(having))
+	fmt.Fprintf(&sql, " FROM prometheus.samples p JOIN prometheus.series s ON s.id = p.series_id WHERE s.labels @> E'%s'::jsonb AND p.value IS NOT NULL", escape(having))
 	return sql.String()
+}
+
+func (v *metricView) definition() string {
+	head := "CREATE OR REPLACE VIEW " + viewSchema + "." + format.Ident(point.Shorten(v.metric))
+	if len(v.options) > 0 { // replacing a view would reset security_invoker, for example
+		head += " WITH (" + strings.Join(v.options, ", ") + ")"
+	}
+	slices.Sort(v.labels[v.stored:])
+	return head + " AS " + v.query() + ";"
 }
 
 // defineViews runs definitions in one transaction, and leaves out those whose name is taken.
@@ -223,7 +265,7 @@ func (s *Store) defineViews(ctx context.Context, conn *session.Direct, script []
 	}
 	err := conn.Exec(ctx, strings.Join(script, ""))
 	switch code := sqlerr.Code(err); {
-	case !slices.Contains([]string{sqlerr.DuplicateTable, sqlerr.DuplicateObject, sqlerr.WrongObjectType, sqlerr.ProgramLimitExceeded}, code):
+	case !slices.Contains([]string{sqlerr.DuplicateTable, sqlerr.DuplicateObject, sqlerr.WrongObjectType, sqlerr.InsufficientPrivilege, sqlerr.ProgramLimitExceeded}, code):
 		return err
 	case len(script) == 1:
 		s.opts.Logger.Warn("failed to create the view of a metric", slog.Any("error", err))

@@ -71,7 +71,7 @@ func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (st
 	w.writeBuffers = spareBuffers.Get().(*writeBuffers) //nolint:errcheck // the pool holds only this type
 	defer spareBuffers.Put(w.writeBuffers)
 	rejected := batch.Rejected
-	err = session.RunDirect(ctx, s.opts.Server, login.startup(true), func(ctx context.Context, conn *session.Direct) error {
+	err = s.run(ctx, login.startup(true), func(ctx context.Context, conn *session.Direct) error {
 		if err := s.ensureLayout(ctx, conn); err != nil {
 			return err
 		}
