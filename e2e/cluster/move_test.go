@@ -141,3 +141,25 @@ func TestMoveShards(t *testing.T) {
 		require.Equal(t, "100|1", startRecovered(t, dir).run("UPDATE person SET n = 0 WHERE mail = 'm7'; SELECT count(*), count(*) FILTER (WHERE n = 0) FROM person"))
 	})
 }
+
+// A recovery meets metadata and groups from different sides of a move. The node whose directory is
+// old has missed the whole move, and is the only one that stores the metadata.
+func TestFaultRecoverAcrossMove(t *testing.T) {
+	skipUnlessStorm(t)
+	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "meta"}, fastitest.NodeSpec{Roles: "meta"},
+		fastitest.NodeSpec{Roles: "data"}, fastitest.NodeSpec{Roles: "data"})
+	stale, first := c.Nodes[2], c.Nodes[0]
+	client{t, first.Connect(t)}.run("CREATE TABLE person (id int PRIMARY KEY, mail text UNIQUE); INSERT INTO person SELECT i, 'm' || i FROM generate_series(1, 300) i")
+	fastitest.AwaitValue(t, stale.DSN(), "SELECT count(*) FROM person", "300")
+	stale.Stop(t)
+	a := client{t, first.Connect(t)}
+	a.move("person", "")
+	a.run("DELETE FROM person WHERE id > 100")
+	a.await("0", "SELECT count(*) FROM fasti.moves")
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	t.Log(runRecover(t, stale.Dir, "--yes", "--from", c.Nodes[3].Dir, "--from", c.Nodes[4].Dir))
+	requireUndamaged(t, stale.Dir)
+	require.Equal(t, "100|7", startRecovered(t, stale.Dir).run("SELECT count(*), (SELECT id FROM person WHERE mail = 'm7') FROM person"))
+}

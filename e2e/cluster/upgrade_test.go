@@ -220,3 +220,14 @@ func TestUpgradeFromLevel7(t *testing.T) {
 	require.NoError(t, err)
 	requireOldAnswers(t, level7, s)
 }
+
+// level8 has a killed cluster with a finished move of shards, and one that has switched.
+const level8 = "testdata/level8"
+
+// TestUpgradeClusterFromLevel8 finishes the stored move, and checks the answers before and after that.
+func TestUpgradeClusterFromLevel8(t *testing.T) {
+	t.Parallel()
+	nodes := startOldCluster(t, level8, "127.83.8.%d:22999")
+	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.moves", "0")
+	requireOldAnswers(t, level8, nodes[1])
+}

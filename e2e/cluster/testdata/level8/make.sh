@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# Writes cluster.tar.gz and answers.txt into this folder.
+# Usage: make.sh BINARY, where BINARY is fasti as built from commit dd32903b. It needs psql.
+set -euo pipefail
+fasti=$(realpath "$1")
+here=$(dirname "$(realpath "$0")")
+work=$(mktemp -d)
+trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+cd "$work"
+
+# start N [FLAGS]: the addresses are stored in the metadata, so the test uses the same ones.
+start() {
+	"$fasti" start --data "node$1" --sql "127.83.8.$1:22998" --http '' --rpc "127.83.8.$1:22999" --cache 16MiB "${@:2}" >"$1.out" 2>"$1.log" &
+	until grep -qs ready "$1.out"; do sleep 0.1; done
+}
+sql() { psql -h 127.83.8.1 -p 22998 -U fasti -XAtq -v ON_ERROR_STOP=1 "$@"; }
+await() { until [ "$(sql -c "SELECT $1")" = t ]; do sleep 0.5; done; }
+
+start 1
+for n in 2 3; do start "$n" --join 127.83.8.1:22999 --token "$("$fasti" token --data node1)"; done
+await "count(*) = 3 FROM fasti.nodes WHERE metadata = 'voter'"
+sleep 20 # lets the balancer add replicas and spread the leaders
+sql -f "$here/data.sql" >/dev/null
+await "count(*) = 0 FROM fasti.moves"
+
+# An open snapshot keeps the second move unfinished, so both groups have a copy, and the copies differ.
+sql -c "SELECT pg_sleep(600) FROM person LIMIT 1" 2>/dev/null &
+await "count(*) = 1 FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep%'"
+sql -c "SELECT fasti.move_shards('cpu', min(group_id) % 8 + 1) FROM fasti.shards WHERE table_name = 'cpu'" -c "DELETE FROM cpu WHERE usage = 99" >/dev/null
+sql -f "$here/queries.sql" >"$here/answers.txt"
+sleep 35 # lets the stores flush
+await "count(*) > 0 FROM fasti.moves WHERE state = 'switched'"
+kill -9 $(jobs -p)
+wait
+
+# Leave out what only reserves disk space or is made anew.
+find node? \( -name BALLAST -o -name '*.tmp' -o -name 'tls.*' \) -delete
+for file in $(find node? -name '*-*.wal' -o -name db); do
+	cmp -s <(tail -c +$((1024 * 1024 + 1)) "$file" | tr -d '\0') /dev/null # only zeros are cut off
+	truncate -s 1M "$file"
+done
+tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 -c node? | gzip -9n >"$here/cluster.tar.gz"
