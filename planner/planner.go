@@ -69,6 +69,8 @@ type Options struct {
 	Upgrading func() bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
+	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
+	RawLocators bool
 }
 
 // Prepared is a planned statement. It is immutable and may be executed many
@@ -231,7 +233,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Upgrading: o.Upgrading, Level: o.Level,
+		Upgrading: o.Upgrading, Level: o.Level, RawLocators: o.RawLocators,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, Variables: o.Variables,

@@ -78,6 +78,12 @@ func TestMoveShards(t *testing.T) {
 		require.Equal(t, "5", b.run("FETCH c"))
 		a.requireFailure("55P03", "SELECT FROM turn FOR UPDATE NOWAIT")
 	})
+	run("ctid", func(t *testing.T, a, b client) {
+		a.run("CREATE TABLE twice AS SELECT i / 2 AS n FROM generate_series(0, 9) i")
+		first := b.run("SELECT array_agg(c) FROM (SELECT min(ctid) AS c FROM twice GROUP BY n) f")
+		a.move("twice", "")
+		require.Equal(t, "5", b.run("DELETE FROM twice WHERE ctid <> ALL ('%s'); SELECT count(*) FROM twice", first))
+	})
 	run("packed slices", func(t *testing.T, a, b client) {
 		a.run(`CREATE TABLE cpu (at timestamp NOT NULL, host text, gone int, v numeric(9,2), f float8)
 			WITH (time_column = 'at', slice = '6 hours', partitions = 2, partition_by = 'host', order_by = 'host');

@@ -141,8 +141,9 @@ func (m *manager) ask(ctx context.Context, node schema.NodeID, p *poll) {
 func (m *manager) state() placement.State {
 	view := m.Cluster.View()
 	s := placement.State{
-		Nodes: view.Nodes(), Groups: view.Groups(), MovingShards: len(view.Moves()) > 0,
-		Reports: map[schema.NodeID]*placement.Report{}, Silent: map[schema.NodeID]time.Duration{},
+		Nodes: view.Nodes(), Groups: view.Groups(),
+		MovingShards: slices.ContainsFunc(view.Moves(), func(m *cluster.Move) bool { return m.State == cluster.MoveCopying }),
+		Reports:      map[schema.NodeID]*placement.Report{}, Silent: map[schema.NodeID]time.Duration{},
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

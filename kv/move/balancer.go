@@ -24,7 +24,7 @@ const (
 	// maxFutilePause bounds the time between detailed surveys of a cluster that no move can improve.
 	maxFutilePause = 2 * time.Minute
 	// The manager remembers up to maxJoint pairs of tables that commit together, each for jointLife after
-	// the last report of it.
+	// their last such commit.
 	maxJoint, jointLife = 1 << 16, 24 * time.Hour
 	// batchBytes is up to which size the units of a table share a move, and so a pause of its writers.
 	batchBytes = 256 << 20
@@ -40,8 +40,12 @@ type Balancer struct {
 	futile rest
 	// rests is keyed by the first shard of a unit.
 	rests map[schema.ShardID]rest
-	joint map[replica.TablePair]time.Time
-	// stragglers are the remainders of bundles that have moved in part.
+	// failures is keyed by storage. A table that cannot be locked would hold its writers up with each attempt.
+	failures map[schema.TableID]rest
+	joint    map[replica.TablePair]time.Time
+	// jointCounts has the counts of the last survey.
+	jointCounts map[replica.TablePair]int64
+	// stragglers are the families of small tables that have moved in part.
 	stragglers []batch
 }
 
@@ -65,7 +69,7 @@ type batch struct {
 
 // NewBalancer returns a Balancer that uses a Mover.
 func NewBalancer(m *Mover) *Balancer {
-	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, joint: map[replica.TablePair]time.Time{}}
+	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]time.Time{}}
 }
 
 // Round surveys the cluster, and moves shards if it has been uneven for some rounds with the same leaders.
@@ -121,30 +125,38 @@ func isCalm(view *cluster.View) bool {
 func (b *Balancer) remember(s *survey) {
 	maps.DeleteFunc(b.joint, func(_ replica.TablePair, at time.Time) bool { return s.at.Sub(at) > jointLife })
 	maps.DeleteFunc(b.rests, func(_ schema.ShardID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	maps.DeleteFunc(b.failures, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	counts := map[replica.TablePair]int64{}
 	for _, g := range s.groups {
 		for pair, count := range g.joint {
-			if count >= minJointCommits && len(b.joint) < maxJoint {
-				b.joint[pair] = s.at
-			}
+			counts[pair] = max(counts[pair], count)
 		}
 	}
+	for pair, count := range counts {
+		if count >= minJointCommits && count != b.jointCounts[pair] && len(b.joint) < maxJoint {
+			b.joint[pair] = s.at
+		}
+	}
+	b.jointCounts = counts
 }
 
 // mustWait reports whether a part of a bundle is moving or resting.
 func (b *Balancer) mustWait(view *cluster.View, x bundle) bool {
 	now := time.Now()
-	return slices.ContainsFunc(x.units, func(u cluster.Unit) bool { return now.Before(b.rests[u.Shards[0]].until) || isMoving(view, u) })
+	return slices.ContainsFunc(x.units, func(u cluster.Unit) bool {
+		return now.Before(b.rests[u.Shards[0]].until) || now.Before(b.failures[u.Shards[0].Table].until) || isMoving(view, u)
+	})
 }
 
-// dueStragglers removes and returns the stragglers that have rested.
+// dueStragglers removes and returns the stragglers that have rested. It gives up those whose target has closed.
 func (b *Balancer) dueStragglers(view *cluster.View) (due []batch) {
 	b.stragglers = slices.DeleteFunc(b.stragglers, func(x batch) bool {
 		if b.mustWait(view, x.bundle) {
 			return false
 		}
-		// An operator or a drop may have dealt with them meanwhile.
-		x.units = slices.DeleteFunc(x.units, func(u cluster.Unit) bool { s, _ := view.Shard(u.Shards[0]); return s.Group != u.Group })
-		due = append(due, x)
+		if g := view.Group(x.to); g != nil && g.State == cluster.GroupOpen {
+			due = append(due, x)
+		}
 		return true
 	})
 	return due
@@ -190,31 +202,36 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 
 func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 	b.surveys = nil
-	// A table that cannot be locked now would hold its writers up again with each further attempt.
-	failed, began := map[schema.TableID]bool{}, time.Now()
+	began := time.Now()
 	for _, x := range batches {
 		view := b.mover.opts.Cluster.View()
 		isStraggler := x.reason == cluster.MoveForAffinity
 		if !isStraggler && (time.Since(began) > planLife || !view.BalancesShards() || !isCalm(view) || len(view.Moves()) > cluster.MaxMoves/2) {
 			break
 		}
-		units := view.MergeUnits(x.units)
-		for i, u := range units {
-			storage := u.Shards[0].Table
-			if !failed[storage] {
-				err := b.mover.Move(ctx, u, x.to, x.reason)
-				failed[storage], errs = err != nil, errors.Join(errs, err)
+		if !isStraggler && b.mustWait(view, x.bundle) {
+			continue // an earlier move of its table has failed
+		}
+		isSplit, isFamily := isStraggler, x.Weight[placement.Tables] > 0
+		if isFamily {
+			x.units = x.leftInSource(view)
+		}
+		for _, u := range view.MergeUnits(x.units) {
+			if err := b.mover.Move(ctx, u, x.to, x.reason); err != nil {
+				storage := u.Shards[0].Table
+				b.failures[storage], errs = b.failures[storage].next(maxRest), errors.Join(errs, err)
+				break
 			}
-			if !failed[storage] {
-				continue
-			}
-			if isFamily := x.Weight[placement.Tables] > 0; isFamily && (i > 0 || isStraggler) && len(b.stragglers) < cluster.MaxMoves {
-				b.stragglers = append(b.stragglers, batch{bundle{x.Bundle, units[i:]}, x.to, cluster.MoveForAffinity})
-			}
-			break
+			isSplit = true
 		}
 		for _, u := range x.units {
 			b.rests[u.Shards[0]] = b.rests[u.Shards[0]].next(maxRest)
+		}
+		// A failure leaves tables behind, and the shards that are created during a copy stay behind too.
+		if isFamily && isSplit && len(b.stragglers) < cluster.MaxMoves {
+			if x.units, x.reason = x.leftInSource(b.mover.opts.Cluster.View()), cluster.MoveForAffinity; len(x.units) > 0 {
+				b.stragglers = append(b.stragglers, x)
+			}
 		}
 	}
 	return errs

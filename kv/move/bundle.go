@@ -2,6 +2,7 @@ package move
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -17,6 +18,16 @@ const maxSmallBytes = 1 << 30
 type bundle struct {
 	placement.Bundle
 	units []cluster.Unit
+}
+
+// leftInSource returns all units that the bundle's tables have in its group now.
+func (b *bundle) leftInSource(view *cluster.View) (units []cluster.Unit) {
+	for i, u := range b.units {
+		if storage := u.Shards[0].Table; i == 0 || storage != b.units[i-1].Shards[0].Table {
+			units = append(units, view.Units(storage)...)
+		}
+	}
+	return slices.DeleteFunc(units, func(u cluster.Unit) bool { return u.Group != b.Group })
 }
 
 // weighedTable is a table with a bundle for each of its units.

@@ -31,7 +31,7 @@
 //   - V5: the source's copy stays until no living coordinator has such a statement. Both groups then
 //     raise their horizons, which refuses the statements of fenced coordinators.
 //   - V6: no open transaction has row locks or writes in the table at the switch. The switch succeeds
-//     only while the coordinator that holds the table's lock is alive.
+//     only while the coordinator that took the table's lock is alive, and a closed shard grants no row locks.
 //   - V7: a group applies each page once and in order, and begins no move that it has ended.
 //   - V8: garbage collection leaves an incomplete copy alone, and scans all of an installed one.
 //

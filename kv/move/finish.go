@@ -13,40 +13,52 @@ import (
 )
 
 const (
-	// FinishEvery is how often the manager should call Finish.
+	// FinishEvery is how often the manager should call Reopen and Finish, each in a goroutine of its own.
 	FinishEvery = 250 * time.Millisecond
-	// finishTimeout bounds one call, so that an unavailable group does not hold up the other moves.
-	finishTimeout = 3 * time.Second
+	// These bound one call, so that an unavailable group does not hold up the other moves for long.
+	reopenTimeout, finishTimeout = 2 * time.Second, 30 * time.Second
 )
 
-// Finish takes each recorded move that is not running as far as it can now. It undoes those that have
-// not switched, whichever manager has begun them, and removes the copies that nobody reads any more.
-func (m *Mover) Finish(ctx context.Context) error {
+// Reopen lets the shards of interrupted moves take writes again, whichever manager has begun them. It
+// undoes the moves that have not switched.
+func (m *Mover) Reopen(ctx context.Context) error {
+	return m.eachStopped(ctx, reopenTimeout, func(ctx context.Context, record *cluster.Move) error {
+		_, err := m.reopen(ctx, record)
+		return err
+	})
+}
+
+// Finish removes the spare copies and the records of reopened moves, once nobody reads them any more.
+// That may have to wait for the sealer, which Reopen never does.
+func (m *Mover) Finish(ctx context.Context) error { return m.eachStopped(ctx, finishTimeout, m.finish) }
+
+// eachStopped calls f concurrently for the recorded moves that are not running.
+func (m *Mover) eachStopped(ctx context.Context, timeout time.Duration, f func(context.Context, *cluster.Move) error) error {
 	view := m.opts.Cluster.View()
 	m.mu.Lock()
-	maps.DeleteFunc(m.activated, func(id, _ schema.Timestamp) bool { return view.Move(id) == nil })
+	maps.DeleteFunc(m.reopened, func(id, _ schema.Timestamp) bool { return view.Move(id) == nil })
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var all errgroup.Group // of at most cluster.MaxMoves
 	for _, record := range view.Moves() {
 		if uint64(record.ID) != m.running.Load() {
-			all.Go(func() error { return m.finish(ctx, record) })
+			all.Go(func() error { return f(ctx, record) })
 		}
 	}
 	return all.Wait()
 }
 
 func (m *Mover) finish(ctx context.Context, record *cluster.Move) error {
-	record, err := m.reopen(ctx, record)
-	if err != nil {
-		return err
+	reopened := m.reopenedAt(record.ID)
+	if reopened == 0 || record.State == cluster.MoveCopying {
+		return nil
 	}
 	spare, horizon := record.To, schema.Timestamp(0)
 	if record.State == cluster.MoveSwitched {
 		// Older transactions may still read the source. Those of fenced coordinators do not hold the
 		// safepoint back, so both groups refuse them from now on.
-		if spare, horizon = record.From, m.activatedAt(record.ID); horizon == 0 || m.opts.DB.Safepoint() < horizon {
+		if spare, horizon = record.From, reopened; m.opts.DB.Safepoint() < horizon {
 			return nil
 		}
 		if err := m.call(ctx, record.To, methodEnd, &step{id: record.ID, keep: true, at: horizon}, nil); err != nil {
@@ -82,18 +94,14 @@ func (m *Mover) reopen(ctx context.Context, record *cluster.Move) (_ *cluster.Mo
 	switch {
 	case record == nil:
 		return nil, errors.New("another manager has finished the move")
-	case record.State == cluster.MoveUndoing:
-		return record, m.call(ctx, record.From, methodEnd, &step{id: record.ID, keep: true}, nil)
-	case m.activatedAt(record.ID) != 0:
+	case m.reopenedAt(record.ID) != 0:
 		return record, nil
+	case record.State == cluster.MoveUndoing:
+		err = m.call(ctx, record.From, methodEnd, &step{id: record.ID, keep: true}, nil)
+	default:
+		err = m.activate(ctx, record)
 	}
-	// The target takes writes only after the announcement. A reader whose timestamp is above such a
-	// write then knows of the switch.
-	if err := m.opts.Oracle.Announce(ctx, m.opts.Cluster.View().PlacementRev()); err != nil {
-		return nil, err
-	}
-	m.opts.AtStage(Announced)
-	if err := m.call(ctx, record.To, methodActivate, &step{id: record.ID}, nil); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	now, err := m.opts.DB.Now(ctx)
@@ -102,12 +110,22 @@ func (m *Mover) reopen(ctx context.Context, record *cluster.Move) (_ *cluster.Mo
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.activated[record.ID] = now
+	m.reopened[record.ID] = now
 	return record, nil
 }
 
-func (m *Mover) activatedAt(id schema.Timestamp) schema.Timestamp {
+func (m *Mover) reopenedAt(id schema.Timestamp) schema.Timestamp {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.activated[id]
+	return m.reopened[id]
+}
+
+// activate lets the target take writes, but only after the announcement. A reader whose timestamp is
+// above such a write then knows of the switch.
+func (m *Mover) activate(ctx context.Context, record *cluster.Move) error {
+	if err := m.opts.Oracle.Announce(ctx, m.opts.Cluster.View().PlacementRev()); err != nil {
+		return err
+	}
+	m.opts.AtStage(Announced)
+	return m.call(ctx, record.To, methodActivate, &step{id: record.ID}, nil)
 }

@@ -57,7 +57,7 @@ const (
 var errTableGone = fmt.Errorf("%w: the table has been dropped or rewritten", cluster.ErrCannotMove)
 
 // Mover moves shards. Every coordinator has one, which serves the steps of moves in the groups that
-// its node leads. Move and Finish work only on the manager. It is safe for concurrent use.
+// its node leads. Move, Reopen and Finish work only on the manager. It is safe for concurrent use.
 type Mover struct {
 	opts   Options
 	server server
@@ -70,8 +70,8 @@ type Mover struct {
 	running atomic.Uint64
 
 	mu sync.Mutex
-	// activated has, by the ID of a move, a timestamp from which on all transactions use its target.
-	activated map[schema.Timestamp]schema.Timestamp
+	// reopened has, by the ID of a move, a timestamp from which on all transactions use the shards' owner.
+	reopened map[schema.Timestamp]schema.Timestamp
 }
 
 // New returns a Mover. The caller closes it before the DB.
@@ -80,7 +80,7 @@ func New(o Options) *Mover {
 	if o.AtStage == nil {
 		o.AtStage = func(Stage) {}
 	}
-	m := &Mover{opts: o, turn: make(chan struct{}, 1), activated: map[schema.Timestamp]schema.Timestamp{}}
+	m := &Mover{opts: o, turn: make(chan struct{}, 1), reopened: map[schema.Timestamp]schema.Timestamp{}}
 	m.server = server{opts: &m.opts, turn: make(chan struct{}, 1)}
 	m.open, m.stop = context.WithCancel(o.DB.Halted())
 	m.remove = append(m.server.serve(),
@@ -101,7 +101,7 @@ func (m *Mover) Close() {
 }
 
 // Move moves shards to a group, and returns when they take writes there. After an error they are in
-// one of the two groups. In either case, Finish removes the other copy.
+// one of the two groups. In either case, Reopen and Finish do the rest.
 func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
 	select {
 	case m.turn <- struct{}{}:

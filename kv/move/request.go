@@ -47,7 +47,7 @@ func (m *Mover) Request(ctx context.Context, units []cluster.Unit, to schema.Gro
 		}
 		moved += len(u.Shards)
 	}
-	return moved, nil
+	return moved, m.opts.DB.Sync(ctx) // so that this node's view shows the moves
 }
 
 func (m *Mover) serveRequest(ctx context.Context, _ *replica.Group, in *wire.Reader, _ *wire.Writer) error {

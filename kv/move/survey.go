@@ -93,7 +93,7 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 	if err := in.Done(); err != nil {
 		return err
 	}
-	view, shards, joint := m.opts.Cluster.View(), g.Loads(), g.JointCommits()
+	view, shards, joint := m.opts.Cluster.View(), g.Loads(detailed), g.JointCommits()
 	var total usage
 	var tables int64
 	for i, s := range shards {

@@ -22,6 +22,8 @@ const (
 	lockTimeout  = 750 * time.Millisecond
 	lockPause    = time.Second
 	lockAttempts = 4
+	// A large copy is not given up as soon: it gets another attempt for each bytesPerAttempt.
+	bytesPerAttempt, maxLockAttempts = 16 << 20, 60
 	// switchTimeout bounds the work under the lock, and then once more the undoing of that work.
 	switchTimeout = 3 * time.Second
 	// stepTimeout bounds the steps that keep no writer waiting.
@@ -107,7 +109,7 @@ func (t *transfer) copyAndLock(ctx context.Context, tx *txn.Txn) (since time.Tim
 			return since, nil
 		case errors.Is(err, txn.ErrTableGone):
 			return since, errTableGone
-		case attempt == lockAttempts:
+		case attempt >= min(lockAttempts+int(t.record.CopiedBytes/bytesPerAttempt), maxLockAttempts):
 			return since, fmt.Errorf("%w: failed to lock the table against its writers: %s", cluster.ErrCannotMove, err.Error())
 		}
 		select {

@@ -50,6 +50,11 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 		return nil, err
 	}
 	w.sum()
+	for i := range w.shards {
+		if err := l.awaitWritable(ctx, w.shards[i].id); err != nil {
+			return nil, err
+		}
+	}
 	a := &admitted{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
 	if err := l.lock(ctx, a.o, r); err != nil {
 		return nil, err

@@ -54,15 +54,22 @@ type ShardLoad struct {
 	Writes int64
 }
 
-// Loads describes the OwnShards of all tables, in order.
-func (g *Group) Loads() []ShardLoad {
+// Loads describes the OwnShards of all tables, in order. Unless byShard is set, it returns only the
+// sum for each table, under the ID of the first shard.
+func (g *Group) Loads(byShard bool) []ShardLoad {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	loads, moves := make([]ShardLoad, 0, len(g.m.order)), g.Moves()
+	var loads []ShardLoad
+	moves := g.Moves()
 	for _, s := range g.m.order {
-		if !moves.readOnly(s.id) {
-			loads = append(loads, ShardLoad{s.id, s.shard.bytes, s.shard.rows, s.shard.writes})
+		if moves.readOnly(s.id) {
+			continue
 		}
+		if n := len(loads); byShard || n == 0 || loads[n-1].ID.Table != s.id.Table {
+			loads = append(loads, ShardLoad{ID: s.id})
+		}
+		l := &loads[len(loads)-1]
+		l.Bytes, l.Rows, l.Writes = l.Bytes+s.shard.bytes, l.Rows+s.shard.rows, l.Writes+s.shard.writes
 	}
 	return loads
 }

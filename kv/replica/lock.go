@@ -83,6 +83,10 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 			}
 			break
 		}
+		// A switch can still arrive after its move has given up the table's lock.
+		if err := l.awaitWritable(ctx, it.Write.Shard); err != nil {
+			return dst, l.term, err
+		}
 		ok, err := l.lockKey(ctx, o, l.locks.Hash(&it.Write), r, &pushed)
 		switch {
 		case errors.Is(err, errBusy):

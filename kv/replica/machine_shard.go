@@ -156,7 +156,8 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	m.mu.Lock()
 	_, collected := m.collector.forgot[table] // it stays when all shards have expired
 	m.mu.Unlock()
-	if len(gone) == 0 && !collected {
+	moving := slices.ContainsFunc(m.moveList(), func(v *Move) bool { return v.table() == table })
+	if len(gone) == 0 && !collected && !moving {
 		return nil, nil
 	}
 	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, kindForgot} {

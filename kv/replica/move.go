@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -13,7 +14,7 @@ import (
 // Each step may be repeated, and may arrive late.
 
 var (
-	// ErrMoving refuses a write to a shard that is changing its group.
+	// ErrMoving refuses a write or a lock in a shard that is changing its group.
 	ErrMoving = fmt.Errorf("%w: the shard is moving to another group", ErrLocksLost)
 	// ErrMoveStep refuses a step of a move that has ended, or that cannot go on.
 	ErrMoveStep = errors.New("replica: the move cannot go on")
@@ -92,6 +93,25 @@ func (l Moves) of(id schema.ShardID) *Move {
 func (l Moves) readOnly(id schema.ShardID) bool {
 	v := l.of(id)
 	return v != nil && v.Phase != MoveSending && v.Phase != MoveActive
+}
+
+// awaitWritable returns ErrMoving if a shard stays read-only for a second. Requests meet such a shard
+// when a move has lost its table lock, and the manager then usually reopens one group within that time.
+func (l *leader) awaitWritable(ctx context.Context, id schema.ShardID) error {
+	const pause = 20 * time.Millisecond
+	for waited := time.Duration(0); l.g.Moves().readOnly(id); waited += pause {
+		if waited >= time.Second {
+			return ErrMoving
+		}
+		select {
+		case <-time.After(pause):
+		case <-l.lost:
+			return ErrNotLeader
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // Moves returns the moves that the group takes part in.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -111,6 +112,27 @@ func TestMoveWaitsForPrepared(t *testing.T) {
 	require.NoError(t, err)
 	m.finish()
 	require.Equal(t, "1", m.moved("a"))
+}
+
+// A closed shard grants no lock, and refuses a commit that was waiting for one while it closed.
+func TestMoveClosesShards(t *testing.T) {
+	m := newTestMove(t)
+	m.begin()
+	lock := &LockRequest{Txn: m.ids.Next(), Strength: Update, Keys: set(sh(1, 0), m.oracle.now(), write{kind: mvcc.Lock, key: "a"})}
+	_, _, err := m.g(1).Lock(ctx, lock, nil)
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() {
+		_, err := m.commit(1, m.oracle.now(), insert("a", "1"))
+		done <- err
+	}()
+	eventually(t, "the commit waits", func() bool { return len(m.RowWaits()) > 0 })
+	_, err = m.export.CloseShards(ctx)
+	require.NoError(t, err)
+	m.g(1).Unlock(lock.Txn, 0)
+	require.ErrorIs(t, <-done, ErrMoving)
+	_, _, err = m.g(1).Lock(ctx, lock, nil)
+	require.ErrorIs(t, err, ErrMoving)
 }
 
 // Requests that arrive a second time, and late, change nothing.

@@ -232,7 +232,10 @@ var allMutants = []struct {
 	}},
 
 	// The rules of moving shards.
-	{"a moving shard takes writes in both groups", moveScenarios, []edit{
+	{"a moving shard grants locks after it has closed", [2]string{"kv/replica", "TestMoveClosesShards"}, []edit{
+		{"kv/replica/lock.go", "it.Write.Shard); err != nil {", "it.Write.Shard); err != nil && false {"},
+	}},
+	{"a moving shard takes writes after it has closed", [2]string{"kv/replica", "TestMoveClosesShards"}, []edit{
 		{"kv/replica/admit.go", ".readOnly(id) {", ".readOnly(id) && false {"},
 	}},
 	{"a move's target takes writes before it is activated", moveScenarios, []edit{
@@ -251,7 +254,7 @@ var allMutants = []struct {
 		{"kv/internal/localscan/units.go", "s.moves.Between(a, b) {", "s.moves.Between(a, b) && false {"},
 	}},
 	{"a move ends before the safepoint", moveScenarios, []edit{
-		{"kv/move/finish.go", " || m.opts.DB.Safepoint() < horizon", ""},
+		{"kv/move/finish.go", "Safepoint() < horizon", "Safepoint() < horizon && false"},
 	}},
 	{"a move does not wait for row locks", moveScenarios, []edit{
 		{"kv/move/transfer.go", "tablelock.Exclusive", "tablelock.AccessShare"},

@@ -268,13 +268,15 @@ func (r *roles) coordinate(ctx context.Context) {
 		Cluster: r.cluster, Table: r.catalog.Stored, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
 		PageBytes: 256, AtStage: r.w.atStage,
 	})
-	c.users.Go(func() {
-		every(ctx, move.FinishEvery, func(ctx context.Context) {
-			if r.systemTerm() != 0 {
-				_ = c.mover.Finish(ctx) // the next call repeats it
-			}
+	for _, job := range []func(context.Context) error{c.mover.Reopen, c.mover.Finish} {
+		c.users.Go(func() {
+			every(ctx, move.FinishEvery, func(ctx context.Context) {
+				if r.systemTerm() != 0 {
+					_ = job(ctx) // the next call repeats it
+				}
+			})
 		})
-	})
+	}
 	if db.Sync(ctx) == nil {
 		r.setCoordinator(c)
 		r.w.count(&r.w.Coordinators)

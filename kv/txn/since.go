@@ -188,7 +188,7 @@ func (c *ChangeSet) addGroup(g *replica.Group, view *cluster.View, q *changeQuer
 	for _, change := range g.Changes(nil, q.point.Storage, q.since) {
 		// The view has every shard with commits that the statement sees (X1).
 		switch s, ok := view.Shard(change.Shard); {
-		case !ok || !s.State.Live():
+		case !ok || !s.State.Live() || s.Group != g.ID(): // the copy that a move has left may be of a dropped shard
 		case s.ID.Partition == schema.NullPartition:
 			c.Nulls = max(c.Nulls, change.Newest)
 		case !s.ID.Index():
@@ -207,7 +207,7 @@ func (db *DB) changesHere(ctx context.Context, g *replica.Group, q *changeQuery)
 	if err != nil {
 		return set, err
 	}
-	set.addGroup(g, view, q)
+	set.addGroup(g, view.PlacedAt(q.point.Storage, q.point.Placement), q)
 	set.Ranges = flatten(set.Ranges)
 	return set, site{db}.VerifyGroup(ctx, q.point, mark, g)
 }

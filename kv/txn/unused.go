@@ -2,8 +2,10 @@ package txn
 
 import (
 	"context"
+	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -54,8 +56,10 @@ func (db *DB) removeUnused(ctx context.Context, horizon schema.Timestamp) error 
 	db.unused.mu.Unlock()
 	var err error
 	for _, x := range list {
-		if x.at < horizon && err == nil {
-			if err = db.removeEntries(ctx, x.tableIndex); err == nil {
+		// A move would carry the entries to a group that this removal does not know.
+		if before := db.opts.Cluster.View(); x.at < horizon && err == nil && !isCopied(before, x.storage) {
+			err = db.removeEntries(ctx, x.tableIndex)
+			if after := db.opts.Cluster.View(); err == nil && !isCopied(after, x.storage) && after.PlacementRev() == before.PlacementRev() {
 				continue
 			}
 		}
@@ -73,4 +77,8 @@ func (db *DB) removeEntries(ctx context.Context, x tableIndex) error {
 	}
 	_, err := db.maintain(ctx, groups, task{kind: taskDropIndex, storage: x.storage, index: x.index})
 	return err
+}
+
+func isCopied(view *cluster.View, storage schema.TableID) bool {
+	return slices.ContainsFunc(view.Moves(), func(m *cluster.Move) bool { return m.State == cluster.MoveCopying && m.Storage() == storage })
 }

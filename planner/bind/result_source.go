@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // noteSource records the relation's column that a column ID stands for. A later call wins, so a
@@ -82,6 +83,9 @@ func (t *sourceTracer) visit(n logical.Node) {
 
 func (t *sourceTracer) noteCopies(out []logical.Col, exprs []expr.Expr) {
 	for i, e := range exprs {
+		if call, ok := e.(expr.Call); ok && call.Func == function.CTID {
+			e = call.Args[0]
+		}
 		if c, ok := e.(expr.Column); ok {
 			t.noteCopy(out[i].ID, c.Index)
 		}

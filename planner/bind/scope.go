@@ -113,6 +113,8 @@ type itemCol struct {
 	// needs nothing.
 	from   *privilege.Access
 	column schema.ColumnID
+	// locator is set for ctid, whose column is a locator.
+	locator bool
 	// unlisted: * does not show it.
 	unlisted bool
 	// value is what the name stands for where no column has it: the same in all rows, or
@@ -376,6 +378,9 @@ func (b *Binder) reference(s *scope, c itemCol, pos int) expr.Expr {
 	id := c.id
 	if s.group != nil && !s.inAggregate {
 		id = tag(id, pos, s.level)
+	}
+	if c.locator && !b.Options.RawLocators {
+		return ctidOf(expr.Column{Index: id, T: c.t})
 	}
 	return expr.Column{Index: id, T: c.t}
 }

@@ -118,7 +118,7 @@ func itemOf(s *logical.Scan) *item {
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {
 		case physical.LocatorColumn:
-			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T}, tableOID(s.Table), xmax(notRemoved()))
+			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locator: true}, tableOID(s.Table), xmax(notRemoved()))
 		case physical.TableOIDColumn:
 			it.system = append(it.system, itemCol{name: c.Name, id: c.ID, t: c.T})
 		default:

@@ -57,6 +57,8 @@ type Options struct {
 	Upgrading func() bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
+	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
+	RawLocators bool
 }
 
 // Resolver looks up the names of one statement and checks the current role's privileges.

@@ -175,7 +175,7 @@ func (r *Remover) removeBatch(ctx context.Context, id schema.TableID) (removed i
 // locked or has changed since the snapshot, for example to extend them.
 func planBatch(view *catalog.View, t *schema.Table, now time.Time) (*physical.Delete, error) {
 	ttl, _ := t.TTL()
-	table, options := TableAs(t), planner.Options{Catalog: oneTable{t}, View: view.In(t.Database)}
+	table, options := TableAs(t), planner.Options{Catalog: oneTable{t}, View: view.In(t.Database), RawLocators: true}
 	if t.Temporary != 0 {
 		options.Temporary = resolve.Temporary{Namespace: t.Namespace}
 	}

@@ -25,6 +25,7 @@ func (n *Node) startMover(c *coordinator) {
 			}
 		})))
 	}
+	repeat(move.FinishEvery, "reopen the shards of interrupted moves", mover.Reopen)
 	repeat(move.FinishEvery, "finish moves of shards", mover.Finish)
 	repeat(move.BalanceEvery, "balance shards", move.NewBalancer(mover).Round)
 }

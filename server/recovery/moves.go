@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -29,7 +28,8 @@ func (b bestCopies) consider(p *plan, group schema.GroupID, shards []replica.Sha
 		known, ok := view.Shard(s.ID)
 		named := !ok || known.Group == group
 		owner := p.groups[known.Group]
-		if certain := p.metadataComplete && owner != nil && owner.condition == complete; !named && (certain || view.Level() < cluster.LevelShardMoves) {
+		// Complete metadata proves that no shard has ever moved, or else a complete owner has all commits.
+		if !named && p.metadataComplete && (view.PlacementRev() == 0 && view.MoveOf(s.ID) == nil || owner != nil && owner.condition == complete) {
 			continue
 		}
 		if best := b[s.ID]; s.LastTS > best.newest || s.LastTS == best.newest && named {
@@ -72,7 +72,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 			}
 		}
 		// Even without such shards, index entries may name an earlier group of one that is newer than the metadata.
-		if len(moved) > 0 || !r.metadataComplete && view.Level() >= cluster.LevelShardMoves {
+		if len(moved) > 0 || !r.metadataComplete {
 			if err := r.node.Cluster.ReassignShards(ctx, moved, g.ID()); err != nil {
 				return err
 			}

@@ -63,8 +63,16 @@ func (c *call) moveShards() (vector.Datum, error) {
 	wanted := func(id schema.ShardID) bool {
 		return (len(c.args) <= 2 || int64(id.Partition) == c.number(2)) && (len(c.args) <= 3 || id.Start == t.SliceStart(c.number(3)))
 	}
-	units := slices.DeleteFunc(view.Units(t.Storage()), func(u cluster.Unit) bool { return !slices.ContainsFunc(u.Shards, wanted) })
-	moved, err := c.Mover.Request(c.q.Go, units, to)
+	request := func() (int, error) {
+		units := c.cluster.View().Units(t.Storage())
+		return c.Mover.Request(c.q.Go, slices.DeleteFunc(units, func(u cluster.Unit) bool { return !slices.ContainsFunc(u.Shards, wanted) }), to)
+	}
+	moved, err := request()
+	if err == nil { // once more, for the shards that were created meanwhile
+		var more int
+		more, err = request()
+		moved += more
+	}
 	if errors.Is(err, cluster.ErrCannotMove) && c.q.Go.Err() == nil {
 		err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", err.Error())
 	}

@@ -11,10 +11,14 @@ var regTypes = []string{
 // comparisonOperators are the six of a type with an order.
 var comparisonOperators = []string{"=", "<>", "<", "<=", ">", ">="}
 
+// CTID turns a row's locator into its ctid, by clearing the group.
+const CTID ID = "fasti_ctid(tid)"
+
 // addScalars adds the operators and functions of char(n), "char", the times of
 // day, network addresses and bit strings.
 func (t *table) addScalars() {
 	var b strings.Builder
+	b.WriteString(string(CTID) + " tid t\n")
 	for _, op := range comparisonOperators {
 		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid", "xid8"} {
 			b.WriteString(op + "(" + ty + "," + ty + ") bool t\n")

@@ -102,6 +102,7 @@ func textEntries() kernel.Table {
 		"overlay(bytea,bytea,int4)":      kernel.Row(overlayBits),
 		"overlay(bytea,bytea,int4,int4)": kernel.Row(overlayBits),
 		"md5(bytea)":                     kernel.Row(longToText(appendMD5, longMD5)),
+		"fasti_ctid(tid)":                kernel.Row(textToText(appendCTID)),
 		"sha224(bytea)":                  kernel.Row(longToText(appendSHA224, longHash(sha256.New224))),
 		"sha256(bytea)":                  kernel.Row(longToText(appendSHA256, longHash(sha256.New))),
 		"sha384(bytea)":                  kernel.Row(longToText(appendSHA384, longHash(sha512.New384))),
