@@ -38,6 +38,7 @@ var portableFunctions = sync.OnceValue(func() map[function.ID]*function.Signatur
 	for _, s := range function.Catalog() { // the session computes these, even the immutable ones
 		delete(all, s.ID)
 	}
+	delete(all, function.CTID) // unknown to nodes below cluster level 8
 	return all
 })
 
