@@ -250,7 +250,7 @@ var allMutants = []struct {
 	{"a site places moved shards by its own view", moveScenarios, []edit{
 		{"kv/internal/remotescan/visit.go", "v.point.Placement)", "v.view.PlacementRev())"},
 	}},
-	{"a scan reads both copies of a moving shard", moveScenarios, []edit{
+	{"a scan reads both copies of a moving shard", [2]string{"kv/internal/localscan", "TestUnitsAvoidMovingShards"}, []edit{
 		{"kv/internal/localscan/units.go", "s.moves.Between(a, b) {", "s.moves.Between(a, b) && false {"},
 	}},
 	{"a move ends before the safepoint", moveScenarios, []edit{
