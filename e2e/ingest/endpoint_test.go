@@ -270,3 +270,17 @@ func TestEndpointCopies(t *testing.T) {
 		fastitest.AwaitValue(t, copied.DSN(), "SELECT max(k) || max(other) FROM metrics.m", "ab")
 	}}))
 }
+
+// A new series gets an unused ID even if the series and the totals are older than the samples, as
+// after a restore of only those tables.
+func TestEndpointWithOlderSeries(t *testing.T) {
+	dir := t.TempDir()
+	s := fastitest.Start(t, "--data", dir)
+	c := connect(t, s)
+	c.push(at(10, 1, "earlier"))
+	c.exec("DELETE FROM prometheus.series; UPDATE prometheus.totals SET last_series_id = 0")
+	s.Kill()
+	c = connect(t, fastitest.Start(t, "--data", dir))
+	c.push(at(20, 2, "later"))
+	c.expectScalar("sum(sum_over_time(later[1m]))", 30, "2")
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/json"
 )
@@ -76,6 +77,9 @@ func (w *writer) createSeries(ctx context.Context, slots []int) error {
 	if w.created = max(0, min(int64(len(slots)), w.maxSeries-totals[0][1].I)); w.created == 0 {
 		return nil
 	}
+	if err := w.skipUsedIDs(ctx, totals[0][0].I); err != nil {
+		return err
+	}
 	// No other node is writing, so only this node's requests can have uncommitted IDs.
 	w.db.mu.Lock()
 	w.firstID = max(w.db.lastID, totals[0][0].I) + 1
@@ -96,6 +100,30 @@ func (w *writer) createSeries(ctx context.Context, slots []int) error {
 	}
 	return w.conn.Copy(ctx, "COPY prometheus.series (id, hash, labels) FROM STDIN",
 		[]types.ID{types.Int8, types.Int4, types.JSONB}, []*vector.Vector{ids, hashes, labels})
+}
+
+// skipUsedIDs raises the node's last ID above all stored ones. The totals lag behind those if only
+// some of the tables were restored, and a new series would then inherit the samples of another.
+// It searches once after a start, and again when a restore has given a table another storage.
+func (w *writer) skipUsedIDs(ctx context.Context, recorded int64) error {
+	storages := [...]schema.TableID{w.layout.totals.Storage(), w.layout.series.Storage(), w.layout.samples.Storage()}
+	w.db.mu.Lock()
+	isChecked := w.db.checkedStorages == storages
+	w.db.mu.Unlock()
+	if isChecked {
+		return nil
+	}
+	// The conditions let the scans skip blocks by their bounds.
+	rows, err := w.conn.Rows(ctx, `SELECT greatest($1::int8,
+		(SELECT pg_catalog.max(id) FROM prometheus.series WHERE id > $1::int8),
+		(SELECT pg_catalog.max(series_id) FROM prometheus.samples WHERE series_id > $1::int8))`, vector.IntDatum(recorded))
+	if err != nil {
+		return err
+	}
+	w.db.mu.Lock()
+	defer w.db.mu.Unlock()
+	w.db.lastID, w.db.checkedStorages = max(w.db.lastID, rows[0][0].I), storages
+	return nil
 }
 
 func (w *writer) countSeries(ctx context.Context) error {

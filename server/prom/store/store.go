@@ -68,6 +68,8 @@ type database struct {
 	mu sync.Mutex
 	// lastID is the greatest series ID that this node has handed out, even if it is not committed.
 	lastID int64
+	// checkedStorages are those of the tables in which skipUsedIDs has last searched.
+	checkedStorages [3]schema.TableID
 	// described has hashes of metadata that this node has stored since describedAt.
 	described   map[uint64]bool
 	describedAt time.Time
