@@ -1,6 +1,7 @@
 package sequence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -25,6 +26,13 @@ type Connection interface {
 type Session struct {
 	service *Service
 	conn    Connection
+	// role, if not 0, is checked instead of the connection's current role.
+	role schema.ObjectID
+	*sessionValues
+}
+
+// sessionValues is what a client has taken from sequences.
+type sessionValues struct {
 	current map[schema.ObjectID]int64 // currval
 	last    schema.ObjectID           // the sequence of lastval, or 0
 	cached  map[schema.ObjectID]*cache
@@ -41,7 +49,16 @@ type cache struct {
 }
 
 // NewSession returns the state of a session that has not used a sequence yet.
-func (s *Service) NewSession(conn Connection) *Session { return &Session{service: s, conn: conn} }
+func (s *Service) NewSession(conn Connection) *Session {
+	return &Session{service: s, conn: conn, sessionValues: &sessionValues{}}
+}
+
+// As returns the same client's session with the privileges of another role.
+func (s *Session) As(role schema.ObjectID) *Session {
+	other := *s
+	other.role = role
+	return &other
+}
 
 // Discard forgets currval, lastval and cached values, for DISCARD SEQUENCES.
 func (s *Session) Discard() { s.current, s.last, s.cached = nil, 0, nil }
@@ -95,7 +112,7 @@ func (s *Session) checkPrivilege(o *schema.Object, function string) error {
 	if err != nil {
 		return err
 	}
-	return privilege.Check(s.conn.View(), role, []*privilege.Access{privilege.SequenceCall(function, o)})
+	return privilege.Check(s.conn.View(), cmp.Or(s.role, role), []*privilege.Access{privilege.SequenceCall(function, o)})
 }
 
 // Next is nextval for n rows.

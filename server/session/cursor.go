@@ -113,6 +113,7 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 	}
 	if p.RunAs != 0 {
 		q.Session.User = s.view().ObjectByID(p.RunAs).Name
+		q.Session.Sequences = s.sequences.As(p.RunAs)
 		q.System = refreshFunctions{functions{s.system(), s}}
 	}
 	s.allowCalls(p, q)
