@@ -92,9 +92,9 @@ func TestGrowth(t *testing.T) {
 	admin.awaitTrue("SELECT count(DISTINCT group_id) = 1 FROM fasti.shards WHERE table_name IN ('queue0', 'receipt')")
 	times := stop()
 
-	all := "SELECT n, 1 - n AS loaded FROM reading"
+	all := []byte("SELECT n, 1 - n AS loaded FROM reading")
 	for i := range queues {
-		all += fmt.Sprintf(" UNION ALL SELECT attempts, 1 FROM queue%d", i)
+		all = fmt.Appendf(all, " UNION ALL SELECT attempts, 1 FROM queue%d", i)
 	}
 	require.Equal(t, fmt.Sprintf("%d|%d", len(times), queues*messages+days*1440), admin.run("SELECT sum(n), sum(loaded) FROM (%s) a", all))
 	var pauses []time.Duration

@@ -80,11 +80,11 @@ func TestPrometheusDashboard(t *testing.T) {
 		require.Equal(t, 200, status, body)
 		results := map[string]string{}
 		for _, r := range gjson.Get(body, "data.result").Array() {
-			text := fmt.Sprintf("%.9g", r.Get("value.1").Float())
+			text := fmt.Appendf(nil, "%.9g", r.Get("value.1").Float())
 			for _, p := range r.Get("values").Array() {
-				text += fmt.Sprint(" ", p.Get("0").Float(), p.Get("1").Float())
+				text = fmt.Append(text, " ", p.Get("0").Float(), p.Get("1").Float())
 			}
-			results[fmt.Sprint(r.Get("metric").Value())] = text
+			results[fmt.Sprint(r.Get("metric").Value())] = string(text)
 		}
 		return results
 	}

@@ -42,8 +42,8 @@ func (m *machine) publishMove(id schema.Timestamp, v *Move) {
 	m.moves.Store(&list)
 }
 
-func appendMove(dst []byte, v *Move) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(v.Phase)), v.pages), uint64(len(v.Shards)))
+func encodeMove(v *Move) []byte {
+	dst := binary.AppendUvarint(binary.AppendUvarint([]byte{byte(v.Phase)}, v.pages), uint64(len(v.Shards)))
 	for _, id := range v.Shards {
 		dst = keys.AppendShard(dst, id)
 	}
@@ -115,7 +115,7 @@ func (m *machine) move(body []byte, res *result) (publish func(), err error) {
 }
 
 func (m *machine) putMove(v *Move) error {
-	return m.batch.Set(m.moveKey(v.ID), appendMove(nil, v), nil)
+	return m.batch.Set(m.moveKey(v.ID), encodeMove(v), nil)
 }
 
 func (m *machine) setPhase(v Move, phase MovePhase) (func(), error) {

@@ -142,7 +142,7 @@ func (g *Group) OwnShards(table schema.TableID) []ShardStat {
 // BeginMove records a move in the phase MoveSending or MoveReceiving. It needs cluster.LevelShardMoves.
 // The IDs of a group's moves must ascend.
 func (g *Group) BeginMove(ctx context.Context, v *Move) error {
-	return g.moveStep(ctx, stepBegin, v.ID, appendMove(nil, v))
+	return g.moveStep(ctx, stepBegin, v.ID, encodeMove(v))
 }
 
 // ReceivePage stores a page of an Export. Pages are numbered from 0.

@@ -78,7 +78,7 @@ func (m *testMove) collect(group int) {
 	require.NoError(m.t, err)
 }
 
-func (m *testMove) moved(key string) string { return m.get(m.to, m.oracle.now(), key) }
+func (m *testMove) moved() string { return m.get(m.to, m.oracle.now(), "a") }
 
 // Journaled versions move with their history, and each group refuses the reads that it cannot serve.
 func TestMoveKeepsHistory(t *testing.T) {
@@ -91,7 +91,7 @@ func TestMoveKeepsHistory(t *testing.T) {
 	m.mustCommit(1, update("a", "4"))
 	m.begin()
 	m.finish()
-	require.Equal(t, []string{"3", "4"}, []string{m.get(2, old, "a"), m.moved("a")})
+	require.Equal(t, []string{"3", "4"}, []string{m.get(2, old, "a"), m.moved()})
 	require.Greater(t, m.g(2).Forgot(1), collected)
 	require.ErrorIs(t, m.g(2).ReadBarrier(ctx, collected), ErrTooOld)
 	require.ErrorIs(t, m.g(1).ReadBarrier(ctx, old), ErrTooOld)
@@ -111,7 +111,7 @@ func TestMoveWaitsForPrepared(t *testing.T) {
 	_, err = m.g(1).Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
 	m.finish()
-	require.Equal(t, "1", m.moved("a"))
+	require.Equal(t, "1", m.moved())
 }
 
 // A closed shard grants no lock, and refuses a commit that was waiting for one while it closed.
@@ -149,7 +149,7 @@ func TestMoveIgnoresLateSteps(t *testing.T) {
 	require.ErrorIs(t, m.g(1).BeginMove(ctx, m.record(MoveSending)), ErrMoveStep)
 	require.NoError(t, m.g(2).EndMove(ctx, m.id, false, 0))
 	require.Len(t, m.g(2).Shards(1), 1)
-	require.Equal(t, "second", m.moved("a"))
+	require.Equal(t, "second", m.moved())
 }
 
 // Dropping the shards around an incoming one spares it. Dropping the shard itself fails the export.
@@ -161,7 +161,7 @@ func TestMoveBesideDrops(t *testing.T) {
 	m.copyKey()
 	require.NoError(t, m.g(2).DropShards(ctx, []schema.ShardID{sh(1, -1), sh(1, 1)}))
 	m.finish()
-	require.Equal(t, "1", m.moved("a"))
+	require.Equal(t, "1", m.moved())
 
 	m.from, m.to = 2, 1
 	m.begin()
@@ -191,7 +191,7 @@ func TestMoveBringsGarbage(t *testing.T) {
 		}
 		m.mustCommit(2, remove("a"))
 		m.collect(2)
-		require.Empty(t, m.moved("a"))
+		require.Empty(t, m.moved())
 	}
 }
 
@@ -208,16 +208,16 @@ func TestMoveIsNotCollectedHalfway(t *testing.T) {
 	m.copyKey()
 	m.collect(1)
 	m.finish()
-	require.Empty(t, m.moved("a"))
+	require.Empty(t, m.moved())
 }
 
 // FuzzMove checks that the record of a move decodes without a panic, and survives a round trip.
 func FuzzMove(f *testing.F) {
-	f.Add(appendMove(nil, &Move{Phase: MoveClosed, pages: 3, Shards: []schema.ShardID{sh(1, 0), sh(1, 5)}}))
+	f.Add(encodeMove(&Move{Phase: MoveClosed, pages: 3, Shards: []schema.ShardID{sh(1, 0), sh(1, 5)}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		isRowData(b)
 		if v, err := decodeMove(1, b); err == nil {
-			again, err := decodeMove(1, appendMove(nil, v))
+			again, err := decodeMove(1, encodeMove(v))
 			require.NoError(t, err)
 			require.Equal(t, v, again)
 		}

@@ -13,9 +13,10 @@ import (
 // This file has the manager's changes to the records of moves.
 
 const (
-	// MaxMoveShards bounds the shards of one move, and MaxMoves the unfinished moves.
+	// MaxMoveShards bounds the shards of one move.
 	MaxMoveShards = 4096
-	MaxMoves      = 256
+	// MaxMoves bounds the unfinished moves.
+	MaxMoves = 256
 )
 
 // ErrCannotMove is wrapped by the errors that say why a move cannot begin or switch.
