@@ -28,6 +28,7 @@ func (c *Cluster) update(ctx context.Context, plan func(ctx context.Context, v *
 	}
 	uncertain := false
 	err = c.store.Retry(ctx, func(ctx context.Context) (err error) {
+		defer func() { uncertain = uncertain || errors.Is(err, etcd.ErrUncertain) }()
 		// All writes come from here, so the view is current, unless the
 		// outcome of the last one is unknown or there is another manager.
 		v := c.View()
@@ -49,7 +50,6 @@ func (c *Cluster) update(ctx context.Context, plan func(ctx context.Context, v *
 			}
 			res, err := c.store.Txn(ctx, t)
 			if err != nil {
-				uncertain = uncertain || errors.Is(err, etcd.ErrUncertain)
 				return err
 			}
 			rev = res.Rev
