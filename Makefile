@@ -73,7 +73,7 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 # These tests measure how soon a statement stops, so they run after the others.
 TIMED = TestCancelWithin
 # Tests that the race detector makes ten times as long run in full only without it.
-SLOW = ^$(TIMED)|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+SLOW = ^$(TIMED)|^TestInterruptedMoves$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
