@@ -101,7 +101,7 @@ func TestFailedStatements(t *testing.T) {
 	run(t, c, "PREPARE p AS SELECT t, 1 / (a - 15000) FROM f ORDER BY a")
 	for _, sql := range []string{
 		"SELECT t, 1 / (a - 15000) FROM f", "SELECT t, 1 / (a - 15000) FROM f ORDER BY t", "EXECUTE p",
-		"COPY (SELECT t, 1 / (a - 15000) FROM f) TO STDOUT", "INSERT INTO f SELECT a + 100000 + 1 / (a - 15000) FROM f",
+		"COPY (SELECT t, 1 / (a - 15000) FROM f) TO STDOUT", "INSERT INTO f SELECT 3 * a + 100000 + 1 / (a - 15000) FROM f",
 		"UPDATE f SET t = (1 / (a - 15000))::text", "BEGIN; SELECT t, 1 / (a - 15000) FROM f",
 	} {
 		require.Equal(t, "22012", code(t, c, sql), sql)
