@@ -91,7 +91,7 @@ func bindCastArray(s kernel.Site) kernel.Func {
 	}
 }
 
-// setMin is from how many elements on a constant array is looked up in a set.
+// setMin is the number of comparisons in a batch from which a constant array is looked up in a set.
 const setMin = 8
 
 // bindQuantified is x op ANY (array), or ALL: the first argument is the ID of the
@@ -119,7 +119,21 @@ func (q quantified) bind() kernel.Func {
 		sig := function.ByID(op)
 		fixed := args[2].Form == vector.Const && sig != nil && sig.Args[0] == sig.Args[1] && (x.ID == elem.ID || sig.Args[0] == types.Text) &&
 			(sig.Name == "=" && !q.all || sig.Name == "<>" && q.all)
-		for _, r := range rows.Selection() {
+		selected := rows.Selection()
+		if fixed && len(selected) > 0 && !args[2].IsNull(0) {
+			a, err := kernel.ArrayAt(args[2], 0)
+			if err != nil {
+				return err
+			}
+			if a.Len()*len(selected) >= setMin {
+				if err := set.load(e, args[2].Bytes(0), &a); err != nil {
+					return err
+				}
+				set.test(out, args[1], rows, q.all)
+				return nil
+			}
+		}
+		for _, r := range selected {
 			i := int(r)
 			if args[2].IsNull(i) {
 				kernel.SetNull(out, i, rows.N)
@@ -128,18 +142,6 @@ func (q quantified) bind() kernel.Func {
 			a, err := kernel.ArrayAt(args[2], i)
 			if err != nil {
 				return err
-			}
-			if fixed && a.Len() >= setMin && !args[1].IsNull(i) {
-				found, null, err := set.has(e, args[2].Bytes(i), &a, kernel.Peek(args[1], i))
-				if err != nil {
-					return err
-				}
-				if !found && null {
-					kernel.SetNull(out, i, rows.N)
-				} else {
-					kernel.SetBit(out, i, found != q.all)
-				}
-				continue
 			}
 			decided, null := false, false
 			err = p.run(e, a.Len(), func(k int, to []vector.Datum) { to[0], to[1] = kernel.Peek(args[1], i), a.Peek(k) }, func(v *vector.Vector, k int) {
@@ -177,7 +179,9 @@ type elementSet struct {
 	buf  []byte
 }
 
-func (s *elementSet) has(e *kernel.Env, enc []byte, a *nested.Array, d vector.Datum) (found, null bool, err error) {
+// load fills the set, unless it has that array already. Finding that out reads the whole array, so
+// it is done once for a batch.
+func (s *elementSet) load(e *kernel.Env, enc []byte, a *nested.Array) error {
 	if s.in == nil || s.of != kernel.StringView(enc) {
 		s.in = nil
 		in := make(map[string]struct{}, min(a.Len(), 1<<16))
@@ -187,12 +191,34 @@ func (s *elementSet) has(e *kernel.Env, enc []byte, a *nested.Array, d vector.Da
 				in[string(s.buf)] = struct{}{}
 			}
 			if err := e.CountElement(len(in) * setEntry); err != nil {
-				return false, false, err
+				return err
 			}
 		}
 		s.of, s.in, s.null = string(enc), in, a.HasNulls()
 	}
-	s.buf = appendDatumKey(s.buf[:0], s.t, d)
-	_, found = s.in[string(s.buf)]
-	return found, s.null, nil
+	return nil
+}
+
+// test computes x IN (the set), or NOT IN. The array must not be empty.
+func (s *elementSet) test(out, x *vector.Vector, rows vector.Rows, negate bool) {
+	var last vector.Datum
+	found, hasLast := false, false
+	for _, r := range rows.Selection() {
+		i := int(r)
+		if x.IsNull(i) {
+			kernel.SetNull(out, i, rows.N)
+			continue
+		}
+		// The IDs in a sorted table come in runs.
+		if d := kernel.Peek(x, i); !hasLast || d.I != last.I {
+			s.buf = appendDatumKey(s.buf[:0], s.t, d)
+			_, found = s.in[string(s.buf)]
+			last, hasLast = d, x.Kind == vector.Int32 || x.Kind == vector.Int64
+		}
+		if !found && s.null {
+			kernel.SetNull(out, i, rows.N)
+		} else {
+			kernel.SetBit(out, i, found != negate)
+		}
+	}
 }
