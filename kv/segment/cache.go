@@ -11,7 +11,7 @@ import (
 )
 
 // cacheBytes bounds what a Cache keeps, and so does half of a share of the store's cache.
-const cacheBytes = 64 << 20
+const cacheBytes = 512 << 20
 
 // Cache keeps headers and chunks that were read last, decoded: who looks for single rows would
 // open a chunk of thousands for each value. It may be used by any number of goroutines.
@@ -56,6 +56,9 @@ func CacheOf(r store.Reader) *Cache {
 func (c *Cache) clear() {
 	c.headers, c.chunks, c.size = map[ID]*cachedHeader{}, map[chunkKey]cachedChunk{}, 0
 }
+
+// Capacity returns how many bytes the cache may hold.
+func (c *Cache) Capacity() int { return c.most }
 
 // Close gives the share back.
 func (c *Cache) Close() { c.share.Hold(0) }

@@ -41,6 +41,9 @@ type foundSegment struct {
 	passed sealed
 }
 
+// recentBlocks is the size of Source.recent.
+const recentBlocks = 16
+
 // maxFoundSpans bounds Source.spans.
 const maxFoundSpans = 256
 
@@ -115,15 +118,23 @@ func (c *Source) blocks(u *read.Unit, dst []extent) ([]extent, error) {
 // stored is blocks for a unit within one block.
 func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
 	id := segment.ID{Group: u.Group, Table: c.scan.Spec.Table.Storage(), Block: u.Block}
-	if c.block.id != id {
-		if err := c.lookUp(id, &c.block); err != nil {
-			return nil, err
-		}
+	found, err := c.blockSegment(id)
+	if err != nil {
+		return nil, err
 	}
-	if c.block.header == nil {
+	if found.header == nil {
 		return c.fromSpans(u.Group, u.Shards, dst)
 	}
-	return c.fromSegment(&c.block, u.Shards, dst)
+	return c.fromSegment(found, u.Shards, dst)
+}
+
+// blockSegment returns the segment of a block, which is valid until the next call.
+func (c *Source) blockSegment(id segment.ID) (*foundSegment, error) {
+	found := &c.recent[id.Group%recentBlocks]
+	if found.id == id {
+		return found, nil
+	}
+	return found, c.lookUp(id, found)
 }
 
 // lookUp finds a segment. A damaged one counts as none, because the rows or their parts will tell.

@@ -98,7 +98,7 @@ func (c *Source) findWanted() (few bool, err error) {
 	k, s, t := c.picker, &c.seeker, c.scan.Spec.Table
 	n := k.part.Rows()
 	k.rows = k.rows[:0]
-	if c.times.column >= 0 && k.part.Shard().Partition != schema.NullPartition {
+	if shard := k.part.Shard(); shard.Partition != schema.NullPartition && c.times.cuts(t, shard) {
 		lo, hi, ok, err := k.part.Bounds(t.Columns[t.Time].ID, 0, n)
 		if err != nil || ok && (hi < c.times.lo || lo > c.times.hi) {
 			return true, err
@@ -110,6 +110,9 @@ func (c *Source) findWanted() (few bool, err error) {
 	// An insert sorts its part, so the bounds exclude most steps. In a part that the sealer has
 	// packed, the series alternate and every step is decoded.
 	lead := c.scan.Spec.Columns[s.column]
+	if lo, hi, ok, err := k.part.Bounds(t.Columns[lead].ID, 0, n); err != nil || ok && !s.nulls && !s.overlaps(lo, hi) {
+		return true, err
+	}
 	for from := 0; from < n; from += leadStepRows {
 		to := min(from+leadStepRows, n)
 		lo, hi, ok, err := k.part.Bounds(t.Columns[lead].ID, from, to)

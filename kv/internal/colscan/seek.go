@@ -26,7 +26,8 @@ const (
 	skippedGroups = 4
 	// seekChunks is how many chunks a Source that seeks takes through the cache. It reads so few rows
 	// of each that opening the chunk would otherwise dominate.
-	seekChunks = 2048
+	// A large cache allows one chunk for each seekChunkBytes of its size.
+	seekChunks, seekChunkBytes = 2048, 32 << 10
 )
 
 // leadRange is a range of lead values that includes both ends. A range of text has a single value.
@@ -271,7 +272,7 @@ func (s *seeker) overlaps(lo, hi int64) bool {
 
 // caches reports whether the next chunk is to be taken through the cache.
 func (c *Source) caches() bool {
-	if c.seeker.chunks == seekChunks || !c.seeksFew() {
+	if c.seeker.chunks >= max(seekChunks, c.cache.Capacity()/seekChunkBytes) || !c.seeksFew() {
 		return false
 	}
 	c.seeker.chunks++

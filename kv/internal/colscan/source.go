@@ -109,9 +109,9 @@ type Source struct {
 	// numbers in the segment.
 	appended map[int][]byte
 
-	// block is the segment of the block that was looked up last. spans holds span segments, of which
-	// a scan goes back and forth between those of several groups.
-	block  foundSegment
+	// recent has the segment of the block that was looked up last in each group, because overflow shards
+	// make a scan go back and forth between groups. spans holds span segments for the same reason.
+	recent [recentBlocks]foundSegment
 	spans  map[segment.ID]*foundSegment
 	groups segment.Cursor
 

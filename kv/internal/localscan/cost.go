@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -149,7 +150,7 @@ func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) erro
 	}
 }
 
-// worthTerms is worthEntries for an inverted index. It takes the rarest term of each range for an
+// worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an
 // estimate of the range's rows, and counts that in a sample of the shards.
 func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 	units, rows, cost := int64(len(sc.units)), sn.rowsIn(shards), sn.Env.LookupRows
@@ -164,17 +165,9 @@ func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 	for i := range samples {
 		u := sc.units[(2*i+1)*units/(2*samples)]
 		for _, r := range sc.spec.Ranges {
-			rarest := budget + 1
-			for k, term := range r.Equal {
-				if k > 0 && rarest <= min(rareTerm, budget) {
-					break
-				}
-				var entries int64
-				u.From, u.To = keys.Bounds(termPrefix(sc.index.index, &u, term))
-				if err := sn.countEntries(sc, &u, func() bool { entries++; return entries < rarest }); err != nil {
-					return false, err
-				}
-				rarest = min(rarest, entries)
+			rarest, err := sn.countRareTerm(sc, u, r.Equal, budget+1)
+			if err != nil {
+				return false, err
 			}
 			if budget -= rarest; budget < 0 {
 				return false, nil
@@ -182,4 +175,27 @@ func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// countRareTerm returns the number of entries of one of the rarest terms in a unit, or else most. It
+// counts in rounds with growing limits, so that a frequent term costs little more than a rare one.
+func (sn *Snapshot) countRareTerm(sc *Scan, u read.Unit, terms []vector.Datum, most int64) (int64, error) {
+	const growth = 4
+	limit := most
+	if len(terms) > 1 {
+		// Each range may overestimate by this much, so all together must stay within the budget.
+		limit = max(1, min(rareTerm, most/int64(len(sc.spec.Ranges))))
+	}
+	for ; ; limit = min(growth*limit, most) {
+		for _, term := range terms {
+			var entries int64
+			u.From, u.To = keys.Bounds(termPrefix(sc.index.index, &u, term))
+			if err := sn.countEntries(sc, &u, func() bool { entries++; return entries < limit }); err != nil || entries < limit {
+				return entries, err
+			}
+		}
+		if limit == most {
+			return most, nil
+		}
+	}
 }

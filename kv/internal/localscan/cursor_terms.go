@@ -21,7 +21,7 @@ const (
 	// termWindow is how many matching rows a termReader collects at a time.
 	termWindow = vector.MaxRows
 	// rareTerm is a number of entries so low that counting those of other terms is not worth it.
-	rareTerm = 32
+	rareTerm = 128
 )
 
 // termReader is a cursor that finds the rows of one shard that match the ranges of a scan through an inverted index.
