@@ -36,3 +36,16 @@ func TestInsertWithoutPlan(t *testing.T) {
 	c.exec("ALTER ROLE agent SET default_transaction_read_only = on")
 	c.post(503, write+"&u=agent", "a v=1 4")
 }
+
+// TestIdentityColumn checks that a point sets an identity column only where COPY could.
+func TestIdentityColumn(t *testing.T) {
+	c := start(t)
+	c.exec(`CREATE TABLE a (time timestamptz PRIMARY KEY, n bigint GENERATED ALWAYS AS IDENTITY, v float8);
+		CREATE ROLE agent LOGIN; GRANT ALL ON a TO agent; CREATE POLICY anyone ON a USING (true)`)
+	const write = "/write?precision=s&u=agent"
+	c.post(204, write, "a n=70i 1")
+	c.exec("ALTER TABLE a ENABLE ROW LEVEL SECURITY")
+	require.Contains(t, c.post(400, write, "a n=80i 2"), "428C9")
+	c.post(204, write, "a v=1 3")
+	c.expect("SELECT n FROM a ORDER BY time", "70", "1")
+}

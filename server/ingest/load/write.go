@@ -221,8 +221,14 @@ func (w *writer) insertStatement(p *plan) string {
 	for i, c := range columns {
 		arrays[i] = fmt.Sprintf("$%d::%s[]", i+1, types.Of(c.typ))
 	}
-	return fmt.Sprintf("INSERT INTO %s AS stored (%s) OVERRIDING SYSTEM VALUE SELECT * FROM unnest(%s)",
-		w.qualified(p.Name), columnList(columns), strings.Join(arrays, ", "))
+	// A point may set an identity column, as COPY may. Row-level security rules out COPY, so the
+	// stricter rule of INSERT applies there.
+	overriding := "OVERRIDING SYSTEM VALUE"
+	if privilege.RowSecurityApplies(w.view(), w.role, p.target) {
+		overriding = ""
+	}
+	return fmt.Sprintf("INSERT INTO %s AS stored (%s) %s SELECT * FROM unnest(%s)",
+		w.qualified(p.Name), columnList(columns), overriding, strings.Join(arrays, ", "))
 }
 
 // upsertStatement is insertStatement that merges the rows into those that exist.
