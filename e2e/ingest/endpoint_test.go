@@ -102,8 +102,6 @@ func TestEndpointReads(t *testing.T) {
 	require.Contains(t, c.get(400, instant(strings.Repeat("-", 20000)+"1", 0)), "limit of 16384")
 	require.Contains(t, c.get(422, instant("up[10y:1ms]", 0)), "limit of 5000000")
 	c.get(422, instant("up + on() up", 10))
-	doubling := strings.Repeat("label_join(", 9) + "up" + strings.Repeat(`, "job", "", "job", "job")`, 9)
-	require.Contains(t, c.get(422, instant(doubling, 10)), "limit of 256")
 	c.get(404, "rules")
 	c.post(415, api+"write", "", "Content-Type", "application/x-protobuf;proto=other")
 
@@ -283,4 +281,61 @@ func TestEndpointWithOlderSeries(t *testing.T) {
 	c = connect(t, fastitest.Start(t, "--data", dir))
 	c.push(at(20, 2, "later"))
 	c.expectScalar("sum(sum_over_time(later[1m]))", 30, "2")
+}
+
+// TestEndpointLabelMemory checks that the labels which a query builds count towards its memory.
+func TestEndpointLabelMemory(t *testing.T) {
+	c := start(t)
+	series := []string{at(10, 1, "info", "long", strings.Repeat("x", 10_000))}
+	for i := range 1000 {
+		series = append(series, at(10, 1, "m", "i", fmt.Sprint(i)))
+	}
+	c.push(series...)
+	double := func(e string, times int) string {
+		return strings.Repeat("label_join(", times) + e + strings.Repeat(`, "long", "-", ("long"), "long")`, times)
+	}
+	for _, query := range []string{
+		double("m * on() group_left(long) info", 5),
+		double("info", 15) + " or m",
+		double("vector(1)", 28),
+		`label_replace(m * on() group_left(long) info, "a", "` + strings.Repeat("$1", 30) + `", "long", "(.*)")`,
+		`last_over_time(count_values without() ("v", m + time())[3s:1ms])`,
+	} {
+		require.Contains(t, c.get(422, instant("count("+query+")", 20)), "MiB of memory", query)
+	}
+	c.expectScalar("count("+double("m", 9)+")", 20, "1000")
+	c.expectScalar(`count_values("v", m)`, 20, "1000")
+}
+
+// TestEndpointViewLimit checks that the log names a metric that gets no view, and that the view
+// follows when the limit is raised.
+func TestEndpointViewLimit(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	c := connect(t, s)
+	c.exec("ALTER DATABASE fasti SET prometheus.max_views = 1")
+	c.push(at(1, 1, "first"), at(1, 2, "second"))
+	require.Eventually(t, func() bool { return strings.Contains(s.Log(), "metric=second") }, time.Minute, 20*time.Millisecond)
+	c.expect("SELECT viewname FROM pg_views WHERE schemaname = 'metrics'", "first")
+	c.exec("ALTER DATABASE fasti RESET prometheus.max_views")
+	fastitest.AwaitValue(t, s.DSN(), "SELECT value::text FROM metrics.second", "2")
+}
+
+// TestEndpointManyNewSeries creates enough series for the node to skip lookups by its filter of
+// hashes. It must still find the series that it has not cached, also those of another node.
+func TestEndpointManyNewSeries(t *testing.T) {
+	cluster := fastitest.StartCluster(t)
+	push := func(node, from, to int) {
+		var series []string
+		for i := from; i < to; i++ {
+			series = append(series, at(10, 1, "m", "i", fmt.Sprint(i)))
+		}
+		client{t: t, http: cluster.Nodes[node].HTTP}.push(series...)
+	}
+	push(1, 0, 10)
+	push(0, 10, 2100)
+	push(0, 2100, 2110) // builds the filter
+	push(0, 0, 10)
+	push(1, 2110, 2120)
+	push(0, 2110, 2130)
+	client{t: t, sql: cluster.Connect(t)}.expect("SELECT count(*), count(DISTINCT labels) FROM prometheus.series", "2130|2130")
 }

@@ -60,7 +60,7 @@ func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 	_ = controller.SetReadDeadline(time.Now().Add(2 * QueryTimeout))
 	_ = controller.SetWriteDeadline(time.Now().Add(2 * QueryTimeout))
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, advice: "select fewer samples"}
+	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, advice: "select fewer samples, or build shorter labels"}
 	defer memory.release()
 	answer, err := h.query(ctx, r, &memory)
 	if err == nil {

@@ -37,6 +37,9 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 // View returns the catalog of the session's database.
 func (d *Direct) View() *catalog.View { return d.s.view() }
 
+// SetWorkers sets how many goroutines each later statement may use. 0 restores the default.
+func (d *Direct) SetWorkers(n int) { d.s.workers = n }
+
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
 	return d.sync(ctx, d.s.Query(ctx, text, d.w))

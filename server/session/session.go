@@ -103,6 +103,7 @@ type Session struct {
 	user, database string // user: the role that logged in
 	databaseID     schema.ObjectID
 	pid            uint32
+	workers        int       // overrides Engine.Workers unless it is 0
 	rights         authority // as far as they still hold
 	// assumed are the roles that the session has been, by name: one of the same name
 	// that is made later is another. It grows with the roles that SET ROLE names.
@@ -308,7 +309,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		clock = s.statementTime()
 	}
 	q := op.NewContext(ctx, op.Options{
-		BatchRows: cmp.Or(s.nest.batchRows, limits.BatchRows), Workers: s.engine.Workers, Memory: memory, MemoryLimit: limits.MaxQueryMemory,
+		BatchRows: cmp.Or(s.nest.batchRows, limits.BatchRows), Workers: cmp.Or(s.workers, s.engine.Workers), Memory: memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: s.engine.Spool.Space(limits.TempFileLimit), Values: values,
 		Now: s.tx.now(), Clock: clock, Expiry: s.expiryTime(), Params: params, Notice: s.notice,
 		Session: op.Session{

@@ -12,7 +12,7 @@ import (
 
 // answer is the result of a request that has succeeded.
 type answer struct {
-	// data is a promql.Matrix, or anything that encoding/json writes in the API's form.
+	// data is a promql.Matrix or Vector, or anything that encoding/json writes in the API's form.
 	data            any
 	warnings, infos []string
 }
@@ -32,10 +32,13 @@ func truncate[S ~[]E, E any](a *answer, list S, limit int) S {
 func (a *answer) write(w io.Writer) error {
 	out := &output{w: bufio.NewWriterSize(w, 16<<10)}
 	out.text(`{"status":"success","data":`)
-	if m, ok := a.data.(promql.Matrix); ok {
-		out.matrix(m)
-	} else {
-		out.value(a.data)
+	switch data := a.data.(type) {
+	case promql.Matrix:
+		out.matrix(data)
+	case promql.Vector:
+		out.vector(data)
+	default:
+		out.value(data)
 	}
 	if len(a.warnings) > 0 {
 		out.text(`,"warnings":`)
@@ -73,6 +76,18 @@ func (o *output) value(v any) {
 	o.bytes(b)
 }
 
+// vector streams its samples, because their labels can be long.
+func (o *output) vector(v promql.Vector) {
+	o.text(`{"resultType":"vector","result":[`)
+	for i, s := range v {
+		if i > 0 {
+			o.text(",")
+		}
+		o.value(s)
+	}
+	o.text("]}")
+}
+
 // matrix streams its points, because encoding/json would hold the text of millions in memory.
 func (o *output) matrix(m promql.Matrix) {
 	o.text(`{"resultType":"matrix","result":[`)
@@ -84,18 +99,26 @@ func (o *output) matrix(m promql.Matrix) {
 		o.value(s.Metric)
 		o.text(`,"values":[`)
 		for k, p := range s.Floats {
-			b, notation := o.w.AvailableBuffer(), byte('f')
+			b := o.w.AvailableBuffer()
 			if k > 0 {
 				b = append(b, ',')
 			}
-			if size := math.Abs(p.F); size != 0 && (size < 1e-6 || size >= 1e21) {
-				notation = 'e'
-			}
-			b = strconv.AppendFloat(append(b, '['), float64(p.T)/1000, 'f', -1, 64)
-			b = strconv.AppendFloat(append(b, `,"`...), p.F, notation, -1, 64)
+			b = appendNumber(append(b, '['), float64(p.T)/1000)
+			b = appendNumber(append(b, `,"`...), p.F)
 			o.bytes(append(b, `"]`...))
 		}
 		o.text("]}")
 	}
 	o.text("]}")
+}
+
+// appendNumber formats a number as Prometheus does.
+func appendNumber(b []byte, f float64) []byte {
+	switch size := math.Abs(f); {
+	case size >= 1 && size < 1<<53 && f == math.Trunc(f): // most times and values, and much faster
+		return strconv.AppendInt(b, int64(f), 10)
+	case size != 0 && (size < 1e-6 || size >= 1e21):
+		return strconv.AppendFloat(b, f, 'e', -1, 64)
+	}
+	return strconv.AppendFloat(b, f, 'f', -1, 64)
 }

@@ -29,8 +29,6 @@ const (
 	maxSamples = 5_000_000
 	// maxSteps is Prometheus's bound for the steps of a range query.
 	maxSteps = 11_000
-	// maxLabelCopies bounds how often nested functions can repeat the value of a label.
-	maxLabelCopies = 256
 	// subqueryStep is the step of a subquery that names none.
 	subqueryStep   = time.Minute
 	maxAnnotations = 10
@@ -100,8 +98,8 @@ func (r *request) route(ctx context.Context, route string) error {
 }
 
 // prepare returns nil after it has set r.err.
-func (r *request) prepare(ctx context.Context, isRange bool) (query promql.Query) {
-	text, source := r.Get("query"), NewQueryable(r.reader, r.reserve)
+func (r *request) prepare(ctx context.Context, source storage.Queryable, isRange bool) (query promql.Query) {
+	text := r.Get("query")
 	options := promql.NewPrometheusQueryOpts(false, r.duration("lookback_delta", 0))
 	var err error
 	if isRange {
@@ -126,22 +124,26 @@ func (r *request) prepare(ctx context.Context, isRange bool) (query promql.Query
 
 func (r *request) evaluate(ctx context.Context, isRange bool) error {
 	limit := r.limit()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	meter := &labelMeter{source: NewQueryable(r.reader, r.reserve), reserve: r.reserve, abort: abort}
 	// The query is not closed, because that would recycle its result before it is sent.
-	query := r.prepare(ctx, isRange)
+	query := r.prepare(ctx, meter, isRange)
 	if query == nil {
 		return r.err
 	}
 	if s, ok := query.Statement().(*parser.EvalStmt); ok {
-		if err := cmp.Or(checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()), checkLabelGrowth(s.Expr, 1)); err != nil {
+		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
 			return err
 		}
+		meter.begin(s)
 	}
 	result := query.Exec(ctx)
 	if _, ok := errors.AsType[promql.ErrTooManySamples](result.Err); ok {
 		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", maxSamples))
 	}
-	if result.Err != nil {
-		return ingest.Refuse(http.StatusUnprocessableEntity, result.Err)
+	if err := cmp.Or(context.Cause(ctx), result.Err); err != nil {
+		return ingest.Refuse(http.StatusUnprocessableEntity, err)
 	}
 	r.warnings, r.infos = result.Warnings.AsStrings(r.Get("query"), maxAnnotations, maxAnnotations)
 	switch v := result.Value.(type) {
@@ -149,7 +151,7 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 		r.data = truncate(&r.answer, v, limit)
 		return r.reserve(v.TotalSamples() * pointBytes)
 	case promql.Vector:
-		r.data = map[string]any{"resultType": v.Type(), "result": truncate(&r.answer, v, limit)}
+		r.data = truncate(&r.answer, v, limit)
 	default:
 		r.data = map[string]any{"resultType": v.Type(), "result": v}
 	}
@@ -166,28 +168,6 @@ func checkSubqueries(node parser.Node, seconds float64) error {
 	}
 	for _, child := range parser.Children(node) {
 		if err := checkSubqueries(child, seconds); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkLabelGrowth bounds the labels that a query builds, which the engine does not count and which
-// can grow exponentially. copies is the factor of the calls around node.
-func checkLabelGrowth(node parser.Node, copies int) error {
-	if call, ok := node.(*parser.Call); ok {
-		switch call.Func.Name {
-		case "label_join":
-			copies *= max(1, len(call.Args)-3)
-		case "label_replace":
-			copies *= max(1, strings.Count(call.Args[2].String(), "$"))
-		}
-	}
-	if copies > maxLabelCopies {
-		return limitError(fmt.Sprintf("label_join and label_replace exceed the limit of %d copies of a label", maxLabelCopies))
-	}
-	for _, child := range parser.Children(node) {
-		if err := checkLabelGrowth(child, copies); err != nil {
 			return err
 		}
 	}

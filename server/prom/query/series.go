@@ -42,7 +42,8 @@ func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 // sort makes the times increase, as the engine requires. Rows that were inserted with SQL can have
 // equal times.
 func (s *series) sort() {
-	slices.SortFunc(s.points, func(a, b point) int { return cmp.Compare(a.time, b.time) })
+	// The points arrive in long sorted runs, which the stable sort merges quickly.
+	slices.SortStableFunc(s.points, func(a, b point) int { return cmp.Compare(a.time, b.time) })
 	s.points = slices.CompactFunc(s.points, func(a, b point) bool { return a.time == b.time })
 }
 

@@ -4,12 +4,16 @@ import (
 	"context"
 	"maps"
 	"math"
+	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/json"
 )
+
+// serialSpan is up to how much time, summed over its series, one goroutine reads the samples of a selector.
+const serialSpan = 12 * time.Hour
 
 // Reader reads one snapshot of a database with the privileges of a client. It is not safe for
 // concurrent use. Times are Unix milliseconds, and ranges include both ends.
@@ -69,6 +73,11 @@ func (r *Reader) Series(ctx context.Context, having map[string]string, visit fun
 
 // Samples visits the samples of some series in no particular order, including staleness markers.
 func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(id, time int64, value float64) error) error {
+	// The executor goes by the size of the shards, and would start workers for a few rows of each.
+	if float64(len(ids))*(float64(to)-float64(from)) <= float64(serialSpan.Milliseconds()) {
+		r.conn.SetWorkers(1)
+		defer r.conn.SetWorkers(0)
+	}
 	return r.scan(ctx, `SELECT series_id, "time", value`+inRange, rangeParams(ids, from, to), func(c []*vector.Vector, row int) error {
 		value := c[2].F64[row]
 		if c[2].IsNull(row) {

@@ -37,10 +37,14 @@ func (w *writer) resolveSeries(ctx context.Context) error {
 }
 
 func (w *writer) lookUpSeries(ctx context.Context, slots []int) error {
-	byHash := make(map[int64][]int, len(slots))
+	byHash, filter := map[int64][]int{}, w.filter()
 	for _, slot := range slots {
-		hash := hashKey(w.keys[slot])
-		byHash[hash] = append(byHash[hash], slot)
+		if hash := hashKey(w.keys[slot]); !filter.excludes(hash) {
+			byHash[hash] = append(byHash[hash], slot)
+		}
+	}
+	if len(byHash) == 0 {
+		return nil
 	}
 	hashes := arrayOf(vector.Int32, slices.Sorted(maps.Keys(byHash)), vector.IntDatum)
 	const query = "SELECT id, hash, labels, sweep FROM prometheus.series WHERE hash = ANY ($1::int4[])"
@@ -80,6 +84,9 @@ func (w *writer) createSeries(ctx context.Context, slots []int) error {
 	if err := w.skipUsedIDs(ctx, totals[0][0].I); err != nil {
 		return err
 	}
+	if err := w.loadFilter(ctx, totals[0][1].I); err != nil {
+		return err
+	}
 	// No other node is writing, so only this node's requests can have uncommitted IDs.
 	w.db.mu.Lock()
 	w.firstID = max(w.db.lastID, totals[0][0].I) + 1
@@ -98,6 +105,7 @@ func (w *writer) createSeries(ctx context.Context, slots []int) error {
 		labels.Spans = append(labels.Spans, vector.Span{Off: uint32(start), Len: uint32(len(labels.Arena) - start)})
 		ids.I64, hashes.I32 = append(ids.I64, id), append(hashes.I32, int32(hashKey(w.keys[slot])))
 	}
+	w.createdHashes = hashes.I32
 	return w.conn.Copy(ctx, "COPY prometheus.series (id, hash, labels) FROM STDIN",
 		[]types.ID{types.Int8, types.Int4, types.JSONB}, []*vector.Vector{ids, hashes, labels})
 }

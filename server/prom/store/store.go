@@ -60,6 +60,7 @@ type database struct {
 	token atomic.Int64
 	// written is the ID of the samples table to which this node has last committed a request.
 	written atomic.Uint64
+	filter  atomic.Pointer[hashFilter]
 	views   viewState
 	// sweeper belongs to MaintainSeries.
 	sweeper sweeper
@@ -68,6 +69,9 @@ type database struct {
 	mu sync.Mutex
 	// lastID is the greatest series ID that this node has handed out, even if it is not committed.
 	lastID int64
+	// created counts the series that the node has created in the tenure createdIn.
+	created   int64
+	createdIn tenure
 	// checkedStorages are those of the tables in which skipUsedIDs has last searched.
 	checkedStorages [3]schema.TableID
 	// described has hashes of metadata that this node has stored since describedAt.

@@ -45,3 +45,24 @@ func TestClaims(t *testing.T) {
 	c.evictIdle(time.Now().Add(idlePeriod))
 	require.Zero(t, c.bytes)
 }
+
+// TestViewSchedule lets 1,000 metrics arrive two seconds apart. They must share their catalog
+// changes, and none may wait much longer than the interval.
+func TestViewSchedule(t *testing.T) {
+	var v viewState
+	now, updates, waiting := time.Unix(0, 0), 0, 0
+	for second := range int64(2000) {
+		now = now.Add(time.Second)
+		_, isDue := v.takePending(now)
+		if second%2 == 0 {
+			v.markPending(second)
+			waiting, isDue = waiting+1, isDue || v.allowPrompt(now)
+		}
+		if isDue && waiting > 0 {
+			v.countUpdate(now)
+			updates, waiting = updates+1, 0
+		}
+		require.LessOrEqual(t, waiting, 16)
+	}
+	require.Less(t, updates, 80)
+}

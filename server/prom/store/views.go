@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -30,64 +27,20 @@ import (
 // The views are derived from the series, and a failure to create them never fails a write.
 
 const (
-	// maxViews is the number of views in a database at which no more are created.
-	maxViews = 10_000
+	// defaultMaxViews is the number of views in a database at which no more are created, unless
+	// prometheus.max_views is set. Without a limit, a sender that puts IDs into the names of its
+	// metrics would fill the catalog, whose size adds to the time of every DDL statement.
+	defaultMaxViews = 10_000
 	// maxLabelColumns bounds the labels of a view, and maxLabelName the bytes of their names.
 	maxLabelColumns, maxLabelName = 250, 62
 	// scriptBytes bounds the DDL of one catalog change, which must fit into an etcd request.
 	scriptBytes = 96 << 10
 	// A request with at most promptSeries new series creates their views before it is answered.
-	// A node does that promptChanges times a minute, and leaves the rest to MaintainViews.
-	promptSeries, promptChanges = 100, 10
-	promptTimeout               = 5 * time.Second
-	// maxViewDelay is how many calls of MaintainViews may pass while more series keep arriving.
-	maxViewDelay = 5
+	promptSeries  = 100
+	promptTimeout = 5 * time.Second
 	// fixedColumns counts the columns before the labels.
 	fixedColumns = 3
 )
-
-// viewState says which series may lack a view or a column. The zero value stands for all series,
-// because the node may have stopped before it created their views.
-type viewState struct {
-	// isBlocked says that the log has the warning of mayCreateViews.
-	isBlocked atomic.Bool
-
-	mu sync.Mutex
-	// from is the least ID of such a series, or math.MaxInt64.
-	from int64
-	// isGrowing says that series have arrived since the last MaintainViews, which has waited delay times.
-	isGrowing bool
-	delay     int
-	// prompt counts the requests that have created their own views in minute.
-	prompt, minute int64
-}
-
-func (v *viewState) markPending(from int64) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.from, v.isGrowing = min(v.from, from), true
-}
-
-func (v *viewState) takePending() (from int64, isDue bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.isGrowing && v.delay < maxViewDelay {
-		v.isGrowing, v.delay = false, v.delay+1
-		return 0, false
-	}
-	from, v.from, v.delay = v.from, math.MaxInt64, 0
-	return from, from != math.MaxInt64
-}
-
-func (v *viewState) allowPrompt() bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if minute := time.Now().Unix() / 60; minute != v.minute {
-		v.minute, v.prompt = minute, 0
-	}
-	v.prompt++
-	return v.prompt <= promptChanges
-}
 
 // mayCreateViews reports whether the schema of the views is usable. A user's schema with tables is
 // not, because the other write routes may need the names of metrics for tables there.
@@ -109,7 +62,7 @@ func (s *Store) mayCreateViews(db *database) bool {
 // announceSeries follows the commit of count new series with consecutive IDs.
 func (s *Store) announceSeries(ctx context.Context, db *database, first, count int64) {
 	db.views.markPending(first)
-	if count <= promptSeries && s.mayCreateViews(db) && db.views.allowPrompt() {
+	if count <= promptSeries && s.mayCreateViews(db) && db.views.allowPrompt(time.Now()) {
 		ctx, cancel := context.WithTimeout(ctx, promptTimeout)
 		defer cancel()
 		_ = s.updateViews(ctx, db, first) // MaintainViews tries again and logs the failure
@@ -120,7 +73,21 @@ func (s *Store) maintainViews(ctx context.Context, db *database) error {
 	if !s.mayCreateViews(db) {
 		return nil
 	}
-	from, isDue := db.views.takePending()
+	// Only a catalog change can raise the limit or drop views.
+	if db.views.shouldCheckRoom(s.opts.Engine.Catalog.View().Rev()) {
+		err := s.asOwner(ctx, db, func(ctx context.Context, conn *session.Direct) error {
+			room, err := roomForViews(ctx, conn)
+			if room > 0 {
+				db.views.retrySkipped()
+			}
+			return err
+		})
+		if err != nil {
+			db.views.retrySkipped()
+			return err
+		}
+	}
+	from, isDue := db.views.takePending(time.Now())
 	if !isDue {
 		return nil
 	}
@@ -146,18 +113,22 @@ type metricView struct {
 // updateViews creates the views and columns for the series with an ID of at least from.
 func (s *Store) updateViews(ctx context.Context, db *database, from int64) error {
 	return s.asOwner(ctx, db, func(ctx context.Context, conn *session.Direct) error {
-		views, err := planViews(ctx, conn, from)
+		views, skipped, err := planViews(ctx, conn, from)
 		if err != nil {
 			return err
 		}
+		if skipped != "" && db.views.markSkipped(time.Now()) {
+			s.opts.Logger.Warn("failed to create the views of new metrics, because the database has reached its limit of views; "+
+				"raise prometheus.max_views with ALTER DATABASE", slog.String("metric", point.Shorten(skipped)), slog.Uint64("database", uint64(db.id)))
+		}
 		var script []string
-		size := 0
+		size, hasChanged := 0, false
 		for _, metric := range slices.Sorted(maps.Keys(views)) {
 			v := views[metric]
 			if v == nil || v.exists && (len(v.labels) == v.stored || !v.isUnedited()) {
 				continue
 			}
-			script = append(script, v.definition())
+			script, hasChanged = append(script, v.definition()), true
 			if size += len(script[len(script)-1]); size > scriptBytes {
 				if err := s.defineViews(ctx, conn, script); err != nil {
 					return err
@@ -165,22 +136,39 @@ func (s *Store) updateViews(ctx context.Context, db *database, from int64) error
 				script, size = nil, 0
 			}
 		}
-		return s.defineViews(ctx, conn, script)
+		if err = s.defineViews(ctx, conn, script); err == nil && hasChanged {
+			db.views.countUpdate(time.Now())
+		}
+		return err
 	})
 }
 
+// roomForViews returns how many more views the database may get.
+func roomForViews(ctx context.Context, conn *session.Direct) (int64, error) {
+	rows, err := conn.Rows(ctx, "SELECT coalesce(pg_catalog.current_setting('prometheus.max_views', true)::int4, $1::int8)", vector.IntDatum(defaultMaxViews))
+	if err != nil {
+		return 0, fmt.Errorf("prometheus.max_views: %w", err)
+	}
+	return rows[0][0].I - int64(len(conn.View().Objects(schema.ViewObject))), nil
+}
+
 // planViews returns the views by metric. A view is nil if its name belongs to something else.
-func planViews(ctx context.Context, conn *session.Direct, from int64) (map[string]*metricView, error) {
+// skipped is one of the metrics for which the limit leaves no room, if there are any.
+func planViews(ctx context.Context, conn *session.Direct, from int64) (views map[string]*metricView, skipped string, err error) {
 	current, views := conn.View(), map[string]*metricView{}
-	room := maxViews - len(current.Objects(schema.ViewObject))
+	room, err := roomForViews(ctx, conn)
+	if err != nil {
+		return nil, "", err
+	}
 	const query = "SELECT labels FROM prometheus.series WHERE id >= $1::int8"
-	return views, (&Reader{conn: conn}).scan(ctx, query, []vector.Datum{vector.IntDatum(from)}, func(c []*vector.Vector, row int) error {
+	err = (&Reader{conn: conn}).scan(ctx, query, []vector.Datum{vector.IntDatum(from)}, func(c []*vector.Vector, row int) error {
 		labels := Labels(c[0].Bytes(row))
 		metric := labels.Get([]byte(sample.NameLabel))
 		v, isPlanned := views[string(metric)]
 		if !isPlanned {
 			if v = findView(current, string(metric)); v != nil && !v.exists {
 				if room--; room < 0 {
+					skipped = v.metric
 					return nil
 				}
 			}
@@ -194,6 +182,7 @@ func planViews(ctx context.Context, conn *session.Direct, from int64) (map[strin
 		}
 		return nil
 	})
+	return views, skipped, err
 }
 
 func findView(current *catalog.View, metric string) *metricView {

@@ -29,11 +29,11 @@ type writer struct {
 	conn  *session.Direct
 	batch *sample.Batch
 
-	layout     *layout
-	token      int64
-	generation uint64
+	layout *layout
+	tenure
 	// created counts the new series, whose IDs begin with firstID.
 	created, firstID int64
+	createdHashes    []int32
 	maxSeries        int64
 }
 
@@ -109,6 +109,7 @@ func (w *writer) write(ctx context.Context) error {
 	for i, e := range w.entries {
 		e.facts = w.facts[i]
 	}
+	w.addToFilter()
 	w.db.rememberMetadata(described)
 	w.db.written.Store(uint64(w.layout.samples.ID))
 	return nil
