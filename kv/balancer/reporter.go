@@ -12,7 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// countsEvery is how often the sizes of shards are published. The query planner's estimates may be
+// countsEvery is how often the sizes of tables are published. The query planner's estimates may be
 // that old, unless ANALYZE has asked for them.
 const countsEvery = 30 * time.Second
 
@@ -100,7 +100,7 @@ func (r *Reporter) status(g *replica.Group, info *replica.GroupInfo) *cluster.Gr
 		}
 		s.Replicas = append(s.Replicas, cluster.ReplicaStatus{Replica: p.ID, Node: schema.ReplicaNode(p.ID), Match: p.Match, State: state})
 	}
-	for _, sh := range g.OwnShards(0) {
+	for _, sh := range g.OwnTables(0) {
 		s.Shards = append(s.Shards, cluster.ShardCount{
 			ID: sh.ID, Rows: sh.Rows, Bytes: sh.Bytes, MinTime: vector.TimeInfinity, MaxTime: vector.TimeNegInfinity,
 		})

@@ -170,7 +170,13 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 			continue
 		}
 		weighed := weighedTable{Table: t, together: view.KeepsTogether(t)}
-		for _, u := range view.Units(storage) {
+		isListed := func(g schema.GroupID) bool {
+			return weighed.together || b.surveys[len(b.surveys)-1].groups[g].listed[storage]
+		}
+		if !slices.ContainsFunc(view.AllGroups(storage), isListed) {
+			continue
+		}
+		for _, u := range slices.DeleteFunc(view.Units(storage), func(u cluster.Unit) bool { return !isListed(u.Group) }) {
 			weighed.units = append(weighed.units, bundle{placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, []cluster.Unit{u}})
 		}
 		tables = append(tables, weighed)

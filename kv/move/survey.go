@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -21,6 +22,8 @@ const (
 	methodSurvey = "move.survey"
 	// surveyCalls bounds the concurrent calls of a survey.
 	surveyCalls = 16
+	// surveyedShards is about how many shards a detailed survey lists. The manager needs 300 bytes for each.
+	surveyedShards = 200_000
 	// minJointCommits is from how many common transactions on two tables belong together.
 	minJointCommits = 8
 )
@@ -50,6 +53,8 @@ type groupReport struct {
 	joint  map[replica.TablePair]int64
 	// shards is empty unless the survey is detailed.
 	shards map[schema.ShardID]usage
+	// listed has the storages of shards.
+	listed map[schema.TableID]bool
 }
 
 // survey has a report of each data group.
@@ -77,14 +82,14 @@ func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (
 
 func (g *groupReport) read(r *wire.Reader) {
 	g.term, g.leader, g.total, g.tables = r.Uint(), schema.NodeID(r.Uint()), readUsage(r), r.Int()
-	g.joint, g.shards = map[replica.TablePair]int64{}, map[schema.ShardID]usage{}
+	g.joint, g.shards, g.listed = map[replica.TablePair]int64{}, map[schema.ShardID]usage{}, map[schema.TableID]bool{}
 	for range r.Len() {
 		pair := replica.TablePair{route.ReadTableID(r), route.ReadTableID(r)}
 		g.joint[pair] = r.Int()
 	}
 	for range r.Len() {
 		id := route.ReadShardID(r)
-		g.shards[id] = readUsage(r)
+		g.shards[id], g.listed[id.Table] = readUsage(r), true
 	}
 }
 
@@ -93,15 +98,15 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 	if err := in.Done(); err != nil {
 		return err
 	}
-	view, shards, joint := m.opts.Cluster.View(), g.Loads(detailed), g.JointCommits()
+	view, loads, joint := m.opts.Cluster.View(), g.OwnTables(0), g.JointCommits()
+	isTogether := func(storage schema.TableID) bool {
+		t := m.opts.Table(storage)
+		return t != nil && t.Temporary == 0 && view.KeepsTogether(t)
+	}
 	var total usage
 	var tables int64
-	for i, s := range shards {
-		total = total.plus(usage{s.Bytes, s.Rows, s.Writes})
-		if i > 0 && s.ID.Table == shards[i-1].ID.Table {
-			continue
-		}
-		if t := m.opts.Table(s.ID.Table); t != nil && t.Temporary == 0 && view.KeepsTogether(t) {
+	for _, t := range loads {
+		if total = total.plus(usage{t.Bytes, t.Rows, t.Writes}); isTogether(t.ID.Table) {
 			tables++
 		}
 	}
@@ -115,14 +120,38 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 		out.Uint(uint64(pair[1]))
 		out.Int(count)
 	}
-	if !detailed {
-		shards = nil
+	var shards []replica.ShardLoad
+	if detailed {
+		listed, rest := heaviest(loads, total, surveyedShards/len(view.Groups()))
+		for _, t := range listed {
+			shards = append(shards, g.Loads(t.ID.Table)...)
+		}
+		// A table that is kept together must be in the plan, or its relatives would move without it.
+		for _, t := range rest {
+			if isTogether(t.ID.Table) {
+				shards = append(shards, t.ShardLoad)
+			}
+		}
 	}
 	wire.WriteList(out, shards, func(s replica.ShardLoad) {
 		route.WriteShardID(out, s.ID)
 		usage{s.Bytes, s.Rows, s.Writes}.write(out)
 	})
 	return nil
+}
+
+// heaviest splits the tables of a group. It lists those with the largest share of the total, until they
+// have limit shards. Later surveys come to the rest, when these have moved in part.
+func heaviest(tables []replica.TableLoad, total usage, limit int) (listed, rest []replica.TableLoad) {
+	share := func(t replica.TableLoad) float64 {
+		return max(float64(t.Bytes)/float64(total.bytes+1), float64(t.Rows)/float64(total.rows+1), float64(t.Writes)/float64(total.writes+1))
+	}
+	slices.SortStableFunc(tables, func(a, b replica.TableLoad) int { return cmp.Compare(share(b), share(a)) })
+	n := 0
+	for ; n < len(tables) && limit >= 0; n++ {
+		limit -= tables[n].Shards
+	}
+	return tables[:n], tables[n:]
 }
 
 // surveys is a series of surveys with the same groups and leaders, oldest first.

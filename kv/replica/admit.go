@@ -120,7 +120,7 @@ func (l *leader) validate(r *Write, w *writes) error {
 	// new key behind all others.
 	l.g.m.mu.Lock()
 	for i := range w.shards {
-		if s := l.g.m.shards[w.shards[i].id]; s != nil {
+		if s := l.g.m.shards.use(w.shards[i].id); s != nil {
 			u := &w.shards[i]
 			u.lastTS, u.topped, u.top = s.lastTS, s.topped, bytes.Clone(s.top)
 		}
@@ -199,14 +199,14 @@ func (k *lookup) prefetchNewKeys(ahead mvcc.Writes) (offset int) {
 func (l *leader) room(a *admitted, w *writes) error {
 	for _, u := range w.shards {
 		id := u.id
-		s := l.g.m.shards[id]
+		s := l.g.m.shards.use(id)
 		if s == nil {
 			return fmt.Errorf("%w: %v", ErrShardNotOpen, id)
 		}
 		if l.g.Moves().readOnly(id) {
 			return ErrMoving
 		}
-		s.writes += 1 + u.inserts/rowsPerWrite
+		s.countWrites(1 + u.inserts/rowsPerWrite)
 		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue

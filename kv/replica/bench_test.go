@@ -143,7 +143,7 @@ func BenchmarkPutVersions(b *testing.B) {
 	for ; w.Len() < MaxInline-1<<12; rows++ {
 		if rows%perShard == 0 {
 			id := sh(1, rows/perShard)
-			m.addShards(&shard{id: id})
+			m.shards.add(shardState{id: id})
 			w.Begin(id, 1)
 		}
 		w.Add(mvcc.Insert, mvcc.None, binary.BigEndian.AppendUint64([]byte("host-1\x00\x01"), uint64(rows)), value)

@@ -30,13 +30,10 @@ type ShardChange struct {
 func (g *Group) Changes(dst []ShardChange, table schema.TableID, since schema.Timestamp) []ShardChange {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	for _, s := range g.m.order.ofTable(table) {
-		if s.lastTS <= since {
-			continue
-		}
-		log := s.shard.changes
-		if log == nil {
-			log = &changeLog{unknownTS: s.lastTS}
+	g.m.shards.eachAfter(table, since, func(s *shardState, used *shard) {
+		log := &changeLog{unknownTS: s.lastTS}
+		if used != nil && used.changes != nil {
+			log = used.changes
 		}
 		if log.unknownTS > since {
 			dst = append(dst, ShardChange{s.id, AllTimes, log.unknownTS})
@@ -46,7 +43,7 @@ func (g *Group) Changes(dst []ShardChange, table schema.TableID, since schema.Ti
 				dst = append(dst, ShardChange{s.id, c.times, c.newest})
 			}
 		}
-	}
+	})
 	return dst
 }
 

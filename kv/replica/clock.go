@@ -17,6 +17,8 @@ func (h *Host) runClock() {
 	t := time.NewTicker(h.opts.Tick)
 	defer t.Stop()
 	f := flushes{h: h, seen: -1}
+	folder := newFolder(h)
+	defer folder.close()
 	for {
 		select {
 		case <-h.ctx.Done():
@@ -26,6 +28,7 @@ func (h *Host) runClock() {
 		for _, g := range h.list() {
 			g.post(func(in *letters) { in.ticks++ })
 		}
+		folder.tick()
 		if err := f.check(); err != nil {
 			h.fatal(fmt.Errorf("flush: %w", err))
 			return

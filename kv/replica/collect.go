@@ -113,7 +113,7 @@ func (m *machine) cleanOf(id schema.ShardID) (clean schema.Timestamp, ok bool) {
 	if m.collector.missed[id].imported == 0 {
 		clean = m.collector.clean
 	}
-	return clean, m.shards[id] != nil
+	return clean, m.shards.has(id)
 }
 
 func (m missed) due(at schema.Timestamp) bool { return min(m.by, m.next) <= at }
@@ -202,15 +202,15 @@ func (m *machine) loadCollector() error {
 	if err := errors.Join(m.load(kindHorizon), m.load(kindForgot)); err != nil {
 		return err
 	}
-	for id, s := range m.shards {
+	m.shards.each(0, 0, func(s *shardState, _ *shard) {
 		if s.supersededTS > m.collector.clean {
 			x := missed{by: s.supersededTS, done: m.collector.clean}
 			if m.lastMove != 0 {
 				x.imported = x.by
 			}
-			m.collector.missed[id] = x
+			m.collector.missed[s.id] = x
 		}
-	}
+	})
 	return nil
 }
 
@@ -352,14 +352,11 @@ func (r *collection) forget(id schema.TableID, below schema.Timestamp) {
 // forgetShard is forget of what is collected in a shard: it was superseded when its newest such
 // commit came at the latest.
 func (r *collection) forgetShard(id schema.ShardID) error {
-	r.m.mu.Lock()
-	s := r.m.shards[id]
-	if s == nil {
-		r.m.mu.Unlock()
+	s, ok := r.m.shardState(id)
+	if !ok {
 		return nil
 	}
 	below := min(s.supersededTS, r.Of(id.Table))
-	r.m.mu.Unlock()
 	r.forget(id.Table, below)
 	// This must follow forget, because a read of the past may begin below the horizon until then.
 	if _, pinned := r.m.dir.Pinned(below)[id.Table]; pinned {

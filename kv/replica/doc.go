@@ -143,6 +143,16 @@
 // rewrite in a crash. It flushes before it adds a replica, and the new replica starts from a
 // snapshot.
 //
+// # Shards in memory
+//
+// A group has the states of all its shards in memory, in pages of up to 96 (shardset.go). A shard in
+// use takes about 500 bytes. When those of a node exceed 1/16 of its cache, idle pages are folded to 2
+// to 15 bytes for each shard (fold.go). Reads decode a folded page, and a write unfolds it. The cache
+// shrinks by the size of both forms.
+//
+// The states could be loaded from the data store instead. But the store runs ahead of the published
+// state, and each lookup under the group's mutex could then block or fail.
+//
 // # Row cache
 //
 // Each group caches the newest version of rows that small transactions change or look up, using up

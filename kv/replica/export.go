@@ -254,7 +254,7 @@ func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	summary = appendUint64s(nil, m.collector.horizon.Load(), uint64(m.collector.forgot[v.table()]))
 	for _, id := range v.Shards {
 		var state []byte
-		if s := m.shards[id]; s != nil {
+		if s, _ := m.shards.find(id); s != nil {
 			state = appendShardState(nil, s)
 		}
 		summary = appendBlob(summary, state)

@@ -35,7 +35,7 @@ func (l Local) Fence(id schema.ShardID, from, to uint64) *Fence {
 	}
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	s := l.g.m.shards[id]
+	s := l.g.m.shards.use(id)
 	if s == nil || l.fence != nil || !l.alive() {
 		return nil
 	}
@@ -181,7 +181,7 @@ const PartWrites = 16
 func (g *Group) RowWrites(id schema.ShardID) int64 {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	if s := g.m.shards[id]; s != nil {
+	if s := g.m.shards.inUse[id]; s != nil {
 		return s.rowWrites
 	}
 	return 0

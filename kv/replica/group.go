@@ -65,6 +65,7 @@ type Group struct {
 	serving atomic.Uint64
 	applyq  applyQueue
 	looking atomic.Bool // the applier is asked for a gap
+	folding atomic.Bool // the applier is asked to fold shards
 	// resigned is set when the group was handed over because a snapshot met corruption here.
 	resigned atomic.Bool
 	silent   atomic.Bool // see SetSilent
@@ -171,7 +172,7 @@ func (g *Group) OpenShards(ctx context.Context, shards []ShardOpen, rev int64) e
 func (g *Group) HasShards(shards []ShardOpen) bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	return !slices.ContainsFunc(shards, func(s ShardOpen) bool { return g.m.shards[s.ID] == nil })
+	return !slices.ContainsFunc(shards, func(s ShardOpen) bool { return !g.m.shards.has(s.ID) })
 }
 
 // Reserve claims room for up to n more rows of a shard in the name of a transaction
@@ -186,7 +187,7 @@ func (g *Group) Reserve(txn TxnID, shard schema.ShardID, n int64) (int64, error)
 	if l == nil || !l.ready {
 		return 0, g.h.closedOr(ErrNotLeader)
 	}
-	s := g.m.shards[shard]
+	s := g.m.shards.use(shard)
 	if s == nil {
 		return 0, fmt.Errorf("%w: %v", ErrShardNotOpen, shard)
 	}
@@ -298,11 +299,11 @@ func (g *Group) DropShards(ctx context.Context, ids []schema.ShardID) error {
 func (g *Group) Shard(id schema.ShardID) (ShardStat, bool) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	s := g.m.shards[id]
+	s, used := g.m.shards.find(id)
 	if s == nil {
 		return ShardStat{}, false
 	}
-	return s.stat(), true
+	return s.stat(used), true
 }
 
 // LastTS sets dst[i] to the newest commit timestamp of shard ids[i], 0 for a shard
@@ -310,13 +311,7 @@ func (g *Group) Shard(id schema.ShardID) (ShardStat, bool) {
 func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	next := 0
-	for i, id := range ids {
-		dst[i] = 0
-		if at, ok := g.m.order.findNear(id, next); ok {
-			dst[i], next = g.m.order[at].lastTS, at+1
-		}
-	}
+	g.m.shards.lastCommits(ids, dst)
 }
 
 // Shards returns the figures of the shards of a table in the group, in order of
@@ -324,14 +319,11 @@ func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
 func (g *Group) Shards(table schema.TableID) []ShardStat {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	shards := g.m.order
-	if table != 0 {
-		shards = shards.ofTable(table)
+	var out []ShardStat
+	if t := g.m.shards.table(table); t != nil {
+		out = make([]ShardStat, 0, t.count)
 	}
-	out := slices.Grow([]ShardStat(nil), len(shards))
-	for _, s := range shards {
-		out = append(out, s.shard.stat())
-	}
+	g.m.shards.each(table, 0, func(s *shardState, used *shard) { out = append(out, s.stat(used)) })
 	return out
 }
 
@@ -339,11 +331,7 @@ func (g *Group) Shards(table schema.TableID) []ShardStat {
 func (g *Group) Written(since schema.Timestamp) (out []ShardStat) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	for _, s := range g.m.order {
-		if s.lastTS > since {
-			out = append(out, s.shard.stat())
-		}
-	}
+	g.m.shards.eachAfter(0, since, func(s *shardState, used *shard) { out = append(out, s.stat(used)) })
 	return out
 }
 
@@ -356,7 +344,7 @@ func (g *Group) Info() GroupInfo {
 		Durable: g.durable.Load(), LogBytes: g.log.Bytes(),
 	}
 	g.m.mu.Lock()
-	i.Applied, i.Shards, i.Prepared = g.m.applied, len(g.m.shards), len(g.m.preps)
+	i.Applied, i.Shards, i.Prepared = g.m.applied, g.m.shards.count, len(g.m.preps)
 	i.Records = len(g.m.one) + len(g.m.two)
 	g.m.mu.Unlock()
 	i.Committed = max(i.Committed, i.Applied)

@@ -34,6 +34,8 @@ type Options struct {
 	// Groups lists groups that must have a replica here. Open also runs the other replicas that
 	// it finds in Log.
 	Groups []schema.GroupID
+	// FoldAlways makes the Host fold all shards at each tick, for tests.
+	FoldAlways bool
 	// Struck reports whether a group has dropped a replica for good. Open removes such replicas
 	// before it starts any. Default: none is dropped.
 	Struck func(g schema.GroupID, replica uint64) bool

@@ -33,7 +33,7 @@ func (h *Host) admitShard(id directory.ID) {
 		return
 	}
 	g.applyq.ask(func() {
-		if g.m.shards[id.Shard] != nil && (*allowed)(id.Shard.Table) {
+		if g.m.hasShard(id.Shard) && (*allowed)(id.Shard.Table) {
 			g.m.journal.Lock()
 			defer g.m.journal.Unlock()
 			g.m.journal.Admit(id.Shard)
@@ -80,12 +80,9 @@ func (m *machine) replayJournal() error {
 // journalOwner implements directory.Replica.
 type journalOwner struct{ m *machine }
 
-func (o journalOwner) Size(id schema.ShardID) (size directory.Size) {
-	// The applier changes these fields only while it has locked the journal, as the caller has now.
-	if s := o.m.shards[id]; s != nil {
-		size = directory.Size{Rows: s.rows, Bytes: s.bytes, Newest: s.lastTS}
-	}
-	return size
+func (o journalOwner) Size(id schema.ShardID) directory.Size {
+	s, _ := o.m.shardState(id)
+	return directory.Size{Rows: s.rows, Bytes: s.bytes, Newest: s.lastTS}
 }
 
 func (o journalOwner) Storing(storeKey []byte, supersedes bool) {

@@ -95,7 +95,7 @@ func (g *Group) elected(term uint64) {
 	g.leaderTerm = term
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	for _, s := range g.m.shards {
+	for _, s := range g.m.shards.inUse {
 		s.reserved = 0
 	}
 	g.leader = l
@@ -152,7 +152,7 @@ func (l *leader) recover() error {
 		l.locks.Adopt(o)
 		l.prepared[txn], l.writing[txn] = o, w.shards
 		for _, u := range w.shards {
-			if s := l.g.m.shards[u.id]; s != nil && s.maxRows > 0 {
+			if s := l.g.m.shards.use(u.id); s != nil && s.maxRows > 0 {
 				l.promise(txn, s, u.inserts)
 			}
 		}

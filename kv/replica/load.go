@@ -54,22 +54,64 @@ type ShardLoad struct {
 	Writes int64
 }
 
-// Loads describes the OwnShards of all tables, in order. Unless byShard is set, it returns only the
-// sum for each table, under the ID of the first shard.
-func (g *Group) Loads(byShard bool) []ShardLoad {
+// Loads describes the OwnShards of a table, in order. The Writes of a folded shard are 0.
+func (g *Group) Loads(table schema.TableID) (loads []ShardLoad) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	var loads []ShardLoad
 	moves := g.Moves()
-	for _, s := range g.m.order {
-		if moves.readOnly(s.id) {
+	g.m.shards.each(table, 0, func(s *shardState, used *shard) {
+		l := ShardLoad{ID: s.id, Bytes: s.bytes, Rows: s.rows}
+		if used != nil {
+			l.Writes = used.writes
+		}
+		if !moves.readOnly(s.id) {
+			loads = append(loads, l)
+		}
+	})
+	return loads
+}
+
+// TableLoad sums up the OwnShards of one table in a group.
+type TableLoad struct {
+	// ShardLoad has the ID of the first shard. Its Writes also count those of shards that have left.
+	ShardLoad
+	// Shards is 0 if the group has only read-only copies.
+	Shards int
+	// Version changes whenever one of the shards is added, written or removed. It compares only
+	// within one term of a leader.
+	Version uint64
+}
+
+// Tables describes a table, or all tables for 0, in order. Its cost does not grow with their shards.
+func (g *Group) Tables(table schema.TableID) []TableLoad {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	tables := g.m.shards.selected(table)
+	loads := make([]TableLoad, len(tables))
+	for i, t := range tables {
+		loads[i] = TableLoad{ShardLoad{t.pages[0].first, t.bytes, t.rows, t.writes}, t.count, t.version}
+	}
+	for _, v := range g.Moves() {
+		i, ok := findTable(tables, v.table())
+		if !ok || !v.readOnly() {
 			continue
 		}
-		if n := len(loads); byShard || n == 0 || loads[n-1].ID.Table != s.id.Table {
-			loads = append(loads, ShardLoad{ID: s.id})
+		for _, id := range v.Shards {
+			if s, _ := g.m.shards.find(id); s != nil {
+				l := &loads[i]
+				l.Bytes, l.Rows, l.Shards = l.Bytes-s.bytes, l.Rows-s.rows, l.Shards-1
+			}
 		}
-		l := &loads[len(loads)-1]
-		l.Bytes, l.Rows, l.Writes = l.Bytes+s.shard.bytes, l.Rows+s.shard.rows, l.Writes+s.shard.writes
 	}
 	return loads
+}
+
+// OwnTables is Tables without those that have no OwnShards.
+func (g *Group) OwnTables(table schema.TableID) []TableLoad {
+	return slices.DeleteFunc(g.Tables(table), func(t TableLoad) bool { return t.Shards == 0 })
+}
+
+func (s *shard) countWrites(n int64) {
+	s.writes += n
+	s.page.table.writes += n
 }

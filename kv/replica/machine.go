@@ -88,8 +88,7 @@ type replicated struct {
 	bound       schema.Timestamp // no timestamp at or above it was handed out
 	floorOne    schema.Timestamp // of one-phase commits, see dropRecords
 	floorTwo    schema.Timestamp // of two-phase commits
-	shards      map[schema.ShardID]*shard
-	order       shardOrder // of the same shards
+	shards      *shardSet        // even the applier needs mu for it, except in shardToWrite
 	preps       map[TxnID]*prep
 	staged      map[TxnID]*chunkSet
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
@@ -153,7 +152,7 @@ func (c *chunkSet) complete(n uint32) bool {
 func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
 	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(data.CacheBytes()), replicated: replicated{
 		applied: index, appliedTerm: term,
-		shards: map[schema.ShardID]*shard{}, preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
+		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
 	}}
 	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
@@ -161,6 +160,7 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
 		}
 	}
+	m.shards.endPage()
 	if err := m.loadCollector(); err != nil {
 		return nil, fmt.Errorf("load group %d: %w", gid, err)
 	}
@@ -244,7 +244,7 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 			return errors.New("length of a shard's key")
 		}
 		s, err := decodeShard(keys.Shard(key), v)
-		m.addShards(s)
+		m.shards.load(s)
 		return err
 	case kindPrep:
 		p, _, err := decodePrep(v)

@@ -144,8 +144,8 @@ func (m *machine) beginMove(id schema.Timestamp, args []byte) (func(), error) {
 	}
 	var empty []schema.ShardID
 	for _, shard := range v.Shards {
-		s := m.shards[shard]
-		inTheWay := s != nil && v.Phase == MoveReceiving
+		s, exists := m.shardState(shard)
+		inTheWay := exists && v.Phase == MoveReceiving
 		if m.moveList().of(shard) != nil || inTheWay && s.lastTS != 0 {
 			return nil, fmt.Errorf("%w: group %d has another copy of shard %v", ErrMoveStep, m.gid, shard)
 		}
@@ -154,7 +154,7 @@ func (m *machine) beginMove(id schema.Timestamp, args []byte) (func(), error) {
 		}
 	}
 	return func() {
-		m.removeShards(empty)
+		m.shards.remove(empty)
 		m.publishMove(id, v)
 		m.movesBegun.Add(1)
 	}, errors.Join(m.deleteShards(empty), m.noteMove(id), m.putMove(v))
@@ -195,7 +195,7 @@ func isRowData(key []byte) bool {
 
 func (m *machine) installMove(v *Move, r *reader) (func(), error) {
 	pages, at, horizon, forgot := r.uint64(), r.ts(), r.ts(), r.ts()
-	var shards []*shard
+	var shards []shardState
 	for _, id := range v.Shards {
 		state := r.blob()
 		if len(state) == 0 {
@@ -210,7 +210,7 @@ func (m *machine) installMove(v *Move, r *reader) (func(), error) {
 		if s.supersededTS != 0 {
 			s.supersededTS = max(s.supersededTS, at+1)
 		}
-		if err := m.putShard(s); err != nil {
+		if err := m.putShard(&s); err != nil {
 			return nil, err
 		}
 		shards = append(shards, s)
@@ -230,7 +230,7 @@ func (m *machine) installMove(v *Move, r *reader) (func(), error) {
 				m.collector.missed[s.id] = missed{by: s.supersededTS, imported: s.supersededTS}
 			}
 		}
-		m.addShards(shards...)
+		m.shards.add(shards...)
 		publish()
 	}, errors.Join(err, c.setHorizon())
 }
@@ -251,7 +251,7 @@ func (m *machine) endMove(id schema.Timestamp, v *Move, keep bool, horizon schem
 	}
 	c := collection{m: m, batch: m.batch}
 	return func() {
-		m.removeShards(gone)
+		m.shards.remove(gone)
 		m.publishMove(id, nil)
 		if keep && (v.Phase == MoveClosed || v.Phase == MoveInstalled) {
 			m.watches.reportMoved(v.table())

@@ -10,8 +10,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// shard is the state of a shard in its group.
-type shard struct {
+// shardState is what a group stores about a shard.
+type shardState struct {
 	id      schema.ShardID
 	full    bool // the cap was reached once; it stays so
 	maxRows int64
@@ -21,6 +21,12 @@ type shard struct {
 	// supersededTS is the newest commit that gave a key a newer version, or removed it.
 	supersededTS schema.Timestamp
 	openRev      int64
+}
+
+// shard is a shard that is in use. All but its shardState is lost when it is folded or the node stops.
+type shard struct {
+	shardState
+	page *shardPage
 	// top is the greatest row key that was ever written: behind it all keys are free. It is known of
 	// shards that were empty when the machine opened.
 	top    []byte
@@ -68,7 +74,7 @@ type shard struct {
 //	42      8      newest commit timestamp that superseded a key
 const shardSize = 50
 
-func appendShardState(dst []byte, s *shard) []byte {
+func appendShardState(dst []byte, s *shardState) []byte {
 	full := byte(0)
 	if s.full {
 		full = 1
@@ -76,13 +82,13 @@ func appendShardState(dst []byte, s *shard) []byte {
 	return appendUint64s(append(dst, 2, full), uint64(s.maxRows), uint64(s.rows), uint64(s.bytes), uint64(s.lastTS), uint64(s.openRev), uint64(s.supersededTS))
 }
 
-func decodeShard(id schema.ShardID, v []byte) (*shard, error) {
+func decodeShard(id schema.ShardID, v []byte) (shardState, error) {
 	r := reader{b: v}
 	f := r.byte()
 	if f != 1 && f != 2 {
 		r.fail("shard state of a newer format")
 	}
-	s := &shard{id: id, full: r.byte() == 1}
+	s := shardState{id: id, full: r.byte() == 1}
 	s.maxRows, s.rows, s.bytes = int64(r.uint64()), int64(r.uint64()), int64(r.uint64())
 	s.lastTS, s.openRev = r.ts(), int64(r.uint64())
 	s.supersededTS = s.lastTS
@@ -103,10 +109,14 @@ func (s *shard) room() int64 {
 	return max(0, s.maxRows-s.rows-s.reserved)
 }
 
-func (s *shard) stat() ShardStat {
+// stat describes the shard. used is nil if it is folded.
+func (s *shardState) stat(used *shard) ShardStat {
 	st := ShardStat{
-		ID: s.id, State: schema.ShardOpen, Rows: s.rows, Reserved: s.reserved, MaxRows: s.maxRows,
+		ID: s.id, State: schema.ShardOpen, Rows: s.rows, MaxRows: s.maxRows,
 		Bytes: s.bytes, LastTS: s.lastTS, Changed: s.supersededTS != 0, OpenRev: s.openRev,
+	}
+	if used != nil {
+		st.Reserved = used.reserved
 	}
 	if s.full {
 		st.State = schema.ShardFull
@@ -114,28 +124,65 @@ func (s *shard) stat() ShardStat {
 	return st
 }
 
+// shardState returns the published state of a shard. The caller does not hold mu.
+func (m *machine) shardState(id schema.ShardID) (shardState, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.shards.state(id)
+}
+
+func (m *machine) hasShard(id schema.ShardID) bool {
+	_, ok := m.shardState(id)
+	return ok
+}
+
+// shardIDs lists the shards of a table. The caller does not hold mu.
+func (m *machine) shardIDs(table schema.TableID) (ids []schema.ShardID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if table != 0 {
+		m.shards.each(table, 0, func(s *shardState, _ *shard) { ids = append(ids, s.id) })
+	}
+	return ids
+}
+
+// shardToWrite returns a shard for the applier, or nil if the group does not have it. Only the first
+// call for a shard takes mu.
+func (m *machine) shardToWrite(id schema.ShardID) *shard {
+	s := m.shards.written[id]
+	if s != nil {
+		return s
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s = m.shards.use(id); s != nil {
+		m.shards.written[id] = s
+	}
+	return s
+}
+
 func (m *machine) openShards(body []byte) (func(), error) {
 	shards, rev, err := decodeOpenShards(body)
 	if err != nil {
 		return nil, err
 	}
-	var fresh []*shard
+	var fresh []shardState
 	seen := make(map[schema.ShardID]bool, len(shards))
 	for _, o := range shards {
-		if m.shards[o.ID] != nil || seen[o.ID] {
+		if m.hasShard(o.ID) || seen[o.ID] {
 			continue
 		}
 		if v := m.moveList().of(o.ID); v != nil && v.Phase == MoveReceiving {
 			continue // the request is from an earlier stay of the shard in this group
 		}
 		seen[o.ID] = true
-		s := &shard{id: o.ID, maxRows: o.MaxRows, openRev: rev}
+		s := shardState{id: o.ID, maxRows: o.MaxRows, openRev: rev}
 		fresh = append(fresh, s)
-		if err := m.putShard(s); err != nil {
+		if err := m.putShard(&s); err != nil {
 			return nil, err
 		}
 	}
-	return func() { m.addShards(fresh...) }, nil
+	return func() { m.shards.add(fresh...) }, nil
 }
 
 // dropTable removes a table's rows and shards: body is the table as uvarint.
@@ -145,13 +192,9 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	var gone []schema.ShardID
-	for _, s := range m.order.ofTable(table) {
-		m.failExport(s.id)
-		if err := m.journal.Drop(s.id); err != nil {
-			return nil, err
-		}
-		gone = append(gone, s.id)
+	gone := m.shardIDs(table)
+	if err := m.dropJournals(gone); err != nil {
+		return nil, err
 	}
 	m.mu.Lock()
 	_, collected := m.collector.forgot[table] // it stays when all shards have expired
@@ -167,7 +210,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 		}
 	}
 	return func() {
-		m.removeShards(gone)
+		m.shards.remove(gone)
 		delete(m.collector.forgot, table)
 	}, nil
 }
@@ -177,23 +220,31 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	r := reader{b: body}
 	var gone []schema.ShardID
 	for range r.count(keys.ShardLen) {
-		if id := keys.Shard(r.bytes(keys.ShardLen)); m.shards[id] != nil {
+		if id := keys.Shard(r.bytes(keys.ShardLen)); m.hasShard(id) {
 			gone = append(gone, id)
 		}
 	}
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	return func() { m.removeShards(gone) }, m.deleteShards(gone)
+	return func() { m.shards.remove(gone) }, m.deleteShards(gone)
 }
 
-// deleteShards adds the deletion of all keys of some shards to the batch.
-func (m *machine) deleteShards(gone []schema.ShardID) error {
+// dropJournals deletes the journals of shards that are being dropped, and ends their export.
+func (m *machine) dropJournals(gone []schema.ShardID) error {
 	for _, id := range gone {
 		m.failExport(id)
 		if err := m.journal.Drop(id); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// deleteShards adds the deletion of all keys of some shards to the batch.
+func (m *machine) deleteShards(gone []schema.ShardID) error {
+	if err := m.dropJournals(gone); err != nil {
+		return err
 	}
 	for _, s := range m.spans(gone) {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
@@ -224,15 +275,12 @@ func (s span) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
 // spans returns the fewest that have these shards, which it sorts, and no others.
 func (m *machine) spans(ids []schema.ShardID) (all []span) {
 	slices.SortFunc(ids, schema.ShardID.Compare)
-	next := 0 // the position after that of the shard before
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for i, id := range ids {
-		at, ok := m.order.findNear(id, next)
-		// A shard that is being received has keys, but no position yet.
-		if i == 0 || at > next || m.moveList().Between(ids[i-1], id) {
+		// A shard that is being received has keys, but is not in the set yet.
+		if i == 0 || m.shards.mayHaveBetween(ids[i-1], id) || m.moveList().Between(ids[i-1], id) {
 			all = append(all, span{first: id})
-		}
-		if next = at; ok {
-			next++
 		}
 		all[len(all)-1].last = id
 	}
@@ -246,12 +294,12 @@ func (m *machine) dropIndex(body []byte) error {
 	if err := r.done(); err != nil {
 		return err
 	}
-	for _, s := range m.order.ofTable(table) {
-		m.failExport(s.id)
-		if err := m.journal.Remove(s.id); err != nil {
+	for _, shard := range m.shardIDs(table) {
+		m.failExport(shard)
+		if err := m.journal.Remove(shard); err != nil {
 			return err
 		}
-		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, s.id), index))
+		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, shard), index))
 		if err := m.batch.DeleteRange(from, to, nil); err != nil {
 			return err
 		}
@@ -259,7 +307,7 @@ func (m *machine) dropIndex(body []byte) error {
 	return nil
 }
 
-func (m *machine) putShard(s *shard) error {
+func (m *machine) putShard(s *shardState) error {
 	op := m.batch.SetDeferred(4+1+keys.ShardLen+1, shardSize)
 	keys.AppendEnd(keys.AppendShard(keys.AppendPrefix(op.Key[:0], m.gid, keys.KindShard), s.id))
 	appendShardState(op.Value[:0], s)
@@ -303,8 +351,8 @@ func liveBytes(bytes, rows, deleted int64) int64 {
 }
 
 // after returns the state of a shard with what the entry adds.
-func (s *shard) after() shard {
-	n := shard{
+func (s *shard) after() shardState {
+	n := shardState{
 		id: s.id, full: s.full, maxRows: s.maxRows, rows: s.rows + s.addRows,
 		lastTS: max(s.lastTS, s.addTS), supersededTS: max(s.supersededTS, s.addOver), openRev: s.openRev,
 	}
@@ -327,7 +375,6 @@ func (m *machine) putShards() error {
 
 func (m *machine) publishShards() {
 	m.rows.publish()
-	at := -1
 	for _, s := range m.touched {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
 		m.logged.publish(s)
@@ -337,9 +384,7 @@ func (m *machine) publishShards() {
 			s.top, s.addTop = s.addTop, s.top
 		}
 		s.addTop, s.addInside, s.addUnnoted = s.addTop[:0], false, false
-		s.full, s.rows, s.bytes, s.lastTS, s.supersededTS = n.full, n.rows, n.bytes, n.lastTS, n.supersededTS
-		at, _ = m.order.findNear(s.id, at+1)
-		m.order[at].lastTS = s.lastTS
+		m.shards.update(s, &n)
 		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.addUntold, s.touched = 0, 0, 0, 0, 0, 0, false
 	}
 	m.touched = m.touched[:0]

@@ -103,9 +103,9 @@ func (e *entryGen) entry() (data []byte, term uint64) {
 
 // state renders what a machine has in memory, in order.
 func (m *machine) state() (out []string) {
-	for id, s := range m.shards {
-		out = append(out, fmt.Sprintf("shard %v %+v", id, s.stat()))
-	}
+	m.shards.each(0, 0, func(s *shardState, used *shard) {
+		out = append(out, fmt.Sprintf("shard %v %+v", s.id, s.stat(used)))
+	})
 	for t, p := range m.preps {
 		out = append(out, fmt.Sprintf("prep %v %+v", t, *p))
 	}
@@ -233,7 +233,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(appendOpenShards(nil, []ShardOpen{{sh(1, 2), 3}}, 4))
 	f.Add(appendOutcome(nil, TxnID{}, Outcome{true, 5}))
 	f.Add(appendDropRecords(nil, &dropRecords{1, 2, []TxnID{{}}}))
-	f.Add(appendShardState(nil, &shard{maxRows: 1}))
+	f.Add(appendShardState(nil, &shardState{maxRows: 1}))
 	f.Add([]byte{1, 2, 0, 0, 0, 0, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if p, ws, err := decodePrep(b); err == nil {
@@ -260,7 +260,7 @@ func FuzzDecode(f *testing.F) {
 func TestStaleEntry(t *testing.T) {
 	r := openReplica(t, store.MemFS(), 0)
 	defer r.close()
-	r.m.addShards(&shard{id: sh(1, 0)})
+	r.m.shards.add(shardState{id: sh(1, 0)})
 	commit := func(eval uint64) []byte {
 		b := binary.AppendUvarint(appendHeader(nil, cmdCommit, eval, 1), 1)
 		return appendCommitItem(b, &commitItem{NewTxnID(1, 1, 1), 5, 0, set(sh(1, 0), 1, insert("a", "1"))})
@@ -273,5 +273,5 @@ func TestStaleEntry(t *testing.T) {
 	require.Equal(t, uint64(11), r.m.applied)
 	require.NoError(t, r.m.apply(12, 3, commit(3), func(r *result) { got = r }))
 	require.NoError(t, got.err)
-	require.Equal(t, int64(1), r.m.shards[sh(1, 0)].rows)
+	require.Equal(t, int64(1), r.m.shards.use(sh(1, 0)).rows)
 }

@@ -85,7 +85,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 	for err == nil && it.Next() {
 		w := &it.Write
 		if s == nil || s.id != w.Shard {
-			s = m.shards[w.Shard]
+			s = m.shardToWrite(w.Shard)
 			journal, err = m.journalOf(w.Shard)
 		}
 		if s == nil || w.Kind == mvcc.Lock || err != nil {

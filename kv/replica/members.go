@@ -152,12 +152,8 @@ func (g *Group) HasLocks() bool {
 // Bytes returns the size of the group's live rows and index entries. Unlike the size on disk it
 // leaves out staged writes and old versions, and does not change with compactions.
 func (g *Group) Bytes() (total int64) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	for _, s := range g.m.shards {
-		if !g.Moves().readOnly(s.id) {
-			total += s.bytes
-		}
+	for _, t := range g.Tables(0) {
+		total += t.Bytes
 	}
 	return total
 }

@@ -92,8 +92,10 @@ func (l Moves) of(id schema.ShardID) *Move {
 // readOnly reports whether a move keeps writes from a shard.
 func (l Moves) readOnly(id schema.ShardID) bool {
 	v := l.of(id)
-	return v != nil && v.Phase != MoveSending && v.Phase != MoveActive
+	return v != nil && v.readOnly()
 }
+
+func (v *Move) readOnly() bool { return v.Phase != MoveSending && v.Phase != MoveActive }
 
 // awaitWritable returns ErrMoving if a shard stays read-only for a second. Requests meet such a shard
 // when a move has lost its table lock, and the manager then usually reopens one group within that time.

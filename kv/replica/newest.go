@@ -134,7 +134,7 @@ func (n *newestRows) keep(r *newestRow) {
 // newestOf returns the newest version of a row, nil if it is not in memory; mu is held.
 func (m *machine) newestOf(id schema.ShardID, locator []byte) *newestRow {
 	r := m.rows.get(locator)
-	if r == nil || r.shard == nil || r.shard != m.shards[id] || r.asOf <= r.shard.untoldTS {
+	if r == nil || r.shard == nil || r.shard != m.shards.inUse[id] || r.asOf <= r.shard.untoldTS {
 		return nil
 	}
 	return r
@@ -160,7 +160,7 @@ func (g *Group) Newest(id schema.ShardID, locator []byte, at schema.Timestamp, d
 func (g *Group) Free(id schema.ShardID, locator []byte) bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	s := g.m.shards[id]
+	s := g.m.shards.inUse[id]
 	return s != nil && s.topped && bytes.Compare(locator[keys.RowOffset:], s.top) > 0 || g.m.ends.free(s, locator)
 }
 
@@ -170,7 +170,7 @@ func (g *Group) Free(id schema.ShardID, locator []byte) bool {
 func (g *Group) Found(id schema.ShardID, locator []byte, ts schema.Timestamp, value []byte, at schema.Timestamp) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	if s := g.m.shards[id]; s != nil && ts <= s.lastTS && s.lastTS <= at {
+	if s := g.m.shards.inUse[id]; s != nil && ts <= s.lastTS && s.lastTS <= at {
 		g.m.rows.put(g.m.rows.get(locator), locator, newestRow{shard: s, ts: ts, asOf: at, value: value})
 	}
 }
@@ -229,7 +229,7 @@ func (k *lookup) newest(w *mvcc.Write) (ts schema.Timestamp, tombstone, ok bool,
 		k.key = append(keys.AppendRowPrefix(k.key[:0], k.m.gid, w.Shard), w.Key...)
 		k.m.mu.Lock()
 		var r *newestRow
-		free := k.m.ends.free(k.m.shards[w.Shard], k.key)
+		free := k.m.ends.free(k.m.shards.inUse[w.Shard], k.key)
 		if !free {
 			r = k.m.newestOf(w.Shard, k.key)
 		}

@@ -292,8 +292,8 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 	for i := range w.shards {
 		s := &w.shards[i]
 		if w.fenced {
-			now := m.shards[s.id]
-			done[i] = now != nil && now.openRev == w.openRev && s.last != 0 && s.last <= now.lastTS
+			now, ok := m.shardState(s.id)
+			done[i] = ok && now.openRev == w.openRev && s.last != 0 && s.last <= now.lastTS
 		} else if done[i], err = m.rests(s.id, s.last); err != nil {
 			return nil, err
 		}
@@ -319,7 +319,7 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 
 // rests reports whether last is the newest commit of a shard, and no prepared transaction writes it.
 func (m *machine) rests(id schema.ShardID, last schema.Timestamp) (bool, error) {
-	if s := m.shards[id]; s == nil || s.lastTS != last {
+	if s, ok := m.shardState(id); !ok || s.lastTS != last {
 		return false, nil
 	}
 	busy, err := m.prepared(id)

@@ -213,10 +213,10 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 		Prepared: map[TxnID]schema.GroupID{}, Decided: map[TxnID]Outcome{},
 		Newest: max(m.bound, m.newest, m.floorOne, m.floorTwo, schema.Timestamp(m.collector.horizon.Load())),
 	}
-	for _, o := range m.order {
-		state.Shards = append(state.Shards, o.shard.stat())
-		state.Newest = max(state.Newest, o.shard.lastTS)
-	}
+	m.shards.each(0, 0, func(s *shardState, _ *shard) {
+		state.Shards = append(state.Shards, s.stat(nil))
+		state.Newest = max(state.Newest, s.lastTS)
+	})
 	for txn, p := range m.preps {
 		state.Prepared[txn] = p.anchor
 		state.Newest = max(state.Newest, p.readTS, p.attemptTS)

@@ -169,7 +169,7 @@ func (r *replicaState) show(t *testing.T) string {
 		case keys.KindShard:
 			s, err := decodeShard(keys.Shard(body), it.Value())
 			require.NoError(t, err)
-			fmt.Fprintf(&b, "shard  %d: %s, rows %d of %d, bytes %d, newest %d\n", s.id.Start, s.stat().State, s.rows, s.maxRows, s.bytes, s.lastTS)
+			fmt.Fprintf(&b, "shard  %d: %s, rows %d of %d, bytes %d, newest %d\n", s.id.Start, s.stat(nil).State, s.rows, s.maxRows, s.bytes, s.lastTS)
 		case keys.KindApplied:
 			fmt.Fprintf(&b, "applied %d\n", binary.LittleEndian.Uint64(it.Value()))
 		default:

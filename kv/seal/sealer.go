@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/layout"
@@ -21,6 +22,9 @@ import (
 const (
 	// sealInterval is how often the sealer looks for shards that have come to rest.
 	sealInterval = time.Second
+	// A pass lists all shards of each table that has changed. When those are millions, the interval
+	// grows to intervalPerShard for each, so that listing takes a few percent of a core.
+	intervalPerShard = 2 * time.Microsecond
 	// The changed shards of a segment are rewritten once they hold 1/sealGrowth of the slice
 	// group's rows.
 	sealGrowth = 4
@@ -46,17 +50,18 @@ type Sealer struct {
 
 	turn    chan struct{}                    // holds a token while sealing
 	state   map[schema.GroupID]replica.Local // that the others are known of
-	headers map[segment.ID]*segment.Header
-	settled map[schema.GroupID]uint64 // applied index up to which there is nothing to do
-	failed  map[segment.ID]failure    // blocks that could not be sealed
-	// finished holds the state in which a block needed no more work. While that is unchanged,
-	// background passes skip the block, so that writes to one slice do not cost a look at all others.
-	finished map[segment.ID]blockState
+	headers map[segment.ID]*segment.Header   // of the blocks that are not finished
+	settled map[schema.GroupID]uint64        // applied index up to which there is nothing to do
+	failed  map[segment.ID]failure           // blocks that could not be sealed
+	// progress lets background passes skip the tables and blocks that have not changed.
+	progress map[tableIn]*tableProgress
+	// listed counts the shards that the passes have listed.
+	listed atomic.Int64
 	// reordered holds the segments that were sorted again. A shard that is still unsorted then is too
 	// wide for the sorter's memory, and must not make the sealer rewrite its segment for ever.
 	reordered map[segment.ID]bool
 	level     uint32 // of the cluster, as noticeTableChanges saw it last
-	// storages are those that have blocks in headers, failed or finished. Each has the version of its
+	// storages are those that have blocks in headers, failed or progress. Each has the version of its
 	// table's descriptor that noticeTableChanges saw last.
 	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
@@ -72,16 +77,39 @@ type shardIn struct {
 	id    schema.ShardID
 }
 
+// tableIn names a table's shards in one group.
+type tableIn struct {
+	group   schema.GroupID
+	storage schema.TableID
+}
+
+// tableProgress holds the states in which a table, and each of its blocks, needed no more work.
+type tableProgress struct {
+	finished tableState
+	blocks   map[int64]finishedBlock
+}
+
+// tableState has the versions of a table's descriptor and of its shards (replica.TableLoad).
+type tableState struct {
+	descriptor uint32
+	shards     uint64
+}
+
+type finishedBlock struct {
+	state      blockState
+	hasSegment bool
+}
+
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
 // its shards comes or goes.
 type blockState struct {
 	version uint32
-	shards  int
+	shards  int32
 	commits uint64 // the sum of the shards' newest commit timestamps
 }
 
 func stateOfBlock(t *schema.Table, shards []replica.ShardStat) blockState {
-	state := blockState{version: t.Version, shards: len(shards)}
+	state := blockState{version: t.Version, shards: int32(len(shards))}
 	for i := range shards {
 		state.commits += uint64(shards[i].LastTS)
 	}
@@ -106,7 +134,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s := &Sealer{node: node, opts: o, cancel: cancel, turn: make(chan struct{}, 1), state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
-	s.freed, s.finished = map[schema.TableID]freedRows{}, map[segment.ID]blockState{}
+	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
 	s.reordered = map[segment.ID]bool{}
 	if o.Quiet >= 0 {
@@ -125,11 +153,10 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 		case <-time.After(pause):
 		}
 		pause = min(2*pause, interval)
-		due := time.Since(last) >= interval
+		due := time.Since(last) >= max(interval, time.Duration(s.listed.Load())*intervalPerShard)
 		if due {
 			last = time.Now()
-		}
-		if due {
+			s.listed.Store(0)
 			s.noticeTableChanges()
 		}
 		for _, g := range s.node.LedGroups() {
@@ -162,7 +189,7 @@ func (s *Sealer) noticeTableChanges() {
 	if level := s.node.View().Level(); level != s.level {
 		s.level = level
 		clear(s.settled)
-		clear(s.finished)
+		clear(s.progress)
 	}
 	for id, version := range s.storages {
 		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
@@ -209,18 +236,12 @@ func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	}
 	s.forgetDropped()
 	p := sealPass{Sealer: s, group: g, quiet: quiet, settled: true}
-	for shards := g.Shards(only); len(shards) > 0 && ctx.Err() == nil; {
-		storage := shards[0].ID.Table
-		n := leading(shards, func(id schema.ShardID) bool { return id.Table == storage })
-		if t := s.node.Table(storage); t != nil {
-			if _, known := s.storages[storage]; !known {
-				s.storages[storage] = t.Version
-			}
-			p.table(ctx, t, shards[:n])
+	for _, load := range g.Tables(only) {
+		if t := s.node.Table(load.ID.Table); t != nil && ctx.Err() == nil {
+			p.changedTable(ctx, t, tableState{t.Version, load.Version})
 		} else {
 			p.settled = false
 		}
-		shards = shards[n:]
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -248,6 +269,40 @@ type sealPass struct {
 	quiet    time.Duration
 	settled  bool // no block has to be looked at again unless it changes
 	failures error
+	// finished is tableProgress.blocks of the current table.
+	finished map[int64]finishedBlock
+}
+
+// changedTable seals a table, unless it was finished in the same state.
+func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tableState) {
+	if _, known := p.storages[t.Storage()]; !known {
+		p.storages[t.Storage()] = t.Version
+	}
+	key := tableIn{p.group.ID(), t.Storage()}
+	progress := p.progress[key]
+	if progress == nil {
+		progress = &tableProgress{blocks: map[int64]finishedBlock{}}
+		p.progress[key] = progress
+	}
+	if p.quiet >= 0 && progress.finished == state {
+		return
+	}
+	shards, othersSettled := p.group.Shards(t.Storage()), p.settled
+	p.listed.Add(int64(len(shards)))
+	p.finished, p.settled, progress.finished = progress.blocks, true, tableState{}
+	if p.table(ctx, t, shards); p.settled && ctx.Err() == nil {
+		progress.finished = state
+	}
+	p.settled = p.settled && othersSettled
+}
+
+// lacksSegment reports whether a block of the current table is known to have no segment.
+func (p *sealPass) lacksSegment(id segment.ID) bool {
+	if h, known := p.headers[id]; known {
+		return h == nil
+	}
+	block, known := p.finished[id.Block]
+	return known && !block.hasSegment
 }
 
 // table seals the shards of a table, span by span.
@@ -285,7 +340,7 @@ func (p *sealPass) blocks(ctx context.Context, t *schema.Table, shards []replica
 		for i := range block {
 			rows += block[i].Rows
 		}
-		if h, known := p.headers[id]; known && h == nil && rows < p.opts.SegmentRows {
+		if p.lacksSegment(id) && rows < p.opts.SegmentRows {
 			small, blocks = append(small, block...), blocks+1
 		}
 	}
@@ -295,7 +350,7 @@ func (p *sealPass) blocks(ctx context.Context, t *schema.Table, shards []replica
 // seal seals one block or span, unless it is finished or has failed lately.
 func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat, span bool) {
 	state, background := stateOfBlock(t, shards), p.quiet >= 0
-	if background && p.finished[id] == state {
+	if background && p.finished[id.Block].state == state {
 		return
 	}
 	if background && time.Now().Before(p.failed[id].at) {
@@ -315,9 +370,10 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 		delete(p.failed, id)
 	}
 	if done && err == nil {
-		p.finished[id] = state
+		p.finished[id.Block] = finishedBlock{state, p.headers[id] != nil}
+		delete(p.headers, id)
 	} else {
-		delete(p.finished, id)
+		delete(p.finished, id.Block)
 		p.settled = false
 	}
 	if worked && background {
@@ -342,7 +398,7 @@ func (s *Sealer) forgetDropped() {
 	maps.DeleteFunc(s.headers, func(id segment.ID, _ *segment.Header) bool { return forgotten(id) })
 	maps.DeleteFunc(s.reordered, func(id segment.ID, _ bool) bool { return forgotten(id) })
 	maps.DeleteFunc(s.failed, func(id segment.ID, _ failure) bool { return forgotten(id) })
-	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return forgotten(id) })
+	maps.DeleteFunc(s.progress, func(k tableIn, _ *tableProgress) bool { return forgotten(segment.ID{Table: k.storage}) })
 }
 
 // renew forgets what is known of an earlier term of a group: a snapshot may have brought other segments.
@@ -350,7 +406,7 @@ func (s *Sealer) renew(g *replica.Group) {
 	if state := g.Local(); s.state[g.ID()] != state {
 		s.state[g.ID()] = state
 		clear(s.headers)
-		clear(s.finished)
+		maps.DeleteFunc(s.progress, func(k tableIn, _ *tableProgress) bool { return k.group == g.ID() })
 		clear(s.packed)
 		clear(s.hot)
 		clear(s.released)
@@ -366,7 +422,7 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 	}
 	defer func() { <-s.turn }()
 	// Blocks may have lost all their shards, and then no pass comes to them again.
-	maps.DeleteFunc(s.finished, func(id segment.ID, _ blockState) bool { return id.Table == table })
+	delete(s.progress, tableIn{g.ID(), table})
 	// A shard that has moved away may come back in another form, with the same newest commit.
 	isGone := func(k shardIn) bool {
 		if k.group != g.ID() || k.id.Table != table {

@@ -47,7 +47,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
 	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
 	defer func() {
-		if err != nil && len(g.Shards(id.Table)) == 0 { // what came behind the end of the table
+		if err != nil && len(g.Tables(id.Table)) == 0 { // what came behind the end of the table
 			err = errors.Join(err, segment.Delete(s.opts.Data, p.local.Apply, id))
 		}
 	}()

@@ -133,7 +133,7 @@ var allMutants = []struct {
 		{"kv/txn/txn.go", "	if t.present < t.db.opts.Host.Horizon() {\n", "	if t.db.closed.Load() {\n"},
 	}},
 	{"rows are put into parts that somebody has changed since they were read", [2]string{"kv/replica", "TestRewrite"}, []edit{
-		{"kv/replica/repack.go", "s == nil || s.lastTS != last {", "s == nil {"},
+		{"kv/replica/repack.go", "!ok || s.lastTS != last {", "!ok {"},
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replica", "TestCrashBeforeInstall"}, []edit{
 		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				g.goOn(t)\n"},
@@ -302,7 +302,7 @@ var allMutants = []struct {
 		{"kv/replica/machine_move.go", "s.supersededTS, at+1)", "s.supersededTS, at&0)"},
 	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
-		{"kv/replica/collect.go", "clean, m.shards[id] != nil", "clean, true"},
+		{"kv/replica/collect.go", "clean, m.shards.has(id)", "clean, true"},
 	}},
 
 	// The rules of a cluster.

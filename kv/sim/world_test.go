@@ -215,6 +215,7 @@ func (w *world) openBoot(n *node) *boot {
 			o.Groups = append(o.Groups, g)
 		}
 	}
+	o.FoldAlways = n.id <= 2
 	if n.id%2 == 1 {
 		o.DirectoryBytes = 4 << 10 // a few rows, so that it cleans and evicts constantly
 	}

@@ -166,7 +166,7 @@ func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) err
 			errs = append(errs, ErrBusy)
 		case !exists(id):
 			errs = append(errs, db.DropTable(ctx, id))
-		case slices.ContainsFunc(view.AllShards(id), func(s schema.Shard) bool { return !s.State.Live() }) && db.isPublic(id): // a temporary table is its session's business
+		case view.IsRemovingShards(id) && db.isPublic(id): // a temporary table is its session's business
 			errs = append(errs, db.finishRemoval(ctx, id))
 		}
 	}

@@ -79,7 +79,7 @@ func planChange(v *View, ids []schema.ShardID, strict bool, change func(ch *chun
 	}
 	var b batch
 	for _, e := range order {
-		e.finish(&b)
+		e.finish(&b, v.level)
 	}
 	return b.txns, nil
 }

@@ -164,7 +164,7 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 					beside = group
 				}
 			}
-			conds, ops := k.edit.changes()
+			conds, ops := k.edit.changes(v.level)
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 	}

@@ -8,7 +8,7 @@
 //	/n/<node>             name, boot epoch, addresses, …
 //	/g/<gid>              state, replicas
 //	/gs/<gid>             leader, term, progress of the replicas
-//	/gs/<gid>/<page>      row and byte counts of up to 1024 shards
+//	/gs/<gid>/<page>      row and byte counts of up to 1024 tables (of shards, from earlier releases)
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
 //	/shards-created       empty; its revision is that of the last creation of shards
@@ -41,6 +41,13 @@
 //	  uvarint  overflow number (sequence)
 //	  uvarint  group
 //	  byte     state
+//
+// # The record of a run, version 2
+//
+// From cluster level 9 on, slices that differ only in their times are stored once (stretch.go). The
+// record lists the first slice of each such stretch as version 1 does. Two uvarints follow for each
+// stretch: the low and the high half of a bitmap, whose bit i stands for the slice i widths later.
+// A view has this form whatever the record's version, and takes about 220 bytes for a slice group.
 //
 // # Placement
 //

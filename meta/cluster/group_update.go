@@ -43,7 +43,7 @@ func (c *Cluster) RemoveGroup(ctx context.Context, id schema.GroupID) error {
 			return nil, nil
 		}
 		for table := range v.tables {
-			if slices.ContainsFunc(v.AllShards(table), func(s schema.Shard) bool { return s.Group == id }) {
+			if slices.Contains(v.AllGroups(table), id) {
 				return nil, nil
 			}
 		}

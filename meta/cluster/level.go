@@ -20,12 +20,14 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 8
+	MaxLevel = 9
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
+	// LevelSliceBitmaps lets the record of a slice group store similar slices as a bitmap.
+	LevelSliceBitmaps = 9
 	// LevelTableBarrier allows asking a leader for the read barrier of a single table.
 	LevelTableBarrier = 7
 	// LevelFullFollowers lets a group grow although a follower's disk is nearly full. A follower of an

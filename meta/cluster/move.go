@@ -133,7 +133,7 @@ func (v *View) PlacedAt(storage schema.TableID, rev int64) *View {
 	table := tableEdit{old: v.tables[storage], changed: map[runID]*run{}}
 	for _, e := range edits {
 		for _, c := range e.chunks {
-			table.set(e.id, c)
+			table.set(e.id, storedChunk{c.n, c.modRev, newShardList(c.shards)})
 		}
 	}
 	earlier := *v

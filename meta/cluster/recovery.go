@@ -62,7 +62,7 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 			for _, created := range k.created {
 				k.edit.add(t, created, group)
 			}
-			conds, ops := k.edit.changes()
+			conds, ops := k.edit.changes(v.level)
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 		return []etcd.Txn{txn}, nil

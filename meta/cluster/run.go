@@ -125,59 +125,76 @@ func parseRunKey(key string) (table schema.TableID, r runID, n int, err error) {
 	return schema.TableID(t), r, n, nil
 }
 
-// run is the shards that are stored under the keys of one run: the chunks as stored, and all of
-// them in order. Those of a sparse run may be followed by the shards of later runs (see sparse.go).
-// It never changes.
+// run is the shards that are stored under the keys of one run. Those of a sparse run may be followed
+// by the shards of later runs (see sparse.go). It never changes.
 type run struct {
 	id     runID
-	chunks []chunk // by n; none is empty
-	shards []schema.Shard
-	// live counts the shards for which isLive holds.
-	live int
+	shards shardList
+	// Nearly all runs have only chunk 0, with the revision modRev. The others list their chunks in split.
+	modRev int64
+	split  []storedChunk
+	// live counts the shards for which isLive holds, and leaving those that are dropping or expired.
+	live, leaving int
 	// sole is the group that has all shards, or the system group if they are in several.
 	sole schema.GroupID
 	// Every start lies in [first, last], every end at or below end.
 	first, last, end int64
 }
 
-// chunk is what one key holds.
-type chunk struct {
+// storedChunk is what one key holds.
+type storedChunk struct {
 	n      int
 	modRev int64
-	shards []schema.Shard
+	shards shardList
 }
+
+// chunks returns the run's chunks by number. None is empty.
+func (r *run) chunks() []storedChunk {
+	if r.split != nil {
+		return r.split
+	}
+	return []storedChunk{{modRev: r.modRev, shards: r.shards}}
+}
+
+// firstGroup returns the group of the run's first shard.
+func (r *run) firstGroup() schema.GroupID { return r.shards[0].pattern[0].Group }
 
 // with returns the run with chunk c in place of the one of the same number;
 // without it if c has no shards. It returns nil when nothing is left.
-func (r *run) with(id runID, c chunk) *run {
-	nr := &run{id: id}
+func (r *run) with(id runID, c storedChunk) *run {
+	var chunks []storedChunk
 	if r != nil {
-		nr.chunks = slices.DeleteFunc(slices.Clone(r.chunks), func(o chunk) bool { return o.n == c.n })
+		chunks = slices.DeleteFunc(slices.Clone(r.chunks()), func(o storedChunk) bool { return o.n == c.n })
 	}
 	if len(c.shards) > 0 {
-		i, _ := slices.BinarySearchFunc(nr.chunks, c.n, func(o chunk, n int) int { return o.n - n })
-		nr.chunks = slices.Insert(nr.chunks, i, c)
+		i, _ := slices.BinarySearchFunc(chunks, c.n, func(o storedChunk, n int) int { return o.n - n })
+		chunks = slices.Insert(chunks, i, c)
 	}
-	switch len(nr.chunks) {
-	case 0:
+	if len(chunks) == 0 {
 		return nil
-	case 1:
-		nr.shards = nr.chunks[0].shards
-	default:
-		for _, c := range nr.chunks {
-			nr.shards = append(nr.shards, c.shards...)
-		}
-		slices.SortFunc(nr.shards, compareShards)
 	}
-	nr.first, nr.last = nr.shards[0].ID.Start, nr.shards[len(nr.shards)-1].ID.Start
-	nr.end, nr.sole = math.MinInt64, nr.shards[0].Group
-	for i := range nr.shards {
-		if nr.shards[i].Group != nr.sole {
-			nr.sole = schema.SystemGroup
+	nr := &run{id: id, shards: chunks[0].shards, modRev: chunks[0].modRev}
+	if len(chunks) > 1 || chunks[0].n != 0 {
+		var all []schema.Shard
+		for _, c := range chunks {
+			all = slices.AppendSeq(all, c.shards.all)
 		}
-		nr.end = max(nr.end, nr.shards[i].End)
-		if isLive(&nr.shards[i]) {
-			nr.live++
+		slices.SortFunc(all, compareShards)
+		nr.shards, nr.split = newShardList(all), chunks
+	}
+	nr.first, nr.end, nr.sole = nr.shards[0].start(), math.MinInt64, nr.firstGroup()
+	for _, x := range nr.shards {
+		nr.last = x.start() + x.lastShift()
+		for _, s := range x.pattern {
+			if s.Group != nr.sole {
+				nr.sole = schema.SystemGroup
+			}
+			nr.end = max(nr.end, s.End+x.lastShift())
+			if isLive(&s) {
+				nr.live += x.slices()
+			} else if !s.State.Live() {
+				nr.leaving += x.slices()
+			}
 		}
 	}
 	return nr
@@ -185,26 +202,6 @@ func (r *run) with(id runID, c chunk) *run {
 
 // isLive reports whether a reader of the table's rows has to look into the shard.
 func isLive(s *schema.Shard) bool { return s.State.Live() && !s.ID.Index() }
-
-// slice returns the shards of one start and partition, by sequence: a part of
-// r.shards.
-func (r *run) slice(start int64, partition uint16) []schema.Shard {
-	from, _ := findShard(r.shards, schema.ShardID{Table: r.shards[0].ID.Table, Start: start, Partition: partition})
-	to := from
-	for to < len(r.shards) && r.shards[to].ID.Start == start && r.shards[to].ID.Partition == partition {
-		to++
-	}
-	return r.shards[from:to:to]
-}
-
-// find returns the shard with the id.
-func (r *run) find(id schema.ShardID) (schema.Shard, bool) {
-	i, ok := findShard(r.shards, id)
-	if !ok {
-		return schema.Shard{}, false
-	}
-	return r.shards[i], true
-}
 
 // findShard returns where in shards, which are in order, the id is or would be.
 func findShard(shards []schema.Shard, id schema.ShardID) (int, bool) {

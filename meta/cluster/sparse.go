@@ -68,8 +68,9 @@ func (k *keyPlan) size() int { return len(k.stored) + len(k.created) }
 func assignKeys(t *schema.Table, old *run, created []schema.ShardID, limit int) []keyPlan {
 	var stored []schema.Shard
 	if old != nil {
-		stored = old.shards
+		stored = old.shards.expand()
 	}
+	all := stored
 	var keys []keyPlan
 	for len(stored)+len(created) > 0 {
 		next := firstRun(t, stored, created)
@@ -90,7 +91,7 @@ func assignKeys(t *schema.Table, old *run, created []schema.ShardID, limit int) 
 		k := &keys[i]
 		if i == 0 && old != nil {
 			k.edit = editRun(t.Storage(), old.id, old)
-			k.edit.truncate(old.shards[len(k.stored):])
+			k.edit.truncate(all[len(k.stored):])
 			continue
 		}
 		k.edit = editRun(t.Storage(), k.id, nil)

@@ -133,9 +133,10 @@ func TestKeysMatchModel(t *testing.T) {
 		if ts := reloaded.tables[tbl.ID]; ts != nil {
 			require.True(rt, ts.ordered)
 			for _, r := range ts.sliced {
-				first, last := runOf(tbl, r.shards[0].ID), runOf(tbl, r.shards[len(r.shards)-1].ID)
+				shards := r.shards.expand()
+				first, last := runOf(tbl, shards[0].ID), runOf(tbl, shards[len(shards)-1].ID)
 				require.Equal(rt, []runID{r.id, r.id}, []runID{ts.owner(first), ts.owner(last)})
-				require.True(rt, first == last || len(r.shards) <= 2*maxSharedShards, "%d shards", len(r.shards))
+				require.True(rt, first == last || len(shards) <= 2*maxSharedShards, "%d shards", len(shards))
 			}
 		}
 		_, err = w.DropTable(t.Context(), tbl.ID)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -117,15 +118,16 @@ func followsKeys(v *View, t *schema.Table) bool {
 func (t *tableShards) keyGroup(table *schema.Table) schema.GroupID {
 	start := table.SliceStart(0)
 	for _, r := range t.holding(start, schema.IndexPartition) {
-		for i := range r.shards {
-			if s := &r.shards[i]; s.ID.Index() && s.ID.Start == start {
+		pattern, _ := r.shards.at(start)
+		for _, s := range pattern {
+			if s.ID.Index() {
 				return s.Group
 			}
 		}
 	}
 	for _, runs := range [][]*run{t.sliced, t.null} {
 		if len(runs) > 0 {
-			return runs[0].shards[0].Group
+			return runs[0].firstGroup()
 		}
 	}
 	return 0
@@ -135,7 +137,7 @@ func (t *tableShards) keyGroup(table *schema.Table) schema.GroupID {
 // if the table has no shards yet.
 func (v *View) home(storage schema.TableID) schema.GroupID {
 	if t := v.tables[storage]; t != nil && len(t.keyed) > 0 {
-		return t.keyed[0].shards[0].Group
+		return t.keyed[0].firstGroup()
 	}
 	return 0
 }
@@ -202,15 +204,12 @@ func (l *load) add(g schema.GroupID) {
 
 // addRun counts each partition and overflow number of a run once, however many slices it has so
 // far: the run that is being filled will grow as large as the others.
-func (l *load) addRun(chunks []chunk, indexes bool) {
+func (l *load) addRun(shards iter.Seq[schema.Shard], indexes bool) {
 	seen := map[[2]uint16]bool{}
-	for _, c := range chunks {
-		for i := range c.shards {
-			s := &c.shards[i]
-			if key := [2]uint16{s.ID.Partition, s.ID.Sequence}; !seen[key] && s.State.Live() && (indexes || !s.ID.Index()) {
-				seen[key] = true
-				l.add(s.Group)
-			}
+	for s := range shards {
+		if key := [2]uint16{s.ID.Partition, s.ID.Sequence}; !seen[key] && s.State.Live() && (indexes || !s.ID.Index()) {
+			seen[key] = true
+			l.add(s.Group)
 		}
 	}
 }
@@ -243,7 +242,7 @@ func (s *spreader) measure(around runID) *load {
 	} else if t := s.view.tables[s.table.Storage()]; t != nil {
 		i, _ := findRun(t.sliced, around)
 		for _, r := range t.sliced[max(i-loadWindow, 0):min(i+loadWindow, len(t.sliced))] {
-			l.addRun(r.chunks, false)
+			l.addRun(r.shards.patterns, false)
 		}
 	}
 	return l
@@ -257,7 +256,7 @@ func (s *spreader) choose(e *runEdit, p placement, full *Group) (schema.GroupID,
 		s.load = s.measure(e.id)
 	}
 	run := newLoad(v)
-	run.addRun(e.chunks, true)
+	run.addRun(e.shards, true)
 	best, bestCost := noGroup, []float64(nil)
 	for _, g := range v.groups {
 		if g.State != GroupOpen {

@@ -23,7 +23,8 @@ type GroupStatus struct {
 	// Applied is the raft index up to which the leader has applied.
 	Applied  uint64
 	Replicas []ReplicaStatus
-	// Shards are the counts of the group's shards, in order of their ids.
+	// Shards are the counts of the group's shards, in order of their ids. An entry may hold the sum of
+	// several shards of its table.
 	Shards []ShardCount
 }
 

@@ -17,8 +17,8 @@ type tableShards struct {
 	sliced []*run
 	// keyed and null hold the run of that name, if there is one.
 	keyed, null []*run
-	// live counts the shards for which isLive holds.
-	live int
+	// live and leaving are the sums of the runs' counts.
+	live, leaving int
 	// ordered says that the runs of slices follow one another in time without
 	// overlap, as they do unless the table's slice width has changed.
 	ordered bool
@@ -32,7 +32,7 @@ type tableEdit struct {
 }
 
 // set replaces chunk c of a run.
-func (e *tableEdit) set(id runID, c chunk) {
+func (e *tableEdit) set(id runID, c storedChunk) {
 	r, ok := e.changed[id]
 	if !ok {
 		r = e.old.get(id)
@@ -42,20 +42,20 @@ func (e *tableEdit) set(id runID, c chunk) {
 
 // finish returns the table with the changes.
 func (e *tableEdit) finish() *tableShards {
-	t := &tableShards{live: e.old.live, sliced: make([]*run, 0, len(e.old.sliced)+len(e.changed))}
+	t := &tableShards{live: e.old.live, leaving: e.old.leaving, sliced: make([]*run, 0, len(e.old.sliced)+len(e.changed))}
 	rest := *e.old // the runs that have not been copied yet
 	for _, id := range slices.Sorted(maps.Keys(e.changed)) {
 		from, to := rest.list(id), t.list(id)
 		i, found := findRun(*from, id)
 		*to = append(*to, (*from)[:i]...)
 		if found {
-			t.live -= (*from)[i].live
+			t.live, t.leaving = t.live-(*from)[i].live, t.leaving-(*from)[i].leaving
 			i++
 		}
 		*from = (*from)[i:]
 		if r := e.changed[id]; r != nil {
 			*to = append(*to, r)
-			t.live += r.live
+			t.live, t.leaving = t.live+r.live, t.leaving+r.leaving
 		}
 	}
 	t.sliced, t.keyed, t.null = append(t.sliced, rest.sliced...), append(t.keyed, rest.keyed...), append(t.null, rest.null...)
@@ -132,7 +132,7 @@ func (t *tableShards) overlapping(lo, hi int64) []*run {
 func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, skip func(*run) bool) []schema.Shard {
 	base := len(dst)
 	for _, r := range t.keyed {
-		dst = appendLive(dst, r.shards)
+		dst = r.shards.appendLive(dst)
 	}
 	runs := t.overlapping(lo, hi)
 	if skip != nil {
@@ -147,22 +147,18 @@ func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, 
 		switch {
 		case r.id == runPlusInf:
 			if hi == math.MaxInt64 {
-				dst = appendLive(dst, r.shards)
+				dst = r.shards.appendLive(dst)
 			}
 		case r.first >= lo && r.end <= hi:
-			dst = appendLive(dst, r.shards)
+			dst = r.shards.appendLive(dst)
 		default:
-			for i := range r.shards {
-				if s := &r.shards[i]; s.ID.Start < hi && s.End > lo && isLive(s) {
-					dst = append(dst, *s)
-				}
-			}
+			dst = r.shards.appendLiveIn(dst, lo, hi)
 		}
 	}
 	var null []schema.Shard
 	if nulls {
 		for _, r := range t.null {
-			null = appendLive(null, r.shards)
+			null = r.shards.appendLive(null)
 		}
 	}
 	if !t.ordered {
@@ -178,13 +174,15 @@ func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, 
 	return dst
 }
 
-func appendLive(dst []schema.Shard, shards []schema.Shard) []schema.Shard {
-	for i := range shards {
-		if isLive(&shards[i]) {
-			dst = append(dst, shards[i])
+// runs yields all runs.
+func (t *tableShards) runs(yield func(*run) bool) {
+	for _, list := range [][]*run{t.keyed, t.null, t.sliced} {
+		for _, r := range list {
+			if !yield(r) {
+				return
+			}
 		}
 	}
-	return dst
 }
 
 func compareShards(a, b schema.Shard) int { return a.ID.Compare(b.ID) }

@@ -25,9 +25,9 @@ func (v *View) Units(storage schema.TableID) (units []Unit) {
 		partition uint16
 	}
 	positions := map[key]int{}
-	for _, r := range slices.Concat(t.keyed, t.null, t.sliced) {
+	for r := range t.runs {
 		clear(positions)
-		for _, s := range r.shards {
+		for s := range r.shards.all {
 			if !s.State.Live() {
 				continue
 			}
@@ -64,12 +64,12 @@ func (v *View) MergeUnits(units []Unit) (merged []Unit) {
 		}
 		k := key{u.Group, u.Shards[0].Table}
 		g := open[k]
-		if g == nil || g.keys+len(r.chunks) > maxKeys || g.shardsOfRuns+len(r.shards) > maxShardsOfRuns ||
+		if g == nil || g.keys+len(r.chunks()) > maxKeys || g.shardsOfRuns+r.shards.len() > maxShardsOfRuns ||
 			len(merged[g.position].Shards)+len(u.Shards) > MaxMoveShards {
 			g = &growing{position: len(merged)}
 			open[k], merged = g, append(merged, Unit{Group: u.Group})
 		}
-		g.keys, g.shardsOfRuns = g.keys+len(r.chunks), g.shardsOfRuns+len(r.shards)
+		g.keys, g.shardsOfRuns = g.keys+len(r.chunks()), g.shardsOfRuns+r.shards.len()
 		merged[g.position].Shards = append(merged[g.position].Shards, u.Shards...)
 	}
 	for _, u := range merged {

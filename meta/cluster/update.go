@@ -113,6 +113,13 @@ func (b *batch) add(conds []etcd.Cond, ops []etcd.Op) {
 	b.bytes += size
 }
 
+// chunk is a storedChunk that is being edited.
+type chunk struct {
+	n      int
+	modRev int64
+	shards []schema.Shard
+}
+
 // runEdit is a run in the making: copies of its chunks, and which have changed.
 type runEdit struct {
 	table   schema.TableID
@@ -126,9 +133,22 @@ type runEdit struct {
 func editRun(table schema.TableID, id runID, old *run) *runEdit {
 	e := &runEdit{table: table, id: id, changed: make(map[int]bool)}
 	if old != nil {
-		e.chunks = append(e.chunks, old.chunks...)
+		for _, c := range old.chunks() {
+			e.chunks = append(e.chunks, chunk{c.n, c.modRev, c.shards.expand()})
+		}
 	}
 	return e
+}
+
+// shards yields the shards of all chunks.
+func (e *runEdit) shards(yield func(schema.Shard) bool) {
+	for _, c := range e.chunks {
+		for _, s := range c.shards {
+			if !yield(s) {
+				return
+			}
+		}
+	}
 }
 
 // own returns chunk i with shards that may be changed.
@@ -142,15 +162,15 @@ func (e *runEdit) own(i int) *chunk {
 }
 
 // finish adds the change to b.
-func (e *runEdit) finish(b *batch) {
-	if conds, ops := e.changes(); len(ops) > 0 {
+func (e *runEdit) finish(b *batch, level uint32) {
+	if conds, ops := e.changes(level); len(ops) > 0 {
 		b.add(conds, ops)
 	}
 }
 
 // changes returns the operations that store the change. They are conditioned on all chunks of the
 // run, since a shard is in one of them only.
-func (e *runEdit) changes() (conds []etcd.Cond, ops []etcd.Op) {
+func (e *runEdit) changes(level uint32) (conds []etcd.Cond, ops []etcd.Op) {
 	if len(e.changed) == 0 {
 		return nil, nil
 	}
@@ -162,7 +182,7 @@ func (e *runEdit) changes() (conds []etcd.Cond, ops []etcd.Op) {
 		case len(c.shards) == 0:
 			ops = append(ops, etcd.Delete(key))
 		default:
-			ops = append(ops, etcd.Put(key, appendRun(nil, c.shards)))
+			ops = append(ops, etcd.Put(key, encodeRun(c.shards, level)))
 		}
 	}
 	return conds, ops

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -162,10 +163,19 @@ func (v *View) ShardGroups(table schema.TableID, lo, hi int64, nulls bool) (grou
 // If they may hold the keys of rows whose time is NULL, the whole slice is left out, because its
 // rows must not be dropped without their keys.
 func (v *View) Slices(t *schema.Table, from, before int64) (ids []schema.ShardID) {
-	if !t.Sliced() {
+	stored := v.tables[t.Storage()]
+	if !t.Sliced() || stored == nil {
 		return nil
 	}
-	all, zero, timeless := v.AllShards(t.Storage()), t.SliceStart(0), t.TimelessIndex() != ""
+	// Retention asks about every table, and usually finds nothing. So only the runs in range are listed.
+	var all []schema.Shard
+	for r := range stored.runs {
+		if r.last >= from && r.first <= before {
+			all = slices.AppendSeq(all, r.shards.all)
+		}
+	}
+	slices.SortFunc(all, compareShards)
+	zero, timeless := t.SliceStart(0), t.TimelessIndex() != ""
 	shared := func(s schema.Shard) bool { return s.ID.Start == zero && s.ID.Index() }
 	keepZero := !timeless && len(v.Slice(t.Storage(), 0, schema.NullPartition)) > 0 && slices.ContainsFunc(all, shared)
 	for _, s := range all {
@@ -186,14 +196,30 @@ func (v *View) AllShards(table schema.TableID) []schema.Shard {
 	if t == nil {
 		return nil
 	}
-	var all []schema.Shard
-	for _, list := range [][]*run{t.keyed, t.null, t.sliced} {
-		for _, r := range list {
-			all = append(all, r.shards...)
-		}
+	all := make([]schema.Shard, 0, t.live+t.leaving)
+	for r := range t.runs {
+		all = slices.AppendSeq(all, r.shards.all)
 	}
 	slices.SortFunc(all, compareShards)
 	return all
+}
+
+// AllGroups returns the groups of AllShards in order, without listing the shards.
+func (v *View) AllGroups(table schema.TableID) (groups []schema.GroupID) {
+	for r := range cmp.Or(v.tables[table], &tableShards{}).runs {
+		for s := range r.shards.patterns {
+			if i, found := slices.BinarySearch(groups, s.Group); !found {
+				groups = slices.Insert(groups, i, s.Group)
+			}
+		}
+	}
+	return groups
+}
+
+// IsRemovingShards reports whether a table has shards that are being dropped or have expired.
+func (v *View) IsRemovingShards(table schema.TableID) bool {
+	t := v.tables[table]
+	return t != nil && t.leaving > 0
 }
 
 // ShardCount returns how many shards a table has for its rows, without those that
@@ -216,12 +242,12 @@ func (v *View) Slice(table schema.TableID, start int64, partition uint16) []sche
 	}
 	runs := t.holding(start, partition)
 	if len(runs) == 1 {
-		return runs[0].slice(start, partition)
+		return runs[0].shards.slice(start, partition)
 	}
 	// Runs of several widths may share a start.
 	var all []schema.Shard
 	for _, r := range runs {
-		all = append(all, r.slice(start, partition)...)
+		all = append(all, r.shards.slice(start, partition)...)
 	}
 	slices.SortFunc(all, compareShards)
 	return all
@@ -240,7 +266,7 @@ func (v *View) locate(id schema.ShardID) (s schema.Shard, in *run, ok bool) {
 		return schema.Shard{}, nil, false
 	}
 	for _, r := range t.holding(id.Start, id.Partition) {
-		if s, ok := r.find(id); ok {
+		if s, ok := r.shards.find(id); ok {
 			return s, r, true
 		}
 	}
@@ -260,20 +286,26 @@ func (v *View) TableRows(table schema.TableID) (rows, bytes int64, ok bool) {
 
 // reset makes the view of everything; see etcd.Feed.
 func reset(kvs []etcd.KV, rev int64) (*View, error) {
-	events := make([]etcd.Event, len(kvs))
-	for i, kv := range kvs {
-		events[i] = etcd.Event{Key: kv.Key, Value: kv.Value, ModRev: kv.ModRev}
-	}
-	return apply(&View{}, events, rev)
+	return applyAll(&View{}, rev, func(yield func(etcd.Event) bool) {
+		for _, kv := range kvs {
+			if !yield(etcd.Event{Key: kv.Key, Value: kv.Value, ModRev: kv.ModRev}) {
+				return
+			}
+		}
+	})
 }
 
 // apply makes the view after the events; see etcd.Feed.
 func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
+	return applyAll(old, rev, slices.Values(events))
+}
+
+func applyAll(old *View, rev int64, events iter.Seq[etcd.Event]) (*View, error) {
 	e := edit{View: *old}
 	e.rev = rev
-	for i := range events {
-		if err := e.event(&events[i]); err != nil {
-			return nil, fmt.Errorf("cluster: %s: %w", events[i].Key, err)
+	for ev := range events {
+		if err := e.event(&ev); err != nil {
+			return nil, fmt.Errorf("cluster: %s: %w", ev.Key, err)
 		}
 	}
 	e.finishTables()
@@ -345,7 +377,7 @@ func (e *edit) shardEvent(ev *etcd.Event) error {
 	if err != nil {
 		return err
 	}
-	c := chunk{n: n, modRev: ev.ModRev}
+	c := storedChunk{n: n, modRev: ev.ModRev}
 	if !ev.Deleted {
 		if c.shards, err = decodeRun(table, ev.Value); err != nil {
 			return err

@@ -21,7 +21,7 @@ type Policy struct {
 	// the leader of each. Default 4.
 	GroupsPerNode int
 	// SealBytes and SealShards are the sizes at which a group stops taking new shards, so that it
-	// stays quick to copy. Defaults 32 GiB and 20,000.
+	// stays quick to copy. Defaults 32 GiB and 1,000,000, which is about 10,000 slice groups.
 	SealBytes  int64
 	SealShards int
 }
@@ -30,7 +30,7 @@ func (p Policy) withDefaults() Policy {
 	p.RepairAfter = cmp.Or(p.RepairAfter, 5*time.Minute)
 	p.GroupsPerNode = cmp.Or(p.GroupsPerNode, 4)
 	p.SealBytes = cmp.Or(p.SealBytes, 32<<30)
-	p.SealShards = cmp.Or(p.SealShards, 20_000)
+	p.SealShards = cmp.Or(p.SealShards, 1_000_000)
 	return p
 }
 

@@ -27,7 +27,7 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 		}
 		late, measured := Lateness{Table: table}, false
 		for _, g := range groups {
-			if g.Serving() == 0 || len(g.OwnShards(index.storage)) == 0 {
+			if g.Serving() == 0 || len(g.OwnTables(index.storage)) == 0 {
 				continue
 			}
 			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx)

@@ -59,7 +59,7 @@ func (l *leadership) stop() {
 // update starts or stops watching an index. A timer that goes on catches up, for a new listener.
 func (l *leadership) update(x *trackedIndex) {
 	wanted := x.wanted.Load()
-	if wanted && len(l.group.OwnShards(x.storage)) == 0 {
+	if wanted && len(l.group.OwnTables(x.storage)) == 0 {
 		return
 	}
 	l.mu.Lock()

@@ -120,10 +120,11 @@ func (m *Monitor) groupsOf(storage schema.TableID) (groups []schema.GroupID) {
 	}
 	seen := map[schema.GroupID]bool{}
 	for _, id := range storages {
-		for _, s := range view.Shards(id, math.MinInt64, math.MaxInt64, true) {
-			if !seen[s.Group] {
-				seen[s.Group] = true
-				groups = append(groups, s.Group)
+		ofTable, _ := view.ShardGroups(id, math.MinInt64, math.MaxInt64, true)
+		for _, g := range ofTable {
+			if !seen[g] {
+				seen[g] = true
+				groups = append(groups, g)
 			}
 		}
 	}
@@ -161,9 +162,11 @@ func localUsage(ctx context.Context, g *replica.Group, q Query) (u Usage, err er
 		return u, err
 	}
 	u = newUsage()
-	for _, s := range g.OwnShards(q.Storage) {
-		u.Tables[s.ID.Table] = u.Tables[s.ID.Table].plus(Totals{Rows: s.Rows, Written: s.Bytes})
-		if q.Shards {
+	for _, t := range g.OwnTables(q.Storage) {
+		u.Tables[t.ID.Table] = Totals{Rows: t.Rows, Written: t.Bytes}
+	}
+	if q.Shards {
+		for _, s := range g.OwnShards(q.Storage) {
 			u.Shards[s.ID] = Shard{s.State, s.Rows, s.Bytes}
 		}
 	}

@@ -50,8 +50,8 @@ func (sn *Snapshot) worthLookup(sc *Scan) bool {
 		return len(s.KeyIn)*len(all) <= MaxUnits && sn.Env.LookupCost(s)*int64(len(all))/versionedShare <= sn.rowsIn(all)
 	}
 	shards := 1
-	if all := sn.View.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true); len(all) <= countedShards {
-		if sn.Env.LookupCost(s) > sn.rowsIn(all) {
+	if sn.View.ShardCount(s.Table.Storage()) <= countedShards {
+		if sn.Env.LookupCost(s) > sn.rowsIn(sn.View.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true)) {
 			return false
 		}
 	}
