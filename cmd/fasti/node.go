@@ -44,14 +44,15 @@ func newNodeCommand() *cobra.Command {
 		{"drain", "Move a node's leaders away, and refuse its new clients"},
 		{"undrain", "Make a node active again; also cancels a decommission"},
 		{"decommission", "Move a node's leaders and replicas away, and then stop it for good"},
+		{"repair", "Rebuild the replicas of a node that is down on other nodes, without waiting"},
 	} {
 		cmd := newCommand(change.name+" ID", change.short, new(flag.FlagSet), func(args []string) int {
-			id, err := strconv.ParseUint(args[0], 10, 16)
+			ids, err := parseNodeIDs(args)
 			if err != nil {
-				return fail(exitUsage, errors.New("the ID of a node is a number, as fasti node list shows it"))
+				return fail(exitUsage, err)
 			}
 			return withSQLClient(*dsn, func(ctx context.Context, client *sqlClient) error {
-				return changeNode(ctx, client, change.name, id, !*noWait)
+				return changeNode(ctx, client, change.name, ids[0], !*noWait)
 			})
 		})
 		cmd.Args, cmd.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
@@ -59,7 +60,19 @@ func newNodeCommand() *cobra.Command {
 	}
 	group.AddCommand(newCommand("rotate-secret", "Replace the cluster's secret without downtime, or finish an interrupted rotation",
 		new(flag.FlagSet), func([]string) int { return withSQLClient(*dsn, rotateSecret) }))
+	group.AddCommand(newNodeRecoverCommand(dsn))
 	return group
+}
+
+func parseNodeIDs(args []string) (ids []uint64, _ error) {
+	for _, arg := range args {
+		id, err := strconv.ParseUint(arg, 10, 16)
+		if err != nil {
+			return nil, errors.New("the ID of a node is a number, as fasti node list shows it")
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 // withSQLClient calls work with a context that a signal cancels, and returns the exit code.
@@ -93,7 +106,12 @@ func listNodes(ctx context.Context, client *sqlClient) error {
 
 func rotateSecret(ctx context.Context, client *sqlClient) error {
 	client.timeout = rotationTimeout
-	rows, err := client.query(ctx, "SELECT fasti.rotate_secret()")
+	return printValue(ctx, client, "SELECT fasti.rotate_secret()")
+}
+
+// printValue prints the only value that a query returns.
+func printValue(ctx context.Context, client *sqlClient, sql string) error {
+	rows, err := client.query(ctx, sql)
 	if err != nil {
 		return err
 	}
@@ -109,6 +127,8 @@ func changeNode(ctx context.Context, client *sqlClient, command string, id uint6
 	switch {
 	case command == "undrain":
 		fmt.Printf("node %d is active\n", id)
+	case command == "repair":
+		fmt.Printf("the replicas of node %d are rebuilt where other nodes can take them; fasti node list shows how many are left\n", id)
 	case !wait:
 		fmt.Printf("the %s of node %d has begun; fasti.jobs shows its progress\n", command, id)
 	default:

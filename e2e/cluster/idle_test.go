@@ -22,6 +22,7 @@ func TestIdleTopicsCost(t *testing.T) {
 		t.Skip("a measurement; make idle-topics runs it")
 	}
 	c := fastitest.StartCluster(t)
+	t.Logf("profiles of node 1: http://%s/debug/pprof/", c.Nodes[0].HTTP)
 	measure := func(what string, during func()) {
 		began, before := time.Now(), map[int]time.Duration{}
 		for _, n := range c.Nodes {
@@ -33,7 +34,7 @@ func TestIdleTopicsCost(t *testing.T) {
 			t.Logf("%s: node %d used %.1f s, %.1f %% of a core; peak memory %d MiB", what, n.ID, used, 100*used/time.Since(began).Seconds(), n.MaxRSS(t)>>20)
 		}
 	}
-	rest := func() { time.Sleep(time.Minute) }
+	rest := func() { time.Sleep(30 * time.Second) }
 	measure("no tables", rest)
 	conn := c.Nodes[0].Connect(t)
 	runFor := func(every int, statement string) {

@@ -28,7 +28,8 @@ func TestFaultLostZone(t *testing.T) {
 			retry(t, func(r require.TestingT) { require.Contains(r, healthz(r, c.Nodes[0]), "zone a has a majority") })
 		}
 	}
-	fastitest.AwaitValue(t, c.DSN(), "SELECT string_agg(zone, '' ORDER BY zone) FROM fasti.nodes WHERE metadata = 'voter'", "abc")
+	fastitest.AwaitValue(t, c.DSN(), "SELECT string_agg(zone, '' ORDER BY zone) FROM fasti.nodes WHERE metadata = 'voter'", "aabbc")
+	awaitVoters(t, c, "group_id = 0", 5)
 	awaitBalanced(t, c.DSN(), byID)
 	connectAll(t, c)[0].run(`CREATE TABLE m (at timestamp NOT NULL, zone text) WITH (time_column = 'at');
 		INSERT INTO m SELECT '2001-01-01'::timestamp + i * interval '1 day' FROM generate_series(1, 20) i`)

@@ -176,7 +176,7 @@ func AwaitReplicas(t testing.TB, dsn string) {
 		if err != nil {
 			return err
 		}
-		if meta >= 3 && voters != 3 {
+		if meta >= 3 && voters != 3 && (meta < 5 || voters != 5) {
 			return fmt.Errorf("the metadata store has %d voters", voters)
 		}
 		var bad string

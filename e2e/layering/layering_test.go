@@ -25,7 +25,7 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/hashtable", "kv/keysort", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
-	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/sim",
+	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",

@@ -88,7 +88,7 @@ func (m *manager) step(ctx context.Context) error {
 		return err
 	}
 	m.requestHandovers(ctx, plan.Handovers)
-	return nil
+	return m.Cluster.EndRepairs(ctx)
 }
 
 // pollAll asks all nodes for their reports. It does not wait for nodes that failed to answer last
@@ -141,7 +141,7 @@ func (m *manager) ask(ctx context.Context, node schema.NodeID, p *poll) {
 func (m *manager) state() placement.State {
 	view := m.Cluster.View()
 	s := placement.State{
-		Nodes: view.Nodes(), Groups: view.Groups(),
+		Nodes: view.Nodes(), Groups: view.Groups(), Replicas: view.Replicas(), Repairs: view.Repairs(),
 		MovingShards: slices.ContainsFunc(view.Moves(), func(m *cluster.Move) bool { return m.State == cluster.MoveCopying }),
 		Reports:      map[schema.NodeID]*placement.Report{}, Silent: map[schema.NodeID]time.Duration{},
 	}

@@ -119,6 +119,8 @@ func (j *Judge) Check(ctx context.Context, rev int64, txn replica.TxnID, tables 
 		}
 	}
 	switch {
+	case v.Banned(j.opts.Router.Self()):
+		return fmt.Errorf("%w: the cluster has given up the node that leads its group", replica.ErrAborted)
 	case decided(v, txn):
 		return nil // its commit point has passed
 	case v.Dead(coordinatorOf(txn)):

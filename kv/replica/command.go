@@ -244,3 +244,12 @@ func decodeHorizons(b []byte) (h Horizons, err error) {
 	}
 	return h, r.done()
 }
+
+// appendShardIDs appends the body of a cmdDropShards.
+func appendShardIDs(b []byte, ids []schema.ShardID) []byte {
+	b = binary.AppendUvarint(b, uint64(len(ids)))
+	for _, id := range ids {
+		b = keys.AppendShard(b, id)
+	}
+	return b
+}

@@ -282,11 +282,7 @@ func (g *Group) DropShards(ctx context.Context, ids []schema.ShardID) error {
 	}
 	for part := range slices.Chunk(ids, MaxInline/keys.ShardLen/2) {
 		_, err := l.submit(ctx, cmdDropShards, binary.MaxVarintLen32+keys.ShardLen*len(part), func(b []byte) []byte {
-			b = binary.AppendUvarint(b, uint64(len(part)))
-			for _, id := range part {
-				b = keys.AppendShard(b, id)
-			}
-			return b
+			return appendShardIDs(b, part)
 		})
 		if err != nil {
 			return err

@@ -39,6 +39,8 @@ type Options struct {
 	// Struck reports whether a group has dropped a replica for good. Open removes such replicas
 	// before it starts any. Default: none is dropped.
 	Struck func(g schema.GroupID, replica uint64) bool
+	// Banned reports whether the Raft messages of a node are ignored. Default: none are.
+	Banned func(schema.NodeID) bool
 	// HasOtherVoters reports whether a group has voters on other nodes. A damaged replica of such a
 	// group does not stop the Host. Default: none has.
 	HasOtherVoters func(schema.GroupID) bool
@@ -147,6 +149,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.Deadlock == nil {
 		o.Deadlock = func(context.Context, SessionID) (bool, error) { return false, nil }
+	}
+	if o.Banned == nil {
+		o.Banned = func(schema.NodeID) bool { return false }
 	}
 	if o.HasOtherVoters == nil {
 		o.HasOtherVoters = func(schema.GroupID) bool { return false }

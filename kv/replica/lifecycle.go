@@ -68,6 +68,11 @@ func (h *Host) Add(id schema.GroupID, replica uint64, voters []uint64) (*Group, 
 	case g != nil:
 		return nil, fmt.Errorf("replica: group %d already has replica %d here", id, g.Replica())
 	}
+	return h.startReplica(id, replica, voters)
+}
+
+// startReplica opens and runs a replica. The caller holds changing.
+func (h *Host) startReplica(id schema.GroupID, replica uint64, voters []uint64) (*Group, error) {
 	boot := &raftlog.Batch{}
 	g, err := h.openReplica(id, replica, voters, boot)
 	if err != nil {

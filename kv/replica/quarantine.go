@@ -58,13 +58,13 @@ func (g *Group) stopDamaged(cause error) {
 	})
 }
 
-// retire stops a damaged replica and takes it out of the Host. The caller holds changing.
+// retire stops a replica and takes it out of the Host. The caller holds changing.
 func (h *Host) retire(g *Group) error {
 	if err := g.stop(); err != nil {
 		return err
 	}
 	h.publish(g.id, nil)
-	_ = g.m.close() // its iterators would only report the damage again
+	_ = g.m.close() // its iterators would only report earlier failures again
 	return nil
 }
 

@@ -179,17 +179,21 @@ func (s *Salvage) replay(ctx context.Context, data *store.Store) (*machine, erro
 	if err != nil {
 		return nil, err
 	}
-	err = s.eachEntry(ctx, m.applied+1, func(e *pb.Entry) error {
+	if err := s.applyRest(ctx, m); err != nil {
+		return nil, errors.Join(fmt.Errorf("group %d: %w", s.Group, err), m.close())
+	}
+	return m, nil
+}
+
+// applyRest applies the entries that a machine lacks.
+func (s *Salvage) applyRest(ctx context.Context, m *machine) error {
+	return s.eachEntry(ctx, m.applied+1, func(e *pb.Entry) error {
 		command := e.Data
 		if e.GetType() != pb.EntryNormal {
 			command = nil // the members are about to be replaced
 		}
 		return m.apply(e.GetIndex(), e.GetTerm(), command, func(*result) {})
 	})
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("group %d: %w", s.Group, err), m.close())
-	}
-	return m, nil
 }
 
 // SalvagedState describes a replica after its whole log has been applied.

@@ -68,6 +68,9 @@ const inboxMax = 4096
 // Receive takes a message that the Transport of another node has sent. One for a replica
 // that is not here, or not any more, is dropped.
 func (h *Host) Receive(gid schema.GroupID, m *Message) {
+	if h.opts.Banned(schema.ReplicaNode(m.GetFrom())) {
+		return
+	}
 	g := h.Group(gid)
 	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return

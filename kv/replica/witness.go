@@ -11,7 +11,8 @@ import (
 //
 // A leader confirms that it still leads by hearing from a majority in its own term (Raft's
 // ReadIndex). In a group of three voters, the leader and one witness are that majority, so a
-// request from a node that has a replica needs no extra round of heartbeats. No clock is involved.
+// request from a node that has a replica needs no extra round of heartbeats. With five voters it
+// takes two witnesses. No clock is involved.
 type Witness struct{ Replica, Term uint64 }
 
 // Witness returns this replica's statement as of now. The caller must already have everything that
@@ -44,33 +45,49 @@ type WitnessAsker interface {
 	AskWitness(ctx context.Context, g schema.GroupID, follower uint64) (w Witness, ok bool)
 }
 
-// askWitness reports whether a follower, asked now, and this leader form a majority in its term.
-// Only one caller asks at a time. The others use Raft's ReadIndex, where they share one round.
+// askWitness reports whether followers, asked now, form a majority in this leader's term together with
+// the leader and the witness in ctx. Only one caller asks at a time. The others use Raft's ReadIndex,
+// where they share one round.
 func (l *leader) askWitness(ctx context.Context) bool {
 	g := l.g
 	asker, ok := g.h.opts.Transport.(WitnessAsker)
-	voters := g.voters.Load()
-	if !ok || voters == nil || len(*voters) < 2 || len(*voters) > 3 || !l.asking.TryLock() {
+	voters := g.Voters()
+	if !ok || len(voters) < 2 || len(voters) > 5 || !l.asking.TryLock() {
 		return false
 	}
 	defer l.asking.Unlock()
-	if (*voters)[l.witness%len(*voters)] == g.log.Replica {
-		l.witness++
+	witnesses := make([]Witness, 0, 2)
+	if w, ok := ctx.Value(witnessKey{g.id}).(Witness); ok && l.accepts(voters, w) {
+		witnesses = append(witnesses, w)
 	}
-	w, ok := asker.AskWitness(ctx, g.id, (*voters)[l.witness%len(*voters)])
-	if ok && l.majorityWith(w) {
-		return true
+	for i := l.witness; len(witnesses) < len(voters)/2; i++ {
+		follower := voters[i%len(voters)]
+		if follower == g.log.Replica || len(witnesses) > 0 && follower == witnesses[0].Replica {
+			continue
+		}
+		w, ok := asker.AskWitness(ctx, g.id, follower)
+		if !ok || !l.accepts(voters, w) {
+			// That follower may be down, so the next callers ask it last.
+			l.witness = i + 1
+			return false
+		}
+		witnesses = append(witnesses, w)
 	}
-	l.witness++ // that follower may be down, so the next caller asks the other one
-	return false
+	return l.majorityWith(witnesses...)
 }
 
-func (l *leader) majorityWith(w Witness) bool {
+// accepts reports whether a witness is another voter in this leader's term.
+func (l *leader) accepts(voters []uint64, w Witness) bool {
+	return w.Term == l.term && w.Replica != l.g.log.Replica && slices.Contains(voters, w.Replica)
+}
+
+func (l *leader) majorityWith(witnesses ...Witness) bool {
 	g := l.g
-	voters := g.voters.Load()
-	if voters == nil || len(*voters) > 3 || w.Replica == g.log.Replica {
-		return false
+	voters := g.Voters()
+	for i, w := range witnesses {
+		if !l.accepts(voters, w) || slices.Contains(witnesses[:i], w) {
+			return false
+		}
 	}
-	return w.Term == l.term && slices.Contains(*voters, w.Replica) && slices.Contains(*voters, g.log.Replica) &&
-		g.term.Load() == l.term && g.serving.Load() == l.term
+	return len(witnesses) >= len(voters)/2 && slices.Contains(voters, g.log.Replica) && g.term.Load() == l.term && g.serving.Load() == l.term
 }

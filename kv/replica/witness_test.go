@@ -58,4 +58,12 @@ func TestAskWitness(t *testing.T) {
 		require.Equal(t, want, l.askWitness(t.Context()))
 	}
 	require.Equal(t, []uint64{2, 3, 3}, asked)
+
+	// Five voters need two witnesses, of which the caller may bring one.
+	asked, l = nil, newLeader(1, 3, 4, 5, 6)
+	ctx := WithWitness(t.Context(), 0, Witness{3, term})
+	require.False(t, l.witnessed(ctx))
+	require.True(t, l.askWitness(ctx))
+	require.True(t, l.askWitness(t.Context()))
+	require.Equal(t, []uint64{4, 3, 4}, asked)
 }

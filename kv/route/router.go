@@ -33,6 +33,8 @@ type Options struct {
 	Mux     *wire.Mux
 	// Replicas returns the nodes that have a replica of a group, according to the metadata.
 	Replicas func(schema.GroupID) []schema.NodeID
+	// Banned reports whether a node must not be taken for a leader. Default: none is banned.
+	Banned func(schema.NodeID) bool
 }
 
 // Router finds the leaders of groups. It is safe for concurrent use.
@@ -49,6 +51,9 @@ type Router struct {
 func New(o Options) *Router {
 	if o.Mux == nil {
 		o.Mux = new(wire.Mux)
+	}
+	if o.Banned == nil {
+		o.Banned = func(schema.NodeID) bool { return false }
 	}
 	r := &Router{opts: o, network: wire.WithSelf(o.Self, o.Mux, o.Network)}
 	r.serve()
@@ -123,7 +128,10 @@ func (g *Group) localLeadership() leadership {
 func (g *Group) known() leadership {
 	best := g.localLeadership()
 	if hint := g.hint.Load(); hint != nil && hint.term > best.term {
-		return *hint
+		best = *hint
+	}
+	if g.router.opts.Banned(best.node) {
+		return leadership{term: best.term}
 	}
 	return best
 }

@@ -77,6 +77,8 @@
 //   - S10: a snapshot that was taken without an overdue decision is not used for that decision's tables.
 //   - S11: a move of shards ends by itself after a crash at any step, and only one group takes their writes.
 //
+// rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes.
+//
 // # Scenarios and mutants
 //
 // Some rules matter only when several faults meet at the right moment, which takes a random world

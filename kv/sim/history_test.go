@@ -276,7 +276,7 @@ func (w *world) settle() {
 
 // members returns the nodes with a replica of a group, its leader first.
 func (w *world) members(id schema.GroupID) (out []led, info replica.GroupInfo) {
-	for _, n := range w.nodes {
+	for _, n := range w.remaining() {
 		if g := n.now.leads(id); g != nil {
 			out, info = append(out, led{g, n.now}), g.Info()
 		}
@@ -285,7 +285,9 @@ func (w *world) members(id schema.GroupID) (out []led, info replica.GroupInfo) {
 		return nil, info
 	}
 	for _, r := range info.Replicas {
-		if n := w.node(schema.ReplicaNode(r.ID)); n.now != out[0].boot {
+		if n := w.node(schema.ReplicaNode(r.ID)); n.lost {
+			return nil, info
+		} else if n.now != out[0].boot {
 			out = append(out, led{n.now.host.Group(id), n.now})
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
-	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -58,6 +58,10 @@ func newMetadata(t *testing.T) *metadata {
 func (m *metadata) close(t *testing.T) {
 	m.registry.Close()
 	require.NoError(t, m.store.Close())
+}
+
+func (m *metadata) isMember(id schema.NodeID) bool {
+	return uint32(id) != m.outsider.Load() && id <= cluster.MaxCopies
 }
 
 // room implements balancer.AgentOptions.Room.
@@ -119,13 +123,17 @@ func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
 	require.NoError(t, err)
 }
 
-// misplaced returns how a group differs from its descriptor or from three voters, or "".
+// misplaced returns how a group differs from its descriptor or from its number of voters, or "".
 func (w *world) misplaced(id schema.GroupID, leader led, info replica.GroupInfo) string {
-	desc := leader.roles.cluster.View().Group(id)
-	if len(desc.Replicas) != placement.Replicas || len(info.Replicas) != placement.Replicas {
+	view := leader.roles.cluster.View()
+	desc, voters := view.Group(id), min(view.Replicas(), len(w.remaining()))
+	if id == schema.SystemGroup {
+		voters = len(slices.DeleteFunc(w.remaining(), func(n *node) bool { return !w.meta.isMember(n.id) }))
+	}
+	if len(desc.Replicas) != voters || len(info.Replicas) != voters {
 		return fmt.Sprintf("replicas %+v, in Raft %+v", desc.Replicas, info.Replicas)
 	}
-	for _, n := range w.nodes {
+	for _, n := range w.remaining() {
 		r, listed := desc.ReplicaOn(n.id)
 		votes := slices.ContainsFunc(info.Replicas, func(x replica.ReplicaInfo) bool { return x.ID == r.ID && !x.Learner })
 		if g := n.up().host.Group(id); listed != (g != nil) || listed && (!r.Voter() || !votes || g.Replica() != r.ID) {

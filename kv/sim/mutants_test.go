@@ -305,6 +305,51 @@ var allMutants = []struct {
 		{"kv/replica/collect.go", "clean, m.shards.has(id)", "clean, true"},
 	}},
 
+	// The rules of a rescue.
+	{"a banned node registers a coordinator (G1)", [2]string{"kv/sim", "TestRescueBesideOldMajority"}, []edit{
+		{"meta/live/registry.go", "if r.View().Banned(node) {", "if false {"},
+		{"meta/live/registry.go", ", {Key: banKey(node)}}", "}"},
+	}},
+	{"a banned leader commits (G1)", [2]string{"kv/sim", "TestRescueBesideOldMajority"}, []edit{
+		{"kv/liveness/liveness.go", "case v.Banned(j.opts.Router.Self()):", "case false:"},
+	}},
+	{"a survivor follows a banned leader (G2)", [2]string{"kv/sim", "TestRescueBesideOldMajority"}, []edit{
+		{"kv/replica/transport.go", "if h.opts.Banned(", "if false && h.opts.Banned("},
+	}},
+	{"requests go to a banned leader (G2)", [2]string{"kv/sim", "TestRescueBesideOldMajority"}, []edit{
+		{"kv/route/router.go", "if g.router.opts.Banned(best.node) {", "if false {"},
+	}},
+	{"a group that can elect a leader is rescued (G3)", [2]string{"kv/sim", "TestRescueOfFive"}, []edit{
+		{"kv/rescue/survey.go", "best.CanElect(present), errs", "best.CanElect(present[:0]), errs"},
+	}},
+	{"a rescue does without a silent survivor (G3)", [2]string{"kv/sim", "TestRescueKeepsLastWrite"}, []edit{
+		{"kv/rescue/survey.go", "cmp.Or(err, checkMoves(", "cmp.Or(nil, checkMoves("},
+	}},
+	{"a rescue takes the older survivor (G4)", [2]string{"kv/sim", "TestRescueOfFive"}, []edit{
+		{"kv/rescue/survey.go", "best.Last)) >= 0 {", "best.Last)) < 0 || best.Replica == 0 {"},
+	}},
+	{"a rescue drops the entries not known to be committed (G4)", [2]string{"kv/sim", "TestRescueKeepsLastWrite"}, []edit{
+		{"kv/replica/salvage.go", "if e.GetType() != pb.EntryNormal {", "if e.GetType() != pb.EntryNormal || e.GetIndex() > s.log.Hard.GetCommit() {"},
+	}},
+	{"a second rescue replaces the first (G5)", [2]string{"kv/sim", "TestRescueKeepsLastWrite"}, []edit{
+		{"meta/cluster/rescue.go", "groupKey(id), ModRev: v.rev,", "groupKey(id), ModRev: 1 << 62,"},
+	}},
+	{"a rescued group keeps shards that have left (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
+		{"kv/rescue/agent.go", "case known.Group != group &&", "case false && known.Group != group &&"},
+	}},
+	{"a rescued group lacks shards that have come (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
+		{"kv/rescue/agent.go", "; !has {", "; !has && false {"},
+	}},
+	{"a rescued group keeps a finished move (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
+		{"kv/rescue/agent.go", "if view.Move(m.ID) == nil {", "if false {"},
+	}},
+	{"a group is rescued from before a switch (G7)", [2]string{"kv/sim", "TestRescueDuringMove"}, []edit{
+		{"kv/rescue/survey.go", "m.State == cluster.MoveUndoing:", "m.State != cluster.MoveCopying:"},
+	}},
+	{"one witness confirms the leader of five voters", [2]string{"kv/replica", "TestAskWitness"}, []edit{
+		{"kv/replica/witness.go", "len(witnesses) >= len(voters)/2 &&", "len(witnesses) >= 1 &&"},
+	}},
+
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "case v.Dead(coordinatorOf(txn)):", "case v.Dead(coordinatorOf(txn)) && false:"},

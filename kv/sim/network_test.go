@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -29,6 +30,8 @@ type network struct {
 	stalled map[schema.NodeID]time.Time
 	// delayed is a method whose next call breaks, and arrives after lateBy.
 	delayed string
+	// drops, if set, sees a copy of each Raft message, which it may change, and says whether it is lost.
+	drops atomic.Pointer[func(schema.GroupID, *replica.Message) bool]
 	// lostGroups has the groups whose Raft messages are all lost, as keys.
 	lostGroups sync.Map
 	unlucky    string // one of unluckyMethods
@@ -156,6 +159,9 @@ func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
 	w.trace(g, m)
 	for _, d := range w.delays(w.from.id, to) {
 		m := proto.Clone(m).(*replica.Message)
+		if w.isDropped(g, m) {
+			continue
+		}
 		time.AfterFunc(d, func() {
 			if b := w.w.node(to).up(); b != nil {
 				b.host.Receive(g, m)
@@ -163,6 +169,11 @@ func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
 		})
 	}
 	return true
+}
+
+func (n *network) isDropped(g schema.GroupID, m *replica.Message) bool {
+	drops := n.drops.Load()
+	return drops != nil && (*drops)(g, m)
 }
 
 // AskWitness implements replica.WitnessAsker.

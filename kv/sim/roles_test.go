@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -54,10 +55,11 @@ type roles struct {
 	judge   *liveness.Judge
 	manager *manager.Client
 
-	healer *heal.Healer
-	agent  *balancer.Agent
-	stop   context.CancelFunc
-	loops  sync.WaitGroup
+	healer  *heal.Healer
+	rescues *rescue.Service
+	agent   *balancer.Agent
+	stop    context.CancelFunc
+	loops   sync.WaitGroup
 
 	mu          sync.Mutex
 	coordinator *coordinator // nil while there is none
@@ -90,6 +92,7 @@ func (w *world) openRoles(b *boot, o *replica.Options) *roles {
 
 	balancer.Configure(o, r.cluster.View())
 	o.HasOtherVoters = func(id schema.GroupID) bool { return len(r.nodesOf(id)) > 1 }
+	o.Banned = r.registry.Banned
 	o.DeadlockTimeout = 200 * time.Millisecond
 	o.Gone = func(node schema.NodeID, epoch uint64) bool {
 		select {
@@ -121,7 +124,7 @@ func (w *world) openRoles(b *boot, o *replica.Options) *roles {
 // start starts the roles, once the replicas are open.
 func (r *roles) start(clock func() time.Time) {
 	b := r.b
-	r.router = route.New(route.Options{Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf})
+	r.router = route.New(route.Options{Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf, Banned: r.registry.Banned})
 	r.oracle = r.router.NewOracle(route.OracleOptions{
 		Clock: clock, Revision: r.store.Revision,
 		Seen: func() int64 { return max(r.catalog.View().DefinitionsRev(), r.registry.View().ChangedRev()) },
@@ -147,6 +150,8 @@ func (r *roles) start(clock func() time.Time) {
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
+	r.rescues = rescue.New(rescue.Options{Cluster: r.cluster, Registry: r.registry, Host: b.host, Router: r.router, Oracle: r.oracle, Table: r.catalog.Stored})
+	r.loops.Go(func() { every(ctx, rescue.RestartEvery, func(ctx context.Context) { _ = r.rescues.Restart(ctx) }) })
 	r.loops.Go(func() { r.healer.Run(ctx) })
 	r.loops.Go(func() { balancer.NewReporter(r.cluster, b.host, discard).Run(ctx) })
 	r.loops.Go(func() { every(ctx, pollEvery, r.noticeDeaths) })
@@ -190,6 +195,7 @@ func (r *roles) close() {
 	require.NoError(r.w.t, r.store.Close())
 	r.loops.Wait()
 	r.agent.Close()
+	r.rescues.Close()
 	r.oracle.Close()
 	r.router.Close()
 	r.registry.Close()
@@ -243,10 +249,10 @@ func (r *roles) manage(ctx context.Context, term, epoch uint64) {
 	}
 }
 
-// setMetaMembers marks the three nodes on which the balancer keeps the system group.
+// setMetaMembers marks the nodes on which the balancer keeps the system group.
 func (r *roles) setMetaMembers(ctx context.Context) {
 	for _, n := range r.cluster.View().Nodes() {
-		if member := uint32(n.ID) != r.w.meta.outsider.Load(); n.MetaMember != member {
+		if member := r.w.meta.isMember(n.ID); n.MetaMember != member {
 			_ = r.cluster.UpdateNode(ctx, n.ID, func(n *cluster.Node) { n.MetaMember = member }) // the next call repeats it
 		}
 	}

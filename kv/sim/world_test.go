@@ -86,6 +86,8 @@ type world struct {
 type node struct {
 	w  *world
 	id schema.NodeID
+	// lost is set when the cluster gives the node up.
+	lost bool
 
 	mu    sync.Mutex
 	disk  *store.CrashableFS
@@ -142,6 +144,11 @@ func (w *world) count(field *int) {
 }
 
 func (w *world) node(id schema.NodeID) *node { return w.nodes[id-1] }
+
+// remaining returns the nodes that are not lost.
+func (w *world) remaining() []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n.lost })
+}
 
 func (n *node) up() *boot {
 	n.mu.Lock()

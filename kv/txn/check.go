@@ -302,7 +302,7 @@ func (c *checker) readStubs() error {
 			continue
 		}
 		from, to := keys.ShardBounds(s.Group, s.ID)
-		err := eachNewest(c.t.db.opts.Data.Reader(), from, to, func(key, value []byte) error {
+		err := eachVisible(c.t.db.opts.Data.Reader(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
 			if mvcc.IsStub(value) {
 				count(c.have, 0, entryHash(key, value))
 			}
@@ -327,7 +327,7 @@ func (c *checker) readEntries() error {
 func (c *checker) eachEntry(f func(id schema.TableID, key, value []byte) error) error {
 	for _, g := range c.t.db.opts.Host.Groups() {
 		from, to := keys.TableBounds(g.ID(), keys.KindIndex, c.w.tbl.Storage())
-		err := eachNewest(c.t.db.opts.Data.Reader(), from, to, func(key, value []byte) error {
+		err := eachVisible(c.t.db.opts.Data.Reader(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
 			if len(key) < keys.RowOffset+4 {
 				return &keys.FormatError{Reason: "short entry", Bytes: key}
 			}
@@ -353,10 +353,10 @@ func (c *checker) index(id schema.TableID) *schema.Index {
 	return nil
 }
 
-// eachNewest calls f with the newest version of each key in a range that is no tombstone,
+// eachVisible calls f with the version at a timestamp of each key in a range that is no tombstone,
 // without its timestamp.
-func eachNewest(r store.Reader, from, to []byte, f func(key, value []byte) error) (err error) {
-	s, err := mvcc.NewKeyScanner(r, mvcc.MaxTimestamp, mvcc.MaxTimestamp)
+func eachVisible(r store.Reader, at schema.Timestamp, from, to []byte, f func(key, value []byte) error) (err error) {
+	s, err := mvcc.NewKeyScanner(r, at, at)
 	if err != nil {
 		return err
 	}

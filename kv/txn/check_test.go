@@ -81,7 +81,7 @@ func TestCheck(t *testing.T) {
 
 // lastKey returns the last pair of a range that readers see.
 func (e *env) lastKey(from, to []byte) (key, value []byte) {
-	require.NoError(e.t, eachNewest(e.data.Reader(), from, to, func(k, v []byte) error {
+	require.NoError(e.t, eachVisible(e.data.Reader(), mvcc.MaxTimestamp, from, to, func(k, v []byte) error {
 		key, value = append([]byte(nil), k...), append([]byte(nil), v...)
 		return nil
 	}))

@@ -105,6 +105,7 @@ func (db *DB) serveMaintenance() []func() {
 			return err
 		}),
 		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
+		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),
 		mux.Handle(methodCompact, func(ctx context.Context, request []byte) ([]byte, error) {
 			r := wire.NewReader(request)
 			storage := route.ReadTableID(r)

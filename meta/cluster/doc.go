@@ -5,6 +5,9 @@
 // # Keys
 //
 //	/cluster              cluster ID
+//	/cluster/five-replicas  present while data groups should have five replicas
+//	/cluster/repair/<node>  present while an operator wants the node's replicas rebuilt at once
+//	/cluster/rescue/<gid>   an unfinished rescue of the group (encodeRescue)
 //	/n/<node>             name, boot epoch, addresses, …
 //	/g/<gid>              state, replicas
 //	/gs/<gid>             leader, term, progress of the replicas
@@ -73,9 +76,9 @@
 //     full, dropping, expired.
 //   - I2: a shard is created only while its table's descriptor exists and has the layout that the
 //     shard follows. No shard therefore outlives DROP TABLE, and no table mixes two layouts.
-//   - I3: a write succeeds only while this node is the cluster manager, with two exceptions. A
-//     group's leader writes the group's status, guarded by its Raft term, and each node records its
-//     own start.
+//   - I3: a write succeeds only while this node is the cluster manager, with three exceptions. A
+//     group's leader writes the group's status, guarded by its Raft term. Each node records its
+//     own start. And any node carries out an operator's requests.
 //   - I4: when a method that writes returns, the view shows the write.
 //   - I5: a node's boot epoch grows with each Open and is never reused.
 //

@@ -60,6 +60,7 @@ func FuzzDecode(f *testing.F) {
 	shards := []schema.Shard{{ID: schema.ShardID{Table: 5, Start: -10}, Group: 3}, {ID: schema.ShardID{Table: 5, Start: 10, Sequence: 1}, End: 20, State: schema.ShardFull}}
 	for i, record := range [][]byte{
 		appendRun(nil, shards),
+		encodeRescue(&Rescue{Replica: 7, Generation: 3, Tables: []schema.TableID{5, 6}}),
 		encodeRun(daySlices(5, 0), MaxLevel),
 		appendGroup(nil, &Group{Generation: 1, Replicas: []Replica{{ID: 1, Node: 1}}}),
 		appendNode(nil, &Node{Name: "a", Epoch: 300}),
@@ -71,6 +72,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		record := schema.AppendRecord(nil, 1, func(b []byte) []byte { return append(b, body...) })
 		decoders := []func([]byte) (any, []byte, error){
+			func(b []byte) (any, []byte, error) { v, err := decodeRescue(5, b); return v, encodeRescue(v), err },
 			func(b []byte) (any, []byte, error) {
 				v, err := decodeRun(5, b)
 				return v.expand(), encodeRun(v.expand(), MaxLevel), err

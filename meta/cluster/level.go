@@ -28,6 +28,9 @@ const (
 	LevelShardMoves = 8
 	// LevelSliceBitmaps lets the record of a slice group store similar slices as a bitmap.
 	LevelSliceBitmaps = 9
+	// LevelTwoFailures allows five voters, requested repairs, banned nodes and rescues of groups. An earlier
+	// manager would undo the first, and an earlier node would ignore the others.
+	LevelTwoFailures = 9
 	// LevelTableBarrier allows asking a leader for the read barrier of a single table.
 	LevelTableBarrier = 7
 	// LevelFullFollowers lets a group grow although a follower's disk is nearly full. A follower of an

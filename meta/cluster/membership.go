@@ -11,8 +11,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Copies is how many nodes store the metadata, and how many data nodes a decommission must leave.
-const Copies = 3
+// A group, like the metadata store, has Copies voters to survive one failure, or MaxCopies to survive two.
+const Copies, MaxCopies = 3, 5
 
 // RefusedError says, in words for an operator, why a change of the membership is not allowed.
 type RefusedError struct{ Reason string }
@@ -32,6 +32,8 @@ type Applicant struct {
 	// Replace is a node that is lost for good and is to be marked dead, or 0. The caller has
 	// checked that this node does not run.
 	Replace schema.NodeID
+	// Unattended says that no operator has chosen Replace. No group may then lose its majority by it.
+	Unattended bool
 }
 
 // AddNode registers a node that is about to join, unless the cluster would then have more than
@@ -46,6 +48,11 @@ func (c *Cluster) AddNode(ctx context.Context, a Applicant, maxNodes int) (id sc
 			lost, err := markReplaced(nodes, a)
 			if err != nil {
 				return nil, err
+			}
+			if a.Unattended {
+				if err := checkMajorities(nodes, c.View().groups, lost.ID); err != nil {
+					return nil, err
+				}
 			}
 			changed = append(changed, lost)
 		}
@@ -81,11 +88,30 @@ func markReplaced(nodes []*Node, a Applicant) (*Node, error) {
 	case lost.Data && !a.Data && countStaying(nodes, lost, hasDataRole) < Copies:
 		return nil, refuse("node %d stores data, so its replacement needs the role data", lost.ID)
 	}
-	if !lost.Leaving() {
-		lost.StateSinceUs, lost.StateWork = 0, 0 // they would suggest a decommission
-	}
-	lost.State = NodeDead
+	lost.markLost()
 	return lost, nil
+}
+
+func (n *Node) markLost() {
+	if !n.Leaving() {
+		n.StateSinceUs, n.StateWork = 0, 0 // they would suggest a decommission
+	}
+	n.State = NodeDead
+}
+
+// checkMajorities returns an error if a group of a lost node has no majority without the dead nodes.
+// That is no refusal, because the applicant should wait for the repairs or for an operator.
+func checkMajorities(nodes []*Node, groups []*Group, lost schema.NodeID) error {
+	isAlive := func(id schema.NodeID) bool {
+		n := findNode(nodes, id)
+		return n != nil && n.State != NodeDead
+	}
+	for _, g := range groups {
+		if _, has := g.ReplicaOn(lost); has && !g.HasMajority(isAlive) {
+			return fmt.Errorf("group %d has no majority without node %d; bring its data directory back, or run fasti node recover %[2]d", g.ID, lost)
+		}
+	}
+	return nil
 }
 
 // RequestNodeState carries out an operator's wish to drain a node, to decommission it, or to make
@@ -102,6 +128,9 @@ func (c *Cluster) RequestNodeState(ctx context.Context, id schema.NodeID, state 
 		}
 		if err := checkTransition(nodes, n, state); err != nil {
 			return nil, err
+		}
+		if state == NodeDecommissioning && n.Data && n.Epoch > 0 && c.View().fiveReplicas && countStaying(nodes, n, hasDataRole) < MaxCopies {
+			return nil, refuse("five replicas need five data nodes; add a node, or run SELECT fasti.group_replicas(3)")
 		}
 		n.State, n.StateSinceUs = state, c.opts.Now().UnixMicro()-postgresEpochUs
 		n.StateWork = uint32(c.View().WorkLeft(n))

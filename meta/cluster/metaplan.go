@@ -44,6 +44,8 @@ type MetaState struct {
 	// Members must have been read before Nodes, so that no member's appointment is missing there.
 	Members []etcd.Member
 	Nodes   []*Node
+	// Level is the cluster's level.
+	Level uint32
 	// Lost are the nodes that have been down for so long that a spare should take their vote.
 	Lost []schema.NodeID
 	// Answers reports whether a member is up and has caught up. It is only called when that matters.
@@ -51,7 +53,7 @@ type MetaState struct {
 }
 
 // NextMetaStep returns the next step towards a metadata store that has a voting member on each of
-// three nodes with the meta role. With fewer such nodes the store keeps a single voter.
+// three or five nodes with the meta role. With fewer such nodes the store keeps a single voter.
 func NextMetaStep(s MetaState) MetaStep {
 	p := newMetaPlan(s)
 	for _, next := range []func() MetaStep{p.record, p.appoint, p.remove, p.promote} {
@@ -71,6 +73,8 @@ type metaPlan struct {
 	wanted   []*Node
 	unwanted []MetaStep
 	voters   int
+	// seats is how many voters the store should have.
+	seats int
 }
 
 func newMetaPlan(s MetaState) *metaPlan {
@@ -97,7 +101,52 @@ func newMetaPlan(s MetaState) *metaPlan {
 			p.unwanted = append(p.unwanted, MetaStep{Action: MetaRemove, Node: n, Member: m})
 		}
 	}
+	p.seats = p.countSeats()
 	return p
+}
+
+// countSeats returns five if five nodes can vote, and three otherwise.
+func (p *metaPlan) countSeats() int {
+	// etcd takes two learners at a time, so a single voter gets to five by way of three.
+	if p.Level < LevelTwoFailures || p.voters < Copies {
+		return Copies
+	}
+	fit, spread, zones := 0, 0, map[string]int{}
+	for _, n := range p.Nodes {
+		canJoin := !n.Down && (n.MetaMember || n.State == NodeActive)
+		if !n.Meta || n.Epoch == 0 || n.Leaving() || slices.Contains(p.Lost, n.ID) || !canJoin && (!n.MetaMember || !n.MetaVoter) {
+			continue
+		}
+		if fit++; n.Zone != "" {
+			zones[n.Zone]++
+		}
+		if zones[n.Zone] <= MaxCopies/2 {
+			spread++
+		}
+	}
+	// In zones a, a, a, b, c, three voters survive the loss of any zone, and five would not.
+	if fit < MaxCopies || len(zones) >= Copies && spread < MaxCopies {
+		return Copies
+	}
+	return MaxCopies
+}
+
+// inZone counts the wanted nodes in a zone. Nodes without a zone share it with nobody.
+func (p *metaPlan) inZone(zone string) (count int) {
+	for _, n := range p.wanted {
+		if zone != "" && n.Zone == zone {
+			count++
+		}
+	}
+	return count
+}
+
+// leastNeeded returns the wanted node whose seat goes first.
+func (p *metaPlan) leastNeeded() *Node {
+	rank := func(n *Node) []uint64 {
+		return []uint64{bit(n.Down), bit(!n.MetaVoter), bit(!n.Meta), uint64(p.inZone(n.Zone)), uint64(n.ID)}
+	}
+	return slices.MaxFunc(p.wanted, func(a, b *Node) int { return slices.Compare(rank(a), rank(b)) })
 }
 
 func (p *metaPlan) step(a MetaAction, n *Node) MetaStep {
@@ -120,27 +169,24 @@ func (p *metaPlan) record() MetaStep {
 
 // appoint fills a vacant seat, or vacates one for which there is a better node.
 func (p *metaPlan) appoint() MetaStep {
-	if len(p.wanted) > Copies {
-		// A decommission was undone after its successor had been appointed. Keep the voters.
-		for _, n := range slices.Backward(p.wanted) {
-			if !n.MetaVoter {
-				return p.step(MetaDismiss, n)
-			}
-		}
-		return p.step(MetaDismiss, p.wanted[Copies])
+	if len(p.wanted) > p.seats {
+		// Fewer than five nodes are left, or a decommission was undone after its successor had been appointed.
+		return p.step(MetaDismiss, p.leastNeeded())
 	}
 	best := p.bestCandidate()
 	if best == nil {
 		return MetaStep{}
 	}
-	if len(p.wanted) < Copies {
+	if len(p.wanted) < p.seats {
 		return p.step(MetaAppoint, best)
 	}
 	// A learner that is down or has given up the meta role is replaced at once. A voter is replaced
 	// when it is lost or has given up the role, and only when the last change is complete.
-	settled := p.voters == Copies && len(p.unwanted) == 0
+	settled := p.voters == p.seats && len(p.unwanted) == 0
 	for _, n := range p.wanted {
-		if !n.MetaVoter && (n.Down || !n.Meta) || settled && (!n.Meta || slices.Contains(p.Lost, n.ID)) {
+		// Two lost voters of five must both go, because etcd adds no member while a voter is missing.
+		isLost := slices.Contains(p.Lost, n.ID) && (settled || p.seats == MaxCopies)
+		if !n.MetaVoter && (n.Down || !n.Meta) || settled && !n.Meta || isLost {
 			return p.step(MetaDismiss, n)
 		}
 	}
@@ -150,21 +196,16 @@ func (p *metaPlan) appoint() MetaStep {
 	return MetaStep{}
 }
 
-// redundantVoter returns a voter that shares its zone with another, if the spare would add a zone in
-// its place. It returns nil while a voter is down, because etcd adds no member then.
+// redundantVoter returns a voter in whose place the spare would spread the votes more evenly over the
+// zones. It returns nil while a voter is down, because etcd adds no member then.
 func (p *metaPlan) redundantVoter(spare *Node) *Node {
-	if spare.Zone == "" || slices.ContainsFunc(p.wanted, func(n *Node) bool { return n.Down || n.Zone == spare.Zone }) {
-		return nil
-	}
-	for _, n := range slices.Backward(p.wanted) {
-		if n.Zone != "" && slices.ContainsFunc(p.wanted, func(other *Node) bool { return other != n && other.Zone == n.Zone }) {
-			return n
-		}
+	if n := p.leastNeeded(); spare.Zone != "" && !n.Down && p.inZone(n.Zone) > p.inZone(spare.Zone)+1 {
+		return n
 	}
 	return nil
 }
 
-// bestCandidate returns the node to appoint next, or nil. It prefers a zone that has no member yet,
+// bestCandidate returns the node to appoint next, or nil. It prefers the zone with the fewest members,
 // then a node that holds no data, then the oldest node.
 func (p *metaPlan) bestCandidate() *Node {
 	candidates := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool {
@@ -175,7 +216,7 @@ func (p *metaPlan) bestCandidate() *Node {
 	}
 	sharesZone := func(n *Node) uint64 {
 		// A node without a zone may be anywhere, so it is not known to add one.
-		return bit(n.Zone == "" || slices.ContainsFunc(p.wanted, func(w *Node) bool { return w.Zone == n.Zone }))
+		return max(bit(n.Zone == ""), uint64(p.inZone(n.Zone)))
 	}
 	return slices.MinFunc(candidates, func(a, b *Node) int {
 		return cmp.Or(cmp.Compare(sharesZone(a), sharesZone(b)), cmp.Compare(bit(a.Data), bit(b.Data)), cmp.Compare(a.ID, b.ID))
@@ -186,9 +227,12 @@ func (p *metaPlan) bestCandidate() *Node {
 // votes. One that does not answer goes first, because etcd adds no member while a voter is missing.
 func (p *metaPlan) remove() MetaStep {
 	for _, s := range p.unwanted {
-		if s.Member.Learner || p.voters > Copies || p.voters > 1 && len(p.wanted) >= Copies && !p.Answers(s.Member) {
+		if s.Member.Learner || p.voters > 1 && len(p.wanted) >= Copies && !p.Answers(s.Member) {
 			return s
 		}
+	}
+	if len(p.unwanted) > 0 && p.voters > p.seats {
+		return p.unwanted[0]
 	}
 	return MetaStep{}
 }

@@ -19,6 +19,7 @@ type metaWorld struct {
 	members []etcd.Member
 	lost    []schema.NodeID
 	lastID  uint64
+	level   uint32
 }
 
 func newMetaWorld(t require.TestingT) *metaWorld {
@@ -53,7 +54,7 @@ func (w *metaWorld) voters() (ids []schema.NodeID, up int) {
 // whether anything happened.
 func (w *metaWorld) step() bool {
 	_, upBefore := w.voters()
-	s := NextMetaStep(MetaState{Nodes: w.nodes, Members: w.members, Lost: w.lost, Answers: w.answers})
+	s := NextMetaStep(MetaState{Nodes: w.nodes, Members: w.members, Level: w.level, Lost: w.lost, Answers: w.answers})
 	at := slices.Index(w.members, s.Member)
 	switch s.Action {
 	case MetaAppoint, MetaDismiss:
@@ -123,10 +124,11 @@ func TestMetaMembers(t *testing.T) {
 }
 
 // Whatever an operator does, even while the manager is busy, no step endangers the majority, and the
-// store comes to rest with one voter or three.
+// store comes to rest with one, three or five voters.
 func TestMetaMembersProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newMetaWorld(t)
+		w.level = rapid.Uint32Range(LevelTwoFailures-1, LevelTwoFailures).Draw(t, "level")
 		for range rapid.IntRange(1, 40).Draw(t, "events") {
 			n := rapid.SampledFrom(w.nodes).Draw(t, "node")
 			switch state := rapid.SampledFrom([]NodeState{NodeActive, NodeDecommissioning, NodeDead}).Draw(t, "state"); {
@@ -143,10 +145,14 @@ func TestMetaMembersProperties(t *testing.T) {
 			}
 		}
 		voters := w.settle()
-		require.Contains(t, []int{1, Copies}, len(voters))
+		seats := Copies
+		if w.level == LevelTwoFailures && len(voters) > Copies {
+			seats = MaxCopies
+		}
+		require.Contains(t, []int{1, seats}, len(voters))
 		if countStaying(w.nodes, nil, hasMetaRole) >= Copies {
-			require.Len(t, w.members, Copies)
-			require.Len(t, voters, Copies)
+			require.Len(t, w.members, seats)
+			require.Len(t, voters, seats)
 			for _, n := range w.nodes {
 				votes := slices.Contains(voters, n.ID)
 				require.Equal(t, []bool{votes, votes, false}, []bool{n.MetaMember, n.MetaVoter, votes && n.Leaving()}, "node %d", n.ID)
@@ -168,4 +174,35 @@ func TestMetaMembersSpreadOverZones(t *testing.T) {
 	require.Equal(t, []schema.NodeID{1, 2, 3}, w.settle(), "nothing moves while a voter is down")
 	w.nodes[2].Down = false
 	require.Equal(t, []schema.NodeID{1, 3, 6}, w.settle())
+}
+
+// Five nodes all vote, unless that would give one zone a majority. Two lost voters are replaced, or else
+// the store returns to three.
+func TestFiveMetaMembers(t *testing.T) {
+	type ids = []schema.NodeID
+	w := newMetaWorld(t)
+	w.level, w.nodes[0].Zone = LevelTwoFailures, "a"
+	join := func(zones ...string) ids {
+		for _, zone := range zones {
+			w.add(Node{Data: true, Meta: true, Zone: zone})
+		}
+		return w.settle()
+	}
+	require.Equal(t, ids{1, 4, 5}, join("a", "a", "b", "c"))
+	require.Equal(t, ids{1, 2, 4, 5, 6}, join("b"))
+	w.nodes[0].Down, w.nodes[3].Down = true, true
+	require.Equal(t, ids{1, 2, 4, 5, 6}, join("c"), "they may come back")
+	w.lost = ids{1, 4}
+	require.Equal(t, ids{2, 3, 5, 6, 7}, w.settle())
+	w.nodes[1].Down, w.nodes[4].Down, w.nodes[4].State = true, true, NodeDead
+	require.Equal(t, ids{3, 6, 7}, w.settle())
+}
+
+// A node replaces its former self only while its groups keep a majority without the dead nodes.
+func TestCheckMajorities(t *testing.T) {
+	nodes := []*Node{{ID: 1, State: NodeDead}, {ID: 2, Down: true}, {ID: 3}}
+	groups := []*Group{{ID: 7, Replicas: []Replica{{Node: 1}, {Node: 2}, {Node: 3}}}}
+	require.NoError(t, checkMajorities(nodes, groups, 1))
+	nodes[1].State = NodeDead
+	require.ErrorContains(t, checkMajorities(nodes, groups, 2), "group 7 has no majority without node 2")
 }

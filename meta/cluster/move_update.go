@@ -112,7 +112,9 @@ func (c *Cluster) write(ctx context.Context, op etcd.Op) error {
 func (c *Cluster) ReassignShards(ctx context.Context, ids []schema.ShardID, to schema.GroupID) error {
 	_, err := c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
 		txns, err := planChange(v, ids, true, func(c *chunk, i int) { c.shards[i].Group = to }, func(s *schema.Shard) bool { return s.Group != to })
-		return append(txns, etcd.Txn{Then: []etcd.Op{etcd.Put(moveSwitchedKey, nil)}}), err
+		// A move proves that the cluster had reached its level, even if the surviving metadata is older.
+		level := etcd.Put(clusterKey, encodeCluster(v.id, max(v.level, LevelShardMoves)))
+		return append(txns, etcd.Txn{Then: []etcd.Op{etcd.Put(moveSwitchedKey, nil), level}}), err
 	})
 	return err
 }

@@ -84,7 +84,7 @@ type Node struct {
 func (n *Node) Leaving() bool { return n.State == NodeDecommissioning || n.State == NodeDead }
 
 // MetaMembers returns the nodes on which the metadata store and the system group belong, in the
-// order of their IDs. They are at most three, and have booted at least once. Nodes that are leaving
+// order of their IDs. They are at most five, and have booted at least once. Nodes that are leaving
 // are left out. When there are only two, the second must not vote: two voters tolerate no failure.
 func (v *View) MetaMembers() []*Node {
 	var members []*Node

@@ -30,7 +30,7 @@ func SalvagedView(s *etcd.Salvage) (*View, error) {
 // the given groups and a single node. The shards stay in their groups.
 func Refound(kvs []etcd.KV, v *View, node schema.NodeID, groups []*Group) []etcd.KV {
 	kvs = slices.DeleteFunc(slices.Clone(kvs), func(kv etcd.KV) bool {
-		return kv.Key == clusterKey || strings.HasPrefix(kv.Key, nodePrefix) || strings.HasPrefix(kv.Key, groupPrefix) ||
+		return strings.HasPrefix(kv.Key, clusterKey) || strings.HasPrefix(kv.Key, nodePrefix) || strings.HasPrefix(kv.Key, groupPrefix) ||
 			strings.HasPrefix(kv.Key, statusPrefix) || strings.HasPrefix(kv.Key, movePrefix)
 	})
 	kvs = append(kvs,

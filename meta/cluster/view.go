@@ -30,6 +30,10 @@ type View struct {
 	moves        []*Move // by id
 	placementRev int64
 	balancingOff bool
+
+	fiveReplicas bool
+	repairs      []schema.NodeID
+	rescues      []*Rescue // by group
 }
 
 // status is a group's status as stored, and put together once all of it is here.
@@ -364,6 +368,10 @@ func (e *edit) event(ev *etcd.Event) error {
 			}
 		}
 		e.nodes = replace(e.nodes, schema.NodeID(id), n, func(n *Node) schema.NodeID { return n.ID })
+	case strings.HasPrefix(ev.Key, rescuePrefix):
+		return e.rescueEvent(ev)
+	case strings.HasPrefix(ev.Key, clusterKey+"/"):
+		return e.settingEvent(ev)
 	case ev.Key == clusterKey && !ev.Deleted:
 		var err error
 		e.id, e.level, err = decodeCluster(ev.Value)

@@ -7,6 +7,7 @@
 //	/live/<node>                      "alone" or "renewing"; exists while the node's coordinator lives
 //	/lease/<node>                     empty; attached to the lease of a shared coordinator
 //	/lock/<node>/<epoch>/<number>     "<storage> <mode> <session> <transaction in hexadecimal>"
+//	/banned/<node>                    empty; the node is lost for good, and gets no coordinator
 //	/decision/<transaction>           text that kv/txn writes and reads
 //	/decision                         the same, as format 1 stored its newest decision
 //

@@ -12,6 +12,9 @@ import (
 // ErrDead is returned when a coordinator writes after it has been declared dead.
 var ErrDead = errors.New("live: this coordinator has been declared dead")
 
+// ErrBanned is returned by Register on a banned node.
+var ErrBanned = errors.New("live: the cluster has given this node up")
+
 // Registry follows and changes the keys of this package. It is safe for concurrent use. A method
 // that changes a key returns a revision that has the change.
 type Registry struct {
@@ -22,7 +25,7 @@ type Registry struct {
 // Open returns the registry with its view filled. It does not own the store.
 func Open(ctx context.Context, store *etcd.Store) (*Registry, error) {
 	mirror, err := etcd.NewMirror(ctx, store, etcd.Feed[*View]{
-		Prefixes: []string{Prefix, leasePrefix, lockPrefix, decisionPrefix}, Reset: reset, Apply: apply,
+		Prefixes: []string{Prefix, leasePrefix, lockPrefix, decisionPrefix, banPrefix}, Reset: reset, Apply: apply,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("live: open: %w", err)
@@ -54,6 +57,9 @@ func (r *Registry) write(ctx context.Context, t etcd.Txn) (res etcd.TxnResult, e
 func (r *Registry) Register(ctx context.Context, node schema.NodeID, alone bool) (*Session, error) {
 	s := &Session{registry: r, Coordinator: Coordinator{Node: node}}
 	err := r.store.Retry(ctx, func(ctx context.Context) error {
+		if r.View().Banned(node) {
+			return ErrBanned
+		}
 		// Every write is conditional, so that an attempt that arrives late changes nothing.
 		old, exists, _, err := r.store.Get(ctx, s.key())
 		if err != nil {
@@ -72,7 +78,7 @@ func (r *Registry) Register(ctx context.Context, node schema.NodeID, alone bool)
 			}
 			s.lease.Store(int64(lease))
 		}
-		res, err := r.store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: s.key()}}, Then: puts})
+		res, err := r.store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: s.key()}, {Key: banKey(node)}}, Then: puts})
 		if err == nil && !res.OK {
 			err = etcd.ErrConflict
 		}
@@ -93,6 +99,16 @@ func (r *Registry) Expire(ctx context.Context, c Coordinator) (rev int64, err er
 	res, err := r.write(ctx, etcd.Txn{If: []etcd.Cond{c.Alive()}, Then: []etcd.Op{etcd.Delete(c.key()), etcd.Delete(c.leaseKey())}})
 	return res.Rev, err
 }
+
+// Ban declares the coordinator of a node dead, and keeps the node from ever registering another.
+func (r *Registry) Ban(ctx context.Context, node schema.NodeID) (rev int64, err error) {
+	c := Coordinator{Node: node}
+	res, err := r.write(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(banKey(node), nil), etcd.Delete(c.key()), etcd.Delete(c.leaseKey())}})
+	return res.Rev, err
+}
+
+// Banned is View.Banned of the current view.
+func (r *Registry) Banned(node schema.NodeID) bool { return r.View().Banned(node) }
 
 // PutLock requests a table lock. After an error the request may exist, or appear later.
 func (r *Registry) PutLock(ctx context.Context, l Lock) (rev int64, err error) {

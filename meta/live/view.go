@@ -19,6 +19,7 @@ const Prefix = "/live/"
 const (
 	leasePrefix    = "/lease/"
 	lockPrefix     = "/lock/"
+	banPrefix      = "/banned/"
 	decisionPrefix = "/decision"
 
 	valueAlone, valueShared = "alone", "renewing"
@@ -36,6 +37,8 @@ type Coordinator struct {
 func (c Coordinator) key() string { return Prefix + strconv.Itoa(int(c.Node)) }
 
 func (c Coordinator) leaseKey() string { return leasePrefix + strconv.Itoa(int(c.Node)) }
+
+func banKey(node schema.NodeID) string { return banPrefix + strconv.Itoa(int(node)) }
 
 // CreateRev returns the revision that created the coordinator's key.
 func (c Coordinator) CreateRev() int64 { return int64(c.Epoch) - firstEpoch }
@@ -111,6 +114,7 @@ type View struct {
 	locks        []Lock
 	orphans      []Lock
 	decisions    []Decision
+	banned       []schema.NodeID
 }
 
 // Rev returns the revision of the metadata store that the view shows.
@@ -143,6 +147,10 @@ func (v *View) Lapsed(c Coordinator) bool {
 	living, _ := v.Coordinator(c.Node)
 	return living == c && !leased && string(v.values[c.key()].Value) == valueShared
 }
+
+// Banned reports whether groups may have been restarted without a node (package kv/rescue). Its
+// replicas must not be trusted, even if they have elected a leader.
+func (v *View) Banned(node schema.NodeID) bool { return slices.Contains(v.banned, node) }
 
 // Alone reports whether some coordinator still acts as the only one.
 func (v *View) Alone() bool { return v.alone }
@@ -212,6 +220,12 @@ func newView(values map[string]etcd.Event, locks []Lock, rev int64) (*View, erro
 			}
 			v.coordinators = append(v.coordinators, Coordinator{schema.NodeID(node), firstEpoch + uint64(e.CreateRev)})
 			v.alone = v.alone || string(e.Value) == valueAlone
+		case strings.HasPrefix(key, banPrefix):
+			node, err := strconv.ParseUint(key[len(banPrefix):], 10, 16)
+			if err != nil {
+				return nil, fmt.Errorf("live: %s: %w", key, schema.ErrCorrupt)
+			}
+			v.banned = append(v.banned, schema.NodeID(node))
 		case strings.HasPrefix(key, leasePrefix): // Lapsed looks it up
 		default:
 			v.decisions = append(v.decisions, Decision{key, string(e.Value)})

@@ -96,7 +96,7 @@ func overloaded(total, mean int64) bool { return total > mean+mean/5 }
 // evenBytes shifts bytes away from each node that has too many.
 func (p *planner) evenBytes() {
 	nodes := p.servingNodes()
-	if len(nodes) <= Replicas {
+	if len(nodes) <= p.dataCopies {
 		return
 	}
 	var mean int64

@@ -91,14 +91,18 @@ func (p *planner) hasSoundCopy(g *group, d Damage) bool {
 	})
 }
 
-// canSpare reports whether a group has two working voters besides the given one. A damaged voter
-// does not count: it may stop at any time, and the group would then lose its majority for good.
+// canSpare reports whether a group has a working majority, of at least two, besides a voter. A damaged
+// voter does not count: it may stop at any time, and the group would then lose its majority for good.
 func (p *planner) canSpare(g *group, spared cluster.Replica) bool {
-	others := 0
+	voters, others := 0, 0
 	for _, r := range g.Replicas {
-		if n := p.node(r); r != spared && r.Voter() && n.live && !n.hasDamaged(g) && g.caughtUp(r) {
+		if r == spared || !r.Voter() {
+			continue
+		}
+		voters++
+		if n := p.node(r); n.live && !n.hasDamaged(g) && g.caughtUp(r) {
 			others++
 		}
 	}
-	return others >= Replicas-1
+	return others >= Replicas-1 && 2*others > voters
 }

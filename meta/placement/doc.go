@@ -8,7 +8,7 @@
 // Each round first continues the moves that are under way. It then starts new work in this order:
 //
 //  1. Repair: replace the replicas of dead nodes, and of nodes that have been silent for
-//     Policy.RepairAfter. Rebuild damaged replicas. Give groups with fewer than three replicas more.
+//     Policy.RepairAfter. Rebuild damaged replicas. Give each group its three or five replicas.
 //  2. Empty the nodes that are being decommissioned, have lost their role or have a full disk.
 //  3. Separate replicas that share a zone.
 //  4. Seal large groups, remove sealed groups that are empty, and create new groups.

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/cluster"
@@ -9,8 +10,9 @@ import (
 )
 
 // LiveVoters returns how many of a group's voters are on nodes that are neither down nor dead, and
-// how many it should have: three, or one in a cluster that has never had three nodes for it.
-func LiveVoters(nodes []*cluster.Node, g *cluster.Group) (have, want int) {
+// how many it should have. That is one in a cluster that has never had three nodes for it. replicas is
+// cluster.View.Replicas.
+func LiveVoters(nodes []*cluster.Node, g *cluster.Group, replicas int) (have, want int) {
 	homes, voters := 0, 0
 	for _, n := range nodes {
 		if (&node{Node: *n}).belongs(&group{Group: *g}) {
@@ -23,15 +25,18 @@ func LiveVoters(nodes []*cluster.Node, g *cluster.Group) (have, want int) {
 			}
 		}
 	}
+	if g.State == cluster.GroupSystem {
+		replicas = min(homes, cluster.MaxCopies)
+	}
 	if homes >= Replicas || voters > 1 {
-		return have, Replicas
+		return have, max(replicas, Replicas)
 	}
 	return have, 1
 }
 
 // DegradedGroups returns the groups that have a majority but too few live voters, and the groups
 // that have lost their majority.
-func DegradedGroups(nodes []*cluster.Node, groups []*cluster.Group) (short, lost []schema.GroupID) {
+func DegradedGroups(nodes []*cluster.Node, groups []*cluster.Group, replicas int) (short, lost []schema.GroupID) {
 	for _, g := range groups {
 		voters := 0
 		for _, r := range g.Replicas {
@@ -39,7 +44,7 @@ func DegradedGroups(nodes []*cluster.Node, groups []*cluster.Group) (short, lost
 				voters++
 			}
 		}
-		switch have, want := LiveVoters(nodes, g); {
+		switch have, want := LiveVoters(nodes, g, replicas); {
 		case 2*have <= voters:
 			lost = append(lost, g.ID)
 		case have < want:
@@ -50,7 +55,7 @@ func DegradedGroups(nodes []*cluster.Node, groups []*cluster.Group) (short, lost
 }
 
 // Warnings returns a line for each problem of the cluster that an operator should look at.
-func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
+func Warnings(nodes []*cluster.Node, groups []*cluster.Group, replicas int) (lines []string) {
 	for _, n := range nodes {
 		switch {
 		case n.State == cluster.NodeDead:
@@ -63,9 +68,23 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group) (lines []string) {
 	if zone := dominantZone(nodes); zone != "" {
 		lines = append(lines, fmt.Sprintf("zone %s has a majority of the metadata's voters: to survive its loss, run meta nodes in three zones", zone))
 	}
-	short, lost := DegradedGroups(nodes, groups)
-	if len(short) > 0 {
-		lines = append(lines, "groups with fewer than three live replicas: "+listGroups(short))
+	short, lost := DegradedGroups(nodes, groups, replicas)
+	var belowThree, belowFive []schema.GroupID
+	for _, g := range groups {
+		if _, isShort := slices.BinarySearch(short, g.ID); !isShort {
+			continue
+		}
+		if have, _ := LiveVoters(nodes, g, replicas); have < Replicas {
+			belowThree = append(belowThree, g.ID)
+		} else {
+			belowFive = append(belowFive, g.ID)
+		}
+	}
+	if len(belowThree) > 0 {
+		lines = append(lines, "groups with fewer than three live replicas: "+listGroups(belowThree))
+	}
+	if len(belowFive) > 0 {
+		lines = append(lines, "groups with fewer than five live replicas: "+listGroups(belowFive))
 	}
 	if len(lost) > 0 {
 		lines = append(lines, "groups that have lost their majority and are unavailable: "+listGroups(lost))

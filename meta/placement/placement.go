@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Replicas is the number of replicas that a group has in a cluster of at least as many nodes.
+// Replicas is the least number of replicas that a group has in a cluster of at least as many nodes.
 const Replicas = 3
 
 // Policy holds the limits that plans follow. Zero fields get their defaults.
@@ -92,6 +92,9 @@ type State struct {
 	Reports map[schema.NodeID]*Report
 	// Silent says for how long each of the other nodes has not answered this manager.
 	Silent map[schema.NodeID]time.Duration
+	// Replicas and Repairs are those of cluster.View. Replicas may be 0 for three.
+	Replicas int
+	Repairs  []schema.NodeID
 	// MovingShards is set while shards move between groups. Their plan relies on the present leaders.
 	MovingShards bool
 }
@@ -135,7 +138,7 @@ func Next(s State, policy Policy) Plan {
 		p.advance(g)
 	}
 	p.rebuildDamaged()
-	for _, step := range []func(*group){p.repair, p.fill, p.evacuate, p.separateZones} {
+	for _, step := range []func(*group){p.repair, p.fill, p.trim, p.evacuate, p.separateZones} {
 		for _, g := range p.groups {
 			if g.ready() {
 				step(g)

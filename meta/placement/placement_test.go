@@ -27,6 +27,10 @@ type world struct {
 	groups map[schema.GroupID]*modelGroup
 	health map[schema.NodeID]Health
 
+	// replicas and repairs are those of State, and seats is the number of the metadata's members.
+	replicas, seats int
+	repairs         []schema.NodeID
+
 	usedIDs           map[[2]uint64]bool
 	copied, handovers int64
 }
@@ -41,7 +45,7 @@ type modelGroup struct {
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), silent: map[schema.NodeID]time.Duration{}, disk: map[schema.NodeID]int64{},
-		groups: map[schema.GroupID]*modelGroup{}, usedIDs: map[[2]uint64]bool{},
+		groups: map[schema.GroupID]*modelGroup{}, usedIDs: map[[2]uint64]bool{}, replicas: Replicas, seats: Replicas,
 	}
 	w.join("")
 	for id := range schema.GroupID(9) {
@@ -154,16 +158,16 @@ func (w *world) runRaft(g *modelGroup) {
 }
 
 func (w *world) state() State {
-	s := State{Nodes: w.nodes, Reports: map[schema.NodeID]*Report{}, Silent: w.silent}
+	s := State{Nodes: w.nodes, Reports: map[schema.NodeID]*Report{}, Silent: w.silent, Replicas: w.replicas, Repairs: w.repairs}
 	members := 0
 	for _, n := range w.nodes {
-		if n.MetaMember = n.MetaMember && !n.Leaving(); n.MetaMember {
+		if n.MetaMember = n.MetaMember && !n.Leaving() && members < w.seats; n.MetaMember {
 			members++
 		}
 	}
 	bytes := w.totals().bytes
 	for _, n := range w.nodes {
-		if members < 3 && n.Meta && !n.MetaMember && !n.Leaving() {
+		if members < w.seats && n.Meta && !n.MetaMember && !n.Leaving() {
 			n.MetaMember = true
 			members++
 		}
@@ -265,11 +269,11 @@ func (w *world) requireEven(of map[schema.NodeID]int64) {
 	require.LessOrEqual(w.t, most-least, int64(1), "%v", of)
 }
 
-// requireWhole checks that every group has three voters on live nodes of the right role.
+// requireWhole checks that every group has all its voters on live nodes of the right role.
 func (w *world) requireWhole() {
 	w.t.Helper()
 	for _, g := range w.groups {
-		require.Len(w.t, g.Replicas, Replicas, "group %d", g.ID)
+		require.Len(w.t, g.Replicas, map[bool]int{true: w.seats, false: w.replicas}[g.ID == 0], "group %d", g.ID)
 		for _, r := range g.Replicas {
 			n := w.node(r.Node)
 			require.True(w.t, r.Voter() && w.up(r.Node) && !n.Leaving(), "%+v", g.Group)
@@ -526,7 +530,7 @@ func TestPlan100(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	w := settled(t, 2)
-	warnings := func() []string { return Warnings(w.nodes, w.state().Groups[:3]) }
+	warnings := func() []string { return Warnings(w.nodes, w.state().Groups[:3], Replicas) }
 	require.Empty(t, warnings())
 	w.grow(1)
 	require.Equal(t, []string{"groups with fewer than three live replicas: 0, 1, 2"}, warnings())
@@ -536,4 +540,35 @@ func TestWarnings(t *testing.T) {
 	require.Equal(t, []string{"node 2 is down", "groups with fewer than three live replicas: 0, 1, 2"}, warnings())
 	w.node(3).State = cluster.NodeDead
 	require.Equal(t, []string{"node 2 is down", "groups that have lost their majority and are unavailable: 0, 1, 2"}, warnings())
+}
+
+// Groups grow to five replicas, are repaired after two losses at once, and return to three.
+func TestFiveReplicas(t *testing.T) {
+	w := settled(t, 7)
+	w.load(1 << 20)
+	w.replicas, w.seats = 5, 5
+	w.settle()
+	w.requireBalanced()
+	w.node(1).State, w.node(2).State = cluster.NodeDead, cluster.NodeDead
+	w.settle()
+	w.requireBalanced()
+	w.replicas, w.seats = 3, 3
+	w.silent[7] = time.Minute
+	w.settle()
+	w.requireWhole() // the replicas of the silent node have gone first
+}
+
+// The loss of one zone of three is repaired only at an operator's request.
+func TestRequestedRepair(t *testing.T) {
+	w := newWorld(t, 1)
+	w.node(1).Zone = "a"
+	w.join("a", "b", "b", "c", "c")
+	w.settle()
+	w.silent[5], w.silent[6] = time.Hour, time.Minute
+	before := w.totals().replicas
+	w.settle()
+	require.Equal(t, before, w.totals().replicas)
+	w.repairs = []schema.NodeID{4, 5, 6} // the request for a node that is up means nothing
+	w.settle()
+	w.requireBalanced()
 }

@@ -18,14 +18,18 @@ type planner struct {
 	// outage is set while a third of the data nodes are down. That is more likely a network failure
 	// than lost disks, and repairs would overload the remaining nodes.
 	outage bool
-	plan   Plan
+	// dataCopies and systemCopies are how many replicas the groups should have.
+	dataCopies, systemCopies int
+	plan                     Plan
 }
 
 type node struct {
 	cluster.Node // with the flags of this round
 	// live means that the node answers, lost that it has been silent for RepairAfter.
 	live, lost bool
-	room       int64
+	// urgent means that it is down, and an operator has asked for its repair.
+	urgent bool
+	room   int64
 	Health
 
 	groups []*group // the data groups with a replica here
@@ -54,9 +58,12 @@ func newPlanner(s State, policy Policy) *planner {
 	}
 	leads := map[schema.GroupID]Lead{}
 	leaders := map[schema.GroupID]schema.NodeID{}
-	data, down := 0, 0
+	data, down, meta := 0, 0, 0
 	for _, stored := range s.Nodes {
 		n := p.addNode(stored, s, listed[stored.ID])
+		if n.MetaMember && n.member() {
+			meta++
+		}
 		if n.Data && n.member() {
 			data++
 			if n.Down {
@@ -73,6 +80,7 @@ func newPlanner(s State, policy Policy) *planner {
 			}
 		}
 	}
+	p.dataCopies, p.systemCopies = max(Replicas, min(data, s.Replicas)), max(Replicas, min(meta, cluster.MaxCopies))
 	p.outage = down > 0 && 3*down >= data
 	for _, stored := range s.Groups {
 		p.addGroup(stored, leads[stored.ID], leaders[stored.ID])
@@ -92,6 +100,7 @@ func (p *planner) addNode(stored *cluster.Node, s State, hasReplicas bool) *node
 	} else if silent := s.Silent[n.ID]; n.Epoch > 0 && silent >= min(downAfter, p.policy.RepairAfter) {
 		n.Down, n.Full, n.lost = true, false, silent >= p.policy.RepairAfter
 	}
+	n.urgent = n.Down && slices.Contains(s.Repairs, n.ID)
 	done := n.State == cluster.NodeDecommissioning && !hasReplicas
 	if done || n.Down != stored.Down || n.Full != stored.Full {
 		p.plan.Nodes = append(p.plan.Nodes, NodeChange{ID: n.ID, Down: n.Down, Full: n.Full, Decommissioned: done})
@@ -159,6 +168,14 @@ func (n *node) count(g *group, sign int) {
 
 func (g *group) system() bool { return g.State == cluster.GroupSystem }
 
+// copies returns how many replicas a group should have.
+func (p *planner) copies(g *group) int {
+	if g.system() {
+		return p.systemCopies
+	}
+	return p.dataCopies
+}
+
 // members returns the replicas that the group will have when its moves have finished.
 func (g *group) members() []cluster.Replica {
 	return slices.DeleteFunc(slices.Clone(g.Replicas), func(r cluster.Replica) bool {
@@ -190,7 +207,7 @@ func (g *group) ready() bool {
 
 // healthy reports whether the group can afford a move that is not needed for its safety.
 func (p *planner) healthy(g *group) bool {
-	return g.ready() && !g.handing && !g.system() && len(g.Replicas) == Replicas &&
+	return g.ready() && !g.handing && !g.system() && len(g.Replicas) == p.dataCopies &&
 		!slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool { return r.Learner || !p.node(r).live })
 }
 

@@ -109,7 +109,7 @@ func (p *planner) promote(g *group) {
 
 // repair replaces a voter whose node is dead or lost.
 func (p *planner) repair(g *group) {
-	p.replaceVoter(g, func(n *node) bool { return !n.live && (!n.belongs(g) || n.lost && !p.outage) })
+	p.replaceVoter(g, func(n *node) bool { return !n.live && (!n.belongs(g) || n.urgent || n.lost && !p.outage) })
 }
 
 // evacuate replaces a voter whose node works but has to give it up.
@@ -160,12 +160,30 @@ func (p *planner) shrink(g *group, r cluster.Replica) {
 
 // fill adds learners to a group with too few replicas.
 func (p *planner) fill(g *group) {
-	for len(g.Replicas) < Replicas {
+	for len(g.Replicas) < p.copies(g) {
 		to := p.destination(g, nil)
 		if to == nil || !p.canCopy(g, to) {
 			return
 		}
 		p.addLearner(g, to, 0)
+	}
+}
+
+// trim removes the least useful replica of a group that has too many.
+func (p *planner) trim(g *group) {
+	if len(g.Replicas) <= p.copies(g) {
+		return
+	}
+	flag := map[bool]int{true: 1}
+	rank := func(r cluster.Replica) []int {
+		n := p.node(r)
+		isUnfit := !n.live || n.Full || n.hasDamaged(g) || !g.caughtUp(r)
+		return []int{flag[!n.belongs(g)], flag[r.Learner], flag[isUnfit], p.zoneMates(g, n, n), n.open, flag[n != g.leader]}
+	}
+	r := slices.MaxFunc(g.Replicas, func(a, b cluster.Replica) int { return slices.Compare(rank(a), rank(b)) })
+	// A voter waits for the learners' votes, so that the group does not pass through too few voters.
+	if r.Learner || p.canSpare(g, r) && !slices.ContainsFunc(g.Replicas, func(x cluster.Replica) bool { return x.Learner }) {
+		p.setReplicas(g, g.without(r))
 	}
 }
 
@@ -283,15 +301,15 @@ func (p *planner) resize() {
 	}
 	for range min(nodes*p.policy.GroupsPerNode-open, maxNewGroups) {
 		last++
-		p.create(last)
+		p.create(last, min(nodes, p.dataCopies))
 	}
 }
 
-// create adds an open group. It is empty, so it begins with three voters and needs no snapshot.
-func (p *planner) create(id schema.GroupID) {
+// create adds an open group. It is empty, so it begins with all its voters and needs no snapshot.
+func (p *planner) create(id schema.GroupID, voters int) {
 	g := p.addGroup(&cluster.Group{ID: id}, Lead{}, 0)
 	g.edit()
-	for range Replicas {
+	for range voters {
 		to := p.destination(g, nil)
 		p.setReplicas(g, append(slices.Clone(g.Replicas), cluster.Replica{ID: schema.ReplicaID(g.Generation, to.ID), Node: to.ID}))
 	}

@@ -66,6 +66,8 @@ type Config struct {
 	Token string
 	// Replace is the id of a node of that cluster that is lost for good, whose place this one takes.
 	Replace uint
+	// ReplaceSelf lets a node with an empty data directory replace the node that had its address.
+	ReplaceSelf bool
 	// Advertise is where other nodes reach this one, as HOST:PORT. Default: the host of RPC, or
 	// the machine's name if that is every address, with the port that is listened on.
 	Advertise string

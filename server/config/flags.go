@@ -36,6 +36,7 @@ func StartFlags() *Flags {
 	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
 	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))
 	set.UintVar(&c.Replace, "replace", 0, "with --join: the `id` of a lost node that this node replaces")
+	set.BoolVar(&c.ReplaceSelf, "replace-self", false, "with --join: if the data directory is empty, replace the node that had this address")
 	set.StringVar(&c.Token, "token", "", "`token` of the cluster to join, as fasti token prints it")
 	set.StringVar(&f.tokenFile, "token-file", "", "`file` that contains the token; unlike --token, it does not show in the process list")
 	set.Func("roles", "comma-separated `roles` of the node: data, meta, or gateway for neither (default data,meta)", list(&c.Roles))

@@ -18,6 +18,8 @@ type ClusterState struct {
 	Nodes  []*cluster.Node
 	Groups []*cluster.Group
 	Moves  []*cluster.Move
+	// Replicas is how many a data group should have.
+	Replicas int
 	// Unreachable lists the nodes to which this node cannot connect.
 	Unreachable []schema.NodeID
 	// IsManager is true on the node that is the cluster's manager.
@@ -61,7 +63,7 @@ func (c *Collector) addCluster(read func() ClusterState) {
 		for name, count := range counts {
 			s.add(nodes, float64(count), name)
 		}
-		short, lost := placement.DegradedGroups(state.Nodes, state.Groups)
+		short, lost := placement.DegradedGroups(state.Nodes, state.Groups, state.Replicas)
 		s.add(groups, float64(len(state.Groups)-len(short)-len(lost)), "healthy")
 		s.add(groups, float64(len(short)), "under_replicated")
 		s.add(groups, float64(len(lost)), "unavailable")

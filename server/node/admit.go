@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
 )
 
@@ -72,7 +73,15 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	if n.self.Secrets().Next != nil {
 		return nil, errors.New("the cluster's secret is being rotated; if that was interrupted, repeat fasti node rotate-secret")
 	}
-	if lost := n.cluster.View().Node(a.Replace); lost != nil && lost.State != cluster.NodeDead {
+	applicant := cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, Replace: a.Replace}
+	if a.ReplaceSelf && a.Replace == 0 {
+		var err error
+		if applicant.Replace, err = n.formerSelf(ctx, a.Address); err != nil {
+			return nil, err
+		}
+		applicant.Unattended = true
+	}
+	if lost := n.cluster.View().Node(applicant.Replace); lost != nil && lost.State != cluster.NodeDead {
 		if status, err := askStatus(ctx, n.port.ClientTLS(), lost.RPC); err == nil && status.Node == lost.ID {
 			return nil, refuse("node %d is up and cannot be replaced", lost.ID)
 		}
@@ -80,7 +89,7 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	if err := n.share(ctx); err != nil {
 		return nil, err
 	}
-	id, err := n.cluster.AddNode(ctx, cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, Replace: a.Replace}, nodesMax)
+	id, err := n.cluster.AddNode(ctx, applicant, nodesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +100,24 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 		admitted.DecoyKey = key
 	}
 	return admitted, err
+}
+
+// formerSelf returns the node that has run at the address of an applicant, or 0.
+func (n *Node) formerSelf(ctx context.Context, address string) (schema.NodeID, error) {
+	view, err := n.cluster.Newest(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, old := range view.Nodes() {
+		if old.RPC == address && old.Epoch > 0 && old.State != cluster.NodeDead {
+			// Silence is not enough: an applicant with a wrong --advertise would replace a node that restarts.
+			if _, err := askStatus(ctx, n.port.ClientTLS(), address); err != nil {
+				return 0, fmt.Errorf("it does not answer at %s yet: %s", address, err.Error())
+			}
+			return old.ID, nil
+		}
+	}
+	return 0, nil
 }
 
 // refuse returns an error after which the other side does not try again.

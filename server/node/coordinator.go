@@ -252,6 +252,7 @@ func (n *Node) openEngine(c *coordinator) {
 		c.engine.Settings.LogStatementsFrom(*d)
 	}
 	c.engine.System.RotateSecret = n.rotateSecret
+	c.engine.System.RecoverGroups = func(ctx context.Context, dryRun bool) (string, error) { return n.recoverGroups(ctx, c, dryRun) }
 	values := value.Default()
 	values.Zones = value.NewZones()
 	c.engine.Rollups = &rollup.Service{

@@ -103,7 +103,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 	c := &n.opts.Config
 	request := application{
 		Levels: cluster.Levels{Min: cluster.MinLevel, Max: cluster.MaxLevel}, Address: n.advertised(),
-		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace),
+		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace), ReplaceSelf: c.ReplaceSelf,
 	}
 	others, _ := n.survey(ctx)
 	failures := []error{errors.New("no node has admitted this one yet")}

@@ -49,6 +49,8 @@ type application struct {
 	Data    bool           `json:"data"`
 	Meta    bool           `json:"meta"`
 	Replace schema.NodeID  `json:"replace,omitempty"` // the lost node whose place it takes
+	// ReplaceSelf asks to replace the node that has the same address, if there is one.
+	ReplaceSelf bool `json:"replace_self,omitempty"`
 }
 
 // joinGrant is the answer to an application.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/meta/cluster"
@@ -34,7 +35,7 @@ func (r *repeatedFailure) isNew(ctx context.Context, err error) bool {
 	return err != nil && ctx.Err() == nil && r.last != last
 }
 
-// membershipManager is the manager's job that keeps three voters in the metadata store, and raises
+// membershipManager is the manager's job that chooses the voters of the metadata store, and raises
 // the cluster's level after an upgrade. cluster.NextMetaStep makes the decisions.
 type membershipManager struct {
 	n       *Node
@@ -69,7 +70,7 @@ func (m *membershipManager) reconcile(ctx context.Context) error {
 			return err
 		}
 		step := cluster.NextMetaStep(cluster.MetaState{
-			Nodes: view.Nodes(), Members: members, Lost: m.lostNodes(view),
+			Nodes: view.Nodes(), Members: members, Level: view.Level(), Lost: m.lostNodes(view),
 			Answers: func(x etcd.Member) bool { return n.meta.Answers(ctx, x) },
 		})
 		if step.Action == cluster.MetaNothing {
@@ -91,7 +92,7 @@ func (m *membershipManager) lostNodes(view *cluster.View) (lost []schema.NodeID)
 			continue
 		}
 		m.downSince[x.ID] = cmp.Or(before[x.ID], now)
-		if now.Sub(m.downSince[x.ID]) >= repairAfter {
+		if now.Sub(m.downSince[x.ID]) >= repairAfter || slices.Contains(view.Repairs(), x.ID) {
 			lost = append(lost, x.ID)
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/dejaq/fasti/kv/heal"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
@@ -113,6 +114,7 @@ type Node struct {
 	cluster        *cluster.Cluster
 	host           *replica.Host
 	healer         *heal.Healer
+	rescues        *rescue.Service
 	reporter       *balancer.Reporter
 	catalog        *catalog.Catalog
 	registry       *live.Registry
@@ -281,7 +283,7 @@ func (n *Node) start(ctx context.Context) error {
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
-		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal,
+		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned,
 	}
 	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())

@@ -20,6 +20,7 @@ func (n *Node) startAgent() {
 	if n.opts.inspect != nil {
 		return
 	}
+	n.startRescues()
 	n.onClose(background(n.reporter.Run))
 	n.onClose(background(n.healer.Run))
 	agent := balancer.StartAgent(balancer.AgentOptions{

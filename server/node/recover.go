@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"strings"
 
+	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -59,8 +62,39 @@ func withoutInspected(err error) error {
 func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(context.Context, *recovery.Node) error) error {
 	sessions := pgwire.NewServer(c.engine.Open, pgwire.Options{Account: c.engine.Account, Node: uint16(n.self.Node), Logger: n.log})
 	defer sessions.Close(ctx)
-	return repair(ctx, &recovery.Node{
-		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Derive: deriveOf,
+	return repair(ctx, n.forRecovery(c, sessions))
+}
+
+// recoverGroups runs fasti.recover_groups, or only its report.
+func (n *Node) recoverGroups(ctx context.Context, c *coordinator, dryRun bool) (string, error) {
+	var out strings.Builder
+	if dryRun {
+		err := recovery.ReportGroups(ctx, n.forRecovery(c, c.wire), &out)
+		return strings.TrimSpace(out.String()), err
+	}
+	err := recovery.RecoverGroups(ctx, n.forRecovery(c, c.wire), &out)
+	// After a failure the client gets no report, and a repetition would not tell what this run has done.
+	n.log.Warn("an operator has run the recovery of groups", slog.String("report", out.String()), slog.Any("error", err))
+	return strings.TrimSpace(out.String()), err
+}
+
+// startRescues lets this node take part in the recovery of groups.
+func (n *Node) startRescues() {
+	n.rescues = rescue.New(rescue.Options{
+		Cluster: n.cluster, Registry: n.registry, Host: n.host, Router: n.routing.router, Oracle: n.routing.oracle, Table: n.catalog.Stored,
+	})
+	n.onClose(func(context.Context) error { n.rescues.Close(); return nil })
+	var failure repeatedFailure
+	n.onClose(every(rescue.RestartEvery, func(ctx context.Context) {
+		if err := n.rescues.Restart(ctx); failure.isNew(ctx, err) {
+			n.log.Warn("failed to restart a group that has lost its majority; trying again", slog.Any("error", err))
+		}
+	}))
+}
+
+func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.Node {
+	return &recovery.Node{
+		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Rescues: n.rescues, Derive: deriveOf,
 		Connect: func(role string) (net.Conn, error) {
 			client, server, err := socketPair()
 			if err == nil {
@@ -68,5 +102,5 @@ func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(contex
 			}
 			return client, err
 		},
-	})
+	}
 }

@@ -73,7 +73,7 @@ func (n *Node) openCatalog(ctx context.Context) (err error) {
 // openRouting completes n.routing, once the replicas are open.
 func (n *Node) openRouting() {
 	r := &n.routing
-	options := route.Options{Host: n.host, Self: n.self.Node, Mux: &n.mux, Replicas: n.nodesOf}
+	options := route.Options{Host: n.host, Self: n.self.Node, Mux: &n.mux, Replicas: n.nodesOf, Banned: n.registry.Banned}
 	if n.peers != nil {
 		options.Network = n.peers
 	}

@@ -25,7 +25,10 @@ func (n *Node) troubles() []string {
 	if live, all := n.countVoters(state.Nodes, state.Unreachable); isMinority(live, all) {
 		lines = append(lines, fmt.Sprintf("the quorum is lost: this node reaches %d of the %d nodes that store the metadata", live, all))
 	}
-	lines = append(lines, placement.Warnings(state.Nodes, state.Groups)...)
+	lines = append(lines, placement.Warnings(state.Nodes, state.Groups, state.Replicas)...)
+	if len(n.cluster.View().Rescues()) > 0 {
+		lines = append(lines, "the tables of recovered groups are not repaired yet; if fasti node recover was interrupted, run it again")
+	}
 	if !n.meta.Reachable() {
 		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
 	}
@@ -53,7 +56,10 @@ func (n *Node) troubles() []string {
 // record is frozen, so the nodes that this node cannot reach count as down too.
 func (n *Node) clusterState() metrics.ClusterState {
 	view := n.cluster.View()
-	state := metrics.ClusterState{Nodes: view.Nodes(), Groups: view.Groups(), Moves: view.Moves(), Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0}
+	state := metrics.ClusterState{
+		Nodes: view.Nodes(), Groups: view.Groups(), Moves: view.Moves(), Replicas: view.Replicas(),
+		Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0,
+	}
 	if n.reachesMajority(state.Nodes, state.Unreachable) {
 		return state
 	}

@@ -27,6 +27,11 @@
 //   - R5: the new cluster has a new ID and a new secret, so no old member can connect to it.
 //     Its node keeps a peer.Notice, by which old members learn that they must stop.
 //
+// # In a running cluster
+//
+// RecoverGroups (groups.go) is for a cluster that has lost the majority of only some data groups.
+// Package rescue restarts those. The report and the repairs of tables are the same as above.
+//
 // # Why the result is a new cluster
 //
 // etcd's forced new cluster drops acknowledged entries that the member does not know as committed,

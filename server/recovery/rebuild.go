@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -18,7 +19,7 @@ import (
 func (r *repair) verifyIndexes(ctx context.Context) error {
 	view := r.node.Catalog.View()
 	for _, t := range view.Tables() {
-		if len(t.Key)+len(t.Indexes) == 0 || t.Temporary != 0 {
+		if len(t.Key)+len(t.Indexes) == 0 || t.Temporary != 0 || !r.affects(t.ID) {
 			continue
 		}
 		name := describeTable(view, t)
@@ -28,11 +29,15 @@ func (r *repair) verifyIndexes(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		agree := true
-		_, err = r.node.DB.Check(ctx, t, derive, func(error) { agree = false })
+		if r.isLive() {
+			agree, err = r.node.DB.KeysAgree(ctx, t, derive)
+		} else {
+			_, err = r.node.DB.Check(ctx, t, derive, func(error) { agree = false })
+		}
 		end()
 		if err == nil && !agree {
 			r.say("rebuilding %s, because its indexes disagree with the surviving rows", name)
-			err = r.rebuild(ctx, t)
+			err = r.alter(ctx, t, func(change *catalog.Tx, t *schema.Table) error { return r.rebuild(ctx, change, t) })
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -42,11 +47,11 @@ func (r *repair) verifyIndexes(ctx context.Context) error {
 }
 
 // rebuild copies the rows of a table into a new storage, which writes all keys and indexes again.
-func (r *repair) rebuild(ctx context.Context, old *schema.Table) error {
-	t := old.Clone()
+// It changes t to use that storage.
+func (r *repair) rebuild(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
+	old := t.Clone()
 	// An unfinished index was never promised to be unique, so no row is set aside because of it.
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
-	change := r.node.Catalog.Begin()
 	draft, err := change.Draft(ctx, t)
 	if err != nil {
 		return err
@@ -65,7 +70,7 @@ func (r *repair) rebuild(ctx context.Context, old *schema.Table) error {
 			c.duplicateRows, describeTable(r.catalog, old), describeTable(r.catalog, c.duplicates))
 	}
 	t.StorageID, t.Since, t.Indexes, t.OrderBy, t.OrderSource = draft.ID, 0, draft.Indexes, draft.OrderBy, draft.OrderSource
-	return r.commitTable(ctx, change, t)
+	return nil
 }
 
 // copier writes the rows of a table into its new storage.

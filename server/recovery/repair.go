@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/rescue"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -22,13 +25,14 @@ import (
 // entries can have IDs that the surviving metadata does not know.
 const objectIDGap = 100_000
 
-// Node is a running node that leads all its groups, and that nobody else uses.
+// Node is a running node. For Run, it leads all its groups, and nobody else uses it.
 type Node struct {
 	Catalog *catalog.Catalog
 	Cluster *cluster.Cluster
 	Host    *replica.Host
 	DB      *txn.DB
 	Rollups *rollup.Service
+	Rescues *rescue.Service
 	// Derive returns what computes the expressions of a table's indexes, and what releases that.
 	Derive func(context.Context, *catalog.View, *schema.Table) (derive txn.Derive, end func(), err error)
 	// Connect returns a connection on which a role is logged in without a password.
@@ -42,22 +46,33 @@ type repair struct {
 	node        *Node
 	sql         *pgconn.PgConn  // nil until the first statement
 	sqlDatabase schema.ObjectID // that sql is connected to
+	// affected has the tables to repair in a running cluster. It is nil for a staged directory.
+	affected map[schema.TableID]bool
 }
 
+// isLive reports whether clients use the node meanwhile.
+func (r *repair) isLive() bool { return r.affected != nil }
+
+func (r *repair) affects(id schema.TableID) bool { return !r.isLive() || r.affected[id] }
+
 func (r *repair) run(ctx context.Context) error {
-	defer func() {
-		if r.sql != nil {
-			_ = r.sql.Close(context.WithoutCancel(ctx))
-		}
-	}()
 	steps := []func(context.Context) error{r.settleMoves, r.adoptOrDropShards, r.openMissingShards}
 	if !r.metadataComplete {
 		skipIDs := func(ctx context.Context) error { return r.node.Catalog.SkipIDs(ctx, r.lastStorage, objectIDGap) }
 		steps = append(steps, skipIDs, r.advanceSequences)
 	}
-	if !r.lacksNothing() {
+	if !r.lacksNothing() || len(r.metadata.cluster.Rescues()) > 0 {
 		steps = append(steps, r.verifyIndexes, r.verifyForeignKeys, r.invalidateRollups)
 	}
+	return r.runSteps(ctx, steps...)
+}
+
+func (r *repair) runSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	defer func() {
+		if r.sql != nil {
+			_ = r.sql.Close(context.WithoutCancel(ctx))
+		}
+	}()
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -146,8 +161,8 @@ func (r *repair) openMissingShards(ctx context.Context) error {
 // verifyForeignKeys marks the foreign keys as NOT VALID that have lost referenced rows.
 func (r *repair) verifyForeignKeys(ctx context.Context) error {
 	for _, t := range r.node.Catalog.View().Tables() {
-		for i, key := range t.ForeignKeys {
-			if key.NotValid {
+		for _, key := range t.ForeignKeys {
+			if key.NotValid || t.Temporary != 0 || !r.affects(t.ID) && !r.affects(key.Table) {
 				continue
 			}
 			_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
@@ -157,9 +172,12 @@ func (r *repair) verifyForeignKeys(ctx context.Context) error {
 			if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
 				return err
 			}
-			changed := r.node.Catalog.Table(t.ID).Clone()
-			changed.ForeignKeys[i].NotValid = true
-			if err := r.commitTable(ctx, r.node.Catalog.Begin(), changed); err != nil {
+			if err := r.alter(ctx, t, func(_ *catalog.Tx, changed *schema.Table) error {
+				if i := slices.IndexFunc(changed.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == key.Name }); i >= 0 {
+					changed.ForeignKeys[i].NotValid = true
+				}
+				return nil
+			}); err != nil {
 				return err
 			}
 			r.say("WARNING: %s has rows whose referenced rows are lost; its foreign key %s is now NOT VALID",
@@ -169,23 +187,46 @@ func (r *repair) verifyForeignKeys(ctx context.Context) error {
 	return nil
 }
 
-// commitTable stores the descriptor of a table, and removes the storage that it no longer uses.
-func (r *repair) commitTable(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
-	if err := change.Refresh(ctx); err != nil {
+// alter locks a table against writers, lets edit change a copy of its newest descriptor, and commits that.
+// It removes the storage that is unused afterwards.
+func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*catalog.Tx, *schema.Table) error) (err error) {
+	db := r.node.DB
+	tx, change := db.Begin(txn.ReadCommitted), r.node.Catalog.Begin()
+	var unused []schema.TableID
+	defer func() {
+		if err != nil {
+			_ = tx.Rollback(db.Halted())
+			unused, _ = change.Rollback(db.Halted()) // the janitor removes what this leaves
+		}
+		for _, id := range unused {
+			err = errors.Join(err, db.DropTable(db.Halted(), id))
+		}
+	}()
+	if err := tx.LockTable(ctx, table.Storage(), tablelock.Exclusive, true); err != nil {
 		return err
+	}
+	if err := errors.Join(db.CatchUp(ctx), change.Refresh(ctx)); err != nil {
+		return err
+	}
+	t := change.View().Stored(table.Storage())
+	if t == nil {
+		return txn.ErrTableGone
+	}
+	t = t.Clone()
+	if err := errors.Join(edit(change, t), change.Refresh(ctx)); err != nil {
+		return err
+	}
+	if now := change.View().TableByID(t.ID); now == nil || now.Version != t.Version { // not all DDL takes the lock
+		return replica.ErrSchemaChanged
 	}
 	if _, err := change.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}}); err != nil {
 		return err
 	}
-	var unused []schema.TableID
-	err := r.node.DB.Begin(txn.ReadCommitted).CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
+	return tx.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		unused, err = change.Commit(ctx, catalog.Rows(with))
+		db.Retire(unused...)
 		return err
 	})
-	for _, id := range unused {
-		err = errors.Join(err, r.node.DB.DropTable(ctx, id))
-	}
-	return err
 }
 
 func (r *repair) invalidateRollups(ctx context.Context) error {
@@ -219,7 +260,10 @@ func (r *repair) connect(ctx context.Context, database *schema.Object) (err erro
 	if r.sql != nil {
 		_ = r.sql.Close(ctx)
 	}
-	if database.Options.RefusesConnections {
+	if database == nil {
+		return errors.New("the database has been dropped")
+	}
+	if database.Options.RefusesConnections && !r.isLive() {
 		// The option is checked only at the login, and no client can reach this node yet.
 		store := func(o *schema.Object) error {
 			_, err := r.node.Catalog.Apply(ctx, &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{o}})

@@ -90,13 +90,20 @@ func (p *plan) reportLosses() {
 	if p.inDoubt > 0 {
 		p.say("Transactions that were committing, whose outcome is lost and which are rolled back: %d.", p.inDoubt)
 	}
+	p.reportTables(func(t *schema.Table) []timeRange {
+		return mergeRanges(slices.Collect(maps.Values(shards[t.Storage()])))
+	})
+}
+
+// reportTables lists the ranges of each table that are not complete.
+func (p *plan) reportTables(rangesOf func(*schema.Table) []timeRange) {
 	p.say("A transaction that wrote to several groups may have survived only in part.")
 	intact := 0
 	for _, t := range p.catalog.Tables() {
 		if t.Temporary != 0 {
 			continue
 		}
-		ranges := mergeRanges(slices.Collect(maps.Values(shards[t.Storage()])))
+		ranges := rangesOf(t)
 		if len(ranges) == 0 {
 			intact++
 			continue
@@ -120,6 +127,18 @@ type timeRange struct {
 	newest schema.Timestamp
 }
 
+// rangeOf returns the range of one shard.
+func rangeOf(t *schema.Table, id schema.ShardID, c condition, newest schema.Timestamp) timeRange {
+	r := timeRange{noTime: id.Partition == schema.NullPartition, best: c, worst: c}
+	if t.Sliced() && !r.noTime {
+		r.start, r.end = id.Start, t.SliceEnd(id.Start)
+	}
+	if c == doubtful {
+		r.newest = newest
+	}
+	return r
+}
+
 // assessShards returns the condition of each table's shards of rows. It also counts the rows that
 // belong to no known table, and reports whether a group has seen newer metadata than has survived.
 func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]timeRange, unowned int64, behind bool) {
@@ -129,17 +148,10 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 		if t == nil || id.Index() {
 			return
 		}
-		r := timeRange{noTime: id.Partition == schema.NullPartition, best: c, worst: c}
-		if t.Sliced() && !r.noTime {
-			r.start, r.end = id.Start, t.SliceEnd(id.Start)
-		}
-		if c == doubtful {
-			r.newest = newest
-		}
 		if tables[id.Table] == nil {
 			tables[id.Table] = map[schema.ShardID]timeRange{}
 		}
-		tables[id.Table][id] = r
+		tables[id.Table][id] = rangeOf(t, id, c, newest)
 	}
 	// A shard is lost unless a replica has it. Only a complete group proves that it never had rows.
 	view := p.metadata.cluster

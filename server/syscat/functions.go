@@ -65,6 +65,14 @@ func functionNamed(name string) code {
 		return (*call).moveShards
 	case "balance_shards":
 		return (*call).balanceShards
+	case "group_replicas":
+		return (*call).groupReplicas
+	case "repair_node":
+		return (*call).repairNode
+	case "abandon_node":
+		return (*call).abandonNode
+	case "recovery_report", "recover_groups":
+		return (*call).recoverGroups
 	case "rotate_secret":
 		return (*call).rotateSecret
 	case "undrain_node":

@@ -33,15 +33,11 @@ func (r *Reader) moveRows() (rows [][]vector.Datum) {
 
 // checkMayMove returns why the caller cannot control moves.
 func (c *call) checkMayMove() error {
-	switch me := c.roleNamed(c.q.Session.User); {
-	case !me.ok() || !me.bool("rolsuper"):
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
-	case c.Mover == nil:
+	err := c.checkOperator(cluster.LevelShardMoves)
+	if err == nil && c.Mover == nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%s needs a node", c.sig.Name)
-	case c.cluster.View().Level() < cluster.LevelShardMoves:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until all nodes have been upgraded", c.sig.Name)
 	}
-	return nil
+	return err
 }
 
 // moveShards is move_shards(table, group [, partition [, time]]). A rollback does not undo it.

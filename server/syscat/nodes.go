@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"context"
 	"errors"
 	"math"
 	"strings"
@@ -124,28 +125,48 @@ func (t *Tables) jobRows() [][]vector.Datum {
 // takes effect at once and is not undone by a rollback. The manager does the work; see fasti.jobs.
 func requestNodeState(state cluster.NodeState) code {
 	return func(c *call) (vector.Datum, error) {
-		if me := c.roleNamed(c.q.Session.User); !me.ok() || !me.bool("rolsuper") {
-			return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
-		}
-		id, err := c.number(0), cluster.ErrNoNode
-		if id > 0 && id <= math.MaxUint16 {
-			err = c.cluster.RequestNodeState(c.q.Go, schema.NodeID(id), state)
-		}
-		var refused *cluster.RefusedError
-		switch {
-		case errors.Is(err, cluster.ErrNoNode):
-			err = sqlerr.New(sqlerr.UndefinedObject, "node %d does not exist", id)
-		case errors.As(err, &refused):
-			err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", refused.Reason)
-		}
-		return vector.StringDatum(""), err
+		return c.changeNode(0, func(ctx context.Context, id schema.NodeID) error { return c.cluster.RequestNodeState(ctx, id, state) })
 	}
+}
+
+// checkOperator returns an error unless the caller is a superuser, and the cluster has reached a level.
+func (c *call) checkOperator(level uint32) error {
+	switch me := c.roleNamed(c.q.Session.User); {
+	case !me.ok() || !me.bool("rolsuper"):
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
+	case c.cluster.View().Level() < level:
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until all nodes have been upgraded", c.sig.Name)
+	}
+	return nil
+}
+
+// changeNode runs a function whose argument is the ID of a node.
+func (c *call) changeNode(level uint32, change func(context.Context, schema.NodeID) error) (vector.Datum, error) {
+	if err := c.checkOperator(level); err != nil {
+		return vector.NullDatum, err
+	}
+	id, err := c.number(0), cluster.ErrNoNode
+	if id > 0 && id <= math.MaxUint16 {
+		err = change(c.q.Go, schema.NodeID(id))
+	}
+	if errors.Is(err, cluster.ErrNoNode) {
+		err = sqlerr.New(sqlerr.UndefinedObject, "node %d does not exist", id)
+	}
+	return vector.StringDatum(""), refusalError(err)
+}
+
+// refusalError gives a *cluster.RefusedError its SQLSTATE.
+func refusalError(err error) error {
+	if refused, ok := errors.AsType[*cluster.RefusedError](err); ok {
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", refused.Reason)
+	}
+	return err
 }
 
 // rotateSecret is rotate_secret. Like a change of a node's state, it is not undone by a rollback.
 func (c *call) rotateSecret() (vector.Datum, error) {
-	if me := c.roleNamed(c.q.Session.User); !me.ok() || !me.bool("rolsuper") {
-		return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
+	if err := c.checkOperator(0); err != nil {
+		return vector.NullDatum, err
 	}
 	if c.RotateSecret == nil {
 		return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, "%s needs a node", c.sig.Name)

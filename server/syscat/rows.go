@@ -240,7 +240,7 @@ func (r *Reader) groupRows() [][]vector.Datum {
 	for _, info := range r.monitor.Groups(r.q.Go) {
 		state, live, short := cluster.GroupSystem, vector.NullDatum, vector.NullDatum
 		if g := view.Group(info.ID); g != nil {
-			have, want := placement.LiveVoters(view.Nodes(), g)
+			have, want := placement.LiveVoters(view.Nodes(), g, view.Replicas())
 			state, live, short = g.State, number(have), vector.BoolDatum(have < want)
 		}
 		g := describeGroup(info, r.cluster.View())

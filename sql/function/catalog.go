@@ -130,6 +130,12 @@ move_shards(regclass,int4,int4) int8 v
 move_shards(regclass,int4,int4,timestamp) int8 v
 balance_shards() bool v
 balance_shards(bool) bool v
+group_replicas() int4 v
+group_replicas(int4) int4 v
+repair_node(int4) void v
+abandon_node(int4) void v
+recovery_report() text v
+recover_groups() text v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

@@ -13,6 +13,10 @@ func (s *Signature) OfExtension() bool {
 
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or what they store.
 func ManagesNodes(name string) bool {
-	return name == "drain_node" || name == "undrain_node" || name == "decommission_node" || name == "rotate_secret" ||
-		name == "move_shards" || name == "balance_shards"
+	switch name {
+	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret",
+		"move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups":
+		return true
+	}
+	return false
 }

@@ -81,6 +81,7 @@ spec:
             - --advertise=$(POD_NAME).fasti-nodes:7433
             - --join=fasti-0.fasti-nodes:7433,fasti-1.fasti-nodes:7433,fasti-2.fasti-nodes:7433
             - --token-file=/etc/fasti/secret/token
+            - --replace-self
           env:
             - name: POD_NAME
               valueFrom:

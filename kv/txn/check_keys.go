@@ -1,0 +1,104 @@
+package txn
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const methodHashKeys = "site.hash-keys"
+
+// KeysAgree reports whether the index entries and forwarding entries of a table are those that its rows
+// require. Unlike Check it reads at a snapshot, so it works in a cluster and while others write. A
+// concurrent move or DDL can make it return false for a sound table. It needs cluster.LevelTwoFailures.
+func (db *DB) KeysAgree(ctx context.Context, tbl *schema.Table, derive Derive) (_ bool, err error) {
+	t := db.Begin(RepeatableRead)
+	defer func() { err = errors.Join(err, t.Rollback(context.WithoutCancel(ctx))) }()
+	codec, err := db.codec(tbl)
+	if err := errors.Join(err, t.Statement(ctx)); err != nil {
+		return false, err
+	}
+	var want, have uint64
+	c := checker{t: t, w: t.table(tbl, codec), derive: derive}
+	if err := c.scan(ctx, func(i uint16, at *located) error {
+		c.entriesOf(i, at, func(schema.TableID) { want += c.entryHash() })
+		return nil
+	}); err != nil {
+		return false, err
+	}
+	for _, id := range t.view.AllGroups(tbl.Storage()) {
+		if err := db.leader(id).Call(ctx, remotescan.Method(methodHashKeys), func(w *wire.Writer) {
+			w.Uint(uint64(tbl.Storage()))
+			w.Uint(uint64(t.readTS))
+			w.Int(t.view.Rev())
+		}, func(r *wire.Reader) { have += r.Uint() }); err != nil {
+			return false, txnerr.FromGroup(err)
+		}
+	}
+	return want == have, nil
+}
+
+// serveHashKeys returns the sum of the hashes of a table's entries in one group.
+func (db *DB) serveHashKeys(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
+	storage, at, rev := route.ReadTableID(in), schema.Timestamp(in.Uint()), in.Int()
+	if err := in.Done(); err != nil {
+		return err
+	}
+	mark := db.opts.Data.Mark()
+	view, err := db.awaitViews(ctx, rev)
+	if err != nil {
+		return err
+	}
+	tbl := db.opts.Table(storage)
+	if tbl == nil {
+		return ErrTableGone
+	}
+	if _, err := g.TableBarrier(ctx, at, storage); err != nil {
+		return err
+	}
+	reads := func(id schema.GroupID) bool { return id == g.ID() }
+	snapshot, homes := db.directory().NewSnapshot(mark, reads, storage, at), layout.Of(tbl)
+	defer func() { err = errors.Join(err, snapshot.Close()) }()
+	var hash uint64
+	addStub := func(key, value []byte) error {
+		if mvcc.IsStub(value) {
+			hash += entryHash(key, value)
+		}
+		return ctx.Err()
+	}
+	addEntry := func(key, value []byte) error {
+		if len(key) < keys.RowOffset+4 {
+			return mvcc.ErrCorrupt
+		}
+		if x := tbl.Index(schema.TableID(binary.BigEndian.Uint32(key[keys.RowOffset:]))); x != nil && x.State == schema.IndexReady {
+			hash += entryHash(key, indexkey.CurrentValue(view, value))
+		}
+		return ctx.Err()
+	}
+	for _, s := range view.AllShards(storage) {
+		if s.Group != g.ID() || !s.State.Live() {
+			continue
+		}
+		from, to := keys.Bounds(keys.AppendIndexPrefix(nil, s.Group, s.ID))
+		if err = eachVisible(snapshot, at, from, to, addEntry); err == nil && homes.MayForward(view, s.ID) {
+			from, to = keys.ShardBounds(s.Group, s.ID)
+			err = eachVisible(snapshot, at, from, to, addStub)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	out.Uint(hash)
+	return mark.Check(reads)
+}
