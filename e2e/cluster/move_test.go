@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -61,6 +62,33 @@ func TestMoveShards(t *testing.T) {
 		require.Equal(t, "500", b.run("SELECT count(*) FROM person WHERE n = 3"))
 		require.Equal(t, "500|0", b.run("SELECT count(*), sum(n) FROM person AS OF SYSTEM TIME '%s'", before))
 		b.requireFailure("23505", "INSERT INTO person (mail) VALUES ('m9')")
+	})
+	run("another database, a plain role and a running query", func(t *testing.T, a, _ client) {
+		a.run("CREATE ROLE tenant LOGIN")
+		a.run("CREATE DATABASE other OWNER tenant")
+		connect := func(node int, user string) client {
+			config, err := pgx.ParseConfig(c.Nodes[node].DSN())
+			require.NoError(t, err)
+			config.Database, config.User = "other", user
+			conn, err := pgx.ConnectConfig(t.Context(), config)
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = conn.Close(t.Context()) })
+			return client{t, conn}
+		}
+		admin, writer, reader := connect(0, "fasti"), connect(1, "tenant"), connect(2, "tenant")
+		writer.run("CREATE TABLE ledger (id int PRIMARY KEY, n int); INSERT INTO ledger SELECT i, 1 FROM generate_series(1, 20000) i")
+		writer.requireFailure("42501", "SELECT fasti.move_shards('ledger', 1)")
+		reader.run("BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT x.id FROM ledger x JOIN ledger y USING (id) WHERE x.n + y.n = 2; MOVE 10 IN c")
+		admin.move("ledger", "")
+		writer.run("UPDATE ledger SET n = 2 WHERE id %% 100 = 0")
+		require.Equal(t, "1", writer.run("SELECT count(DISTINCT table_name) FROM fasti.moves WHERE table_name = 'ledger'"))
+		require.Equal(t, "0", a.run("SELECT count(*) FROM fasti.moves WHERE table_name = 'ledger'"))
+		tag, err := reader.Exec(t.Context(), "MOVE ALL IN c")
+		require.NoError(t, err)
+		require.EqualValues(t, 19990, tag.RowsAffected())
+		reader.run("COMMIT")
+		admin.await("0", "SELECT count(*) FROM fasti.moves")
+		require.Equal(t, "20200", reader.run("SELECT sum(n) FROM ledger"))
 	})
 	run("serializable", func(_ *testing.T, a, b client) {
 		a.run("CREATE TABLE seat (id int PRIMARY KEY, code text UNIQUE, n int); INSERT INTO seat SELECT i, i::text, 0 FROM generate_series(1, 500) i")

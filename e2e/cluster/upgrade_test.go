@@ -231,3 +231,10 @@ func TestUpgradeClusterFromLevel8(t *testing.T) {
 	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.moves", "0")
 	requireOldAnswers(t, level8, nodes[1])
 }
+
+// TestUpgradeClusterFromLevel9 opens the three nodes that were left of five after a recovery of groups.
+func TestUpgradeClusterFromLevel9(t *testing.T) {
+	t.Parallel()
+	nodes := startOldCluster(t, "testdata/level9", "127.83.9.%d:23999")
+	fastitest.AwaitValue(t, nodes[0].DSN(), "WITH u AS (UPDATE cpu SET usage = 0 RETURNING 1) SELECT count(*) FROM u", "2730")
+}
