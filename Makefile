@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: demo idle-topics footprint prometheus promql test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
+.PHONY: demo idle-topics many-slices footprint prometheus promql test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
@@ -225,6 +225,9 @@ cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed,
 
 idle-topics: ## the CPU time that 10,000 idle tables with due rows cost each of three nodes
 	$(GO) test ./e2e/cluster -run TestIdleTopicsCost -topics 10000 -count 1 -v -timeout 1h
+
+many-slices: ## the memory of a data node and a gateway with 100 tables and 30 days of slices
+	$(GO) test ./e2e/cluster -run TestManySlicesCost -slice-tables 100 -count 1 -v -timeout 1h
 
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h

@@ -16,6 +16,9 @@ import (
 const (
 	// usedShardBytes and pageBytes are about the memory of a shard in use and of an empty page.
 	usedShardBytes, pageBytes = 512, 112
+	// outsideBytes is about what the cluster's view, etcd and the sealer keep for each shard. The cache makes
+	// way for that too, or else the node would outgrow its memory limit as slices accumulate.
+	outsideBytes = 8
 	// usedShare is the part of the cache above which idle shards are folded.
 	usedShare = 16
 	// foldIdle is how long a page must be unused to be folded. At twice the budget, two ticks are enough.
@@ -166,7 +169,7 @@ func (f *folder) tick() {
 		g.m.mu.Lock()
 		set := g.m.shards
 		set.now++
-		used, folded = used+int64(len(set.inUse))*usedShardBytes, folded+set.foldedBytes
+		used, folded = used+int64(len(set.inUse))*usedShardBytes, folded+set.foldedBytes+int64(set.count)*outsideBytes
 		g.m.mu.Unlock()
 		if f.h.opts.FoldAlways {
 			g.foldSoon(0)

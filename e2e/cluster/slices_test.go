@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"flag"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+var (
+	sliceTables = flag.Int("slice-tables", 0, "how many tables TestManySlicesCost creates")
+	sliceDays   = flag.Int("slice-days", 30, "for how many days they have rows")
+	sliceCache  = flag.String("slice-cache", "128MiB", "the --cache of its data node")
+)
+
+// TestManySlicesCost prints the peak memory of a data node whose tables have one row in each default
+// slice, and that of a gateway which joins afterwards.
+func TestManySlicesCost(t *testing.T) {
+	if *sliceTables == 0 {
+		t.Skip("a measurement; make many-slices runs it")
+	}
+	c := &fastitest.Cluster{}
+	data := c.Add(t, fastitest.NodeSpec{Args: []string{"--cache", *sliceCache}})
+	admin := client{t, data.Connect(t)}
+	for i := range *sliceTables {
+		admin.run("CREATE TABLE t%d (ts timestamp NOT NULL, v float8)", i)
+		admin.run("INSERT INTO t%d SELECT '2025-01-01'::timestamp + i * interval '15 minutes', 1 FROM generate_series(1, 96 * %d) i", i, *sliceDays)
+	}
+	time.Sleep(35 * time.Second) // until the rows are packed and their counts are published
+	t.Logf("the data node has needed %d MiB", data.MaxRSS(t)>>20)
+	gateway := c.Add(t, fastitest.NodeSpec{Roles: "gateway"})
+	require.Equal(t, "t", client{t, gateway.Connect(t)}.run("SELECT sum(v) = 96 * %d FROM t0", *sliceDays))
+	t.Logf("the gateway has needed %d MiB", gateway.MaxRSS(t)>>20)
+}
