@@ -12,7 +12,10 @@ import (
 )
 
 // A group, like the metadata store, has Copies voters to survive one failure, or MaxCopies to survive two.
-const Copies, MaxCopies = 3, 5
+const (
+	Copies    = 3
+	MaxCopies = 5
+)
 
 // RefusedError says, in words for an operator, why a change of the membership is not allowed.
 type RefusedError struct{ Reason string }

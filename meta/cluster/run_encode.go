@@ -18,7 +18,7 @@ func encodeRun(shards []schema.Shard, level uint32) []byte {
 	l := newShardList(shards)
 	patterns := slices.Collect(l.patterns)
 	if level < LevelSliceBitmaps || len(patterns) == len(shards) {
-		return appendRun(nil, shards)
+		return encodeListedRun(shards)
 	}
 	return schema.AppendRecord(nil, runVersion, func(b []byte) []byte {
 		b = appendShards(b, patterns)
@@ -29,9 +29,9 @@ func encodeRun(shards []schema.Shard, level uint32) []byte {
 	})
 }
 
-// appendRun appends a record of version 1.
-func appendRun(dst []byte, shards []schema.Shard) []byte {
-	return schema.AppendRecord(dst, listedRunVersion, func(b []byte) []byte { return appendShards(b, shards) })
+// encodeListedRun returns a record of version 1.
+func encodeListedRun(shards []schema.Shard) []byte {
+	return schema.AppendRecord(nil, listedRunVersion, func(b []byte) []byte { return appendShards(b, shards) })
 }
 
 func appendShards(b []byte, shards []schema.Shard) []byte {

@@ -27,7 +27,7 @@ func TestSliceGroupRecord(t *testing.T) {
 	shards := slices.Delete(daySlices(5, 1), 7, 20)
 	require.Len(t, newShardList(shards), 1)
 	require.Equal(t, "02018080bbdd830580d293ad0300000301ff80c0ffffffffffff01ffffffff0f0e181ffa", hex.EncodeToString(encodeRun(shards, LevelSliceBitmaps)))
-	require.Equal(t, appendRun(nil, shards), encodeRun(shards, LevelSliceBitmaps-1))
+	require.Equal(t, encodeListedRun(shards), encodeRun(shards, LevelSliceBitmaps-1))
 }
 
 // A decoded list of random shards answers as the plain shards do, also at the ends of time.

@@ -83,7 +83,7 @@ func TestViewMatchesModel(t *testing.T) {
 
 			var kvs []etcd.KV
 			for key, shards := range stored {
-				kvs = append(kvs, etcd.KV{Key: key, Value: appendRun(nil, shards)})
+				kvs = append(kvs, etcd.KV{Key: key, Value: encodeListedRun(shards)})
 			}
 			fresh, err := reset(kvs, rev)
 			require.NoError(t, err)
@@ -115,7 +115,7 @@ func step(t *rapid.T, stored map[string][]schema.Shard, tables []*schema.Table, 
 	shards = append(shards, s)
 	slices.SortFunc(shards, compareShards)
 	stored[key] = shards
-	return etcd.Event{Key: key, Value: appendRun(nil, shards), ModRev: rev}
+	return etcd.Event{Key: key, Value: encodeListedRun(shards), ModRev: rev}
 }
 
 // everything returns all shards of a view.
@@ -217,7 +217,7 @@ func TestRunMatchesModel(t *testing.T) {
 
 // TestCorrupt checks that what cannot be read fails the view.
 func TestCorrupt(t *testing.T) {
-	good := appendRun(nil, []schema.Shard{{}})
+	good := encodeListedRun([]schema.Shard{{}})
 	for key, value := range map[string][]byte{
 		"/s/1/1": good[1:], "/s/1": good, "/g/x": good, "/g/1": good[2:], "/n/70000": good,
 		"/n/1": nil, "/gs/x": good, "/gs/1": nil, "/gs/1/99": good, "/gs/1/0": nil, "/cluster": nil,

@@ -283,7 +283,7 @@ func (n *Node) start(ctx context.Context) error {
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
-		Logger: n.log.With("component", "replica"), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned,
+		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned,
 	}
 	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())
