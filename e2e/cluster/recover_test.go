@@ -239,7 +239,8 @@ func TestRecoverLearner(t *testing.T) {
 // No node of five has all groups. Node 2 stops early, so its metadata and replicas are old.
 func TestRecoverFromSeveral(t *testing.T) {
 	t.Parallel()
-	c := fastitest.StartNodes(t, make([]fastitest.NodeSpec, 5)...)
+	both, dataOnly := fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "data"}
+	c := fastitest.StartNodes(t, both, both, both, dataOnly, dataOnly)
 	awaitBalanced(t, c.DSN(), map[int]string{1: "", 2: "", 3: "", 4: "", 5: ""})
 	db := client{t, c.Nodes[0].Connect(t)}
 	db.run(`CREATE TABLE events (ts timestamptz NOT NULL, id serial PRIMARY KEY, tag text, v int) WITH (time_column = 'ts');

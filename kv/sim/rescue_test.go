@@ -145,6 +145,7 @@ func TestRescueKeepsLastWrite(t *testing.T) {
 		}
 		o.requireWhole()
 		require.Empty(t, o.survey().Losses)
+		o.settle() // the survey has taken time, and check compares replicas that must be at the same entry
 		o.check()
 	})
 }
