@@ -21,13 +21,23 @@ type Cache struct {
 
 	mu      sync.Mutex // guards what follows
 	headers map[ID]*cachedHeader
-	chunks  map[chunkKey]cachedChunk
+	chunks  map[storedChunk]cachedChunk
 	size    int
 }
 
 type cachedChunk struct {
-	*encoding.Chunk
+	*Chunk
 	size int // in memory, about
+	// header is the last one that was found to have this chunk.
+	header *Header
+}
+
+// storedChunk is the place of a chunk in the store. A segment that grows keeps most of its chunks, but
+// a later segment with the same ID can have other chunks in these places.
+type storedChunk struct {
+	id     ID
+	group  RowGroup
+	column schema.ColumnID
 }
 
 type cachedHeader struct {
@@ -54,7 +64,7 @@ func CacheOf(r store.Reader) *Cache {
 }
 
 func (c *Cache) clear() {
-	c.headers, c.chunks, c.size = map[ID]*cachedHeader{}, map[chunkKey]cachedChunk{}, 0
+	c.headers, c.chunks, c.size = map[ID]*cachedHeader{}, map[storedChunk]cachedChunk{}, 0
 }
 
 // Capacity returns how many bytes the cache may hold.
@@ -94,24 +104,30 @@ func headerSize(v []byte) int { return 3 * len(v) }
 
 // Chunk makes dst the chunk of a column in row group g of a segment that Find has returned.
 func (c *Cache) Chunk(r *Reader, id ID, h *Header, col schema.ColumnID, g int, dst *encoding.Chunk) error {
-	key := chunkKey{h, col, g}
+	key := storedChunk{id, h.Groups[g], col}
 	c.mu.Lock()
 	have := c.chunks[key]
 	c.mu.Unlock()
-	if have.Chunk == nil {
-		var read Chunk
-		if err := r.Read(id, h, col, g, &read); err != nil {
+	if have.header != h {
+		stored, err := r.seek(id, h, col, g)
+		if err != nil {
 			return err
 		}
-		have = cachedChunk{&read.Chunk, len(read.bytes) + read.Memory() + int(unsafe.Sizeof(read))}
-		c.mu.Lock()
-		if c.chunks[key].Chunk == nil {
-			c.chunks[key] = have
-			c.grow(have.size)
+		if have.Chunk == nil || !bytes.Equal(have.bytes, stored) {
+			have.Chunk = &Chunk{bytes: bytes.Clone(stored)}
+			if err := have.open(have.bytes, h, g, true); err != nil {
+				return err
+			}
+			have.size = len(stored) + have.Memory() + int(unsafe.Sizeof(Chunk{}))
 		}
+		have.header = h
+		c.mu.Lock()
+		replaced := c.chunks[key]
+		c.chunks[key] = have
+		c.grow(have.size - replaced.size)
 		c.mu.Unlock()
 	}
-	dst.Share(have.Chunk)
+	dst.Share(&have.Chunk.Chunk)
 	return nil
 }
 

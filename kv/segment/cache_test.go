@@ -57,3 +57,21 @@ func TestCache(t *testing.T) {
 		require.NoError(t, x.snap.Close())
 	}
 }
+
+// TestCacheKeepsChunksOnce reads a chunk under new copies of its header, as scans do while a segment
+// grows. The cache must not keep a copy of the chunk for each.
+func TestCacheKeepsChunksOnce(t *testing.T) {
+	s, id := openStore(t), ID{3, 7, 0}
+	write(t, s, id, rand.New(rand.NewPCG(5, 1)), 1000)
+	c := CacheOf(s.Reader())
+	reader, err := NewReader(s.Reader())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, reader.Close()) }()
+	h, err := c.Find(reader, id)
+	require.NoError(t, err)
+	var chunk encoding.Chunk
+	require.NoError(t, c.Chunk(reader, id, h, table.Columns[0].ID, 0, &chunk))
+	size, next := c.size, *h
+	require.NoError(t, c.Chunk(reader, id, &next, table.Columns[0].ID, 0, &chunk))
+	require.Equal(t, size, c.size)
+}

@@ -24,6 +24,8 @@ const (
 	// skippedGroups is how many row groups must be left for each wanted range, so that a binary search
 	// opens fewer chunks than reading them in order.
 	skippedGroups = 4
+	// guessSteps is how many neighbours of a guessed row group are tried before the binary search.
+	guessSteps = 2
 	// seekChunks is how many chunks a Source that seeks takes through the cache. It reads so few rows
 	// of each that opening the chunk would otherwise dominate.
 	// A large cache allows one chunk for each seekChunkBytes of its size.
@@ -43,6 +45,8 @@ type seeker struct {
 	shard, next int
 	chunks      int // taken through the cache so far
 	values      vector.Vector
+	// firstShare is about which fraction of the last searched shard preceded its first wanted row, or 0.
+	firstShare float64
 }
 
 // usualRanges is for how many ranges leadRanges makes room at once.
@@ -132,8 +136,13 @@ func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
 		return false, nil
 	}
 	// The first probe is the current row group, because that often has more wanted rows.
-	before, probe := src.at, *w
-	for row := src.at + n - 1; src.at < end; row = (src.at + end) / 2 {
+	before, probe, row, steps := src.at, *w, src.at+n-1, 0
+	isFirst, rows := src.at == src.shard.row, float64(end-src.at)
+	if isFirst && s.firstShare > 0 {
+		// Neighbouring shards usually have the same series, and so have each at about the same place.
+		row, steps = min(src.at+int(s.firstShare*rows), end-1), guessSteps
+	}
+	for ; src.at < end; steps-- {
 		probe.group, probe.start = c.groups.Group(h, row)
 		groupEnd := min(end, probe.start+int(h.Groups[probe.group].Rows))
 		last := groupEnd - 1 - probe.start
@@ -142,10 +151,16 @@ func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
 			return false, err
 		}
 		if ok && leads.At(last) < leads.Key(s.ranges[s.next].lo) {
-			src.at = groupEnd
+			src.at, row = groupEnd, groupEnd
 		} else {
-			end = probe.start
+			end, row = probe.start, probe.start-1
 		}
+		if steps <= 0 {
+			row = (src.at + end) / 2
+		}
+	}
+	if isFirst {
+		s.firstShare = float64(src.at-before) / rows
 	}
 	return src.at > before, nil
 }
