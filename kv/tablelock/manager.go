@@ -68,6 +68,8 @@ type Holder struct {
 	// claimRev is the revision of the claim that the holder stands for, or 0.
 	claimRev int64
 	held     []Held
+	// strongest is the greatest mode that held has ever had. It spares a writer of many tables searches.
+	strongest Mode
 	// waits and mode are the table and the mode that a waiter wants.
 	waits schema.TableID
 	mode  Mode
@@ -75,7 +77,7 @@ type Holder struct {
 
 // Has reports whether o holds a table in m or in a mode that covers m.
 func (o *Holder) Has(id schema.TableID, m Mode) bool {
-	return slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
+	return m <= o.strongest && slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
 }
 
 // Storages returns the tables that o holds in m or in a mode that covers m, possibly more than once.
@@ -219,9 +221,26 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		}
 	}
 	t.waiting[m]--
-	t.holders = append(t.holders, tableHolder{o, m})
-	o.held = append(o.held, Held{Storage: id, mode: m, Level: level})
+	t.grant(o, Held{Storage: id, mode: m, Level: level})
 	return nil
+}
+
+// LockIfFree takes a holder's first lock on a table, if Lock would do so without waiting. It changes
+// nothing if it returns false.
+func (l *Manager) LockIfFree(o *Holder, id schema.TableID, m Mode, level uint32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.lockOf(id)
+	if t.wanted(m) || slices.ContainsFunc(t.holders, func(h tableHolder) bool { return h.Holder == o || m.conflicts(h.mode) }) {
+		return false
+	}
+	t.grant(o, Held{Storage: id, mode: m, Level: level})
+	return true
+}
+
+func (t *tableLock) grant(o *Holder, h Held) {
+	t.holders = append(t.holders, tableHolder{o, h.mode})
+	o.held, o.strongest = append(o.held, h), max(o.strongest, h.mode)
 }
 
 // ReleaseIf releases the locks of o that wanted selects.

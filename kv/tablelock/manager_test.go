@@ -105,3 +105,19 @@ func TestTableModes(t *testing.T) {
 		}
 	}
 }
+
+// TestLockIfFree tries all pairs of modes. It must grant only what Lock would grant at once.
+func TestLockIfFree(t *testing.T) {
+	for first := AccessShare; first <= AccessExclusive; first++ {
+		for second := AccessShare; second <= AccessExclusive; second++ {
+			l, a, b := New(Options{}), &Holder{Session: 1}, &Holder{Session: 2}
+			require.True(t, l.LockIfFree(a, 1, first, 0))
+			require.Equal(t, first.covers(second), a.Has(1, second))
+			require.False(t, l.LockIfFree(a, 1, second, 0))
+			require.Equal(t, !second.conflicts(first), l.LockIfFree(b, 1, second, 0))
+			l.ReleaseIf(a, All)
+			l.ReleaseIf(b, All)
+			require.Empty(t, l.m)
+		}
+	}
+}

@@ -142,6 +142,9 @@ func (db *DB) isPublic(storage schema.TableID) bool {
 // lockHere takes the lock of a storage against the transactions of this node, and against claims.
 func (db *DB) lockHere(ctx context.Context, o *tablelock.Holder, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
 	if wait.limit > 0 {
+		if db.tables.LockIfFree(o, storage, m, level) { // the timer costs more than the lock
+			return nil
+		}
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, wait.limit, wait.expired)
 		defer cancel()
