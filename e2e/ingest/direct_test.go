@@ -44,8 +44,9 @@ func TestIdentityColumn(t *testing.T) {
 		CREATE ROLE agent LOGIN; GRANT ALL ON a TO agent; CREATE POLICY anyone ON a USING (true)`)
 	const write = "/write?precision=s&u=agent"
 	c.post(204, write, "a n=70i 1")
+	c.post(204, write, "a n=70i 1\na n=60i 0") // a repeated point must not take the new one down
 	c.exec("ALTER TABLE a ENABLE ROW LEVEL SECURITY")
 	require.Contains(t, c.post(400, write, "a n=80i 2"), "428C9")
 	c.post(204, write, "a v=1 3")
-	c.expect("SELECT n FROM a ORDER BY time", "70", "1")
+	c.expect("SELECT n FROM a ORDER BY time", "60", "70", "1")
 }

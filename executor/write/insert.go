@@ -38,6 +38,27 @@ func NewInsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	return i, nil
 }
 
+// InsertPlain stores the rows of an open input without an Insert, which costs more to build than a few
+// rows cost to store. The table must have no checks, triggers, foreign keys, derived values or TTL.
+func InsertPlain(q *op.Context, input op.Operator, store Store, t *schema.Table) error {
+	for {
+		if err := q.Check(); err != nil {
+			return err
+		}
+		b, err := input.Next()
+		if b == nil || err != nil {
+			return err
+		}
+		if err = checkNotNull(t, b.Cols, b.Rows(), q.Values); err == nil {
+			q.Rows.AddChanges(op.TableChanges{Table: t.ID, Inserted: b.Count()})
+			err = store.Insert(q.Go, t, b)
+		}
+		if err != nil {
+			return q.Explain(Error(err, q.Values))
+		}
+	}
+}
+
 // Reusable reports whether it has kept nothing.
 func (i *Insert) Reusable() bool { return i.gathered == nil && i.reusable() }
 

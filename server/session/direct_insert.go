@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -71,10 +72,7 @@ func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) erro
 				return err
 			}
 			source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
-			insert, err := write.NewInsert(source, nil, store, rows.Table, nil, nil, nil)
-			if err == nil {
-				err = executor.Run(q, insert, func(*vector.Batch) error { return nil })
-			}
+			err := insertRows(q, source, store, rows.Table)
 			if s.outdated() {
 				return txn.ErrConflict
 			}
@@ -90,6 +88,17 @@ func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) erro
 	})
 }
 
+func insertRows(q *op.Context, source *vectorSource, store write.Store, t *schema.Table) error {
+	if _, hasTTL := t.TTL(); !hasTTL {
+		return write.InsertPlain(q, source, store, t)
+	}
+	insert, err := write.NewInsert(source, nil, store, t, nil, nil, nil)
+	if err != nil {
+		return err
+	}
+	return executor.Run(q, insert, func(*vector.Batch) error { return nil })
+}
+
 // checkInsert makes the checks of the planner. The transaction notices later changes of the table.
 func (d *Direct) checkInsert(rows TableRows) error {
 	a, err := d.s.authority()
@@ -103,6 +112,9 @@ func (d *Direct) checkInsert(rows TableRows) error {
 	}
 	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Object(namespace)); have&schema.Usage == 0 {
 		return privilege.Denied("schema", t.Namespace)
+	}
+	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Table(t)); have&schema.Insert != 0 {
+		return nil // the columns need not be listed
 	}
 	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, Need: schema.Insert}
 	need.Inserted = resolve.ColumnIDs(t, rows.Ordinals)

@@ -238,8 +238,9 @@ func (w *writer) upsertStatement(p *plan) string {
 		key = append(key, quote(p.target.Columns[i].Name))
 	}
 	for _, c := range p.writtenColumns() {
-		// As in InfluxDB, the row keeps the fields that the new point does not have.
-		if name := quote(c.name); !slices.Contains(key, name) {
+		// As in InfluxDB, the row keeps the fields that the new point does not have. Updating
+		// a column that is GENERATED ALWAYS would fail the statement, and with it the new points.
+		if name := quote(c.name); !slices.Contains(key, name) && p.target.Columns[c.ordinal].Identity != schema.IdentityAlways {
 			updates = append(updates, fmt.Sprintf("%[1]s = coalesce(excluded.%[1]s, stored.%[1]s)", name))
 		}
 	}

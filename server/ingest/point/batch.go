@@ -19,6 +19,10 @@ const (
 	maxTagBytes = 64 << 10
 	// maxReasons is the number of rejections that a Batch describes.
 	maxReasons = 5
+	// fewColumns is up to how many columns a search is cheaper than building a map.
+	fewColumns = 16
+	// maxSpareTables bounds the tables that Reset keeps, and maxSparePoints the points and series of each.
+	maxSpareTables, maxSparePoints = 2048, 16
 )
 
 // The estimated memory of the parts of a Batch, including the spare capacity of slices and maps and
@@ -82,6 +86,7 @@ type Table struct {
 	// TagBytes is the largest total length of the tag values of a series.
 	TagBytes int
 
+	// columnByName is nil while the table has at most fewColumns.
 	columnByName map[string]int32
 	// isTag says for each column whether any series has it as a tag.
 	isTag []bool
@@ -108,17 +113,32 @@ type Batch struct {
 	// unreserved is the memory that Reserve has not been called for yet.
 	unreserved int
 	hashInput  []byte
+	// lastIDs is a ring, to which hashed elements have been added.
+	lastIDs [8]hashedTags
+	hashed  int
+	// lastTags has the tags of the last series by position, because the next one usually has the same.
+	lastTags [fewColumns]struct{ name, column string }
 	// sparePoints is memory for the points of the first table.
 	sparePoints []Point
+	// spareTables are empty tables. A request of Prometheus has a few points for each of many tables.
+	spareTables []*Table
 }
 
-// Reset empties the batch, but keeps its largest buffers.
+// Reset empties the batch, but keeps most of its memory. Its tables must not be used afterwards.
 func (b *Batch) Reset() {
-	spare := b.sparePoints
-	if len(b.Tables) > 0 {
-		spare = b.Tables[0].Points[:0]
+	for i, t := range b.Tables {
+		if i == 0 {
+			b.sparePoints, t.Points = t.Points[:0], nil
+		}
+		if len(b.spareTables) < maxSpareTables && t.columnByName == nil && max(cap(t.Points), cap(t.Series)) <= maxSparePoints {
+			*t = Table{Columns: t.Columns[:0], Series: t.Series[:0], Points: t.Points[:0], isTag: t.isTag[:0]}
+			b.spareTables = append(b.spareTables, t)
+		}
 	}
-	*b = Batch{values: b.values[:0], text: b.text[:0], sparePoints: spare}
+	if clear(b.tableByName); len(b.Tables) > maxSpareTables {
+		b.tableByName = nil
+	}
+	*b = Batch{values: b.values[:0], text: b.text[:0], tableByName: b.tableByName, sparePoints: b.sparePoints, spareTables: b.spareTables}
 }
 
 // Values returns the tags of a series or the fields of a point.
@@ -158,8 +178,15 @@ func (b *Batch) table(name []byte) *Table {
 		if b.tableByName == nil {
 			b.tableByName = map[string]*Table{}
 		}
-		t = &Table{Name: short, columnByName: map[string]int32{}}
-		t.Points, b.sparePoints = b.sparePoints, nil
+		if last := len(b.spareTables) - 1; last >= 0 {
+			t = b.spareTables[last]
+			b.spareTables = slices.Delete(b.spareTables, last, last+1)
+		} else {
+			t = new(Table)
+		}
+		if t.Name = short; len(b.Tables) == 0 {
+			t.Points, b.sparePoints = b.sparePoints, nil
+		}
 		b.tableByName[short], b.Tables = t, append(b.Tables, t)
 		b.unreserved += tableBytes
 	}
@@ -168,13 +195,34 @@ func (b *Batch) table(name []byte) *Table {
 
 // column returns the index of a column, and adds the column if it is new.
 func (b *Batch) column(t *Table, name string) int32 {
-	i, ok := t.columnByName[name]
-	if !ok {
-		i = int32(len(t.Columns))
-		t.columnByName[name], t.Columns, t.isTag = i, append(t.Columns, name), append(t.isTag, false)
-		b.unreserved += columnBytes
+	if t.columnByName == nil {
+		if i := slices.Index(t.Columns, name); i >= 0 {
+			return int32(i)
+		}
+	} else if i, ok := t.columnByName[name]; ok {
+		return i
 	}
-	return i
+	t.Columns, t.isTag = append(t.Columns, name), append(t.isTag, false)
+	b.unreserved += columnBytes
+	if len(t.Columns) > fewColumns {
+		if t.columnByName == nil {
+			t.columnByName = map[string]int32{}
+		}
+		for i := len(t.columnByName); i < len(t.Columns); i++ {
+			t.columnByName[t.Columns[i]] = int32(i)
+		}
+	}
+	return int32(len(t.Columns) - 1)
+}
+
+// tagColumn returns the name of the column for the i-th tag of a series.
+func (b *Batch) tagColumn(i int, name []byte, isLabel bool) string {
+	last := &b.lastTags[i%len(b.lastTags)]
+	if last.name != string(name) {
+		last.name = string(name)
+		last.column = columnName(last.name, isLabel)
+	}
+	return last.column
 }
 
 func (b *Batch) stringValue(column int32, text []byte) Value {
@@ -211,17 +259,35 @@ func (b *Batch) addSeries(t *Table, tags []tag, areLabels bool) (int32, error) {
 		}
 	}
 	from, input := len(b.values), b.hashInput[:0]
-	for _, tag := range tags {
+	for i, tag := range tags {
 		input = append(append(append(append(input, tag.name...), 0), tag.value...), 0)
-		column := b.column(t, columnName(string(tag.name), areLabels))
+		column := b.column(t, b.tagColumn(i, tag.name, areLabels))
 		t.isTag[column], valueSize = true, valueSize+len(tag.value)
 		b.values = append(b.values, b.stringValue(column, tag.value))
 	}
 	b.hashInput, t.TagBytes = input, max(t.TagBytes, valueSize)
-	sum := sha256.Sum256(input)
-	t.Series = append(t.Series, Series{ID: int64(binary.BigEndian.Uint64(sum[:])), Tags: Span{int32(from), int32(len(b.values))}})
+	t.Series = append(t.Series, Series{ID: b.seriesID(input), Tags: Span{int32(from), int32(len(b.values))}})
 	b.unreserved += seriesBytes + valueBytes*len(tags)
 	return int32(len(t.Series) - 1), nil
+}
+
+// hashedTags is the encoded tags of a series with its ID.
+type hashedTags struct {
+	tags []byte
+	id   int64
+}
+
+// seriesID hashes encoded tags. Many metrics of a target have the same, so it remembers the last few.
+func (b *Batch) seriesID(tags []byte) int64 {
+	for _, h := range b.lastIDs[:min(b.hashed, len(b.lastIDs))] {
+		if bytes.Equal(h.tags, tags) {
+			return h.id
+		}
+	}
+	sum, h := sha256.Sum256(tags), &b.lastIDs[b.hashed%len(b.lastIDs)]
+	h.tags, h.id = append(h.tags[:0], tags...), int64(binary.BigEndian.Uint64(sum[:]))
+	b.hashed++
+	return h.id
 }
 
 // checkText returns an error if a text column cannot store text.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -175,4 +176,39 @@ func TestCorruptRemoteWrite(t *testing.T) {
 func FuzzRemoteWrite(f *testing.F) {
 	f.Add(remoteExample())
 	f.Fuzz(func(t *testing.T, data []byte) { checkRemoteWrite(t, data) })
+}
+
+// TestReusedBatch decodes random requests with one batch. Each series must come out as it does alone in
+// a new batch, whatever the batch remembers and wherever the labels are in the message.
+func TestReusedBatch(t *testing.T) {
+	var reused Batch
+	rapid.Check(t, func(t *rapid.T) {
+		var request []byte
+		var want []string
+		ids := map[string][]int64{}
+		for range rapid.IntRange(1, 20).Draw(t, "series") {
+			metric := rapid.StringMatching(`[mno]`).Draw(t, "metric")
+			labels := []string{"__name__", metric}
+			for _, name := range rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z]|value`), 0, 8, rapid.ID).Draw(t, "names") {
+				labels = append(labels, name, strings.Repeat("v", rapid.SampledFrom([]int{1, 122, 123, 128}).Draw(t, "length")))
+			}
+			var alone Batch
+			require.NoError(t, alone.DecodeRemoteWrite(remoteSeries(0, 1, nil, labels...)))
+			want, ids[metric] = append(want, dump(t, &alone)...), append(ids[metric], alone.Tables[0].Series[0].ID)
+			var series []byte
+			for pair := range slices.Chunk(labels, 2) {
+				series = appendMessage(series, 1, appendMessage(appendMessage(nil, 1, []byte(pair[0])), 2, []byte(pair[1])))
+			}
+			request = appendMessage(request, 1, appendMessage(series, 2, []byte{sampleTime << 3, 1}))
+		}
+		reused.Reset()
+		require.NoError(t, reused.DecodeRemoteWrite(request))
+		require.ElementsMatch(t, want, dump(t, &reused))
+		for _, table := range reused.Tables {
+			require.Len(t, table.Columns, len(slices.Compact(slices.Sorted(slices.Values(table.Columns)))))
+			for i, s := range table.Series {
+				require.Equal(t, ids[table.Name][i], s.ID)
+			}
+		}
+	})
 }

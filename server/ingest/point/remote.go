@@ -50,16 +50,26 @@ func (d *remoteDecoder) decodeSeries(message []byte) error {
 	var metric []byte
 	var samples, histograms int
 	d.labels = d.labels[:0]
+	addLabel := func(content []byte) error {
+		label, err := decodeLabel(content)
+		if string(label.name) == "__name__" {
+			metric = label.value
+		} else if len(label.value) > 0 && len(d.labels) <= MaxColumns {
+			d.labels = append(d.labels, label)
+		}
+		return err
+	}
+	// Senders put the labels first, and neither pass has to read those again.
+	for content, rest, ok := cutShortField(message, seriesLabels); ok; content, rest, ok = cutShortField(rest, seriesLabels) {
+		if err := addLabel(content); err != nil {
+			return err
+		}
+		message = rest
+	}
 	err := eachField(message, func(f field) error {
 		switch {
 		case f.is(seriesLabels, protowire.BytesType):
-			label, err := decodeLabel(f.bytes)
-			if string(label.name) == "__name__" {
-				metric = label.value
-			} else if len(label.value) > 0 && len(d.labels) <= MaxColumns {
-				d.labels = append(d.labels, label)
-			}
-			return err
+			return addLabel(f.bytes)
 		case f.is(seriesSamples, protowire.BytesType):
 			samples++
 		case f.is(seriesHistograms, protowire.BytesType):
@@ -107,6 +117,11 @@ func (d *remoteDecoder) decodeSeries(message []byte) error {
 }
 
 func decodeLabel(message []byte) (label tag, err error) {
+	if name, rest, ok := cutShortField(message, labelName); ok {
+		if value, rest, ok := cutShortField(rest, labelValue); ok && len(rest) == 0 {
+			return tag{name, value}, nil
+		}
+	}
 	err = eachField(message, func(f field) error {
 		if f.is(labelName, protowire.BytesType) {
 			label.name = f.bytes
@@ -116,6 +131,16 @@ func decodeLabel(message []byte) (label tag, err error) {
 		return nil
 	})
 	return label, err
+}
+
+// cutShortField takes the first field of a message, if it has the number and fewer than 128 bytes.
+// That is the usual form of labels, and much faster to read than the general one.
+func cutShortField(message []byte, number byte) (content, rest []byte, ok bool) {
+	if len(message) < 2 || message[0] != number<<3|byte(protowire.BytesType) || message[1] >= 0x80 || int(message[1]) > len(message)-2 {
+		return nil, message, false
+	}
+	end := 2 + int(message[1])
+	return message[2:end], message[end:], true
 }
 
 func decodeSample(message []byte) (bits uint64, millis int64, err error) {
