@@ -298,6 +298,7 @@ func TestEndpointLabelMemory(t *testing.T) {
 		double("m * on() group_left(long) info", 5),
 		double("info", 15) + " or m",
 		double("vector(1)", 28),
+		double(`count_values("long", vector(1e308))`, 19),
 		`label_replace(m * on() group_left(long) info, "a", "` + strings.Repeat("$1", 30) + `", "long", "(.*)")`,
 		`last_over_time(count_values without() ("v", m + time())[3s:1ms])`,
 	} {
@@ -338,4 +339,33 @@ func TestEndpointManyNewSeries(t *testing.T) {
 	push(1, 2110, 2120)
 	push(0, 2110, 2130)
 	client{t: t, sql: cluster.Connect(t)}.expect("SELECT count(*), count(DISTINCT labels) FROM prometheus.series", "2130|2130")
+}
+
+// TestEndpointSharedPlans repeats one request, whose plans the node keeps, as two roles and after
+// each kind of change that has to alter its answer.
+func TestEndpointSharedPlans(t *testing.T) {
+	c := start(t)
+	c.push(at(1, 1, "m", "team", "x"), at(1, 2, "m", "team", "y"))
+	c.exec(`CREATE ROLE viewers; CREATE ROLE x LOGIN IN ROLE viewers; CREATE ROLE y LOGIN IN ROLE viewers;
+		GRANT USAGE ON SCHEMA prometheus TO viewers; GRANT SELECT ON ALL TABLES IN SCHEMA prometheus TO viewers;
+		CREATE POLICY x ON prometheus.series TO x USING (labels ->> 'team' = 'x');
+		CREATE POLICY y ON prometheus.series TO y USING (labels ->> 'team' = current_setting('app.team'));
+		ALTER ROLE y SET app.team = 'y'`)
+	route := instant("sum(m)", 1) + "&u="
+	expect := func(x, y string) {
+		t.Helper()
+		for range 3 {
+			require.Contains(t, c.get(200, route+"fasti"), `[1,"3"]`)
+			require.Contains(t, c.get(200, route+"x"), `[1,"`+x+`"]`)
+			require.Contains(t, c.get(200, route+"y"), `[1,"`+y+`"]`)
+		}
+	}
+	expect("3", "3")
+	c.exec("ALTER TABLE prometheus.series ENABLE ROW LEVEL SECURITY")
+	expect("1", "2")
+	c.exec("ALTER ROLE x BYPASSRLS; ALTER ROLE y SET app.team = 'x'")
+	expect("3", "1")
+	c.exec("REVOKE viewers FROM x; ALTER ROLE y NOLOGIN")
+	c.get(403, route+"x")
+	c.get(401, route+"y")
 }

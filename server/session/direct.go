@@ -11,15 +11,15 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // Direct is a session whose client is code in this process. Rows pass in both directions as
 // batches, without being encoded. Privileges, triggers and limits apply as for any client.
 type Direct struct {
-	s *Session
-	w *pgwire.Writer
+	s       *Session
+	w       *pgwire.Writer
+	sharing planSharing
 }
 
 // RunDirect calls use with a new session of server, which must serve an Engine. A transaction that
@@ -30,7 +30,7 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 		if !ok {
 			return sqlerr.New(sqlerr.InternalError, "%T is not a session", h)
 		}
-		return use(ctx, &Direct{s, w})
+		return use(ctx, &Direct{s: s, w: w})
 	})
 }
 
@@ -108,15 +108,17 @@ func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns
 
 // run executes one statement, with body in the place of Session.dispatch.
 func (d *Direct) run(ctx context.Context, text string, params []vector.Datum, body func(context.Context, *portal) error) error {
-	list, err := parse.Parse(text, d.s.parseOptions())
+	st, err := d.takeStatement(text)
 	if err == nil {
-		st := &statement{text: text, ast: list[0].AST, described: describeForStats(&list[0])}
 		err = d.s.execute(ctx, &portal{statement: st, params: params, direct: body}, 0, true, d.w)
 	}
 	if err != nil {
 		err = d.s.fail(err, text)
 	}
-	return d.sync(ctx, err)
+	if err = d.sync(ctx, err); err == nil {
+		d.releaseStatement(st)
+	}
+	return err
 }
 
 // sync ends an implicit transaction after a statement with the given result.

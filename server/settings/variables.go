@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"sync/atomic"
@@ -47,6 +48,9 @@ func (r *Registry) NewVariables() *Variables {
 // identifies the state of all parameters, also of those that Values has no field for: every change
 // replaces it, and Restore brings back the earlier one.
 func (v *Variables) Values() *Values { return v.values.Load() }
+
+// Fingerprint returns a text that is equal for two sessions only if all their parameters are.
+func (v *Variables) Fingerprint() string { return fmt.Sprintf("%q%q%q", v.startup, v.session, v.local) }
 
 // Watch calls watcher with the current values, and again after each change.
 func (v *Variables) Watch(watcher func(*Values)) {

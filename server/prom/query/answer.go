@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"sync"
 
 	"github.com/prometheus/prometheus/promql"
 )
@@ -29,8 +30,15 @@ func truncate[S ~[]E, E any](a *answer, list S, limit int) S {
 	return list
 }
 
+var spareWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 64<<10) }}
+
 func (a *answer) write(w io.Writer) error {
-	out := &output{w: bufio.NewWriterSize(w, 16<<10)}
+	out := &output{w: spareWriters.Get().(*bufio.Writer)} //nolint:errcheck // the pool holds only this type
+	out.w.Reset(w)
+	defer func() {
+		out.w.Reset(nil)
+		spareWriters.Put(out.w)
+	}()
 	out.text(`{"status":"success","data":`)
 	switch data := a.data.(type) {
 	case promql.Matrix:

@@ -16,8 +16,9 @@ import (
 // computes an upper bound for the labels that the query will build, and reserves it.
 
 const (
-	// numberBytes is the usual length of a number that count_values turns into a label.
-	numberBytes = 24
+	// numberBytes is the usual length of a number that count_values turns into a label. It
+	// writes no exponent, so -5e-324 takes maxNumberBytes.
+	numberBytes, maxNumberBytes = 24, 327
 	// hugeBytes exceeds every budget. Sizes are capped at it, so that they cannot overflow.
 	hugeBytes = 1 << 40
 )
@@ -125,6 +126,7 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 				b.labels = float64(len(n.Grouping))
 			}
 			m.setLabel(&b, literal(n.Param), numberBytes)
+			b.allow(literal(n.Param), maxNumberBytes) // copies would multiply an underestimate
 		}
 	}
 	return b

@@ -132,7 +132,9 @@ func arrayOf[T any](kind vector.Kind, elements []T, datum func(T) vector.Datum) 
 func idArray(ids []int64) vector.Datum { return arrayOf(vector.Int64, ids, vector.IntDatum) }
 
 // inRange selects the samples of some series between two times, inclusive. rangeParams fills it in.
-const inRange = ` FROM prometheus.samples WHERE series_id = ANY ($1::int8[]) AND "time" >= $2::timestamptz AND "time" <= $3::timestamptz`
+const inRange = ` FROM prometheus.samples WHERE series_id = ANY ($1::int8[])` + inTimes
+
+const inTimes = ` AND "time" >= $2::timestamptz AND "time" <= $3::timestamptz`
 
 func rangeParams(ids []int64, from, to int64) []vector.Datum {
 	return []vector.Datum{idArray(ids), vector.IntDatum(toTimestamp(from)), vector.IntDatum(toTimestamp(to))}

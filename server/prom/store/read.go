@@ -78,7 +78,11 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 		r.conn.SetWorkers(1)
 		defer r.conn.SetWorkers(0)
 	}
-	return r.scan(ctx, `SELECT series_id, "time", value`+inRange, rangeParams(ids, from, to), func(c []*vector.Vector, row int) error {
+	query, params := `SELECT series_id, "time", value`+inRange, rangeParams(ids, from, to)
+	if len(ids) == 1 { // an equality is cheaper to test
+		query, params[0] = `SELECT series_id, "time", value FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
+	}
+	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error {
 		value := c[2].F64[row]
 		if c[2].IsNull(row) {
 			value = math.Float64frombits(sample.StaleBits)

@@ -46,6 +46,7 @@ type Login struct {
 type Store struct {
 	opts  Options
 	cache cache
+	plans session.PlanPool
 	seed  maphash.Seed
 
 	mu sync.Mutex
@@ -112,7 +113,10 @@ func (s *Store) run(ctx context.Context, startup pgwire.Startup, use func(contex
 	if s.opts.Engine.Catalog.View().DatabaseNamed(startup.Database) == nil {
 		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", startup.Database)
 	}
-	return session.RunDirect(ctx, s.opts.Server, startup, use)
+	return session.RunDirect(ctx, s.opts.Server, startup, func(ctx context.Context, conn *session.Direct) error {
+		conn.SharePlans(&s.plans)
+		return use(ctx, conn)
+	})
 }
 
 // asOwner calls use in a session of the role that owns the tables.
