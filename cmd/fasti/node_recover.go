@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,14 +17,17 @@ func newNodeRecoverCommand(dsn *string) *cobra.Command {
 	dryRun := set.Bool("dry-run", false, "only say what may be missing")
 	yes := set.Bool("yes", false, "do not ask for confirmation")
 	cmd := newCommand("recover [ID...]", "Give up lost nodes, and restart the groups that have lost their majority", set, func(args []string) int {
-		ids, err := parseNodeIDs(args)
-		if err != nil {
+		if _, err := parseNodeIDs(args); err != nil {
 			return fail(exitUsage, err)
+		}
+		lost := "'{" + strings.Join(args, ",") + "}'"
+		if *dryRun && len(args) == 0 {
+			lost = "" // all nodes that are down
 		}
 		return withSQLClient(*dsn, func(ctx context.Context, client *sqlClient) error {
 			client.timeout = math.MaxInt64 // the repairs read whole tables
 			if *dryRun || !*yes {
-				if err := printValue(ctx, client, "SELECT fasti.recovery_report()"); err != nil || *dryRun {
+				if err := printValue(ctx, client, "SELECT fasti.recovery_report("+lost+")"); err != nil || *dryRun {
 					return err
 				}
 				fmt.Println("\nThis cannot be undone. The nodes that you have named can never return with their data.")
@@ -33,13 +37,7 @@ func newNodeRecoverCommand(dsn *string) *cobra.Command {
 					return recovery.ErrDeclined
 				}
 			}
-			for _, id := range ids {
-				if _, err := client.query(ctx, fmt.Sprintf("SELECT fasti.abandon_node(%d)", id)); err != nil {
-					return err
-				}
-				fmt.Printf("node %d is dead\n", id)
-			}
-			return printValue(ctx, client, "SELECT fasti.recover_groups()")
+			return printValue(ctx, client, "SELECT fasti.recover_groups("+lost+")")
 		})
 	})
 	cmd.Args, cmd.ValidArgsFunction = cobra.ArbitraryArgs, cobra.NoFileCompletions

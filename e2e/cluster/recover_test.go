@@ -19,6 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
 )
 
 // runRecover runs fasti recover, and requires it to succeed.
@@ -299,6 +301,22 @@ func TestRecoverFromSeveral(t *testing.T) {
 		db := requireConsistent(t, c.Nodes[2].Dir)
 		require.Equal(t, "f", db.run("SELECT convalidated FROM pg_constraint WHERE conname = 'notes_event_fkey'"))
 	})
+}
+
+// One node of an old cluster may have missed a move only if its level allows moves. Otherwise the recovery
+// must not record one, because that would raise the level and lock the old release out.
+func TestRecoverKeepsLevel(t *testing.T) {
+	t.Parallel()
+	for _, level := range []uint32{6, cluster.LevelShardMoves} {
+		dir := filepath.Join(unpack(t, fmt.Sprint("testdata/level", level), "cluster.tar.gz"), "node1")
+		runRecover(t, dir, "--yes")
+		salvage, err := etcd.ReadSalvage(t.Context(), filepath.Join(dir, "etcd"))
+		require.NoError(t, err)
+		view, err := cluster.SalvagedView(salvage)
+		require.NoError(t, err)
+		require.Equal(t, level, view.Level())
+		require.Equal(t, level >= cluster.LevelShardMoves, view.PlacementRev() != 0)
+	}
 }
 
 // requireConsistent starts a directory that has lost some of the rows of events. It checks that all

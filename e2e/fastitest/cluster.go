@@ -3,6 +3,7 @@ package fastitest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -160,7 +161,13 @@ func (c *Cluster) Await(t testing.TB) {
 	AwaitReplicas(t, c.DSN())
 }
 
-// AwaitReplicas waits until the metadata store has three voters, and each group has three voting
+// awaitsFiveVoters says whether the metadata store, which has $1 voters, or group 0 has yet to get five.
+// Among three or more zones, each zone has at most two.
+const awaitsFiveVoters = `SELECT coalesce(sum(n) >= 5 AND (count(zone) < 3 OR sum(CASE WHEN zone IS NULL THEN n ELSE least(n, 2) END) >= 5)
+	AND ($1 < 5 OR EXISTS (SELECT FROM fasti.groups WHERE group_id = 0 AND replicas NOT LIKE '%;%;%;%;%')), false)
+	FROM (SELECT zone, count(*) AS n FROM fasti.nodes WHERE roles LIKE '%meta%' AND state = 'active' AND level >= 9 GROUP BY zone) zones`
+
+// AwaitReplicas waits until the metadata store has its three or five voters, and each group has three voting
 // replicas on nodes that are up. It asks less of a cluster that has too few nodes for that.
 func AwaitReplicas(t testing.TB, dsn string) {
 	t.Helper()
@@ -178,6 +185,10 @@ func AwaitReplicas(t testing.TB, dsn string) {
 		}
 		if meta >= 3 && voters != 3 && (meta < 5 || voters != 5) {
 			return fmt.Errorf("the metadata store has %d voters", voters)
+		}
+		var growing bool
+		if err = conn.QueryRow(ctx, awaitsFiveVoters, voters).Scan(&growing); err != nil || growing {
+			return cmp.Or(err, errors.New("the metadata store or group 0 is still growing to five voters"))
 		}
 		var bad string
 		err = conn.QueryRow(ctx, `SELECT coalesce(min(group_id || ': ' || coalesce(replicas, 'no leader')), '') FROM fasti.groups

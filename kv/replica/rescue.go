@@ -64,6 +64,14 @@ func (g *Group) Standing(ctx context.Context) (Standing, error) {
 	}
 }
 
+// Contents has the methods of Group that describe a replica which does not run.
+type Contents interface {
+	Tables(table schema.TableID) []TableLoad
+	Shards(table schema.TableID) []ShardStat
+	Shard(id schema.ShardID) (ShardStat, bool)
+	Moves() Moves
+}
+
 // Corrections make up for entries that a rescued replica has missed. They take effect in this order.
 type Corrections struct {
 	// EndMoves end as by Group.EndMove, with keep.
@@ -78,7 +86,7 @@ type Corrections struct {
 // Rescue makes the replica of a group its only member, unless the replica has reached term. It applies
 // its whole log, and then what correct returns for the resulting state. The caller must know that no other
 // replica can commit any more. After an error or a crash, it calls Rescue again.
-func (h *Host) Rescue(id schema.GroupID, term uint64, correct func([]ShardStat, Moves) Corrections) error {
+func (h *Host) Rescue(id schema.GroupID, term uint64, correct func(Contents) Corrections) error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
 	g := h.Group(id)
@@ -97,7 +105,7 @@ func (h *Host) Rescue(id schema.GroupID, term uint64, correct func([]ShardStat, 
 }
 
 // appendRescue extends the log of a stopped replica by the committed entries of a rescue.
-func (h *Host) appendRescue(id schema.GroupID, term uint64, correct func([]ShardStat, Moves) Corrections) (err error) {
+func (h *Host) appendRescue(id schema.GroupID, term uint64, correct func(Contents) Corrections) (err error) {
 	// The stop may have interrupted an entry or a snapshot, so the state is loaded as after a crash.
 	b := &raftlog.Batch{}
 	g, err := openGroup(h, id, b, 0, nil)
@@ -125,7 +133,7 @@ func (h *Host) appendRescue(id schema.GroupID, term uint64, correct func([]Shard
 	if err != nil {
 		return err
 	}
-	entries, last := append(correct(g.Shards(0), g.Moves()).entries(term), changes...), g.log.Last()
+	entries, last := append(correct(g).entries(term), changes...), g.log.Last()
 	for _, e := range entries {
 		last++
 		e.Index, e.Term = new(last), &term

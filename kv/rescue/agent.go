@@ -48,18 +48,24 @@ func (s *Service) Close() { s.remove() }
 // The messages of a survey are JSON, because it is rare.
 const methodSurvey = "rescue.survey"
 
+// pageShards keeps an answer within a few megabytes.
+const pageShards = 16 << 10
+
 type question struct {
 	Group schema.GroupID
 	// Rev is a revision of the metadata store that has the bans.
 	Rev int64
-	// Storage asks for the shards of one table, unless it is 0.
+	// Storage asks for up to pageShards shards of one table, after its first Skip, unless it is 0.
 	Storage schema.TableID
+	Skip    int
 }
 
 type answer struct {
 	// Standing is zero if the node has no replica.
 	replica.Standing
-	Shards []replica.ShardStat
+	// IsDamaged says that the replica has stopped because of a damaged file. Standing is zero then.
+	IsDamaged bool
+	Shards    []replica.ShardStat
 }
 
 func (s *Service) serveSurvey(ctx context.Context, request []byte) ([]byte, error) {
@@ -72,16 +78,21 @@ func (s *Service) serveSurvey(ctx context.Context, request []byte) ([]byte, erro
 	switch g := s.opts.Host.Group(q.Group); {
 	case err != nil:
 	case g == nil && s.opts.Host.Damaged()[q.Group] != 0:
-		err = errors.New("its replica is damaged")
+		a.IsDamaged = true
 	case g != nil:
 		if a.Standing, err = g.Standing(ctx); q.Storage != 0 {
-			a.Shards = g.Shards(q.Storage)
+			a.Shards = pageOf(g.Shards(q.Storage), q.Skip)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(a)
+}
+
+func pageOf(shards []replica.ShardStat, skip int) []replica.ShardStat {
+	shards = shards[min(max(skip, 0), len(shards)):]
+	return shards[:min(pageShards, len(shards))]
 }
 
 // Restart carries out the recorded rescues that have chosen a replica of this node.
@@ -93,8 +104,11 @@ func (s *Service) Restart(ctx context.Context) (errs error) {
 		// No shard can leave or enter the group while it has no leader, so this view stays right.
 		view, err := s.opts.Cluster.Newest(ctx)
 		if err == nil {
-			err = s.opts.Host.Rescue(r.Group, r.Term(), func(shards []replica.ShardStat, moves replica.Moves) replica.Corrections {
-				return s.corrections(view, r.Group, shards, moves)
+			err = s.opts.Oracle.Announce(ctx, view.Rev()) // G8
+		}
+		if err == nil {
+			err = s.opts.Host.Rescue(r.Group, r.Term(), func(survivor replica.Contents) replica.Corrections {
+				return s.corrections(view, r.Group, survivor)
 			})
 		}
 		if err != nil {
@@ -105,8 +119,8 @@ func (s *Service) Restart(ctx context.Context) (errs error) {
 }
 
 // corrections returns what makes the shards and moves of a survivor agree with the metadata (G6).
-func (s *Service) corrections(view *cluster.View, group schema.GroupID, shards []replica.ShardStat, moves replica.Moves) replica.Corrections {
-	c, storages := replica.Corrections{Rev: view.Rev()}, view.Tables()
+func (s *Service) corrections(view *cluster.View, group schema.GroupID, survivor replica.Contents) replica.Corrections {
+	c, storages, moves := replica.Corrections{Rev: view.Rev()}, view.Tables(), survivor.Moves()
 	for _, m := range moves {
 		if view.Move(m.ID) == nil {
 			c.EndMoves = append(c.EndMoves, m.ID)
@@ -117,16 +131,17 @@ func (s *Service) corrections(view *cluster.View, group schema.GroupID, shards [
 		recorded := view.MoveOf(id)
 		return recorded != nil && slices.ContainsFunc(moves, func(m *replica.Move) bool { return m.ID == recorded.ID })
 	}
-	for _, have := range shards {
-		known, _ := view.Shard(have.ID)
-		switch _, exists := slices.BinarySearch(storages, have.ID.Table); {
-		case !exists:
-			c.DropTables = append(c.DropTables, have.ID.Table)
-		case known.Group != group && !isMoving(have.ID):
-			c.Drop = append(c.Drop, have.ID)
+	for _, t := range survivor.Tables(0) {
+		if _, exists := slices.BinarySearch(storages, t.ID.Table); !exists {
+			c.DropTables = append(c.DropTables, t.ID.Table)
+			continue
+		}
+		for _, have := range survivor.Shards(t.ID.Table) {
+			if known, _ := view.Shard(have.ID); known.Group != group && !isMoving(have.ID) {
+				c.Drop = append(c.Drop, have.ID)
+			}
 		}
 	}
-	c.DropTables = slices.Compact(c.DropTables)
 	for _, storage := range storagesIn(view, group) {
 		t := s.opts.Table(storage)
 		for _, want := range view.AllShards(storage) {
@@ -137,7 +152,7 @@ func (s *Service) corrections(view *cluster.View, group schema.GroupID, shards [
 			if t != nil && !want.ID.Index() {
 				open.MaxRows = t.MaxRows
 			}
-			if _, has := slices.BinarySearchFunc(shards, want.ID, func(s replica.ShardStat, id schema.ShardID) int { return s.ID.Compare(id) }); !has {
+			if _, has := survivor.Shard(want.ID); !has {
 				c.Open = append(c.Open, open)
 			}
 		}

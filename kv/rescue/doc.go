@@ -23,10 +23,13 @@
 //     Raft messages. The survivors' logs therefore gain no commits after the survey.
 //   - G3: only a group whose survivors cannot elect a leader is rescued, and only when all have answered.
 //   - G4: the group restarts from the most recent surviving log, including the entries that are not known
-//     to be committed. It keeps every acknowledged write that any survivor has.
+//     to be committed. It keeps every acknowledged write that any survivor has. A replica that has
+//     stopped because of damage is no survivor.
 //   - G5: of concurrent rescues, one is recorded.
 //   - G6: before the group serves, it has exactly the shards that the metadata gives it, besides those of
 //     recorded moves.
 //   - G7: a group is not rescued if its survivor is behind the switch of a recorded move. Finishing that
 //     move could delete the only whole copy of its shards.
+//   - G8: the record is announced before the group serves. So every later commit is checked against its
+//     list of the tables that refuse writes until their unique keys have been verified.
 package rescue

@@ -34,15 +34,27 @@ type Loss struct {
 type Survey struct {
 	View   *cluster.View
 	Losses []Loss
+	// Undecided are the groups whose majority depends on a replica that has not answered.
+	Undecided []Loss
 }
 
-// Preview returns what a Survey would find if the nodes that are down were dead. It changes nothing.
-func (s *Service) Preview(ctx context.Context) (*Survey, error) {
+// Err returns a *cluster.RefusedError if any loss has an obstacle.
+func (s *Survey) Err() error {
+	for _, l := range s.Losses {
+		if l.Obstacle != nil {
+			return &cluster.RefusedError{Reason: fmt.Sprintf("group %d cannot be recovered: %v", l.Group, l.Obstacle)}
+		}
+	}
+	return nil
+}
+
+// Preview returns what a Survey would find if some more nodes were dead. It changes nothing.
+func (s *Service) Preview(ctx context.Context, lost ...schema.NodeID) (*Survey, error) {
 	view, err := s.opts.Cluster.Newest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.survey(ctx, view, view.Rev(), view.Up), ctx.Err()
+	return s.survey(ctx, view, view.Rev(), lost), ctx.Err()
 }
 
 // Survey bans the dead nodes that still have replicas, and finds the groups that cannot do without them.
@@ -62,10 +74,14 @@ func (s *Service) Survey(ctx context.Context) (*Survey, error) {
 	if err := s.opts.Oracle.Announce(ctx, rev); err != nil {
 		return nil, err
 	}
-	return s.survey(ctx, view, rev, func(id schema.NodeID) bool { return view.Node(id).State != cluster.NodeDead }), ctx.Err()
+	return s.survey(ctx, view, rev, nil), ctx.Err()
 }
 
-func (s *Service) survey(ctx context.Context, view *cluster.View, rev int64, survives func(schema.NodeID) bool) *Survey {
+func (s *Service) survey(ctx context.Context, view *cluster.View, rev int64, lost []schema.NodeID) *Survey {
+	survives := func(id schema.NodeID) bool {
+		return view.Node(id).State != cluster.NodeDead && !slices.Contains(lost, id)
+	}
+	failures := map[schema.NodeID]error{} // so that a silent node costs one timeout, and not one for each group
 	result := &Survey{View: view}
 	for _, g := range view.Groups()[1:] {
 		left := slices.DeleteFunc(slices.Clone(g.Replicas), func(r cluster.Replica) bool { return !survives(r.Node) })
@@ -74,22 +90,32 @@ func (s *Service) survey(ctx context.Context, view *cluster.View, rev int64, sur
 			continue
 		}
 		// The descriptor may be a step ahead of Raft, so the survivors decide whether the majority is lost.
-		best, canElect, err := s.bestOf(ctx, question{Group: g.ID, Rev: rev}, left)
-		if canElect || err != nil && g.HasMajority(survives) {
-			continue
+		best, canElect, err := bestOf(left, func(node schema.NodeID) (a answer, _ error) {
+			if failures[node] == nil {
+				a, failures[node] = s.ask(ctx, node, question{Group: g.ID, Rev: rev})
+			}
+			return a, failures[node]
+		})
+		switch {
+		case canElect:
+		case err != nil && g.HasMajority(survives):
+			result.Undecided = append(result.Undecided, Loss{g.ID, best, err})
+		default:
+			result.Losses = append(result.Losses, Loss{g.ID, best, cmp.Or(err, checkMoves(view, g.ID, &best))})
 		}
-		result.Losses = append(result.Losses, Loss{g.ID, best, cmp.Or(err, checkMoves(view, g.ID, &best))})
 	}
 	return result
 }
 
 // bestOf returns the most recent of some replicas, and whether they have a leader or can elect one.
-func (s *Service) bestOf(ctx context.Context, q question, replicas []cluster.Replica) (best replica.Standing, canElect bool, errs error) {
-	var present []uint64
+func bestOf(replicas []cluster.Replica, ask func(schema.NodeID) (answer, error)) (best replica.Standing, canElect bool, errs error) {
+	var present, damaged []uint64
 	for _, r := range replicas {
-		switch a, err := s.ask(ctx, r.Node, q); {
+		switch a, err := ask(r.Node); {
 		case err != nil:
 			errs = errors.Join(errs, err)
+		case a.IsDamaged:
+			damaged = append(damaged, r.ID)
 		case a.Replica != r.ID && r.Leaving:
 		case a.Replica != r.ID:
 			errs = errors.Join(errs, fmt.Errorf("node %d has not started its replica yet; try again", r.Node))
@@ -100,6 +126,12 @@ func (s *Service) bestOf(ctx context.Context, q question, replicas []cluster.Rep
 				best = a.Standing
 			}
 		}
+	}
+	// A damaged replica counts as lost, unless it is the only copy. It may vote again after a restart,
+	// so the group must be unable to commit without the chosen replica.
+	others := slices.DeleteFunc(slices.Concat(present, damaged), func(id uint64) bool { return id == best.Replica })
+	if len(damaged) > 0 && (best.Last == 0 || best.CanElect(others)) {
+		errs = errors.Join(errs, fmt.Errorf("its replica on node %d is damaged; stop that node and give it up too, or use fasti recover", schema.ReplicaNode(damaged[0])))
 	}
 	return best, best.CanElect(present), errs
 }
@@ -133,22 +165,27 @@ func checkMoves(view *cluster.View, group schema.GroupID, survivor *replica.Stan
 	return nil
 }
 
-// Shards returns the shards of a storage that the survivor of a loss has.
-func (s *Service) Shards(ctx context.Context, l *Loss, storage schema.TableID) ([]replica.ShardStat, error) {
-	if l.Survivor.Replica == 0 {
-		return nil, nil
+// LastCommits returns the newest commit of each shard of a storage that the survivor of a loss has.
+func (s *Service) LastCommits(ctx context.Context, l *Loss, storage schema.TableID) (map[schema.ShardID]schema.Timestamp, error) {
+	commits := map[schema.ShardID]schema.Timestamp{}
+	for skip, more := 0, l.Survivor.Replica != 0; more; skip += pageShards {
+		a, err := s.ask(ctx, schema.ReplicaNode(l.Survivor.Replica), question{Group: l.Group, Storage: storage, Skip: skip})
+		if err != nil {
+			return nil, err
+		}
+		for _, shard := range a.Shards {
+			commits[shard.ID] = shard.LastTS
+		}
+		more = len(a.Shards) == pageShards
 	}
-	a, err := s.ask(ctx, schema.ReplicaNode(l.Survivor.Replica), question{Group: l.Group, Storage: storage})
-	return a.Shards, err
+	return commits, nil
 }
 
 // Begin records the rescues of a result of Service.Survey, which then go on by themselves. If any group
 // has an obstacle, it records none and returns a *cluster.RefusedError.
 func (s *Service) Begin(ctx context.Context, survey *Survey) error {
-	for _, l := range survey.Losses {
-		if l.Obstacle != nil {
-			return &cluster.RefusedError{Reason: fmt.Sprintf("group %d cannot be recovered: %v", l.Group, l.Obstacle)}
-		}
+	if err := survey.Err(); err != nil {
+		return err
 	}
 	view := survey.View
 	for _, l := range survey.Losses {
@@ -156,17 +193,29 @@ func (s *Service) Begin(ctx context.Context, survey *Survey) error {
 		if err != nil {
 			return err
 		}
-		var tables []schema.TableID
+		record := cluster.Rescue{Group: l.Group, Replica: chosen}
 		for _, storage := range storagesIn(view, l.Group) {
 			if t := s.opts.Table(storage); t != nil {
-				tables = append(tables, t.ID)
+				record.Tables = append(record.Tables, t.ID)
+				if HasUniqueEntries(view, t) {
+					record.Unverified = append(record.Unverified, storage)
+				}
 			}
 		}
-		if err := s.opts.Cluster.BeginRescue(ctx, view, l.Group, chosen, tables); err != nil {
+		if err := s.opts.Cluster.BeginRescue(ctx, view, record); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// HasUniqueEntries reports whether a permanent table checks a unique key against entries that are stored
+// apart from its rows. The loss of such an entry would admit a duplicate.
+func HasUniqueEntries(view *cluster.View, t *schema.Table) bool {
+	isUnique := func(x schema.Index) bool { return x.Unique && x.State != schema.IndexImplied }
+	hasKeysElsewhere := func(s schema.Shard) bool { return s.ID.Index() || s.ID.Sequence > 0 }
+	return t.Temporary == 0 &&
+		(slices.ContainsFunc(t.Indexes, isUnique) || len(t.Key) > 0 && slices.ContainsFunc(view.AllShards(t.Storage()), hasKeysElsewhere))
 }
 
 // chooseReplica returns the survivor's ID, or else that of a new, empty replica.
@@ -202,4 +251,12 @@ func (s *Service) Await(ctx context.Context, rescues []*cluster.Rescue) error {
 		}
 	}
 	return nil
+}
+
+// End deletes the records of some rescues. Later statements on all nodes can write their tables.
+func (s *Service) End(ctx context.Context, rescues []*cluster.Rescue) error {
+	if err := s.opts.Cluster.EndRescues(ctx, rescues); err != nil {
+		return err
+	}
+	return s.opts.Oracle.Announce(ctx, s.opts.Cluster.View().Rev())
 }

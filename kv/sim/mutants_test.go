@@ -325,6 +325,9 @@ var allMutants = []struct {
 	{"a rescue does without a silent survivor (G3)", [2]string{"kv/sim", "TestRescueKeepsLastWrite"}, []edit{
 		{"kv/rescue/survey.go", "cmp.Or(err, checkMoves(", "cmp.Or(nil, checkMoves("},
 	}},
+	{"damaged replicas that could elect a leader are ignored (G3)", [2]string{"kv/rescue", "TestDamagedSurvivors"}, []edit{
+		{"kv/rescue/survey.go", "best.CanElect(others)", "best.CanElect(others[:0])"},
+	}},
 	{"a rescue takes the older survivor (G4)", [2]string{"kv/sim", "TestRescueOfFive"}, []edit{
 		{"kv/rescue/survey.go", "best.Last)) >= 0 {", "best.Last)) < 0 || best.Replica == 0 {"},
 	}},
@@ -335,7 +338,7 @@ var allMutants = []struct {
 		{"meta/cluster/rescue.go", "groupKey(id), ModRev: v.rev,", "groupKey(id), ModRev: 1 << 62,"},
 	}},
 	{"a rescued group keeps shards that have left (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
-		{"kv/rescue/agent.go", "case known.Group != group &&", "case false && known.Group != group &&"},
+		{"kv/rescue/agent.go", "; known.Group != group &&", "; false && known.Group != group &&"},
 	}},
 	{"a rescued group lacks shards that have come (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
 		{"kv/rescue/agent.go", "; !has {", "; !has && false {"},

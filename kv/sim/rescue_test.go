@@ -71,7 +71,7 @@ func (o outage) starve(n *node, entries uint64) {
 func (o outage) abandon(nodes ...*node) {
 	for _, n := range nodes {
 		n.lost = true
-		require.Eventually(o.t, func() bool { return o.roles().cluster.AbandonNode(o.t.Context(), n.id) == nil }, time.Minute, pollEvery)
+		require.Eventually(o.t, func() bool { return o.roles().cluster.AbandonNodes(o.t.Context(), n.id) == nil }, time.Minute, pollEvery)
 	}
 	time.Sleep(2 * time.Second) // until the other groups have leaders
 }
@@ -117,7 +117,7 @@ func (o outage) unitOf(inside bool) cluster.Unit {
 func TestRescueKeepsLastWrite(t *testing.T) {
 	inOutage(t, 5, 3, func(o outage) {
 		t, survivor := o.t, o.survivors[0]
-		require.Error(t, o.roles().cluster.AbandonNode(t.Context(), survivor.id), "it is up")
+		require.Error(t, o.roles().cluster.AbandonNodes(t.Context(), survivor.id), "it is up")
 		known := survivor.up().host.Group(o.group).Info().Committed
 		o.net.drops.Store(new(func(g schema.GroupID, m *replica.Message) bool {
 			if g == o.group && schema.ReplicaNode(m.GetTo()) == survivor.id {
@@ -137,7 +137,7 @@ func TestRescueKeepsLastWrite(t *testing.T) {
 
 		s = o.survey()
 		require.NoError(t, o.beginRescue(s))
-		require.Error(t, o.roles().cluster.BeginRescue(t.Context(), s.View, o.group, schema.ReplicaID(99, o.home.id), nil), "G5")
+		require.Error(t, o.roles().cluster.BeginRescue(t.Context(), s.View, cluster.Rescue{Group: o.group, Replica: schema.ReplicaID(99, o.home.id)}), "G5")
 		for i := range time.Duration(6) {
 			o.crash(survivor)
 			o.restart(survivor)

@@ -67,6 +67,13 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("txn: row of table %s is locked", e.Table.Name)
 }
 
+// UnverifiedError says that a table refuses writes until a recovery has verified its unique keys (57P03).
+type UnverifiedError struct{ Table *schema.Table }
+
+func (e *UnverifiedError) Error() string {
+	return fmt.Sprintf("txn: the unique keys of table %s are not verified yet", e.Table.Name)
+}
+
 // DuplicateKeyError says that a row with this primary key, or these keys of a unique
 // index, exists.
 type DuplicateKeyError struct {

@@ -404,6 +404,9 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		return nil, ErrTableGone
 	}
 	if !t.guarded {
+		if t.db.opts.Cluster.View().IsUnverified(tbl.Storage()) {
+			return nil, &UnverifiedError{tbl}
+		}
 		err := t.lockTable(ctx, tbl.Storage(), tablelock.RowExclusive, t.level, t.lockWait(true))
 		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.changes) {
 			err = ErrTableGone

@@ -60,7 +60,7 @@ func FuzzDecode(f *testing.F) {
 	shards := []schema.Shard{{ID: schema.ShardID{Table: 5, Start: -10}, Group: 3}, {ID: schema.ShardID{Table: 5, Start: 10, Sequence: 1}, End: 20, State: schema.ShardFull}}
 	for i, record := range [][]byte{
 		encodeListedRun(shards),
-		encodeRescue(&Rescue{Replica: 7, Generation: 3, Tables: []schema.TableID{5, 6}}),
+		encodeRescue(&Rescue{Replica: 7, Generation: 3, Tables: []schema.TableID{5, 6}, Unverified: []schema.TableID{6}}),
 		encodeRun(daySlices(5, 0), MaxLevel),
 		appendGroup(nil, &Group{Generation: 1, Replicas: []Replica{{ID: 1, Node: 1}}}),
 		appendNode(nil, &Node{Name: "a", Epoch: 300}),

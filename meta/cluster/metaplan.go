@@ -186,7 +186,7 @@ func (p *metaPlan) appoint() MetaStep {
 	for _, n := range p.wanted {
 		// Two lost voters of five must both go, because etcd adds no member while a voter is missing.
 		isLost := slices.Contains(p.Lost, n.ID) && (settled || p.seats == MaxCopies)
-		if !n.MetaVoter && (n.Down || !n.Meta) || settled && !n.Meta || isLost {
+		if !n.MetaVoter && (n.Down || !n.Meta) || settled && !n.Meta || isLost || n.Down && p.hasSpareVoter() {
 			return p.step(MetaDismiss, n)
 		}
 	}
@@ -194,6 +194,15 @@ func (p *metaPlan) appoint() MetaStep {
 		return p.step(MetaDismiss, n)
 	}
 	return MetaStep{}
+}
+
+// hasSpareVoter reports whether a shrinking store is about to remove a voter that could keep its seat.
+func (p *metaPlan) hasSpareVoter() bool {
+	return p.voters > p.seats && slices.ContainsFunc(p.Nodes, func(n *Node) bool { return n.MetaVoter && isCandidate(n) })
+}
+
+func isCandidate(n *Node) bool {
+	return n.Meta && !n.MetaMember && n.Epoch > 0 && n.State == NodeActive && !n.Down
 }
 
 // redundantVoter returns a voter in whose place the spare would spread the votes more evenly over the
@@ -208,9 +217,7 @@ func (p *metaPlan) redundantVoter(spare *Node) *Node {
 // bestCandidate returns the node to appoint next, or nil. It prefers the zone with the fewest members,
 // then a node that holds no data, then the oldest node.
 func (p *metaPlan) bestCandidate() *Node {
-	candidates := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool {
-		return !n.Meta || n.MetaMember || n.Epoch == 0 || n.State != NodeActive || n.Down
-	})
+	candidates := slices.DeleteFunc(slices.Clone(p.Nodes), func(n *Node) bool { return !isCandidate(n) })
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -231,7 +238,9 @@ func (p *metaPlan) remove() MetaStep {
 			return s
 		}
 	}
-	if len(p.unwanted) > 0 && p.voters > p.seats {
+	// A voter that has just crashed is not marked as down yet. Once it is, appoint gives its seat away.
+	isSilent := func(n *Node) bool { return n.MetaVoter && !n.Down && !p.Answers(p.memberOf[n]) }
+	if len(p.unwanted) > 0 && p.voters > p.seats && !slices.ContainsFunc(p.wanted, isSilent) {
 		return p.unwanted[0]
 	}
 	return MetaStep{}

@@ -20,6 +20,8 @@ type metaWorld struct {
 	lost    []schema.NodeID
 	lastID  uint64
 	level   uint32
+	// silent is a node that has crashed, although it may not be marked as down.
+	silent *Node
 }
 
 func newMetaWorld(t require.TestingT) *metaWorld {
@@ -37,7 +39,7 @@ func (w *metaWorld) add(n Node) *Node {
 }
 
 func (w *metaWorld) answers(m etcd.Member) bool {
-	return slices.ContainsFunc(w.nodes, func(n *Node) bool { return n.Name == m.Name && !n.Down })
+	return slices.ContainsFunc(w.nodes, func(n *Node) bool { return n.Name == m.Name && !n.Down && n != w.silent })
 }
 
 // voters returns the nodes that vote, and how many of them are up.
@@ -196,6 +198,20 @@ func TestFiveMetaMembers(t *testing.T) {
 	require.Equal(t, ids{2, 3, 5, 6, 7}, w.settle())
 	w.nodes[1].Down, w.nodes[4].Down, w.nodes[4].State = true, true, NodeDead
 	require.Equal(t, ids{3, 6, 7}, w.settle())
+}
+
+// A voter crashes just before five voters shrink to three. The three that work keep their votes.
+func TestShrinkKeepsWorkingVoters(t *testing.T) {
+	w := newMetaWorld(t)
+	w.level = LevelTwoFailures
+	for range 4 {
+		w.add(Node{Data: true, Meta: true})
+	}
+	w.settle()
+	w.silent, w.nodes[4].State = w.nodes[0], NodeDecommissioning
+	require.Len(t, w.settle(), 5)
+	w.silent.Down = true
+	require.Equal(t, []schema.NodeID{2, 3, 4}, w.settle())
 }
 
 // A node replaces its former self only while its groups keep a majority without the dead nodes.

@@ -252,7 +252,9 @@ func (n *Node) openEngine(c *coordinator) {
 		c.engine.Settings.LogStatementsFrom(*d)
 	}
 	c.engine.System.RotateSecret = n.rotateSecret
-	c.engine.System.RecoverGroups = func(ctx context.Context, dryRun bool) (string, error) { return n.recoverGroups(ctx, c, dryRun) }
+	c.engine.System.RecoverGroups = func(ctx context.Context, lost []schema.NodeID, dryRun bool) (string, error) {
+		return n.recoverGroups(ctx, c, lost, dryRun)
+	}
 	values := value.Default()
 	values.Zones = value.NewZones()
 	c.engine.Rollups = &rollup.Service{

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/rescue"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -66,13 +67,13 @@ func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(contex
 }
 
 // recoverGroups runs fasti.recover_groups, or only its report.
-func (n *Node) recoverGroups(ctx context.Context, c *coordinator, dryRun bool) (string, error) {
+func (n *Node) recoverGroups(ctx context.Context, c *coordinator, lost []schema.NodeID, dryRun bool) (string, error) {
 	var out strings.Builder
 	if dryRun {
-		err := recovery.ReportGroups(ctx, n.forRecovery(c, c.wire), &out)
+		err := recovery.ReportGroups(ctx, n.forRecovery(c, c.wire), lost, &out)
 		return strings.TrimSpace(out.String()), err
 	}
-	err := recovery.RecoverGroups(ctx, n.forRecovery(c, c.wire), &out)
+	err := recovery.RecoverGroups(ctx, n.forRecovery(c, c.wire), lost, &out)
 	// After a failure the client gets no report, and a repetition would not tell what this run has done.
 	n.log.Warn("an operator has run the recovery of groups", slog.String("report", out.String()), slog.Any("error", err))
 	return strings.TrimSpace(out.String()), err
@@ -98,7 +99,7 @@ func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.No
 		Connect: func(role string) (net.Conn, error) {
 			client, server, err := socketPair()
 			if err == nil {
-				sessions.ServeAuthenticated(server, role)
+				sessions.ServeBackground(server, role)
 			}
 			return client, err
 		},

@@ -112,17 +112,20 @@ var errCatalogBehind = fmt.Errorf("%w: the leader's catalog is out of date", rep
 
 // checkTables implements liveness.Options.CheckTables.
 func (n *Node) checkTables(ctx context.Context, rev int64, tables []replica.TableVersion) (err error) {
-	view := n.catalog.View()
-	if view.Rev() < rev {
+	view, shards := n.catalog.View(), n.cluster.View()
+	if min(view.Rev(), shards.Rev()) < rev {
 		// Readers wait for this commit, so it must not wait for the metadata for ever.
 		ctx, cancel := context.WithTimeoutCause(ctx, route.RetryFor, errCatalogBehind)
 		defer cancel()
-		if view, err = n.catalog.WaitRev(ctx, rev); err != nil {
+		if view, err = n.catalog.WaitRev(ctx, rev); err == nil {
+			shards, err = n.cluster.WaitRev(ctx, rev)
+		}
+		if err != nil {
 			return errors.Join(err, context.Cause(ctx))
 		}
 	}
 	for _, t := range tables {
-		if d := view.TableByID(t.Table); d == nil || d.Version != t.Version {
+		if d := view.TableByID(t.Table); d == nil || d.Version != t.Version || shards.IsUnverified(d.Storage()) {
 			return replica.ErrSchemaChanged
 		}
 	}

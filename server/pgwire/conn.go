@@ -34,6 +34,8 @@ type conn struct {
 	pid, secret uint32
 	// authenticated, unless empty, is a role that needs no password on this connection.
 	authenticated string
+	// isBackground becomes Startup.IsBackground if that role logs in.
+	isBackground bool
 
 	running  running
 	draining atomic.Bool

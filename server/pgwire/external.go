@@ -42,7 +42,12 @@ func (s *Server) Authenticate(ctx context.Context, c Credentials) (provedPasswor
 
 // ServeAuthenticated is ServeConn for an in-process connection on which user, whom Authenticate has
 // accepted, logs in without a password.
-func (s *Server) ServeAuthenticated(c net.Conn, user string) {
+func (s *Server) ServeAuthenticated(c net.Conn, user string) { s.serveInProcess(c, user, false) }
+
+// ServeBackground is ServeAuthenticated for the server's own work; see Startup.IsBackground.
+func (s *Server) ServeBackground(c net.Conn, user string) { s.serveInProcess(c, user, true) }
+
+func (s *Server) serveInProcess(c net.Conn, user string, isBackground bool) {
 	s.accepting.Lock()
 	defer s.accepting.Unlock()
 	if s.closing.Load() { // Close may have stopped waiting for connections already
@@ -50,6 +55,6 @@ func (s *Server) ServeAuthenticated(c net.Conn, user string) {
 		return
 	}
 	conn := newConn(s, c)
-	conn.authenticated = user
+	conn.authenticated, conn.isBackground = user, isBackground
 	s.conns.Go(conn.serve)
 }

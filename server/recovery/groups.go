@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/rescue"
@@ -11,62 +12,81 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// ReportGroups writes what RecoverGroups would keep and lose if the nodes that are down were dead.
-func ReportGroups(ctx context.Context, node *Node, out io.Writer) error {
-	survey, err := node.Rescues.Preview(ctx)
+// ReportGroups writes what RecoverGroups would keep and lose.
+func ReportGroups(ctx context.Context, node *Node, lostNodes []schema.NodeID, out io.Writer) error {
+	survey, err := node.Rescues.Preview(ctx, lostNodes...)
 	if err != nil {
 		return err
 	}
-	return newLiveRepair(node, out).reportSurvey(ctx, survey)
+	newLiveRepair(node, out).reportSurvey(ctx, survey)
+	return ctx.Err()
 }
 
-// RecoverGroups restarts the groups of a running cluster whose majority was on dead nodes, and repairs
-// their tables. It also finishes the work of an interrupted call.
-func RecoverGroups(ctx context.Context, node *Node, out io.Writer) error {
+// RecoverGroups marks some lost nodes of a running cluster as dead, restarts the groups whose majority was
+// on dead nodes, and repairs the tables. It also finishes the work of an interrupted call.
+func RecoverGroups(ctx context.Context, node *Node, lostNodes []schema.NodeID, out io.Writer) error {
 	r := newLiveRepair(node, out)
+	if err := r.abandon(ctx, lostNodes); err != nil {
+		return err
+	}
 	survey, err := node.Rescues.Survey(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.reportSurvey(ctx, survey); err != nil {
-		return err
-	}
+	r.reportSurvey(ctx, survey)
 	if err := node.Rescues.Begin(ctx, survey); err != nil {
 		return err
 	}
-	view := node.Cluster.View()
-	rescues := view.Rescues()
-	if len(rescues) == 0 {
+	if r.rescues = node.Cluster.View().Rescues(); len(r.rescues) == 0 {
 		return nil
 	}
-	if err := node.Rescues.Await(ctx, rescues); err != nil {
+	if err := node.Rescues.Await(ctx, r.rescues); err != nil {
 		return err
 	}
-	for _, x := range rescues {
-		for _, id := range x.Tables {
-			r.affected[id] = true
-		}
-	}
-	if err := r.runSteps(ctx, r.verifyIndexes, r.verifyForeignKeys, r.invalidateRollups); err != nil {
+	if err := r.runSteps(ctx, r.repairTables); err != nil {
 		return fmt.Errorf("the groups serve again, but their tables are not repaired yet; repeat the recovery: %w", err)
 	}
-	r.say("Groups recovered: %d. The cluster now rebuilds their replicas.", len(rescues))
-	return node.Cluster.EndRescues(ctx, view)
+	r.say("Groups recovered: %d. The cluster now rebuilds their replicas.", len(r.rescues))
+	return node.Rescues.End(ctx, r.rescues)
 }
 
 func newLiveRepair(node *Node, out io.Writer) *repair {
-	return &repair{plan: &plan{Options: &Options{Out: out}, catalog: node.Catalog.View()}, node: node, affected: map[schema.TableID]bool{}}
+	return &repair{plan: &plan{Options: &Options{Out: out}, catalog: node.Catalog.View()}, node: node}
 }
 
-func (r *repair) reportSurvey(ctx context.Context, survey *rescue.Survey) error {
+// abandon marks nodes as dead. That cannot be undone, so it first looks for obstacles to the recovery.
+func (r *repair) abandon(ctx context.Context, ids []schema.NodeID) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	preview, err := r.node.Rescues.Preview(ctx, ids...)
+	if err != nil {
+		return err
+	}
+	if err := preview.Err(); err != nil {
+		return err
+	}
+	if err := r.node.Cluster.AbandonNodes(ctx, ids...); err != nil {
+		return err
+	}
+	for _, id := range ids {
+		r.say("Node %d is dead.", id)
+	}
+	return nil
+}
+
+func (r *repair) reportSurvey(ctx context.Context, survey *rescue.Survey) {
 	for _, n := range survey.View.Nodes() {
 		if n.Down && n.State != cluster.NodeDead {
 			r.say("Node %d (%s) is down. If it can be started again, do that instead of giving it up.", n.ID, printable(n.RPC))
 		}
 	}
+	for _, l := range survey.Undecided {
+		r.say("Group %d is left as it is, although it may have no majority: %v", l.Group, l.Obstacle)
+	}
 	r.say("Groups that have lost their majority: %d.", len(survey.Losses))
 	if len(survey.Losses) == 0 {
-		return nil
+		return
 	}
 	for _, l := range survey.Losses {
 		switch {
@@ -78,16 +98,14 @@ func (r *repair) reportSurvey(ctx context.Context, survey *rescue.Survey) error 
 			r.say("  group %d starts from its replica on node %d", l.Group, schema.ReplicaNode(l.Survivor.Replica))
 		}
 	}
-	tables := map[schema.TableID][]timeRange{}
-	for _, t := range r.catalog.Tables() {
+	r.reportTables(func(t *schema.Table) []timeRange {
 		shards, err := r.assessTable(ctx, survey, t)
 		if err != nil {
-			return err
+			r.say("\nWARNING: failed to find out what is left of the next table: %v", err)
+			return []timeRange{{start: math.MinInt64, end: math.MaxInt64, best: doubtful, worst: doubtful}}
 		}
-		tables[t.ID] = mergeRanges(shards)
-	}
-	r.reportTables(func(t *schema.Table) []timeRange { return tables[t.ID] })
-	return nil
+		return mergeRanges(shards)
+	})
 }
 
 // assessTable returns the condition of a table's shards, or nothing if no loss touches the table.
@@ -97,14 +115,11 @@ func (r *repair) assessTable(ctx context.Context, survey *rescue.Survey, t *sche
 		if !slices.Contains(groups, l.Group) {
 			continue
 		}
-		shards, err := r.node.Rescues.Shards(ctx, &l, t.Storage())
+		commits, err := r.node.Rescues.LastCommits(ctx, &l, t.Storage())
 		if err != nil {
 			return nil, err
 		}
-		surviving[l.Group] = map[schema.ShardID]schema.Timestamp{}
-		for _, s := range shards {
-			surviving[l.Group][s.ID] = s.LastTS
-		}
+		surviving[l.Group] = commits
 	}
 	if len(surviving) == 0 {
 		return nil, nil

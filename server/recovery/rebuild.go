@@ -6,49 +6,90 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// verifyIndexes rebuilds the tables whose keys or indexes disagree with their rows. A unique key is
+// cleanupTimeout limits how long a failed rebuild waits to drop its table of duplicates.
+const cleanupTimeout = 10 * time.Second
+
+// verifyIndexes rebuilds a table whose keys or indexes disagree with its rows. A unique key is
 // often stored in another group than its row, so either can survive without the other.
-func (r *repair) verifyIndexes(ctx context.Context) error {
-	view := r.node.Catalog.View()
-	for _, t := range view.Tables() {
-		if len(t.Key)+len(t.Indexes) == 0 || t.Temporary != 0 || !r.affects(t.ID) {
-			continue
-		}
+func (r *repair) verifyIndexes(ctx context.Context, view *catalog.View, t *schema.Table) error {
+	if r.mayDisagree(t) && r.hasEntries(t) {
 		name := describeTable(view, t)
 		r.say("verifying the indexes of %s", name)
-		derive, end, err := r.node.Derive(ctx, view, t)
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		agree := true
-		if r.isLive() {
-			agree, err = r.node.DB.KeysAgree(ctx, t, derive)
-		} else {
-			_, err = r.node.DB.Check(ctx, t, derive, func(error) { agree = false })
-		}
-		end()
+		agree, err := r.indexesAgree(ctx, view, t)
 		if err == nil && !agree {
 			r.say("rebuilding %s, because its indexes disagree with the surviving rows", name)
-			err = r.alter(ctx, t, func(change *catalog.Tx, t *schema.Table) error { return r.rebuild(ctx, change, t) })
+			err = r.rebuild(ctx, t)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return err
 		}
 	}
-	return nil
+	return r.node.Cluster.MarkVerified(ctx, r.rescues, t.Storage())
 }
 
-// rebuild copies the rows of a table into a new storage, which writes all keys and indexes again.
+// hasEntries reports whether indexesAgree has anything to compare with the rows of a table.
+func (r *repair) hasEntries(t *schema.Table) bool {
+	if !r.isLive() {
+		return len(t.Key)+len(t.Indexes) > 0
+	}
+	isStored := func(x schema.Index) bool { return x.State != schema.IndexImplied }
+	return slices.ContainsFunc(t.Indexes, isStored) || rescue.HasUniqueEntries(r.node.Cluster.View(), t)
+}
+
+func (r *repair) indexesAgree(ctx context.Context, view *catalog.View, t *schema.Table) (agree bool, err error) {
+	derive, end, err := r.node.Derive(ctx, view, t)
+	if err != nil {
+		return false, err
+	}
+	defer end()
+	if !r.isLive() {
+		agree = true
+		_, err = r.node.DB.Check(ctx, t, derive, func(error) { agree = false })
+		return agree, err
+	}
+	// A concurrent move can make a sound table disagree, and a rebuild would block its writers.
+	for range maxAttempts {
+		placement := r.node.Cluster.View().PlacementRev()
+		if agree, err = r.node.DB.KeysAgree(ctx, t, derive); agree || placement == r.node.Cluster.View().PlacementRev() {
+			break
+		}
+	}
+	return agree, err
+}
+
+// rebuild gives a table a new storage, and moves the rows with duplicate keys to another table.
+func (r *repair) rebuild(ctx context.Context, t *schema.Table) error {
+	c := &copier{repair: r}
+	mayHaveCommitted, err := r.alter(ctx, t, func(change *catalog.Tx, t *schema.Table) error { return c.copyTable(ctx, change, t) })
+	if c.duplicates == nil {
+		return err
+	}
+	if mayHaveCommitted {
+		r.say("WARNING: %d rows of %s have the same unique key as another row; they were moved to %s",
+			c.duplicateRows, describeTable(r.catalog, t), describeTable(r.catalog, c.duplicates))
+	} else if copies := r.node.Catalog.View().TableByID(c.duplicates.ID); copies != nil {
+		// The table still has these rows, and the next attempt sets them aside again.
+		ctx, cancel := context.WithTimeout(r.node.DB.Halted(), cleanupTimeout)
+		defer cancel()
+		_, dropErr := r.query(ctx, copies, "DROP TABLE "+quoteTable(copies))
+		err = errors.Join(err, dropErr)
+	}
+	return err
+}
+
+// copyTable copies the rows of a table into a new storage, which writes all keys and indexes again.
 // It changes t to use that storage.
-func (r *repair) rebuild(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
+func (c *copier) copyTable(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
 	old := t.Clone()
 	// An unfinished index was never promised to be unique, so no row is set aside because of it.
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
@@ -56,18 +97,14 @@ func (r *repair) rebuild(ctx context.Context, change *catalog.Tx, t *schema.Tabl
 	if err != nil {
 		return err
 	}
-	derive, end, err := r.node.Derive(ctx, change.View(), t)
+	derive, end, err := c.node.Derive(ctx, change.View(), t)
 	if err != nil {
 		return err
 	}
 	defer end()
-	c := &copier{repair: r, old: old, draft: draft, derive: derive}
-	if err := r.scan(ctx, old, func(b *vector.Batch) error { return c.copyRows(ctx, b) }); err != nil {
+	c.old, c.draft, c.derive = old, draft, derive
+	if err := c.scan(ctx, old, func(b *vector.Batch) error { return c.copyRows(ctx, b) }); err != nil {
 		return err
-	}
-	if c.duplicates != nil {
-		r.say("WARNING: %d rows of %s have the same unique key as another row; they were moved to %s",
-			c.duplicateRows, describeTable(r.catalog, old), describeTable(r.catalog, c.duplicates))
 	}
 	t.StorageID, t.Since, t.Indexes, t.OrderBy, t.OrderSource = draft.ID, 0, draft.Indexes, draft.OrderBy, draft.OrderSource
 	return nil
@@ -120,7 +157,11 @@ func (c *copier) setAside(ctx context.Context, row *vector.Batch) error {
 		if _, err := c.query(ctx, c.old, "CREATE TABLE "+quoteTable(like)+" (LIKE "+quoteTable(c.old)+")"); err != nil {
 			return err
 		}
-		c.duplicates = c.node.Catalog.View().In(c.old.Database).Table(like.Namespace, like.Name)
+		created := c.node.Catalog.View().In(c.old.Database).Table(like.Namespace, like.Name)
+		if created == nil || !slices.EqualFunc(created.Columns, c.old.Columns, func(a, b schema.Column) bool { return a.Type == b.Type }) {
+			return fmt.Errorf("table %s was dropped or changed meanwhile", printable(like.Name))
+		}
+		c.duplicates = created
 	}
 	c.duplicateRows++
 	return c.insert(ctx, c.duplicates, row)

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,9 @@ import (
 // entries can have IDs that the surviving metadata does not know.
 const objectIDGap = 100_000
 
+// maxAttempts is how often a table is verified if DDL or moves interfere.
+const maxAttempts = 3
+
 // Node is a running node. For Run, it leads all its groups, and nobody else uses it.
 type Node struct {
 	Catalog *catalog.Catalog
@@ -35,7 +39,8 @@ type Node struct {
 	Rescues *rescue.Service
 	// Derive returns what computes the expressions of a table's indexes, and what releases that.
 	Derive func(context.Context, *catalog.View, *schema.Table) (derive txn.Derive, end func(), err error)
-	// Connect returns a connection on which a role is logged in without a password.
+	// Connect returns a connection on which a role is logged in without a password, even in a
+	// database that refuses connections.
 	Connect func(role string) (net.Conn, error)
 }
 
@@ -46,14 +51,72 @@ type repair struct {
 	node        *Node
 	sql         *pgconn.PgConn  // nil until the first statement
 	sqlDatabase schema.ObjectID // that sql is connected to
-	// affected has the tables to repair in a running cluster. It is nil for a staged directory.
-	affected map[schema.TableID]bool
+	// rescues are those whose tables are repaired in a running cluster. It is nil for a staged directory.
+	rescues []*cluster.Rescue
 }
 
 // isLive reports whether clients use the node meanwhile.
-func (r *repair) isLive() bool { return r.affected != nil }
+func (r *repair) isLive() bool { return r.rescues != nil }
 
-func (r *repair) affects(id schema.TableID) bool { return !r.isLive() || r.affected[id] }
+// mayDisagree reports whether some tables may have only a part of a transaction. That needs no shard in a
+// rescued group: if that group has lost a decision, one healthy group may commit and another roll back.
+func (r *repair) mayDisagree(tables ...*schema.Table) bool {
+	var groups []schema.GroupID
+	for _, t := range tables {
+		if !r.isLive() || slices.ContainsFunc(r.rescues, func(x *cluster.Rescue) bool { return slices.Contains(x.Tables, t.ID) }) {
+			return true
+		}
+		groups = append(groups, r.node.Cluster.View().AllGroups(t.Storage())...)
+	}
+	return len(slices.Compact(groups)) > 1
+}
+
+// repairTables reconciles all that is derived from rows. One failure does not hold up the other repairs.
+func (r *repair) repairTables(ctx context.Context) error {
+	if err := r.node.DB.CatchUp(ctx); err != nil {
+		return err
+	}
+	return errors.Join(r.eachTable(ctx, r.verifyIndexes), r.invalidateRollups(ctx), r.eachTable(ctx, r.verifyForeignKeys))
+}
+
+// eachTable calls verify for all permanent tables, and returns the failures. The tables that refuse
+// writes come first.
+func (r *repair) eachTable(ctx context.Context, verify func(context.Context, *catalog.View, *schema.Table) error) error {
+	var failures []error
+	tables, shards := r.node.Catalog.View().Tables(), r.node.Cluster.View()
+	for _, refusesWrites := range []bool{true, false} {
+		for _, t := range tables {
+			if t.Temporary != 0 || shards.IsUnverified(t.Storage()) != refusesWrites || ctx.Err() != nil {
+				continue
+			}
+			if err := r.verifyNewest(ctx, t.ID, verify); err != nil {
+				failures = append(failures, fmt.Errorf("%s: %w", describeTable(r.catalog, t), err))
+			}
+		}
+	}
+	return errors.Join(append(failures, ctx.Err())...)
+}
+
+// verifyNewest calls verify with a table's newest descriptor, unless the table has been dropped. It repeats
+// a call that has failed while a client changed the table.
+func (r *repair) verifyNewest(ctx context.Context, id schema.TableID, verify func(context.Context, *catalog.View, *schema.Table) error) (err error) {
+	var failed *schema.Table
+	for range maxAttempts {
+		view := r.node.Catalog.View()
+		t := view.TableByID(id)
+		if t == nil {
+			return nil
+		}
+		if failed != nil && failed.Version == t.Version {
+			break
+		}
+		if err = verify(ctx, view, t); err == nil || r.node.DB.CatchUp(ctx) != nil {
+			break
+		}
+		failed = t
+	}
+	return err
+}
 
 func (r *repair) run(ctx context.Context) error {
 	steps := []func(context.Context) error{r.settleMoves, r.adoptOrDropShards, r.openMissingShards}
@@ -62,7 +125,7 @@ func (r *repair) run(ctx context.Context) error {
 		steps = append(steps, skipIDs, r.advanceSequences)
 	}
 	if !r.lacksNothing() || len(r.metadata.cluster.Rescues()) > 0 {
-		steps = append(steps, r.verifyIndexes, r.verifyForeignKeys, r.invalidateRollups)
+		steps = append(steps, r.repairTables)
 	}
 	return r.runSteps(ctx, steps...)
 }
@@ -159,37 +222,35 @@ func (r *repair) openMissingShards(ctx context.Context) error {
 }
 
 // verifyForeignKeys marks the foreign keys as NOT VALID that have lost referenced rows.
-func (r *repair) verifyForeignKeys(ctx context.Context) error {
-	for _, t := range r.node.Catalog.View().Tables() {
-		for _, key := range t.ForeignKeys {
-			if key.NotValid || t.Temporary != 0 || !r.affects(t.ID) && !r.affects(key.Table) {
-				continue
-			}
-			_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
-			if err == nil {
-				continue
-			}
-			if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
-				return err
-			}
-			if err := r.alter(ctx, t, func(_ *catalog.Tx, changed *schema.Table) error {
-				if i := slices.IndexFunc(changed.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == key.Name }); i >= 0 {
-					changed.ForeignKeys[i].NotValid = true
-				}
-				return nil
-			}); err != nil {
-				return err
-			}
-			r.say("WARNING: %s has rows whose referenced rows are lost; its foreign key %s is now NOT VALID",
-				describeTable(r.catalog, t), printable(key.Name))
+func (r *repair) verifyForeignKeys(ctx context.Context, view *catalog.View, t *schema.Table) error {
+	for _, key := range t.ForeignKeys {
+		if key.NotValid || !r.mayDisagree(t, cmp.Or(view.TableByID(key.Table), t)) {
+			continue
 		}
+		_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
+		if err == nil {
+			continue
+		}
+		if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
+			return err
+		}
+		if _, err := r.alter(ctx, t, func(_ *catalog.Tx, changed *schema.Table) error {
+			if i := slices.IndexFunc(changed.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == key.Name }); i >= 0 {
+				changed.ForeignKeys[i].NotValid = true
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+		r.say("WARNING: %s has rows whose referenced rows are lost; its foreign key %s is now NOT VALID",
+			describeTable(r.catalog, t), printable(key.Name))
 	}
 	return nil
 }
 
 // alter locks a table against writers, lets edit change a copy of its newest descriptor, and commits that.
-// It removes the storage that is unused afterwards.
-func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*catalog.Tx, *schema.Table) error) (err error) {
+// It removes the storage that is unused afterwards. Unless mayHaveCommitted is set, the table is unchanged.
+func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*catalog.Tx, *schema.Table) error) (mayHaveCommitted bool, err error) {
 	db := r.node.DB
 	tx, change := db.Begin(txn.ReadCommitted), r.node.Catalog.Begin()
 	var unused []schema.TableID
@@ -203,47 +264,47 @@ func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*cata
 		}
 	}()
 	if err := tx.LockTable(ctx, table.Storage(), tablelock.Exclusive, true); err != nil {
-		return err
+		return false, err
 	}
 	if err := errors.Join(db.CatchUp(ctx), change.Refresh(ctx)); err != nil {
-		return err
+		return false, err
 	}
 	t := change.View().Stored(table.Storage())
 	if t == nil {
-		return txn.ErrTableGone
+		return false, txn.ErrTableGone
 	}
 	t = t.Clone()
 	if err := errors.Join(edit(change, t), change.Refresh(ctx)); err != nil {
-		return err
+		return false, err
 	}
 	if now := change.View().TableByID(t.ID); now == nil || now.Version != t.Version { // not all DDL takes the lock
-		return replica.ErrSchemaChanged
+		return false, replica.ErrSchemaChanged
 	}
 	if _, err := change.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}}); err != nil {
-		return err
+		return false, err
 	}
-	return tx.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
+	return true, tx.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		unused, err = change.Commit(ctx, catalog.Rows(with))
 		db.Retire(unused...)
 		return err
 	})
 }
 
-func (r *repair) invalidateRollups(ctx context.Context) error {
+func (r *repair) invalidateRollups(ctx context.Context) (failures error) {
 	for _, o := range r.node.Catalog.View().Objects(schema.ViewObject) {
-		if o.Rollup() == nil {
+		if o.Rollup() == nil || ctx.Err() != nil {
 			continue
 		}
-		if err := r.node.Rollups.Invalidate(ctx, o.ID); err != nil {
-			return fmt.Errorf("continuous aggregate %s: %w", printable(o.Name), err)
+		if err := r.node.Rollups.Invalidate(ctx, o.ID); err != nil && r.node.Catalog.Object(o.ID) != nil {
+			failures = errors.Join(failures, fmt.Errorf("continuous aggregate %s: %w", printable(o.Name), err))
 		}
 	}
-	return nil
+	return errors.Join(failures, ctx.Err())
 }
 
 // query runs one statement as a superuser in the database of t, and returns its rows as text.
 func (r *repair) query(ctx context.Context, t *schema.Table, sql string) ([][][]byte, error) {
-	if r.sql == nil || r.sqlDatabase != t.DatabaseID() {
+	if r.sql == nil || r.sql.IsClosed() || r.sqlDatabase != t.DatabaseID() {
 		if err := r.connect(ctx, r.node.Catalog.Object(t.DatabaseID())); err != nil {
 			return nil, fmt.Errorf("open a session: %w", err)
 		}
@@ -256,25 +317,12 @@ func (r *repair) query(ctx context.Context, t *schema.Table, sql string) ([][][]
 }
 
 // connect replaces r.sql with a session in a database.
-func (r *repair) connect(ctx context.Context, database *schema.Object) (err error) {
+func (r *repair) connect(ctx context.Context, database *schema.Object) error {
 	if r.sql != nil {
 		_ = r.sql.Close(ctx)
 	}
 	if database == nil {
 		return errors.New("the database has been dropped")
-	}
-	if database.Options.RefusesConnections && !r.isLive() {
-		// The option is checked only at the login, and no client can reach this node yet.
-		store := func(o *schema.Object) error {
-			_, err := r.node.Catalog.Apply(ctx, &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{o}})
-			return err
-		}
-		opened := database.Clone()
-		opened.Options.RefusesConnections = false
-		if err := store(opened); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, store(database)) }()
 	}
 	// The connection never leaves the process. These settings keep the environment's from applying.
 	c, err := pgconn.ParseConfig("host=127.0.0.1 port=5433 sslmode=disable target_session_attrs=any")
@@ -292,9 +340,11 @@ func (r *repair) connect(ctx context.Context, database *schema.Object) (err erro
 		return errors.New("no superuser may log in")
 	}
 	c.Database, r.sqlDatabase = database.Name, database.ID
+	// These override the defaults of the database, which its owner can set.
 	c.RuntimeParams = map[string]string{
 		"statement_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
-		"default_transaction_isolation": "read committed", "client_encoding": "UTF8",
+		"default_transaction_isolation": "read committed", "client_encoding": "UTF8", "lock_timeout": "0",
+		"role": "none", "search_path": "pg_catalog", "max_query_memory": "1GB", "work_mem": "256MB", "temp_file_limit": "-1",
 	}
 	c.DialFunc = func(context.Context, string, string) (net.Conn, error) { return r.node.Connect(c.User) }
 	r.sql, err = pgconn.ConnectConfig(ctx, c)

@@ -39,7 +39,11 @@ func (s *Session) translate(err error) error {
 	var deadlock *replica.DeadlockError
 	var past *read.PastError
 	var modified *txn.SelfModifiedError
+	var unverified *txn.UnverifiedError
 	switch {
+	case errors.As(err, &unverified):
+		e = sqlerr.New(sqlerr.CannotConnectNow, "table \"%s\" is read-only until the recovery has verified its unique keys", unverified.Table.Name).
+			WithHint("Try again later. If fasti node recover was interrupted, run it again.")
 	case errors.As(err, &modified):
 		const triggeredDataChangeViolation = "27000"
 		verb := "updated"

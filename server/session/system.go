@@ -18,6 +18,7 @@ func (s *Session) system() *syscat.Reader {
 		view = s.tx.shown
 	}
 	reader := s.engine.System.Reader(view, s)
+	reader.InTransactionBlock = s.tx.status == txBlock || s.several || s.tx.statements > 1
 	if s.tx.txn != nil {
 		reader.Statement = s.tx.txn.StatementSnapshot()
 	}

@@ -18,10 +18,13 @@ type Reader struct {
 	*snapshot
 	// Statement is the snapshot that pg_current_snapshot describes.
 	Statement txn.StatementSnapshot
-	session   Session
-	q         *op.Context
-	search    []string // the search path
-	user      string   // the current role; "" may look anywhere
+	// InTransactionBlock says that the statement shares its transaction with others.
+	InTransactionBlock bool
+
+	session Session
+	q       *op.Context
+	search  []string // the search path
+	user    string   // the current role; "" may look anywhere
 }
 
 // snapshot is what follows from one catalog view: the rows of the catalogs, made

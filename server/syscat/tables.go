@@ -30,7 +30,7 @@ type Tables struct {
 	// RotateSecret runs fasti.rotate_secret. The node sets it before the first statement.
 	RotateSecret func(context.Context) (report string, err error)
 	// RecoverGroups runs fasti.recover_groups or fasti.recovery_report. The node sets it too.
-	RecoverGroups func(ctx context.Context, dryRun bool) (report string, err error)
+	RecoverGroups func(ctx context.Context, lost []schema.NodeID, dryRun bool) (report string, err error)
 
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster

@@ -135,7 +135,9 @@ group_replicas(int4) int4 v
 repair_node(int4) void v
 abandon_node(int4) void v
 recovery_report() text v
+recovery_report(_int4) text v
 recover_groups() text v
+recover_groups(_int4) text v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s
