@@ -30,6 +30,7 @@ func newRootCommand() *cobra.Command {
 	root.AddCommand(newNodeCommand())
 	root.AddCommand(newImportCommand())
 	root.AddCommand(newExportCommand())
+	root.AddCommand(newMigrateCommand())
 	root.AddCommand(newBackupCommand())
 	root.AddCommand(newRestoreCommand())
 	root.AddCommand(newTokenCommand())

@@ -1,0 +1,105 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// addAccess adds what pg_dump leaves out or ties to the database's name: roles, memberships, and the
+// database's owner, privileges and settings.
+func (p *planner) addAccess(ctx context.Context, target connection) error {
+	rows, err := target.query(ctx, "SELECT rolname, current_database() FROM pg_roles")
+	if err != nil {
+		return err
+	}
+	exists := map[string]bool{}
+	for _, row := range rows {
+		exists[row[0]] = true
+	}
+	p.addRoles(ctx, exists)
+	p.addMemberships(ctx)
+	database := identifier(rows[0][1])
+	p.addDatabase(ctx, database)
+	p.addSettings(ctx, database)
+	return nil
+}
+
+func (p *planner) addRoles(ctx context.Context, exists map[string]bool) {
+	catalog := "pg_roles" // it hides the passwords
+	if len(p.query(ctx, "SELECT 1 WHERE has_table_privilege('pg_authid', 'SELECT')")) > 0 {
+		catalog = "pg_authid"
+	}
+	for _, row := range p.query(ctx, `SELECT rolname, rolcanlogin, rolpassword, concat_ws(' ', CASE WHEN rolsuper THEN 'SUPERUSER' END,
+			CASE WHEN NOT rolinherit THEN 'NOINHERIT' END, CASE WHEN rolcreaterole THEN 'CREATEROLE' END, CASE WHEN rolcreatedb THEN 'CREATEDB' END,
+			CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT ' || rolconnlimit, 'VALID UNTIL ' || quote_literal(rolvaliduntil))
+		FROM `+catalog+` WHERE rolname !~ '^pg_' ORDER BY 1`) {
+		name, canLogIn, verifier, options := row[0], row[1] == "t", row[2], row[3]
+		switch {
+		case exists[name]:
+			p.notes = append(p.notes, fmt.Sprintf("role %s exists on the target, and keeps its attributes and password", name))
+			continue
+		case strings.HasPrefix(verifier, "SCRAM-SHA-256$"):
+			options += " PASSWORD " + literal(verifier)
+			if canLogIn {
+				options += " LOGIN"
+			}
+		case canLogIn: // Fasti would let every local client in as this role
+			p.notes = append(p.notes, fmt.Sprintf("role %s has no readable SCRAM password, so it cannot log in until you run ALTER ROLE with LOGIN PASSWORD", name))
+		}
+		p.add(&step{label: "role " + name, sql: "CREATE ROLE " + identifier(name) + " " + options})
+	}
+}
+
+// addMemberships names the options of PostgreSQL 16 where they matter, so that the target refuses
+// such a membership instead of widening it.
+func (p *planner) addMemberships(ctx context.Context) {
+	for _, row := range p.query(ctx, `SELECT DISTINCT format('%I TO %I', r.rolname, u.rolname) || coalesce(' WITH ' || nullif(concat_ws(', ',
+			CASE WHEN admin_option THEN 'ADMIN OPTION' END, CASE WHEN to_jsonb(m)->>'set_option' = 'false' THEN 'SET FALSE' END,
+			'INHERIT ' || nullif(to_jsonb(m)->>'inherit_option', u.rolinherit::text)), ''), '')
+		FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = member WHERE u.rolname !~ '^pg_' ORDER BY 1`) {
+		p.add(&step{label: "grant of " + row[0], sql: "GRANT " + row[0]})
+	}
+}
+
+func (p *planner) addDatabase(ctx context.Context, database string) {
+	for _, row := range p.query(ctx, `SELECT format('ALTER DATABASE %s OWNER TO %s;', target, datdba::regrole),
+			(SELECT format('REVOKE ALL ON DATABASE %s FROM PUBLIC;', target) || string_agg(format('GRANT %s ON DATABASE %s TO %s %s', privilege_type, target,
+				CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END), ';') FROM aclexplode(datacl)),
+			CASE WHEN datcollate !~ '^(C|POSIX)($|\.)' THEN datcollate END
+		FROM pg_database, (VALUES (`+literal(database)+`)) v (target) WHERE datname = current_database()`) {
+		p.add(&step{label: "owner and privileges of the database", sql: row[0] + row[1]})
+		if row[2] != "" {
+			p.notes = append(p.notes, fmt.Sprintf("the source sorts text by the collation %s, but Fasti sorts it by bytes", row[2]))
+		}
+	}
+}
+
+var pathElement = regexp.MustCompile(`"((?:[^"]|"")*)"|([^\s,]+)`)
+
+// addSettings confines the settings of roles to the target database, because the roles may be in
+// use in others.
+func (p *planner) addSettings(ctx context.Context, database string) {
+	for _, row := range p.query(ctx, `SELECT DISTINCT ON (setrole, split_part(setting, '=', 1)) nullif(setrole, 0)::regrole, setting
+		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting
+		WHERE (setdatabase = 0 OR datname = current_database()) AND setting !~ '^timescaledb\.(restoring|telemetry_level)='
+		ORDER BY setrole, split_part(setting, '=', 1), setdatabase DESC`) {
+		name, value, _ := strings.Cut(row[1], "=")
+		values := []string{literal(value)}
+		if name == "search_path" && value != "" {
+			values = nil
+			for _, element := range pathElement.FindAllStringSubmatch(value, -1) {
+				values = append(values, literal(strings.ReplaceAll(element[1], `""`, `"`)+element[2]))
+			}
+		}
+		holder, object := "the database", "DATABASE "+database
+		if row[0] != "" {
+			holder, object = "role "+row[0], "ROLE "+row[0]+" IN "+object
+		}
+		p.add(&step{
+			label: "setting " + name + " of " + holder, phase: afterVerification,
+			sql: fmt.Sprintf("ALTER %s SET %s TO %s", object, identifier(name), strings.Join(values, ", ")),
+		})
+	}
+}

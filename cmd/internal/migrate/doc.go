@@ -1,0 +1,12 @@
+// Package migrate copies one database from PostgreSQL or TimescaleDB into Fasti. It is a client of
+// both servers.
+//
+// The schema becomes a list of steps. They come from pg_dump's archive, and from the source's
+// catalogs for roles and for TimescaleDB's objects. A trial runs all steps in a transaction that it
+// rolls back, so this package needs no list of what Fasti supports.
+//
+// The rows of a table are read in pieces, and each piece is committed in batches. Every step and
+// every batch commits together with its record in a journal on the target. A resumed run has a new
+// snapshot of the source, so it reads the recorded rows again and keeps only those whose checksum
+// still matches. The result is always the snapshot of the run that verifies it.
+package migrate

@@ -1,0 +1,71 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+)
+
+// timescaleSchemas matches the schemas that belong to TimescaleDB and its toolkit.
+const timescaleSchemas = "(_timescaledb_(internal|catalog|config|cache|functions|debug)|timescaledb_(information|experimental)|toolkit_experimental)"
+
+// dumpSchema runs pg_dump at a snapshot. The password travels in the environment, because every
+// user of the machine can read a command line.
+func dumpSchema(ctx context.Context, program, dsn, password, snapshot string) ([]entry, error) {
+	dsn, err := withoutPassword(dsn)
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.CommandContext(ctx, program, "--format=custom", "--schema-only", "--no-password", "--encoding=UTF8", "--no-subscriptions",
+		"--lock-wait-timeout=60000", "--exclude-schema="+timescaleSchemas, "--snapshot="+snapshot, "--dbname="+dsn)
+	// The text of a definition must be the same in each run, and mean the same on the target.
+	cmd.Env = append(os.Environ(), "PGPASSWORD="+password, "PGTZ=UTC", "PGOPTIONS="+os.Getenv("PGOPTIONS")+" -c standard_conforming_strings=on")
+	var complaints bytes.Buffer
+	cmd.Stderr = &complaints
+	archive, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("failed to read the schema: %w\n%sThis needs a pg_dump that is at least as new as the source; name it with --pg-dump", err, &complaints)
+	}
+	return parseArchive(archive)
+}
+
+var (
+	dsnSetting = regexp.MustCompile(`(?s)([^\s=]+)\s*=\s*('(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
+	// The groups are the scheme, the user, the hosts with the database, and the parameters.
+	dsnURL = regexp.MustCompile(`(?s)^(postgres(?:ql)?://)(?:([^:/?]*)(?::[^/]*)?@)?([^?]*)\??(.*)$`)
+)
+
+// withoutPassword removes the password from a valid connection string of either form.
+func withoutPassword(dsn string) (string, error) {
+	var kept []string
+	var err error
+	keep := func(key, setting string) {
+		if key == "sslpassword" { // it has no environment variable
+			err = errors.New("sslpassword would appear in the command line of pg_dump; put it into a service file")
+		} else if key != "password" && key != "" {
+			kept = append(kept, setting)
+		}
+	}
+	parts := dsnURL.FindStringSubmatch(dsn)
+	if parts == nil {
+		for _, setting := range dsnSetting.FindAllStringSubmatch(dsn, -1) {
+			keep(setting[1], setting[0])
+		}
+		return strings.Join(kept, " "), err
+	}
+	for setting := range strings.SplitSeq(parts[4], "&") {
+		key, _, _ := strings.Cut(setting, "=")
+		key, _ = url.QueryUnescape(key) // an invalid key becomes empty, and is left out
+		keep(key, setting)
+	}
+	if parts[2] != "" {
+		parts[2] += "@"
+	}
+	return strings.TrimSuffix(parts[1]+parts[2]+parts[3]+"?"+strings.Join(kept, "&"), "?"), err
+}

@@ -1,0 +1,226 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The OIDs of pg_class, pg_proc and pg_constraint, as prefixes of the keys of plan.objects.
+const (
+	relationClass   = "1259/"
+	functionClass   = "1255/"
+	constraintClass = "2606/"
+)
+
+// A plan is what there is to move at one snapshot.
+type plan struct {
+	// identity is a record that tells this source from others.
+	identity *step
+	steps    []*step
+	// objects holds the steps that pg_dump has written, by "catalog/oid".
+	objects    map[string]*step
+	tables     []*table
+	aggregates []*aggregate
+	// sequences and materialized name the relations that get their contents after the tables.
+	sequences, materialized map[*step]string
+	notes                   []string
+}
+
+// A planner reads the source's catalogs. After an error its queries return no rows.
+type planner struct {
+	plan
+	source connection
+	err    error
+}
+
+func (p *planner) query(ctx context.Context, sql string) (rows [][]string) {
+	if p.err == nil {
+		rows, p.err = p.source.query(ctx, sql)
+	}
+	return rows
+}
+
+func (p *planner) add(s *step) *step {
+	p.steps = append(p.steps, s)
+	return s
+}
+
+func (p *planner) integer(text string) int64 {
+	n, err := strconv.ParseInt(text, 10, 64)
+	p.err = cmp.Or(p.err, err)
+	return n
+}
+
+func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64) (*plan, error) {
+	p := &planner{source: w.source, plan: plan{objects: map[string]*step{}, sequences: map[*step]string{}, materialized: map[*step]string{}}}
+	for _, row := range p.query(ctx, "SELECT format('source %I with OID %s', datname, oid) FROM pg_database WHERE datname = current_database()") {
+		p.identity = &step{label: row[0]}
+	}
+	if err := p.addAccess(ctx, w.target); err != nil {
+		return nil, err
+	}
+	hasTimescale := len(p.query(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")) > 0
+	if hasTimescale {
+		entries = p.withoutTimescaleInternals(ctx, entries)
+	}
+	p.addEntries(entries)
+	p.addRelations(ctx, pieceBytes)
+	if hasTimescale {
+		p.addHypertables(ctx)
+		p.addAggregates(ctx)
+		p.addJobs(ctx)
+	}
+	for _, row := range p.query(ctx, `SELECT 'large objects' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) UNION ALL
+		SELECT format('subscription %I', subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()`) {
+		p.add(&step{label: row[0], refusal: notCopied})
+	}
+	if p.err != nil {
+		return nil, fmt.Errorf("failed to read the source's catalogs: %w", p.err)
+	}
+	p.steps = ordered(p.steps)
+	return &p.plan, nil
+}
+
+const notCopied = "fasti migrate does not copy this kind of object"
+
+// maintainPrivilege finds a privilege of PostgreSQL 17 in a list. The rest of the list can move.
+var maintainPrivilege = regexp.MustCompile(`(GRANT [A-Z,]+),MAINTAIN\b`)
+
+// columnOptions finds the options of a column, which mean nothing to Fasti. PostgreSQL 15.20 gives
+// every column the internal option pg_attver.
+var columnOptions = regexp.MustCompile(`(?m)^ALTER TABLE ONLY .* ALTER COLUMN .* SET \([\w=,. -]+\);\n`)
+
+func (p *planner) addEntries(entries []entry) {
+	byID := map[string]*step{}
+	for _, e := range entries {
+		if s := stepOf(e); s != nil {
+			byID[e.id], p.objects[e.catalog+"/"+e.oid] = p.add(s), s
+		}
+	}
+	for _, e := range entries {
+		for _, id := range e.needs {
+			if s := byID[e.id]; s != nil && byID[id] != nil {
+				s.needs = append(s.needs, byID[id])
+			}
+		}
+	}
+}
+
+// stepOf returns nil for an entry that describes the dump, the database or an extension's contents.
+func stepOf(e entry) *step {
+	s := &step{label: strings.ToLower(e.kind) + " " + strings.TrimPrefix(e.namespace+"."+e.name, "."), sql: e.create, phase: afterRows, isDefinition: true}
+	if e.isBeforeData {
+		s.phase = beforeRows
+	}
+	if e.kind == "TABLE" || strings.HasSuffix(e.kind, "VIEW") {
+		s.sql = columnOptions.ReplaceAllString(s.sql, "")
+	}
+	if rest, ok := strings.CutPrefix(s.sql, "CREATE UNLOGGED SEQUENCE "); ok { // Fasti logs everything
+		s.sql = "CREATE SEQUENCE " + rest
+	}
+	switch e.kind {
+	case "ENCODING", "STDSTRINGS", "SEARCHPATH", "DATABASE", "DATABASE PROPERTIES":
+		return nil
+	case "COMMENT", "ACL":
+		if strings.HasPrefix(e.name, "DATABASE ") || strings.HasPrefix(e.name, "EXTENSION ") {
+			return nil
+		}
+		s.label = "comment on " + e.name
+		if e.kind == "ACL" {
+			s.label, s.sql = "privileges on "+e.name, maintainPrivilege.ReplaceAllString(s.sql, "$1")
+		}
+		if e.namespace != "" {
+			s.label += " in " + e.namespace
+		}
+	case "USER MAPPING": // it holds a password, which must not reach the target's log
+		s.sql, s.refusal = "", notCopied
+	case "TRIGGER":
+		s.phase = afterVerification
+	case "FK CONSTRAINT":
+		s.undo = e.drop
+	case "SCHEMA":
+		s.sql += fmt.Sprintf("ALTER SCHEMA %s OWNER TO %s", identifier(e.name), identifier(e.owner))
+	case "TABLE", "VIEW", "MATERIALIZED VIEW", "SEQUENCE", "TYPE", "DOMAIN", "FUNCTION", "PROCEDURE", "AGGREGATE":
+		// Only DROP has a function's full signature. An identity's sequence has none, and follows its table.
+		if object, ok := strings.CutPrefix(strings.TrimSuffix(e.drop, ";\n"), "DROP "); ok {
+			s.sql += fmt.Sprintf("ALTER %s OWNER TO %s", object, identifier(e.owner))
+		}
+	}
+	return s
+}
+
+// addRelations finds the relations that have contents. It divides tables into ranges of pages,
+// which PostgreSQL can scan since version 14.
+func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
+	for _, row := range p.query(ctx, `SELECT c.oid, c.oid::regclass, relkind,
+			(SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) FROM pg_attribute
+				WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''),
+			(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),
+			CASE WHEN current_setting('server_version_num')::int >= 140000 THEN coalesce(pg_relation_size(c.oid), 0) ELSE 0 END,
+			current_setting('block_size'), relispartition
+		FROM pg_class c WHERE relkind IN ('r', 'p', 'S', 'm') AND relispopulated AND relpersistence <> 't' AND c.oid >= 16384 ORDER BY c.oid`) {
+		s, name, kind := p.objects[relationClass+row[0]], row[1], row[2]
+		if s == nil {
+			continue
+		}
+		// Adding a primary key after the rows would rewrite them.
+		if key := p.objects[constraintClass+row[4]]; key != nil {
+			key.phase = beforeRows
+			if kind == "r" && row[7] == "f" {
+				s.followers = append(s.followers, key)
+			}
+		}
+		switch kind {
+		case "S":
+			p.sequences[s] = name
+		case "m":
+			p.materialized[s] = name
+		case "r":
+			t := &table{step: s, name: name, columns: row[3]}
+			size, pageSize := p.integer(row[5]), max(p.integer(row[6]), 1)
+			pages := max(pieceBytes/pageSize, 1)
+			bounds := []int64{0}
+			for page := int64(0); page*pageSize < size; page += pages {
+				bounds = append(bounds, page+pages)
+			}
+			if size == 0 {
+				bounds = []int64{noStart, noEnd}
+			}
+			t.divide(bounds)
+			p.tables = append(p.tables, t)
+		}
+	}
+}
+
+// ordered sorts steps by phase, and puts each after those that it needs. Otherwise it keeps their order.
+func ordered(steps []*step) []*step {
+	var result []*step
+	seen := map[*step]bool{}
+	var visit func(*step)
+	visit = func(s *step) {
+		if seen[s] {
+			return
+		}
+		seen[s] = true
+		for _, needed := range s.needs {
+			visit(needed)
+			if s.phase != beforeRows {
+				s.phase = max(s.phase, needed.phase)
+			}
+		}
+		result = append(result, s)
+		for _, follower := range s.followers {
+			visit(follower)
+		}
+	}
+	for _, s := range steps {
+		visit(s)
+	}
+	slices.SortStableFunc(result, func(a, b *step) int { return cmp.Compare(a.phase, b.phase) })
+	return result
+}

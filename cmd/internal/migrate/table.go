@@ -1,0 +1,105 @@
+package migrate
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+)
+
+// A table is a relation whose rows are copied. Its names are quoted for SQL.
+type table struct {
+	step *step
+	name string
+	// columns lists all but the generated ones.
+	columns      string
+	isHypertable bool
+	// time is set if the pieces are ranges of time. Otherwise they are ranges of the source's pages,
+	// which mean nothing on the target.
+	time   *timeColumn
+	pieces []*piece
+}
+
+// A span is the half-open range [from, to).
+type span struct{ from, to int64 }
+
+// The bounds of a span that is open at that end.
+const (
+	noStart = math.MinInt64
+	noEnd   = math.MaxInt64
+)
+
+// A piece is the part of a table that one query reads. One worker uses it at a time.
+type piece struct {
+	span
+	table *table
+	// copied covers the first rows of the piece, which the target has committed.
+	copied checksum
+	// isComplete means that the source has no further rows, and isStale that it has changed the copied ones.
+	isComplete, isStale bool
+}
+
+func (t *table) divide(bounds []int64) {
+	t.pieces = nil
+	for i := range len(bounds) - 1 {
+		t.pieces = append(t.pieces, &piece{table: t, span: span{bounds[i], bounds[i+1]}})
+	}
+}
+
+// rowsIn returns the FROM and WHERE clauses for a span.
+func (t *table) rowsIn(s span) string {
+	sql := " FROM ONLY " + t.name + " WHERE true"
+	if t.isHypertable {
+		sql = " FROM " + t.name + " WHERE true"
+	}
+	column, bound := "ctid", func(page int64) string { return fmt.Sprintf("'(%d,0)'", page) }
+	if t.time != nil {
+		column, bound = t.time.name, t.time.literal
+	}
+	if s.from != noStart {
+		sql += " AND " + column + " >= " + bound(s.from)
+	}
+	if s.to != noEnd {
+		sql += " AND " + column + " < " + bound(s.to)
+	}
+	return sql
+}
+
+func (p *piece) query() string { return "SELECT " + p.table.columns + p.table.rowsIn(p.span) }
+
+// A timeColumn prints the bounds of chunks, which are integers or microseconds since 1970.
+type timeColumn struct {
+	name string
+	// layout is empty for integers.
+	layout string
+}
+
+const (
+	dateLayout      = time.DateOnly
+	timestampLayout = time.DateTime + ".000000"
+	zonedLayout     = timestampLayout + "-07"
+)
+
+// newTimeColumn returns nil for a type that is neither a time nor an integer.
+func newTimeColumn(name, typeName string) *timeColumn {
+	layout, ok := map[string]string{
+		"smallint": "", "integer": "", "bigint": "",
+		"date": dateLayout, "timestamp without time zone": timestampLayout, "timestamp with time zone": zonedLayout,
+	}[typeName]
+	if !ok {
+		return nil
+	}
+	return &timeColumn{identifier(name), layout}
+}
+
+func (c *timeColumn) canPrint(n int64) bool {
+	year := time.UnixMicro(n).UTC().Year()
+	return n != noStart && n != noEnd && (c.layout == "" || year >= 1 && year <= 9999)
+}
+
+func (c *timeColumn) literal(n int64) string {
+	if c.layout == "" {
+		return strconv.FormatInt(n, 10)
+	}
+	return literal(time.UnixMicro(n).UTC().Format(c.layout))
+}

@@ -1,0 +1,134 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The queries of TimescaleDB's catalogs read a column through to_jsonb if only some versions have it.
+
+// withoutTimescaleInternals removes what TimescaleDB has created in users' schemas: chunks with
+// their indexes and privileges, triggers, and the rules of continuous aggregates.
+func (p *planner) withoutTimescaleInternals(ctx context.Context, entries []entry) []entry {
+	internal := map[string]bool{}
+	for _, row := range p.query(ctx, `SELECT '`+relationClass+`' || inhrelid FROM pg_inherits JOIN pg_class c ON c.oid = inhparent
+			JOIN pg_namespace n ON n.oid = relnamespace JOIN _timescaledb_catalog.hypertable ON (schema_name, table_name) = (nspname, relname)
+		UNION ALL SELECT t.tableoid || '/' || t.oid FROM pg_trigger t WHERE tgname IN ('ts_insert_blocker', 'ts_cagg_invalidation_trigger')
+		UNION ALL SELECT r.tableoid || '/' || r.oid FROM pg_rewrite r JOIN _timescaledb_catalog.continuous_agg
+			ON ev_class = to_regclass(format('%I.%I', user_view_schema, user_view_name))`) {
+		internal[row[0]] = true
+	}
+	removed := map[string]bool{}
+	var kept []entry
+	for _, e := range entries {
+		// A user's view of a chunk stays, so that the trial reports it.
+		isPart := !strings.HasSuffix(e.kind, "VIEW") && slices.ContainsFunc(e.needs, func(id string) bool { return removed[id] })
+		if isPart || internal[e.catalog+"/"+e.oid] {
+			removed[e.id] = e.kind != "RULE"
+		} else {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// addHypertables declares the dimensions and the sort order, and divides each hypertable at the
+// bounds of its chunks. Reading through the hypertable decompresses them.
+func (p *planner) addHypertables(ctx context.Context) {
+	tables := map[*step]*table{}
+	for _, t := range p.tables {
+		tables[t.step] = t
+	}
+	follow := func(t *table, label, sql string, functionOIDs ...string) {
+		s := p.add(&step{label: label + " " + t.name, sql: sql, needs: []*step{t.step}, isDefinition: true})
+		t.step.followers = append(t.step.followers, s)
+		for _, oid := range functionOIDs {
+			if function := p.objects[functionClass+oid]; function != nil {
+				s.needs = append(s.needs, function)
+			}
+		}
+	}
+	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', schema_name, table_name))::oid, d.id, column_name, column_type,
+			coalesce('number_partitions => ' || num_slices, 'chunk_time_interval => ' || interval_length),
+			CASE WHEN partitioning_func_schema !~ '^_timescaledb_' THEN format('%I.%I', partitioning_func_schema, partitioning_func) END,
+			now, to_regprocedure(now || '()')::oid
+		FROM _timescaledb_catalog.hypertable h JOIN _timescaledb_catalog.dimension d ON hypertable_id = h.id,
+			LATERAL (SELECT quote_ident(integer_now_func_schema) || '.' || quote_ident(integer_now_func)) f (now) ORDER BY d.id`) {
+		t, column, function := tables[p.objects[relationClass+row[0]]], row[2], row[5]
+		if t == nil {
+			continue
+		}
+		arguments := literal(t.name) + ", " + literal(column) + ", " + row[4]
+		if t.isHypertable {
+			if function != "" {
+				arguments += ", partitioning_func => " + literal(function)
+			}
+			follow(t, "dimension "+column+" of", "SELECT add_dimension("+arguments+")")
+			continue
+		}
+		t.isHypertable = true
+		bounds := []int64{noStart}
+		if function != "" {
+			arguments += ", time_partitioning_func => " + literal(function)
+		} else if t.time = newTimeColumn(column, row[3]); t.time != nil {
+			for _, bound := range p.query(ctx, "SELECT DISTINCT unnest(ARRAY[range_start, range_end]) FROM _timescaledb_catalog.dimension_slice WHERE dimension_id = "+row[1]+" ORDER BY 1") {
+				if n := p.integer(bound[0]); t.time.canPrint(n) {
+					bounds = append(bounds, n)
+				}
+			}
+		}
+		t.divide(append(bounds, noEnd))
+		follow(t, "hypertable", "SELECT create_hypertable("+arguments+")")
+		if row[6] != "" {
+			follow(t, "integer_now function of", fmt.Sprintf("SELECT set_integer_now_func(%s, %s)", literal(t.name), literal(row[6])), row[7])
+		}
+	}
+	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', hypertable_schema, hypertable_name))::oid,
+			string_agg(quote_ident(attname), ', ' ORDER BY segmentby_column_index)
+		FROM timescaledb_information.compression_settings WHERE segmentby_column_index IS NOT NULL GROUP BY 1 ORDER BY 1`) {
+		if t := tables[p.objects[relationClass+row[0]]]; t != nil {
+			follow(t, "compression of", fmt.Sprintf("ALTER TABLE %s SET (timescaledb.compress, timescaledb.compress_segmentby = %s)", t.name, literal(row[1])))
+		}
+	}
+}
+
+// jobsQuery returns the label, the relation and the statements of each job. IDs below 1000 are
+// TimescaleDB's own jobs. A user's job is added as its owner, whose privileges it runs with.
+const jobsQuery = `SELECT format('job %s (%s)', j.id, concat_ws(' of ', proc_name, relation)), relation::oid,
+	format('%s SELECT alter_job(%s, %s); RESET ROLE',
+		CASE WHEN policy IS NULL THEN format('SET LOCAL ROLE %s;', owner) END,
+		coalesce(policy, format('add_job(%L, %L::interval, config => %L::jsonb%s)', format('%I.%I', proc_schema, proc_name), schedule_interval, config,
+			', check_config => ' || quote_literal(quote_ident(optional->>'check_schema') || '.' || quote_ident(optional->>'check_name')))),
+		concat_ws(', ', format('schedule_interval => %L::interval, scheduled => %L::bool, max_retries => %s, retry_period => %L::interval',
+				schedule_interval, scheduled, max_retries, retry_period),
+			CASE WHEN policy IS NULL THEN format('max_runtime => %L::interval', max_runtime) END,
+			CASE WHEN optional->>'fixed_schedule' = 'true' THEN 'fixed_schedule => true, initial_start => ' || quote_literal(optional->>'initial_start') || '::timestamptz' END,
+			(SELECT 'next_start => ''infinity''::timestamptz' FROM timescaledb_information.jobs WHERE job_id = j.id AND next_start = 'infinity'),
+			'timezone => ' || quote_literal(optional->>'timezone')))
+FROM JOBS j LEFT JOIN _timescaledb_catalog.hypertable h ON h.id = j.hypertable_id
+	LEFT JOIN _timescaledb_catalog.continuous_agg ON mat_hypertable_id = h.id,
+	to_jsonb(j) optional,
+	to_regclass(quote_ident(coalesce(user_view_schema, schema_name)) || '.' || quote_ident(coalesce(user_view_name, table_name))) relation,
+	LATERAL (SELECT string_agg(key || ' => ' || CASE jsonb_typeof(value) WHEN 'string' THEN quote_literal(value #>> '{}') || '::interval' ELSE value::text END, ', ') AS ages
+		FROM jsonb_each(CASE jsonb_typeof(config) WHEN 'object' THEN config END)
+		WHERE key IN ('drop_after', 'drop_created_before', 'compress_after', 'compress_created_before', 'start_offset', 'end_offset')) a,
+	LATERAL (SELECT CASE WHEN proc_schema ~ '^_timescaledb_' THEN CASE proc_name
+		WHEN 'policy_retention' THEN format('add_retention_policy(%L, %s)', relation, ages)
+		WHEN 'policy_compression' THEN format('add_compression_policy(%L, %s)', relation, ages)
+		WHEN 'policy_reorder' THEN format('add_reorder_policy(%L, %L)', relation, config->>'index_name')
+		WHEN 'policy_refresh_continuous_aggregate' THEN format('add_continuous_aggregate_policy(%L, %s, schedule_interval => %L::interval)', relation, ages, schedule_interval)
+		END END AS policy) p
+WHERE j.id >= 1000 ORDER BY j.id`
+
+func (p *planner) addJobs(ctx context.Context) {
+	for _, catalog := range p.query(ctx, "SELECT coalesce(to_regclass('_timescaledb_catalog.bgw_job'), to_regclass('_timescaledb_config.bgw_job'))") {
+		for _, row := range p.query(ctx, strings.Replace(jobsQuery, "JOBS", catalog[0], 1)) {
+			s := p.add(&step{label: row[0], sql: row[2], phase: afterVerification})
+			if relation := p.objects[relationClass+row[1]]; relation != nil {
+				s.needs = []*step{relation}
+			}
+		}
+	}
+}

@@ -1,0 +1,2 @@
+// Package migrate tests fasti migrate with real servers as its source and its target.
+package migrate

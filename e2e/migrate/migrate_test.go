@@ -1,0 +1,204 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+func TestMain(m *testing.M) { fastitest.Main(m) }
+
+type database struct {
+	dsn  string
+	conn *pgconn.PgConn
+}
+
+func open(t *testing.T, dsn string) database {
+	t.Helper()
+	conn, err := pgconn.Connect(t.Context(), dsn)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = conn.Close(context.WithoutCancel(t.Context())) })
+	return database{dsn, conn}
+}
+
+// run returns the rows of the last statement, one in each line.
+func (d database) run(t *testing.T, sql string) string {
+	t.Helper()
+	results, err := d.conn.Exec(t.Context(), sql).ReadAll()
+	require.NoError(t, err, sql)
+	var lines []string
+	for _, row := range results[len(results)-1].Rows {
+		lines = append(lines, string(bytes.Join(row, []byte("|"))))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (d database) runFile(t *testing.T, path string) {
+	t.Helper()
+	script, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for paragraph := range strings.SplitSeq(string(script), "\n\n") {
+		d.run(t, paragraph)
+	}
+}
+
+type pair struct{ source, target database }
+
+// newPair creates a database on each server, with different names.
+func newPair(t *testing.T, postgres string, fasti *fastitest.Server, name string) pair {
+	t.Helper()
+	open(t, postgres).run(t, "CREATE DATABASE "+name)
+	open(t, fasti.DSN()).run(t, "CREATE DATABASE new_"+name)
+	return pair{open(t, postgres+" dbname="+name), open(t, fasti.DSN()+"&dbname=new_"+name)}
+}
+
+func (p pair) command(t *testing.T, flags ...string) *exec.Cmd {
+	t.Helper()
+	binary, err := fastitest.Binary()
+	require.NoError(t, err)
+	args := []string{"migrate", "--from", p.source.dsn, "--dsn", p.target.dsn, "--jobs=2", "--piece-size=1", "--pg-dump", fastitest.PostgresProgram("pg_dump")}
+	return exec.CommandContext(t.Context(), binary, append(args, flags...)...)
+}
+
+func (p pair) migrate(t *testing.T, wantCode int, flags ...string) string {
+	t.Helper()
+	cmd := p.command(t, flags...)
+	out, err := cmd.CombinedOutput()
+	require.Equal(t, wantCode, cmd.ProcessState.ExitCode(), "%v: %s", err, out)
+	return string(out)
+}
+
+func (p pair) requireSame(t *testing.T, queries ...string) {
+	t.Helper()
+	for _, sql := range queries {
+		want := p.source.run(t, sql)
+		require.NotEmpty(t, want, sql)
+		require.Equal(t, want, p.target.run(t, sql), sql)
+	}
+}
+
+// gate is for CHECK constraints. It lets a test hold up the copy of one row with an advisory lock.
+const gate = `CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN true; END';`
+
+// killAtGate starts a migration, and kills it while it waits in gate.
+func (p pair) killAtGate(t *testing.T) {
+	t.Helper()
+	p.target.run(t, "SELECT pg_advisory_lock(1)")
+	cmd := p.command(t, "--jobs=1")
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	require.NoError(t, cmd.Start())
+	fastitest.AwaitValue(t, p.target.dsn, "SELECT count(*)::text FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted", "1")
+	require.NoError(t, cmd.Process.Kill())
+	require.Error(t, cmd.Wait())
+	p.target.run(t, "SELECT pg_advisory_unlock(1)")
+}
+
+// TestFromPostgres migrates several databases of one PostgreSQL server into one node.
+func TestFromPostgres(t *testing.T) {
+	postgres, fasti := fastitest.StartPostgres(t), fastitest.Start(t, "--data", t.TempDir())
+	for _, c := range []struct {
+		name string
+		test func(*testing.T, pair)
+	}{{"objects", testObjects}, {"unsupported", testUnsupported}, {"resume", testResume}, {"difference", testDifference}} {
+		t.Run(c.name, func(t *testing.T) { c.test(t, newPair(t, postgres, fasti, c.name)) })
+	}
+	require.NotContains(t, fasti.Log(), "SCRAM-SHA-256$")
+	require.NotContains(t, open(t, fasti.DSN()).run(t, "SELECT query FROM pg_stat_statements"), "SCRAM-SHA-256$")
+}
+
+// testObjects moves every kind of type and object, and asks both servers the same questions.
+func testObjects(t *testing.T, p pair) {
+	p.source.runFile(t, "testdata/postgres.sql")
+	p.migrate(t, 0, "--check")
+	require.Equal(t, "||", p.target.run(t, "SELECT to_regrole('reader'), to_regclass('orders'), to_regnamespace('fasti_migration')"))
+	require.Contains(t, pair{p.target, p.source}.migrate(t, 1), "the target is not Fasti")
+
+	require.Contains(t, p.migrate(t, 0), "equal: public.kinds: 5 rows")
+	p.requireSame(t, "SET timezone = 'UTC'; SELECT k::text FROM kinds k ORDER BY 1", "TABLE total", "TABLE by_key ORDER BY 1",
+		`INSERT INTO "Odd 'schema"."a ""b"";" DEFAULT VALUES RETURNING *`, "INSERT INTO orders (who, amount) VALUES (3, 1) RETURNING *",
+		`SELECT relname, relkind, relowner::regrole, relacl, obj_description(oid, 'pg_class') FROM pg_class WHERE relnamespace::regnamespace::text ~ 'public|Odd' ORDER BY 1`,
+		"SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'orders'::regclass ORDER BY 1",
+		"SELECT has_database_privilege('reader', current_database(), 'TEMP'), to_regnamespace('fasti_migration')")
+	owner := open(t, p.target.dsn+"&user=App%20Owner&password=owner%20secret")
+	require.Equal(t, "11|Odd 'schema|Asia/Tokyo", owner.run(t, "SELECT amount, current_schema, current_setting('timezone') FROM orders"))
+	for _, user := range []string{"App%20Owner", "trusted"} {
+		_, err := pgconn.Connect(t.Context(), p.target.dsn+"&user="+user)
+		require.ErrorContains(t, err, "SQLSTATE 28")
+	}
+	require.Contains(t, p.migrate(t, 1), "the target database is not empty")
+}
+
+// testUnsupported checks that objects which cannot move are listed, and stop everything unless they are skipped.
+func testUnsupported(t *testing.T, p pair) {
+	p.source.run(t, `CREATE TABLE shapes (c circle); CREATE VIEW round AS SELECT count(*) FROM shapes; SELECT lo_create(0); CREATE TABLE plain AS SELECT 1 AS n`)
+	for _, out := range []string{p.migrate(t, 1, "--check"), p.migrate(t, 1)} {
+		require.Regexp(t, "unsupported: table public.shapes: .*circle", out)
+		require.Contains(t, out, "unsupported: view public.round: it needs table public.shapes")
+		require.Contains(t, out, "unsupported: large objects")
+	}
+	require.Equal(t, "|", p.target.run(t, "SELECT to_regclass('plain'), to_regnamespace('fasti_migration')"))
+	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "objects left out: 3")
+	p.requireSame(t, "TABLE plain")
+}
+
+// testResume kills the command in the middle of a piece, and again after it has created the foreign
+// keys. The source changes each time.
+func testResume(t *testing.T, p pair) {
+	p.source.run(t, gate+`CREATE TABLE accounts (id int PRIMARY KEY, balance int); INSERT INTO accounts VALUES (1, 0), (2, 0);
+		CREATE TABLE log (n int CHECK (CASE n WHEN 3000 THEN gate() END), account int REFERENCES accounts, filler text);
+		INSERT INTO log SELECT i, 1, repeat('x', 500) FROM generate_series(1, 5000) i`)
+	p.killAtGate(t)
+	require.Equal(t, "t", p.target.run(t, "SELECT count(*) BETWEEN 2000 AND 2999 FROM log"))
+
+	p.source.run(t, "ALTER TABLE accounts RENAME balance TO debt")
+	require.Contains(t, p.migrate(t, 1), "the source has changed or dropped table public.accounts")
+	p.source.run(t, `ALTER TABLE accounts RENAME debt TO balance; DELETE FROM log WHERE n = 3000; UPDATE accounts SET balance = 5 WHERE id = 1;
+		CREATE MATERIALIZED VIEW late AS SELECT gate()`)
+	p.killAtGate(t)
+
+	p.source.run(t, "DELETE FROM accounts WHERE id = 2; INSERT INTO accounts VALUES (3, 3); INSERT INTO log VALUES (5001, 3, repeat('y', 600))")
+	require.Contains(t, p.migrate(t, 0), "resuming with 4999 rows already copied")
+	p.requireSame(t, "TABLE accounts ORDER BY 1", "SELECT count(*), md5(string_agg(log::text, '' ORDER BY n)) FROM log", "TABLE late",
+		"SELECT conname FROM pg_constraint WHERE contype = 'f'")
+}
+
+// testDifference changes two equal rows on the target, which neither a count nor an XOR would notice.
+func testDifference(t *testing.T, p pair) {
+	p.source.run(t, gate+"CREATE TABLE twins AS VALUES (1), (1); CREATE TABLE held (n int CHECK (gate())); INSERT INTO held VALUES (1)")
+	p.killAtGate(t)
+	p.target.run(t, "UPDATE twins SET column1 = 2")
+	require.Regexp(t, "DIFFERENT: public.twins: the source has 2 rows.* the target has 2 rows", p.migrate(t, 1))
+}
+
+// TestFromTimescaleDB moves compressed hypertables, expired buckets and jobs. It kills the command
+// after the buckets have moved, and lets the source change and drop chunks before it resumes.
+func TestFromTimescaleDB(t *testing.T) {
+	server := os.Getenv("TEST_TIMESCALEDB")
+	if server == "" {
+		t.Skip("TEST_TIMESCALEDB names no server")
+	}
+	p := newPair(t, server, fastitest.Start(t, "--data", t.TempDir()), "migrate_"+strings.ToLower(rand.Text()))
+	p.source.runFile(t, "testdata/timescale.sql")
+	p.source.run(t, gate+"CREATE MATERIALIZED VIEW late AS SELECT gate(); SET timezone = 'UTC'")
+	p.migrate(t, 0, "--check")
+	p.killAtGate(t)
+	require.Empty(t, p.target.run(t, "SELECT job_id FROM timescaledb_information.jobs WHERE proc_name = 'policy_retention'"))
+	p.source.run(t, "SELECT drop_chunks('ticks', 200); UPDATE ticks SET n = 7 WHERE at = 450")
+	p.migrate(t, 0)
+	for _, relation := range []string{"readings", "ticks", "sales", "hourly", "daily", "berlin", "tick_counts", "monthly", "best"} {
+		p.requireSame(t, "SELECT to_json(r)::text COLLATE \"C\" FROM "+relation+" r ORDER BY 1")
+	}
+	p.requireSame(t, `SELECT proc_name, hypertable_name, schedule_interval, scheduled, config - 'hypertable_id' - 'mat_hypertable_id'
+			FROM timescaledb_information.jobs WHERE job_id >= 1000 AND proc_name <> 'refresh_rollup' ORDER BY 1, 2`,
+		`SELECT hypertable_name, column_name, time_interval, integer_interval, num_partitions FROM timescaledb_information.dimensions
+			WHERE hypertable_name IN ('readings', 'ticks', 'sales') ORDER BY 1, 2`)
+}
