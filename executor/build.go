@@ -36,8 +36,8 @@ func Build(n physical.Node, env *Env) (op.Operator, error) {
 	b := &builder{env: &own, ctes: map[int]*values.CTE{}}
 	root, err := b.build(n)
 	for _, t := range b.written {
-		if t.writers > 1 {
-			write.Share(t.operators)
+		if err == nil {
+			err = b.partitions.Share(t.table, t.operators, t.writers)
 		}
 	}
 	return root, err
@@ -74,6 +74,8 @@ type builder struct {
 	ctes map[int]*values.CTE
 	// written is of the builder of the whole plan: nothing writes below a Gather, an Apply or a recursion.
 	written []written
+	// partitions is like written, for partitioned tables. It is nil if the plan writes none.
+	partitions *write.Partitions
 	// placed is what has been decided about running the plan on other nodes; nil for nothing.
 	placed *placement
 	// shared are the fragments that the workers of a Gather read together.
@@ -159,6 +161,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return &pushdown{builder: b, split: split, label: split.At}, nil
 		}
 	}
+	if routingOf(n) != nil {
+		return b.routed(n)
+	}
 	switch n := n.(type) {
 	case *physical.Scan:
 		return b.scan(n)
@@ -174,6 +179,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		v.Follow(b.env.analysis.On(n))
 		return v, nil
 	case *physical.Append:
+		if n.Pruning != nil {
+			return &prunedAppend{values.NewAppend(nil), b, n}, nil
+		}
 		all, err := b.all(b.missing.prune(n.All))
 		if err != nil {
 			return nil, err
@@ -499,8 +507,8 @@ func (b *builder) writer(t *schema.Table, triggers *physical.Triggers, w writer,
 		return w, nil
 	}
 	b.writes(t, w).writers++
-	if b.env.Keys != nil && len(t.ForeignKeys)+len(t.Referrers) > 0 {
-		w.Watch(b.env.Keys(t))
+	if b.env.Keys != nil && (len(t.ForeignKeys) > 0 || t.MayBeReferenced()) {
+		w.Watch(b.env.Keys(t, nil))
 	}
 	return w, nil
 }

@@ -29,8 +29,9 @@ type Env struct {
 	DB      ddl.DB
 	// Virtual computes system tables.
 	Virtual values.Provider
-	// Keys gives who is to hear of changes of a table that has foreign keys, or to which some refer.
-	Keys func(*schema.Table) write.Keys
+	// Keys returns the observer of the foreign keys of t and of those that refer to it, or nil if there are
+	// none. That includes the ancestors of a partition, up to but without below, which may be nil.
+	Keys func(t, below *schema.Table) write.Keys
 	// Triggers takes the events of triggers. If it is nil, no trigger fires.
 	Triggers *trigger.Queue
 	// Input is what physical.Input stands for.

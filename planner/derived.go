@@ -20,6 +20,10 @@ func Derived(view *catalog.View, t *schema.Table, names value.Names) ([]expr.Exp
 	if len(t.Derived()) == 0 {
 		return nil, nil
 	}
+	if t.Partitioning != nil {
+		t = t.Clone()
+		t.Partitioning = nil // the partitions do not matter
+	}
 	// A statement that would change the indexes has them bound.
 	stmt := &ast.Delete{Table: &ast.TableRef{Name: ast.Name{Parts: []string{t.Namespace, t.Name}}}}
 	values := *value.Default()

@@ -413,7 +413,11 @@ func (x *explainer) describe(n physical.Node) *block {
 		b.add("To", "%s", x.d.text(n.Finish))
 		return b
 	case *physical.Append:
-		return x.leaf("Append", "")
+		b := x.leaf("Append", "")
+		if n.Pruning != nil {
+			b.add("Partition Pruning", "at run time")
+		}
+		return b
 	case *physical.DistinctOn:
 		b := x.leaf("Unique", "")
 		b.add("Unique Key", "%s", x.d.list(n.Keys, n.Input))

@@ -60,6 +60,8 @@ type Options struct {
 	Statistics func(*schema.Table) *estimate.Statistics
 	// Evaluate computes an immutable expression without columns. It may be nil.
 	Evaluate func(expr.Expr) (vector.Datum, error)
+	// EvaluateNow also takes stable built-in functions. It is for DDL, whose plans run once. It may be nil.
+	EvaluateNow func(expr.Expr) (vector.Datum, error)
 	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
@@ -236,17 +238,18 @@ func surroundings(o Options) resolve.Options {
 		Upgrading: o.Upgrading, Level: o.Level, RawLocators: o.RawLocators,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
-		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, Variables: o.Variables,
+		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, EvaluateNow: o.EvaluateNow, Variables: o.Variables,
 	}
 }
 
-// optimize applies the rules. Its errors are those of Options.Check.
+// optimize applies the rules.
 func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	need := logical.Set{}
 	for _, c := range st.Out {
 		need.Add(c.ID)
 	}
-	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check}
+	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
+	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
 	root, err := rules.Apply(st.Root, need, options)
 	if err != nil {
 		return nil, err

@@ -230,7 +230,7 @@ func (s *stage) close() {
 	require.NoError(s.t, err)
 	defer func() { _ = conn.Close(context.Background()) }()
 	results, err := conn.Exec(s.t.Context(), `
-		SELECT 'TABLE ' || tablename FROM pg_tables WHERE schemaname = 'public'
+		SELECT 'TABLE IF EXISTS ' || tablename FROM pg_tables WHERE schemaname = 'public'
 		UNION ALL SELECT 'ROUTINE ' || proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace`).ReadAll()
 	require.NoError(s.t, err)
 	for _, row := range results[0].Rows {

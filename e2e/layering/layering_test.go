@@ -28,10 +28,10 @@ var order = []string{
 	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
-	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
+	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
-	"planner/privilege", "planner/policy", "planner/physical", "planner/logical", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
-	"planner/ddl", "planner/estimate", "planner/rules", "planner/lower", "planner",
+	"planner/privilege", "planner/policy", "planner/partition", "planner/physical", "planner/logical", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
+	"planner/ddl", "planner/estimate", "planner/lower", "planner/rules", "planner",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",

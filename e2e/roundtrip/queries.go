@@ -47,12 +47,14 @@ var databaseQueries = []query{
 	{"relation", both, `SELECT oid::regclass, relkind, relowner::regrole, relrowsecurity, relforcerowsecurity,
 		` + privileges("relacl", "CASE relkind WHEN 'S' THEN 's' ELSE 'r' END", "relowner") + `
 		FROM pg_class WHERE relnamespace IN ` + userSchemas},
+	{"partition", both, `SELECT oid::regclass, pg_get_partkeydef(oid), inhparent::regclass, pg_get_expr(relpartbound, oid)
+		FROM pg_class LEFT JOIN pg_inherits ON inhrelid = oid WHERE (relkind = 'p' OR relispartition) AND relnamespace IN ` + userSchemas},
 	{"option", both, `SELECT oid::regclass, unnest(reloptions) FROM pg_class WHERE relkind <> 'r' AND relnamespace IN ` + userSchemas},
 	// A dump leaves out dropped columns, so the position of a column is its rank and not its attnum.
 	{"column", both, `SELECT attrelid::regclass, attname, rank() OVER (PARTITION BY attrelid ORDER BY attnum),
 		format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid), ` + itemsOf("attacl") + `
 		FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
-		WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'i' AND relnamespace IN ` + userSchemas},
+		WHERE attnum > 0 AND NOT attisdropped AND relkind NOT IN ('i', 'I') AND relnamespace IN ` + userSchemas},
 	{"constraint", both, `SELECT conrelid::regclass, contypid::regtype, conname, pg_get_constraintdef(oid)
 		FROM pg_constraint WHERE connamespace IN ` + userSchemas},
 	{"index", both, `SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid IN ` + userRelations},

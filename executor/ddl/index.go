@@ -18,6 +18,11 @@ import (
 // descriptor alone, and CompleteIndex follows its commit.
 func CreateIndex(c Catalog, db DB, n *physical.CreateIndex) op.Operator {
 	return &statement{do: func(q *op.Context) (*vector.Batch, error) {
+		for _, p := range n.Partitions {
+			if err := buildIndex(q, c, db, p.Table, p.Derived); err != nil {
+				return nil, err
+			}
+		}
 		return nil, buildIndex(q, c, db, n.Table, n.Derived)
 	}}
 }

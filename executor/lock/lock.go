@@ -46,7 +46,7 @@ type Lock struct {
 
 // New returns a Lock over input, which locks only the rows that are wanted.
 func New(input op.Operator, store Store, n *physical.Lock, wanted *op.Demand) *Lock {
-	return &Lock{input: input, store: store, node: n, wanted: wanted}
+	return &Lock{input: input, store: withPartitions(store, n), node: n, wanted: wanted}
 }
 
 // Open opens the input.

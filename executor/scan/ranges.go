@@ -7,12 +7,12 @@ import (
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // maxRanges bounds the ranges of one scan through an index: keys that would give more
@@ -114,30 +114,10 @@ func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order
 // evaluate returns the values of an equality, IN or ANY that are not NULL. known is false if one
 // cannot be evaluated.
 func evaluate(q *op.Context, c *physical.KeyCond) (values []vector.Datum, known bool) {
-	values = make([]vector.Datum, 0, len(c.Values))
-	for _, e := range c.Values {
+	return c.Evaluate(func(e expr.Expr) (vector.Datum, bool) {
 		d, err := compute.Eval(q, e)
-		if err != nil {
-			return nil, false
-		}
-		switch {
-		case d.Null:
-		case c.Op == physical.KeyAny:
-			a, err := nested.OpenArray([]byte(d.S))
-			if err != nil {
-				return nil, false
-			}
-			values = slices.Grow(values, a.Len())
-			for i := range a.Len() {
-				if v := a.Datum(i); !v.Null {
-					values = append(values, v)
-				}
-			}
-		default:
-			values = append(values, d)
-		}
-	}
-	return values, true
+		return d, err == nil
+	})
 }
 
 // rangeOf returns the narrowest range that conditions on one key leave, without what

@@ -17,6 +17,9 @@ import (
 // checkNotNull returns the 23502 of the first row that counts, and its first
 // column, that is NULL and may not be.
 func checkNotNull(t *schema.Table, cols []*vector.Vector, rows vector.Rows, s *value.Settings) error {
+	if t.Partitioning != nil {
+		return nil // the partition checks the row, and the error names it
+	}
 	row, column := rows.N, 0
 	for c := range t.Columns {
 		if cols[c].Nulls == nil || !notNull(t, c) {

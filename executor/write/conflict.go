@@ -38,6 +38,9 @@ type Conflict struct {
 	gathered vector.Window
 	locked   int // rows, since Open
 
+	// verifyInParent, unless nil, checks the proposed rows of a partition for its partitioned table.
+	verifyInParent func(*vector.Batch) error
+
 	triggers *trigger.Set  // nil without triggers
 	pending  *vector.Batch // of the input, while BEFORE triggers take its rows one at a time
 	left     []uint16      // the rows of pending that have not been taken
@@ -183,6 +186,11 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 		}
 		if b.Len == 0 {
 			continue
+		}
+		if c.verifyInParent != nil {
+			if err := c.verifyInParent(b); err != nil {
+				return nil, err
+			}
 		}
 		if err := c.constraints.verify(c.q, b.Cols[:len(c.node.Table.Columns)], b.Rows()); err != nil {
 			return nil, c.q.Explain(err)

@@ -5,7 +5,6 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -27,15 +26,12 @@ func newConstraints(t *schema.Table, checks []physical.Check) (constraints, erro
 	if len(checks) == 0 {
 		return c, nil
 	}
-	conds, in := make([]expr.Expr, len(checks)), make([]types.Type, len(t.Columns))
+	conds := make([]expr.Expr, len(checks))
 	for i, k := range checks {
 		conds[i] = k.Cond
 	}
-	for i := range t.Columns {
-		in[i] = t.Columns[i].Type
-	}
 	var err error
-	c.conds, err = compute.Compile(conds, in)
+	c.conds, err = compute.Compile(conds, columnTypes(t))
 	return c, err
 }
 
@@ -80,6 +76,9 @@ func (c *constraints) verify(q *op.Context, cols []*vector.Vector, rows vector.R
 	if !c.checks[check].View {
 		e = sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" violates check constraint \"%s\"", t.Name, name)
 		e.Schema, e.Table, e.Constraint = t.Namespace, t.Name, name
+	}
+	if c.checks[check].IsPartition {
+		e.Message = "new row for relation \"" + t.Name + "\" violates partition constraint"
 	}
 	e.Cause = failingRow{t, row}
 	return e.WithDetail("Failing row contains (%s).", rowText(t, cols, row, q.Values))

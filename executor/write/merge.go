@@ -24,8 +24,7 @@ func NewMerge(input op.Operator, in []types.Type, store Store, t *schema.Table, 
 	if err != nil {
 		return nil, err
 	}
-	u.twice = sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
-		WithHint("Ensure that not more than one source row matches any one target row.")
+	u.twice = mergedTwice()
 	m := &Merge{Upsert: u}
 	u.apply, u.events = m.merge, u.events|schema.OnDelete
 	return m, nil
@@ -72,4 +71,9 @@ func (m *Merge) merge(b *vector.Batch) (*vector.Batch, error) {
 		return stored, err // a trigger may have skipped the row
 	}
 	return b, err
+}
+
+func mergedTwice() error {
+	return sqlerr.New(sqlerr.CardinalityViolation, "MERGE command cannot affect row a second time").
+		WithHint("Ensure that not more than one source row matches any one target row.")
 }

@@ -17,6 +17,8 @@ import (
 type firing struct {
 	triggers      *trigger.Set // nil without triggers
 	afterConflict bool         // see physical.Triggers
+	// partsFireRowTriggers says that the table is partitioned, and that a partition has row triggers.
+	partsFireRowTriggers bool
 	// events are the kinds of change that the operator makes.
 	events    schema.TriggerEvent
 	oneRow    vector.Window
@@ -45,7 +47,7 @@ func (w *writer) Fire(queue *trigger.Queue, plan *physical.Triggers) (err error)
 // goesRowByRow reports whether triggers could tell if the writer changed many rows at once. An
 // operator with several kinds of change would queue their events by kind, and not in row order.
 func (w *writer) goesRowByRow() bool {
-	return w.triggers.FiresBeforeRow(w.events) || w.triggers.FiresAfterRow() && len(w.events.Split()) > 1
+	return w.partsFireRowTriggers || w.triggers.FiresBeforeRow(w.events) || w.triggers.FiresAfterRow() && len(w.events.Split()) > 1
 }
 
 // writeEach writes the rows of b one at a time.

@@ -133,9 +133,9 @@ func (w *writer) run() error {
 		if err := w.triggers.BeforeStatement(); err != nil {
 			return err
 		}
-		if w.goesRowByRow() {
-			write = w.writeEach
-		}
+	}
+	if w.goesRowByRow() {
+		write = w.writeEach
 	}
 	for {
 		if err := w.q.Check(); err != nil {

@@ -278,7 +278,7 @@ func (k *locker) record(a lockAnswer) error {
 		at.term = term
 	}
 	// A change of a key that other rows refer to takes a stronger lock than its write would.
-	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && len(k.w.tbl.Referrers) > 0
+	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && k.w.tbl.MayBeReferenced()
 	if err == nil && at.term != term {
 		err = replica.ErrLocksLost
 	}

@@ -26,6 +26,8 @@ const (
 	LevelNotifications = 3
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
+	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
+	LevelPartitions = 9
 	// LevelSliceBitmaps lets the record of a slice group store similar slices as a bitmap.
 	LevelSliceBitmaps = 9
 	// LevelTwoFailures allows five voters, requested repairs, banned nodes and rescues of groups. An earlier

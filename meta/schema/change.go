@@ -175,6 +175,9 @@ func (t *Table) Needs(f func(Dependency)) {
 	for i := range t.Triggers {
 		t.Triggers[i].Needs(f)
 	}
+	if t.PartitionOf != nil {
+		f(Dependency{ID: ObjectID(t.PartitionOf.Parent)})
+	}
 	t.needsOfPolicies(f)
 	needsOfColumns(t.Columns, f)
 }

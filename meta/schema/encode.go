@@ -130,6 +130,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		}
 		b = appendDepends(b, tableDepends, t.Depends)
 		b = appendMaterialized(b, tableMaterialized, t.Materialized)
+		b = appendPartitionFields(b, t)
 		b = appendUint(b, tableTemporary, t.Temporary)
 		b = appendUint(b, tableLastColumn, uint64(t.LastColumn))
 		b = appendUint(b, tableStorage, uint64(t.StorageID))
@@ -283,6 +284,12 @@ func DecodeTable(src []byte) (*Table, error) {
 		case tableMaterialized:
 			t.Materialized = &Materialized{}
 			return f.message(t.Materialized.field)
+		case tablePartitioning:
+			t.Partitioning = &Partitioning{}
+			return f.message(t.Partitioning.field)
+		case tablePartitionOf:
+			t.PartitionOf = &PartitionBound{}
+			return f.message(t.PartitionOf.field)
 		case tableTemporary:
 			t.Temporary = f.num
 		case tableLastColumn:
@@ -550,6 +557,7 @@ func (t *Table) Clone() *Table {
 		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
 	}
 	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
+	c.clonePartitionFields()
 	c.Key = slices.Clone(t.Key)
 	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)

@@ -191,6 +191,10 @@ type Table struct {
 	Depends []Dependency
 	// Materialized is set if the table holds the rows of a materialized view.
 	Materialized *Materialized
+	// Partitioning is set if the rows are stored in declarative partitions, and PartitionOf if the
+	// table is such a partition.
+	Partitioning *Partitioning
+	PartitionOf  *PartitionBound
 	// Temporary is the session that a temporary table belongs to, 0 for none.
 	Temporary uint64
 	// StorageID is what Storage returns since the rows have been written anew; 0: ID.

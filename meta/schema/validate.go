@@ -72,6 +72,9 @@ func (t *Table) Validate() error {
 	if err := t.validateIndexes(); err != nil {
 		return bad("%v", err)
 	}
+	if err := t.validatePartitioning(); err != nil {
+		return bad("%v", err)
+	}
 	if err := t.RowSecurity.validate(); err != nil {
 		return bad("%v", err)
 	}

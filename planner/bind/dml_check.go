@@ -2,7 +2,6 @@ package bind
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
@@ -38,18 +37,17 @@ func overRow(e expr.Expr, row *item) expr.Expr {
 	})
 }
 
-// TableChecks binds the CHECK constraints of t, in PostgreSQL's order: by name.
-func (b *Binder) TableChecks(t *schema.Table) ([]physical.Check, error) {
-	var out []physical.Check
-	for _, k := range t.Checks {
-		e, err := StoredCheck(b, t, &k)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, physical.Check{Name: k.Name, Cond: e})
+// TableChecks binds the constraints that a write to t applies: the CHECK constraints, and then the
+// bound of a partition. A partitioned table leaves its CHECK constraints to their copies in the partitions.
+func (b *Binder) TableChecks(t *schema.Table) (list []physical.Check, err error) {
+	if t.Partitioning == nil && len(t.Checks) > 0 {
+		list, err = NewPartitions(b).ownChecks(t)
 	}
-	slices.SortFunc(out, func(a, b physical.Check) int { return strings.Compare(a.Name, b.Name) })
-	return out, nil
+	if t.PartitionOf == nil || err != nil {
+		return list, err
+	}
+	cond, err := PartitionConstraint(b, t, t)
+	return append(list, physical.Check{IsPartition: true, Cond: cond}), err
 }
 
 // generatedExpr binds the expression of generated column i over the ids of row.

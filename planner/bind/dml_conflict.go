@@ -120,9 +120,13 @@ func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnCo
 		}
 	}
 	if len(ids) == 0 && b.naming == nil { // pg_dump creates a function before the indexes that its body needs
-		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+		return nil, errNoArbiter()
 	}
 	return ids, nil
+}
+
+func errNoArbiter() error {
+	return sqlerr.New(sqlerr.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 }
 
 // inferred reports whether the target of ON CONFLICT, columns and expressions and the
@@ -177,7 +181,7 @@ func sameOrdinals(a, b []int) bool {
 
 // onConflictNothing drops the rows of n that collide.
 func (b *Binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, arbiters []schema.TableID, checks []physical.Check) (logical.Node, error) {
-	if len(arbiters) == 0 {
+	if len(arbiters) == 0 && t.Partitioning == nil {
 		return n, nil
 	}
 	derived, err := b.IndexExprs(t)

@@ -35,6 +35,10 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)
 		}
+		if t.Partitioning != nil {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy from partitioned table \"%s\"", t.Name).
+				WithHint("Try the COPY (SELECT ...) TO variant.")
+		}
 		if t.Materialized != nil {
 			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy from materialized view \"%s\"", t.Name).
 				WithHint("Try the COPY (SELECT ...) TO variant.")
@@ -106,8 +110,12 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	routing, err := routeWrite(b, t, schema.OnInsert, nil)
+	if err != nil {
+		return nil, err
+	}
 	return &bound.Statement{
-		Root: &logical.Insert{Input: node, Table: t, Triggers: triggers, Row: ids, Checks: checks, Derived: derived}, Out: in.Out,
+		Root: &logical.Insert{Input: node, Table: t, Triggers: triggers, Routing: routing, Row: ids, Checks: checks, Derived: derived}, Out: in.Out,
 		Tag: "COPY", Writes: true, Copy: &bound.Copy{From: true, Table: t},
 	}, nil
 }

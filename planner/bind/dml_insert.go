@@ -150,7 +150,8 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 			return nil, err
 		}
 		u.Returning, u.Out = r.exprs, r.out
-		return b.written("INSERT", u, r), nil
+		u.Routing, err = routeInsert(b, t, u, s, onConflict, access.Updated)
+		return b.written("INSERT", u, r), err
 	}
 	ins := &logical.Insert{Input: node, Table: t, Row: ids, Triggers: triggers, Returning: r.exprs, Out: r.out}
 	if ins.Derived, err = b.IndexExprs(t); err != nil {
@@ -160,7 +161,8 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 		return nil, err
 	}
 	ins.Checks = slices.Concat(policyChecks, ins.Checks)
-	return b.written("INSERT", ins, r), nil
+	ins.Routing, err = routeInsert(b, t, ins, s, onConflict, nil)
+	return b.written("INSERT", ins, r), err
 }
 
 // rowItem is what RETURNING sees of t: fresh ids, which tableRow defines.

@@ -315,6 +315,9 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if u.Triggers, err = m.Triggers(m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
 		return nil, err
 	}
+	if u.Routing, err = routeWrite(m.Binder, m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
+		return nil, err
+	}
 	u.Checks, err = m.TableChecks(m.target.table)
 	return u, err
 }

@@ -30,7 +30,11 @@ func (b *Binder) returning(list *[]ast.Target, t *schema.Table, sc *scope, remov
 	sc = sc.in(inReturning)
 	sc.items = slices.Clone(sc.items)
 	if target := *sc.items[0]; !target.hides {
-		target.system = []itemCol{tableOID(t), removed}
+		oid, err := returnedTableOID(b, t, &target, *list)
+		if err != nil {
+			return r, err
+		}
+		target.system = []itemCol{oid, removed}
 		sc.items[0] = &target
 	}
 	sc.scalars = &subs

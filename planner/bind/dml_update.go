@@ -53,7 +53,10 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 		alias = t.Name
 	}
 	c := &changed{table: t, view: v, scan: b.scan(t, false, alias, true), scope: sc}
-	c.locator = c.scan.Out[0]
+	c.locator, c.scan.Only = c.scan.Out[0], ref.Only
+	for below := v; below != nil; below = below.below {
+		c.scan.Only = below.ref.Only
+	}
 	c.item = itemOf(c.scan)
 	c.access = b.usesTarget(t, v, need)
 	c.item.of(c.access, t.Columns)
@@ -220,6 +223,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	if u.Triggers, err = b.Triggers(c.table, schema.OnUpdate, c.access.Updated); err != nil {
 		return nil, err
 	}
+	if u.Routing, err = routeWrite(b, c.table, schema.OnUpdate, c.access.Updated); err != nil {
+		return nil, err
+	}
 	tests := c.security.newRowTests(schema.Update | c.access.Need&schema.Select)
 	if u.Input, err = c.security.checkNewRows(u.Input, u.Row, &u.Checks, rowClass{tests: tests}); err != nil {
 		return nil, err
@@ -370,6 +376,9 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 		return nil, err
 	}
 	if d.Triggers, err = b.Triggers(c.table, schema.OnDelete, nil); err != nil {
+		return nil, err
+	}
+	if d.Routing, err = routeWrite(b, c.table, schema.OnDelete, nil); err != nil {
 		return nil, err
 	}
 	return b.written("DELETE", d, r), nil

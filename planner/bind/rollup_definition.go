@@ -149,6 +149,9 @@ func checkRepeatable(n logical.Node, calls rollupCalls) (err error) {
 		if n.Virtual {
 			return invalidRollup("It reads the system table \"%s\".", n.Table.Name)
 		}
+		if n.Table.Partitioning != nil {
+			return invalidRollup("It reads the partitioned table \"%s\".", n.Table.Name)
+		}
 		if n.Sample != nil {
 			return invalidRollup("TABLESAMPLE is not supported.")
 		}

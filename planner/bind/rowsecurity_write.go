@@ -71,10 +71,8 @@ func (s *rowSecurity) checkNewRows(n logical.Node, ids []int, checks *[]physical
 		return n, nil
 	}
 	row := itemFor(s.table, ids)
-	changesRows := func(g schema.Trigger) bool {
-		return g.Timing == schema.Before && g.ForEachRow && g.Events&(schema.OnInsert|schema.OnUpdate) != 0 && g.Firing != schema.FiresNever
-	}
-	if !slices.ContainsFunc(s.table.Triggers, changesRows) {
+	changesRows := func(t *schema.Table) bool { return hasBeforeRowTrigger(t, schema.OnInsert|schema.OnUpdate) }
+	if !slices.ContainsFunc(s.b.View().WithPartitions(s.table), changesRows) {
 		return s.enforce(n, row, "new row", "", classes...)
 	}
 	var first []physical.Check

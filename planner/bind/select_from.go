@@ -104,7 +104,7 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 			s.Derived = derived
 		}
 	}
-	if virtual {
+	if virtual || t.Partitioning != nil {
 		s.Ordinals = append(s.Ordinals, physical.TableOIDColumn)
 		s.Out = append(s.Out, b.col("tableoid", types.Of(types.OID)))
 	}
@@ -118,7 +118,11 @@ func itemOf(s *logical.Scan) *item {
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {
 		case physical.LocatorColumn:
-			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locator: true}, tableOID(s.Table), xmax(notRemoved()))
+			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locator: true})
+			if s.Table.Partitioning == nil {
+				it.system = append(it.system, tableOID(s.Table))
+			}
+			it.system = append(it.system, xmax(notRemoved()))
 		case physical.TableOIDColumn:
 			it.system = append(it.system, itemCol{name: c.Name, id: c.ID, t: c.T})
 		default:
@@ -185,6 +189,7 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		need |= schema.Update
 	}
 	s := b.scan(tab, virtual, alias, (t.Sample != nil || lock != nil) && !virtual)
+	s.Only = t.Only
 	if lock != nil {
 		b.locking.lock(s, lock)
 	}

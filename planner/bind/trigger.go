@@ -82,7 +82,7 @@ func (b *Binder) SetTriggerCondition(t *schema.Table, g *schema.Trigger, tree as
 // generatesLate reports whether the executor computes the generated columns of t, because a BEFORE
 // trigger may change the columns that they are computed from.
 func generatesLate(t *schema.Table) bool {
-	return hasBeforeRowTrigger(t, schema.OnInsert|schema.OnUpdate)
+	return t.Partitioning == nil && hasBeforeRowTrigger(t, schema.OnInsert|schema.OnUpdate)
 }
 
 func hasBeforeRowTrigger(t *schema.Table, events schema.TriggerEvent) bool {
@@ -125,7 +125,8 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 		if len(g.UpdateOf) > 0 && !slices.ContainsFunc(g.UpdateOf, func(id schema.ColumnID) bool { return slices.Contains(updated, id) }) {
 			fired.Events &^= schema.OnUpdate
 		}
-		if fired.Events == 0 || g.Firing == schema.FiresNever {
+		// The row triggers of a partitioned table fire as their copies in the partitions.
+		if fired.Events == 0 || g.Firing == schema.FiresNever || g.ForEachRow && t.Partitioning != nil {
 			continue
 		}
 		if g.When != "" {

@@ -49,6 +49,12 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if r.Object != nil {
 		return st, b.alterOther(c, r.Object, s.Actions)
 	}
+	if a.Partition != nil {
+		return st, b.alterPartition(c, st, r.Table, a)
+	}
+	if err := b.checkColumnActions(r.Table, s); err != nil {
+		return nil, err
+	}
 	t := c.Table(r.Table)
 	b.altered = &alterRows{old: r.Table, table: t, values: map[schema.ColumnID]expr.Expr{}}
 	for i := range s.Actions {
@@ -74,7 +80,10 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		b.altered.anew = true
 	}
 	release(c, t, r.Table.ForeignKeys)
-	return st, b.alterRows(c, b.altered)
+	if err := b.alterRows(c, b.altered); err != nil || s.Only {
+		return st, err
+	}
+	return st, b.passOn(c, st, b.altered, s.Actions)
 }
 
 // alterOther applies actions to a view or a sequence.
@@ -235,6 +244,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		}
 		i, err := column()
 		if err != nil {
+			return err
+		}
+		if err := b.checkNotInPartitionKey(t, i, "alter"); err != nil {
 			return err
 		}
 		if err := b.alterColumnType(c, t, i, a); err != nil {
@@ -412,6 +424,9 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 
 // constraintUsing makes an index the one behind a constraint, or its columns the primary key.
 func (b *binder) constraintUsing(c *bound.Change, st *bound.Statement, t *schema.Table, k ast.Constraint) error {
+	if t.Partitioning != nil {
+		return sqlerr.NotSupported("ADD CONSTRAINT USING INDEX on a partitioned table")
+	}
 	x := t.IndexNamed(k.Using)
 	if x == nil {
 		return sqlerr.New(sqlerr.UndefinedObject, "index \"%s\" does not exist", k.Using).At(k.Pos)

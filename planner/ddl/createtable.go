@@ -37,6 +37,10 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 		return exists, err
 	}
 	s, from, sources, err := b.likes(s)
+	var parent *schema.Table
+	if err == nil && s.PartitionOf != nil {
+		s, from, parent, err = b.parentColumns(s)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +57,11 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 			return nil, err
 		}
 		c.ID = schema.ColumnID(i + 1)
+		c.Generated = from[i].generated() || slices.ContainsFunc(d.Constraints, func(k ast.Constraint) bool { return k.Kind == "GENERATED" })
 		t.Columns = append(t.Columns, c)
+	}
+	if err := b.setPartitioning(t, s.PartitionBy); err != nil {
+		return nil, err
 	}
 	if err := b.primaryKey(st, t, s); err != nil {
 		return nil, err
@@ -76,9 +84,6 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 	b.temporary(st, t.Namespace, t.Name, s.OnCommit, false)
 	c := bound.NewChange(b.View())
 	c.NextID++ // of the table
-	for i, d := range s.Columns {
-		t.Columns[i].Generated = from[i].generated() || slices.ContainsFunc(d.Constraints, func(k ast.Constraint) bool { return k.Kind == "GENERATED" })
-	}
 	for i, d := range s.Columns {
 		if from[i].source != nil {
 			err = b.likeValue(c, t, i, &from[i])
@@ -117,7 +122,12 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 	if err := b.tableForeignKeys(c, t, s); err != nil {
 		return nil, err
 	}
-	if len(c.Plan.Change.Objects)+len(t.ForeignKeys) == 0 {
+	if parent != nil {
+		if err := b.createPartition(c, st, t, parent, s); err != nil {
+			return nil, err
+		}
+	}
+	if len(c.Plan.Change.Objects)+len(t.ForeignKeys) == 0 && parent == nil {
 		t.ID = 0
 	} else {
 		for _, o := range c.Plan.Change.Objects {
@@ -126,7 +136,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 		c.Table(t)
 		st.Plan = &c.Plan
 	}
-	return st, nil
+	return st, checkPartitionRules(t)
 }
 
 // cockroachElements adds what CockroachDB has among the columns: indexes, and families of

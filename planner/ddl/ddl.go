@@ -12,6 +12,8 @@ type binder struct {
 	*bind.Binder
 	// altered collects what the actions of ALTER TABLE do with the table's rows.
 	altered *alterRows
+	// takenNames has the namespaces and names of the indexes that the statement has given to partitions.
+	takenNames map[[2]string]bool
 }
 
 // Bind binds a statement that changes definitions. It returns false for any other statement. The
@@ -20,12 +22,16 @@ type binder struct {
 func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool, err error) {
 	b := &binder{Binder: expressions}
 	for { // each further round knows more dependencies, of which there are only so many
+		clear(b.takenNames)
 		if st, ok, err = b.statement(stmt); st == nil || err != nil {
 			return st, ok, err
 		}
 		plan, changesCatalog := st.Plan.(*physical.Change)
 		if !changesCatalog {
 			return st, ok, nil
+		}
+		if err := b.checkHierarchy(plan.Change); err != nil {
+			return nil, ok, err
 		}
 		texts, err := b.analyzeDependents(plan.Change)
 		if err != nil {
@@ -88,6 +94,8 @@ func (b *binder) statement(stmt ast.Stmt) (st *bound.Statement, ok bool, err err
 		st, err = b.createIndex(s)
 	case *ast.DropIndex:
 		st, err = b.dropIndex(s)
+	case *ast.AttachIndex:
+		st, err = b.attachIndex(s)
 	case *ast.RenameIndex:
 		st, err = b.renameIndex(s)
 	case *ast.RowPolicy:

@@ -89,6 +89,11 @@ func (d *dropper) add(id schema.ObjectID, what string) {
 	if _, ok := d.gone[id]; !ok {
 		d.gone[id] = what
 		d.order = append(d.order, id)
+		if t := d.View.TableByID(schema.TableID(id)); t != nil {
+			for _, child := range d.View.PartitionsOf(t) {
+				d.add(schema.ObjectID(child.ID), d.b.DescribeTable(child)) // without a word: it is a part of the table
+			}
+		}
 	}
 }
 
@@ -154,7 +159,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 			d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the table
 		}
 	}
-	if t := d.View.TableByID(schema.TableID(id)); t != nil {
+	for _, t := range d.View.Lineage(d.View.TableByID(schema.TableID(id))) { // a foreign key needs every partition
 		eachReferrer(d.Change, t, func(from *schema.Table, k *schema.ForeignKey) bool {
 			if _, ok := d.gone[schema.ObjectID(from.ID)]; ok {
 				return false

@@ -42,6 +42,13 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the column
 		}
 	}
+	// The partitions lose the column next, so their defaults must not keep its sequence.
+	for _, child := range c.View.WithPartitions(t)[1:] {
+		if o := c.Table(child).Column(col.Name); o >= 0 && !col.Generated {
+			own := &c.Table(child).Columns[o]
+			own.Sequence, own.Default, own.Depends = 0, "", nil
+		}
+	}
 	gone = append(gone, i)
 	for _, g := range gone {
 		d.columnDependents(t, &t.Columns[g])
@@ -91,6 +98,9 @@ func (d *dropper) columnDependents(t *schema.Table, c *schema.Column) {
 
 // removeColumn takes column i out of t, with the indexes and constraints that name it.
 func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
+	if err := b.checkNotInPartitionKey(t, i, "drop"); err != nil {
+		return err
+	}
 	var gone []string
 	for k := range t.Indexes {
 		x := &t.Indexes[k]

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
@@ -68,6 +69,9 @@ func (b *binder) addForeignKey(c *bound.Change, t *schema.Table, k ast.Constrain
 		n.Referenced = resolve.ColumnIDs(p, p.Key)
 	case !identified:
 		return nil, sqlerr.New(sqlerr.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", p.Name)
+	}
+	if index, _ := p.Identifier(n.Referenced); p != t && !partition.IsComplete(b.View(), p, index) {
+		return nil, sqlerr.New(sqlerr.InvalidForeignKey, "not all partitions of referenced table \"%s\" have its unique constraint", p.Name)
 	}
 	if len(n.Columns) != len(n.Referenced) {
 		return nil, sqlerr.New(sqlerr.InvalidForeignKey, "number of referencing and referenced columns for foreign key disagree")
@@ -132,6 +136,7 @@ func (b *binder) referencedTable(c *bound.Change, t *schema.Table, n ast.Name) (
 	case !from && to:
 		return nil, sqlerr.New(sqlerr.InvalidTableDefinition, "constraints on permanent tables may reference only permanent tables")
 	}
+	storeWithPartitions(c, r.Table)
 	return c.Table(r.Table), nil
 }
 

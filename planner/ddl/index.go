@@ -128,6 +128,9 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 		st.Plan = &physical.Change{Change: &schema.Change{}}
 		return st, nil
 	}
+	if s.Concurrently && t.Partitioning != nil {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot create index on partitioned table \"%s\" concurrently", t.Name)
+	}
 	if s.Concurrently && t.Temporary == 0 { // nobody else writes a temporary table
 		x.State = schema.IndexBuilding
 	}
@@ -136,8 +139,11 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 	if err := canExpire(nt); err != nil {
 		return nil, err
 	}
-	st.Plan = &physical.CreateIndex{Table: nt, Derived: derived}
-	return st, nil
+	plan := &physical.CreateIndex{Table: nt, Derived: derived}
+	if st.Plan = plan; s.Only {
+		return st, nil
+	}
+	return st, b.indexPartitions(plan, nt)
 }
 
 // newIndex returns the index of t that s describes, the expressions in it, and what its
@@ -505,7 +511,7 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
-	return st, nil
+	return st, b.passOnChanges(c, st)
 }
 
 // renameIndex binds ALTER INDEX … RENAME TO.

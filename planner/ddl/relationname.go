@@ -20,13 +20,21 @@ func (b *binder) relationExists(namespace, name string) bool {
 // indexNameTaken is relationExists for a new index or key of t. The statement may have dropped
 // the index that had the name, or added one, so t counts instead of its stored descriptor.
 func (b *binder) indexNameTaken(t *schema.Table, name string) bool {
-	if name == t.Name || t.HasIndexName(name) {
+	if name == t.Name || t.HasIndexName(name) || b.takenNames[[2]string{t.Namespace, name}] {
 		return true
 	}
 	if stored := b.View().TableByID(t.ID); stored != nil && stored.HasIndexName(name) {
 		return false
 	}
 	return b.relationExists(t.Namespace, name)
+}
+
+// takeName notes the name of a new index of t. Two partitions with long names would otherwise choose the same.
+func (b *binder) takeName(t *schema.Table, name string) {
+	if b.takenNames == nil {
+		b.takenNames = map[[2]string]bool{}
+	}
+	b.takenNames[[2]string{t.Namespace, name}] = true
 }
 
 // checkConstraintIndexName checks the name of a new UNIQUE or PRIMARY KEY constraint of t, which

@@ -580,6 +580,9 @@ func (b *binder) history(t *schema.Table, v *option) (err error) {
 
 // canExpire checks that rows of t can expire, and old slices be dropped, if its options ask for that.
 func canExpire(t *schema.Table) error {
+	if err := checkPartitionRules(t); err != nil {
+		return err
+	}
 	if _, ok := t.TTL(); ok && len(t.Referrers) > 0 {
 		return sqlerr.NotSupported("option \"ttl_column\" of a table that foreign keys refer to")
 	}
@@ -613,6 +616,10 @@ func timeColumn(t *schema.Table, o *options) error {
 	t.Time = -1
 	switch {
 	case o.timeColumn != nil && *o.timeColumn == "":
+	case t.Partitioning != nil:
+		if o.timeColumn != nil || o.hypertable {
+			return errOptionsOfPartitioned()
+		}
 	case o.timeColumn != nil:
 		t.Time = t.Column(*o.timeColumn)
 		if t.Time < 0 {

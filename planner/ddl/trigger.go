@@ -67,7 +67,11 @@ func (b *binder) createTrigger(s *ast.CreateTrigger) (*bound.Statement, error) {
 		g.UpdateOf = append(g.UpdateOf, t.Columns[i].ID)
 	}
 	c := bound.NewChange(b.View())
-	return c.Statement("CREATE TRIGGER"), storeTrigger(triggersOf(c, r), t, g, s.Replace)
+	if err := storeTrigger(triggersOf(c, r), t, g, s.Replace); err != nil {
+		return nil, err
+	}
+	st := c.Statement("CREATE TRIGGER")
+	return st, b.passOnChanges(c, st)
 }
 
 // newTrigger returns the parts of a descriptor that need no lookup.
@@ -280,7 +284,7 @@ func (b *binder) alterTrigger(s *ast.AlterTrigger) (*bound.Statement, error) {
 		(*list)[i].Name = s.Text
 		sortTriggers(*list)
 	}
-	return st, nil
+	return st, b.passOnChanges(c, st)
 }
 
 // enableTriggers applies ALTER TABLE … ENABLE or DISABLE TRIGGER to t, the copy that the change stores.

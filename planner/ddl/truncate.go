@@ -14,7 +14,7 @@ import (
 
 func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
 	tr := &physical.Truncate{}
-	for _, n := range s.Names {
+	for i, n := range s.Names {
 		t, err := b.LookupWritableTable(n)
 		if t != nil && t.Materialized != nil {
 			return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table", t.Name)
@@ -22,10 +22,10 @@ func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
 		if err != nil {
 			return nil, resolve.WithoutPosition(err)
 		}
-		b.RequireTable(t, false, schema.Truncate)
-		if !slices.Contains(tr.Tables, t) {
-			tr.Tables = append(tr.Tables, t)
+		if t.Partitioning != nil && slices.Contains(s.Only, i) {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot truncate only a partitioned table")
 		}
+		b.addTruncated(tr, t)
 	}
 	along, err := b.truncateReferrers(tr, s.Cascade)
 	if err != nil {
@@ -52,10 +52,24 @@ func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
 	return st, nil
 }
 
+// addTruncated adds a table and its partitions to tr.
+func (b *binder) addTruncated(tr *physical.Truncate, t *schema.Table) {
+	b.RequireTable(t, false, schema.Truncate)
+	for _, each := range b.View().WithPartitions(t) {
+		if !slices.ContainsFunc(tr.Tables, func(other *schema.Table) bool { return other.ID == each.ID }) {
+			tr.Tables = append(tr.Tables, each)
+		}
+	}
+}
+
 // truncateReferrers adds the tables whose foreign keys refer to those of tr, if it may, and returns them.
 func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along []*schema.Table, err error) {
 	for i := 0; i < len(tr.Tables); i++ {
-		for _, id := range tr.Tables[i].Referrers {
+		var referrers []schema.TableID
+		for _, t := range b.View().Lineage(tr.Tables[i]) {
+			referrers = append(referrers, t.Referrers...)
+		}
+		for _, id := range referrers {
 			from := b.View().TableByID(id)
 			if from == nil || slices.ContainsFunc(tr.Tables, func(t *schema.Table) bool { return t.ID == id }) {
 				continue
@@ -65,8 +79,8 @@ func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along [
 					WithDetail("Table \"%s\" references \"%s\".", from.Name, tr.Tables[i].Name).
 					WithHint("Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.", from.Name)
 			}
-			b.RequireTable(from, false, schema.Truncate)
-			along, tr.Tables = append(along, from), append(tr.Tables, from)
+			b.addTruncated(tr, from)
+			along = append(along, from)
 		}
 	}
 	return along, nil

@@ -38,6 +38,7 @@ type (
 		Table    *schema.Table
 		Alias    string // as the statement calls it
 		Virtual  bool   // a system table that the server computes
+		Only     bool   // ONLY, which leaves out the partitions
 		Ordinals []int
 		Out      []Col
 		// Filter holds conjuncts that the scan applies; the rules fill it.
@@ -165,6 +166,9 @@ type (
 		All []Node
 		In  [][]int
 		Out []Col
+		// OfPartitions says that the inputs read the partitions of a table, under the ids of Out.
+		OfPartitions bool
+		Pruning      *physical.PartitionTree // see physical.Append
 	}
 	// DistinctOn keeps the first row of each combination of Keys.
 	DistinctOn struct {
@@ -184,6 +188,7 @@ type (
 		Returning []expr.Expr
 		Out       []Col
 		Triggers  *physical.Triggers
+		Routing   *physical.Routing // nil unless Table is partitioned
 	}
 	// Conflict finds the rows that rows to be inserted collide with; see
 	// physical.Conflict. Row as in Insert. Without Update it gives the input's
@@ -201,6 +206,7 @@ type (
 		Old      []Col
 		Ordinals []int
 		Triggers *physical.Triggers
+		Routing  *physical.Routing // nil unless Table is partitioned
 	}
 	// Upsert stores new rows where Locator is NULL and new versions of the rows that
 	// it names elsewhere; Row as in Insert. Of MERGE it removes the rows on which Gone,
@@ -216,6 +222,7 @@ type (
 		Returning []expr.Expr
 		Out       []Col
 		Triggers  *physical.Triggers
+		Routing   *physical.Routing // nil unless Table is partitioned
 	}
 	// Update stores new versions of the rows that Locator names; Row as in
 	// Insert. Returning may use other columns of the input too.
@@ -234,6 +241,7 @@ type (
 		Returning []expr.Expr
 		Out       []Col
 		Triggers  *physical.Triggers
+		Routing   *physical.Routing // nil unless Table is partitioned
 	}
 	// Delete removes the rows that Locator names.
 	Delete struct {
@@ -246,6 +254,7 @@ type (
 		Returning []expr.Expr
 		Out       []Col
 		Triggers  *physical.Triggers
+		Routing   *physical.Routing // nil unless Table is partitioned
 	}
 )
 

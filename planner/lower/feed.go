@@ -29,19 +29,17 @@ func feed(j *physical.Join, param int) {
 		if !ok {
 			continue
 		}
-		s, place := source(j.Left, c.Index)
-		if s == nil {
-			continue
-		}
-		if s.Columns[place] < 0 || s.Index != 0 || s.KeyIn != nil || len(s.Key) > 0 || s.Order.By != physical.NoOrder {
-			continue
-		}
 		if c.T.ID.IsArray() || c.T.ID == types.Bpchar { // no arrays of arrays; characters are padded to the column's length
 			continue
 		}
 		cond := physical.KeyCond{Op: physical.KeyAny, Values: []expr.Expr{expr.Param{N: param, T: c.T.Array()}}, Cond: -1}
-		if lookUp(s, s.Columns[place], cond) {
-			j.Feed = &physical.Feed{Key: i, Param: param, ByKey: s.KeyIn != nil}
+		eachSource(j.Left, c.Index, func(s *physical.Scan, place int) {
+			isOpen := s.Columns[place] >= 0 && s.Index == 0 && s.KeyIn == nil && s.Order.By == physical.NoOrder
+			if isOpen && lookUp(s, s.Columns[place], cond) {
+				j.Feed = &physical.Feed{Key: i, Param: param, ByKey: s.KeyIn != nil}
+			}
+		})
+		if j.Feed != nil {
 			return
 		}
 	}
@@ -112,6 +110,15 @@ func feedsKey(s *physical.Scan) bool {
 // lookUp makes s look up the values of a column that cond leaves, if it can.
 func lookUp(s *physical.Scan, column int, cond physical.KeyCond) bool {
 	t := s.Table
+	if fixed := len(s.Key); fixed > 0 {
+		// The values may complete the primary key, as in WHERE queue = $1 AND id IN (SELECT …).
+		if t.Sliced() || fixed+1 != len(t.Key) || t.Key[fixed] != column {
+			return false
+		}
+		cond.Key = fixed
+		s.KeyIn = &cond
+		return true
+	}
 	if len(t.Key) > 0 && t.Key[0] == column && feedsKey(s) {
 		s.KeyIn = &cond
 		return true
@@ -131,9 +138,32 @@ func lookUp(s *physical.Scan, column int, cond physical.KeyCond) bool {
 // source returns the scan whose column is column col of n, and its place there: where
 // rows that the scan leaves out are just missing in n.
 func source(n physical.Node, col int) (*physical.Scan, int) {
+	n, col = origin(n, col)
+	if s, ok := n.(*physical.Scan); ok {
+		return s, col
+	}
+	return nil, 0
+}
+
+// eachSource is source for a column that may come from the scans of several partitions.
+func eachSource(n physical.Node, col int, visit func(s *physical.Scan, place int)) {
+	switch n, col := origin(n, col); x := n.(type) {
+	case *physical.Scan:
+		visit(x, col)
+	case *physical.Append:
+		for _, in := range x.All {
+			if s, place := source(in, col); s != nil && s.Table.PartitionOf != nil {
+				visit(s, place)
+			}
+		}
+	}
+}
+
+// origin is source, but also stops at an Append.
+func origin(n physical.Node, col int) (physical.Node, int) {
 	for {
 		switch x := n.(type) {
-		case *physical.Scan:
+		case *physical.Scan, *physical.Append:
 			return x, col
 		case *physical.Filter:
 			n = x.Input

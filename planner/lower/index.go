@@ -340,3 +340,12 @@ func (k *indexKey) either(f expr.Or) (c physical.KeyCond, share float64, ok bool
 	}
 	return c, 0, false
 }
+
+// KeyConds returns what conjuncts say about an expression, which is the key at a position.
+func KeyConds(position int, key expr.Expr, filter []expr.Expr) []physical.KeyCond {
+	conds, _ := (&indexKey{key, key.Type()}).conds(filter)
+	for i := range conds {
+		conds[i].Key = position
+	}
+	return conds
+}

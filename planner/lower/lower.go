@@ -101,9 +101,9 @@ func lower(n logical.Node, need logical.Set) rel {
 		}
 		return rel{node: &physical.Limit{Input: r.node, Count: n.Count, Offset: n.Offset, Ties: r.exprs(n.Ties)}, pos: r.pos}
 	case *logical.Append:
-		a := &physical.Append{Out: fields(n.Out)}
+		a := &physical.Append{Out: fields(n.Out), Pruning: n.Pruning}
 		ins := make([]rel, len(n.All))
-		chain := true
+		chain := n.Pruning == nil // workers can share only scans that are known in advance
 		for i, in := range n.All {
 			need := logical.Set{}
 			for _, id := range n.In[i] {
@@ -481,7 +481,7 @@ func lowerInsert(n *logical.Insert) physical.Node {
 	}
 	in := exact(gather(lower(n.Input, need), need), cols)
 	row := newRel(in, cols)
-	return &physical.Insert{Input: in, Table: n.Table, Triggers: n.Triggers, Derived: n.Derived, Checks: n.Checks, Returning: row.exprs(n.Returning), Out: fields(n.Out)}
+	return &physical.Insert{Input: in, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks, Returning: row.exprs(n.Returning), Out: fields(n.Out)}
 }
 
 // rowCols are the columns of a row to be stored: all of the table's, by the ids of row.
@@ -503,7 +503,7 @@ func lowerConflict(n *logical.Conflict) rel {
 		cols = append(append(cols, n.Locator), n.Old...)
 	}
 	return newRel(&physical.Conflict{
-		Input: in, Table: n.Table, Triggers: n.Triggers, Derived: n.Derived, Checks: n.Checks, Arbiters: n.Arbiters, Update: n.Update, Lock: n.Lock, Old: n.Ordinals, Out: fields(cols),
+		Input: in, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks, Arbiters: n.Arbiters, Update: n.Update, Lock: n.Lock, Old: n.Ordinals, Out: fields(cols),
 	}, cols)
 }
 
@@ -513,7 +513,7 @@ func lowerUpsert(n *logical.Upsert) physical.Node {
 		cols = append(cols, logical.Col{ID: n.Gone, Name: "gone", T: expr.Bool})
 	}
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Upsert{Input: in, Table: n.Table, Merge: n.Gone != 0, Triggers: n.Triggers, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
+		return &physical.Upsert{Input: in, Table: n.Table, Merge: n.Gone != 0, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
 	})
 }
 
@@ -524,7 +524,7 @@ func lowerUpdate(n *logical.Update) physical.Node {
 	}
 	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Update{Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
+		return &physical.Update{Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
 	})
 }
 
@@ -532,7 +532,7 @@ func lowerDelete(n *logical.Delete) physical.Node {
 	cols := []logical.Col{{ID: n.Locator, Name: "locator", T: types.Of(types.Tid)}}
 	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Delete{Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Derived: n.Derived, Returning: returning, Out: fields(n.Out)}
+		return &physical.Delete{Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Returning: returning, Out: fields(n.Out)}
 	})
 }
 

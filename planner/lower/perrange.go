@@ -7,12 +7,15 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 )
 
-// readsRanges reports whether n passes on the rows of a continuous aggregate, one by one.
+// readsRanges reports whether n passes on the rows of a continuous aggregate, one by one, or those
+// of partitions that are chosen when the statement runs.
 func readsRanges(n logical.Node) bool {
 	switch n := n.(type) {
 	case *logical.Join:
 		return n.PerRange && len(n.On) == 0
-	case *logical.Project, *logical.Filter, *logical.Append:
+	case *logical.Append:
+		return n.Pruning != nil || slices.ContainsFunc(n.All, readsRanges)
+	case *logical.Project, *logical.Filter:
 		return slices.ContainsFunc(n.Inputs(), readsRanges)
 	}
 	return false
@@ -41,7 +44,7 @@ func (a *rangeAggregation) states(n logical.Node, above func(logical.Node) logic
 	}
 	switch n := n.(type) {
 	case *logical.Append:
-		all := &physical.Append{}
+		all := &physical.Append{Pruning: n.Pruning}
 		for i, branch := range n.All {
 			rename := logical.Project{Out: n.Out}
 			for k, id := range n.In[i] {

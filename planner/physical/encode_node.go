@@ -324,9 +324,11 @@ func (c *coder) node(v *Node) {
 	case *Append:
 		list(c, &n.All, func(x *Node) { c.node(x) })
 		c.fields(&n.Out)
+		maybe(c, &n.Pruning, c.partitionTree)
 	case *Gather:
 		c.node(&n.Input)
 	case *Insert:
+		c.routing(&n.Routing)
 		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
@@ -335,6 +337,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
 	case *Conflict:
+		c.routing(&n.Routing)
 		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
@@ -348,7 +351,12 @@ func (c *coder) node(v *Node) {
 	case *CreateIndex:
 		c.table(&n.Table)
 		c.exprs(&n.Derived)
+		list(c, &n.Partitions, func(b *IndexBuild) {
+			c.table(&b.Table)
+			c.exprs(&b.Derived)
+		})
 	case *Upsert:
+		c.routing(&n.Routing)
 		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.table(&n.Table)
@@ -358,6 +366,7 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
 	case *Update:
+		c.routing(&n.Routing)
 		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.ints(&n.Old)
@@ -374,6 +383,7 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.Columns)
 		c.fields(&n.Out)
 	case *Delete:
+		c.routing(&n.Routing)
 		c.triggers(&n.Triggers)
 		c.node(&n.Input)
 		c.ints(&n.Old)
@@ -498,6 +508,7 @@ func (c *coder) checks(v *[]Check) {
 		c.string(&k.Name)
 		c.bool(&k.View)
 		c.bool(&k.Policy)
+		c.bool(&k.IsPartition)
 		small(c, &k.Query)
 		enum(c, &k.Only, schema.OnTruncate)
 		c.expr(&k.Cond)

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -183,15 +184,15 @@ func (g *gen) node(depth int) Node {
 	case kindGather:
 		return &Gather{Input: in()}
 	case kindInsert:
-		return &Insert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Insert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindConflict:
 		return &Conflict{Input: in(), Table: g.table(), Arbiters: drawList(g, g.tableID), Update: g.bool(), Lock: ForUpdate, Old: g.ints(), Out: g.fields()}
 	case kindCreateIndex:
 		return &CreateIndex{Table: g.table()}
 	case kindUpsert:
-		return &Upsert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Upsert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindUpdate:
-		return &Update{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate} }), Returning: g.exprs(1), Out: g.fields()}
+		return &Update{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
 	case kindDelete:
 		return &Delete{Input: in(), Table: g.table(), Returning: g.exprs(1), Out: g.fields()}
 	case kindRecursive:
@@ -273,6 +274,10 @@ func TestEncodeRoundTrip(t *testing.T) {
 // kind of node and expression set each exported field to something and compare.
 func TestEncodeKnowsEveryField(t *testing.T) {
 	one := expr.Expr(expr.Column{Index: 1, T: types.Of(types.Int4)})
+	bounds := partition.Bounds{
+		Strategy: schema.ByHash, Types: []types.Type{expr.Bool}, Default: 4, Entries: []partition.Entry{{Low: "a", High: "b", Modulus: 3, Remainder: 2, Child: 1}},
+	}
+	tree := PartitionTree{testTables()[0], 1, []expr.Expr{one}, []KeyCond{{1, KeyIn, []expr.Expr{one}, 2}}, bounds, []PartitionTree{{Table: testTables()[1]}}}
 	fill := func(v reflect.Value, zero bool) {
 		for i := range v.NumField() {
 			f := v.Field(i)
@@ -296,7 +301,13 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:
-				*x = []Check{{"c", true, true, one, 7, schema.OnUpdate}}
+				*x = []Check{{"c", true, true, one, 7, schema.OnUpdate, true}}
+			case **PartitionTree:
+				*x = &tree
+			case **Routing:
+				*x = &Routing{tree, []LeafWrite{{testTables()[1], []expr.Expr{one}, []Check{{Cond: one}}, &Triggers{Instead: true}, []schema.TableID{4}}}, true, true}
+			case *[]IndexBuild:
+				*x = []IndexBuild{{testTables()[0], []expr.Expr{one}}}
 			case **schema.Change:
 				*x = &schema.Change{At: 1, Tables: testTables(), Drop: []schema.ObjectID{3}}
 			case *[]schema.TableID:

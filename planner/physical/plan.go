@@ -277,6 +277,8 @@ type (
 	Append struct {
 		All []Node
 		Out []Field
+		// Pruning, if not nil, chooses the inputs when the Append is opened. They read partitions.
+		Pruning *PartitionTree
 	}
 	// Recursive gives the rows of Seed, then those of Step over and over, in which
 	// WorkTable ID stands for the rows that the Step before, or Seed, gave, until
@@ -366,6 +368,7 @@ type (
 		Returning []expr.Expr
 		Out       []Field
 		Triggers  *Triggers
+		Routing   *Routing // nil unless Table is partitioned
 	}
 	// Conflict is the first half of INSERT … ON CONFLICT. The input's columns begin
 	// with all columns of the table. A row collides with the row that is equal in one
@@ -386,6 +389,7 @@ type (
 		Old      []int
 		Out      []Field
 		Triggers *Triggers
+		Routing  *Routing // nil unless Table is partitioned
 	}
 	// Upsert is the second half of ON CONFLICT DO UPDATE: it inserts the rows whose
 	// locator is NULL and stores new versions of the others. Columns and Returning as
@@ -400,6 +404,7 @@ type (
 		Returning []expr.Expr
 		Out       []Field
 		Triggers  *Triggers
+		Routing   *Routing // nil unless Table is partitioned
 	}
 	// Update stores new versions. The input's columns are: the locator, all
 	// columns of the table with their new values, then what Returning needs
@@ -415,6 +420,7 @@ type (
 		Returning []expr.Expr
 		Out       []Field
 		Triggers  *Triggers
+		Routing   *Routing // nil unless Table is partitioned
 	}
 	// Delete removes rows. The input's columns are the locator, then what
 	// Returning needs.
@@ -426,6 +432,7 @@ type (
 		Returning []expr.Expr
 		Out       []Field
 		Triggers  *Triggers
+		Routing   *Routing // nil unless Table is partitioned
 	}
 	// Check is a CHECK constraint that rows to be stored must not break. The columns
 	// of Cond are those of the table, by ordinal.
@@ -441,6 +448,8 @@ type (
 		Query int
 		// Only, if not 0, limits the check to the rows that an Upsert inserts, or to those that it updates.
 		Only schema.TriggerEvent
+		// IsPartition marks the condition that follows from the bound of a partition.
+		IsPartition bool
 	}
 	// CreateTable creates a table.
 	CreateTable struct {
@@ -506,6 +515,13 @@ type (
 	CreateIndex struct {
 		Table   *schema.Table
 		Derived []expr.Expr // of that index, over ordinals
+		// Partitions get the same index.
+		Partitions []IndexBuild
+	}
+	// IndexBuild is a CreateIndex for one partition.
+	IndexBuild struct {
+		Table   *schema.Table
+		Derived []expr.Expr
 	}
 )
 

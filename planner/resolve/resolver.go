@@ -48,6 +48,8 @@ type Options struct {
 	Values *value.Settings
 	// Evaluate computes an immutable expression without columns. It may be nil.
 	Evaluate func(expr.Expr) (vector.Datum, error)
+	// EvaluateNow also takes stable built-in functions. It is for DDL, whose plans run once. It may be nil.
+	EvaluateNow func(expr.Expr) (vector.Datum, error)
 	// Setting returns the value of a run-time parameter, if it is set. It may be nil.
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the binding. nil: nothing does.

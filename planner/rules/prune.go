@@ -188,7 +188,7 @@ func pruneValues(n *logical.Values, need logical.Set) logical.Node {
 }
 
 func pruneAppend(n *logical.Append, need logical.Set) logical.Node {
-	c := &logical.Append{In: make([][]int, len(n.In))}
+	c := &logical.Append{In: make([][]int, len(n.In)), OfPartitions: n.OfPartitions, Pruning: n.Pruning}
 	for k, o := range n.Out {
 		if !need.Has(o.ID) {
 			continue

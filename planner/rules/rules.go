@@ -1,9 +1,11 @@
 package rules
 
 import (
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // Options are what rules may ask.
@@ -18,6 +20,10 @@ type Options struct {
 	Params int
 	// Check is asked between two rules; its error ends them. nil: nothing does.
 	Check func() error
+	// Partitions is called for each scan of a partitioned table.
+	Partitions func() Partitions
+	// Evaluate computes an immutable expression without columns. It may be nil.
+	Evaluate func(expr.Expr) (vector.Datum, error)
 }
 
 // Apply runs all rules on root. need are the columns of the result.
@@ -40,13 +46,14 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 	}
 	next := o.Params + 1
 	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics}
-	est := newEstimator(tables)
+	est, partitions := newEstimator(tables), expander{Options: o}
 	for _, rule := range []func(logical.Node) logical.Node{
 		HideExpired,
 		Decorrelate,
 		func(n logical.Node) logical.Node { return Parametrize(n, &next) },
 		Normalize,
 		PushDown,
+		partitions.expand,
 		MergeProjects,
 		ReadTargetOnce,
 		LimitEarly,
@@ -57,6 +64,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		func(n logical.Node) logical.Node { return Feeds(n, next) },
 		Ends,
 		TopN,
+		LimitPartitions,
 		est.Orders,
 		func(n logical.Node) logical.Node { return Prune(n, need) },
 	} {
@@ -67,5 +75,5 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 			return nil, err
 		}
 	}
-	return root, nil
+	return root, partitions.err
 }

@@ -55,7 +55,7 @@ func (k *tableKeeper) visit(n logical.Node, rescanned bool) logical.Node {
 // suits reports whether a scan can be replaced. A lookup by a key or an index stays, because it
 // remains fast if the table outgrows the estimate.
 func (k *tableKeeper) suits(n *logical.Scan) bool {
-	return !n.Virtual && n.Sample == nil && len(n.Out) > 0 && k.est.table(n) <= smallTableRows &&
+	return !n.Virtual && n.Table.PartitionOf == nil && n.Sample == nil && len(n.Out) > 0 && k.est.table(n) <= smallTableRows &&
 		!slices.Contains(n.Ordinals, physical.LocatorColumn) &&
 		!slices.ContainsFunc(n.Filter, func(c expr.Expr) bool { return looksUp(n, c) })
 }

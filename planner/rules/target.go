@@ -15,7 +15,7 @@ import (
 func ReadTargetOnce(root logical.Node) logical.Node {
 	switch n := root.(type) {
 	case *logical.Update:
-		if n.Triggers.IsInstead() {
+		if n.Triggers.IsInstead() || n.Routing != nil {
 			return root
 		}
 		c := *n
@@ -28,7 +28,7 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil)
 		return &c
 	case *logical.Delete:
-		if n.Triggers.IsInstead() {
+		if n.Triggers.IsInstead() || n.Routing != nil {
 			return root
 		}
 		c := *n

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
@@ -68,6 +69,16 @@ func OfIndex(t *schema.Table, x *schema.Index) (list []Text) {
 	return list
 }
 
+// OfPartitionKey returns the expression of a partition key of t.
+func OfPartitionKey(t *schema.Table, k *schema.PartitionKey) Text {
+	return Text{Kind: Index, SQL: &k.Expr, Depends: &t.Depends, Table: t}
+}
+
+// OfPartitionValue returns a value in the bound of the partition t.
+func OfPartitionValue(t *schema.Table, value *string) Text {
+	return Text{Kind: Default, SQL: value, Depends: &t.Depends, Table: t}
+}
+
 // OfTrigger returns the condition of a trigger on t.
 func OfTrigger(t *schema.Table, g *schema.Trigger) Text {
 	return Text{Kind: Trigger, SQL: &g.When, Depends: &g.Depends, Table: t}
@@ -117,6 +128,14 @@ func OfTable(t *schema.Table) (list []Text) {
 	for i := range t.RowSecurity.Policies {
 		p := &t.RowSecurity.Policies[i]
 		list = append(list, OfPolicy(t, &p.Using), OfPolicy(t, &p.Check))
+	}
+	for i := 0; t.Partitioning != nil && i < len(t.Partitioning.Keys); i++ {
+		list = append(list, OfPartitionKey(t, &t.Partitioning.Keys[i]))
+	}
+	for i := 0; t.PartitionOf != nil && i < len(t.PartitionOf.Values); i++ {
+		if v := &t.PartitionOf.Values[i]; partition.HasCast(*v) { // the others name nothing
+			list = append(list, OfPartitionValue(t, v))
+		}
 	}
 	if m := t.Materialized; m != nil {
 		list = append(list, Text{Kind: Query, SQL: &m.Query.Text, Depends: &t.Depends, Refs: &m.Query.Refs, Table: t})

@@ -74,6 +74,8 @@ type TableName struct {
 	Database string         `json:"database"`
 	Schema   string         `json:"schema"`
 	Name     string         `json:"name"`
+	// Parent is the table of which this is a partition, or 0.
+	Parent schema.TableID `json:"parent,omitzero"`
 }
 
 // Listing describes where a table has rows.

@@ -316,6 +316,11 @@ func (p *planner) checkDrops() (survivors []descriptor, err error) {
 	}
 	for _, d := range all {
 		if isDropped(d.id()) {
+			// The parent would lose the rows, and foreign keys may refer to them.
+			if t := d.table; t != nil && t.PartitionOf != nil && !isDropped(schema.ObjectID(t.PartitionOf.Parent)) {
+				return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot overwrite %s because it is a partition", d).
+					WithHint("Detach it first, or restore the table under another name with --as.")
+			}
 			continue
 		}
 		d.needs(func(id schema.ObjectID) {

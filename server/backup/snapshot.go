@@ -102,9 +102,13 @@ func (s *Snapshot) Summarize(position func(schema.ObjectID) (last int64, called 
 		all.Tables = append(all.Tables, t)
 		database := s.Catalog.ObjectByID(t.DatabaseID()).Name
 		if view := s.Catalog.ObjectByID(t.RollupID()); t.StoresRollup() {
-			summary.Tables = append(summary.Tables, TableName{t.ID, database, view.Namespace, view.Name})
+			summary.Tables = append(summary.Tables, TableName{t.ID, database, view.Namespace, view.Name, 0})
 		} else if t.RollupID() == 0 {
-			summary.Tables = append(summary.Tables, TableName{t.ID, database, t.Namespace, t.Name})
+			name := TableName{t.ID, database, t.Namespace, t.Name, 0}
+			if t.PartitionOf != nil {
+				name.Parent = t.PartitionOf.Parent
+			}
+			summary.Tables = append(summary.Tables, name)
 		}
 	}
 	// The tables that were created, truncated or refreshed last are the most likely to lose their rows
@@ -312,7 +316,7 @@ func qualified(namespace, name string) string {
 // CountQuery returns the query that counts the rows of t.
 func CountQuery(now *catalog.View, t *schema.Table) (Query, error) {
 	relation, _, err := source(now, t)
-	return Query{Text: "SELECT pg_catalog.count(*) FROM " + relation}, err
+	return Query{Text: "SELECT pg_catalog.count(*) FROM ONLY " + relation}, err
 }
 
 // RowsQuery returns the query of StepRead.
@@ -321,7 +325,7 @@ func (s *Snapshot) RowsQuery(now *catalog.View, t *schema.Table, r Range) (Query
 	if err != nil {
 		return Query{}, err
 	}
-	q := Query{Text: "SELECT " + strings.Join(columns, ", ") + " FROM " + relation, ReadsRollups: t.StoresRollup()}
+	q := Query{Text: "SELECT " + strings.Join(columns, ", ") + " FROM ONLY " + relation, ReadsRollups: t.StoresRollup()}
 	if !t.Sliced() {
 		return q, nil
 	}

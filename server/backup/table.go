@@ -24,6 +24,11 @@ func (p *planner) selectTable() error {
 		return sqlerr.New(sqlerr.UndefinedTable, "the backup has no table with the ID %d", p.def.Table)
 	case t.Materialized != nil || t.RollupID() != 0:
 		return sqlerr.NotSupported("restoring a materialized view or a continuous aggregate without its sources")
+	case t.Partitioning != nil:
+		return sqlerr.NotSupported("restoring a partitioned table without its partitions").WithHint("Restore each partition with --table, and attach it.")
+	case t.PartitionOf != nil:
+		p.notes = append(p.notes, fmt.Sprintf("the table was a partition of %s and is not attached to it", byID[schema.ObjectID(t.PartitionOf.Parent)]))
+		t.PartitionOf, t.Depends = nil, nil
 	}
 	p.ids[root.database()] = p.home.DatabaseID()
 	// The rows of other tables are from another time, so a foreign key to them might not hold.

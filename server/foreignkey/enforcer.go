@@ -254,6 +254,10 @@ func (f *Enforcer) CheckNotPending(plan physical.Node, tag string) error {
 				i := n.ColumnByID(id)
 				kept = kept && (n.ID != t.ID || i >= 0 && n.Columns[i].Type == t.Columns[t.ColumnByID(id)].Type)
 			}
+			// The checks search the partitioned table, and would miss the rows of a partition that has left it.
+			if old := f.session.View().TableByID(n.ID); n.PartitionOf == nil && old != nil && old.PartitionOf != nil {
+				kept = kept && !slices.ContainsFunc(f.session.View().Lineage(old)[1:], func(above *schema.Table) bool { return above.ID == from.ID })
+			}
 			if !kept {
 				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", tag, n.Name)
 			}

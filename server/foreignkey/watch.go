@@ -31,25 +31,51 @@ const (
 	updated
 )
 
-// Watch returns the observer of an operator that writes t, which has foreign keys or is
-// referenced by one.
-func (f *Enforcer) Watch(t *schema.Table) write.Keys {
-	w := &watcher{enforcer: f, table: t}
+// Watch returns the observer of an operator that writes t; see executor.Env.Keys.
+func (f *Enforcer) Watch(t, below *schema.Table) write.Keys {
+	w, hasKeys := &watcher{enforcer: f, table: t}, false
+	for _, level := range f.session.View().Lineage(t) {
+		if below != nil && level.ID == below.ID {
+			break
+		}
+		hasKeys = hasKeys || len(level.ForeignKeys)+len(level.Referrers) > 0
+		w.addKeysOf(level)
+	}
+	if !hasKeys {
+		return nil
+	}
+	return w
+}
+
+// addKeysOf watches the foreign keys from and to t, which is the written table or an ancestor of it.
+func (w *watcher) addKeysOf(t *schema.Table) {
+	add := func(of schema.TableID, k *schema.ForeignKey, own bool, columns []schema.ColumnID) {
+		ordinals := t.Ordinals(columns)
+		if t != w.table {
+			inTable := t.OrdinalsIn(w.table)
+			for i, o := range ordinals {
+				if o < 0 || inTable[o] < 0 {
+					return // DDL has changed both tables since the plan was made, so the write will plan again
+				}
+				ordinals[i] = inTable[o]
+			}
+		}
+		w.add(keyWatch{bound.ForeignKey{Table: of, ID: k.ID}, k, own, ordinals})
+	}
 	for i := range t.ForeignKeys {
 		if k := &t.ForeignKeys[i]; !k.ChecksDisabled {
-			w.add(keyWatch{bound.ForeignKey{Table: t.ID, ID: k.ID}, k, true, t.Ordinals(k.Columns)})
+			add(t.ID, k, true, k.Columns)
 		}
 	}
-	view := f.session.View()
+	view := w.enforcer.session.View()
 	for _, id := range t.Referrers {
 		from := view.TableByID(id)
 		for i := 0; from != nil && i < len(from.ForeignKeys); i++ {
 			if k := &from.ForeignKeys[i]; k.Table == t.ID && !k.ActionsDisabled {
-				w.add(keyWatch{bound.ForeignKey{Table: id, ID: k.ID}, k, false, t.Ordinals(k.Referenced)})
+				add(id, k, false, k.Referenced)
 			}
 		}
 	}
-	return w
 }
 
 // watcher is a write.Keys.

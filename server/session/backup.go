@@ -195,7 +195,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*bac
 	defer s.visitDatabase(t.Database)()
 	snapshot := s.tx.backup
 	listing := &backup.Listing{Signature: snapshot.Signature(t), Rows: -1}
-	if t.Materialized != nil && !t.Materialized.Populated {
+	if t.Materialized != nil && !t.Materialized.Populated || t.Partitioning != nil {
 		return listing, nil
 	}
 	if _, expires := t.TTL(); !expires && t.RollupID() == 0 {

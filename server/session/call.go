@@ -1,8 +1,6 @@
 package session
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -136,7 +134,7 @@ func (s *Session) planCall(c *ddl.Call) (*plan, error) {
 // statement was planned for the old descriptor, so its rows could go to a storage that is dropped.
 func (s *Session) checkNotWrittenByCaller(c *ddl.Call, storages ...schema.TableID) error {
 	for _, a := range s.tx.callerWrites {
-		if t := s.view().TableByID(schema.TableID(a.Relation)); t != nil && writesRows(a) && slices.Contains(storages, t.Storage()) {
+		if t := storedAmong(s.view(), a, storages); t != nil && writesRows(a) {
 			return sqlerr.New(sqlerr.ObjectInUse, "cannot call %s on \"%s\" because it is being written by the same statement", c.Sig.Name, t.Name)
 		}
 	}

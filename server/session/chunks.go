@@ -79,7 +79,7 @@ func (s *Session) checkMayDropChunks(t *schema.Table) error {
 		return err
 	case !a.superuser && !privilege.Owns(a.view, a.current.ID, t.Owner):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of table %s", t.Name)
-	case len(t.Referrers) > 0:
+	case slices.ContainsFunc(a.view.Lineage(t), func(t *schema.Table) bool { return len(t.Referrers) > 0 }):
 		return sqlerr.NotSupported("drop_chunks of a table that foreign keys refer to")
 	}
 	if name := t.TimelessIndex(); name != "" {

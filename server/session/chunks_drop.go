@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -82,7 +83,7 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 		adds := slices.Contains(changes(p.Plan, s.view()), d.table.Storage())
 		uses := adds
 		for _, a := range p.Access {
-			if schema.TableID(a.Relation) == d.table.ID {
+			if d.concerns(s.view(), a) {
 				uses, adds = true, adds || a.Need&(schema.Insert|schema.Update) != 0
 			}
 		}
@@ -107,11 +108,16 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 // hasJustDeletedFrom reports whether the client's current statement has deleted the rows of a pending
 // drop from a table that p uses. The snapshot of that statement may still have them, so even a STABLE
 // function needs a new one for p.
-func (t *transaction) hasJustDeletedFrom(p *plan) bool {
+func (t *transaction) hasJustDeletedFrom(view *catalog.View, p *plan) bool {
 	return slices.ContainsFunc(t.drops, func(d pendingDrop) bool {
 		return d.deleted && d.deletedBy == t.statements &&
-			slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return schema.TableID(a.Relation) == d.table.ID })
+			slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return d.concerns(view, a) })
 	})
+}
+
+// concerns reports whether a plan reaches the table of d by a, which may name a parent of it.
+func (d *pendingDrop) concerns(view *catalog.View, a *privilege.Access) bool {
+	return slices.ContainsFunc(tablesOf(view, a), func(t *schema.Table) bool { return t.ID == d.table.ID })
 }
 
 // deleteStatement returns the DELETE of the rows in d. t is the table's current descriptor.

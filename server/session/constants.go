@@ -21,3 +21,15 @@ func (e *Engine) evaluateConstant(x expr.Expr) (vector.Datum, error) {
 	defer q.Close()
 	return compute.Eval(q, x)
 }
+
+// evaluateStable is planner.Options.EvaluateNow.
+func evaluateStable(s *Session, x expr.Expr) (vector.Datum, error) {
+	ctx, cancel := s.aside(constantTimeout)
+	defer cancel()
+	q, err := s.opContext(ctx, nil)
+	if err != nil {
+		return vector.NullDatum, err
+	}
+	defer q.Close()
+	return compute.Eval(q, x)
+}

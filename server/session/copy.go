@@ -167,7 +167,7 @@ func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource,
 		}
 	}
 	// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-	if t := plan.Copy.Table; s.tx.alone && !source.inPieces && !plan.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 {
+	if t := plan.Copy.Table; s.tx.alone && !source.inPieces && !plan.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
 		source.autocommit = s.tx.txn
 	}
 	rows, err := c.drain(ctx, w)

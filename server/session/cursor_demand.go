@@ -107,7 +107,7 @@ func checkNotFetched(s *Session, ddl *planner.Prepared) error {
 		}
 		storages := changes(ddl.Plan, s.view())
 		for _, a := range p.cursor.plan.Access {
-			if t := s.view().TableByID(schema.TableID(a.Relation)); t != nil && slices.Contains(storages, t.Storage()) {
+			if t := storedAmong(s.view(), a, storages); t != nil {
 				return errTableInUse(ddl.Tag, t)
 			}
 		}

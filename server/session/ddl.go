@@ -50,6 +50,12 @@ func (s *Session) ready(ctx context.Context, st *statement) (*plan, error) {
 		if err == nil && plan != nil {
 			err = s.readsPast(ctx, plan.AsOf)
 		}
+		if err == nil && plan != nil {
+			var hasLocked bool
+			if hasLocked, err = holdPartitions(ctx, s, plan); hasLocked && err == nil && s.view().DefinitionsRev() != planned {
+				continue
+			}
+		}
 		if err == nil && plan != nil && len(s.tx.drops) > 0 {
 			err = s.deleteDropped(ctx, plan)
 		}
@@ -152,6 +158,9 @@ func changes(n physical.Node, view *catalog.View) (storages []schema.TableID) {
 		}
 	case *physical.CreateIndex:
 		add(n.Table.ID)
+		for _, p := range n.Partitions {
+			add(p.Table.ID)
+		}
 	}
 	return storages
 }

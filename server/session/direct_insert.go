@@ -32,7 +32,7 @@ type TableRows struct {
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 	a, err := d.s.authority()
-	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil ||
+	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil || t.Partitioning != nil || t.PartitionOf != nil ||
 		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.view, a.current.ID, t) {
 		return true
 	}

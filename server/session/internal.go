@@ -48,7 +48,12 @@ func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
 	if err != nil {
 		return err
 	}
-	return x.LockTable(ctx, t.Storage(), tablelock.Share, true)
+	for _, each := range k.s.view().WithPartitions(t) {
+		if err := x.LockTable(ctx, each.Storage(), tablelock.Share, true); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {

@@ -88,7 +88,9 @@ func (s *Session) lockable(name ast.Name, m tablelock.Mode) (storages []schema.T
 				return nil // as in PostgreSQL, locking a view leaves out the materialized views below it
 			}
 			access.Name = t.Name
-			storages = append(storages, t.Storage())
+			for _, each := range a.view.WithPartitions(t) {
+				storages = append(storages, each.Storage())
+			}
 			return privilege.Check(a.view, a.current.ID, []*privilege.Access{&access})
 		}
 		o := a.view.ObjectByID(id)

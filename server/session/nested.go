@@ -3,14 +3,12 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
@@ -197,7 +195,7 @@ func (f frameRunner) attemptNested(r *nestedRun) (err error) {
 		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
 	} else {
 		r.plan, err = s.ready(ctx, r.statement)
-		s.tx.taken = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(r.plan)
+		s.tx.taken = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(s.view(), r.plan)
 	}
 	if err != nil {
 		return err
@@ -272,8 +270,7 @@ func (f frameRunner) mayRunNested(p *plan) error {
 			continue
 		}
 		for _, a := range outer.plan.Access {
-			t := s.view().TableByID(schema.TableID(a.Relation))
-			if t != nil && (disturbsReaders(p.Tag) || writesRows(a)) && slices.Contains(storages, t.Storage()) {
+			if t := storedAmong(s.view(), a, storages); t != nil && (disturbsReaders(p.Tag) || writesRows(a)) {
 				return errTableInUse(p.Tag, t)
 			}
 		}

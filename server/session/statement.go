@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -156,12 +157,13 @@ func (s *Session) planOptions(view *catalog.View, given []types.Type, values *va
 		Catalog: tables{s.engine, view, s.snapshot()}, SearchPath: s.path(), Database: s.database,
 		Params: given, Values: values, Rows: s.engine.rows, Statistics: s.engine.Statistics.Of, View: view,
 		User: s.userName(), SessionUser: s.vars.Values().SessionUser, Accounts: accounts{s},
-		Temporary: s.temporaryOptions(),
-		Check:     s.check,
-		Setting:   s.setting,
-		Upgrading: s.engine.upgrading,
-		Evaluate:  s.engine.evaluateConstant,
-		Level:     s.engine.Cluster.View().Level(),
+		Temporary:   s.temporaryOptions(),
+		Check:       s.check,
+		Setting:     s.setting,
+		Upgrading:   s.engine.upgrading,
+		Evaluate:    s.engine.evaluateConstant,
+		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return evaluateStable(s, x) },
+		Level:       s.engine.Cluster.View().Level(),
 	}
 }
 
@@ -216,7 +218,7 @@ func planned(stmt ast.Stmt) bool {
 	case *ast.CreateTable:
 		return stmt.Execute == nil
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
-		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.Reindex, *ast.Statistics,
+		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.AttachIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateDatabase, *ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned, *ast.RowPolicy,
 		*ast.CreateTrigger, *ast.AlterTrigger,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,

@@ -99,7 +99,9 @@ func (s *Session) commitTemporary(ctx context.Context) error {
 		switch t := s.engine.Catalog.View().TableByID(schema.TableID(p.id)); {
 		case t == nil: // dropped, or not a table
 		case p.onCommit == ast.DropOnCommit:
-			drop = append(drop, p.id)
+			for _, each := range s.engine.Catalog.View().WithPartitions(t) {
+				drop = append(drop, schema.ObjectID(each.ID))
+			}
 		case p.onCommit == ast.DeleteRowsOnCommit:
 			keep = append(keep, p)
 			if err := s.engine.DB.Truncate(ctx, t); err != nil {

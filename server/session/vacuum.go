@@ -45,7 +45,9 @@ func (s *Session) vacuum(ctx context.Context, st *ast.Vacuum) (tag string, err e
 			s.notice(w)
 			continue
 		}
-		tables = append(tables, t)
+		if tables = append(tables, t); t != nil {
+			tables = append(tables, a.view.WithPartitions(t)[1:]...)
+		}
 	}
 	if st.AnalyzeOnly {
 		return tag, s.analyzeTables(ctx, tables, len(st.Tables) == 0)

@@ -189,6 +189,9 @@ func (r *Reader) indexText(w row, column int, pretty bool) string {
 	if pretty {
 		on = r.displayName(classRelation, table)
 	}
+	if table.char("relkind") == 'p' {
+		on = "ONLY " + on
+	}
 	b.WriteString("INDEX " + quote(index.text("relname")) + " ON " + on + " USING " +
 		quote(r.byOID("pg_am", index.oid("relam")).text("amname")) + " (" + strings.Join(parts, ", ") + ")")
 	if len(include) > 0 {

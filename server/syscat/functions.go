@@ -21,6 +21,8 @@ func functionNamed(name string) code {
 	switch name {
 	case "format_type":
 		return (*call).formatType
+	case "pg_get_partkeydef", "pg_get_partition_constraintdef", "pg_partition_root":
+		return (*call).describeHierarchy
 	case "pg_get_expr":
 		return (*call).expression
 	case "pg_get_constraintdef":
@@ -202,7 +204,7 @@ func functionNamed(name string) code {
 	case strings.HasPrefix(name, "pg_stat_get_"):
 		return statistic(name)
 	}
-	// What Fasti has none of: rules, partitions, statistics objects,
+	// What Fasti has none of: rules, statistics objects,
 	// write-ahead log positions.
 	return always(vector.NullDatum)
 }
@@ -284,7 +286,7 @@ func (c *call) describeObject() (vector.Datum, error) {
 		if !w.ok() {
 			return vector.NullDatum, nil
 		}
-		word := map[byte]string{'r': "table", 'v': "view", 'm': "materialized view", 'i': "index", 'S': "sequence"}[w.char("relkind")] + " " + c.displayName(classRelation, w)
+		word := map[byte]string{'r': "table", 'p': "table", 'I': "index", 'v': "view", 'm': "materialized view", 'i': "index", 'S': "sequence"}[w.char("relkind")] + " " + c.displayName(classRelation, w)
 		if sub != 0 {
 			word = "column " + quote(c.columnName(oid, sub)) + " of " + word
 		}
@@ -460,7 +462,7 @@ func (c *call) publishable() (vector.Datum, error) {
 	if !w.ok() {
 		return vector.NullDatum, nil
 	}
-	return vector.BoolDatum(w.char("relkind") == 'r' && w.oid("oid") >= firstUserOID && w.char("relpersistence") == 'p'), nil
+	return vector.BoolDatum(w.isTable() && w.oid("oid") >= firstUserOID && w.char("relpersistence") == 'p'), nil
 }
 
 // What can be done with a relation, as pg_relation_is_updatable has it.
@@ -475,7 +477,7 @@ const (
 func (r *Reader) writes(oid uint32) (columns []bool, events int) {
 	const all = eventUpdate | eventInsert | eventDelete
 	w := r.byOID("pg_class", oid)
-	if w.ok() && w.char("relkind") == 'r' {
+	if w.ok() && w.isTable() {
 		return nil, all
 	}
 	o := r.view.ObjectByID(schema.ObjectID(oid))

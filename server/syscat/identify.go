@@ -31,7 +31,7 @@ func (r *Reader) identify(catalog, oid uint32, sub int) []vector.Datum {
 	case "pg_class":
 		kind = "relation"
 		if object("", "pg_class", "relname", "relnamespace") {
-			kind = map[byte]string{'r': "table", 'v': "view", 'm': "materialized view", 'i': "index", 'S': "sequence"}[r.byOID("pg_class", oid).char("relkind")]
+			kind = map[byte]string{'r': "table", 'p': "table", 'I': "index", 'v': "view", 'm': "materialized view", 'i': "index", 'S': "sequence"}[r.byOID("pg_class", oid).char("relkind")]
 			if sub != 0 {
 				kind += " column"
 				identity += "." + quote(r.columnName(oid, sub))

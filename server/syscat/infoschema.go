@@ -121,7 +121,7 @@ func (r *Reader) schemataRows(e *emitter) error {
 }
 
 func (r *Reader) tablesRows(e *emitter) error {
-	r.eachRelation("rv", func(w row, namespace string) {
+	r.eachRelation("prv", func(w row, namespace string) {
 		kind, commit := "BASE TABLE", any(nil)
 		_, events := r.writes(w.oid("oid"))
 		switch {
@@ -212,7 +212,7 @@ func (r *Reader) dataType(w row) string {
 func (r *Reader) columnsRows(e *emitter) error {
 	db, me := r.database(), r.me()
 	wanted := []wish{{name: "SELECT"}, {name: "INSERT"}, {name: "UPDATE"}, {name: "REFERENCES"}}
-	r.eachRelation("rv", func(w row, namespace string) {
+	r.eachRelation("prv", func(w row, namespace string) {
 		for _, a := range r.find("pg_attribute", "attrelid", w.oid("oid")) {
 			if a.integer("attnum") < 1 || a.bool("attisdropped") || !r.may(me, "column", w, a.text("attname"), wanted) {
 				continue
@@ -342,7 +342,7 @@ func (r *Reader) eachConstraint(kinds string, f func(c, table row)) {
 // eachNotNull calls f for each column that is NOT NULL, which the standard calls a
 // check with a name of its own.
 func (r *Reader) eachNotNull(f func(table, column row, name string)) {
-	r.eachRelation("r", func(w row, namespace string) {
+	r.eachRelation("pr", func(w row, namespace string) {
 		for _, a := range r.find("pg_attribute", "attrelid", w.oid("oid")) {
 			if a.bool("attnotnull") && a.integer("attnum") > 0 && !a.bool("attisdropped") {
 				f(w, a, number10(int(w.oid("relnamespace")))+"_"+number10(int(w.oid("oid")))+"_"+number10(a.integer("attnum"))+"_not_null")
@@ -532,7 +532,7 @@ func (r *Reader) parameterRows(e *emitter) error {
 
 func (r *Reader) elementRows(e *emitter) error {
 	db := r.database()
-	r.eachRelation("rv", func(w row, namespace string) {
+	r.eachRelation("prv", func(w row, namespace string) {
 		for _, a := range r.find("pg_attribute", "attrelid", w.oid("oid")) {
 			t := r.byOID("pg_type", a.oid("atttypid"))
 			if a.integer("attnum") < 1 || !t.ok() || t.oid("typelem") == 0 || t.integer("typlen") != -1 {
@@ -588,7 +588,7 @@ func privilegeName(letter byte) string {
 
 func (r *Reader) tablePrivilegeRows(e *emitter) error {
 	r.each("pg_class", func(w row) {
-		if k := w.char("relkind"); k != 'r' && k != 'v' {
+		if k := w.char("relkind"); !w.isTable() && k != 'v' {
 			return
 		}
 		r.grants(w, "relowner", "relacl", "arwdDxt", func(grantor, grantee, privilege string, grantable bool) {
@@ -603,7 +603,7 @@ func (r *Reader) tablePrivilegeRows(e *emitter) error {
 
 func (r *Reader) columnPrivilegeRows(e *emitter) error {
 	r.each("pg_class", func(w row) {
-		if k := w.char("relkind"); k != 'r' && k != 'v' {
+		if k := w.char("relkind"); !w.isTable() && k != 'v' {
 			return
 		}
 		for _, a := range r.find("pg_attribute", "attrelid", w.oid("oid")) {

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/sql/format"
 )
 
@@ -18,17 +19,23 @@ func catalogSources() map[string]source {
 	return map[string]source{
 		"pg_class": {
 			columns: "oid relname relnamespace reltype relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts " +
-				"relchecks relhasrules relhastriggers relispopulated relreplident relminmxid relacl reloptions relrowsecurity relforcerowsecurity",
+				"relchecks relhasrules relhastriggers relispopulated relreplident relminmxid relacl reloptions relrowsecurity relforcerowsecurity " +
+				"relhassubclass relispartition relpartbound",
 			rows: (*Reader).classRows,
 		},
 		"pg_attribute": {
 			columns: "attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod attbyval attalign attstorage " +
-				"attnotnull atthasdef attidentity attgenerated attisdropped attislocal attcollation attacl",
+				"attnotnull atthasdef attidentity attgenerated attisdropped attislocal attcollation attacl attinhcount",
 			rows: (*Reader).attributeRows,
 		},
 		"pg_trigger": {
-			columns: "oid tgrelid tgname tgfoid tgtype tgenabled tgconstraint tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual tgoldtable tgnewtable",
+			columns: "oid tgrelid tgname tgfoid tgtype tgenabled tgconstraint tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual tgoldtable tgnewtable tgparentid",
 			rows:    (*Reader).triggerRows,
+		},
+		"pg_inherits": {columns: "inhrelid inhparent inhseqno", rows: (*Reader).inheritsRows},
+		"pg_partitioned_table": {
+			columns: "partrelid partstrat partnatts partdefid partattrs partclass partcollation partexprs",
+			rows:    (*Reader).partitionedTableRows,
 		},
 		"pg_attrdef": {columns: "oid adrelid adnum adbin", rows: (*Reader).defaultRows},
 		"pg_constraint": {
@@ -74,7 +81,7 @@ func catalogSources() map[string]source {
 
 // column is a column of a relation of users.
 type column struct {
-	number                       int
+	number, parents              int
 	name                         string
 	typ                          types.Type
 	notNull, hasDefault, dropped bool
@@ -133,6 +140,8 @@ type classRow struct {
 	file                               uint32 // relfilenode; 0: oid
 	name, kind, persistence            string
 	columns, checks                    int
+	hasPartitions, isPartition         bool
+	bound                              string
 	indexed, rules, triggers, empty    bool // empty is the opposite of relispopulated
 	acl                                []schema.Grant
 	options                            []string
@@ -160,7 +169,9 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		if c.stats != nil && !c.empty {
 			tuples = int64(c.stats.Rows)
 		}
-	case "v", "c":
+	case "p":
+		identity, file = "d", 0
+	case "v", "c", "I":
 		file = 0
 	case "i":
 		tuples = 0
@@ -172,7 +183,8 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 		options = c.options
 	}
 	e.add(c.oid, c.name, c.namespace, c.rowType, c.owner, c.am, file, tuples, c.indexed, c.persistence, c.kind, c.columns,
-		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options, c.security.Enabled, c.security.Forced)
+		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options, c.security.Enabled, c.security.Forced,
+		c.hasPartitions, c.isPartition, textOrNil(c.bound))
 }
 
 func (r *Reader) classRows(e *emitter) error {
@@ -195,16 +207,23 @@ func (r *Reader) classRows(e *emitter) error {
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
 		}
+		r.describePartition(&c, t)
 		r.addClass(e, c)
-		index := classRow{namespace: c.namespace, owner: c.owner, am: oidBtree, kind: "i", persistence: c.persistence}
+		index := classRow{namespace: c.namespace, owner: c.owner, am: oidBtree, kind: "i", persistence: c.persistence, hasPartitions: c.hasPartitions}
+		if t.Partitioning != nil {
+			index.kind = "I"
+		}
+		parents := r.parentIndexes(t)
 		if len(t.Key) > 0 {
 			index.oid, index.name, index.columns = derived(id, partKeyIndex, 0), t.KeyName, len(t.Key)
+			index.isPartition = parents[index.oid] != 0
 			r.addClass(e, index)
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
 			index.oid, index.name, index.columns = uint32(x.ID), x.Name, len(x.Keys)+len(x.Include)
 			index.am, index.options = accessMethod(x), x.Options
+			index.isPartition = parents[index.oid] != 0
 			r.addClass(e, index)
 		}
 	}
@@ -234,13 +253,16 @@ func (r *Reader) attributeRows(e *emitter) error {
 	add := func(relation uint32, c column) {
 		f := r.typeFacts(c.typ)
 		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, typeModifier(c.typ), f.byValue, f.align, f.storage,
-			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, true, r.collation(c.collation, c.typ), r.acl(c.acl))
+			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, c.parents == 0, r.collation(c.collation, c.typ), r.acl(c.acl), c.parents)
 	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
 		for _, c := range t.Columns {
 			d := column{
 				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
 				identity: [...]string{"", "a", "d"}[c.Identity], acl: c.ACL, collation: c.Collation,
+			}
+			if t.PartitionOf != nil {
+				d.parents = 1
 			}
 			if c.Generated {
 				d.generated = "s"
@@ -349,7 +371,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 			for _, id := range c.Columns {
 				columns = append(columns, int(id))
 			}
-			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, "c", !c.NotValid, tableOID(t), 0, " ", " ", " ", true, false, columns, c.Text,
+			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, "c", !c.NotValid, tableOID(t), 0, " ", " ", " ", partition.CheckNamed(r.view.Parent(t), c.Name) == nil, false, columns, c.Text,
 				false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
 		for i := range t.Indexes {
@@ -423,7 +445,7 @@ func (r *Reader) indexRows(e *emitter) error {
 				collations = append(collations, int(r.collation(t.Columns[o].Collation, t.Columns[o].Type)))
 				classes = append(classes, int(r.opclass(oidBtree, "", t.Columns[o].Type)))
 			}
-			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.Key), len(t.Key), true, false, true, true, true, true, true,
+			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.Key), len(t.Key), true, false, true, true, partition.IsComplete(r.view, t, 0), true, true,
 				ids(t, t.Key), collations, classes, make([]int, len(t.Key)), nil, nil)
 		}
 		for i := range t.Indexes {
@@ -450,7 +472,7 @@ func (r *Reader) indexRows(e *emitter) error {
 				classes = append(classes, int(r.opclass(accessMethod(x), key.Class, t.KeyType(x, k))))
 			}
 			keys = append(keys, ids(t, x.Include)...)
-			ready := x.State != schema.IndexBuilding
+			ready := x.State != schema.IndexBuilding && partition.IsComplete(r.view, t, x.ID)
 			e.add(uint32(x.ID), tableOID(t), len(keys), len(x.Keys), x.Unique, x.NullsNotDistinct, false, true, ready, true, true,
 				keys, collations, classes, options, listOrNil(expressions), textOrNil(x.Predicate))
 		}

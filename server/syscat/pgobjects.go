@@ -248,6 +248,9 @@ func (r *Reader) dependRows(e *emitter) error {
 		id := tableOID(t)
 		e.add(relations, id, 0, namespaces, r.namespaceOID(t.Namespace), 0, "n")
 		e.add(kinds, id, 0, relations, id, 0, "i")
+		if t.PartitionOf != nil {
+			e.add(relations, id, 0, relations, uint32(t.PartitionOf.Parent), 0, "a")
+		}
 		for _, c := range t.Columns {
 			if defaultText(r, &c) != "" {
 				d := derived(id, partDefault, int(c.ID))

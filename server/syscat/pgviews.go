@@ -42,7 +42,7 @@ func (r *Reader) roleName(oid uint32) string {
 
 func (r *Reader) tableViewRows(e *emitter) error {
 	r.each("pg_class", func(w row) {
-		if w.char("relkind") != 'r' {
+		if !w.isTable() {
 			return
 		}
 		var space any

@@ -71,9 +71,10 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		}
 	case "pg_available_extensions", "pg_available_extension_versions":
 		return availableExtensions(sig.Name == "pg_available_extension_versions")
-	case "pg_partition_ancestors", "pg_partition_tree":
-		// Fasti has no partitioned tables.
-		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return nil }
+	case "pg_partition_ancestors":
+		return r.partitionAncestors
+	case "pg_partition_tree":
+		return r.partitionTree
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (r *Reader) tableStatisticRows(e *emitter) error {
 	delete(usage.Tables, 0) // the sum; some system tables have the relfilenode 0
 	changes := r.counters().Tables
 	r.each("pg_class", func(w row) {
-		if ns := r.namespaceName(w.oid("relnamespace")); (w.char("relkind") == 'r' || w.char("relkind") == 'm') && shows(e.rel.def.Name, ns) {
+		if ns := r.namespaceName(w.oid("relnamespace")); (w.isTable() || w.char("relkind") == 'm') && shows(e.rel.def.Name, ns) {
 			t := changes[schema.TableID(w.oid("oid"))]
 			e.add(w.oid("oid"), ns, w.text("relname"), usage.Tables[schema.TableID(w.oid("relfilenode"))].Rows, t.Inserted, t.Updated, t.Deleted)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/sql/format"
 )
 
@@ -44,13 +45,17 @@ func (r *Reader) triggerRows(e *emitter) error {
 		if g.ForEachRow {
 			kind |= 1
 		}
+		var inherited uint32
+		if original := partition.InheritedTrigger(r.view.Parent(t), g.Name); original != nil {
+			inherited = triggerOID(r.view.Parent(t), original)
+		}
 		var args []byte
 		for _, arg := range g.Args {
 			args = append(append(args, arg...), 0)
 		}
 		e.add(triggerOID(t, g), tableOID(t), g.Name, uint32(g.Function), kind, string("ODRA"[g.Firing]), triggerConstraintOID(t, g),
 			g.Deferrable, g.Deferred, len(g.Args), numbersOf(g.UpdateOf), `\x`+hex.EncodeToString(args),
-			textOrNil(g.When), textOrNil(g.OldTable), textOrNil(g.NewTable))
+			textOrNil(g.When), textOrNil(g.OldTable), textOrNil(g.NewTable), inherited)
 	})
 	return nil
 }

@@ -7,6 +7,7 @@ type CreateIndex struct {
 	IfNotExists  bool
 	Unique       bool
 	Concurrently bool
+	Only         bool
 	Table        Name
 	Method       string // of USING, "" when not said
 	Keys         []IndexKey

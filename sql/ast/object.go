@@ -140,6 +140,7 @@ type AlterAction struct {
 	Sequence   []SequenceOption
 	Generated  bool
 	Always     bool
+	Partition  *Partition
 	Setting    *SetVar
 }
 

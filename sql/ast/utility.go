@@ -169,6 +169,9 @@ type CreateTable struct {
 	Likes       []TableLike
 	Options     []Option // WITH (…)
 	OnCommit    OnCommit
+	PartitionBy *PartitionBy
+	// With PartitionOf, Columns have no types.
+	PartitionOf *Partition
 	// As is the query of CREATE TABLE … AS, or Execute the prepared statement.
 	As       Query
 	Execute  *Execute
@@ -259,7 +262,8 @@ type DropTable struct {
 type Truncate struct {
 	Pos     int
 	Names   []Name
-	Restart bool // RESTART IDENTITY
+	Only    []int // the positions of the Names with ONLY
+	Restart bool  // RESTART IDENTITY
 	Cascade bool
 }
 

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/sql/ast"
@@ -82,7 +83,11 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		dst = appendIf(append(dst, "DROP TABLE "...), s.IfExists, "IF EXISTS ")
 		return appendIf(appendNameList(dst, s.Names), s.Cascade, " CASCADE")
 	case *ast.Truncate:
-		dst = appendIf(appendNameList(append(dst, "TRUNCATE TABLE "...), s.Names), s.Restart, " RESTART IDENTITY")
+		for i, n := range s.Names {
+			dst = append(dst, separator(i, "TRUNCATE TABLE ", ", ")...)
+			dst = appendName(appendIf(dst, slices.Contains(s.Only, i), "ONLY "), n)
+		}
+		dst = appendIf(dst, s.Restart, " RESTART IDENTITY")
 		return appendIf(dst, s.Cascade, " CASCADE")
 	case *ast.NoOp:
 		return append(dst, s.Tag...)
@@ -160,6 +165,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 	case *ast.CreateIndex:
 		return append(dst, s.Source...)
 	case *ast.DropIndex:
+		return append(dst, s.Source...)
+	case *ast.AttachIndex:
 		return append(dst, s.Source...)
 	case *ast.RenameIndex:
 		return append(dst, s.Source...)
@@ -324,10 +331,19 @@ func appendCreateTable(dst []byte, s *ast.CreateTable) []byte {
 	dst = appendIf(dst, s.IfNotExists, "IF NOT EXISTS ")
 	dst = appendName(dst, s.Name)
 	switch {
+	case s.PartitionOf != nil:
+		dst = appendName(append(dst, " PARTITION OF "...), s.PartitionOf.Table)
+		if len(s.Columns)+len(s.Constraints) > 0 {
+			dst = appendElements(append(dst, ' '), s)
+		}
+		dst = append(append(dst, ' '), s.PartitionOf.Bound.Source...)
 	case s.As == nil && s.Execute == nil:
 		dst = appendElements(append(dst, ' '), s)
 	case s.AsCols != nil:
 		dst = appendNames(append(dst, ' '), s.AsCols)
+	}
+	if s.PartitionBy != nil {
+		dst = append(append(dst, ' '), s.PartitionBy.Source...)
 	}
 	if s.Options != nil {
 		dst = appendOptions(append(dst, " WITH "...), s.Options, " = ")
@@ -382,7 +398,9 @@ func appendLike(dst []byte, l *ast.TableLike) []byte {
 
 func appendColumn(dst []byte, c *ast.ColumnDef) []byte {
 	dst = AppendIdent(dst, c.Name)
-	dst = appendType(append(dst, ' '), c.Type)
+	if c.Type.Name.Parts != nil { // the columns of PARTITION OF have no types
+		dst = appendType(append(dst, ' '), c.Type)
+	}
 	if c.Collation != nil {
 		dst = appendName(append(dst, " COLLATE "...), *c.Collation)
 	}

@@ -141,7 +141,7 @@ recover_groups(_int4) text v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s
-pg_partition_root(oid) oid
+pg_partition_root(regclass) regclass
 pg_relation_filenode(regclass) oid s
 pg_relation_filepath(regclass) text s
 pg_sequence_last_value(regclass) int8 v
@@ -318,7 +318,7 @@ pg_sequence_parameters(oid) start_value:int8,minimum_value:int8,maximum_value:in
 pg_options_to_table(_text) option_name:text,option_value:text s
 _pg_expandarray(_int2) x:int2,n:int4
 _pg_expandarray(_oid) x:oid,n:int4
-pg_partition_ancestors(oid) oid v
+pg_partition_ancestors(regclass) relid:regclass v
 pg_partition_tree(regclass) relid:regclass,parentrelid:regclass,isleaf:bool,level:int4 v
 pg_available_extension_versions() name:name,version:text,superuser:bool,trusted:bool,relocatable:bool,schema:name,requires:_name,comment:text s
 pg_identify_object(oid,oid,int4) type:text,schema:text,name:text,identity:text s

@@ -45,6 +45,7 @@ notlike(bytea,bytea) bool
 ascii(text) int4 t
 chr(int4) text
 md5(text) text t
+satisfies_hash_partition(oid,int4,int4,any...) bool n
 hashtext(text) int4 t
 hashtextextended(text,int8) int8 t
 hashint4(int4) int4 t

@@ -19,6 +19,11 @@ func (p *parser) alterRelation(pos int, kind string) ast.Stmt {
 	if kind == "TABLE" {
 		p.AcceptOp("*")
 	}
+	if kind == "TABLE" && (p.IsWord(lex.KwAttach) || p.IsWord(lex.KwDetach)) {
+		s.Actions = []ast.AlterAction{p.partitionAction()}
+		s.Source = p.source(pos)
+		return s
+	}
 	if kind == "SEQUENCE" && !p.IsWord(lex.KwRename) && !p.IsWord(lex.KwOwner) && !p.IsWord(lex.KwSet) {
 		options := p.sequenceOptions()
 		if len(options) == 0 {

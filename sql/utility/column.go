@@ -20,6 +20,11 @@ func (p *parser) column(t *table) ast.ColumnDef {
 	if p.AcceptWord(lex.KwCompression) {
 		p.compressionMethod()
 	}
+	return p.columnConstraints(t, c)
+}
+
+// columnConstraints reads what follows the type of a column.
+func (p *parser) columnConstraints(t *table, c ast.ColumnDef) ast.ColumnDef {
 	name, namePos := "", -1
 	for {
 		pos := p.Pos()

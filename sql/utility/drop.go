@@ -35,7 +35,7 @@ func (p *parser) truncate() ast.Stmt {
 	s := &ast.Truncate{Pos: p.Pos()}
 	p.Next()
 	p.AcceptWord(lex.KwTable)
-	s.Names = p.relations()
+	s.Names, s.Only = p.relations()
 	if s.Restart = p.AcceptWord(lex.KwRestart); s.Restart || p.AcceptWord(lex.KwContinue) {
 		p.ExpectWord(lex.KwIdentity)
 	}
@@ -44,9 +44,12 @@ func (p *parser) truncate() ast.Stmt {
 }
 
 // relations reads a list of relations; ONLY and * say the same, as no table has children.
-func (p *parser) relations() (names []ast.Name) {
+func (p *parser) relations() (names []ast.Name, withOnly []int) {
 	for {
 		only := p.AcceptWord(lex.KwOnly)
+		if only {
+			withOnly = append(withOnly, len(names))
+		}
 		bracket := only && p.Accept(lex.LParen)
 		names = append(names, p.name())
 		if bracket {
@@ -56,7 +59,7 @@ func (p *parser) relations() (names []ast.Name) {
 			p.AcceptOp("*")
 		}
 		if !p.Accept(lex.Comma) {
-			return names
+			return names, withOnly
 		}
 	}
 }

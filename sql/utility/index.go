@@ -48,7 +48,7 @@ func (p *parser) createIndex(c *ast.CreateIndex) ast.Stmt {
 		c.Name = p.ColID()
 	}
 	p.ExpectWord(lex.KwOn)
-	p.AcceptWord(lex.KwOnly)
+	c.Only = p.AcceptWord(lex.KwOnly)
 	c.Table = p.name()
 	if p.AcceptWord(lex.KwUsing) {
 		c.Method = p.ColID()
@@ -94,7 +94,8 @@ func (p *parser) indexBody(c *ast.CreateIndex) {
 	}
 }
 
-func (p *parser) indexKey() ast.IndexKey {
+// unorderedKey reads a key of an index or of PARTITION BY, up to its operator class.
+func (p *parser) unorderedKey() ast.IndexKey {
 	k := ast.IndexKey{Pos: p.Pos()}
 	start := p.I
 	p.skipIndexKey()
@@ -112,6 +113,11 @@ func (p *parser) indexKey() ast.IndexKey {
 			p.brackets()
 		}
 	}
+	return k
+}
+
+func (p *parser) indexKey() ast.IndexKey {
+	k := p.unorderedKey()
 	switch {
 	case p.AcceptWord(lex.KwAsc):
 	case p.AcceptWord(lex.KwDesc):
@@ -157,7 +163,7 @@ func (p *parser) dropIndex(pos int) ast.Stmt {
 	return d
 }
 
-// renameIndex reads ALTER INDEX … RENAME TO; nil for its other forms.
+// renameIndex reads ALTER INDEX … RENAME TO and ATTACH PARTITION; nil for its other forms.
 func (p *parser) renameIndex(pos int) ast.Stmt {
 	r := &ast.RenameIndex{Pos: pos}
 	if p.IsWord(lex.KwAll) {
@@ -165,6 +171,9 @@ func (p *parser) renameIndex(pos int) ast.Stmt {
 	}
 	r.IfExists = p.ifExists()
 	r.Name = p.name()
+	if !r.IfExists && p.AcceptWord(lex.KwAttach, lex.KwPartition) {
+		return &ast.AttachIndex{Pos: pos, Parent: r.Name, Child: p.name(), Source: p.source(pos)}
+	}
 	if !p.AcceptWord(lex.KwRename) {
 		return nil
 	}

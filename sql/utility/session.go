@@ -259,7 +259,7 @@ func (p *parser) lock() ast.Stmt {
 	s := &ast.LockTable{Pos: p.Pos(), Mode: "ACCESS EXCLUSIVE"}
 	p.Next()
 	p.AcceptWord(lex.KwTable)
-	s.Names = p.relations()
+	s.Names, _ = p.relations()
 	if p.AcceptWord(lex.KwIn) {
 		switch {
 		case p.AcceptWord(lex.KwAccess):

@@ -58,12 +58,10 @@ func (p *parser) createTable() ast.Stmt {
 	}
 	t.Name = p.name()
 	switch {
-	case p.IsWord(lex.KwOf), p.IsWord(lex.KwPartition):
-		what := "PARTITION OF in CREATE TABLE"
-		if p.IsWord(lex.KwOf) {
-			what = "OF type in CREATE TABLE"
-		}
-		t.refuse(p.Pos(), what)
+	case p.IsWord(lex.KwPartition):
+		p.partitionOf(t)
+	case p.IsWord(lex.KwOf):
+		t.refuse(p.Pos(), "OF type in CREATE TABLE")
 		p.skip()
 	case p.Is(lex.LParen) && !p.columnNamesOnly():
 		p.elements(t)
@@ -125,13 +123,7 @@ func (p *parser) tableOptions(t *table, columns bool) {
 			p.Next()
 			p.brackets()
 		}
-		if p.IsWord(lex.KwPartition) {
-			t.refuse(p.Pos(), "PARTITION BY in CREATE TABLE")
-			p.Next()
-			p.ExpectWord(lex.KwBy)
-			p.ColID()
-			p.brackets()
-		}
+		p.partitionBy(t)
 	}
 	if pos := p.Pos(); p.AcceptWord(lex.KwUsing) && p.ColID() != "heap" {
 		t.refuse(pos, "USING in CREATE TABLE")
@@ -236,20 +228,25 @@ func (p *parser) element(t *table) {
 	if p.r.Shape.Cockroach && p.cockroachElement(t) {
 		return
 	}
+	switch {
+	case p.startsTableConstraint():
+		t.Constraints = append(t.Constraints, p.tableConstraint(t))
+	case p.IsWord(lex.KwLike):
+		t.Likes = append(t.Likes, p.like(len(t.Columns)))
+	default:
+		t.Columns = append(t.Columns, p.column(t))
+	}
+}
+
+func (p *parser) startsTableConstraint() bool {
 	switch p.Tok().Word {
 	case lex.KwConstraint, lex.KwCheck, lex.KwUnique, lex.KwPrimary, lex.KwForeign:
-		t.Constraints = append(t.Constraints, p.tableConstraint(t))
-		return
+		return true
 	case lex.KwExclude:
-		if p.WordAhead(1, lex.KwUsing) || p.Ahead(1).Kind == lex.LParen {
-			t.Constraints = append(t.Constraints, p.tableConstraint(t))
-			return
-		}
-	case lex.KwLike:
-		t.Likes = append(t.Likes, p.like(len(t.Columns)))
-		return
+		return p.WordAhead(1, lex.KwUsing) || p.Ahead(1).Kind == lex.LParen
+	default:
+		return false
 	}
-	t.Columns = append(t.Columns, p.column(t))
 }
 
 // like reads LIKE with its options, of which the last word on each counts; before is

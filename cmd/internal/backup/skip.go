@@ -21,9 +21,18 @@ func skipRows(tables []Table, paths []string) error {
 		if i < 0 || slices.ContainsFunc(tables[i+1:], matches) {
 			return fmt.Errorf("--skip-rows %q does not name exactly one table; write DATABASE.SCHEMA.TABLE without SQL's quotes", path)
 		}
-		tables[i].Chunks, tables[i].RowsSkipped = nil, true
+		skipWithPartitions(tables, &tables[i])
 	}
 	return nil
+}
+
+func skipWithPartitions(tables []Table, t *Table) {
+	t.Chunks, t.RowsSkipped = nil, true
+	for i := range tables {
+		if child := &tables[i]; child.Parent != 0 && child.Parent == t.ID && !child.RowsSkipped {
+			skipWithPartitions(tables, child)
+		}
+	}
 }
 
 func (t *Table) skippedNote() string {

@@ -18,3 +18,7 @@ CREATE FUNCTION halved(s text) RETURNS text LANGUAGE sql RETURN left(s, halved(l
 CREATE TABLE halves (n int CHECK (halved(n) > 0));
 CREATE UNIQUE INDEX ON halves (halved(n));
 INSERT INTO halves VALUES (2), (4);
+CREATE TABLE by_mood (mood shop.mood, n int, PRIMARY KEY (mood, n)) PARTITION BY LIST (mood);
+CREATE TABLE by_mood_glad PARTITION OF by_mood FOR VALUES IN ('glad');
+CREATE INDEX ON by_mood (abs(n));
+INSERT INTO by_mood VALUES ('glad', 1);

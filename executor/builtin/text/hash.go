@@ -1,108 +1,55 @@
 package text
 
 import (
-	"encoding/binary"
-	"math/bits"
-
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/partition"
+	"github.com/dejaq/fasti/sql/pghash"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// jenkins is the state of Bob Jenkins's hash lookup3 (http://burtleburtle.net/bob/hash/doobs.html),
-// which PostgreSQL's hashtext and its kind give, of a machine with the low byte first: their results
-// are part of programs, as the keys of advisory locks.
-type jenkins struct{ a, b, c uint32 }
-
-// newJenkins begins the hash of n bytes; 0 is no seed.
-func newJenkins(n int, seed uint64) jenkins {
-	x := 0x9e3779b9 + uint32(n) + 3923095
-	j := jenkins{x, x, x}
-	if seed != 0 {
-		j.a += uint32(seed >> 32)
-		j.b += uint32(seed)
-		j.mix()
-	}
-	return j
-}
-
-func (j *jenkins) mix() {
-	a, b, c := j.a, j.b, j.c
-	a = a - c ^ bits.RotateLeft32(c, 4)
-	c += b
-	b = b - a ^ bits.RotateLeft32(a, 6)
-	a += c
-	c = c - b ^ bits.RotateLeft32(b, 8)
-	b += a
-	a = a - c ^ bits.RotateLeft32(c, 16)
-	c += b
-	b = b - a ^ bits.RotateLeft32(a, 19)
-	a += c
-	c = c - b ^ bits.RotateLeft32(b, 4)
-	b += a
-	j.a, j.b, j.c = a, b, c
-}
-
-// sum ends the hash.
-func (j *jenkins) sum() uint64 {
-	a, b, c := j.a, j.b, j.c
-	c = (c ^ b) - bits.RotateLeft32(b, 14)
-	a = (a ^ c) - bits.RotateLeft32(c, 11)
-	b = (b ^ a) - bits.RotateLeft32(a, 25)
-	c = (c ^ b) - bits.RotateLeft32(b, 16)
-	a = (a ^ c) - bits.RotateLeft32(c, 4)
-	b = (b ^ a) - bits.RotateLeft32(a, 14)
-	c = (c ^ b) - bits.RotateLeft32(b, 24)
-	return uint64(b)<<32 | uint64(c)
-}
-
-// hashBytes is PostgreSQL's hash_bytes_extended; its lower half, without a seed, is hash_bytes.
-func hashBytes(s []byte, seed uint64) uint64 {
-	j := newJenkins(len(s), seed)
-	for ; len(s) >= 12; s = s[12:] {
-		j.a += binary.LittleEndian.Uint32(s)
-		j.b += binary.LittleEndian.Uint32(s[4:])
-		j.c += binary.LittleEndian.Uint32(s[8:])
-		j.mix()
-	}
-	var rest [12]byte
-	copy(rest[:], s)
-	j.a += binary.LittleEndian.Uint32(rest[:])
-	j.b += binary.LittleEndian.Uint32(rest[4:])
-	j.c += binary.LittleEndian.Uint32(rest[8:]) << 8 // the lowest byte is the length's
-	return j.sum()
-}
-
-// hashInt is the hash of an int8, or of an int4 of the same value.
-func hashInt(v int64, seed uint64) uint64 {
-	low, high := uint32(v), uint32(v>>32)
-	if v < 0 {
-		high = ^high
-	}
-	j := newJenkins(4, seed)
-	j.a += low ^ high
-	return j.sum()
-}
-
-func hashText(s []byte) int { return int(int32(hashBytes(s, 0))) }
+func hashText(s []byte) int { return int(int32(pghash.Bytes(s, 0))) }
 
 func hashTextSeeded(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	x, seeds := kernel.SpansOf(args[0]), kernel.Mask(args[1])
 	for _, i := range rows.Selection() {
-		out.I64[i] = int64(hashBytes(x.Get(int(i)), uint64(args[1].I64[int(i)&seeds])))
+		out.I64[i] = int64(pghash.Bytes(x.Get(int(i)), uint64(args[1].I64[int(i)&seeds])))
 	}
 	return nil
 }
 
 func hashInt4(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	for _, i := range rows.Selection() {
-		out.I32[i] = int32(hashInt(int64(args[0].I32[i]), 0))
+		out.I32[i] = int32(pghash.Int(int64(args[0].I32[i]), 0))
 	}
 	return nil
 }
 
 func hashInt8(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	for _, i := range rows.Selection() {
-		out.I32[i] = int32(hashInt(args[0].I64[i], 0))
+		out.I32[i] = int32(pghash.Int(args[0].I64[i], 0))
+	}
+	return nil
+}
+
+// satisfiesHashPartition takes a table, a modulus, a remainder and the values of a partition key.
+func satisfiesHashPartition(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	clear(out.Bits)
+	for _, i := range rows.Selection() {
+		modulus, remainder := vector.At(args[1], int(i)), vector.At(args[2], int(i))
+		if modulus.Null || remainder.Null {
+			continue
+		}
+		if remainder.I < 0 || remainder.I >= modulus.I {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "remainder for hash partition must be at least zero and less than modulus")
+		}
+		var hash uint64
+		for _, v := range args[3:] {
+			hash = partition.Hash(hash, v.Kind, vector.At(v, int(i)))
+		}
+		if hash%uint64(modulus.I) == uint64(remainder.I) {
+			out.Bits[i/64] |= 1 << (i % 64)
+		}
 	}
 	return nil
 }

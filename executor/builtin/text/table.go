@@ -46,6 +46,8 @@ func textEntries() kernel.Table {
 		"hashint4(int4)":              kernel.Row(hashInt4),
 		"hashint8(int8)":              kernel.Row(hashInt8),
 
+		"satisfies_hash_partition(oid,int4,int4,any...)": kernel.Row(satisfiesHashPartition),
+
 		"unistr(text)":               kernel.Row(unistr),
 		"quote_literal(anyelement)":  kernel.Bound(quoteAny),
 		"quote_nullable(anyelement)": kernel.Bound(quoteAny),

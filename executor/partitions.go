@@ -1,0 +1,71 @@
+package executor
+
+import (
+	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/partition"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// prunedAppend reads the partitions that match the parameters of one run. It builds their operators
+// only when it is opened, so the other partitions cost nothing.
+type prunedAppend struct {
+	*values.Append
+	builder *builder
+	node    *physical.Append
+}
+
+// Open chooses the partitions.
+func (p *prunedAppend) Open(q *op.Context) error {
+	var chosen []physical.Node
+	p.node.Pruning.EachMatch(func(e expr.Expr) (vector.Datum, bool) {
+		d, err := compute.Eval(q, e) // the scans repeat the condition, and report its error
+		return d, err == nil
+	}, func(leaf *physical.PartitionTree) {
+		if leaf.Leaf != partition.None {
+			chosen = append(chosen, p.node.All[leaf.Leaf])
+		}
+	})
+	inputs, err := p.builder.all(chosen)
+	if err != nil {
+		return err
+	}
+	p.Append = values.NewAppend(inputs)
+	return p.Append.Open(q)
+}
+
+// routingOf returns the Routing of a write or a Conflict, or nil.
+func routingOf(n physical.Node) *physical.Routing {
+	switch n := n.(type) {
+	case *physical.Insert:
+		return n.Routing
+	case *physical.Conflict:
+		return n.Routing
+	case *physical.Upsert:
+		return n.Routing
+	case *physical.Update:
+		return n.Routing
+	case *physical.Delete:
+		return n.Routing
+	}
+	return nil
+}
+
+// routed makes the operator of a node that has a Routing.
+func (b *builder) routed(n physical.Node) (op.Operator, error) {
+	in, err := b.build(n.Inputs()[0])
+	if err != nil {
+		return nil, err
+	}
+	if b.partitions == nil {
+		b.partitions = &write.Partitions{Store: b.env.Txn, Keys: b.env.Keys, Triggers: b.env.Triggers}
+	}
+	if c, ok := n.(*physical.Conflict); ok {
+		return b.partitions.NewConflict(in, c, b.checks)
+	}
+	return b.partitions.NewWriter(in, inputTypes(n), n, b.checks, joins(n))
+}

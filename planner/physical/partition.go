@@ -1,0 +1,156 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/partition"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// PartitionTree is a partitioned table with its partitions, or a leaf that stores rows.
+type PartitionTree struct {
+	Table *schema.Table
+	// Leaf is the position of a leaf in Routing.Leaves or Append.All, or partition.None if it has
+	// been pruned.
+	Leaf int
+	// Keys are over the ordinals of the tree's root.
+	Keys []expr.Expr
+	// Conds are what a scan's conditions say about Keys.
+	Conds    []KeyCond
+	Bounds   partition.Bounds
+	Children []PartitionTree
+}
+
+// Routing says how a write to a partitioned table reaches its partitions. The write's own Triggers
+// and Checks are those that concern the statement: statement triggers, policies and check options.
+type Routing struct {
+	Tree   PartitionTree
+	Leaves []LeafWrite
+	// KeepsOrder says that the statement returns its rows, which must stay in the order of the input.
+	KeepsOrder bool
+	// ChecksProposed says that a Conflict applies the checks of the leaves.
+	ChecksProposed bool
+}
+
+// LeafWrite is what a write needs to know about one partition. All ordinals are the partition's.
+type LeafWrite struct {
+	Table   *schema.Table
+	Derived []expr.Expr
+	Checks  []Check
+	// Triggers has only row triggers.
+	Triggers *Triggers
+	Arbiters []schema.TableID
+}
+
+// Evaluator computes an expression without columns. ok is false if its value is not known.
+type Evaluator func(expr.Expr) (d vector.Datum, ok bool)
+
+// EachMatch visits the leaves whose rows may fulfil the Conds, in the order of their bounds.
+func (t *PartitionTree) EachMatch(eval Evaluator, visit func(leaf *PartitionTree)) {
+	if t.Table.Partitioning == nil {
+		visit(t)
+		return
+	}
+	restrictions := make([]partition.Restriction, len(t.Keys))
+	for i := range t.Conds {
+		t.Conds[i].restrict(&restrictions[t.Conds[i].Key], eval)
+	}
+	matches := make([]bool, len(t.Children))
+	t.Bounds.Prune(restrictions, func(position int) { matches[position] = true })
+	for i, isMatch := range matches {
+		if isMatch {
+			t.Children[i].EachMatch(eval, visit)
+		}
+	}
+}
+
+// Walk visits t and everything below it.
+func (t *PartitionTree) Walk(visit func(*PartitionTree)) {
+	visit(t)
+	for i := range t.Children {
+		t.Children[i].Walk(visit)
+	}
+}
+
+// restrict adds the condition to r, if its values are known.
+func (c *KeyCond) restrict(r *partition.Restriction, eval Evaluator) {
+	values, known := c.Evaluate(eval)
+	switch {
+	case !known || c.Op > KeyNull:
+	case c.Op == KeyNull:
+		r.IsFixed, r.Values = true, []vector.Datum{vector.NullDatum}
+	case c.Op.Fixes() || len(values) == 0: // nothing is less or greater than NULL
+		r.IsFixed, r.Values = true, values
+	case c.Op > KeyEqual:
+		r.Lower = append(r.Lower, partition.Limit{Value: values[0], IsExclusive: c.Op == KeyGreater})
+	default:
+		// A derived upper bound may be infinity, which does not exclude itself.
+		r.Upper = append(r.Upper, partition.Limit{Value: values[0], IsExclusive: c.Op == KeyLess && c.Cond >= 0})
+	}
+}
+
+// Evaluate returns the values of the condition that are not NULL, with an array as its elements.
+func (c *KeyCond) Evaluate(eval Evaluator) (values []vector.Datum, known bool) {
+	values = make([]vector.Datum, 0, len(c.Values))
+	for _, e := range c.Values {
+		switch d, ok := eval(e); {
+		case !ok:
+			return nil, false
+		case d.Null:
+		case c.Op == KeyAny:
+			a, err := nested.OpenArray([]byte(d.S))
+			if err != nil {
+				return nil, false
+			}
+			values = slices.Grow(values, a.Len())
+			for i := range a.Len() {
+				if v := a.Datum(i); !v.Null {
+					values = append(values, v)
+				}
+			}
+		default:
+			values = append(values, d)
+		}
+	}
+	return values, true
+}
+
+func (c *coder) partitionTree(t *PartitionTree) {
+	if !c.enter() {
+		return
+	}
+	defer func() { c.depth-- }()
+	c.table(&t.Table)
+	small(c, &t.Leaf)
+	c.exprs(&t.Keys)
+	list(c, &t.Conds, c.keyCond)
+	enum(c, &t.Bounds.Strategy, schema.ByHash+1)
+	list(c, &t.Bounds.Types, c.typ)
+	list(c, &t.Bounds.Entries, func(e *partition.Entry) {
+		c.string(&e.Low)
+		c.string(&e.High)
+		small(c, &e.Modulus)
+		small(c, &e.Remainder)
+		small(c, &e.Child)
+	})
+	small(c, &t.Bounds.Default)
+	list(c, &t.Children, c.partitionTree)
+}
+
+func (c *coder) routing(v **Routing) {
+	maybe(c, v, func(r *Routing) {
+		c.partitionTree(&r.Tree)
+		list(c, &r.Leaves, func(l *LeafWrite) {
+			c.table(&l.Table)
+			c.exprs(&l.Derived)
+			c.checks(&l.Checks)
+			c.triggers(&l.Triggers)
+			list(c, &l.Arbiters, c.tableID)
+		})
+		c.bool(&r.KeepsOrder)
+		c.bool(&r.ChecksProposed)
+	})
+}

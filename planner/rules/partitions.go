@@ -1,0 +1,172 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/lower"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// Partitions binds the definitions of one partitioned table; see bind.Partitions.
+type Partitions interface {
+	Tree(root *schema.Table) (physical.PartitionTree, error)
+	Derived(leaf *schema.Table) ([]expr.Expr, error)
+}
+
+// expander replaces each scan of a partitioned table by scans of its partitions. It runs after
+// PushDown, so that the scan's conditions can prune partitions before they are planned. All branches
+// use the column IDs of the original scan.
+type expander struct {
+	Options
+	err error // the first
+}
+
+func (x *expander) expand(n logical.Node) logical.Node {
+	s, ok := n.(*logical.Scan)
+	switch {
+	case !ok:
+		return logical.MapInputs(n, x.expand)
+	case s.Table.Partitioning == nil || x.err != nil:
+		return n
+	case s.Only:
+		return &logical.Values{Out: s.Out}
+	}
+	partitions := x.Partitions()
+	tree, err := partitions.Tree(s.Table)
+	if x.err = err; err != nil {
+		return n
+	}
+	columns := columnsByOrdinal(s)
+	tree.Walk(func(t *physical.PartitionTree) {
+		for i, key := range t.Keys {
+			t.Conds = append(t.Conds, lower.KeyConds(i, logical.Substitute(key, columns), s.Filter)...)
+		}
+	})
+	all := &logical.Append{Out: s.Out, OfPartitions: true}
+	ids := make([]int, len(s.Out))
+	for i, c := range s.Out {
+		ids[i] = c.ID
+	}
+	tree.EachMatch(func(e expr.Expr) (vector.Datum, bool) {
+		d, known := x.constant(e)
+		if !known { // a parameter or now(): prune again when the statement runs
+			all.Pruning = &tree
+		}
+		return d, known
+	}, func(leaf *physical.PartitionTree) {
+		leaf.Leaf = len(all.All)
+		all.All, all.In = append(all.All, scanPartition(s, leaf.Table, partitions)), append(all.In, ids)
+	})
+	switch len(all.All) {
+	case 0:
+		return &logical.Values{Out: s.Out}
+	case 1:
+		return all.All[0]
+	}
+	return all
+}
+
+// constant is a physical.Evaluator for the values that are the same in every run of the plan.
+func (x *expander) constant(e expr.Expr) (vector.Datum, bool) {
+	if c, ok := e.(expr.Const); ok {
+		return c.Value, true
+	}
+	needsSession := expr.Any(e, func(part expr.Expr) bool {
+		_, isParam := part.(expr.Param)
+		call, isCall := part.(expr.Call)
+		return isParam || isCall && call.Func.IsRoutine()
+	})
+	if needsSession || x.Evaluate == nil || expr.VolatilityOf(e) != function.Immutable {
+		return vector.NullDatum, false
+	}
+	d, err := x.Evaluate(e)
+	return d, err == nil
+}
+
+func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
+	columns := make(map[int]expr.Expr, len(s.Out))
+	for i, c := range s.Out {
+		columns[s.Ordinals[i]] = c.Ref()
+	}
+	return columns
+}
+
+// scanPartition returns the rows that the scan of a partitioned table has in one partition.
+func scanPartition(parent *logical.Scan, leaf *schema.Table, partitions Partitions) logical.Node {
+	s := &logical.Scan{Table: leaf, Alias: parent.Alias, Sample: parent.Sample}
+	p := &logical.Project{Input: s, Out: parent.Out}
+	ordinals, tableOID := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}
+	for i, c := range parent.Out {
+		o := parent.Ordinals[i]
+		if o == physical.TableOIDColumn {
+			tableOID[c.ID] = expr.Const{Value: vector.IntDatum(int64(int32(leaf.ID))), T: c.T}
+			p.Exprs = append(p.Exprs, tableOID[c.ID])
+			continue
+		}
+		if o >= 0 {
+			o = ordinals[o]
+		}
+		s.Ordinals, s.Out, p.Exprs = append(s.Ordinals, o), append(s.Out, c), append(p.Exprs, c.Ref())
+	}
+	for _, cond := range parent.Filter {
+		s.Filter = append(s.Filter, logical.Substitute(cond, tableOID))
+	}
+	// An index whose text means nothing any more serves no query.
+	if derived, err := partitions.Derived(leaf); err == nil && len(derived) > 0 {
+		columns := columnsByOrdinal(s)
+		for _, e := range derived {
+			s.Derived = append(s.Derived, logical.Substitute(e, columns))
+		}
+	}
+	return p
+}
+
+// LimitPartitions repeats a top-n in each partition below it, where an index or the order of the
+// slices can end the scan early.
+func LimitPartitions(n logical.Node) logical.Node {
+	n = logical.MapInputs(n, LimitPartitions)
+	s, ok := n.(*logical.Sort)
+	if !ok || s.Limit < 0 && (s.Count == nil || s.Offset != nil) {
+		return n
+	}
+	if in, ok := limitBranches(s.Input, *s); ok {
+		return s.With([]logical.Node{in})
+	}
+	return n
+}
+
+func limitBranches(n logical.Node, s logical.Sort) (_ logical.Node, ok bool) {
+	switch n := n.(type) {
+	case *logical.Project:
+		s.Keys = slices.Clone(s.Keys)
+		for i, k := range s.Keys {
+			at := slices.IndexFunc(n.Out, func(c logical.Col) bool { return expr.Equal(c.Ref(), k.Expr) })
+			if at < 0 {
+				return nil, false
+			}
+			s.Keys[i].Expr = n.Exprs[at]
+		}
+		if in, ok := limitBranches(n.Input, s); ok {
+			return n.With([]logical.Node{in}), true
+		}
+	case *logical.Append:
+		isComputed := func(k physical.SortKey) bool { return len(expr.Children(k.Expr)) > 0 || logical.Constant(k.Expr) }
+		if !n.OfPartitions || slices.ContainsFunc(s.Keys, isComputed) {
+			return nil, false
+		}
+		count := s.Count
+		if s.Limit >= 0 {
+			count = expr.Const{Value: vector.IntDatum(s.Limit), T: types.Of(types.Int8)}
+		}
+		return logical.MapInputs(n, func(branch logical.Node) logical.Node {
+			return &logical.Limit{Input: s.With([]logical.Node{branch}), Count: count}
+		}), true
+	}
+	return nil, false
+}
