@@ -88,6 +88,8 @@ type builder struct {
 	kept map[physical.Node]op.Operator
 	// checks are the queries with which the plan's writes test new rows.
 	checks write.CheckQueries
+	// fetch is the Fetch that was built last.
+	fetch *write.Fetch
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -213,7 +215,8 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		return write.NewFetch(in, b.env.Txn, n), nil
+		b.fetch = write.NewFetch(in, b.env.Txn, n)
+		return b.fetch, nil
 	case *physical.Lock:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -321,6 +324,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		w, err := write.NewUpdate(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning, joins(n.Input) && !n.Triggers.IsInstead())
 		if err == nil {
 			w.UseStored(n.Old)
+			w.ReturnInOrderOf(b.fetchOf(n.Input))
 		}
 		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.Delete:
@@ -331,6 +335,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		w, err := write.NewDelete(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Returning, joins(n.Input) && !n.Triggers.IsInstead())
 		if err == nil {
 			w.UseStored(n.Old)
+			w.ReturnInOrderOf(b.fetchOf(n.Input))
 		}
 		return b.writer(n.Table, n.Triggers, w, err)
 	case *physical.CreateTable:
@@ -567,4 +572,15 @@ func ties(in op.Operator, ts []types.Type, n *physical.Limit) op.Operator {
 		}
 	}
 	return limit.NewTies(in, n.Count, n.Offset, keys, keyTypes, values.Kinds(keyTypes))
+}
+
+// fetchOf returns the Fetch whose rows n, which has just been built, passes on one batch at a time, or nil.
+func (b *builder) fetchOf(n physical.Node) *write.Fetch {
+	switch n.(type) {
+	case *physical.Fetch:
+		return b.fetch
+	case *physical.Project, *physical.Filter:
+		return b.fetchOf(n.Inputs()[0])
+	}
+	return nil
 }

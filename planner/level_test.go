@@ -16,6 +16,7 @@ func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
 	const join = "SELECT 1 FROM (VALUES (1)) l(n) ASOF JOIN (VALUES (1)) r(n) ON l.n >= r.n "
 	for sql, level := range map[string]uint32{
 		"CREATE TABLE p (a int) PARTITION BY LIST (a)": cluster.LevelPartitions,
+		"CREATE TABLE kept (j jsonb UNIQUE)":           cluster.LevelMoreIndexes,
 		"SELECT stats_agg(1)":                          cluster.LevelSummaries,
 		"SELECT counter_agg(now(), 1) OVER ()":         cluster.LevelSummaries,
 		"CREATE TABLE kept (s statssummary1d[])":       cluster.LevelSummaries,

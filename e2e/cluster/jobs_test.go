@@ -29,6 +29,11 @@ func TestJobs(t *testing.T) {
 		node.await("1|t", "SELECT number_compressed_chunks, after_compression_total_bytes > 0 FROM hypertable_compression_stats('m')")
 	}
 
+	clients[other].run(`CREATE ROLE worker LOGIN; CREATE TABLE runs (who name); GRANT INSERT ON runs TO worker;
+		CREATE PROCEDURE note(int, jsonb) LANGUAGE sql AS 'INSERT INTO runs VALUES (session_user)'; SET ROLE worker`)
+	own := clients[other].run("SELECT add_job('note', '1 day', initial_start => now())")
+	clients[other].await("1|Success", stats, own)
+
 	c.Nodes[manager].Kill()
 	dsn := c.Nodes[other].DSN()
 	fastitest.AwaitValue(t, dsn, fmt.Sprintf(`SELECT config ->> 'drop_after'
@@ -36,4 +41,6 @@ func TestJobs(t *testing.T) {
 	fastitest.AwaitValue(t, dsn, "SELECT count(*)::text FROM m", "0")
 	fastitest.AwaitValue(t, dsn, "SELECT (total_successes >= 2)::text FROM timescaledb_information.job_stats WHERE job_id = "+retention, "true")
 	fastitest.AwaitValue(t, dsn, fmt.Sprintf(stats, packing), "1|Success")
+	fastitest.AwaitValue(t, dsn, "SELECT scheduled::text FROM alter_job("+own+", next_start => now())", "true")
+	fastitest.AwaitValue(t, dsn, "SELECT (count(*) >= 2 AND every(who = 'worker'))::text FROM runs", "true")
 }

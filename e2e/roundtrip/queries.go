@@ -84,6 +84,8 @@ var databaseQueries = []query{
 	{"table option", both, `SELECT oid::regclass, item FROM pg_class, unnest(reloptions) item
 		WHERE item ~ '^(origin|order_by|time_unit|retention_paused)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
 	{"hypertable", both, `SELECT hypertable_schema, hypertable_name FROM timescaledb_information.hypertables WHERE hypertable_schema !~ '^pg_'`},
+	{"procedure job", both, `SELECT proc_schema, proc_name, owner, scheduled, schedule_interval, initial_start, max_retries, config
+		FROM timescaledb_information.jobs WHERE hypertable_name IS NULL`},
 	{"job", backup, `SELECT hypertable_schema, hypertable_name, proc_name, scheduled, schedule_interval, max_retries,
 		config - 'hypertable_id' - 'mat_hypertable_id' AS config FROM timescaledb_information.jobs WHERE hypertable_schema !~ '^pg_'`},
 }

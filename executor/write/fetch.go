@@ -26,6 +26,8 @@ type Fetch struct {
 	places  []uint32
 	window  vector.Window
 	out     vector.Batch
+	// seen is the total length of the batches so far, and written is how far resultOrder has got in order.
+	seen, written int
 }
 
 // NewFetch returns a Fetch over input.
@@ -40,7 +42,7 @@ func NewFetch(input op.Operator, store Store, n *physical.Fetch) *Fetch {
 // Open opens the input.
 func (f *Fetch) Open(q *op.Context) error {
 	f.q, f.account, f.fetched = q, q.Memory.Child("fetched rows"), vector.RecycledBuilder(f.kinds...)
-	f.order, f.next = f.order[:0], 0
+	f.order, f.next, f.seen = f.order[:0], 0, 0
 	return f.input.Open(q)
 }
 
@@ -56,6 +58,7 @@ func (f *Fetch) Next() (*vector.Batch, error) {
 		}
 		// In the order of their locators, the rows of a group share calls and blocks of the write set.
 		locators := b.Cols[f.node.Locator]
+		f.seen, f.written = f.seen+b.Len, 0
 		f.batch, f.order, f.next = b, append(f.order[:0], b.Rows().Selection()...), 0
 		slices.SortFunc(f.order, func(i, j uint16) int { return bytes.Compare(locators.Bytes(int(i)), locators.Bytes(int(j))) })
 	}

@@ -59,6 +59,7 @@ type writer struct {
 	kept     *vector.Builder
 	given    int // rows of kept
 	window   vector.Window
+	order    resultOrder
 	old      stored
 	keys     Keys         // nil for nobody
 	shared   *shared      // nil if it alone writes the table
@@ -96,7 +97,7 @@ func newWriter(input op.Operator, in []types.Type, store Store, t *schema.Table,
 // Open opens the input.
 func (w *writer) Open(q *op.Context) error {
 	w.q, w.account = q, q.Memory.Child("result of RETURNING")
-	w.affected, w.done, w.given = 0, false, 0
+	w.affected, w.done, w.given, w.order.ranks = 0, false, 0, w.order.ranks[:0]
 	if w.returning != nil {
 		w.kept = vector.RecycledBuilder(w.kinds...)
 	}
@@ -124,6 +125,9 @@ func (w *writer) Next() (*vector.Batch, error) {
 	}
 	from := w.given
 	w.given = min(from+w.q.BatchRows, w.kept.Len())
+	if len(w.order.ranks) > 1 {
+		return w.window.Gather(w.kept.Columns(), w.order.between(from, w.given)), nil
+	}
 	return w.window.Slice(w.kept.Columns(), from, w.given), nil
 }
 
@@ -178,6 +182,7 @@ func (w *writer) write(b *vector.Batch) error {
 		return err
 	}
 	used := w.keptBytes()
+	w.order.note(b)
 	if err := w.kept.Append(&vector.Batch{Len: b.Len, Sel: b.Sel, Cols: cols}); err != nil {
 		return err
 	}
@@ -185,7 +190,9 @@ func (w *writer) write(b *vector.Batch) error {
 }
 
 // keptBytes returns the memory of the results, without the surplus of a recycled Builder.
-func (w *writer) keptBytes() int64 { return min(w.kept.Bytes(), 2*w.kept.Used()) }
+func (w *writer) keptBytes() int64 {
+	return min(w.kept.Bytes(), 2*w.kept.Used()) + 8*int64(len(w.order.ranks))
+}
 
 // storable returns rows that are about to be stored as the Store takes them, and takes their keys
 // from expired rows. For an update, old has the rows that b replaces.

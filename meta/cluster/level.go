@@ -98,6 +98,11 @@ const (
 	LevelSharedSnapshots = 5
 	// LevelSecretRotation allows rotating the cluster's secret.
 	LevelSecretRotation = 5
+	// LevelProcedureJobs allows the jobs of add_job, whose records an earlier release cannot read.
+	LevelProcedureJobs = 9
+	// LevelMoreIndexes allows unbuilt indexes, jsonb keys and PL/pgSQL functions in stored expressions. An
+	// earlier release would compute other entries for them, or none.
+	LevelMoreIndexes = 9
 
 	firstRollingLevel = 2
 )

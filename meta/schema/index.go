@@ -41,7 +41,10 @@ type Index struct {
 	// Inverted marks an index USING gin. It has an entry for each element of an array, and for each
 	// key and value of a jsonb document, instead of one entry for each row.
 	Inverted bool
-	// Options are the storage parameters of an inverted index, as "name=value". They have no effect.
+	// Unbuilt is the access method of an index that is only a definition, and otherwise "". Such an
+	// index is IndexImplied, and its expressions are never computed.
+	Unbuilt string
+	// Options are the storage parameters of an inverted or unbuilt index, as "name=value". They have no effect.
 	Options []string
 	// Purpose names the table option that owns the index, and Unit is that option's Deadline.Unit.
 	Purpose IndexPurpose
@@ -108,7 +111,11 @@ func (t *Table) TimelessIndex() string {
 // Implies reports whether an index repeats how the rows of t lie: cut by time, and sorted by
 // OrderBy, where they are searched for. Tables with a primary key are those of rows that come and
 // go one by one, of which an index finds the next sooner than a look at their slice.
+// An unbuilt index needs no entries under any order.
 func (t *Table) Implies(x *Index) bool {
+	if x.Unbuilt != "" {
+		return true
+	}
 	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" || x.Purpose != UserIndex || x.Inverted {
 		return false
 	}
@@ -209,6 +216,9 @@ func (t *Table) Derived() []Derived {
 	var ds []Derived
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if x.Unbuilt != "" {
+			continue
+		}
 		for _, k := range x.Keys {
 			if k.Column < 0 {
 				ds = append(ds, Derived{k.Expr, k.Type})
@@ -223,10 +233,17 @@ func (t *Table) Derived() []Derived {
 
 // Places returns where the keys of an index of t, and its predicate (-1 for none), are
 // among the table's columns and what Derived lists behind them.
+// An unbuilt index has no places.
 func (t *Table) Places(x *Index) (keys []int, predicate int) {
+	if x.Unbuilt != "" {
+		return nil, -1
+	}
 	at := len(t.Columns)
 	for i := range t.Indexes {
 		o := &t.Indexes[i]
+		if o.Unbuilt != "" {
+			continue
+		}
 		keys, predicate = nil, -1
 		for _, k := range o.Keys {
 			c := k.Column
@@ -270,6 +287,8 @@ func (t *Table) validateIndexes() error {
 			return bad("%d keys", len(x.Keys))
 		case x.State > IndexImplied:
 			return bad("state %d", x.State)
+		case x.Unbuilt != "" && (x.Unique || x.State != IndexImplied):
+			return bad("an unbuilt index that needs entries")
 		case x.Inverted && x.Unique:
 			return bad("an inverted index that is unique")
 		case x.Constraint && !x.Unique:
@@ -312,6 +331,7 @@ const (
 	indexUnit             = 15  // zigzag
 	indexInverted         = 115 // varint, 1
 	indexOption           = 116 // string, repeated
+	indexUnbuilt          = 130 // string
 
 	keyColumn     = 1 // varint: IndexKey.Column + 1
 	keyExpr       = 2 // string
@@ -353,6 +373,7 @@ func appendIndex(b []byte, x *Index) []byte {
 	b = appendFlag(b, indexHash, x.Hash)
 	b = appendFlag(b, indexInverted, x.Inverted)
 	b = appendStrings(b, indexOption, x.Options)
+	b = appendString(b, indexUnbuilt, x.Unbuilt)
 	b = appendUint(b, indexPurpose, uint64(x.Purpose))
 	return appendInt(b, indexUnit, x.Unit)
 }
@@ -396,6 +417,8 @@ func decodeIndex(f field) (Index, error) {
 			x.Hash = f.num != 0
 		case indexInverted:
 			x.Inverted = f.num != 0
+		case indexUnbuilt:
+			return setString(&x.Unbuilt, f)
 		case indexOption:
 			return addString(&x.Options, f)
 		case indexPurpose:

@@ -25,9 +25,11 @@ const (
 	JobRefreshPolicy
 	// JobRefresh is the job that every continuous aggregate has without a policy.
 	JobRefresh
+	// JobProcedure calls a routine of the user's. It belongs to a JobObject instead of a table.
+	JobProcedure
 )
 
-// JobID identifies a job: ten times its table's ID, plus its kind.
+// JobID identifies a job: ten times the ID of its table or JobObject, plus its kind.
 type JobID int64
 
 // MaxJobID is the highest ID that fits the integer by which SQL refers to a job.

@@ -54,17 +54,19 @@ const (
 	DefaultsObject
 	// FunctionObject is a function or a procedure.
 	FunctionObject
+	// JobObject is a job of add_job. It runs as its owner, and calls the one function that it depends on.
+	JobObject
 	objectKindEnd
 )
 
 // String names the kind as PostgreSQL's messages do.
 func (k ObjectKind) String() string {
-	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges", "function"}[k]
+	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges", "function", "job"}[k]
 }
 
 // Global reports whether objects of the kind are in no namespace.
 func (k ObjectKind) Global() bool {
-	return k == NamespaceObject || k == RoleObject || k == DatabaseObject || k == DefaultsObject
+	return k == NamespaceObject || k == RoleObject || k == DatabaseObject || k == DefaultsObject || k == JobObject
 }
 
 // DefaultsName returns the name of a DefaultsObject: of the role, the namespace, 0 for
@@ -111,6 +113,7 @@ type Object struct {
 	Sequence *Sequence
 	Role     *Role
 	Function *Function
+	Job      *Policy
 	// Labels are the labels of an enum type in their order, Numbers what stands for
 	// each in stored values: they increase.
 	Labels  []string
@@ -240,6 +243,9 @@ func (o *Object) Clone() *Object {
 		c.Sequence = &s
 	}
 	c.Function = o.Function.clone()
+	if o.Job != nil {
+		c.Job = new(*o.Job)
+	}
 	if o.Role != nil {
 		r := *o.Role
 		r.Members, r.Settings = slices.Clone(r.Members), slices.Clone(r.Settings)
@@ -264,7 +270,7 @@ func (o *Object) Validate() error {
 		return bad("in namespace %q", o.Namespace)
 	case (o.View != nil) != (o.Kind == ViewObject), (o.Sequence != nil) != (o.Kind == SequenceObject), (o.Role != nil) != (o.Kind == RoleObject):
 		return bad("wrong body")
-	case (o.Function != nil) != (o.Kind == FunctionObject):
+	case (o.Function != nil) != (o.Kind == FunctionObject), (o.Job != nil) != (o.Kind == JobObject), o.Job != nil && (len(o.Depends) != 1 || o.Job.Kind != JobProcedure):
 		return bad("wrong body")
 	}
 	if err := o.validateUserType(); err != nil {
@@ -299,6 +305,8 @@ const (
 	objectLabel     = 14 // string, repeated
 	objectNumbers   = 15 // packed zigzag
 	objectSetting   = 16 // message, repeated
+
+	objectJob = 130 // message: a policy
 
 	settingRole = 1 // varint
 	settingText = 2 // string
@@ -376,6 +384,9 @@ func AppendObject(dst []byte, o *Object) []byte {
 		}
 		if r := o.Role; r != nil {
 			b = appendMessage(b, objectRole, appendRole(nil, r))
+		}
+		if o.Job != nil {
+			b = appendMessage(b, objectJob, appendPolicy(nil, o.Job))
 		}
 		b = appendUserType(b, o)
 		b = appendStrings(b, objectLabel, o.Labels)
@@ -508,6 +519,10 @@ func DecodeObject(src []byte) (*Object, error) {
 		case objectFunction:
 			o.Function = &Function{}
 			return f.message(o.Function.field)
+		case objectJob:
+			p, err := decodePolicy(f)
+			o.Job = &p
+			return err
 		case objectRole:
 			o.Role = &Role{}
 			return f.message(o.Role.field)

@@ -29,6 +29,7 @@ func objects() []*Object {
 			Params:     []Param{{Name: "a", Mode: ParamInOut, Type: types.Of(types.Int4), Default: "1"}},
 			Volatility: 's', Parallel: 'u', Cost: 0.5, Rows: 1000, Settings: []string{"search_path=s"},
 		}},
+		{ID: 16396, Kind: JobObject, Name: "s.f #1", Depends: []Dependency{{ID: 16395}}, Job: &Policy{Kind: JobProcedure, Every: Interval{Days: 1}, Config: "{}"}},
 		{ID: 5, Kind: DatabaseObject, Name: "d", Options: DatabaseOptions{true, true, true, 7}, Settings: []Setting{{Text: "a=1"}, {Role: 16393, Text: "b="}}},
 	}
 }

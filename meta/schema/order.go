@@ -59,7 +59,7 @@ func (t *Table) RepeatsOrder(x *Index) bool {
 // is sorted like it could find its rows without the entries of x.
 func (t *Table) suggestsOrder(x *Index) bool {
 	cols := x.Columns()
-	if len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
+	if x.Unbuilt != "" || len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
 		return false
 	}
 	if distinct := slices.Compact(slices.Sorted(slices.Values(cols))); len(distinct) < len(cols) {

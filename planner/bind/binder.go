@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -86,6 +87,8 @@ type Binder struct {
 	reached *[]UsedFunction
 	// described, unless nil, collects the bodies that are inlined; see CheckStoredCalls.
 	described *strings.Builder
+	// vouched are the stable functions that the inlined bodies of immutable ones call; see vouchFor.
+	vouched []function.ID
 	// analyzingRollup binds a continuous aggregate as its table of stored rows.
 	analyzingRollup bool
 	// dumpedRollup says that AnalyzeRollup examines a continuous aggregate from a dump.

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -53,8 +54,7 @@ func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnCo
 			return []schema.TableID{0}, nil
 		}
 		if x := t.IndexNamed(c.Constraint); x != nil && x.Constraint {
-			places, _ := t.Places(x)
-			for _, o := range places {
+			for _, o := range stored.KeyColumns(t, x) {
 				access.Reads(t.Columns[o].ID)
 			}
 			return []schema.TableID{x.ID}, nil
@@ -139,14 +139,18 @@ func inferred(t *schema.Table, x *schema.Index, derived []expr.Expr, cols []int,
 	}
 	var named []int
 	var computed []expr.Expr
-	for _, p := range places {
-		if p < len(t.Columns) {
+	for i, p := range stored.KeyColumns(t, x) {
+		if p >= 0 {
 			if !slices.Contains(named, p) {
 				named = append(named, p)
 			}
 			continue
 		}
-		computed = append(computed, derived[p-len(t.Columns)])
+		computed = append(computed, derived[places[i]-len(t.Columns)])
+	}
+	exprs = slices.Clone(exprs)
+	for i, e := range exprs {
+		exprs[i] = StoredKey(x, e)
 	}
 	return sameOrdinals(named, cols) && within(computed, exprs) && within(exprs, computed)
 }

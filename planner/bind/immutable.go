@@ -1,15 +1,25 @@
 package bind
 
 import (
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
 // IsImmutable reports whether the value of e may be stored in an index or a generated column.
+// It passes over calls of user-defined functions, whose declarations the caller must check.
 func IsImmutable(e expr.Expr) bool {
 	var withOperators func(x expr.Expr) (expr.Expr, bool)
 	withOperators = func(x expr.Expr) (expr.Expr, bool) {
+		if call, ok := x.(expr.Call); ok && call.Func.IsRoutine() {
+			if slices.ContainsFunc(call.Args, func(a expr.Expr) bool { return !IsImmutable(a) }) {
+				return x, true
+			}
+			return expr.Const{Value: vector.NullDatum, T: call.T}, true
+		}
 		if call, ok := x.(expr.Call); ok && appliedCall(call).Func != call.Func {
 			return logical.Rewrite(appliedCall(call), withOperators), true
 		}
@@ -27,4 +37,43 @@ func appliedCall(c expr.Call) expr.Call {
 		}
 	}
 	return c
+}
+
+// IsIndexable is IsImmutable for an expression of an index that b has bound. It also accepts what
+// vouchFor has.
+func IsIndexable(b *Binder, e expr.Expr) bool {
+	stable, ok := repeatableCalls(b, e)
+	return IsImmutable(e) || ok && !slices.ContainsFunc(stable, func(id function.ID) bool { return !slices.Contains(b.vouched, id) })
+}
+
+// vouchFor reports whether the body of an IMMUTABLE function keeps that promise. People write such
+// functions in order to index a stable one, such as array_to_string of a text[].
+func vouchFor(b *Binder, body expr.Expr) bool {
+	stable, ok := repeatableCalls(b, body)
+	if ok {
+		b.vouched = append(b.vouched, stable...)
+	}
+	return ok
+}
+
+// repeatableCalls returns the stable functions that e calls. ok says that the result of e is the same
+// in every session nevertheless.
+func repeatableCalls(b *Binder, e expr.Expr) (stable []function.ID, ok bool) {
+	// Each call is replaced by a constant, so that the operators in other nodes, such as NULLIF, remain.
+	ok = true
+	rest := logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		c, isCall := x.(expr.Call)
+		if !isCall {
+			return nil, false
+		}
+		if c = appliedCall(c); expr.VolatilityOf(expr.Call{Func: c.Func, T: c.T}) != function.Immutable {
+			stable, ok = append(stable, c.Func), ok && rollupCalls{b.Options.Evaluate}.check(c.Func, c.Args) == nil
+		}
+		for _, arg := range c.Args {
+			more, repeats := repeatableCalls(b, arg)
+			stable, ok = append(stable, more...), ok && repeats
+		}
+		return expr.Const{Value: vector.NullDatum, T: c.T}, true
+	})
+	return stable, ok && IsImmutable(rest)
 }

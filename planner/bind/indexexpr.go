@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // indexExpr binds an expression of an index over the ids of row.
@@ -43,6 +44,9 @@ func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
 	var all []expr.Expr
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if x.Unbuilt != "" {
+			continue
+		}
 		for _, text := range stored.OfIndex(t, x) {
 			e, err := readExpr(b, text, func(tree ast.Expr) (expr.Expr, error) {
 				if text.SQL == &x.Predicate {
@@ -53,7 +57,7 @@ func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, e)
+			all = append(all, StoredKey(x, e))
 		}
 	}
 	return all, nil
@@ -70,4 +74,13 @@ func (b *Binder) IndexExprs(t *schema.Table) ([]expr.Expr, error) {
 		all[i] = overRow(all[i], row)
 	}
 	return all, err
+}
+
+// StoredKey returns what x stores for its expression e. Equal jsonb values can have different bytes,
+// so an ordered index stores a normal form. No query contains that, so none relies on its order.
+func StoredKey(x *schema.Index, e expr.Expr) expr.Expr {
+	if x.Inverted || e.Type().ID != types.JSONB {
+		return e
+	}
+	return expr.Call{Func: function.JSONBKey, Args: []expr.Expr{e}, T: e.Type()}
 }

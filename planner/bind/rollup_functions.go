@@ -11,6 +11,9 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
+// InlinedOnlyHint says which functions can be computed outside a session.
+const InlinedOnlyHint = "Only an immutable function without queries, loops, RAISE and exception handlers can be used there."
+
 // rollupCalls decides which calls a continuous aggregate may store the results of.
 type rollupCalls struct {
 	// evaluate is resolve.Options.Evaluate.
@@ -23,7 +26,7 @@ func (c rollupCalls) check(id function.ID, args []expr.Expr) error {
 	case id.IsRoutine():
 		// A refresh runs outside any session, so it cannot call a function that was not inlined.
 		return sqlerr.NotSupported("function %s in a continuous aggregate", sig.DisplayName()).
-			WithHint("Only an SQL function whose body is one immutable expression can be used there.")
+			WithHint(InlinedOnlyHint)
 	case id == "time_bucket(interval,timestamptz,interval)" && !c.isFixedLength(args[2]):
 		return invalidRollup("An offset of days or months depends on the session's time zone.").WithHint("Pass a time zone to time_bucket.")
 	case sig == nil || sig.Volatility == function.Immutable || sig.Volatility == function.Stable && c.ignoresSettings(sig, args):

@@ -3,8 +3,10 @@ package bind
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -38,6 +40,8 @@ type routineBody struct {
 	// derived says that the body computes a stored value, such as an index key.
 	derived bool
 	outer   *routineBody
+	// folder is set for a body in PL/pgSQL.
+	folder *bodyFolder
 }
 
 // enterBody prepares b for a text of a function, which sees nothing of the calling statement. The
@@ -77,6 +81,9 @@ func (b *Binder) enterBody(body *routineBody) (leave func()) {
 
 // bodyColumn binds a name in a function's body. A column takes precedence over a parameter.
 func (b *Binder) bodyColumn(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
+	if f := b.body.folder; f != nil {
+		return f.variable(e.Parts...)
+	}
 	x, err := b.column(e, sc)
 	if code := sqlerr.Code(err); err == nil || b.body.object == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
 		return x, err
@@ -107,24 +114,36 @@ func (b *Binder) bodyColumn(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 
 // bodyParam binds $n in a function's body.
 func (b *Binder) bodyParam(e *ast.Param) (expr.Expr, error) {
+	if f := b.body.folder; f != nil {
+		return f.variable("$" + strconv.Itoa(e.N))
+	}
 	if e.N < 1 || e.N > len(b.body.args) {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", e.N).At(e.Pos)
 	}
 	return b.body.args[e.N-1], nil
 }
 
-// inlinableQuery returns the one query that is the body of o, or nil if o must be called.
-func (b *Binder) inlinableQuery(o *schema.Object) ast.Query {
+// mayInline reports whether the attributes of o and the functions around the call allow inlining it.
+func mayInline(b *Binder, o *schema.Object) bool {
 	f := o.Function
 	_, hasPath := resolve.DeclaredPath(f)
-	if f.Language != "sql" || f.SecurityDefiner || len(f.Settings) > 1 || len(f.Settings) == 1 && !hasPath || b.onlyAnalyzing() {
-		return nil
+	if f.SecurityDefiner || len(f.Settings) > 1 || len(f.Settings) == 1 && !hasPath || b.onlyAnalyzing() {
+		return false
 	}
 	depth := 0
 	for body := b.body; body != nil; body = body.outer {
 		if depth++; depth >= maxInlinedDepth || body.object != nil && body.object.ID == o.ID {
-			return nil
+			return false
 		}
+	}
+	return true
+}
+
+// inlinableQuery returns the one query that is the body of o, or nil if o must be called.
+func (b *Binder) inlinableQuery(o *schema.Object) ast.Query {
+	f := o.Function
+	if f.Language != "sql" || !mayInline(b, o) {
+		return nil
 	}
 	list, err := parse.FunctionBody(f.Body, f.Standard)
 	if err != nil || len(list) != 1 {
@@ -147,10 +166,13 @@ func (b *Binder) inlineScalar(c *routineCall, sc *scope) expr.Expr {
 	}
 	// Binding each function once keeps functions that call each other twice from taking exponential time.
 	derived := sc.clause.isDerived() || b.inRollup || b.body != nil && b.body.derived
-	key := fmt.Sprint(c.object.ID, c.argTypes, derived, b.Options.SearchPath)
+	indexed := !derived && isIndexed(b.View(), sc, c.object.ID)
+	key := fmt.Sprint(c.object.ID, c.argTypes, derived, indexed, sc.clause == inGenerated, b.Options.SearchPath)
 	in, ok := b.inlined[key]
 	if !ok {
-		in = b.bindScalarBody(c, sc, derived)
+		if in = b.bindScalarBody(c, sc, derived); indexed && (in.body == nil || callsRoutine(in.body)) {
+			in = b.bindScalarBody(c, sc, true)
+		}
 		if b.inlined == nil {
 			b.inlined = map[string]inlinedExpr{}
 		}
@@ -189,7 +211,10 @@ func (b *Binder) inlineScalar(c *routineCall, sc *scope) expr.Expr {
 // call, which reports it at run time with the function's context.
 func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inlinedExpr) {
 	tree := loneExpression(b.inlinableQuery(c.object))
-	if tree == nil {
+	f := c.object.Function
+	// Only sessions compute a generated column, so it can call the function instead.
+	trusted := derived && sc.clause != inGenerated && f.Volatility == 'i' && b.RequireLevel(cluster.LevelMoreIndexes, "") == nil
+	if folds := trusted && f.Language == "plpgsql" && mayInline(b, c.object); tree == nil && !folds {
 		return in
 	}
 	body := &routineBody{object: c.object, derived: derived}
@@ -204,21 +229,30 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 	if sc.clause.isDerived() {
 		inner.clause = sc.clause
 	}
-	x, err := b.bind(tree, inner)
-	if err != nil {
-		return in
-	}
-	f := c.object.Function
 	declared := f.Result
 	if declared.ID.IsPolymorphic() {
 		declared = c.result
+	}
+	var x expr.Expr
+	var err error
+	if tree == nil {
+		x = foldBody(b, inner, declared)
+	} else {
+		x, err = b.bind(tree, inner)
+	}
+	if x == nil || err != nil {
+		return in
 	}
 	x, ok, err := b.Coerce(x, declared, function.Assignment, -1)
 	if !ok || err != nil || expr.Any(x, changesTables) {
 		return in
 	}
+	v := expr.VolatilityOf(x)
+	if trusted && vouchFor(b, x) {
+		v = function.Immutable
+	}
 	// A SET clause is not in force when the inlined body runs, so only an immutable body may lose it.
-	if v := expr.VolatilityOf(x); v > declaredVolatility(f) || len(f.Settings) > 0 && v != function.Immutable {
+	if v > declaredVolatility(f) || len(f.Settings) > 0 && v != function.Immutable {
 		return in
 	}
 	if f.Strict {

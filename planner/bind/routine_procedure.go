@@ -52,3 +52,22 @@ func (b *Binder) outputArgument(e ast.Expr) int {
 	}
 	return -1
 }
+
+// OnlyArguments turns st, the query for the CALL of a built-in procedure, into one that only
+// computes the arguments. No plan is open then while the procedure runs, so it can end the transaction.
+func OnlyArguments(b *Binder, st *bound.Statement) {
+	p, ok := st.Root.(*logical.Project)
+	if !ok || len(p.Exprs) != 1 {
+		return
+	}
+	call, ok := p.Exprs[0].(expr.Call)
+	if !ok {
+		return
+	}
+	st.Procedure = &bound.Procedure{Builtin: call.Func}
+	p.Exprs, p.Out = call.Args, nil
+	for _, x := range call.Args {
+		p.Out, st.Procedure.Args = append(p.Out, b.col("argument", x.Type())), append(st.Procedure.Args, x.Type())
+	}
+	st.Out = p.Out
+}

@@ -34,3 +34,9 @@ func notRemoved() expr.Expr { return expr.Const{T: types.Of(types.Xid), Value: v
 
 // ownXID is the number of the transaction that runs.
 func ownXID() expr.Expr { return expr.Call{Func: "fasti_xid()", T: types.Of(types.Xid)} }
+
+// isCatalogTable reports whether t is one of PostgreSQL's catalogs, which have xmin, and not a view of them.
+func isCatalogTable(t *schema.Table) bool {
+	const firstOtherOID = 9000
+	return t.Namespace == "pg_catalog" && t.ID != 0 && t.ID < firstOtherOID
+}

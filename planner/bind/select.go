@@ -199,14 +199,21 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		agg.Keys, agg.KeyCols = ck.exprs(), ck.cols()
 		agg.Aggs, agg.AggCols = g.aggs, g.cols // HAVING's subqueries may have added some
 		b.groupBySets(agg, groupSets, g.groupings, groupings)
+		gaps.passInput()
 	} else {
-		if node, err = b.gapFill(node, &node, subs, gaps, &groupCheck{}, sc); err != nil {
+		bare := func(e expr.Expr) (expr.Expr, error) { return clean(e, sc.level), nil }
+		var inFills []attachment
+		inFills, subs = needed(subs, gaps.arguments())
+		if node, err = attach(node, inFills, sc, nil); err != nil {
 			return result{}, err
 		}
+		if node, err = gaps.passValues(node, bare); err != nil {
+			return result{}, err
+		}
+		gaps.passInput()
 		for i := range targets {
 			targets[i].e = clean(targets[i].e, sc.level)
 		}
-		bare := func(e expr.Expr) (expr.Expr, error) { return clean(e, sc.level), nil }
 		if err := fixWindows(w.calls, windows, bare); err != nil {
 			return result{}, err
 		}

@@ -107,6 +107,9 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 	if virtual || t.Partitioning != nil {
 		s.Ordinals = append(s.Ordinals, physical.TableOIDColumn)
 		s.Out = append(s.Out, b.col("tableoid", types.Of(types.OID)))
+		if isCatalogTable(t) {
+			s.Ordinals, s.Out = append(s.Ordinals, physical.XminColumn), append(s.Out, b.col("xmin", types.Of(types.Xid)))
+		}
 	}
 	return s
 }
@@ -123,7 +126,7 @@ func itemOf(s *logical.Scan) *item {
 				it.system = append(it.system, tableOID(s.Table))
 			}
 			it.system = append(it.system, xmax(notRemoved()))
-		case physical.TableOIDColumn:
+		case physical.TableOIDColumn, physical.XminColumn:
 			it.system = append(it.system, itemCol{name: c.Name, id: c.ID, t: c.T})
 		default:
 			it.cols = append(it.cols, itemCol{name: c.Name, id: c.ID, t: c.T})

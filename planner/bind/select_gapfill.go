@@ -26,6 +26,8 @@ type gapfilling struct {
 	fillPos       int
 	// present is the column that is NULL in the placeholder row; nil when there is no such row.
 	present expr.Expr
+	// passed is the node of passValues, or nil.
+	passed *logical.Project
 }
 
 // arguments returns those of the fills.
@@ -254,14 +256,42 @@ func (b *Binder) withPlaceholder(n logical.Node, g *gapfilling, groups *grouping
 	return &logical.Join{Kind: physical.Left, Left: &logical.Values{Rows: [][]expr.Expr{{}}}, Right: n}, nil
 }
 
+// passValues computes the fills of a query that fills no gaps. As in TimescaleDB, each returns its
+// value. fix makes a value an expression over n.
+func (g *gapfilling) passValues(n logical.Node, fix func(expr.Expr) (expr.Expr, error)) (logical.Node, error) {
+	if len(g.fills) == 0 {
+		return n, nil
+	}
+	g.passed = &logical.Project{Input: n, Out: slices.Clone(g.out)}
+	for _, f := range g.fills {
+		x, err := fix(f.Value)
+		if err != nil {
+			return nil, err
+		}
+		g.passed.Exprs = append(g.passed.Exprs, x)
+	}
+	return g.passed, nil
+}
+
+// passInput completes passValues, once the columns of its input are known.
+func (g *gapfilling) passInput() {
+	if p := g.passed; p != nil {
+		for _, c := range p.Input.Cols() {
+			p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, c)
+		}
+	}
+}
+
 // gapFill puts the GapFill node of g on n, the aggregation. rows is the input of the aggregation,
 // whose conditions bound the time. subs are the subqueries that have not been joined yet.
 func (b *Binder) gapFill(n logical.Node, rows *logical.Node, subs []attachment, g *gapfilling, ck *groupCheck, sc *scope) (logical.Node, error) {
-	if g.bucket == nil {
-		if len(g.fills) > 0 {
-			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be used in an aggregation query with time_bucket_gapfill", g.out[0].Name).At(g.fillPos)
+	for _, k := range ck.keys {
+		if ReadsAny(k.e, g.out) {
+			return nil, sqlerr.NotSupported("locf or interpolate in GROUP BY").At(g.fillPos)
 		}
-		return n, nil
+	}
+	if g.bucket == nil {
+		return g.passValues(n, ck.fix)
 	}
 	bucket := clean(g.bucket, sc.level).(expr.Call)
 	f := &logical.GapFill{Input: n, Start: g.start, Finish: g.finish, Fills: g.fills, Out: g.out, Step: bucket.Args[0], Present: g.present}
@@ -270,9 +300,6 @@ func (b *Binder) gapFill(n logical.Node, rows *logical.Node, subs []attachment, 
 	}
 	found := false
 	for _, k := range ck.keys {
-		if ReadsAny(k.e, g.out) {
-			return nil, sqlerr.NotSupported("locf or interpolate in GROUP BY").At(g.fillPos)
-		}
 		if expr.Equal(k.e, bucket) {
 			f.Time, found = k.col, true
 			continue

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -62,6 +63,8 @@ type Statement struct {
 // Procedure is the procedure that a CALL runs.
 type Procedure struct {
 	ID schema.ObjectID
+	// Builtin is set instead of ID for a built-in procedure that may end the transaction.
+	Builtin function.ID
 	// Args are the types of the input arguments, and Outputs the columns of the result.
 	Args    []types.Type
 	Outputs []physical.Field

@@ -52,6 +52,8 @@ type Call struct {
 	Args []expr.Const
 	// HasShards reports whether rows have ever been written to a table's storage.
 	HasShards func(*schema.Table) bool
+	// TimeUnit is the option time_unit that the session has found for set_integer_now_func, or "".
+	TimeUnit string
 }
 
 // BindCall binds a call as a statement that changes definitions and returns the call's result as
@@ -165,11 +167,15 @@ func (b *binder) callProcedure(s *ast.Call) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name := s.Func.Name.Parts[len(s.Func.Name.Parts)-1]; !function.IsProcedure(name) {
+	name := s.Func.Name.Parts[len(s.Func.Name.Parts)-1]
+	if !function.IsProcedure(name) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not a procedure", name).
 			WithHint("To call a function, use SELECT.").At(s.Func.Pos)
 	}
 	st.Tag, st.Rows = "CALL", false
+	if name == "run_job" || name == "refresh_continuous_aggregate" && b.Options.Variables != nil {
+		bind.OnlyArguments(b.Binder, st)
+	}
 	return st, nil
 }
 

@@ -179,7 +179,7 @@ func (b *binder) rebind(t *schema.Table, i int) error {
 		if err != nil {
 			return err
 		}
-		if expr.VolatilityOf(e) != function.Immutable {
+		if !bind.IsImmutable(e) {
 			return sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
 		}
 	}
@@ -246,11 +246,14 @@ func (b *binder) chooseOverloadsAgain(t *schema.Table) error {
 // retypeKeys gives the expressions that are keys of indexes the types that they have now.
 func (b *binder) retypeKeys(t *schema.Table) error {
 	derived, err := b.IndexExprs(t)
-	if err != nil {
+	if err = cmp.Or(err, checkInlined(derived)); err != nil {
 		return resolve.WithoutPosition(err)
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
+		if x.Unbuilt != "" {
+			continue
+		}
 		for k := range x.Keys {
 			if x.Keys[k].Column >= 0 {
 				continue

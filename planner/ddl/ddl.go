@@ -33,6 +33,9 @@ func Bind(expressions *bind.Binder, stmt ast.Stmt) (st *bound.Statement, ok bool
 		if err := b.checkHierarchy(plan.Change); err != nil {
 			return nil, ok, err
 		}
+		if err := b.checkTemporaryTypes(plan.Change); err != nil {
+			return nil, ok, err
+		}
 		texts, err := b.analyzeDependents(plan.Change)
 		if err != nil {
 			return nil, ok, err

@@ -21,12 +21,9 @@ const maxLabel = 63
 
 // createType binds CREATE TYPE and CREATE DOMAIN.
 func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
-	ns, name, err := b.CreationName(s.Name)
+	ns, name, err := b.TargetName(s.Name, false)
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)
-	}
-	if schema.TemporaryNamespace(ns) {
-		return nil, sqlerr.NotSupported("temporary type")
 	}
 	if err := b.freeTypeName(ns, name); err != nil {
 		return nil, err
@@ -54,7 +51,9 @@ func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
 	}
 	c := bound.NewChange(b.View())
 	c.AddObject(o)
-	return c.Statement(tag), err
+	st := c.Statement(tag)
+	b.temporary(st, ns, "", ast.NoOnCommit, false)
+	return st, err
 }
 
 // freeTypeName checks that no type, and no row type of a relation, has the name.

@@ -67,6 +67,8 @@ func (b *binder) addForeignKey(c *bound.Change, t *schema.Table, k ast.Constrain
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "there is no primary key for referenced table \"%s\"", p.Name)
 	case len(ref.Cols) == 0:
 		n.Referenced = resolve.ColumnIDs(p, p.Key)
+	case !identified && slices.ContainsFunc(p.Ordinals(n.Referenced), func(o int) bool { return p.Columns[o].Type.ID == types.JSONB }):
+		return nil, sqlerr.NotSupported("a foreign key over a column of type jsonb")
 	case !identified:
 		return nil, sqlerr.New(sqlerr.InvalidForeignKey, "there is no unique constraint matching given keys for referenced table \"%s\"", p.Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
@@ -37,20 +38,36 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 		return nil, err
 	}
 	*depends = withCalls(*depends, used)
-	// As in PostgreSQL, an inlined function is judged by its body. No other function can be used,
-	// because index entries are also computed outside sessions.
-	expr.Walk(e, func(x expr.Expr) bool {
-		if c, ok := x.(expr.Call); ok && c.Func.IsRoutine() && err == nil {
-			sig := function.ByID(c.Func)
-			err = sqlerr.NotSupported("function %s in an index or generated column", sig.DisplayName()).
-				WithHint("Only an SQL function whose body is one immutable expression can be used there.")
-			if b.View().ObjectByID(schema.ObjectID(sig.Routine)).Function.Volatility != 'i' {
-				err = mutable
-			}
+	// As in PostgreSQL, an inlined function is judged by its body, and any other by its declaration.
+	for _, sig := range calledRoutines(e) {
+		if b.View().ObjectByID(schema.ObjectID(sig.Routine)).Function.Volatility != 'i' {
+			return nil, mutable
 		}
-		return err == nil
-	})
+		err = b.RequireLevel(cluster.LevelMoreIndexes, "function "+sig.DisplayName()+" in an index or generated column")
+	}
 	return e, err
+}
+
+// calledRoutines returns the user-defined functions in the expressions that have not been inlined.
+func calledRoutines(list ...expr.Expr) (called []*function.Signature) {
+	for _, e := range list {
+		expr.Walk(e, func(x expr.Expr) bool {
+			if c, ok := x.(expr.Call); ok && c.Func.IsRoutine() {
+				called = append(called, function.ByID(c.Func))
+			}
+			return true
+		})
+	}
+	return called
+}
+
+// checkInlined refuses calls of functions in the expressions of an index with entries, because
+// entries are also computed outside sessions.
+func checkInlined(derived []expr.Expr) error {
+	if called := calledRoutines(derived...); len(called) > 0 {
+		return sqlerr.NotSupported("function %s in an index", called[0].DisplayName()).WithHint(bind.InlinedOnlyHint)
+	}
+	return nil
 }
 
 // withCalls adds the dependencies on the functions that compute a stored value to a list.
@@ -192,9 +209,9 @@ func skippedFunction(kind string, ref ast.FunctionRef, err error) string {
 }
 
 // dependentFunctions takes along the functions that need the object id: for a type of their
-// parameters or result, in a default, or in a body of the standard's form.
+// parameters or result, in a default, or in a body of the standard's form. It also takes the jobs of a function.
 func (d *dropper) dependentFunctions(id schema.ObjectID) {
-	for _, o := range d.View.Objects(schema.FunctionObject) {
+	for _, o := range slices.Concat(d.View.Objects(schema.FunctionObject), d.View.Objects(schema.JobObject)) {
 		needed := false
 		o.Needs(func(x schema.Dependency) { needed = needed || x.ID == id })
 		if needed {

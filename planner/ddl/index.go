@@ -24,8 +24,8 @@ import (
 
 // immutable refuses what an index cannot store: e, its "expression" or "predicate", may
 // change while the row does not.
-func immutable(e expr.Expr, what string) error {
-	if !bind.IsImmutable(e) {
+func (b *binder) immutable(e expr.Expr, what string) error {
+	if !bind.IsIndexable(b.Binder, e) {
 		return mutableIndex(what)
 	}
 	return nil
@@ -51,7 +51,7 @@ func (b *binder) stillImmutable(t, old *schema.Table) error {
 				what = "predicate"
 			}
 			if at -= len(t.Columns); at >= 0 && err == nil && bind.ReadsAny(all[at], retyped) {
-				err = immutable(all[at], what)
+				err = b.immutable(all[at], what)
 			}
 		}
 	}
@@ -109,9 +109,12 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 		return nil, err
 	}
 	st := &bound.Statement{Tag: "CREATE INDEX", Writes: true}
-	if x.Inverted {
+	switch {
+	case s.Method == "gin":
 		x.Options, err = invertedOptions(s.Options)
-	} else {
+	case isUnbuiltMethod(s.Method):
+		x.Options, err = unbuiltOptions(s)
+	default:
 		err = indexOptions(st, s.Method, s.Options)
 	}
 	if err != nil {
@@ -131,7 +134,10 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 	if s.Concurrently && t.Partitioning != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot create index on partitioned table \"%s\" concurrently", t.Name)
 	}
-	if s.Concurrently && t.Temporary == 0 { // nobody else writes a temporary table
+	if x.Unbuilt != "" {
+		st.Notices = append(st.Notices, unbuiltNotice(&x, derived))
+		derived = nil
+	} else if s.Concurrently && t.Temporary == 0 { // nobody else writes a temporary table
 		x.State = schema.IndexBuilding
 	}
 	nt := t.Clone()
@@ -155,21 +161,22 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			return x, nil, nil, err
 		}
 	}
+	ordered := !x.Inverted && !isUnbuiltMethod(s.Method)
 	for _, k := range s.Keys {
 		ref, ok := k.Expr.(*ast.ColumnRef)
-		if !ok || len(ref.Parts) != 1 {
+		if !ok || len(ref.Parts) != 1 || ordered && isJSONBColumn(t, ref.Parts[0]) {
 			e, err := b.bindDerived(&x.Depends, mutableIndex("expression"), func() (expr.Expr, error) { return b.NewIndexKey(k.Expr, t) })
 			if err != nil {
 				return x, nil, nil, err
 			}
-			if err := immutable(e, "expression"); err != nil {
+			if err := b.immutable(e, "expression"); err != nil {
 				return x, nil, nil, err
 			}
-			if err := indexable(e.Type()); err != nil && !x.Inverted {
+			if err := b.checkOrderedKey(e.Type()); err != nil && ordered {
 				return x, nil, nil, err
 			}
 			key := schema.IndexKey{Column: -1, Desc: k.Desc, NullsFirst: k.NullsFirst}
-			if c, ok := e.(expr.Column); ok && len(x.Depends) == 0 {
+			if c, ok := e.(expr.Column); ok && len(x.Depends) == 0 && (!ordered || c.T.ID != types.JSONB) {
 				key.Column = c.Index // (a), which is a
 				if collate, ok := k.Expr.(*ast.Collate); ok {
 					key.Collation = collate.Collation.Parts[len(collate.Collation.Parts)-1]
@@ -177,14 +184,14 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			} else {
 				key.Expr = format.Expr(k.Expr)
 				key.Type = e.Type()
-				derived = append(derived, e)
+				derived = append(derived, bind.StoredKey(&x, e))
 			}
 			names = append(names, another(names, keyName(k.Expr)))
 			x.Keys = append(x.Keys, key)
 			continue
 		}
 		o, err := indexColumn(t, ref.Parts[0])
-		if err != nil && (!x.Inverted || t.Column(ref.Parts[0]) < 0) {
+		if err != nil && (ordered || t.Column(ref.Parts[0]) < 0) {
 			return x, nil, nil, err
 		}
 		names = append(names, ref.Parts[0])
@@ -209,7 +216,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		if err != nil {
 			return x, nil, nil, err
 		}
-		if err := immutable(e, "predicate"); err != nil {
+		if err := b.immutable(e, "predicate"); err != nil {
 			return x, nil, nil, err
 		}
 		x.Predicate = format.Expr(s.Where)
@@ -220,11 +227,15 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			return x, nil, nil, err
 		}
 	}
-	return x, derived, names, nil
+	err = b.settleUnbuilt(&x, s, derived)
+	return x, derived, names, err
 }
 
 // setOperatorClasses checks the operator classes that s names, and stores them in the new index x.
 func setOperatorClasses(t *schema.Table, x *schema.Index, s *ast.CreateIndex) error {
+	if isUnbuiltMethod(s.Method) || x.Inverted && needsExtension(t, x, s) {
+		return setUnbuiltClasses(t, x, s)
+	}
 	if x.Inverted {
 		return checkInvertedKeys(t, x, s)
 	}
@@ -239,7 +250,7 @@ func setOperatorClasses(t *schema.Table, x *schema.Index, s *ast.CreateIndex) er
 	return nil
 }
 
-// indexMethod accepts gin, and what an ordered index can stand for.
+// indexMethod checks the access method, and the clauses that depend on it.
 func indexMethod(s *ast.CreateIndex) error {
 	switch s.Method {
 	case "", "btree", "gin":
@@ -259,7 +270,7 @@ func indexMethod(s *ast.CreateIndex) error {
 		}
 		return nil
 	case "gist", "spgist", "brin":
-		return sqlerr.NotSupported("access method \"%s\"", s.Method)
+		return checkInvertedClauses(s)
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "access method \"%s\" does not exist", s.Method)
 }
@@ -335,6 +346,20 @@ func indexColumn(t *schema.Table, name string) (int, error) {
 	return o, indexable(t.Columns[o].Type)
 }
 
+// isJSONBColumn reports whether an ordered index must have the column as an expression; see bind.StoredKey.
+func isJSONBColumn(t *schema.Table, name string) bool {
+	i := t.Column(name)
+	return i >= 0 && t.Columns[i].Type.ID == types.JSONB
+}
+
+// checkOrderedKey is indexable for a key that can be an expression.
+func (b *binder) checkOrderedKey(t types.Type) error {
+	if t.ID == types.JSONB {
+		return b.RequireLevel(cluster.LevelMoreIndexes, "a B-tree index on jsonb")
+	}
+	return indexable(t)
+}
+
 // indexable refuses the types whose keys have no order: kv/keys lists them that have.
 func indexable(t types.Type) error {
 	switch t.ID.Elem() {
@@ -395,13 +420,17 @@ func (b *binder) uniqueConstraint(t *schema.Table, k ast.Constraint, cols []stri
 		if o < 0 {
 			return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" named in key does not exist", name).At(k.Pos)
 		}
-		if slices.Contains(x.Columns(), o) {
+		if slices.Contains(stored.KeyColumns(t, &x), o) {
 			return sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" appears twice in unique constraint", name).At(k.Pos)
 		}
-		if err := indexable(t.Columns[o].Type); err != nil {
+		if err := b.checkOrderedKey(t.Columns[o].Type); err != nil {
 			return err
 		}
-		x.Keys = append(x.Keys, schema.IndexKey{Column: o})
+		key := schema.IndexKey{Column: o}
+		if isJSONBColumn(t, name) {
+			key = schema.IndexKey{Column: -1, Expr: format.Ident(name), Type: types.Of(types.JSONB)}
+		}
+		x.Keys = append(x.Keys, key)
 	}
 	for _, name := range k.Include {
 		o := t.Column(name)
@@ -415,7 +444,7 @@ func (b *binder) uniqueConstraint(t *schema.Table, k ast.Constraint, cols []stri
 	}
 	// As in PostgreSQL, a second constraint that says the same needs no index.
 	same := func(o schema.Index) bool {
-		return o.Constraint && slices.Equal(o.Columns(), x.Columns()) && slices.Equal(o.Include, x.Include) && o.NullsNotDistinct == x.NullsNotDistinct
+		return o.Constraint && slices.Equal(stored.KeyColumns(t, &o), stored.KeyColumns(t, &x)) && slices.Equal(o.Include, x.Include) && o.NullsNotDistinct == x.NullsNotDistinct
 	}
 	if k.Name == "" {
 		if slices.ContainsFunc(t.Indexes, same) || slices.Equal(t.Key, x.Columns()) && len(x.Include) == 0 {

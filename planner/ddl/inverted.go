@@ -12,13 +12,13 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// checkInvertedClauses refuses the clauses of CREATE INDEX that a gin index cannot have.
+// checkInvertedClauses refuses the clauses of CREATE INDEX that an index without an order cannot have.
 func checkInvertedClauses(s *ast.CreateIndex) error {
 	var what string
 	switch {
 	case s.Unique:
 		what = "unique indexes"
-	case len(s.Include) > 0:
+	case len(s.Include) > 0 && (s.Method == "gin" || s.Method == "brin"):
 		what = "included columns"
 	case slices.ContainsFunc(s.Keys, func(k ast.IndexKey) bool { return k.Desc }):
 		what = "ASC/DESC options"
@@ -27,12 +27,18 @@ func checkInvertedClauses(s *ast.CreateIndex) error {
 	default:
 		return nil
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"gin\" does not support %s", what)
+	return sqlerr.New(sqlerr.FeatureNotSupported, "access method \"%s\" does not support %s", s.Method, what)
 }
 
 // checkKeyOfIndex checks that key i of x can have the type t.
 func checkKeyOfIndex(x *schema.Index, i int, t types.Type) error {
+	if x.Unbuilt != "" {
+		return checkUnbuiltKey(x.Unbuilt, x.Keys[i].Class, t)
+	}
 	if !x.Inverted {
+		if t.ID == types.JSONB && x.Keys[i].Column < 0 {
+			return nil
+		}
 		return indexable(t)
 	}
 	class := x.Keys[i].Class

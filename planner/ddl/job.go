@@ -41,13 +41,11 @@ func (b *binder) ownJob(c *Call) (policy.Job, error) {
 	if err != nil {
 		return j, err
 	}
+	if j.Object != nil {
+		return j, b.CheckOwner("job", c.Text("job_id"), j.Owner())
+	}
 	of := policy.SubjectOf(b.View(), j.Table)
 	return j, b.CheckOwner("table", of.Name, of.Owner)
-}
-
-func (*binder) addJob(*Call) (*bound.Statement, error) {
-	return nil, sqlerr.NotSupported("add_job").WithDetail("The scheduler runs only the built-in policies.").
-		WithHint("Use a policy function such as add_retention_policy, or run the statement from an external scheduler.")
 }
 
 // deleteJob binds delete_job, which removes the job's policy.
@@ -60,6 +58,10 @@ func (b *binder) deleteJob(c *Call) (*bound.Statement, error) {
 		return nil, err
 	}
 	change := bound.NewChange(b.View())
+	if j.Object != nil {
+		change.Plan.Change.Drop = []schema.ObjectID{j.Object.ID}
+		return c.answer(change), nil
+	}
 	if j.Kind == schema.JobRefresh { // no error, because scripts delete every job that they find
 		st := c.answer(change)
 		st.Notice("job %d is a part of continuous aggregate \"%s\", skipping", j.ID, policy.SubjectOf(b.View(), j.Table).Name)
@@ -82,23 +84,25 @@ func (b *binder) alterJob(c *Call) (*bound.Statement, error) {
 		return nil, err
 	}
 	change := bound.NewChange(b.View())
-	j.Table = change.Table(j.Table)
-	if err := cmp.Or(b.setSchedule(c, &j.Policy), setLimits(c, &j.Policy), b.setConfig(c, &j)); err != nil {
+	var version uint32
+	if j.Object != nil {
+		version = j.Object.Version
+	} else {
+		j.Table = change.Table(j.Table)
+		version = j.Table.Version
+	}
+	if err := b.setJob(c, &j); err != nil {
 		return nil, err
 	}
-	if c.Given("scheduled") {
-		j.Paused = !c.Bool("scheduled")
-	}
-	if c.Given("job_name") {
-		if j.Name = c.Text("job_name"); len(j.Name) > maxJobName {
-			return nil, sqlerr.New(sqlerr.InvalidParameterValue, "job_name is longer than %d bytes", maxJobName)
-		}
-	}
 	if c.Given("next_start") {
-		// The table's next version tells this request from earlier ones, without a clock.
-		j.NextStart, j.NextStartSet = unixMicros(c.Int("next_start")), int64(j.Table.Version)+1
+		// The descriptor's next version tells this request from earlier ones, without a clock.
+		j.NextStart, j.NextStartSet = unixMicros(c.Int("next_start")), int64(version)+1
 	}
-	j.Table.SetPolicy(j.Policy)
+	if j.Object != nil {
+		change.Object(j.Object).Job = &j.Policy
+	} else {
+		j.Table.SetPolicy(j.Policy)
+	}
 	config, err := j.Configuration()
 	check, zone := vector.NullDatum, vector.NullDatum
 	if namespace, _, name := j.Procedure(); name != "" {
@@ -177,6 +181,10 @@ func (b *binder) setConfig(c *Call, j *policy.Job) error {
 	if len(text) > maxJobConfig || json.Unmarshal([]byte(text), &config) != nil || config == nil {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "config must be a JSON object of at most %d bytes", maxJobConfig)
 	}
+	if j.Object != nil {
+		j.Config = text
+		return nil
+	}
 	if id, ok := config[j.TableKey()]; ok && string(id) != strconv.FormatUint(uint64(j.Table.ID), 10) {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "cannot change %s of job %d", j.TableKey(), j.ID)
 	}
@@ -197,4 +205,20 @@ func (b *binder) setConfig(c *Call, j *policy.Job) error {
 	var err error
 	j.Config, err = configText(config)
 	return err
+}
+
+// setJob applies the arguments that add_job and alter_job share.
+func (b *binder) setJob(c *Call, j *policy.Job) error {
+	if err := cmp.Or(b.setSchedule(c, &j.Policy), setLimits(c, &j.Policy), b.setConfig(c, j)); err != nil {
+		return err
+	}
+	if c.Given("scheduled") {
+		j.Paused = !c.Bool("scheduled")
+	}
+	if c.Given("job_name") {
+		if j.Name = c.Text("job_name"); len(j.Name) > maxJobName {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "job_name is longer than %d bytes", maxJobName)
+		}
+	}
+	return nil
 }

@@ -127,6 +127,9 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 		}
 		n := x
 		n.ID, n.State, n.Since, n.ConstraintComment = 0, schema.IndexReady, 0, ""
+		if n.Unbuilt != "" {
+			n.State = schema.IndexImplied
+		}
 		n.Keys, n.Include = slices.Clone(x.Keys), slices.Clone(x.Include)
 		var names []string
 		for k := range n.Keys {

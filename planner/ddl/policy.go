@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/policy"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -290,20 +289,6 @@ func removeJob(t *schema.Table, kind schema.JobKind) {
 	if kind == schema.JobRetention {
 		t.Retention, t.RetentionMonths = 0, 0
 	}
-}
-
-// setIntegerNowFunc binds set_integer_now_func, which needs a user-defined function.
-func (b *binder) setIntegerNowFunc(c *Call) (*bound.Statement, error) {
-	t, _, err := b.policyTable(c)
-	if t == nil {
-		return b.nullAnswer(c), err
-	}
-	refusal := sqlerr.NotSupported("set_integer_now_func").WithDetail("Fasti reads an integer time column as a count of its time_unit since 1970.")
-	if t.UnitUnknown {
-		return nil, refusal.WithHint("Name the unit ('s', 'ms', 'us' or 'ns') instead, for example: ALTER TABLE %s.%s SET (time_unit = 's').",
-			format.Ident(t.Namespace), format.Ident(t.Name))
-	}
-	return nil, refusal.WithHint("Policies on \"%s\" work without this call.", t.Name)
 }
 
 // age is an argument that says how old rows are.

@@ -79,11 +79,8 @@ func (b *binder) checkRowType(change *schema.Change, id schema.ObjectID, namespa
 // checkColumnType refuses a domain or row type for a column of t if older nodes could not read it,
 // or if the type would disappear with its session while t stays.
 func (b *binder) checkColumnType(t *schema.Table, typ types.Type) error {
-	if typ.Domain == nil && typ.ID.Elem() != types.Record {
-		return nil
-	}
-	if typ.Def != nil && b.IsTemporary(typ.Def.Namespace) && !b.IsTemporary(t.Namespace) {
-		return sqlerr.NotSupported("row type of a temporary table in a permanent object")
+	if err := b.checkLasts(t.Namespace, schema.Column{Type: typ}); err != nil || typ.Domain == nil && typ.ID.Elem() != types.Record {
+		return err
 	}
 	return b.RequireLevel(cluster.LevelUserTypes, "a column of type "+typ.String())
 }

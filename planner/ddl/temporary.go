@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // temporary notes that st makes an object in a namespace.
@@ -44,6 +46,8 @@ func WantsTemporary(stmt ast.Stmt, first bool) bool {
 		return wants(s.Temp, s.Name)
 	case *ast.CreateFunction:
 		return wants(false, s.Name)
+	case *ast.CreateType:
+		return wants(false, s.Name)
 	case *ast.CreateSequence:
 		return wants(s.Temp, s.Name)
 	case ast.Query:
@@ -53,4 +57,37 @@ func WantsTemporary(stmt ast.Stmt, first bool) bool {
 		return WantsTemporary(s.Stmt, first)
 	}
 	return false
+}
+
+// checkLasts refuses temporary types for the columns of something in a permanent namespace.
+// PostgreSQL accepts them, and drops the columns with their data when the session ends.
+func (b *binder) checkLasts(namespace string, columns ...schema.Column) error {
+	for _, c := range columns {
+		if d := cmp.Or(c.Type.Domain, c.Type.Def); d != nil && schema.TemporaryNamespace(d.Namespace) && !b.IsTemporary(namespace) {
+			return sqlerr.NotSupported("a temporary type in a permanent object")
+		}
+	}
+	return nil
+}
+
+// checkTemporaryTypes applies checkLasts to a whole change, and keeps types from moving between
+// temporary and permanent namespaces.
+func (b *binder) checkTemporaryTypes(change *schema.Change) (err error) {
+	for _, t := range change.Tables {
+		if t.Temporary == 0 {
+			err = cmp.Or(err, b.checkLasts(t.Namespace, t.Columns...))
+		}
+	}
+	for _, o := range change.Objects {
+		switch old := b.View().ObjectByID(o.ID); {
+		case o.Kind == schema.TypeObject && old != nil && schema.TemporaryNamespace(old.Namespace) != schema.TemporaryNamespace(o.Namespace):
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
+		case schema.TemporaryNamespace(o.Namespace):
+		case o.Composite != nil:
+			err = cmp.Or(err, b.checkLasts(o.Namespace, o.Composite.Columns...))
+		case o.Domain != nil:
+			err = cmp.Or(err, b.checkLasts(o.Namespace, o.Domain.Value))
+		}
+	}
+	return err
 }

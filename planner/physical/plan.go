@@ -30,6 +30,9 @@ const LocatorColumn = -1
 // OID of the table itself.
 const TableOIDColumn = -2
 
+// XminColumn, in VirtualScan.Columns, asks for the system column xmin of a catalog.
+const XminColumn = -3
+
 type (
 	// Scan reads a table. Output: Columns in order.
 	Scan struct {

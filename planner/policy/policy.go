@@ -16,6 +16,8 @@ import (
 type Job struct {
 	ID    schema.JobID
 	Table *schema.Table
+	// Object and Routine are set instead of Table for a schema.JobProcedure.
+	Object, Routine *schema.Object
 	schema.Policy
 }
 
@@ -39,7 +41,7 @@ func Get(t *schema.Table, kind schema.JobKind) (Job, bool) {
 		exists = t.Retention != 0
 	case schema.JobRefresh:
 		exists = t.StoresRollup()
-	case schema.JobCompression, schema.JobReorder, schema.JobRefreshPolicy:
+	case schema.JobCompression, schema.JobReorder, schema.JobRefreshPolicy, schema.JobProcedure:
 	}
 	if !exists {
 		return Job{}, false
@@ -56,6 +58,9 @@ func Find(view *catalog.View, id schema.JobID) (Job, bool) {
 	if t := view.TableByID(id.Table()); t != nil {
 		return Get(t, id.Kind())
 	}
+	if o := view.ObjectByID(schema.ObjectID(id.Table())); o != nil && o.Job != nil && id.Kind() == schema.JobProcedure && o.DatabaseID() == view.DatabaseID() {
+		return OfObject(view, o), true
+	}
 	return Job{}, false
 }
 
@@ -67,7 +72,7 @@ func Default(kind schema.JobKind) schema.Policy {
 		every, retry = time.Minute, time.Minute
 	case schema.JobRefresh:
 		every, retry = 5*time.Second, 5*time.Second
-	case schema.JobReorder:
+	case schema.JobReorder, schema.JobProcedure:
 		retry = 5 * time.Minute
 	case schema.JobCompression, schema.JobRefreshPolicy:
 	}
@@ -78,10 +83,10 @@ func Default(kind schema.JobKind) schema.Policy {
 }
 
 // TimeLimit returns how long a scheduled run may take. A refresh commits in pieces, so the next run
-// continues where the limit has ended one.
+// continues where the limit has ended one. Zero means no limit.
 func (j *Job) TimeLimit() schema.Interval {
 	switch {
-	case j.MaxRuntime != schema.Interval{}:
+	case j.MaxRuntime != schema.Interval{}, j.Object != nil:
 		return j.MaxRuntime
 	case j.Kind == schema.JobCompression || j.Kind == schema.JobReorder:
 		return schema.Interval{Micros: time.Hour.Microseconds()}
@@ -92,6 +97,9 @@ func (j *Job) TimeLimit() schema.Interval {
 // Procedure returns the names by which TimescaleDB's views identify the job's kind, and the name of
 // the function that checks its configuration, or "".
 func (j *Job) Procedure() (namespace, name, check string) {
+	if j.Routine != nil {
+		return j.Routine.Namespace, j.Routine.Name, ""
+	}
 	if j.Kind == schema.JobRefresh {
 		return catalog.Fasti, "refresh_rollup", ""
 	}
@@ -109,7 +117,7 @@ func (j *Job) Title() string {
 	}
 	return fmt.Sprintf("%s [%d]", map[schema.JobKind]string{
 		schema.JobRetention: "Retention Policy", schema.JobCompression: "Columnstore Policy", schema.JobReorder: "Reorder Policy",
-		schema.JobRefreshPolicy: "Refresh Continuous Aggregate Policy", schema.JobRefresh: "Rollup Refresh",
+		schema.JobRefreshPolicy: "Refresh Continuous Aggregate Policy", schema.JobRefresh: "Rollup Refresh", schema.JobProcedure: "User-Defined Action",
 	}[j.Kind], j.ID)
 }
 
@@ -124,6 +132,12 @@ func (j *Job) TableKey() string {
 // Configuration returns the job's config as a jsonb value. It is Policy.Config together with what
 // the table's descriptor says.
 func (j *Job) Configuration() (vector.Datum, error) {
+	if j.Object != nil {
+		if j.Config == "" {
+			return vector.NullDatum, nil
+		}
+		return value.Parse(types.Of(types.JSONB), j.Config, value.Default())
+	}
 	config := map[string]any{j.TableKey(): j.Table.ID}
 	if j.Kind == schema.JobRetention {
 		config["drop_after"] = IntervalText(Retention(j.Table))

@@ -28,6 +28,11 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	return t, err
 }
 
+// standardDomains has the base types of the domains in information_schema, whose views use those too.
+var standardDomains = map[string]string{
+	"sql_identifier": "name", "character_data": "varchar", "yes_or_no": "varchar", "cardinal_number": "int4", "time_stamp": "timestamptz",
+}
+
 func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	parts := n.Name.Parts
 	name := parts[len(parts)-1]
@@ -35,6 +40,10 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 		if _, ok := BuiltinTypeID(name); ok || len(parts) > 1 {
 			return BuiltinType(n)
 		}
+	}
+	if base := standardDomains[name]; base != "" && len(parts) > 1 && parts[len(parts)-2] == "information_schema" {
+		n.Name.Parts = []string{base}
+		return BuiltinType(n)
 	}
 	if err := r.CheckSchemaUsage(n.Name); err != nil {
 		return types.Type{}, WithPosition(err, n.Pos)
@@ -58,6 +67,8 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 		return types.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", JoinName(parts)).At(n.Pos)
 	case d == nil:
 		return BuiltinType(n)
+	case stored == nil && r.Stored == nil && r.foreignTemporary(d.Namespace):
+		return types.Type{}, sqlerr.NotSupported("a temporary type of another session").At(n.Pos)
 	case n.SetOf:
 		return types.Type{}, sqlerr.NotSupported("SETOF").At(n.Pos)
 	case len(n.Mods) > 0:
@@ -97,7 +108,7 @@ func (r *Resolver) isRowType(n ast.Name) bool {
 func (r *Resolver) typeDef(n ast.Name) (*types.Def, error) {
 	name := n.Parts[len(n.Parts)-1]
 	if len(n.Parts) > 1 {
-		ns := n.Parts[len(n.Parts)-2]
+		ns := r.CanonicalNamespace(n.Parts[len(n.Parts)-2])
 		if _, ok := r.View().Namespace(ns); !ok && ns != "public" {
 			return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
 		}

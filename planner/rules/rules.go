@@ -29,6 +29,9 @@ type Options struct {
 // Apply runs all rules on root. need are the columns of the result.
 func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error) {
 	if w, ok := root.(*logical.With); ok {
+		if inlined := inlineLease(w); inlined != nil {
+			return Apply(inlined, need, o)
+		}
 		// Each query has its own parameters, and shares no column with others.
 		all := logical.Set{}
 		for _, c := range w.Out {

@@ -132,6 +132,12 @@ func markTarget(n logical.Node, target *logical.Scan, assigned []int) logical.No
 		c := *n
 		c.Target, c.Assigned = true, assigned
 		return &c
+	case *logical.DistinctOn: // it removes the repetitions of a join, and a Fetch has none
+		input := markTarget(n.Input, target, assigned)
+		if fetchOf(input) != nil {
+			return input
+		}
+		return n.With([]logical.Node{input})
 	case *logical.Join:
 		if n.Left == logical.Node(target) {
 			j := *n

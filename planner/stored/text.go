@@ -250,3 +250,15 @@ func (t Text) Format(tree *Tree) string {
 	}
 	return "BEGIN ATOMIC\n" + body.String() + "END"
 }
+
+// KeyColumns is x.Columns as the user has declared them. The two differ for a jsonb column, which an
+// ordered index has as an expression that only names the column.
+func KeyColumns(t *schema.Table, x *schema.Index) []int {
+	columns := x.Columns()
+	for i, k := range x.Keys {
+		if k.Column < 0 {
+			columns[i] = slices.IndexFunc(t.Columns, func(c schema.Column) bool { return format.Ident(c.Name) == k.Expr })
+		}
+	}
+	return columns
+}

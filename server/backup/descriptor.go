@@ -25,7 +25,7 @@ const (
 // treatmentOf fails for an unknown kind, so that a backup cannot silently leave something out.
 func treatmentOf(kind schema.ObjectKind) (treatment, error) {
 	switch kind {
-	case schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject:
+	case schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject, schema.JobObject:
 		return replaced, nil
 	case schema.NamespaceObject, schema.RoleObject, schema.DatabaseObject, schema.DefaultsObject:
 		return shared, nil

@@ -113,7 +113,7 @@ func (r *repairer) repairDescriptor(d descriptor) {
 		}
 	}
 	switch {
-	case o.View == nil && o.Function == nil && !d.is(schema.DefaultsObject):
+	case o.View == nil && o.Function == nil && o.Job == nil && !d.is(schema.DefaultsObject):
 		// Tables may need such an object, so it is never left out.
 		o.Depends = r.existingOf(o.Depends)
 		r.repairOwner(d, &o.Owner)

@@ -186,6 +186,9 @@ func decodeCatalog(encoded []byte) (*Catalog, []descriptor, error) {
 // forgetStorage removes what a descriptor says about the way in which its rows were stored, because
 // the restore writes them again. It also makes the default owner explicit, so that it is translated.
 func forgetStorage(d descriptor) {
+	if d.is(schema.JobObject) {
+		d.object.Job.NextStartSet = jobs.Restored
+	}
 	if d.object != nil {
 		if !d.is(schema.RoleObject) {
 			d.object.Owner = cmp.Or(d.object.Owner, schema.BootstrapRole)

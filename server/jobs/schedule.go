@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -16,7 +17,7 @@ const never = math.MaxInt64
 
 // Restored is the schema.Policy.NextStartSet of a policy that comes from a backup. Its start times
 // may be long past, but it waits like a new job, so that the user has time to pause a retention.
-const Restored = -1
+const Restored = policy.Restored
 
 // NextStart returns when a job that is neither paused nor running is due, in µs since the Unix
 // epoch. The result is 0 for a job without an initial start that the scheduler has not seen yet.

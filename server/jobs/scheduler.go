@@ -38,6 +38,10 @@ type Options struct {
 	// Tables returns the newest descriptors of the tables that have jobs, and Table that of one, or nil.
 	Tables func() []*schema.Table
 	Table  func(schema.TableID) *schema.Table
+	// Procedures, unless nil, returns the jobs of add_job in all databases. Call does one run of such a
+	// job, in a session of its own.
+	Procedures func() []policy.Job
+	Call       func(context.Context, *policy.Job) error
 	// InCharge reports whether this node runs the jobs of a table.
 	InCharge func(*schema.Table) bool
 	// Term is not 0 while this node is the manager, and differs each time that it becomes so.
@@ -46,9 +50,34 @@ type Options struct {
 	Logger *slog.Logger
 	// Counters count the runs. They may be nil.
 	Counters *Counters
-	// Supervise, unless nil, is called before each scheduled run, and its result afterwards. In between,
+	// Supervise, unless nil, is called before each scheduled run for a table, and its result afterwards. In between,
 	// cancel makes the run fail with the given error.
 	Supervise func(j *policy.Job, cancel context.CancelCauseFunc) (end func())
+}
+
+// all returns every job.
+func (o *Options) all() (list []policy.Job) {
+	if o.Procedures != nil {
+		list = o.Procedures()
+	}
+	for _, t := range o.Tables() {
+		list = append(list, policy.Of(t)...)
+	}
+	return list
+}
+
+// find returns a job as it is now, if it still exists.
+func (o *Options) find(id schema.JobID) (policy.Job, bool) {
+	if id.Kind() == schema.JobProcedure {
+		for _, j := range o.Procedures() {
+			if j.ID == id {
+				return j, true
+			}
+		}
+	} else if t := o.Table(id.Table()); t != nil {
+		return policy.Get(t, id.Kind())
+	}
+	return policy.Job{}, false
 }
 
 // Scheduler runs the jobs that are due. It is safe for concurrent use after the calls of Register.
@@ -88,10 +117,8 @@ func New(o Options) *Scheduler {
 		o.Counters = new(Counters)
 	}
 	old := map[schema.JobID]bool{}
-	for _, t := range o.Tables() {
-		for _, j := range policy.Of(t) {
-			old[j.ID] = true
-		}
+	for _, j := range o.all() {
+		old[j.ID] = true
 	}
 	return &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}}
 }
@@ -110,6 +137,9 @@ func (s *Scheduler) Close() {
 
 // RunNow runs a job on this node, whatever its schedule says. The run does not count in its Status.
 func (s *Scheduler) RunNow(ctx context.Context, j *policy.Job) error {
+	if j.Object != nil {
+		return s.opts.Call(ctx, j)
+	}
 	f := s.funcs[j.Kind]
 	if f == nil {
 		return sqlerr.NotSupported("running job %d", j.ID)
@@ -175,27 +205,26 @@ func (s *Scheduler) queueDue() {
 	var due []*task
 	exists := map[schema.JobID]bool{}
 	var failing [numKinds]int64
-	for _, t := range s.opts.Tables() {
-		for _, j := range policy.Of(t) {
-			exists[j.ID] = true
-			if !s.opts.InCharge(t) || t.Temporary == 0 && s.term == 0 {
-				continue
+	for _, j := range s.opts.all() {
+		exists[j.ID] = true
+		permanent := j.Table == nil || j.Table.Temporary == 0
+		if j.Table != nil && !s.opts.InCharge(j.Table) || permanent && s.term == 0 {
+			continue
+		}
+		e := s.entries[j.ID]
+		if e == nil || e.gone {
+			e = &entry{Status: Status{First: now}, stored: permanent, changes: 1}
+			if !s.old[j.ID] {
+				e.First = min(shift(now, j.Every, 1, time.UTC), now+maxFirstDelay.Microseconds())
 			}
-			e := s.entries[j.ID]
-			if e == nil || e.gone {
-				e = &entry{Status: Status{First: now}, stored: t.Temporary == 0, changes: 1}
-				if !s.old[j.ID] {
-					e.First = min(shift(now, j.Every, 1, time.UTC), now+maxFirstDelay.Microseconds())
-				}
-				s.entries[j.ID] = e
-				delete(s.old, j.ID)
-			}
-			if s.tasks[j.ID] == nil && s.isDue(&j, e, now) {
-				due = append(due, &task{id: j.ID, owner: t.Owner})
-			}
-			if last, ok := e.Last(); ok && last.isFailure() && !j.Paused {
-				failing[j.Kind]++
-			}
+			s.entries[j.ID] = e
+			delete(s.old, j.ID)
+		}
+		if s.tasks[j.ID] == nil && s.isDue(&j, e, now) {
+			due = append(due, &task{id: j.ID, owner: j.Owner()})
+		}
+		if last, ok := e.Last(); ok && last.isFailure() && !j.Paused {
+			failing[j.Kind]++
 		}
 	}
 	s.opts.Counters.setFailing(failing)
@@ -229,15 +258,14 @@ func (s *Scheduler) isDue(j *policy.Job, e *entry, now int64) bool {
 // run does one run of a job and records it.
 func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	// The job may have been changed or removed while it waited for others.
-	t := s.opts.Table(id.Table())
-	if t == nil || ctx.Err() != nil {
+	j, ok := s.opts.find(id)
+	if !ok || ctx.Err() != nil {
 		return
 	}
-	j, ok := policy.Get(t, id.Kind())
 	start := s.opts.Clock().UnixMicro()
 	s.mu.Lock()
 	e := s.entries[id]
-	if ok = ok && e != nil && !e.gone && s.isDue(&j, e, start); ok {
+	if ok = e != nil && !e.gone && s.isDue(&j, e, start); ok {
 		e.Running = start
 		e.changes++
 	}
@@ -268,7 +296,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	e.changes++
 	// A table that is being written is no news, and neither is the same error as last time.
 	if failure != nil && failure.Code != sqlerr.LockNotAvailable && run.Message != e.logged {
-		s.opts.Logger.Warn("failed to run a job", slog.String("job", j.Title()), slog.String("table", t.Name),
+		s.opts.Logger.Warn("failed to run a job", slog.String("job", j.Title()), slog.String("table", cmp.Or(j.Table, &schema.Table{}).Name),
 			slog.String("error", failure.Message), slog.String("hint", failure.Hint))
 	}
 	e.logged = run.Message
@@ -276,13 +304,13 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 
 func (s *Scheduler) runWithinLimit(ctx context.Context, j *policy.Job, start int64) error {
 	const longest = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
-	limit := min(shift(start, j.TimeLimit(), 1, time.UTC)-start, longest.Microseconds())
+	limit := min(cmp.Or(shift(start, j.TimeLimit(), 1, time.UTC)-start, never), longest.Microseconds())
 	ctx, stop := context.WithTimeoutCause(ctx, time.Duration(limit)*time.Microsecond,
 		sqlerr.New(sqlerr.QueryCanceled, "the job ran longer than its max_runtime").WithHint("alter_job can raise the limit."))
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if s.opts.Supervise != nil {
+	if s.opts.Supervise != nil && j.Table != nil {
 		defer s.opts.Supervise(j, cancel)()
 	}
 	err := s.RunNow(ctx, j)

@@ -73,7 +73,7 @@ func (c *Collector) addJobs(counters *jobs.Counters) {
 	failing := c.gauge("fasti_jobs_failing", "Jobs whose last run failed.", "kind")
 	names := map[schema.JobKind]string{
 		schema.JobRetention: "retention", schema.JobCompression: "compression", schema.JobReorder: "reorder",
-		schema.JobRefreshPolicy: "refresh_policy", schema.JobRefresh: "refresh",
+		schema.JobRefreshPolicy: "refresh_policy", schema.JobRefresh: "refresh", schema.JobProcedure: "procedure",
 	}
 	c.addReader(func(s *samples) {
 		for kind, name := range names {

@@ -242,7 +242,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
-		Settings: settings.NewRegistry(Version, n.files.Sessions), Skeletons: skel.NewCache(skeletonBytes),
+		Settings: settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache)), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
 		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,

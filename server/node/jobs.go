@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -10,6 +11,8 @@ import (
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -19,6 +22,7 @@ func (n *Node) startJobs(c *coordinator) {
 		Store: n.meta, Tables: c.catalog.Select(func(t *schema.Table) bool { return len(policy.Of(t)) > 0 }), Table: c.catalog.Table,
 		InCharge: n.expires, Term: n.managerTerm.Load, Clock: n.clock.Now, Logger: n.log.With(slog.String("component", "jobs")),
 		Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
+		Procedures: func() []policy.Job { return policy.Procedures(c.catalog.View()) }, Call: c.callJob,
 	})
 	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })
 	// Packing also sorts the rows by the table's order.
@@ -50,4 +54,17 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 		n.log.Info("dropped expired slices", slog.String("table", t.Name), slog.Int("shards", dropped))
 	}
 	return err
+}
+
+// callJob runs a job of add_job in a new session of its owner, who must be allowed to connect.
+func (c *coordinator) callJob(ctx context.Context, j *policy.Job) error {
+	owner, database := c.catalog.Object(j.Owner()), c.catalog.Object(j.Object.DatabaseID())
+	if owner == nil || database == nil || j.Routine == nil {
+		return sqlerr.New(sqlerr.UndefinedObject, "job %d not found", j.ID)
+	}
+	startup := pgwire.Startup{User: owner.Name, Database: database.Name, Parameters: map[string]string{"application_name": j.Title()}}
+	return c.wire.RunLocal(ctx, startup, func(ctx context.Context, h pgwire.Handler, w *pgwire.Writer) error {
+		err := h.Query(ctx, "DO "+format.String(j.Block()), w)
+		return cmp.Or(err, h.Sync(ctx, err != nil, w))
+	})
 }

@@ -27,6 +27,10 @@ func sessionCallOf(name string) sessionCall {
 		return describeDimension
 	case "refresh_continuous_aggregate":
 		return (*Session).refreshRollup
+	case "add_job":
+		return addJob
+	case "set_integer_now_func":
+		return setIntegerNow
 	case "alter_job":
 		return (*Session).alterJob
 	case "run_job":

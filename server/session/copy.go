@@ -54,6 +54,9 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	if options.Freeze {
 		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "COPY FREEZE has no effect"})
 	}
+	if restoresJobs(st) {
+		return restoreJobs(ctx, s, st, options, last, w)
+	}
 	if namesFrozenRows(st) {
 		return s.copyFrozenRows(ctx, st, options, last, w)
 	}

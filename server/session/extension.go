@@ -13,21 +13,39 @@ const ownExtension = "fasti"
 // them from the start.
 var builtIn = map[string]string{
 	syscat.RollupExtension:     "A dump names it to carry the rows of continuous aggregates.",
+	syscat.DumpedJobs:          "A dump names it to carry the jobs of add_job.",
 	syscat.StatementsExtension: "The view pg_stat_statements is built into Fasti.",
 
-	"pgcrypto":    "Its function gen_random_uuid() is built into Fasti.",
+	"pgcrypto":    "Its functions digest(), hmac(), gen_random_bytes() and gen_random_uuid() are built into Fasti.",
+	"btree_gin":   onlyClasses,
+	"btree_gist":  onlyClasses,
+	"pg_trgm":     onlyClasses,
 	"plpgsql":     "PL/pgSQL is built into Fasti.",
 	"timescaledb": "Hypertables, time_bucket() and most of its other functions are built into Fasti.",
-	"uuid-ossp":   "Its function uuid_generate_v4() is built into Fasti.",
+	"uuid-ossp":   "Its functions are built into Fasti.",
+
+	"timescaledb_toolkit": "Of its aggregates, counter_agg(), time_weight(), stats_agg() and percentile_agg() are built into Fasti, with their accessors.",
 }
 
-// extension is CREATE and DROP EXTENSION: there is nothing to load, but files that ask for what
+const onlyClasses = "Indexes may use its operator classes, but are not built then. Its functions and operators do not exist."
+
+// extension runs the statements about extensions: there is nothing to load, but files that ask for what
 // is there can go on.
 func (s *Session) extension(st *ast.Extension) (tag string, err error) {
 	note := func(code, message, detail string) {
 		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: code, Message: message, Detail: detail})
 	}
 	name := st.Names[0]
+	if st.Update || st.Comment != nil {
+		if builtIn[name] == "" && name != ownExtension {
+			return "", sqlerr.New(sqlerr.UndefinedObject, "extension \"%s\" does not exist", name)
+		}
+		if tag = "COMMENT"; st.Update {
+			tag = "ALTER EXTENSION"
+		}
+		note(sqlerr.SuccessfulCompletion, tag+" has no effect: extension \""+name+"\" is built in", "")
+		return tag, nil
+	}
 	if !st.Drop {
 		detail, ok := builtIn[name]
 		_, there := s.view().Namespace(st.Schema)
@@ -51,7 +69,7 @@ func (s *Session) extension(st *ast.Extension) (tag string, err error) {
 	for _, name := range st.Names {
 		isInstalled := name == "timescaledb" || name == syscat.StatementsExtension
 		switch {
-		case isInstalled && st.Lenient: // scripts that start afresh begin with this
+		case isInstalled && st.Lenient, !isInstalled && !st.Lenient && builtIn[name] != "": // scripts that start afresh begin with this
 			note(sqlerr.SuccessfulCompletion, "extension \""+name+"\" is built in, skipping", "")
 			continue
 		case name == ownExtension || isInstalled:

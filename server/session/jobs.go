@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/server/syscat"
 	sqlformat "github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // This file has the functions about jobs and packing that need more than the catalog: run_job,
@@ -26,14 +27,17 @@ func (s *Session) runJob(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkOwnsRows(j.Table); err != nil {
+	if err := checkOwnsJob(s, &j); err != nil {
 		return nil, err
 	}
 	switch {
-	case s.tx.status == txBlock || s.several:
+	case s.tx.status == txBlock || s.several && !s.nest.mayCommit:
 		return nil, sqlerr.New(sqlerr.ActiveSQLTransaction, "run_job cannot run inside a transaction block")
 	case s.tx.isReadOnly(s):
 		return nil, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute run_job in a read-only transaction")
+	}
+	if err := commitCaller(q.Go, s); err != nil {
+		return nil, err
 	}
 	return [][]vector.Datum{{vector.StringDatum("")}}, s.translate(s.engine.Jobs.RunNow(q.Go, &j))
 }
@@ -99,7 +103,7 @@ func (s *Session) ownChunk(q *op.Context, c *ddl.Call) (t *schema.Table, start i
 	if !c.Given(c.Sig.Names[0]) {
 		return nil, 0, [][]vector.Datum{{vector.NullDatum}}, nil
 	}
-	name := c.Text(c.Sig.Names[0])
+	name := value.Text(c.Args[0].T, c.Args[0].Value, q.Values)
 	t, start, found := s.findChunk(q, name)
 	// The error for another role must not tell whether the chunk exists.
 	if t != nil {
@@ -127,9 +131,11 @@ func (s *Session) findChunk(q *op.Context, name string) (named *schema.Table, st
 		}
 		named = t
 		for _, id := range s.engine.DB.Slices(t, math.MinInt64, math.MaxInt64) {
-			chunk := syscat.ChunkName(t, id.Start, q.Values)
-			if name == t.Namespace+"."+chunk || name == sqlformat.Ident(t.Namespace)+"."+sqlformat.Ident(chunk) {
-				return t, id.Start, true
+			for _, v := range []*value.Settings{q.Values, value.Default()} { // regclass uses the latter
+				chunk := syscat.ChunkName(t, id.Start, v)
+				if name == t.Namespace+"."+chunk || name == sqlformat.Ident(t.Namespace)+"."+sqlformat.Ident(chunk) {
+					return t, id.Start, true
+				}
 			}
 		}
 	}

@@ -33,6 +33,8 @@ type nesting struct {
 	// partial says that not all rows of the next plan may be read. onDemand is set if a cursor reads them.
 	partial  bool
 	onDemand *onDemand
+	// mayCommit is set while a built-in procedure runs that a procedure or DO has called outside a transaction block.
+	mayCommit bool
 	// portal and writer are those of the client's statement, and nil between statements.
 	portal *portal
 	writer *pgwire.Writer

@@ -4,8 +4,12 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // This file has CALL and DO. No plan is running while their bodies run, so they can end the
@@ -43,7 +47,7 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *plan, last
 		return err
 	}
 	s.nest.statement.plan = nil
-	row, err := s.routines.CallProcedure(ctx, plan.Prepared, inputs, s.mayCommit())
+	row, err := callProcedure(ctx, s, plan.Prepared, inputs, s.mayCommit())
 	if err == nil && last && s.tx.status == txImplicit {
 		err = s.commit(ctx)
 	}
@@ -88,4 +92,38 @@ func appendRow(dst []vector.Datum, cols []*vector.Vector, row int) []vector.Datu
 		dst = append(dst, vector.At(v, row))
 	}
 	return dst
+}
+
+// callProcedure runs the procedure of a CALL, and returns the values of its output parameters.
+func callProcedure(ctx context.Context, s *Session, p *planner.Prepared, inputs []vector.Datum, mayCommit bool) ([]vector.Datum, error) {
+	if p.Procedure.Builtin == "" {
+		return s.routines.CallProcedure(ctx, p, inputs, mayCommit)
+	}
+	c := &ddl.Call{Sig: function.ByID(p.Procedure.Builtin)}
+	for i, d := range inputs {
+		c.Args = append(c.Args, expr.Const{Value: d, T: p.Procedure.Args[i]})
+	}
+	q, err := routineSession{s}.NewContext(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer q.Close()
+	// The owner of a job runs it in this session, and so sees its notices.
+	if j, err := c.Job(s.view()); err == nil && j.Object != nil && s.view().ObjectByID(j.Owner()).Name == q.Session.User {
+		return nil, s.routines.RunBlock(ctx, &ast.Do{Body: j.Block()}, mayCommit)
+	}
+	s.nest.mayCommit = mayCommit && s.routines.InCall()
+	defer func() { s.nest.mayCommit = false }()
+	_, err = sessionCallOf(c.Sig.Name)(s, q, c)
+	return nil, err
+}
+
+// commitCaller commits the transaction of the procedure that has called a built-in one, if there is
+// such a caller. The built-in procedure then sees its rows, and does not wait for its locks.
+func commitCaller(ctx context.Context, s *Session) error {
+	if !s.nest.mayCommit {
+		return nil
+	}
+	s.nest.mayCommit = false // the commit may fire triggers
+	return routineSession{s}.EndTransaction(ctx, true, false)
 }

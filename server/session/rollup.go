@@ -37,7 +37,8 @@ func (s *Session) populate(ctx context.Context, namespace, name string) error {
 }
 
 // refreshRollup is refresh_continuous_aggregate. It commits transactions of its own, which could
-// wait for the locks of the caller's transaction, so that one must not have run anything else.
+// wait for the locks of the caller's transaction, so that one must not have run anything else,
+// or must be committed first.
 func (s *Session) refreshRollup(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	a, err := s.authority()
 	if err != nil {
@@ -51,6 +52,7 @@ func (s *Session) refreshRollup(q *op.Context, c *ddl.Call) ([][]vector.Datum, e
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "relation is not a continuous aggregate")
 	case !a.superuser && !privilege.Owns(a.view, a.current.ID, o.Owner):
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of continuous aggregate \"%s\"", o.Name)
+	case s.nest.mayCommit:
 	case s.tx.status == txBlock || s.several || s.tx.statements > 1 || s.tx.catalog != nil || len(s.tx.drops) > 0:
 		return nil, sqlerr.New(sqlerr.ActiveSQLTransaction, "refresh_continuous_aggregate() cannot run inside a transaction block")
 	}
@@ -60,6 +62,9 @@ func (s *Session) refreshRollup(q *op.Context, c *ddl.Call) ([][]vector.Datum, e
 		return nil, err
 	}
 	if w.End, err = windowEnd(q, rows, c.Arg("window_end")); err != nil {
+		return nil, err
+	}
+	if err := commitCaller(q.Go, s); err != nil {
 		return nil, err
 	}
 	done, err := s.engine.Rollups.Refresh(q.Go, o.ID, w, c.Bool("force"))

@@ -163,7 +163,7 @@ func (f frameRunner) runPlanned(r *nestedRun, p *plan, each routine.RowFunc) (ro
 	result := routine.Result{Tag: r.plan.Tag, Count: r.count, Columns: r.plan.resultFields()}
 	if procedure := r.plan.Procedure; procedure != nil {
 		result.Outputs = procedure.Slots
-		row, err := f.s.routines.CallProcedure(f.Context(), r.plan.Prepared, appendRow(nil, r.rows.Columns(), 0), f.MayCommit())
+		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, appendRow(nil, r.rows.Columns(), 0), f.MayCommit())
 		if err == nil && each != nil && row != nil {
 			_, err = each(result.Columns, row)
 		}

@@ -1,5 +1,9 @@
 package settings
 
+import (
+	"strconv"
+)
+
 // clientSettings are parameters that clients and the scripts of pg_dump set,
 // although Fasti has nothing that would differ: either value is the same then, or
 // only the true one is taken.
@@ -14,6 +18,7 @@ func clientSettings() []Definition {
 		return Definition{Name: name, Default: value, Fixed: true, Description: describe}
 	}
 	return []Definition{
+		shown("archive_mode", "off", "Allows archiving of WAL files using archive_command."),
 		shown("autovacuum", "on", "Starts the autovacuum subprocess."),
 		shown("autovacuum_naptime", "1min", "Time to sleep between autovacuum runs."),
 		shown("autovacuum_vacuum_scale_factor", "0.2", "Number of tuple updates or deletes prior to vacuum as a fraction of reltuples."),
@@ -24,6 +29,7 @@ func clientSettings() []Definition {
 		one("default_tablespace", "", "Sets the default tablespace to create tables and indexes in."),
 		either("default_transaction_deferrable", "off", "Sets the default deferrable status of new transactions."),
 		either("escape_string_warning", "on", "Warn about backslash escapes in ordinary string literals."),
+		shown("hot_standby", "on", "Allows connections and queries during recovery."),
 		either("jit", "off", "Allow JIT compilation."),
 		shown("lc_messages", "C.UTF-8", "Sets the language in which messages are displayed."),
 		shown("lc_monetary", "C.UTF-8", "Sets the locale for formatting monetary amounts."),
@@ -38,7 +44,10 @@ func clientSettings() []Definition {
 			Name: "session_replication_role", Default: "origin", check: enum("session_replication_role", "origin", "replica", "local"),
 			Description: "Sets the session's behavior for triggers and rewrite rules.",
 		},
+		shown("shared_preload_libraries", "timescaledb,pg_stat_statements", "Lists shared libraries to preload into server."),
 		either("synchronize_seqscans", "on", "Enable synchronized sequential scans."),
+		// Programs use compression and policies only under this value. It says nothing about the license of Fasti.
+		one("timescaledb.license", "timescale", "Names the edition of TimescaleDB whose functions are available."),
 		shown("track_counts", "on", "Collects statistics on database activity."),
 		either("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
 		shown("wal_level", "replica", "Sets the level of information written to the WAL."),
@@ -47,4 +56,9 @@ func clientSettings() []Definition {
 			Description: "Sets whether XML data in implicit parsing and serialization operations is to be considered as documents or content fragments.",
 		},
 	}
+}
+
+// SharedBuffers returns the parameter that shows the size of the node's block cache.
+func SharedBuffers(bytes int64) Definition {
+	return Definition{Name: "shared_buffers", Default: strconv.FormatInt(bytes>>20, 10) + "MB", Fixed: true, Description: "Shows the size of the block cache."}
 }

@@ -87,13 +87,13 @@ type Registry struct {
 }
 
 // NewRegistry returns the parameters of a server with this version and connection limit.
-func NewRegistry(version string, maxConnections int) *Registry {
+func NewRegistry(version string, maxConnections int, more ...Definition) *Registry {
 	r := &Registry{byName: map[string]*Definition{}, tuning: map[string]bool{}, zones: value.NewZones()}
 	tuning := tuningSettings()
 	for _, d := range tuning {
 		r.tuning[d.Name] = true
 	}
-	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), clientSettings(), tuning) {
+	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), clientSettings(), tuning, more) {
 		r.byName[strings.ToLower(d.Name)] = &d
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.byName)) {

@@ -105,3 +105,23 @@ func (c *call) subtractLSNs() (vector.Datum, error) {
 	}
 	return c.result(new(big.Int).Sub(&positions[0], &positions[1]).String())
 }
+
+// blockSources are the views of block reads, from which dashboards take the lists of tables and
+// indexes. Fasti counts no blocks by table, so the counters are NULL.
+func blockSources() map[string]source {
+	tables := source{columns: "relid schemaname relname", rows: func(r *Reader, e *emitter) error {
+		for _, t := range r.userTables() {
+			e.add(tableOID(t), t.Namespace, t.Name)
+		}
+		return nil
+	}}
+	indexes := source{columns: "relid indexrelid schemaname relname indexrelname", rows: func(r *Reader, e *emitter) error {
+		for _, t := range r.userTables() {
+			for _, w := range r.find("pg_index", "indrelid", tableOID(t)) {
+				e.add(tableOID(t), w.oid("indexrelid"), t.Namespace, t.Name, r.byOID("pg_class", w.oid("indexrelid")).text("relname"))
+			}
+		}
+		return nil
+	}}
+	return map[string]source{"pg_statio_user_tables": tables, "pg_statio_all_tables": tables, "pg_statio_user_indexes": indexes, "pg_statio_all_indexes": indexes}
+}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -161,7 +162,9 @@ func (r *Reader) indexText(w row, column int, pretty bool) string {
 		if i < len(collations) && collations[i] != 0 && uint32(collations[i]) != r.keyCollation(w, k) {
 			text += " COLLATE " + r.displayName(classCollation, r.byOID("pg_collation", uint32(collations[i])))
 		}
-		if o := r.byOID("pg_opclass", uint32(classes[i])); o.ok() && !o.bool("opcdefault") {
+		if o, class := r.byOID("pg_opclass", uint32(classes[i])), r.unbuiltClass(w, i); class != "" && (!o.ok() || o.text("opcname") != class) {
+			text += " " + class
+		} else if o.ok() && !o.bool("opcdefault") {
 			text += " " + r.displayName(classOpclass, o)
 		}
 		if i < len(options) {
@@ -305,4 +308,15 @@ func splitName(text string) ([]string, error) {
 		}
 		rest = strings.TrimSpace(rest[1:])
 	}
+}
+
+// unbuiltClass returns the operator class that key i of an unbuilt index names, or "". pg_opclass
+// lacks the classes of extensions. w is a row of pg_index.
+func (r *Reader) unbuiltClass(w row, i int) string {
+	if t := r.view.TableByID(schema.TableID(w.oid("indrelid"))); t != nil {
+		if x := t.Index(schema.TableID(w.oid("indexrelid"))); x != nil && x.Unbuilt != "" {
+			return x.Keys[i].Class
+		}
+	}
+	return ""
 }

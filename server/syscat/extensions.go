@@ -27,6 +27,9 @@ func (r *Reader) extensionRows(e *emitter) error {
 	for _, x := range extensions() {
 		e.add(x.oid, x.name, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, x.version, nil, nil)
 	}
+	if r.hasProcedureJobs() {
+		e.add(derived(oidDumpedJobs, partLabel, 0), DumpedJobs, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", []int{oidDumpedJobs}, []string{""})
+	}
 	if r.hasRollups() {
 		e.add(oidRollupExtension, RollupExtension, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", []int{oidFrozenRows}, []string{""})
 	}

@@ -41,15 +41,17 @@ func perJob(f func(*Reader, *policy.Job, *jobs.Status) ([][]vector.Datum, error)
 		if err != nil {
 			return nil, err
 		}
+		var all []policy.Job
 		for _, t := range r.view.Tables() {
-			for _, j := range policy.Of(t) {
-				status := statuses[j.ID]
-				more, err := f(r, &j, &status)
-				if err != nil {
-					return nil, err
-				}
-				rows = append(rows, more...)
+			all = append(all, policy.Of(t)...)
+		}
+		for _, j := range append(all, policy.Procedures(r.view)...) {
+			status := statuses[j.ID]
+			more, err := f(r, &j, &status)
+			if err != nil {
+				return nil, err
 			}
+			rows = append(rows, more...)
 		}
 		return rows, nil
 	}
@@ -63,11 +65,12 @@ func (r *Reader) nextStart(j *policy.Job, s *jobs.Status) vector.Datum {
 func (r *Reader) jobSettings(j *policy.Job, s *jobs.Status) ([][]vector.Datum, error) {
 	config, err := j.Configuration()
 	namespace, procedure, check := j.Procedure()
-	of := policy.SubjectOf(r.view, j.Table)
+	of := j.Subject(r.view)
 	return [][]vector.Datum{{
 		number(j.ID), text(j.Title()), policy.IntervalDatum(j.Every), policy.IntervalDatum(j.TimeLimit()), number(j.MaxRetries),
 		policy.IntervalDatum(j.RetryPeriod), text(namespace), text(procedure), number(owner(of.Owner)), vector.BoolDatum(!j.Paused),
-		vector.BoolDatum(j.Fixed), config, r.nextStart(j, s), policy.InstantDatum(j.InitialStart), text(of.Namespace), text(of.Name),
+		vector.BoolDatum(j.Fixed), config, r.nextStart(j, s), policy.InstantDatum(j.InitialStart),
+		orNull(j.Table == nil, text(of.Namespace)), orNull(j.Table == nil, text(of.Name)),
 		orNull(check == "", text(namespace)), orNull(check == "", text(check)),
 	}}, err
 }
@@ -84,9 +87,10 @@ func (r *Reader) jobStats(j *policy.Job, s *jobs.Status) ([][]vector.Datum, erro
 	case j.Paused:
 		state = "Paused"
 	}
-	of := policy.SubjectOf(r.view, j.Table)
+	of := j.Subject(r.view)
 	return [][]vector.Datum{{
-		text(of.Namespace), text(of.Name), number(j.ID), policy.InstantDatum(started), policy.InstantDatum(s.LastSuccess),
+		orNull(j.Table == nil, text(of.Namespace)), orNull(j.Table == nil, text(of.Name)),
+		number(j.ID), policy.InstantDatum(started), policy.InstantDatum(s.LastSuccess),
 		orNull(!ran, text(outcome)), text(state), orNull(!ran || s.Running != 0, micros(last.Finish-last.Start)), r.nextStart(j, s),
 		number(s.Successes + s.Failures), number(s.Successes), number(s.Failures),
 	}}, nil
@@ -95,7 +99,7 @@ func (r *Reader) jobStats(j *policy.Job, s *jobs.Status) ([][]vector.Datum, erro
 // visibleRuns returns a job's history if the user owns its table, because an error may quote rows.
 func (r *Reader) visibleRuns(j *policy.Job, s *jobs.Status) []jobs.Run {
 	role := r.view.Object(schema.RoleObject, "", r.user)
-	if r.user != "" && (role == nil || !privilege.Owns(r.view, role.ID, policy.SubjectOf(r.view, j.Table).Owner)) {
+	if r.user != "" && (role == nil || !privilege.Owns(r.view, role.ID, j.Subject(r.view).Owner)) {
 		return nil
 	}
 	return s.History

@@ -12,6 +12,9 @@ const (
 	oidBtree         = 403  // pg_am
 	oidHash          = 405  // pg_am
 	oidGin           = 2742 // pg_am
+	oidGist          = 783  // pg_am
+	oidBrin          = 3580 // pg_am
+	oidSpgist        = 4000 // pg_am
 	oidDefaultSpace  = 1663
 	oidByDefault     = 100  // pg_collation
 	oidDefaultParser = 3722 // pg_ts_parser
@@ -19,6 +22,8 @@ const (
 	oidTimescale     = 9005 // pg_extension
 	oidStatements    = 9006 // pg_extension
 	oidFrozenRows    = 9004 // pg_class
+	oidDumpedJobs    = 9020 // pg_class
+	oidHypertables   = 9021 // pg_class
 	// oidRollupExtension must not be that of a built-in object, or pg_dump would skip the extension.
 	oidRollupExtension = firstUserOID
 )
@@ -28,7 +33,7 @@ const (
 type part uint32
 
 const (
-	_              part = iota // unused: a row type has the OID of its relation
+	partChunk      part = iota // a slice; see chunkOID
 	partArray                  // the array type of the row type, of a type
 	partDefault                // of a column, by its id
 	partConstraint             // the primary key; behind it the constraints on checks

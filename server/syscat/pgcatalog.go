@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/partition"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/format"
 )
 
@@ -237,7 +238,7 @@ func (r *Reader) classRows(e *emitter) error {
 	for _, o := range r.compositeTypes() {
 		r.addClass(e, classRow{
 			oid: uint32(o.ID), name: o.Name, namespace: r.namespaceOID(o.Namespace), rowType: uint32(o.ID), owner: owner(o.Owner),
-			kind: "c", persistence: "p", columns: len(o.Composite.Columns),
+			kind: "c", persistence: persistence(o.Namespace), columns: len(o.Composite.Columns),
 		})
 	}
 	for _, o := range r.view.Objects(schema.SequenceObject) {
@@ -281,7 +282,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 			used := map[string]bool{}
 			for k := range x.Keys {
 				name := ""
-				if o := x.Keys[k].Column; o >= 0 {
+				if o := stored.KeyColumns(t, x)[k]; o >= 0 {
 					name = t.Columns[o].Name
 				} else {
 					name = expressionName(x.Keys[k].Expr)
@@ -379,10 +380,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 			if !x.Constraint {
 				continue
 			}
-			var keys []int
-			for _, k := range x.Keys {
-				keys = append(keys, k.Column)
-			}
+			keys := stored.KeyColumns(t, x)
 			e.add(derived(uint32(x.ID), partUnique, 0), x.Name, ns, "u", true, tableOID(t), uint32(x.ID), " ", " ", " ", true, true, ids(t, keys), nil,
 				false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
@@ -452,11 +450,11 @@ func (r *Reader) indexRows(e *emitter) error {
 			x := &t.Indexes[i]
 			var keys, collations, classes, options []int
 			var expressions []string
-			for k := range x.Keys {
+			for k, o := range stored.KeyColumns(t, x) {
 				key := &x.Keys[k]
 				number := 0
-				if key.Column >= 0 {
-					number = int(t.Columns[key.Column].ID)
+				if o >= 0 {
+					number = int(t.Columns[o].ID)
 				} else {
 					expressions = append(expressions, key.Expr)
 				}
@@ -492,6 +490,9 @@ func textOrNil(s string) any {
 
 // accessMethod returns the OID of the method that an index was declared with.
 func accessMethod(x *schema.Index) uint32 {
+	if oid := map[string]uint32{"brin": oidBrin, "gist": oidGist, "spgist": oidSpgist, "gin": oidGin}[x.Unbuilt]; oid != 0 {
+		return oid
+	}
 	if x.Inverted {
 		return oidGin
 	}

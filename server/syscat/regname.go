@@ -91,6 +91,9 @@ func (r *Reader) OIDName(t types.ID, oid uint32) (text string, ok bool) {
 	reg := types.Of(t).Udt()
 	class := regClass(reg)
 	w := r.byOID(class.table, oid)
+	if !w.ok() && t == types.Regclass {
+		return r.chunkByOID(oid)
+	}
 	if !w.ok() {
 		return "", false
 	}
@@ -133,6 +136,17 @@ func (r *Reader) operands(w row) string {
 
 // NameOID reads the name of an object as the input function of a type reg… does.
 func (r *Reader) NameOID(t types.ID, text string) (uint32, error) {
+	oid, err := r.catalogOIDOf(t, text)
+	if err != nil && t == types.Regclass {
+		if chunk, ok := r.chunkByName(text); ok {
+			return chunk, nil
+		}
+	}
+	return oid, err
+}
+
+// catalogOIDOf is NameOID for the objects that the catalogs list.
+func (r *Reader) catalogOIDOf(t types.ID, text string) (uint32, error) {
 	reg := types.Of(t).Udt()
 	switch reg {
 	case "regtype":

@@ -45,10 +45,14 @@ func (r *Reader) hasRollups() bool {
 
 // ownRelations returns the system tables that PostgreSQL does not have and that the catalogs list.
 func (r *Reader) ownRelations() []*schema.Table {
-	if !r.hasRollups() {
-		return r.own
+	list := slices.Clip(r.own)
+	if r.hasRollups() {
+		list = append(list, r.Table(pgCatalog, FrozenRows))
 	}
-	return append(slices.Clip(r.own), r.Table(pgCatalog, FrozenRows))
+	if r.hasProcedureJobs() {
+		list = append(list, r.Table(pgCatalog, DumpedJobs))
+	}
+	return list
 }
 
 // rollupViews are TimescaleDB's views about continuous aggregates.

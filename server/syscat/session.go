@@ -127,7 +127,7 @@ func (c *call) settingFlags() (vector.Datum, error) {
 }
 
 // inUnit returns what SHOW prints of a parameter, "256MB" or "5s", as a number of its unit,
-// which is kB or ms.
+// which is kB, 8kB or ms.
 func inUnit(text string, unit *string) string {
 	digits := strings.TrimRight(text, "dhiknmsBGMT")
 	n, err := strconv.ParseInt(digits, 10, 64)
@@ -149,6 +149,9 @@ func inUnit(text string, unit *string) string {
 		n *= 3600 * 1000
 	case "d":
 		n *= 24 * 3600 * 1000
+	}
+	if *unit == "8kB" && digits != text {
+		n /= 8
 	}
 	return strconv.FormatInt(n, 10)
 }

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"hash/fnv"
 	"strconv"
 	"strings"
 
@@ -21,6 +22,12 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 	switch sig.Name {
 	case "pg_timezone_names", "pg_timezone_abbrevs", "pg_config":
 		return r.viewSet(sig.Name)
+	case "pg_show_all_settings":
+		return r.viewSet("pg_settings")
+	case "pg_control_system":
+		return r.controlSystem
+	case "aclexplode":
+		return r.explodeACL
 	case "pg_get_keywords":
 		return keywords
 	case "ts_token_type":
@@ -157,4 +164,13 @@ func keywords(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) e
 		}
 	}
 	return nil
+}
+
+// controlSystem is pg_control_system. The identifier is the same on all nodes of a cluster, and the
+// versions are those of PostgreSQL 15.
+func (r *Reader) controlSystem(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
+	const controlVersion, catalogVersion = 1300, 202209061
+	h := fnv.New64a()
+	h.Write([]byte(r.cluster.ID()))
+	return add([]vector.Datum{number(controlVersion), number(catalogVersion), number(int64(h.Sum64() >> 1)), timestamp(r.started)})
 }

@@ -83,6 +83,8 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	}
 	t.addStatementViews()
 	t.addFrozenRows()
+	t.addDumpedJobs()
+	t.addTimescaleCatalog()
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
 	t.register(pgCatalog, rowPolicySources())
@@ -90,6 +92,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.register(pgCatalog, sessionSources())
 	t.register(pgCatalog, statisticSources())
 	t.register(pgCatalog, counterSources())
+	t.register(pgCatalog, blockSources())
 	t.register(informationSchema, informationSources())
 	t.register(informationSchema, userTypeSources())
 	return t
@@ -130,7 +133,7 @@ func define(namespace, name, columns string) *schema.Table {
 // Table returns the descriptor of a system table, nil if there is none of this
 // name.
 func (t *Tables) Table(namespace, table string) *schema.Table {
-	if !system(namespace) {
+	if !system(namespace) && namespace != timescaleCatalog {
 		return nil
 	}
 	if r := t.relations[name{namespace, table}]; r != nil {
@@ -151,13 +154,17 @@ func (r *relation) archived() (*rowset, error) {
 	return r.fixed, r.err
 }
 
-// window returns some columns of the rows, and what stands for the system column
-// tableoid.
+// window returns some columns of the rows, and what stands for the system columns
+// tableoid and xmin.
 func (s *rowset) window(rel *relation, ordinals []int) []*vector.Vector {
 	columns := make([]*vector.Vector, len(ordinals))
 	for i, o := range ordinals {
 		if o == physical.TableOIDColumn {
 			columns[i] = vector.ConstOf(vector.Int32, vector.IntDatum(int64(rel.def.ID)), s.rows)
+			continue
+		}
+		if o == physical.XminColumn {
+			columns[i] = s.versions()
 			continue
 		}
 		columns[i] = s.columns[o]

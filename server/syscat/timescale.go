@@ -141,3 +141,19 @@ func ChunkName(t *schema.Table, start int64, v *value.Settings) string {
 	}
 	return t.Name + " " + value.Text(typ, vector.IntDatum(start), v)
 }
+
+// timescaleCatalog is the schema of TimescaleDB's own tables. The catalogs do not list it, so that no
+// tool takes Fasti for a server whose chunks are tables.
+const timescaleCatalog = "_timescaledb_catalog"
+
+// addTimescaleCatalog adds the table in which programs look whether a table is a hypertable.
+func (t *Tables) addTimescaleCatalog() {
+	def := define(timescaleCatalog, "hypertable", "id int4, schema_name name, table_name name, num_dimensions int2")
+	def.ID = oidHypertables
+	t.relations[name{def.Namespace, def.Name}] = &relation{kind: 'v', def: def, source: source{rows: func(r *Reader, e *emitter) error {
+		for _, h := range r.hypertables() {
+			e.add(tableOID(h), h.Namespace, h.Name, 1+min(len(h.PartitionBy), 1))
+		}
+		return nil
+	}}}
+}

@@ -78,9 +78,12 @@ type Extension struct {
 	Pos   int
 	Names []string // of CREATE one
 	Drop  bool
+	// Update marks ALTER EXTENSION … UPDATE. Comment is set for COMMENT ON EXTENSION, to "" for NULL.
+	Update  bool
+	Comment *string
 	// Lenient is IF NOT EXISTS or IF EXISTS.
 	Lenient         bool
-	Schema, Version string // of CREATE; "" for none
+	Schema, Version string // "" for none
 	Cascade         bool
 }
 

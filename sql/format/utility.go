@@ -458,6 +458,13 @@ func appendReferences(dst []byte, r *ast.References) []byte {
 }
 
 func appendExtension(dst []byte, s *ast.Extension) []byte {
+	if s.Comment != nil {
+		return append(dst, "COMMENT ON EXTENSION "+Ident(s.Names[0])+" IS "+String(*s.Comment)...)
+	}
+	if s.Update {
+		dst = append(dst, "ALTER EXTENSION "+Ident(s.Names[0])+" UPDATE"...)
+		return appendIf(dst, s.Version != "", " TO "+String(s.Version))
+	}
 	if s.Drop {
 		dst = appendIf(append(dst, "DROP EXTENSION "...), s.Lenient, "IF EXISTS ")
 	} else {

@@ -311,6 +311,9 @@ pg_available_extensions() name:name,default_version:text,comment:text s
 pg_listening_channels() text s
 pg_snapshot_xip(pg_snapshot) xid8
 pg_config() name:text,setting:text s
+pg_show_all_settings() name:text,setting:text,unit:text,category:text,short_desc:text,extra_desc:text,context:text,vartype:text,source:text,min_val:text,max_val:text,enumvals:_text,boot_val:text,reset_val:text,sourcefile:text,sourceline:int4,pending_restart:bool s
+pg_control_system() pg_control_version:int4,catalog_version_no:int4,system_identifier:int8,pg_control_last_modified:timestamptz v
+aclexplode(_text) grantor:oid,grantee:oid,privilege_type:text,is_grantable:bool s
 fasti_sequence(oid) last_value:int8,log_cnt:int8,is_called:bool v
 fasti_rollup_ranges(oid,int8,int8) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s
 fasti_rollup_nulls(oid) bool s

@@ -5,7 +5,8 @@ package function
 func (s *Signature) OfExtension() bool {
 	switch s.Name {
 	case "time_bucket", "first", "last", "approx_percentile", "approx_percentile_rank", "mean", "error", "num_vals", "percentile_agg", "rollup", "histogram",
-		"uuid_generate_v4":
+		"digest", "hmac", "gen_random_bytes", "uuid_nil", "uuid_ns_dns", "uuid_ns_url", "uuid_ns_oid", "uuid_ns_x500",
+		"uuid_generate_v1", "uuid_generate_v1mc", "uuid_generate_v3", "uuid_generate_v4", "uuid_generate_v5":
 		return true
 	}
 	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
@@ -20,3 +21,22 @@ func ManagesNodes(name string) bool {
 	}
 	return false
 }
+
+// cryptoFunctions are those of pgcrypto and uuid-ossp, and PostgreSQL's own uuid_send.
+const cryptoFunctions = `
+digest(text,text) bytea
+digest(bytea,text) bytea
+hmac(text,text,text) bytea
+hmac(bytea,bytea,text) bytea
+gen_random_bytes(int4) bytea v
+uuid_nil() uuid
+uuid_ns_dns() uuid
+uuid_ns_url() uuid
+uuid_ns_oid() uuid
+uuid_ns_x500() uuid
+uuid_generate_v1() uuid v
+uuid_generate_v1mc() uuid v
+uuid_generate_v3(uuid,text) uuid
+uuid_generate_v5(uuid,text) uuid
+uuid_send(uuid) bytea
+`

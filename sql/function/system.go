@@ -5,6 +5,7 @@ import "strings"
 const systemFunctions = `
 gen_random_uuid() uuid v t
 uuid_generate_v4() uuid v t
+fasti_jsonb_key(jsonb) jsonb
 setseed(float8) void v
 pg_sleep(float8) void v
 pg_sleep_for(interval) void v
@@ -86,3 +87,6 @@ const PolicyViolation ID = "fasti_policy_violation(text)"
 // Unexpired reports whether a row with the given value in its table's ttl_column is still visible to
 // the statement. The second argument is the column's schema.Deadline.Unit.
 const Unexpired ID = "fasti_unexpired(any,int8)"
+
+// JSONBKey returns a jsonb in a form whose bytes are the same for all equal values. Indexes store it.
+const JSONBKey ID = "fasti_jsonb_key(jsonb)"

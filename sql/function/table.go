@@ -85,6 +85,7 @@ func newTable() *table {
 	t.addLines(Scalar, byteaFunctions)
 	t.addLines(Scalar, timeFunctions)
 	t.addLines(Scalar, systemFunctions)
+	t.addLines(Scalar, cryptoFunctions)
 	t.catalog[0] = len(t.all)
 	t.addLines(Scalar, catalogFunctions)
 	t.catalog[1] = len(t.all)

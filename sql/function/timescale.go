@@ -40,11 +40,17 @@ alter_job(int4,interval,interval,int4,interval,bool,jsonb,timestamptz,bool,any,b
 delete_job(int4) void d
 run_job(int4) void p
 compress_chunk(text,bool,bool) text
+compress_chunk(regclass,bool,bool) text
 decompress_chunk(text,bool) text
+decompress_chunk(regclass,bool) text
 recompress_chunk(text,bool) void p
+recompress_chunk(regclass,bool) void p
 convert_to_columnstore(text,bool,bool) void p
+convert_to_columnstore(regclass,bool,bool) void p
 convert_to_rowstore(text,bool) void p
+convert_to_rowstore(regclass,bool) void p
 reorder_chunk(text,any,bool) void
+reorder_chunk(regclass,any,bool) void
 `
 
 // timescaleNames are the names and defaults of the parameters of timescaleFunctions.
@@ -79,11 +85,17 @@ alter_job(int4,interval,interval,int4,interval,bool,jsonb,timestamptz,bool,any,b
 delete_job(int4) job_id
 run_job(int4) job_id
 compress_chunk(text,bool,bool) uncompressed_chunk if_not_compressed=true recompress=false
+compress_chunk(regclass,bool,bool) uncompressed_chunk if_not_compressed=true recompress=false
 decompress_chunk(text,bool) uncompressed_chunk if_compressed=true
+decompress_chunk(regclass,bool) uncompressed_chunk if_compressed=true
 recompress_chunk(text,bool) chunk if_not_compressed=true
+recompress_chunk(regclass,bool) chunk if_not_compressed=true
 convert_to_columnstore(text,bool,bool) chunk if_not_columnstore=true recompress=false
+convert_to_columnstore(regclass,bool,bool) chunk if_not_columnstore=true recompress=false
 convert_to_rowstore(text,bool) chunk if_columnstore=true
+convert_to_rowstore(regclass,bool) chunk if_columnstore=true
 reorder_chunk(text,any,bool) chunk index=NULL verbose=false
+reorder_chunk(regclass,any,bool) chunk index=NULL verbose=false
 `
 
 // IsProcedure reports whether CALL takes the function of this name.

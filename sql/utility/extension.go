@@ -14,11 +14,7 @@ func (p *parser) createExtension(pos int) ast.Stmt {
 		case s.Schema == "" && p.AcceptWord(lex.KwSchema):
 			s.Schema = p.ColID()
 		case s.Version == "" && p.AcceptWord(lex.KwVersion):
-			if p.Is(lex.String) {
-				s.Version = p.str()
-			} else {
-				s.Version = p.nonReserved()
-			}
+			s.Version = p.extensionVersion()
 		case !s.Cascade && p.AcceptWord(lex.KwCascade):
 			s.Cascade = true
 		default:
@@ -36,4 +32,38 @@ func (p *parser) dropExtension(pos int) ast.Stmt {
 	}
 	s.Cascade = p.dropBehavior()
 	return s
+}
+
+func (p *parser) extensionVersion() string {
+	if p.Is(lex.String) {
+		return p.str()
+	}
+	return p.nonReserved()
+}
+
+// changeExtension reads ALTER EXTENSION … UPDATE and COMMENT ON EXTENSION. It returns nil, and takes
+// nothing, for other statements.
+func (p *parser) changeExtension(pos int) ast.Stmt {
+	switch {
+	case p.IsWord(lex.KwAlter) && p.WordAhead(1, lex.KwExtension) && p.WordAhead(3, lex.KwUpdate):
+		p.Next()
+		p.Next()
+		s := &ast.Extension{Pos: pos, Update: true, Names: []string{p.ColID()}}
+		p.ExpectWord(lex.KwUpdate)
+		if p.AcceptWord(lex.KwTo) {
+			s.Version = p.extensionVersion()
+		}
+		return s
+	case p.IsWord(lex.KwComment) && p.WordAhead(1, lex.KwOn) && p.WordAhead(2, lex.KwExtension):
+		p.Next()
+		p.Next()
+		p.Next()
+		s := &ast.Extension{Pos: pos, Comment: new(""), Names: []string{p.ColID()}}
+		p.ExpectWord(lex.KwIs)
+		if !p.AcceptWord(lex.KwNull) {
+			*s.Comment = p.str()
+		}
+		return s
+	}
+	return nil
 }

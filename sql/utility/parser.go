@@ -30,6 +30,9 @@ func (p *parser) statement() ast.Stmt {
 	if stmt := p.policyStatement(); stmt != nil {
 		return stmt
 	}
+	if stmt := p.changeExtension(pos); stmt != nil {
+		return stmt
+	}
 	if stmt := p.triggerStatement(); stmt != nil {
 		return stmt
 	}

@@ -22,3 +22,8 @@ CREATE TABLE by_mood (mood shop.mood, n int, PRIMARY KEY (mood, n)) PARTITION BY
 CREATE TABLE by_mood_glad PARTITION OF by_mood FOR VALUES IN ('glad');
 CREATE INDEX ON by_mood (abs(n));
 INSERT INTO by_mood VALUES ('glad', 1);
+CREATE TABLE labelled (name text, labels jsonb, UNIQUE (name, labels));
+CREATE INDEX ON labelled USING gin (name gin_trgm_ops);
+INSERT INTO labelled VALUES ('up', '{"a": 1.0}');
+CREATE PROCEDURE tidy(job int, config jsonb) LANGUAGE sql AS 'DELETE FROM labelled';
+SELECT add_job('tidy', '1 day', '{"all": true}', scheduled => false);

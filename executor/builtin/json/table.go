@@ -113,4 +113,6 @@ func jsonEntries() kernel.Table {
 }
 
 // Entries returns the functions, operators and casts over json, jsonb and jsonpath.
-func Entries() kernel.Table { return kernel.Merge(jsonEntries(), jsonArrayEntries()) }
+func Entries() kernel.Table {
+	return kernel.Merge(jsonEntries(), jsonArrayEntries(), kernel.Table{function.JSONBKey: kernel.Row(indexKey)})
+}

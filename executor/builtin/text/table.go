@@ -164,7 +164,7 @@ func toHex64(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vect
 
 // Entries returns the functions, operators and casts over character, byte and bit strings.
 func Entries() kernel.Table {
-	return kernel.Merge(textEntries(), regexEntries(), charEntries(), bitEntries(), stringCasts())
+	return kernel.Merge(textEntries(), regexEntries(), charEntries(), bitEntries(), stringCasts(), cryptoEntries())
 }
 
 func stringCasts() kernel.Table {
