@@ -224,7 +224,9 @@ func (r *repair) openMissingShards(ctx context.Context) error {
 // verifyForeignKeys marks the foreign keys as NOT VALID that have lost referenced rows.
 func (r *repair) verifyForeignKeys(ctx context.Context, view *catalog.View, t *schema.Table) error {
 	for _, key := range t.ForeignKeys {
-		if key.NotValid || !r.mayDisagree(t, cmp.Or(view.TableByID(key.Table), t)) {
+		// A partitioned table has no shards of its own, so its partitions decide.
+		tables := append(view.WithPartitions(t), view.WithPartitions(cmp.Or(view.TableByID(key.Table), t))...)
+		if key.NotValid || !r.mayDisagree(tables...) {
 			continue
 		}
 		_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
