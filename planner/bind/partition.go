@@ -82,10 +82,11 @@ func (p *Partitions) Derived(t *schema.Table) (list []expr.Expr, err error) {
 	if len(texts) == 0 {
 		return nil, nil
 	}
-	key := columnsKey(t)
+	parts := []string{columnsKey(t)}
 	for _, d := range texts {
-		key += d.Text + "\x00"
+		parts = append(parts, d.Text)
 	}
+	key := strings.Join(parts, "\x00")
 	if list = p.derived[key]; list == nil {
 		list, err = p.b.IndexExprs(t)
 		p.derived[key] = list

@@ -30,7 +30,7 @@ const LocatorColumn = -1
 // OID of the table itself.
 const TableOIDColumn = -2
 
-// XminColumn, in VirtualScan.Columns, asks for the system column xmin of a catalog.
+// XminColumn in VirtualScan.Columns asks for the system column xmin of a catalog.
 const XminColumn = -3
 
 type (
