@@ -80,6 +80,9 @@ const perSignature = 8
 // skipped are the signatures whose result no two systems share, or whose
 // arguments only make sense together; these are in the golden files.
 func skipped(s *function.Signature) bool {
+	if s.Name == "satisfies_hash_partition" {
+		return true // PostgreSQL needs a real table for it, so the logic test partition.slt compares it
+	}
 	switch s.Name {
 	case "random", "setseed", "pg_sleep", "pg_sleep_for", "pg_sleep_until", "pg_column_size", "current_query", "gen_random_uuid", "now", "transaction_timestamp", "statement_timestamp", "clock_timestamp",
 		"current_timestamp", "localtimestamp", "current_date", "timeofday", "version", "current_database",

@@ -53,3 +53,7 @@ func satisfiesHashPartition(_ *kernel.Env, out *vector.Vector, args []*vector.Ve
 	}
 	return nil
 }
+
+func refuseHashKeyArray(*kernel.Env, *vector.Vector, []*vector.Vector, vector.Rows) error {
+	return sqlerr.NotSupported("satisfies_hash_partition with VARIADIC")
+}

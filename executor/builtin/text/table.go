@@ -47,6 +47,7 @@ func textEntries() kernel.Table {
 		"hashint8(int8)":              kernel.Row(hashInt8),
 
 		"satisfies_hash_partition(oid,int4,int4,any...)": kernel.Row(satisfiesHashPartition),
+		"satisfies_hash_partition(oid,int4,int4,*any)":   kernel.Row(refuseHashKeyArray),
 
 		"unistr(text)":               kernel.Row(unistr),
 		"quote_literal(anyelement)":  kernel.Bound(quoteAny),
