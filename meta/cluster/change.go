@@ -29,9 +29,13 @@ func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state
 // do not exist are passed over. It returns a revision at which the view shows it.
 func (c *Cluster) RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		return planChange(v, ids, false, func(ch *chunk, i int) {
+		txns, err := planChange(v, ids, false, func(ch *chunk, i int) {
 			ch.shards = slices.Delete(ch.shards, i, i+1)
 		}, func(*schema.Shard) bool { return true })
+		if last := len(txns) - 1; last >= 0 {
+			txns[last].Then = append(txns[last].Then, forgetCreation(v, ids)...)
+		}
+		return txns, err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("cluster: remove shards: %w", err)
@@ -46,7 +50,7 @@ func (c *Cluster) DropTable(ctx context.Context, table schema.TableID) (rev int6
 		if v.tables[table] == nil {
 			return nil, nil
 		}
-		return []etcd.Txn{{Then: []etcd.Op{etcd.DeletePrefix(catalog.ShardsPrefix(table))}}}, nil
+		return []etcd.Txn{{Then: []etcd.Op{etcd.DeletePrefix(catalog.ShardsPrefix(table)), etcd.Delete(creationTimesKey(table))}}}, nil
 	})
 	if err != nil {
 		return 0, fmt.Errorf("cluster: drop table %d: %w", table, err)

@@ -48,6 +48,9 @@ func (c *Cluster) CreateShards(ctx context.Context, t *schema.Table, want []sche
 			if txn, rest, err = planShards(v, t, want, beside); err != nil || len(txn.Then) == 0 {
 				return nil, err
 			}
+			if err := c.recordCreation(ctx, &txn, v, t, want[:len(want)-len(rest)]); err != nil {
+				return nil, err
+			}
 			unchanged, err := c.layoutStands(ctx, t)
 			txn.If = append(txn.If, unchanged)
 			return []etcd.Txn{txn}, err

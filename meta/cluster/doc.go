@@ -15,6 +15,7 @@
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
 //	/shards-created       empty; its revision is that of the last creation of shards
+//	/created/<table>      when the slices of a hypertable were created; views do not hold it
 //	/moves/<id>           shards that are moving to another group (encodeMove)
 //	/moves-begun          empty; its revision is that of the last new move
 //	/moves-switched       empty; its revision is that of the last change of a shard's group
@@ -51,6 +52,13 @@
 // record lists the first slice of each such stretch as version 1 does. Two uvarints follow for each
 // stretch: the low and the high half of a bitmap, whose bit i stands for the slice i widths later.
 // A view has this form whatever the record's version, and takes about 220 bytes for a slice group.
+//
+// # The record of creation times, version 1
+//
+//	for each range of slices that share their times, in order and in µs:
+//	  svarint  start of the first slice minus that of the previous range
+//	  svarint  earliest creation minus that of the previous range
+//	  svarint  latest creation minus the earliest
 //
 // # Placement
 //

@@ -103,6 +103,10 @@ const (
 	// LevelMoreIndexes allows unbuilt indexes, jsonb keys and PL/pgSQL functions in stored expressions. An
 	// earlier release would compute other entries for them, or none.
 	LevelMoreIndexes = 9
+	// LevelCreationTimes records when slices are created. An earlier manager would let the records go stale.
+	LevelCreationTimes = 9
+	// LevelTimeFunctions allows time partitioning functions. An earlier release would drop chunks by another column.
+	LevelTimeFunctions = 9
 
 	firstRollingLevel = 2
 )

@@ -49,7 +49,7 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 	if err := checkShard(t, id); err != nil {
 		return err
 	}
-	_, err := c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
+	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
 		if _, known := v.Shard(id); known {
 			return nil, nil
 		}
@@ -65,7 +65,8 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 			conds, ops := k.edit.changes(v.level)
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
-		return []etcd.Txn{txn}, nil
+		err := c.recordCreation(ctx, &txn, v, t, []schema.ShardID{id})
+		return []etcd.Txn{txn}, err
 	})
 	if err != nil {
 		return fmt.Errorf("cluster: adopt shard %+v: %w", id, err)
