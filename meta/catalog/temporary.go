@@ -84,7 +84,7 @@ func (v *View) withPermanentReaders(drop []schema.ObjectID) (change *schema.Chan
 		gone[id] = true
 	}
 	isGone := func(d schema.Dependency) bool { return gone[d.ID] }
-	objects := slices.Concat(v.Objects(schema.FunctionObject), v.Objects(schema.ViewObject))
+	objects := slices.Concat(v.Objects(schema.FunctionObject), v.Objects(schema.ViewObject), v.Objects(schema.JobObject))
 	for known := 0; known < len(drop); {
 		known = len(drop)
 		for _, o := range objects {
