@@ -35,6 +35,11 @@ const interval = 250 * time.Millisecond
 // reclaimEvery is how many intervals lie between two calls of Options.Reclaim.
 const reclaimEvery = 12
 
+// reclaimAfter is how long those calls go on once the disk is no longer nearly full. A call often
+// frees just enough to pass the mark, by shrinking the logs. A table that the operator drops at about
+// that time would otherwise keep its space until a compaction happens to reach it.
+const reclaimAfter = 2 * time.Minute
+
 // startBytes has room for the log files that a start makes.
 const startBytes = 96 << 20
 
@@ -69,7 +74,7 @@ type Options struct {
 	// Stop is called once, from a goroutine of the Watcher, when the node must stop in
 	// order. It must not call Close.
 	Stop func(error)
-	// Reclaim is called each few seconds while the disk is nearly full, to give back what
+	// Reclaim is called each few seconds while the disk is nearly full and shortly after, to give back what
 	// is not needed any more. Default: nothing.
 	Reclaim func()
 	// Logger hears when marks are passed. Default: nothing.
@@ -108,6 +113,7 @@ func Watch(o Options) (*Watcher, error) {
 	w.wg.Go(func() {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
+		var reclaimUntil time.Time
 		for i := 0; ; i++ {
 			select {
 			case <-tick.C:
@@ -115,7 +121,10 @@ func Watch(o Options) (*Watcher, error) {
 				return
 			}
 			w.look(i%resizeEvery == 0)
-			if w.full.Load() && i%reclaimEvery == 0 {
+			if w.full.Load() {
+				reclaimUntil = time.Now().Add(reclaimAfter)
+			}
+			if time.Now().Before(reclaimUntil) && i%reclaimEvery == 0 {
 				w.opts.Reclaim()
 			}
 		}

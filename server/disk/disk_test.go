@@ -102,6 +102,27 @@ func TestWatch(t *testing.T) {
 	})
 }
 
+func TestReclaimOutlastsFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		marks, d := MarksOf(total), &fakeDisk{FS: store.MemFS()}
+		d.free.Store(5 << 30)
+		var calls atomic.Int64
+		w, err := Watch(Options{FS: d, Ballast: int64(marks.start()), Reclaim: func() { calls.Add(1) }})
+		require.NoError(t, err)
+		defer w.Close()
+		callsWith := func(free uint64, span time.Duration) int64 {
+			d.free.Store(free + marks.start())
+			time.Sleep(span)
+			synctest.Wait()
+			return calls.Swap(0)
+		}
+		require.Zero(t, callsWith(marks.Low, time.Minute))
+		require.Positive(t, callsWith(marks.Low-1, reclaimEvery*interval))
+		require.Positive(t, callsWith(marks.Low, reclaimAfter))
+		require.Zero(t, callsWith(marks.Low, time.Minute))
+	})
+}
+
 // Small disks keep most of themselves, large ones do not lose a 20th.
 func TestMarks(t *testing.T) {
 	for total, want := range map[uint64]Marks{
