@@ -194,7 +194,9 @@ func TestImportAboveTransactionLimit(t *testing.T) {
 		fmt.Fprintf(&rows, "%d,x%010000d\n", i, i)
 	}
 	file := x.file("big.csv", "n,s\n"+rows.String())
-	x.refuse("use --in-batches", "import", "--table", "big", file)
+	x.run("import", "--table", "whole", file) // the limit applies only to a table that has rows
+	x.refuse("use --in-batches", "import", "--table", "whole", file)
+	require.Equal(t, "2000|2000", x.sql("SELECT count(*), count(DISTINCT n) FROM whole"))
 	x.refuse("line 2002", "import", "--table", "big", "--in-batches", x.file("bad.csv", x.read(file)+"1,2,3\n"))
 	require.Empty(t, x.columns("big"))
 	x.run("import", "--table", "big", "--in-batches", file)

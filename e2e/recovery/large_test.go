@@ -99,9 +99,10 @@ func TestCopyInPieces(t *testing.T) {
 		tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(data.String()+more), "COPY m FROM STDIN")
 		return tag.RowsAffected(), err
 	}
-	exec("CREATE TABLE m (id int PRIMARY KEY, body text)")
+	exec("CREATE TABLE m (id int PRIMARY KEY, body text); INSERT INTO m VALUES (-1)") // an empty table has no limit
 	_, err = load("")
 	require.Equal(t, "54000", sqlstate(err))
+	exec("DELETE FROM m WHERE id = -1")
 	require.Zero(t, count(t, c, "SELECT count(*) FROM m"))
 
 	exec("SET copy_from_atomic = off")

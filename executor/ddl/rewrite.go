@@ -90,9 +90,14 @@ func (r *rewriter) rewrite(w *physical.Rewrite, t *schema.Table) (err error) {
 	if err != nil {
 		return duplicate(err, q)
 	}
+	UseDraft(t, draft)
+	return nil
+}
+
+// UseDraft makes a filled draft the storage of t, which must be a copy of the table's descriptor.
+func UseDraft(t, draft *schema.Table) {
 	t.StorageID, t.Since, t.Indexes = draft.ID, 0, draft.Indexes
 	t.OrderBy, t.OrderSource = draft.OrderBy, draft.OrderSource // the indexes may have chosen it
-	return nil
 }
 
 // rowRules are what new rows must not fulfil.

@@ -55,33 +55,58 @@ func (db *DB) fill(ctx context.Context, t *schema.Table, restores bool, next fun
 	if db.closed.Load() {
 		return 0, ErrClosed
 	}
-	for more := true; more; {
-		var n int64
-		n, more, err = db.fillSome(ctx, t, restores, next)
-		if rows += n; err != nil {
-			return rows, err
-		}
-	}
-	return rows, nil
-}
-
-// fillSome writes the rows of one transaction; more is false at the end.
-func (db *DB) fillSome(ctx context.Context, t *schema.Table, restores bool, next func() (*vector.Batch, error)) (rows int64, more bool, err error) {
-	tx := db.Begin(ReadCommitted)
-	tx.guarded, tx.restores = true, restores
-	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
-	for tx.buffered.Bytes() < min(fillBytes, db.opts.MaxTxnBytes/2) {
+	f := filler{db: db, table: t, restores: restores}
+	defer func() { err = errors.Join(err, f.rollback(ctx)) }()
+	for {
 		b, err := next()
 		if err != nil {
-			return rows, false, err
+			return rows, err
 		}
 		if b == nil {
-			return rows, false, tx.Commit(ctx)
+			return rows, f.commit(ctx)
 		}
-		if err := tx.Insert(ctx, t, b); err != nil {
-			return rows, false, err
+		if err := f.insert(ctx, b); err != nil {
+			return rows, err
 		}
 		rows += int64(b.Count())
 	}
-	return rows, true, tx.Commit(ctx)
+}
+
+// filler writes the rows of a draft in a series of transactions.
+type filler struct {
+	db       *DB
+	table    *schema.Table
+	restores bool
+	tx       *Txn // nil between two transactions
+}
+
+func (f *filler) current() *Txn {
+	if f.tx == nil {
+		f.tx = f.db.Begin(ReadCommitted)
+		f.tx.guarded, f.tx.restores = true, f.restores
+	}
+	return f.tx
+}
+
+func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
+	if err := f.current().Insert(ctx, f.table, b); err != nil {
+		return err
+	}
+	if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) {
+		return nil
+	}
+	return f.commit(ctx)
+}
+
+func (f *filler) commit(ctx context.Context) error {
+	return errors.Join(f.current().Commit(ctx), f.rollback(ctx))
+}
+
+// rollback ends the current transaction, if there is one. The rows of earlier ones stay.
+func (f *filler) rollback(ctx context.Context) error {
+	tx := f.tx
+	if f.tx = nil; tx == nil {
+		return nil
+	}
+	return tx.Rollback(ctx)
 }

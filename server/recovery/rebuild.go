@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -183,35 +181,5 @@ func (r *repair) scan(ctx context.Context, t *schema.Table, f func(*vector.Batch
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	spec := read.Spec{Table: t, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
-	for i := range t.Columns {
-		spec.Columns = append(spec.Columns, i)
-	}
-	scan, err := tx.Scan(ctx, spec)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, scan.Close()) }()
-	reader, err := scan.Open()
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, reader.Close()) }()
-	columns := make([]vector.Vector, len(t.Columns))
-	for {
-		morsel, err := reader.Next()
-		if morsel == nil || err != nil {
-			return err
-		}
-		b := &vector.Batch{Len: morsel.Rows()}
-		for i := range columns {
-			if err := morsel.Decode(i, 0, morsel.Rows(), &columns[i]); err != nil {
-				return err
-			}
-			b.Cols = append(b.Cols, &columns[i])
-		}
-		if err := f(b); err != nil {
-			return err
-		}
-	}
+	return txn.EachBatch(ctx, tx, t, f)
 }

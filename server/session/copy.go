@@ -137,8 +137,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, sourc
 		return 0, 0, err
 	}
 	defer source.reader.Close()
-	if source.inPieces {
-		source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
+	source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
+	if !source.inPieces {
+		source.load = newCopyLoad(s, plan)
 	}
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
@@ -173,7 +174,12 @@ func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource,
 	if t := plan.Copy.Table; s.tx.alone && !source.inPieces && !plan.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
 		source.autocommit = s.tx.txn
 	}
-	rows, err := c.drain(ctx, w)
+	var rows int64
+	if source.load != nil {
+		rows, err = source.load.run(ctx, c)
+	} else {
+		rows, err = c.drain(ctx, w)
+	}
 	return rows, source.withLine(err)
 }
 
@@ -216,9 +222,13 @@ func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*pl
 		return nil, err
 	}
 	if p.Copy.Table.ID != last.Copy.Table.ID || !slices.Equal(p.Fields, last.Fields) {
-		return nil, sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", last.Copy.Table.Name)
+		return nil, errChangedDuringCopy(last.Copy.Table)
 	}
 	return p, s.writable(p)
+}
+
+func errChangedDuringCopy(t *schema.Table) error {
+	return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", t.Name)
 }
 
 func copyColumns(fields []physical.Field) []copyio.Column {
@@ -244,9 +254,11 @@ type copySource struct {
 	size, maxSize, rowSize int
 	// autocommit is the transaction, if nothing happens between the last batch and its commit.
 	autocommit *txn.Txn
+	// load takes the rows in place of the transaction, unless it is nil.
+	load *copyLoad
 }
 
-// fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
+// fitPieces ends batches and pieces early enough for a transaction to hold them. The client's bytes are no
 // measure for that, because short rows grow when they are stored, and indexes repeat their values.
 func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
 	// The last batch can exceed maxSize by twice maxSize. The rest is a margin for the estimate.

@@ -57,6 +57,9 @@ func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, prof
 
 func (s *Session) env(t *executor.Bound, input op.Operator) *executor.Env {
 	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{s}, Virtual: s.virtualTables(), Keys: s.foreign.Watch, Triggers: s.triggers, Input: input}
+	if source, ok := input.(*copySource); ok && source.load != nil {
+		source.load.Bound, env.Txn = t, source.load
+	}
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := s.engine; s.vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

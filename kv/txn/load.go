@@ -1,0 +1,182 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Load inserts any number of rows into a table that has no committed rows.
+//
+// It begins as plain inserts of a transaction, because most loads are small. When the transaction nears
+// MaxTxnBytes, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
+// there as DB.Fill does. The caller then makes that draft the table's storage, as after a rewrite, so
+// the rows still appear all at once or not at all.
+//
+// Nothing else in the transaction may read or write the table between the first Insert and Finish.
+type Load struct {
+	t        *Txn
+	newDraft NewDraft
+	// largest is the most that one batch has added to the transaction.
+	largest int64
+	// nextTry is the size of the transaction below which the Load does not try to switch to a draft.
+	nextTry int64
+	// filler is nil until the Load has switched.
+	filler *filler
+}
+
+// NewDraft creates an empty draft of a table. The Derive computes the expressions of its indexes.
+type NewDraft func(context.Context) (*schema.Table, Derive, error)
+
+// NewLoad begins a Load within the current statement of t. The caller must close it.
+func NewLoad(t *Txn, newDraft NewDraft) *Load {
+	l := &Load{t: t, newDraft: newDraft, nextTry: t.db.opts.MaxTxnBytes / 2}
+	if t.isolation != ReadCommitted {
+		l.nextTry = math.MaxInt64 // its snapshot would not show the rows of the draft
+	}
+	return l
+}
+
+// Expect is like Txn.Expect.
+func (l *Load) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*vector.Batch]) error {
+	if l.filler != nil {
+		return l.filler.current().Expect(ctx, l.filler.table, batches)
+	}
+	return l.t.Expect(ctx, tbl, batches)
+}
+
+// Insert is like Txn.Insert. All calls must name the same table.
+func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
+	// The switch comes as late as it can, because a load that fits should not take stronger locks.
+	written := l.t.buffered.Bytes()
+	if l.filler == nil && written >= max(l.nextTry, l.t.db.opts.MaxTxnBytes-fillBytes-2*l.largest) {
+		if err := l.trySwitch(ctx, tbl); err != nil {
+			return err
+		}
+	}
+	if l.filler != nil {
+		return l.filler.insert(ctx, b)
+	}
+	err := l.t.Insert(ctx, tbl, b)
+	l.largest = max(l.largest, l.t.buffered.Bytes()-written)
+	return err
+}
+
+// trySwitch switches to a draft, unless the table has committed rows or another writer.
+func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
+	if found, err := l.t.db.hasRows(ctx, tbl); found || err != nil {
+		l.nextTry = math.MaxInt64
+		return err
+	}
+	// Waiting would deadlock two loads of one table, each of which may still fit its transaction.
+	err := l.t.LockTable(ctx, tbl.Storage(), tablelock.Exclusive, false)
+	if errors.Is(err, replica.ErrLockTimeout) {
+		const tries = 256
+		l.nextTry = l.t.buffered.Bytes() + l.t.db.opts.MaxTxnBytes/tries
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	draft, derive, err := l.newDraft(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.t.Own(ctx, draft.Storage()); err != nil {
+		return err
+	}
+	// The new snapshot shows the rows loaded so far, and any that were committed just before the lock.
+	if err := l.t.Statement(ctx); err != nil {
+		return err
+	}
+	l.filler = &filler{db: l.t.db, table: draft}
+	return EachBatch(ctx, l.t, tbl, func(b *vector.Batch) error {
+		b, err := derive(b)
+		if err != nil {
+			return err
+		}
+		return l.filler.insert(ctx, b)
+	})
+}
+
+// Finish returns the draft that has all rows of the table, or nil if the Load has not needed one.
+func (l *Load) Finish(ctx context.Context) (*schema.Table, error) {
+	if l.filler == nil {
+		return nil, nil
+	}
+	return l.filler.table, l.filler.commit(ctx)
+}
+
+// Close releases what an unfinished Load holds. Whoever has created the draft drops it.
+func (l *Load) Close(ctx context.Context) error {
+	if l.filler == nil {
+		return nil
+	}
+	return l.filler.rollback(ctx)
+}
+
+var errFoundRow = errors.New("found a row")
+
+// hasRows reports whether a table has committed rows. The caller holds a lock on it.
+func (db *DB) hasRows(ctx context.Context, tbl *schema.Table) (found bool, err error) {
+	tx := db.Begin(ReadCommitted)
+	tx.guarded = true
+	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
+	if err := tx.Statement(ctx); err != nil {
+		return false, err
+	}
+	if err := EachBatch(ctx, tx, tbl, func(*vector.Batch) error { return errFoundRow }); !errors.Is(err, errFoundRow) {
+		return false, err
+	}
+	return true, nil
+}
+
+// EachBatch calls f with all rows of a table that the current statement of t sees. A batch has at
+// least one row, and is valid until f returns.
+func EachBatch(ctx context.Context, t *Txn, tbl *schema.Table, f func(*vector.Batch) error) (err error) {
+	spec := read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	for i := range tbl.Columns {
+		spec.Columns = append(spec.Columns, i)
+	}
+	scan, err := t.Scan(ctx, spec)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, scan.Close()) }()
+	reader, err := scan.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, reader.Close()) }()
+	columns := make([]vector.Vector, len(tbl.Columns))
+	for {
+		if err := admission.Pace(ctx); err != nil {
+			return err
+		}
+		morsel, err := reader.Next()
+		if morsel == nil || err != nil {
+			return err
+		}
+		b := &vector.Batch{Len: morsel.Rows()}
+		if b.Len == 0 {
+			continue
+		}
+		for i := range columns {
+			if err := morsel.Decode(i, 0, b.Len, &columns[i]); err != nil {
+				return err
+			}
+			b.Cols = append(b.Cols, &columns[i])
+		}
+		if err := f(b); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/ddl"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
+)
+
+// copyLoad is the transaction as the operators of an atomic COPY see it. It sends their inserts
+// through a txn.Load, so that --max-txn-bytes does not limit a COPY into an empty table.
+type copyLoad struct {
+	*executor.Bound
+	s      *Session
+	insert *physical.Insert
+	load   *txn.Load
+	q      *op.Context
+}
+
+// newCopyLoad returns nil if the table's rows cannot move to another storage during the COPY.
+func newCopyLoad(s *Session, p *plan) *copyLoad {
+	// Functions, triggers and foreign keys could look for the rows in the old storage. Reads of the
+	// past need that storage, and so does an index that is being built concurrently.
+	insert, ok := p.Plan.(*physical.Insert)
+	if !ok || p.Routines || insert.Triggers != nil || insert.Routing != nil || insert.Table.History > 0 ||
+		slices.ContainsFunc(insert.Table.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding }) ||
+		slices.ContainsFunc(s.view().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
+		return nil
+	}
+	return &copyLoad{s: s, insert: insert}
+}
+
+// Insert implements write.Store.
+func (l *copyLoad) Insert(ctx context.Context, t *schema.Table, b *vector.Batch) error {
+	return l.load.Insert(ctx, t, b)
+}
+
+// Expect implements write.Store.
+func (l *copyLoad) Expect(ctx context.Context, t *schema.Table, batches iter.Seq[*vector.Batch]) error {
+	return l.load.Expect(ctx, t, batches)
+}
+
+// run runs the open operators of the COPY to their end, and returns the number of rows.
+func (l *copyLoad) run(ctx context.Context, c *cursor) (rows int64, err error) {
+	l.q, l.load = c.q, txn.NewLoad(l.Txn, l.newDraft)
+	defer func() {
+		if failure := l.load.Close(ctx); failure != nil {
+			err = errors.Join(err, failure)
+		}
+	}()
+	if rows, err = c.drain(ctx, nil); err != nil {
+		return 0, err
+	}
+	draft, err := l.load.Finish(ctx)
+	if err != nil {
+		return 0, l.q.Explain(write.Error(err, l.q.Values))
+	}
+	if draft == nil {
+		return rows, nil
+	}
+	return rows, l.replaceStorage(ctx, draft)
+}
+
+func (l *copyLoad) newDraft(ctx context.Context) (*schema.Table, txn.Derive, error) {
+	s := l.s
+	deriver, err := write.NewDeriver(l.insert.Table, l.insert.Derived)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s.tx.catalog == nil {
+		s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
+	}
+	draft, err := s.tx.catalog.Draft(ctx, l.insert.Table)
+	return draft, func(b *vector.Batch) (*vector.Batch, error) { return deriver.Derive(l.q, b) }, err
+}
+
+// replaceStorage gives the table the rows of the draft. It first waits for the table's readers.
+func (l *copyLoad) replaceStorage(ctx context.Context, draft *schema.Table) error {
+	s, planned := l.s, l.insert.Table
+	if err := l.ChangeTable(ctx, planned.Storage()); err != nil {
+		return err
+	}
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	view := s.view()
+	t := view.TableByID(planned.ID)
+	if t == nil || t.Version != planned.Version {
+		return errChangedDuringCopy(planned)
+	}
+	t = t.Clone()
+	ddl.UseDraft(t, draft)
+	_, err := definitions{s}.Apply(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t}})
+	return err
+}
