@@ -16,12 +16,14 @@ func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
 	const join = "SELECT 1 FROM (VALUES (1)) l(n) ASOF JOIN (VALUES (1)) r(n) ON l.n >= r.n "
 	for sql, level := range map[string]uint32{
 		"CREATE TABLE p (a int) PARTITION BY LIST (a)": cluster.LevelPartitions,
-		"CREATE TABLE kept (j jsonb UNIQUE)":           cluster.LevelMoreIndexes,
-		"SELECT stats_agg(1)":                          cluster.LevelSummaries,
-		"SELECT counter_agg(now(), 1) OVER ()":         cluster.LevelSummaries,
-		"CREATE TABLE kept (s statssummary1d[])":       cluster.LevelSummaries,
-		join + "TOLERANCE 1":                           cluster.LevelAsofTolerance,
-		join + "AND l.n - r.n <= 1":                    cluster.LevelAsofTolerance,
+
+		"CREATE TABLE p (a int8) WITH (partition_by = a, partition_stripe = 8)": cluster.LevelStripes,
+		"CREATE TABLE kept (j jsonb UNIQUE)":                                    cluster.LevelMoreIndexes,
+		"SELECT stats_agg(1)":                                                   cluster.LevelSummaries,
+		"SELECT counter_agg(now(), 1) OVER ()":                                  cluster.LevelSummaries,
+		"CREATE TABLE kept (s statssummary1d[])":                                cluster.LevelSummaries,
+		join + "TOLERANCE 1":                                                    cluster.LevelAsofTolerance,
+		join + "AND l.n - r.n <= 1":                                             cluster.LevelAsofTolerance,
 	} {
 		_, err := planText(sql, Options{Catalog: c, Level: level - 1})
 		require.ErrorContains(t, err, "upgraded", sql)

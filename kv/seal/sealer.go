@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -494,6 +495,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.InDirectory(sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}
+		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {
+			rests = sh.LastTS <= ago(quiet*stripePatience)
+		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
 		if has := sealed[sh.ID]; full && rests && has != nil && has.LastTS != sh.LastTS {
@@ -565,6 +569,16 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		worked, done = worked || released, done && all
 	}
 	return worked, done, nil
+}
+
+// stripePatience is how many times as long a stripe of the current slice must be unchanged to count as
+// idle. Neighbouring series are written together, so their shard pauses from one reading to the next.
+// Sealing it in each pause would sort the same rows again and again.
+const stripePatience = 30
+
+// isCurrent reports whether a shard's slice has not ended yet.
+func isCurrent(t *schema.Table, id schema.ShardID) bool {
+	return t.Sliced() && t.SliceEnd(id.Start) > time.Now().UnixMicro()-vector.EpochUnixMicro
 }
 
 // rewritePause returns how much longer a regular table's shard must be idle if its rows have been

@@ -28,6 +28,8 @@ const (
 	LevelShardMoves = 8
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
 	LevelPartitions = 9
+	// LevelStripes allows partition_stripe. An earlier release would put rows into other partitions.
+	LevelStripes = 9
 	// LevelSliceBitmaps lets the record of a slice group store similar slices as a bitmap.
 	LevelSliceBitmaps = 9
 	// LevelTwoFailures allows five voters, requested repairs, banned nodes and rescues of groups. An earlier

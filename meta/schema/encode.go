@@ -51,10 +51,11 @@ const (
 	tableReferrers   = 55 // packed varints
 	// The first release stored an unknown unit as microseconds. So microseconds count as named
 	// only with this field.
-	tableMicrosNamed = 56 // varint, 1
-	tableOrderSource = 60 // varint
-	tableFixedOrigin = 75 // varint, 1
-	tableTimeChoice  = 76 // varint
+	tableMicrosNamed = 56  // varint, 1
+	tableOrderSource = 60  // varint
+	tableFixedOrigin = 75  // varint, 1
+	tableTimeChoice  = 76  // varint
+	tableStripe      = 130 // zigzag
 
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
@@ -137,6 +138,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendUint(b, tableSince, uint64(t.Since))
 		b = appendUint(b, tableChanged, uint64(t.Changed))
 		b = appendInt(b, tableHistory, t.History)
+		b = appendInt(b, tableStripe, t.PartitionStripe)
 		if !t.OrderedKeys {
 			b = appendOrdinals(b, tableSortBy, t.OrderBy)
 		}
@@ -236,6 +238,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			t.FixedOrigin = f.num != 0
 		case tableWidth:
 			return setInt(&t.Width, f)
+		case tableStripe:
+			return setInt(&t.PartitionStripe, f)
 		case tableMaxRows:
 			return setInt(&t.MaxRows, f)
 		case tablePartitions:

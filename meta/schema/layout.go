@@ -23,8 +23,17 @@ func (t *Table) SameLayout(o *Table) bool {
 		}
 	}
 	return t.sameColumns(t.Key, o, o.Key) &&
-		t.sameColumns(t.PartitionBy, o, o.PartitionBy) &&
+		t.sameColumns(t.PartitionBy, o, o.PartitionBy) && t.Stripe() == o.Stripe() &&
 		t.sameColumns(t.KeyOrder(), o, o.KeyOrder())
+}
+
+// Stripe returns how many consecutive values of the partition column share a partition, or 0 if the
+// values are hashed. Stripes need a single partition column of type bigint, which ALTER TABLE can change.
+func (t *Table) Stripe() int64 {
+	if t.PartitionStripe <= 0 || len(t.PartitionBy) != 1 || t.Columns[t.PartitionBy[0]].Type.ID != types.Int8 {
+		return 0
+	}
+	return t.PartitionStripe
 }
 
 // SameFace reports whether statements see the same table: its name, and the names, types

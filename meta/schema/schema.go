@@ -152,6 +152,8 @@ type Table struct {
 	// table hashes its key, and all its partitions lie in one group.
 	Partitions  int
 	PartitionBy []int
+	// PartitionStripe is the option partition_stripe, or 0. Stripe says whether it applies.
+	PartitionStripe int64
 	// OrderBy lists the ordinals by which the rows of a table without a primary key are sorted
 	// where many lie together. In tables of earlier versions, OrderedKeys, they lead the row
 	// key too.

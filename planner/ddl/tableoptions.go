@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -39,7 +40,7 @@ const unknownUnit = "unknown"
 
 // knownOptions are listed when an option is not one of them.
 const knownOptions = "time_column, time_unit, slice, origin, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
-	"retention_paused, due_column, due_by, due_unit, ttl_column, ttl_unit"
+	"partition_stripe, retention_paused, due_column, due_by, due_unit, ttl_column, ttl_unit"
 
 // options are the options as written; what is nil or 0 was not given.
 type options struct {
@@ -48,6 +49,7 @@ type options struct {
 	slice, origin        *option
 	maxRows              *int64
 	partitions           int
+	stripe               int64
 	partitionBy, orderBy []string
 	replicas             int
 	retention, gcTTL     *option
@@ -215,7 +217,7 @@ func (v *option) integer(name string, low, high int64) (int64, error) {
 // set takes one of our options.
 func (o *options) set(name string, v *option) error {
 	switch name {
-	case "time_column", "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "order_by", "replicas", "retention", "gc_ttl":
+	case "time_column", "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "partition_stripe", "order_by", "replicas", "retention", "gc_ttl":
 		if v == nil {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
 		}
@@ -246,6 +248,8 @@ func (o *options) set(name string, v *option) error {
 		o.partitions = int(n)
 	case "partition_by":
 		o.partitionBy, o.partitionByPos = identifiers(v.text), v.pos
+	case "partition_stripe":
+		o.stripe, err = v.integer(name, 1, math.MaxInt64)
 	case "order_by":
 		o.orderBy = identifiers(v.text)
 	case "replicas":
@@ -347,6 +351,11 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 			return err
 		}
 	}
+	if o.stripe > 0 {
+		if err := b.RequireLevel(cluster.LevelStripes, "option \"partition_stripe\""); err != nil {
+			return err
+		}
+	}
 	if o.maxRows != nil {
 		t.MaxRows = *o.maxRows
 	}
@@ -417,6 +426,9 @@ func layoutOptions(t *schema.Table) []string {
 	if len(t.PartitionBy) > 0 {
 		add("partition_by", names(t.PartitionBy))
 	}
+	if t.Stripe() > 0 {
+		add("partition_stripe", strconv.FormatInt(t.Stripe(), 10))
+	}
 	if orderIsOption(t) {
 		add("order_by", names(t.OrderBy))
 	}
@@ -467,7 +479,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			layout = append(layout, w)
 		case "gc_ttl":
 			t.History, others = 0, append(others, w)
-		case "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "order_by":
+		case "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "partition_stripe", "order_by":
 			layout = append(layout, w)
 		default:
 			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
@@ -756,6 +768,9 @@ func partitioning(t *schema.Table, o *options) error {
 	}
 	if t.Time >= 0 && t.Partitions > 1 && len(t.PartitionBy) == 0 {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partitions\" requires option \"partition_by\" for this table")
+	}
+	if t.PartitionStripe = o.stripe; t.Stripe() != o.stripe {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partition_stripe\" requires one partition column of type bigint")
 	}
 	if len(o.orderBy) > 0 && len(t.Key) > 0 {
 		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")

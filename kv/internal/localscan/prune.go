@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file selects the shards that a scan has to read, by its time bounds and its primary key.
+// This file selects the shards that a scan has to read, by its time bounds, its primary key and its series.
 
 var errKeysInScope = errors.New("txn: a lookup of whole keys cannot be divided among nodes")
 
@@ -25,7 +25,7 @@ var errKeysInScope = errors.New("txn: a lookup of whole keys cannot be divided a
 func (sn *Snapshot) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
 	switch s := &sc.spec; {
 	case len(s.Key) == 0:
-		return sn.rowShards(s), nil
+		return sc.keepPartitionsOfLeads(sn.rowShards(s)), nil
 	case len(s.Key) < len(s.Table.Key):
 		return sn.PrefixShards(s), nil
 	case sn.Scope != nil:
@@ -34,6 +34,30 @@ func (sn *Snapshot) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) 
 		sp := layout.Of(s.Table)
 		return sn.shardOfRow(ctx, s, sc.codec, &sp, sc.own)
 	}
+}
+
+// keepPartitionsOfLeads removes the shards that cannot have any of Spec.Leads, if the table is
+// partitioned by its lead column.
+func (s *Scan) keepPartitionsOfLeads(shards []schema.Shard) []schema.Shard {
+	t := s.spec.Table
+	if len(s.spec.Leads) == 0 || t.Partitions == 1 || !t.Sliced() || !t.Searched() || !slices.Equal(t.PartitionBy, t.SortedBy()[:1]) {
+		return shards
+	}
+	places, isWanted := layout.Of(t), make([]bool, t.Partitions)
+	var encoded []byte
+	for _, d := range s.spec.Leads {
+		encoded = keys.AppendNullable(encoded[:0], t.Columns[t.PartitionBy[0]].Type, d)
+		isWanted[places.PartitionOf(encoded)] = true
+	}
+	return slices.DeleteFunc(shards, func(sh schema.Shard) bool {
+		if p := int(sh.ID.Partition); p >= t.Partitions || isWanted[p] { // rows without a time are not partitioned
+			return false
+		}
+		if !slices.Contains(s.thinned, sh.Group) {
+			s.thinned = append(s.thinned, sh.Group)
+		}
+		return true
+	})
 }
 
 // rowShards returns the shards within the time bounds of a scan.

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/prom/sample"
@@ -27,6 +28,11 @@ const (
 
 //go:embed layout.sql
 var layoutSQL string
+
+// stripeSQL gives a series one shard in each slice. Without it, a large fleet fills several shards in a
+// slice, and each has a few samples of every series. Hashing would split each request over all
+// partitions, while the series of one target have neighbouring IDs and so share a stripe.
+const stripeSQL = "ALTER TABLE prometheus.samples SET (partitions = 16, partition_by = 'series_id', partition_stripe = 8192)"
 
 // HasCreated reports whether a schema exists only because of this package.
 func HasCreated(view *catalog.View, name string) bool {
@@ -73,6 +79,9 @@ func (s *Store) ensureLayout(ctx context.Context, conn *session.Direct) error {
 		return err
 	}
 	script := layoutSQL
+	if s.opts.Engine.Cluster.View().Level() >= cluster.LevelStripes {
+		script += stripeSQL
+	}
 	// CREATE SCHEMA IF NOT EXISTS would need the privilege even if the schema exists.
 	for _, name := range []string{tableSchema, viewSchema} {
 		if !conn.View().HoldsTables(name) {
