@@ -95,6 +95,16 @@ func testLoads(t *testing.T, l, other loader) {
 	l.exec("DELETE FROM m")
 	require.NoError(t, l.load(data))
 	require.EqualValues(t, loadRows, count(t, other.c, "SELECT sum(count)::int8 FROM daily"))
+
+	// One batch of these rows exceeds the limit. The load leaves room for the transaction's later writes.
+	var wide strings.Builder
+	for i := range 3000 {
+		fmt.Fprintf(&wide, "%d\t2026-01-01\t%02000[1]d\n", i)
+	}
+	l.exec("BEGIN; CREATE TEMPORARY TABLE m " + columns)
+	require.NoError(t, l.load(wide.String()))
+	l.exec("INSERT INTO m VALUES (0, now(), repeat('x', 1500000)); COMMIT")
+	l.requireRows(3001)
 }
 
 // Readers see none of the rows of an unfinished load, and neither does a restart.

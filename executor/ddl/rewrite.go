@@ -97,6 +97,7 @@ func (r *rewriter) rewrite(w *physical.Rewrite, t *schema.Table) (err error) {
 // UseDraft makes a filled draft the storage of t, which must be a copy of the table's descriptor.
 func UseDraft(t, draft *schema.Table) {
 	t.StorageID, t.Since, t.Indexes = draft.ID, 0, draft.Indexes
+	t.Origin = draft.Origin                                     // the catalog gives a draft one if the table has none
 	t.OrderBy, t.OrderSource = draft.OrderBy, draft.OrderSource // the indexes may have chosen it
 }
 

@@ -47,8 +47,9 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 // can see yet: a draft of the catalog. It takes as many transactions as it needs, so
 // that neither memory nor MaxTxnBytes bounds the rows. Batches are as for Txn.Insert.
 // After an error the table may hold some of the rows: the caller drops it.
+// The rows may be as long as with AllowRestoredRows, because a repair copies stored rows with it.
 func (db *DB) Fill(ctx context.Context, t *schema.Table, next func() (*vector.Batch, error)) (rows int64, err error) {
-	return db.fill(ctx, t, false, next)
+	return db.fill(ctx, t, db.opts.Cluster.View().Level() >= cluster.LevelLongRestoredRows, next)
 }
 
 func (db *DB) fill(ctx context.Context, t *schema.Table, restores bool, next func() (*vector.Batch, error)) (rows int64, err error) {
@@ -89,13 +90,15 @@ func (f *filler) current() *Txn {
 }
 
 func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
-	if err := f.current().Insert(ctx, f.table, b); err != nil {
-		return err
-	}
-	if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) {
-		return nil
-	}
-	return f.commit(ctx)
+	return f.db.inPieces(f.table, b, func(b *vector.Batch) error {
+		if err := f.current().Insert(ctx, f.table, b); err != nil {
+			return err
+		}
+		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) {
+			return nil
+		}
+		return f.commit(ctx)
+	})
 }
 
 func (f *filler) commit(ctx context.Context) error {
@@ -109,4 +112,33 @@ func (f *filler) rollback(ctx context.Context) error {
 		return nil
 	}
 	return tx.Rollback(ctx)
+}
+
+// inPieces divides a batch that might not fit into a transaction that is half full.
+func (db *DB) inPieces(t *schema.Table, b *vector.Batch, insert func(*vector.Batch) error) error {
+	// Each index may repeat the values. The rest of the half is a margin for this estimate.
+	limit, fixed := int(db.opts.MaxTxnBytes/4)/(1+len(t.Indexes)), 48+16*len(b.Cols)
+	whole := b.Count() * fixed
+	for _, v := range b.Cols {
+		whole += len(v.Arena)
+	}
+	if whole <= limit {
+		return insert(b)
+	}
+	for rows := b.Rows().Selection(); len(rows) > 0; {
+		n := 0
+		for size := 0; n < len(rows) && size <= limit; n++ {
+			size += fixed
+			for _, v := range b.Cols {
+				if row := int(rows[n]); len(v.Arena) > 0 && v.Kind == vector.Bytes && !v.IsNull(row) {
+					size += len(v.Bytes(row))
+				}
+			}
+		}
+		if err := insert(&vector.Batch{Len: b.Len, Cols: b.Cols, Sel: rows[:n:n]}); err != nil {
+			return err
+		}
+		rows = rows[n:]
+	}
+	return nil
 }

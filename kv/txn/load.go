@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -55,6 +56,10 @@ func (l *Load) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*
 
 // Insert is like Txn.Insert. All calls must name the same table.
 func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
+	return l.t.db.inPieces(tbl, b, func(b *vector.Batch) error { return l.insertPiece(ctx, tbl, b) })
+}
+
+func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	// The switch comes as late as it can, because a load that fits should not take stronger locks.
 	written := l.t.buffered.Bytes()
 	if l.filler == nil && written >= max(l.nextTry, l.t.db.opts.MaxTxnBytes-fillBytes-2*l.largest) {
@@ -93,18 +98,35 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 	if err := l.t.Own(ctx, draft.Storage()); err != nil {
 		return err
 	}
+	l.filler = &filler{db: l.t.db, table: draft}
+	return l.moveRows(ctx, tbl, derive)
+}
+
+// moveRows copies the table's rows to the draft. It then undoes the statement's own writes, which
+// would otherwise leave the rest of the transaction no room.
+func (l *Load) moveRows(ctx context.Context, tbl *schema.Table, derive Derive) error {
+	var starts []writebuf.Position
+	for _, buffer := range l.t.buffered.Buffers {
+		starts = append(starts, buffer.Seen)
+	}
 	// The new snapshot shows the rows loaded so far, and any that were committed just before the lock.
 	if err := l.t.Statement(ctx); err != nil {
 		return err
 	}
-	l.filler = &filler{db: l.t.db, table: draft}
-	return EachBatch(ctx, l.t, tbl, func(b *vector.Batch) error {
+	err := EachBatch(ctx, l.t, tbl, func(b *vector.Batch) error {
 		b, err := derive(b)
 		if err != nil {
 			return err
 		}
 		return l.filler.insert(ctx, b)
 	})
+	if err != nil {
+		return err
+	}
+	for i, start := range starts {
+		l.t.buffered.Buffers[i].Seen = start
+	}
+	return l.t.Restart()
 }
 
 // Finish returns the draft that has all rows of the table, or nil if the Load has not needed one.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -104,7 +105,7 @@ func (c *copier) copyTable(ctx context.Context, change *catalog.Tx, t *schema.Ta
 	if err := c.scan(ctx, old, func(b *vector.Batch) error { return c.copyRows(ctx, b) }); err != nil {
 		return err
 	}
-	t.StorageID, t.Since, t.Indexes, t.OrderBy, t.OrderSource = draft.ID, 0, draft.Indexes, draft.OrderBy, draft.OrderSource
+	ddl.UseDraft(t, draft)
 	return nil
 }
 

@@ -137,8 +137,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, sourc
 		return 0, 0, err
 	}
 	defer source.reader.Close()
-	source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
-	if !source.inPieces {
+	if source.inPieces {
+		source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
+	} else {
 		source.load = newCopyLoad(s, plan)
 	}
 	for {
@@ -258,7 +259,7 @@ type copySource struct {
 	load *copyLoad
 }
 
-// fitPieces ends batches and pieces early enough for a transaction to hold them. The client's bytes are no
+// fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
 // measure for that, because short rows grow when they are stored, and indexes repeat their values.
 func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
 	// The last batch can exceed maxSize by twice maxSize. The rest is a margin for the estimate.

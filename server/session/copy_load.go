@@ -28,13 +28,18 @@ type copyLoad struct {
 
 // newCopyLoad returns nil if the table's rows cannot move to another storage during the COPY.
 func newCopyLoad(s *Session, p *plan) *copyLoad {
-	// Functions, triggers and foreign keys could look for the rows in the old storage. Reads of the
+	// Functions, triggers, foreign keys and cursors could look for the rows in the old storage. Reads of the
 	// past need that storage, and so does an index that is being built concurrently.
 	insert, ok := p.Plan.(*physical.Insert)
-	if !ok || p.Routines || insert.Triggers != nil || insert.Routing != nil || insert.Table.History > 0 ||
+	if !ok || p.Routines || insert.Triggers != nil || len(insert.Table.Triggers) > 0 || insert.Routing != nil || insert.Table.History > 0 ||
 		slices.ContainsFunc(insert.Table.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding }) ||
 		slices.ContainsFunc(s.view().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
 		return nil
+	}
+	for _, other := range s.portals {
+		if other.cursor != nil {
+			return nil
+		}
 	}
 	return &copyLoad{s: s, insert: insert}
 }
@@ -83,7 +88,7 @@ func (l *copyLoad) newDraft(ctx context.Context) (*schema.Table, txn.Derive, err
 	return draft, func(b *vector.Batch) (*vector.Batch, error) { return deriver.Derive(l.q, b) }, err
 }
 
-// replaceStorage gives the table the rows of the draft. It first waits for the table's readers.
+// replaceStorage gives the table the rows of the draft. It takes the lock that TRUNCATE takes.
 func (l *copyLoad) replaceStorage(ctx context.Context, draft *schema.Table) error {
 	s, planned := l.s, l.insert.Table
 	if err := l.ChangeTable(ctx, planned.Storage()); err != nil {
