@@ -540,7 +540,9 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 	o := options{replicas: t.Replicas}
 	for _, have := range layoutOptions(t) {
 		name, text, _ := strings.Cut(have, "=")
-		given := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == name })
+		given := slices.ContainsFunc(list, func(w ast.Option) bool {
+			return w.Name == name || w.Name == "partition_by" && name == "partition_stripe" // a stripe goes with its column
+		})
 		// Partitions that nobody has asked for lie together; naming their number would spread them.
 		if given || name == "partitions" && len(t.PartitionBy) == 0 && t.Partitions == defaultKeyedPartitions {
 			continue

@@ -49,15 +49,18 @@ func (s *Scan) keepPartitionsOfLeads(shards []schema.Shard) []schema.Shard {
 		encoded = keys.AppendNullable(encoded[:0], t.Columns[t.PartitionBy[0]].Type, d)
 		isWanted[places.PartitionOf(encoded)] = true
 	}
-	return slices.DeleteFunc(shards, func(sh schema.Shard) bool {
-		if p := int(sh.ID.Partition); p >= t.Partitions || isWanted[p] { // rows without a time are not partitioned
-			return false
+	kept, inGap := shards[:0], map[schema.GroupID]bool{}
+	s.afterGap = map[schema.ShardID]bool{}
+	for _, sh := range shards {
+		if p := int(sh.ID.Partition); p < t.Partitions && !isWanted[p] { // rows without a time are not partitioned
+			inGap[sh.Group] = true
+			continue
 		}
-		if !slices.Contains(s.thinned, sh.Group) {
-			s.thinned = append(s.thinned, sh.Group)
+		if kept = append(kept, sh); inGap[sh.Group] {
+			s.afterGap[sh.ID], inGap[sh.Group] = true, false
 		}
-		return true
-	})
+	}
+	return kept
 }
 
 // rowShards returns the shards within the time bounds of a scan.

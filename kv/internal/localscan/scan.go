@@ -31,9 +31,9 @@ type Scan struct {
 	// view has the groups of the shards, and moves the shards of which the store may have a second copy.
 	view  *cluster.View
 	moves replica.Moves
-	// thinned lists the groups in which partitions were left out. The key range of a unit of several
-	// shards would include those again.
-	thinned []schema.GroupID
+	// afterGap has the shards that follow a pruned partition in their group. Each begins a unit, because
+	// a unit's key range would otherwise include that partition again.
+	afterGap map[schema.ShardID]bool
 
 	cutting sync.Mutex // guards the next three fields from the first Open on
 	units   []read.Unit

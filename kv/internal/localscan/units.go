@@ -2,7 +2,6 @@ package localscan
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -85,7 +84,7 @@ func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
 		if !ok && s.spec.Table.Partitions > 1 {
 			open, ok = byGroup[sh.Group]
 		}
-		if ok && len(s.spec.Key) == 0 && !slices.Contains(s.thinned, sh.Group) && s.joins(s.units[open].Last, sh.ID, null) {
+		if ok && len(s.spec.Key) == 0 && !s.afterGap[sh.ID] && s.joins(s.units[open].Last, sh.ID, null) {
 			u := &s.units[open]
 			if !u.Sparse && segment.Block(s.spec.Table, sh.ID.Start) == u.Block {
 				ok = u.Count < most
