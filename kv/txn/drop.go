@@ -111,6 +111,14 @@ func (db *DB) newHolder() *tablelock.Holder {
 // CatchUp waits until what was committed is carried out in all groups.
 func (db *DB) CatchUp(ctx context.Context) error { return db.settle(ctx, db.allGroups()) }
 
+// CatchUpWith is CatchUp for one storage. It works while other groups have no leader.
+func (db *DB) CatchUpWith(ctx context.Context, storage schema.TableID) error {
+	if err := db.Sync(ctx); err != nil {
+		return err
+	}
+	return db.settleStorage(ctx, db.groupsOf(storage), storage)
+}
+
 // settle waits until what was committed is carried out in groups: a commit that
 // came after the end of its table would bring rows into the next shard of that name.
 func (db *DB) settle(ctx context.Context, groups []*route.Group) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -28,6 +29,9 @@ const objectIDGap = 100_000
 
 // maxAttempts is how often a table is verified if DDL or moves interfere.
 const maxAttempts = 3
+
+// lockTimeout keeps one idle transaction from holding up the repair of all later tables.
+const lockTimeout = 30 * time.Second
 
 // Node is a running node. For Run, it leads all its groups, and nobody else uses it.
 type Node struct {
@@ -73,7 +77,8 @@ func (r *repair) mayDisagree(tables ...*schema.Table) bool {
 
 // repairTables reconciles all that is derived from rows. One failure does not hold up the other repairs.
 func (r *repair) repairTables(ctx context.Context) error {
-	if err := r.node.DB.CatchUp(ctx); err != nil {
+	// A group may be waiting for a node that will return, so this does not wait for all groups.
+	if err := r.node.DB.Sync(ctx); err != nil {
 		return err
 	}
 	return errors.Join(r.eachTable(ctx, r.verifyIndexes), r.invalidateRollups(ctx), r.eachTable(ctx, r.verifyForeignKeys))
@@ -110,7 +115,7 @@ func (r *repair) verifyNewest(ctx context.Context, id schema.TableID, verify fun
 		if failed != nil && failed.Version == t.Version {
 			break
 		}
-		if err = verify(ctx, view, t); err == nil || r.node.DB.CatchUp(ctx) != nil {
+		if err = verify(ctx, view, t); err == nil || r.node.DB.Sync(ctx) != nil {
 			break
 		}
 		failed = t
@@ -265,10 +270,11 @@ func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*cata
 			err = errors.Join(err, db.DropTable(db.Halted(), id))
 		}
 	}()
+	tx.Timeout = lockTimeout
 	if err := tx.LockTable(ctx, table.Storage(), tablelock.Exclusive, true); err != nil {
-		return false, err
+		return false, fmt.Errorf("wait for the transactions that write the table: %w", err)
 	}
-	if err := errors.Join(db.CatchUp(ctx), change.Refresh(ctx)); err != nil {
+	if err := errors.Join(db.CatchUpWith(ctx, table.Storage()), change.Refresh(ctx)); err != nil {
 		return false, err
 	}
 	t := change.View().Stored(table.Storage())
