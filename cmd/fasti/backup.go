@@ -14,10 +14,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
-	"github.com/dejaq/fasti/cmd/internal/backup"
 	"github.com/dejaq/fasti/cmd/internal/load"
-	"github.com/dejaq/fasti/cmd/internal/place"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/backup/archive"
+	"github.com/dejaq/fasti/server/backup/place"
 )
 
 // placeFlags are the flags that backup and restore share.
@@ -69,27 +69,35 @@ func newBackupCommand() *cobra.Command {
 	var where placeFlags
 	where.define(set, "to")
 	full := set.Bool("full", false, "read and write all rows, even those that an earlier backup has")
+	var prune pruneFlags
+	prune.define(set)
 	cmd := newCommand("backup", "Back up a running node or cluster", set, func([]string) int {
 		switch {
 		case where.location == "":
 			return fail(exitUsage, errors.New("--to is required"))
 		case where.id != "" && !where.verify:
 			return fail(exitUsage, errors.New("--backup chooses the backup for --verify"))
+		case prune.enabled != (prune.keep != nil), prune.dryRun && !prune.enabled:
+			return fail(exitUsage, errors.New("to remove old backups, pass both --prune and --keep"))
+		case prune.enabled && (*full || where.list || where.verify || len(where.skipRows) > 0):
+			return fail(exitUsage, errors.New("--prune does not combine with --full, --list, --verify or --skip-rows"))
+		case prune.enabled:
+			return where.run(prune.run)
 		}
 		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full, where.skipRows) })
 	})
 	cmd.Long = `Write a consistent backup of the rows, schema, roles and sequences of a running node or cluster.
 Only what has changed since the last backup in the same place is copied. Run the command again to
-resume an interrupted backup.`
+resume an interrupted backup. With --prune, the command takes no backup and removes old ones.`
 	return cmd
 }
 
 func writeBackup(dsn string, p place.Place, full bool, skipRows []string) int {
 	var bar phases
-	o := backup.Options{Full: full, SkipRows: skipRows, Progress: bar.begin, Note: bar.note}
-	var r backup.Result
+	o := archive.Options{Full: full, SkipRows: skipRows, Progress: bar.begin, Note: bar.note}
+	var r archive.Result
 	err := withConnection(dsn, "fasti backup", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-		r, err = backup.Write(ctx, conn, p, o)
+		r, err = archive.Write(ctx, conn, p, o)
 		return err
 	})
 	bar.clear()
@@ -106,8 +114,8 @@ func newRestoreCommand() *cobra.Command {
 	dsn := dsnFlag(set)
 	var where placeFlags
 	where.define(set, "from")
-	var o backup.RestoreOptions
-	nameFlag := func(target *backup.Name, name, usage string) {
+	var o archive.RestoreOptions
+	nameFlag := func(target *archive.Name, name, usage string) {
 		set.Func(name, usage, func(s string) (err error) {
 			target.Schema, target.Table, err = load.SplitTable(s)
 			return err
@@ -131,14 +139,14 @@ nothing that exists is replaced without --overwrite.`
 	return cmd
 }
 
-func restoreBackup(dsn string, p place.Place, id string, o backup.RestoreOptions) int {
+func restoreBackup(dsn string, p place.Place, id string, o archive.RestoreOptions) int {
 	var bar phases
 	o.Progress = bar.begin
-	var m *backup.Manifest
-	var done backup.Restored
+	var m *archive.Manifest
+	var done archive.Restored
 	err := withConnection(dsn, "fasti restore", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-		if m, err = backup.Choose(ctx, p, id); err == nil {
-			done, err = backup.Restore(ctx, conn, p, m, o)
+		if m, err = archive.Choose(ctx, p, id); err == nil {
+			done, err = archive.Restore(ctx, conn, p, m, o)
 		}
 		return err
 	})
@@ -168,7 +176,7 @@ func restoreBackup(dsn string, p place.Place, id string, o backup.RestoreOptions
 func listBackups(p place.Place) int {
 	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(out, "ID\tSTATE\tTABLES\tROWS\tSIZE\tADDED\tCLUSTER")
-	err := backup.List(context.Background(), p, func(id string, m *backup.Manifest, err error) {
+	err := archive.List(context.Background(), p, func(id string, m *archive.Manifest, err error) {
 		switch {
 		case err != nil:
 			fmt.Fprintln(os.Stderr, "fasti:", err)
@@ -190,9 +198,9 @@ func listBackups(p place.Place) int {
 
 func verifyBackup(p place.Place, id string) int {
 	var bar phases
-	m, err := backup.Choose(context.Background(), p, id)
+	m, err := archive.Choose(context.Background(), p, id)
 	if err == nil {
-		err = backup.Verify(context.Background(), p, m, bar.begin, bar.note)
+		err = archive.Verify(context.Background(), p, m, bar.begin, bar.note)
 	}
 	bar.clear()
 	if err != nil {
@@ -202,7 +210,7 @@ func verifyBackup(p place.Place, id string) int {
 	return 0
 }
 
-func describeBackup(m *backup.Manifest) string {
+func describeBackup(m *archive.Manifest) string {
 	return fmt.Sprintf("%s, %s, %s", countTables(len(m.Tables)), countRows(m.Rows()), formatBytes(m.Size()))
 }
 
@@ -226,7 +234,7 @@ func (p *phases) note(text string) {
 	fmt.Fprintln(os.Stderr, "note:", text)
 }
 
-// begin is a backup.Progress.
+// begin is a archive.Progress.
 func (p *phases) begin(label string, total int64) func(bytes int64) {
 	if advance := p.start(label, total); advance != nil {
 		return func(bytes int64) { advance(int(bytes)) }

@@ -253,6 +253,16 @@ func TestS3(t *testing.T) {
 	// A copy of the objects in a directory is a valid place too.
 	succeeds(t, "backup", "--verify", "--to", filepath.Join(root, "bucket/some/prefix"))
 
+	// The server has the same environment, and so can write and prune the place itself.
+	psql(t, source, "DELETE FROM series WHERE ts < '2025-02-01'", scheduleDaily(place))
+	takeScheduled(t, source)
+	require.Contains(t, succeeds(t, "backup", "--to", place, "--prune", "--keep", "0"), "removed 0 of 1 backups")
+	files, err := os.ReadDir(filepath.Join(root, "bucket/some/prefix/data"))
+	require.NoError(t, err)
+	require.Less(t, len(files), 20)
+	succeeds(t, restoreArgs(target, place, "--overwrite")...)
+	require.Equal(t, psql(t, source, seriesDigest), psql(t, target, seriesDigest))
+
 	fails(t, "s3://missing/", "backup", "--dsn", source, "--to", "s3://missing")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "wrong")
 	fails(t, "s3://bucket/", "backup", "--verify", "--to", place)

@@ -41,13 +41,13 @@ var order = []string{
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",
 
-	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/foreignkey", "server/sequence", "server/quota", "server/udf", "server/session", "server/admin",
+	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
+	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/foreignkey", "server/sequence", "server/quota", "server/udf", "server/session", "server/admin",
 	"server/ingest/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
 	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
-	"cmd/internal/place", "cmd/internal/backup", "cmd/internal/demo", "cmd/internal/migrate",
+	"cmd/internal/demo", "cmd/internal/migrate",
 	"cmd/fasti", "cmd/broker",
 
 	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/histories", "e2e/backup", "e2e/databases", "e2e/migrate", "e2e/cluster", "e2e/bench",
@@ -62,7 +62,7 @@ var doors = map[string]string{
 	"github.com/pingcap/tidb/pkg/parser": "sql/skel",
 	"github.com/jackc/pgproto3":          "server/pgwire",
 	"github.com/parquet-go/parquet-go":   "cmd/internal/parquetfile",
-	"github.com/minio/minio-go":          "cmd/internal/place",
+	"github.com/minio/minio-go":          "server/backup/place",
 	"github.com/prometheus/prometheus":   "server/prom/query e2e/promql",
 	"github.com/xdg-go/scram":            "server/auth",
 }

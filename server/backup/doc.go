@@ -1,6 +1,6 @@
 // Package backup is the server's side of fasti backup and fasti restore. It captures the catalog,
 // lists the slices of tables with their versions, and plans the catalog change of a restore. Package
-// session runs the steps, and cmd/internal/backup is the client that stores the files.
+// session runs the steps, and server/backup/archive is the client that stores the files.
 //
 // # Protocol
 //

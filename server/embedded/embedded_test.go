@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"net"
 	"net/http"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -219,4 +220,17 @@ func findPatterns(v reflect.Value, found map[string]string) {
 			findPatterns(field, found)
 		}
 	}
+}
+
+// TestScheduledBackup lets an embedded node back itself up, although the oldest superuser cannot log in.
+func TestScheduledBackup(t *testing.T) {
+	place := t.TempDir()
+	conn := connect(t, open(t, "", embedded.Options{}))
+	run(t, conn, "ALTER ROLE postgres NOLOGIN PASSWORD 'unknown'")
+	run(t, conn, "SELECT fasti.schedule_backups($1, '1 day', '1 week')", place)
+	var id string
+	require.Eventually(t, func() bool {
+		return conn.QueryRow(t.Context(), "SELECT coalesce(error, backup_id) FROM fasti.backup_runs").Scan(&id) == nil
+	}, patience, 20*time.Millisecond)
+	require.FileExists(t, filepath.Join(place, "backups", id+".manifest"))
 }

@@ -291,7 +291,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opts.Counters.countRun(j.Kind, run)
-	e.record(run)
+	e.Record(run)
 	e.Honored = j.NextStartSet
 	e.changes++
 	// A table that is being written is no news, and neither is the same error as last time.

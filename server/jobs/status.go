@@ -56,8 +56,8 @@ func (s *Status) Last() (Run, bool) {
 	return s.History[len(s.History)-1], true
 }
 
-// record adds a finished run. It never modifies the old History, which copies of s may share.
-func (s *Status) record(r Run) {
+// Record adds a finished run. It never modifies the old History, which copies of s may share.
+func (s *Status) Record(r Run) {
 	failed := r.Code != ""
 	if failed {
 		s.Failures++

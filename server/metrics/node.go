@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/server/backup/schedule"
 	"github.com/dejaq/fasti/server/disk"
 	"github.com/dejaq/fasti/server/due"
 	"github.com/dejaq/fasti/server/jobs"
@@ -55,6 +56,8 @@ type Options struct {
 	Queues func(context.Context) ([]due.Lateness, error)
 	// Clients describes the present coordinator. It must not wait.
 	Clients func() Clients
+	// Backups describes the scheduled backups. It must not wait.
+	Backups func() schedule.Health
 }
 
 // Clients says what the clients of a node use of its limits.
@@ -73,6 +76,7 @@ func New(o Options) *Collector {
 	c.addLocks(o.Host, &o.Counters.TableWaits)
 	c.addQueues(o.Queues, o.Counters.dueDelay)
 	c.addJobs(&o.Counters.Jobs)
+	c.addBackups(o.Backups)
 	c.addCluster(o.Cluster)
 	c.addMoves(o.Cluster, &o.Counters.Moves)
 	c.addMetadata(o.Metadata)

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/backup/schedule"
 	"github.com/dejaq/fasti/server/due"
 	"github.com/dejaq/fasti/server/jobs"
 )
@@ -85,6 +86,18 @@ func (c *Collector) addJobs(counters *jobs.Counters) {
 			s.add(running, float64(k.Running.Load()), name)
 			s.add(failing, float64(k.Failing.Load()), name)
 		}
+	})
+}
+
+func (c *Collector) addBackups(read func() schedule.Health) {
+	age := c.gauge("fasti_backup_age_seconds", "Age of the last good scheduled backup, or of the schedule before the first; 0 without a schedule.")
+	interval := c.gauge("fasti_backup_interval_seconds", "Time between two scheduled backups; 0 without a schedule.")
+	failing := c.gauge("fasti_backup_failing", "1 if the last scheduled backup, or the pruning after it, has failed.")
+	c.addReader(func(s *samples) {
+		h := read()
+		s.add(age, h.AgeSeconds)
+		s.add(interval, h.IntervalSeconds)
+		s.add(failing, oneIf(h.IsFailing))
 	})
 }
 

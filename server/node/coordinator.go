@@ -138,6 +138,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	c.onClose(every(expiry.Interval, remover.Run))
 	n.openSessions(c)
 	n.openSamples(c)
+	n.startBackups(c)
 	return nil
 }
 

@@ -28,7 +28,9 @@ type openSession = func(context.Context, pgwire.Startup, func(name, value string
 // that were given several hosts try the next one after 57P03 (cannot_connect_now).
 func (n *Node) unlessDraining(open openSession) openSession {
 	return func(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
-		if state := n.state(); state != cluster.NodeActive && st.Parameters["application_name"] != AdminApplication {
+		application := st.Parameters["application_name"]
+		isExempt := application == AdminApplication || st.IsBackground && application == backupApplication
+		if state := n.state(); state != cluster.NodeActive && !isExempt {
 			return nil, sqlerr.New(sqlerr.CannotConnectNow, "node %d is %s and takes no new clients", n.self.Node, state).
 				WithHint("Connect to another node of the cluster.")
 		}

@@ -33,6 +33,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/backup/schedule"
 	"github.com/dejaq/fasti/server/clock"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/datadir"
@@ -129,6 +130,8 @@ type Node struct {
 	coordinator atomic.Pointer[coordinator] // nil while none runs
 	// managerTerm is the term in which this node is the manager, 0 while it is not.
 	managerTerm atomic.Uint64
+	// backupSchedule is the one that the node has read last, so that a scrape needs no quorum.
+	backupSchedule atomic.Pointer[schedule.Schedule]
 
 	joining joining
 

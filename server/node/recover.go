@@ -96,12 +96,6 @@ func (n *Node) startRescues() {
 func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.Node {
 	return &recovery.Node{
 		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Rescues: n.rescues, Derive: deriveOf,
-		Connect: func(role string) (net.Conn, error) {
-			client, server, err := socketPair()
-			if err == nil {
-				sessions.ServeBackground(server, role)
-			}
-			return client, err
-		},
+		Connect: func(role string) (net.Conn, error) { return dialBackground(sessions, role) },
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+
+	"github.com/dejaq/fasti/server/pgwire"
 )
 
 // listenSocket listens in a directory on the Unix socket where libpq, told the directory as its
@@ -52,6 +54,15 @@ func socketPair() (client, server net.Conn, err error) {
 		return nil, nil, errors.Join(err, client.Close())
 	}
 	return client, server, nil
+}
+
+// dialBackground returns an in-process connection for the server's own work on behalf of a role.
+func dialBackground(sessions *pgwire.Server, role string) (net.Conn, error) {
+	client, server, err := socketPair()
+	if err == nil {
+		sessions.ServeBackground(server, role)
+	}
+	return client, err
 }
 
 // limitListeners wraps listeners so that together they have at most limit open connections.

@@ -75,6 +75,8 @@ func functionNamed(name string) code {
 		return (*call).abandonNode
 	case "recovery_report", "recover_groups":
 		return (*call).recoverGroups
+	case "schedule_backups", "unschedule_backups", "request_backup":
+		return (*call).controlBackups
 	case "rotate_secret":
 		return (*call).rotateSecret
 	case "undrain_node":

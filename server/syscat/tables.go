@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/backup/schedule"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/statistics"
@@ -31,6 +32,8 @@ type Tables struct {
 	RotateSecret func(context.Context) (report string, err error)
 	// RecoverGroups runs fasti.recover_groups or fasti.recovery_report. The node sets it too.
 	RecoverGroups func(ctx context.Context, lost []schema.NodeID, dryRun bool) (report string, err error)
+	// Backups has the backup schedule. The node sets it too.
+	Backups *schedule.Service
 
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
@@ -78,7 +81,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	}
 	t.addOwn(define(catalog.Fasti, "queries", "pid int4, user_name name, application_name text, query text, "+
 		"started timestamptz, duration interval, memory int8, memory_peak int8"), source{rows: (*Reader).queryRows, live: true})
-	for _, d := range slices.Concat(jobViews(), compressionViews(), rollupViews()) {
+	for _, d := range slices.Concat(jobViews(), compressionViews(), rollupViews(), backupViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
 	t.addStatementViews()

@@ -138,6 +138,9 @@ recovery_report() text v
 recovery_report(_int4) text v
 recover_groups() text v
 recover_groups(_int4) text v
+schedule_backups(text,interval,interval,timestamptz,text) void v n
+unschedule_backups() void v
+request_backup() void v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

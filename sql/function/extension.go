@@ -16,7 +16,8 @@ func (s *Signature) OfExtension() bool {
 func ManagesNodes(name string) bool {
 	switch name {
 	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret",
-		"move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups":
+		"move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups",
+		"schedule_backups", "unschedule_backups", "request_backup":
 		return true
 	}
 	return false

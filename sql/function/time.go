@@ -87,6 +87,7 @@ time_bucket(int8,int8,int8) int8
 // namedArguments are the functions that people call with name => value.
 const namedArguments = `
 pg_terminate_backend(int4,int8) pid timeout=0
+schedule_backups(text,interval,interval,timestamptz,text) place schedule_interval keep initial_start=NULL timezone=NULL
 pg_stat_statements_reset(oid,oid,int8) userid=0 dbid=0 queryid=0
 normalize(text,text) text form=NFC
 is_normalized(text,text) text form=NFC

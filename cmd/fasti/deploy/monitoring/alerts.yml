@@ -129,6 +129,24 @@ groups:
           summary: "{{ $labels.instance }} has found corrupt data"
           description: "/healthz names the file. Replace the node, or restore a backup."
 
+      - alert: FastiBackupOld
+        expr: max by (job) (fasti_backup_age_seconds) > 1.5 * max by (job) (fasti_backup_interval_seconds)
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has had no good backup for {{ $value | humanizeDuration }}"
+          description: "The scheduled backups fail, hang or take too long. Look at fasti.backup_schedule."
+
+      - alert: FastiBackupFailing
+        expr: max by (job) (fasti_backup_failing) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} fails to take or to prune its scheduled backups"
+          description: "fasti.backup_runs has the messages."
+
   - name: fasti-workload
     rules:
       - alert: FastiServerErrors

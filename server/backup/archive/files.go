@@ -1,4 +1,4 @@
-package backup
+package archive
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dejaq/fasti/cmd/internal/place"
+	"github.com/dejaq/fasti/server/backup/place"
 )
 
 const (
@@ -23,6 +23,8 @@ const (
 	contentBytes = 2 << 20
 	// transfers is how many files are written or read concurrently.
 	transfers = 4
+	// padding is an empty skippable frame of zstd. It changes the name of a file, but not its content.
+	padding = "\x50\x2a\x4d\x18\x00\x00\x00\x00"
 )
 
 // Progress starts a phase of the given size in bytes, and returns the function that advances it.
@@ -36,9 +38,11 @@ type uploader struct {
 	rewrite bool
 	// buffers holds one buffer for each transfer and one for the writer, and so bounds the memory.
 	buffers chan []byte
+	// condemned has the names that a prune may delete, even after they have been written again.
+	condemned map[string]bool
 
 	mu    sync.Mutex
-	sizes map[string]int64 // of the files in the place
+	sizes map[string]int64 // of the files in the place that are not condemned
 	added int64
 }
 
@@ -47,7 +51,7 @@ func newUploader(ctx context.Context, p place.Place, rewrite bool) (u *uploader,
 	for range cap(u.buffers) {
 		u.buffers <- nil
 	}
-	if u.sizes, err = p.List(ctx, dataFolder); err != nil {
+	if err := u.survey(ctx); err != nil {
 		return nil, err
 	}
 	u.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(transfers), zstd.WithWindowSize(1<<20))
@@ -69,6 +73,10 @@ func (u *uploader) has(files ...File) bool {
 func (u *uploader) store(ctx context.Context, content []byte) (File, error) {
 	data := u.encoder.EncodeAll(content, make([]byte, 0, len(content)/3))
 	f := File{checksum(data), int64(len(data))}
+	for u.condemned[f.baseName()] {
+		data = append(data, padding...)
+		f = File{checksum(data), int64(len(data))}
+	}
 	if !u.rewrite && u.has(f) {
 		return f, nil
 	}

@@ -53,7 +53,7 @@ func TestTransfersAreRepeated(t *testing.T) {
 		faults.Store(2)
 		sizes, err := p.List(t.Context(), "data")
 		require.NoError(t, err)
-		require.Equal(t, map[string]int64{"a": 7}, sizes)
+		require.Equal(t, map[string]Info{"a": {Size: 7}}, sizes)
 		faults.Store(3)
 		require.NoError(t, p.Put(t.Context(), "data/a", data))
 	}

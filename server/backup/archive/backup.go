@@ -1,9 +1,8 @@
-package backup
+package archive
 
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -12,9 +11,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/cmd/internal/place"
 	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/backup/place"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -47,6 +46,8 @@ type Result struct {
 	*Manifest
 	// CopiedRows were read from the server. The other rows were in the place already.
 	CopiedRows int64
+	// Unrestorable, unless nil, says why this release cannot restore the backup.
+	Unrestorable error
 }
 
 // writer is the state of one backup.
@@ -87,11 +88,18 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 	}
 	for attempt := 1; ; attempt++ {
 		if err = w.attempt(ctx, attempt > attemptsWithoutLocks); err == nil {
+			w.manifest.Added = w.added
+			err = w.publish(ctx, *w.manifest, w.Note)
+		}
+		if err == nil {
 			break
 		}
 		w.saveProgress(ctx)
 		if !isRetryable(err) || attempt == maxAttempts || w.exec(ctx, "ROLLBACK") != nil {
 			return Result{}, err
+		}
+		for key, chunks := range w.stored { // a prune may have taken some
+			w.stored[key] = slices.DeleteFunc(chunks, func(c Chunk) bool { return !w.has(c.Files...) })
 		}
 		w.Note(fmt.Sprintf("continuing with a new snapshot after %v", err))
 		select {
@@ -99,20 +107,17 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 		case <-ctx.Done():
 		}
 	}
-	w.manifest.Complete, w.manifest.Added = true, w.added
-	if err := writeManifest(ctx, p, completeFolder, w.manifest); err != nil {
-		return Result{}, err
-	}
+	w.manifest.Complete = true
 	for _, id := range w.partials {
 		if err := p.Delete(ctx, manifestName(partialFolder, id)); err != nil {
 			w.Note(fmt.Sprintf("failed to delete a record of progress: %v", err))
 		}
 	}
 	// The backup stays in any case, because a later release may be able to restore it.
-	if err := rehearse(w.manifest, w.catalog, w.Note); err != nil {
+	if err = rehearse(w.manifest, w.catalog, w.Note); err != nil {
 		w.Note(err.Error())
 	}
-	return Result{w.manifest, w.copiedRows}, nil
+	return Result{w.manifest, w.copiedRows, err}, nil
 }
 
 // takeSnapshot begins the transaction of an attempt.
@@ -147,9 +152,7 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	if !at.After(w.previous) {
 		at = w.previous.Add(time.Millisecond).UTC()
 	}
-	var suffix [3]byte
-	_, _ = rand.Read(suffix[:]) // it never fails
-	m := &Manifest{ID: fmt.Sprintf("%s-%x", at.Format("20060102T150405.000Z"), suffix), Cluster: summary.Cluster, Time: at}
+	m := &Manifest{ID: newID(at), Cluster: summary.Cluster, Time: at}
 
 	for _, name := range summary.Tables {
 		m.Tables = append(m.Tables, Table{TableName: name})

@@ -1,13 +1,13 @@
-package backup
+package archive
 
 import (
 	"bytes"
 	"context"
 	"fmt"
 
-	"github.com/dejaq/fasti/cmd/internal/place"
 	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/backup/place"
 )
 
 // Verify plans the restore of a backup, reads every file, and checks the checksums and the numbers

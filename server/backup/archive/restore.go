@@ -1,4 +1,4 @@
-package backup
+package archive
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/cmd/internal/place"
 	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/backup/place"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -29,6 +30,7 @@ type bucket struct {
 	transport    *http.Transport
 	name, prefix string
 	patience     patience
+	keys         *credentials.Credentials
 }
 
 func openS3(path string, o S3Options, p patience) (Place, error) {
@@ -49,7 +51,7 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" {
 		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
 	}
-	b := &bucket{name: name, prefix: prefix, patience: p}
+	b := &bucket{name: name, prefix: prefix, patience: p, keys: keys}
 	isSecure := endpoint.Scheme == "https"
 	if b.transport, err = minio.DefaultTransport(isSecure); err != nil {
 		return nil, err
@@ -72,7 +74,28 @@ func (b *bucket) describe(name string, err error) error {
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		err = fs.ErrNotExist
 	}
-	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, err)
+	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, b.redact(err))
+}
+
+// redactedError replaces the message of an error.
+type redactedError struct {
+	cause   error
+	message string
+}
+
+func (e redactedError) Error() string { return e.message }
+func (e redactedError) Unwrap() error { return e.cause }
+
+// redact removes the credentials from an error, because some services and proxies quote the request.
+func (b *bucket) redact(err error) error {
+	keys, _ := b.keys.GetWithContext(nil) // without keys there is nothing to remove
+	message := err.Error()
+	for _, secret := range []string{keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID} {
+		if secret != "" {
+			message = strings.NewReplacer(secret, "[redacted]", url.QueryEscape(secret), "[redacted]").Replace(message)
+		}
+	}
+	return redactedError{err, message}
 }
 
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
@@ -103,19 +126,19 @@ func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []
 	return readAll(body, name, info.Size, limit)
 }
 
-func (b *bucket) List(ctx context.Context, folder string) (map[string]int64, error) {
-	return retry(ctx, b.patience, func() (map[string]int64, error) { return b.listOnce(ctx, folder) })
+func (b *bucket) List(ctx context.Context, folder string) (map[string]Info, error) {
+	return retry(ctx, b.patience, func() (map[string]Info, error) { return b.listOnce(ctx, folder) })
 }
 
-func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]int64, error) {
-	sizes, prefix := map[string]int64{}, b.prefix+folder+"/"
+func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]Info, error) {
+	files, prefix := map[string]Info{}, b.prefix+folder+"/"
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if object.Err != nil {
 			return nil, b.describe(folder, object.Err)
 		}
-		sizes[strings.TrimPrefix(object.Key, prefix)] = object.Size
+		files[strings.TrimPrefix(object.Key, prefix)] = Info{object.Size, object.LastModified}
 	}
-	return sizes, ctx.Err()
+	return files, ctx.Err()
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
@@ -127,5 +150,8 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	})
 	return b.describe(name, err)
 }
+
+// Tidy has nothing to do, because an object is written by one request.
+func (*bucket) Tidy(context.Context, string, time.Time) error { return nil }
 
 func (b *bucket) Close() { b.transport.CloseIdleConnections() }

@@ -2,10 +2,14 @@ package place
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
+	"unicode"
 )
 
 // Place is a set of files. Its methods may be called concurrently.
@@ -14,12 +18,37 @@ type Place interface {
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns a file of at most limit bytes. For a missing file the error is fs.ErrNotExist.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
-	// List returns the sizes of the files in a folder, by their names without the folder.
-	List(ctx context.Context, folder string) (map[string]int64, error)
-	// Delete removes a file if it exists.
+	// List returns the files in a folder, by their names without the folder.
+	List(ctx context.Context, folder string) (map[string]Info, error)
+	// Delete removes a file if it exists, and returns when that is durable.
 	Delete(ctx context.Context, name string) error
+	// Tidy removes from a folder what the calls of Put have left that were killed before a time.
+	Tidy(ctx context.Context, folder string, before time.Time) error
 	// Close releases the connections.
 	Close()
+}
+
+// Info describes a file.
+type Info struct {
+	Size     int64
+	Modified time.Time
+}
+
+const maxLocationBytes = 800
+
+// CheckStorable checks that a location does not depend on a working directory, and may be shown and
+// logged. Its errors do not repeat the location, into which the user may have put credentials.
+func CheckStorable(location string) error {
+	scheme, rest, isURL := strings.Cut(location, "://")
+	switch {
+	case len(location) > maxLocationBytes || strings.ContainsFunc(location, unicode.IsControl):
+		return fmt.Errorf("the place must have at most %d bytes and no control characters", maxLocationBytes)
+	case isURL && scheme != "s3", !isURL && !filepath.IsAbs(location):
+		return errors.New("the place must be an absolute path or s3://BUCKET/PREFIX")
+	case isURL && strings.ContainsAny(rest, ":@?#&; "):
+		return errors.New("the place must not hold credentials or parameters; each node takes those from its environment")
+	}
+	return nil
 }
 
 // Open returns the place at a path, or at an address s3://BUCKET/PREFIX.

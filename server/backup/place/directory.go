@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // directory is a place on the local file system. Only its owner can read the files, because they
@@ -89,29 +90,57 @@ func (d directory) Get(ctx context.Context, name string, limit int64) (data []by
 	return readAll(f, name, info.Size(), limit)
 }
 
-func (d directory) List(_ context.Context, folder string) (map[string]int64, error) {
+func (d directory) List(_ context.Context, folder string) (map[string]Info, error) {
+	return d.list(folder, false)
+}
+
+// list returns either the temporary files of a folder or the others.
+func (d directory) list(folder string, temporary bool) (map[string]Info, error) {
 	entries, err := os.ReadDir(filepath.Join(string(d), folder))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	sizes := map[string]int64{}
+	files := map[string]Info{}
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && !strings.HasPrefix(e.Name(), temporaryPrefix) {
-			sizes[e.Name()] = info.Size()
+		if strings.HasPrefix(e.Name(), temporaryPrefix) != temporary {
+			continue
+		}
+		// A prune would delete the data of a manifest that the listing omits.
+		if info, err := e.Info(); err == nil {
+			files[e.Name()] = Info{info.Size(), info.ModTime()}
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
 		}
 	}
-	return sizes, nil
+	return files, nil
 }
 
-func (d directory) Delete(_ context.Context, name string) error {
+func (d directory) Delete(ctx context.Context, name string) error {
 	path, err := d.path(name)
-	if err != nil {
+	if err := errors.Join(err, ctx.Err()); err != nil {
 		return err
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	return remove(path)
+}
+
+func remove(path string) error {
+	err := os.Remove(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
-	return nil
+	return syncFolder(filepath.Dir(path))
+}
+
+func (d directory) Tidy(_ context.Context, folder string, before time.Time) error {
+	files, err := d.list(folder, true)
+	for name, info := range files {
+		if err == nil && info.Modified.Before(before) {
+			err = remove(filepath.Join(string(d), folder, name))
+		}
+	}
+	return err
 }
 
 func (directory) Close() {}

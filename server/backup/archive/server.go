@@ -1,4 +1,4 @@
-package backup
+package archive
 
 import (
 	"bytes"
@@ -72,5 +72,5 @@ func explain(err error) error {
 // isRetryable reports whether a backup may succeed with a new snapshot on the same connection.
 func isRetryable(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (e.Code == sqlerr.SerializationFailure || e.Code == sqlerr.CannotConnectNow || e.Code == sqlerr.SnapshotTooOld)
+	return errors.Is(err, errPruned) || ok && (e.Code == sqlerr.SerializationFailure || e.Code == sqlerr.CannotConnectNow || e.Code == sqlerr.SnapshotTooOld)
 }

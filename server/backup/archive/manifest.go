@@ -1,31 +1,36 @@
-package backup
+package archive
 
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/cmd/internal/place"
 	protocol "github.com/dejaq/fasti/server/backup"
+	"github.com/dejaq/fasti/server/backup/place"
 )
 
 const (
 	formatName    = "fasti-backup"
 	formatVersion = 1
 
-	dataFolder     = "data"
-	completeFolder = "backups"
-	partialFolder  = "partial"
-	manifestSuffix = ".manifest"
+	dataFolder      = "data"
+	completeFolder  = "backups"
+	partialFolder   = "partial"
+	claimFolder     = "claims"
+	condemnedFolder = "condemned"
+	dataSuffix      = ".zst"
+	manifestSuffix  = ".manifest"
 
 	// maxManifestBytes is enough for about a million files.
 	maxManifestBytes = 256 << 20
@@ -68,7 +73,7 @@ type File struct {
 	Size   int64  `json:"size"`
 }
 
-func (f File) baseName() string { return f.SHA256 + ".zst" }
+func (f File) baseName() string { return f.SHA256 + dataSuffix }
 func (f File) name() string     { return dataFolder + "/" + f.baseName() }
 
 // Rows returns the number of the table's rows.
@@ -106,6 +111,16 @@ func (m *Manifest) files() []File {
 		files = append(files, m.Tables[i].files()...)
 	}
 	return files
+}
+
+func (m *Manifest) skipsRows() bool {
+	return slices.ContainsFunc(m.Tables, func(t Table) bool { return t.RowsSkipped })
+}
+
+func newID(at time.Time) string {
+	var suffix [3]byte
+	_, _ = rand.Read(suffix[:]) // it never fails
+	return fmt.Sprintf("%s-%x", at.UTC().Format("20060102T150405.000Z"), suffix)
 }
 
 func checksum(data []byte) string {
@@ -203,8 +218,10 @@ func List(ctx context.Context, p place.Place, f func(id string, m *Manifest, err
 		}
 		for _, id := range ids {
 			if !listed[id] {
-				m, err := readManifest(ctx, p, folder, id)
-				f(id, m, err)
+				// A prune may have removed the manifest since the listing.
+				if m, err := readManifest(ctx, p, folder, id); !errors.Is(err, fs.ErrNotExist) {
+					f(id, m, err)
+				}
 			}
 			listed[id] = true
 		}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/dejaq/fasti/server/backup/archive"
+	"github.com/dejaq/fasti/server/backup/place"
+)
+
+// pruneFlags are the flags of fasti backup --prune.
+type pruneFlags struct {
+	enabled, dryRun bool
+	keep            *time.Duration
+}
+
+func (f *pruneFlags) define(set *flag.FlagSet) {
+	set.BoolVar(&f.enabled, "prune", false, "only remove the backups that are older than --keep, except for each cluster's last good one")
+	set.BoolVar(&f.dryRun, "dry-run", false, "only show what --prune would remove")
+	set.Func("keep", "the `age` up to which --prune keeps backups, such as 36h, 30d or 8w", func(s string) error {
+		d, err := model.ParseDuration(s)
+		f.keep = new(time.Duration(d))
+		return err
+	})
+}
+
+func (f *pruneFlags) run(p place.Place) int {
+	pruned, err := archive.Prune(context.Background(), p, archive.PruneOptions{Before: time.Now().Add(-*f.keep), DryRun: f.dryRun, Clock: time.Now})
+	verb := "removed"
+	if f.dryRun {
+		verb = "would remove"
+	}
+	for _, id := range pruned.Removed {
+		fmt.Fprintf(os.Stdout, "%s backup %s\n", verb, id)
+	}
+	if err != nil {
+		return fail(exitFailure, err)
+	}
+	fmt.Fprintf(os.Stdout, "%s %d of %d backups and %s of files\n", verb, len(pruned.Removed), len(pruned.Removed)+pruned.Kept, formatBytes(pruned.Bytes))
+	return 0
+}

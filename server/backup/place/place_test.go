@@ -1,0 +1,40 @@
+package place
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestErrorsHideCredentials lets a service quote the request in its refusals.
+func TestErrorsHideCredentials(t *testing.T) {
+	t.Setenv("AWS_SESSION_TOKEN", "ticket")
+	p := openFake(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = fmt.Fprintf(w, "<Error><Code>Denied</Code><Message>refused %s %s</Message></Error>", r.Header.Get("X-Amz-Security-Token"), r.Header.Get("Authorization"))
+	})
+	_, getErr := p.Get(t.Context(), "data/a", 1)
+	_, listErr := p.List(t.Context(), "data")
+	for _, err := range []error{getErr, listErr, p.Put(t.Context(), "data/a", nil), p.Delete(t.Context(), "data/a")} {
+		require.ErrorContains(t, err, "refused [redacted]")
+		require.NotRegexp(t, "ticket|test", err.Error())
+	}
+}
+
+// TestTidy checks that only old temporary files are removed.
+func TestTidy(t *testing.T) {
+	root := t.TempDir()
+	p, temporary := directory(root), filepath.Join(root, "data", temporaryPrefix+"1")
+	require.NoError(t, p.Put(t.Context(), "data/a", nil))
+	require.NoError(t, os.WriteFile(temporary, nil, 0o600))
+	require.NoError(t, p.Tidy(t.Context(), "data", time.Now().Add(-time.Hour)))
+	require.FileExists(t, temporary)
+	require.NoError(t, p.Tidy(t.Context(), "data", time.Now().Add(time.Hour)))
+	require.NoFileExists(t, temporary)
+	require.FileExists(t, filepath.Join(root, "data", "a"))
+}

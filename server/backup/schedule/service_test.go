@@ -1,0 +1,173 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+type directLink struct{}
+
+func (directLink) Call(_ context.Context, apply func()) error { apply(); return nil }
+func (directLink) AwaitEvents(context.Context)                {}
+
+// manager is a node that believes to be the manager, and its Worker.
+type manager struct {
+	*Service
+	t *testing.T
+	// hold, unless nil, keeps backups running until it is closed.
+	hold                chan struct{}
+	backupErr, pruneErr error
+	backups             int
+	// kept has for each prune the age up to which it has kept backups.
+	kept []time.Duration
+}
+
+func (*manager) Check(context.Context, string) error { return nil }
+
+func (m *manager) BackUp(ctx context.Context, _ string) (Backup, error) {
+	if m.backups++; m.hold != nil {
+		select {
+		case <-m.hold:
+		case <-ctx.Done():
+			return Backup{}, ctx.Err()
+		}
+	}
+	if m.backupErr != nil {
+		return Backup{}, m.backupErr
+	}
+	return Backup{ID: "id", Time: time.Now().UnixMicro()}, nil
+}
+
+func (m *manager) Prune(_ context.Context, _ string, before time.Time) (int, error) {
+	m.kept = append(m.kept, time.Since(before))
+	return 1, m.pruneErr
+}
+
+func elect(t *testing.T, memory *etcd.Memory, node schema.NodeID, cluster string) *manager {
+	store, err := memory.Connect(directLink{}, etcd.Options{})
+	require.NoError(t, err)
+	_, err = store.Claim(t.Context(), etcd.Manager{Node: node, Epoch: uint64(node)})
+	require.NoError(t, err)
+	m := &manager{t: t}
+	m.Service = New(Options{
+		Store: store, Worker: m, Cluster: cluster, Node: node, Term: func() uint64 { return 1 }, Clock: time.Now,
+		ConfirmedClock: func() (time.Time, error) { return time.Now(), nil }, Logger: slog.New(slog.DiscardHandler),
+	})
+	t.Cleanup(func() { m.Close(); require.NoError(t, store.Close()) })
+	return m
+}
+
+// after ticks once after some time, and returns the resulting schedule.
+func (m *manager) after(d time.Duration) *Schedule {
+	time.Sleep(d)
+	_, err := m.Tick(m.t.Context())
+	require.NoError(m.t, err)
+	synctest.Wait()
+	s, err := m.Load(m.t.Context())
+	require.NoError(m.t, err)
+	return s
+}
+
+func (m *manager) setHourly(place string, keepDays int32) {
+	s := Settings{Place: place, Every: schema.Interval{Micros: time.Hour.Microseconds()}, Keep: schema.Interval{Days: keepDays}}
+	require.NoError(m.t, m.Set(m.t.Context(), s))
+}
+
+// TestTimes follows regular, missed, requested and failed runs in simulated time.
+func TestTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := elect(t, etcd.NewMemory(), 1, "a")
+		require.Zero(t, m.after(0).Health(time.Now()))
+		expect := func(d time.Duration, backups int) Health {
+			t.Helper()
+			s := m.after(d)
+			require.Equal(t, backups, m.backups)
+			require.Len(t, s.Outcomes, len(s.Status.History))
+			return s.Health(time.Now())
+		}
+		m.setHourly("/a", 1)
+		expect(0, 1)
+		expect(59*time.Minute, 1)
+		expect(time.Minute, 2)
+		expect(5*time.Hour, 3)
+		expect(time.Minute, 3)
+		require.NoError(t, m.Request(t.Context()))
+		expect(0, 4)
+		expect(time.Minute, 4)
+
+		m.backupErr = errors.New("full")
+		require.Equal(t, Health{AgeSeconds: 3660, IntervalSeconds: 3600, IsFailing: true}, expect(time.Hour, 5))
+		expect(firstRetry, 6)
+		expect(firstRetry, 6)
+		require.Len(t, m.kept, 4)
+		m.backupErr, m.pruneErr = nil, errors.New("denied")
+		require.Equal(t, Health{IntervalSeconds: 3600, IsFailing: true}, expect(firstRetry, 7))
+		expect(30*time.Minute, 7)
+		m.pruneErr = nil
+		require.False(t, expect(time.Hour, 8).IsFailing)
+		expect(time.Hour, 9)
+	})
+}
+
+// TestFormerManager lets a manager finish its backup after it has been replaced without noticing.
+func TestFormerManager(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := etcd.NewMemory()
+		former := elect(t, memory, 1, "a")
+		former.hold = make(chan struct{})
+		former.setHourly("/a", 1)
+		require.NotZero(t, former.after(0).Status.Running)
+		repeated := elect(t, memory, 2, "a").after(time.Second)
+		require.Equal(t, schema.NodeID(2), repeated.Outcomes[1].Node)
+		close(former.hold)
+		require.Equal(t, repeated, former.after(2*time.Hour))
+		require.Equal(t, 1, former.backups)
+		require.Empty(t, former.kept)
+	})
+}
+
+// TestChangesDuringRun changes the place and then the retention while a backup runs.
+func TestChangesDuringRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := elect(t, etcd.NewMemory(), 1, "a")
+		m.hold = make(chan struct{})
+		m.setHourly("/a", 1)
+		m.after(0)
+		m.setHourly("/b", 1)
+		m.after(time.Second)
+		m.after(time.Second)
+		require.Equal(t, 2, m.backups)
+		m.setHourly("/b", 2)
+		close(m.hold)
+		require.Len(t, m.after(time.Second).Status.History, 1)
+		require.Equal(t, []time.Duration{48 * time.Hour}, m.kept)
+	})
+}
+
+// TestRecoveredCluster runs a schedule in a cluster with another ID.
+func TestRecoveredCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := etcd.NewMemory()
+		elect(t, memory, 1, "a").setHourly("/a", 1)
+		m := elect(t, memory, 2, "b")
+		require.True(t, m.after(0).Health(time.Now()).IsFailing)
+		require.Zero(t, m.backups)
+		m.setHourly("/a", 1)
+		require.NotZero(t, m.after(time.Second).LastGood)
+	})
+}
+
+// TestKeepMonths checks that a short month does not shorten the retention.
+func TestKeepMonths(t *testing.T) {
+	s := Settings{Keep: schema.Interval{Months: 1}}
+	require.Equal(t, time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), s.keptSince(time.Date(2026, 3, 31, 0, 0, 0, 0, time.UTC)))
+}

@@ -1,0 +1,136 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/backup/archive"
+	"github.com/dejaq/fasti/server/backup/place"
+	"github.com/dejaq/fasti/server/backup/schedule"
+	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// backupApplication is the application_name of a scheduled backup's session.
+const backupApplication = "fasti scheduled backup"
+
+// startBackups follows the backup schedule. It needs the coordinator's sessions.
+func (n *Node) startBackups(c *coordinator) {
+	log := n.log.With(slog.String("component", "backup"))
+	s := schedule.New(schedule.Options{
+		Store: n.meta, Worker: backupWorker{n, c, log}, Cluster: n.cluster.View().ClusterID(), Node: n.self.Node,
+		Term: n.managerTerm.Load, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed, Logger: log,
+	})
+	c.engine.System.Backups = s
+	c.onClose(func(context.Context) error { s.Close(); return nil })
+	var failure repeatedFailure
+	c.onClose(every(jobs.TickEvery, func(ctx context.Context) {
+		stored, err := s.Tick(ctx)
+		if err == nil {
+			n.backupSchedule.Store(stored)
+		}
+		if failure.isNew(ctx, err) {
+			log.Warn("failed to read the backup schedule", slog.Any("error", err))
+		}
+	}))
+}
+
+func (n *Node) backupHealth() schedule.Health { return n.backupSchedule.Load().Health(n.clock.Now()) }
+
+// backupWorker is a schedule.Worker that runs the code of fasti backup over an in-process connection.
+// It opens the place for each call, so that a changed credentials file needs no restart.
+type backupWorker struct {
+	n   *Node
+	c   *coordinator
+	log *slog.Logger
+}
+
+func (backupWorker) Check(ctx context.Context, location string) error {
+	if err := place.CheckStorable(location); err != nil {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "%v", err)
+	}
+	p, err := place.Open(location, place.S3Options{})
+	if err == nil {
+		defer p.Close()
+		err = archive.CheckAccess(ctx, p)
+	}
+	if err == nil || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return sqlerr.New(sqlerr.IOError, "could not use the place: %v", err).
+		WithHint("The server writes the backups, with its own user and environment.")
+}
+
+func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
+	p, err := place.Open(location, place.S3Options{})
+	if err != nil {
+		return schedule.Backup{}, err
+	}
+	defer p.Close()
+	conn, err := w.connect(ctx)
+	if err != nil {
+		return schedule.Backup{}, err
+	}
+	defer func() {
+		_ = conn.Close(ctx) // the session has only read
+		<-conn.CleanupDone()
+	}()
+	r, err := archive.Write(ctx, conn, p, archive.Options{
+		Progress: func(string, int64) func(int64) { return func(int64) {} },
+		Note:     func(text string) { w.log.Info("a scheduled backup has a note", slog.String("note", text)) },
+	})
+	if err != nil {
+		return schedule.Backup{}, err
+	}
+	return schedule.Backup{ID: r.ID, Time: r.Time.UnixMicro(), Tables: len(r.Tables), Rows: r.Rows(), Bytes: r.Size(), Added: r.Added}, r.Unrestorable
+}
+
+func (w backupWorker) Prune(ctx context.Context, location string, before time.Time) (int, error) {
+	p, err := place.Open(location, place.S3Options{})
+	if err != nil {
+		return 0, err
+	}
+	defer p.Close()
+	pruned, err := archive.Prune(ctx, p, archive.PruneOptions{Before: before, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Now})
+	return len(pruned.Removed), err
+}
+
+// oldest returns the name of the first object of a kind that fits, or "".
+func oldest(view *catalog.View, kind schema.ObjectKind, fits func(*schema.Object) bool) (name string) {
+	var id schema.ObjectID
+	for _, o := range view.Objects(kind) {
+		if fits(o) && (name == "" || o.ID < id) {
+			name, id = o.Name, o.ID
+		}
+	}
+	return name
+}
+
+// connect opens a session for a backup. It relies on no particular role or database, because any of
+// them can be renamed or dropped.
+func (w backupWorker) connect(ctx context.Context) (*pgconn.PgConn, error) {
+	view := w.c.catalog.View()
+	user := oldest(view, schema.RoleObject, func(o *schema.Object) bool { return o.Role.Superuser })
+	database := oldest(view, schema.DatabaseObject, func(o *schema.Object) bool { return !o.Options.IsTemplate })
+	if user == "" || database == "" {
+		return nil, errors.New("a backup needs a superuser, and a database that is not a template")
+	}
+	// The string and the assignments override the PG* variables, which are meant for some other server.
+	config, err := pgconn.ParseConfig("host=local port=5433 user=fasti sslmode=disable sslnegotiation=postgres " +
+		"sslrootcert='' channel_binding=disable require_auth='' target_session_attrs=any connect_timeout=0")
+	if err != nil {
+		return nil, err
+	}
+	config.User, config.Password, config.Database = user, "", database
+	config.RuntimeParams = map[string]string{"application_name": backupApplication, "role": "none", "lock_timeout": "0"}
+	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dialBackground(w.c.wire, user) }
+	return pgconn.ConnectConfig(ctx, config)
+}
