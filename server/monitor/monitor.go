@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/stats"
+	"github.com/dejaq/fasti/server/vitals"
 )
 
 const (
@@ -33,6 +34,7 @@ type Options struct {
 	Data     *store.Store
 	Activity *Activity
 	Stats    *stats.Node
+	Vitals   *vitals.History
 	// Coordinators returns the living coordinators.
 	Coordinators func() []live.Coordinator
 	// NodeOf returns the node of a session.
@@ -56,6 +58,7 @@ type Monitor struct {
 	locks    *question[struct{}, []Lock]
 	builds   *question[struct{}, []Build]
 	health   *question[struct{}, nodeHealth]
+	history  *question[struct{}, NodeHistory]
 	report   *question[struct{}, int64]
 
 	counters   *question[struct{}, Counters]
@@ -73,6 +76,7 @@ func New(o Options) *Monitor {
 	m.builds = serve(m, "monitor.builds", m.localBuilds)
 	m.report = serve(m, "monitor.report", m.localReport)
 	m.health = serve(m, "monitor.health", m.localHealth)
+	m.history = serve(m, "monitor.history", m.localHistory)
 	m.counters = serve(m, "monitor.counters", m.localCounters)
 	m.statements = serve(m, "monitor.statements", m.localStatements)
 	m.reset = serve(m, "monitor.reset", m.localReset)

@@ -234,6 +234,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
 		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
 		Stats:        n.stats,
+		Vitals:       &n.vitals,
 		Warnings:     n.healer.Warnings,
 		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})

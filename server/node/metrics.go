@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/server/metrics"
+	"github.com/dejaq/fasti/server/vitals"
 )
 
 // withProcessMetrics adds the metrics of the process and the Go runtime to the node's own. They are
@@ -88,6 +89,12 @@ func (n *Node) registerMetrics(reg *prometheus.Registry, raft *raftlog.Store) {
 	})
 	reg.MustRegister(collector)
 	n.onClose(func(context.Context) error { collector.Close(); return nil })
+}
+
+// recordVitals samples the node for fasti.node_history until the node closes.
+func (n *Node) recordVitals() {
+	sources := vitals.Sources{Statements: n.stats.Totals, Disk: n.health.disk.Load().Space}
+	n.onClose(background(func(ctx context.Context) { n.vitals.Record(ctx, sources) }))
 }
 
 func (n *Node) clients() metrics.Clients {

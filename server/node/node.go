@@ -45,6 +45,7 @@ import (
 	"github.com/dejaq/fasti/server/peer"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/server/stats"
+	"github.com/dejaq/fasti/server/vitals"
 )
 
 // Version is Fasti's version.
@@ -126,6 +127,7 @@ type Node struct {
 	spool          *spool.Dir
 	memory         config.MemoryBudget
 	stats          *stats.Node
+	vitals         vitals.History
 
 	coordinator atomic.Pointer[coordinator] // nil while none runs
 	// managerTerm is the term in which this node is the manager, 0 while it is not.
@@ -327,6 +329,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	n.registerMetrics(exported, raft)
+	n.recordVitals()
 	if err := n.exportMetrics(exported); err != nil {
 		return err
 	}

@@ -85,6 +85,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
 	t.addStatementViews()
+	t.addOwn(define(catalog.Fasti, "node_history", historyColumns), source{rows: (*Reader).historyRows, live: true})
 	t.addFrozenRows()
 	t.addDumpedJobs()
 	t.addTimescaleCatalog()
