@@ -1,12 +1,14 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"io"
 	"maps"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -50,8 +52,13 @@ type connection struct {
 	broken bool
 }
 
-// connect logs in as user. When ctx ends, the running query is cancelled and the connection is closed.
-func connect(ctx context.Context, db Database, user string, settings map[string]string) (*connection, error) {
+// connect logs in as user. An empty database stands for the default one. When ctx ends, the running
+// query is cancelled and the connection is closed.
+func connect(ctx context.Context, db Database, user, database string, settings map[string]string) (*connection, error) {
+	// A zero byte would end the name in the startup message, and the rest would become parameters.
+	if strings.ContainsRune(database, 0) {
+		return nil, refuse(http.StatusBadRequest, sqlerr.CharacterNotInRepertoire, "the name of the database contains a zero byte")
+	}
 	conn, err := db.Connect(user)
 	if err != nil {
 		return nil, err
@@ -65,7 +72,7 @@ func connect(ctx context.Context, db Database, user string, settings map[string]
 		defer c.running.Unlock()
 		_ = conn.Close()
 	})
-	parameters := map[string]string{"user": user, "database": catalog.DefaultDatabase, "application_name": "fasti console", "client_encoding": "UTF8"}
+	parameters := map[string]string{"user": user, "database": cmp.Or(database, catalog.DefaultDatabase), "application_name": "fasti console", "client_encoding": "UTF8"}
 	maps.Copy(parameters, settings)
 	c.frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters})
 	response := newResponse(0)

@@ -203,6 +203,8 @@ func asRefusal(err error) *refusal {
 		status = http.StatusUnauthorized
 	case sqlerr.InsufficientPrivilege:
 		status = http.StatusForbidden
+	case sqlerr.InvalidCatalogName:
+		status = http.StatusNotFound
 	case sqlerr.TooManyConnections:
 		status = http.StatusTooManyRequests
 	}

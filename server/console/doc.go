@@ -4,17 +4,19 @@
 //
 //	GET  /                    dist/index.html
 //	GET  /console/FILE        dist/FILE
-//	POST /console/api/login   {user, password} -> {token, user, superuser, node, version}
+//	POST /console/api/login   {user, password, database} -> {token, user, superuser, node, version}
 //	POST /console/api/whoami  {} -> the same without the token
 //	POST /console/api/logout  {}
-//	POST /console/api/open    {} -> {session}
+//	POST /console/api/open    {database} -> {session}
 //	POST /console/api/close   {session}
-//	POST /console/api/query   {sql, params, session, id, maxRows} -> see queryResponse
+//	POST /console/api/query   {sql, params, session, database, catalogPath, id, maxRows} -> see queryResponse
 //	POST /console/api/cancel  {id}
 //
 // The console has no privileges of its own. It runs each query on an in-process SQL connection of the
 // role that has logged in. An editor session keeps its connection between requests, and with it
-// settings and an open transaction. A query without a session gets a new connection.
+// settings and an open transaction. A query without a session gets a new connection. A login is
+// valid for all databases, because each connection checks the CONNECT privilege. The default
+// database is fasti.
 //
 // # Other web pages
 //

@@ -74,7 +74,7 @@ func clientOf(r *http.Request) netip.AddrPort {
 }
 
 func (h *Handler) login(c *call) error {
-	var request struct{ User, Password string }
+	var request struct{ User, Password, Database string }
 	if err := c.decode(&request, maxRequestBytes); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (h *Handler) login(c *call) error {
 		return err
 	}
 	// Opening a session checks the rest: the LOGIN attribute, the CONNECT privilege and the connection limit.
-	conn, err := connect(ctx, db, role.Name, nil)
+	conn, err := connect(ctx, db, role.Name, request.Database, nil)
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,6 @@ const (
 	queueTimeout       = 30 * time.Second
 )
 
-// statelessSettings override the role's defaults, because the pages parse the values that they get.
-var statelessSettings = map[string]string{"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}
-
 type queryRequest struct {
 	// SQL is a script, or one statement if there are Params.
 	SQL string
@@ -32,6 +29,11 @@ type queryRequest struct {
 	Params []*string
 	// Session is the ID of an editor session, or empty for a new connection.
 	Session string
+	// Database is the database of a new connection, or empty for the default one.
+	Database string
+	// CatalogPath gives a new connection pg_catalog as its search path. Otherwise the owner of a
+	// database could have a page call the owner's functions with the privileges of a visitor.
+	CatalogPath bool
 	// ID names the query for cancel.
 	ID      string
 	MaxRows int
@@ -41,6 +43,8 @@ func (q *queryRequest) validate() error {
 	switch {
 	case strings.ContainsRune(q.SQL, 0):
 		return refuse(http.StatusBadRequest, sqlerr.CharacterNotInRepertoire, "the SQL text contains a zero byte")
+	case q.Session != "" && (q.Database != "" || q.CatalogPath):
+		return refuse(http.StatusBadRequest, sqlerr.InvalidParameterValue, "database and catalogPath apply only to a query without a session")
 	case q.MaxRows < 0 || q.MaxRows > highestMaxRows:
 		return refuse(http.StatusBadRequest, sqlerr.InvalidParameterValue, "maxRows must be between 1 and %d", highestMaxRows)
 	case len(q.Params) > math.MaxUint16:
@@ -101,7 +105,12 @@ func (h *Handler) query(c *call, l *login) error {
 }
 
 func runStateless(ctx context.Context, db Database, l *login, request *queryRequest) (*queryResponse, error) {
-	conn, err := connect(l.ctx, db, l.role.Name, statelessSettings)
+	// These settings override the role's defaults, because the pages parse the values that they get.
+	settings := map[string]string{"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}
+	if request.CatalogPath {
+		settings["search_path"] = "pg_catalog"
+	}
+	conn, err := connect(l.ctx, db, l.role.Name, request.Database, settings)
 	if err != nil {
 		return nil, err
 	}

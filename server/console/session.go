@@ -38,6 +38,12 @@ func errSessionGone() error {
 }
 
 func (h *Handler) open(c *call, l *login) error {
+	var request struct{ Database string }
+	if c.r.ContentLength != 0 { // the body is optional
+		if err := c.decode(&request, maxRequestBytes); err != nil {
+			return err
+		}
+	}
 	db, err := h.databaseFor(c.r.Context(), l)
 	if err != nil {
 		return err
@@ -49,7 +55,7 @@ func (h *Handler) open(c *call, l *login) error {
 		end()
 		return err
 	}
-	s.conn, err = connect(ctx, db, l.role.Name, nil)
+	s.conn, err = connect(ctx, db, l.role.Name, request.Database, nil)
 	h.releaseSession(l, s)
 	if err != nil {
 		return err

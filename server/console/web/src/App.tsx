@@ -5,8 +5,11 @@ import { Loading } from "./components/states";
 import { type Route, useRoute } from "./hooks/useRoute";
 import { ThemeContext, useTheme } from "./hooks/useTheme";
 import { ClusterPage } from "./pages/cluster/ClusterPage";
+import { DatabasesPage } from "./pages/databases/DatabasesPage";
+import { JobsPage } from "./pages/jobs/JobsPage";
 import { LoginPage } from "./pages/LoginPage";
 import { QueryPage } from "./pages/query/QueryPage";
+import { SessionsPage } from "./pages/sessions/SessionsPage";
 import { StatementsPage } from "./pages/statements/StatementsPage";
 import { TablePage } from "./pages/tables/TablePage";
 import { TablesPage } from "./pages/tables/TablesPage";
@@ -52,6 +55,12 @@ function MonitoringPage({ route, identity }: { route: Route; identity: Identity 
       return null;
     case "tables":
       return route.table ? <TablePage key={JSON.stringify(route.table)} table={route.table} /> : <TablesPage />;
+    case "jobs":
+      return <JobsPage />;
+    case "sessions":
+      return <SessionsPage />;
+    case "databases":
+      return <DatabasesPage />;
     case "cluster":
       return <ClusterPage ownNode={identity.node} />;
     case "statements":

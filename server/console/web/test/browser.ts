@@ -31,7 +31,13 @@ export class Console {
   private constructor(readonly page: Page) {}
 
   /** Opens a tab with empty storage. The test fails on an exception, a breach of the page's policy or a request to another host. */
-  static async open(t: TestContext, browser: Browser, node: FastiNode, options: BrowserContextOptions = {}) {
+  static async open(
+    t: TestContext,
+    browser: Browser,
+    node: FastiNode,
+    options: BrowserContextOptions = {},
+    path = "/",
+  ) {
     const page = await browser.newPage({ viewport: { width: 1280, height: 900 }, ...options });
     page.setDefaultTimeout(patienceMs);
     const problems: string[] = [];
@@ -42,7 +48,7 @@ export class Console {
       await page.close();
       assert.deepEqual(problems, []);
     });
-    await page.goto(node.url);
+    await page.goto(node.url + path);
     await page.getByRole("navigation").waitFor();
     return new Console(page);
   }
@@ -61,6 +67,10 @@ export class Console {
 
   card(title: string) {
     return this.page.getByRole("region", { name: title, exact: true });
+  }
+
+  row(card: string, name: RegExp) {
+    return this.card(card).getByRole("row", { name });
   }
 
   stat(label: string) {

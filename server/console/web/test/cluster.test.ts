@@ -38,7 +38,11 @@ test("shards have their leaders' colours, and failed nodes show", async (t) => {
   assert.equal(new Set(colors).size, 3);
   for (const marker of await markers.all()) await eventually(async () => assert.ok(await c.chartHasColorOf(marker)));
 
+  const measured = "cpu_cores > 0 AND memory_bytes > 1e6 AND disk_free_bytes BETWEEN 1 AND disk_size_bytes";
+  await first.awaitValue(`SELECT count(DISTINCT node_id) FROM fasti.node_history WHERE ${measured}`, "3");
+  await first.awaitValue("SELECT min(node_id) FROM fasti.node_history WHERE statements_per_second * p99_ms > 0", "1");
   await c.visit("Cluster");
+  await expectTexts(c.card("Memory").locator(".u-label"), ["UTC", "node 1", "node 2", "node 3"]);
   await expectTexts(c.stat("Status").or(c.stat("Nodes up")), ["Healthy", "3 of 3"]);
   await nodes[2]?.kill();
   await expectTexts(c.stat("Status").or(c.stat("Nodes up")), ["Degraded", "2 of 3"]);
@@ -47,6 +51,7 @@ test("shards have their leaders' colours, and failed nodes show", async (t) => {
     .getByRole("row", { name: /^node 3 .*down/ })
     .waitFor();
   await c.card("Replication groups").getByText("under-replicated").first().waitFor();
+  await first.awaitValue("SELECT count(DISTINCT node_id) FROM fasti.node_history", "2");
 
   await first.kill();
   await c.page.getByText("The node does not answer.").first().waitFor();

@@ -207,6 +207,9 @@ test("every page fits a narrow screen, and the theme follows the system until it
   for (const [link, content] of [
     ["Query", ".grid td"],
     ["Cluster", ".stats"],
+    ["Jobs", ".remark"],
+    ["Sessions", ".stats"],
+    ["Databases", ".data-table"],
     ["Statements", ".statement"],
     ["Tables", ".data-table"],
     ["cpu", "canvas"],

@@ -5,11 +5,14 @@ import { EditorState } from "@codemirror/state";
 import fc from "fast-check";
 import { toCsv } from "../src/lib/csv";
 import { formatBytes, formatDuration } from "../src/lib/format";
+import { isolatedPoints } from "../src/lib/gaps";
 import { readPlan } from "../src/lib/plan";
 import { buildSeries, maxSeries } from "../src/lib/series";
-import { parseTime } from "../src/lib/time";
+import { formatTime, parseTime } from "../src/lib/time";
 import { parseReplicas } from "../src/pages/cluster/health";
+import { advanceHour, linesOf } from "../src/pages/cluster/samples";
 import { statementAtCursor, withoutExplain } from "../src/pages/query/statements";
+import { waitTree } from "../src/pages/sessions/waits";
 
 fc.configureGlobal({ seed: 1, numRuns: 500 });
 
@@ -156,4 +159,60 @@ test("figures and replicas are made readable", () => {
     { node: "3", status: "(learner)" },
     { node: "10", status: "lagging, 3 behind" },
   ]);
+});
+
+const lineOf = (times: string[]) =>
+  buildSeries(
+    times.map((time) => [time, "1"]),
+    { time: 0, labels: [], values: [1] },
+  ).series[0]?.points;
+
+test("a line has a gap where buckets are missing, but not between irregular events", () => {
+  const at = (...seconds: number[]) => lineOf(seconds.map(formatTime));
+  assert.deepEqual(at(0, 60, 6e9), [1, 1, null, 1]);
+  assert.deepEqual(at(0, 10.2, 19.9, 40.1, 50), [1, 1, 1, null, 1, 1]);
+  assert.deepEqual(at(0, 3, 10, 55, 72, 300), [1, 1, 1, 1, 1, 1]);
+  assert.deepEqual(lineOf(["01", "02", "03", "04", "06"].map((month) => `2023-${month}-01`)), [1, 1, 1, 1, null, 1]);
+  assert.deepEqual(isolatedPoints([1, null, 2, undefined, 3, null, undefined, 0]), [0, 7]);
+});
+
+test("beside a complete line, another one is interrupted at exactly its missing buckets", () => {
+  fc.assert(
+    fc.property(fc.array(fc.boolean()), fc.constantFrom(0.1, 60, 86_400), (inner, width) => {
+      const present = [true, ...inner, true];
+      const rows = present.flatMap((both, i) =>
+        (both ? ["a", "b"] : ["a"]).map((host) => [formatTime(1.7e9 + i * width), host, "1"]),
+      );
+      const { series } = buildSeries(rows, { time: 0, labels: [1], values: [2] });
+      assert.deepEqual(
+        series[1]?.points,
+        present.map((both) => (both ? 1 : null)),
+      );
+    }),
+  );
+});
+
+test("the last hour keeps the samples of a silent node until they are too old", () => {
+  const sample = (node_id: string, at: number) => ({ node_id, at: `${at}`, now: `${at + 3}`, cpu_cores: "0" });
+  const first = advanceHour({ times: [], nodes: [] }, [sample("1", 10), sample("2", 10)]);
+  const later = advanceHour(first, [sample("1", 30)]);
+  assert.deepEqual(
+    linesOf(later, "cpu_cores").map((line) => line.slice(-3)),
+    [
+      [0, null, 0],
+      [0, null, null],
+    ],
+  );
+  assert.equal(advanceHour(later, [sample("1", 3610)]).nodes.length, 1);
+});
+
+test("the tree of waits has each session once, also in a deadlock or behind an unknown session", () => {
+  const sessions = ["{2,3}", "{3}", null, null, "{6}", "{5}", "{99}"].map((blockers, i) => ({
+    pid: `${i + 1}`,
+    blockers,
+  }));
+  assert.deepEqual(
+    waitTree(sessions).map(({ pid, depth }) => ">".repeat(depth) + pid),
+    ["3", ">1", ">2", "7", "5", ">6"],
+  );
 });

@@ -54,11 +54,16 @@ export class FastiNode {
   }
 
   /** Runs SQL as the superuser, without the browser, and returns the rows of the last statement. */
-  async sql(sql: string): Promise<Value[][]> {
+  async sql(sql: string, where: { database?: string; session?: string } = {}): Promise<Value[][]> {
     this.token ||= (await this.call<{ token: string }>("login", { user: "fasti", password: "" })).token;
-    const response = await this.call<QueryResponse>("query", { sql });
+    const response = await this.call<QueryResponse>("query", { sql, ...where });
     assert.ok(!response.error, response.error?.message);
     return response.results.at(-1)?.rows ?? [];
+  }
+
+  /** Opens a session of the superuser, who has logged in with an earlier call of sql. */
+  async openSession(database: string): Promise<string> {
+    return (await this.call<{ session: string }>("open", { database })).session;
   }
 
   /** Waits until a statement returns the given single value. */

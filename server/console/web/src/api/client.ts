@@ -1,4 +1,5 @@
 // The client of the JSON API that package server/console serves.
+import { chosenDatabase } from "../lib/database";
 import { tabStore } from "../lib/storage";
 import type { Message, QueryRequest, QueryResponse, Value } from "./types";
 
@@ -57,8 +58,8 @@ async function call<T>(name: string, body: object, options: RequestInit = {}): P
   throw new ApiError(response.status, failure.error ?? { message: `The node answered with HTTP ${response.status}.` });
 }
 
-export async function logIn(user: string, password: string): Promise<Identity> {
-  const login = await call<Identity & { token: string }>("login", { user, password });
+export async function logIn(user: string, password: string, database: string): Promise<Identity> {
+  const login = await call<Identity & { token: string }>("login", { user, password, database });
   setToken(login.token);
   tabStore.set("loggedOut", null);
   return login;
@@ -68,7 +69,7 @@ export async function logIn(user: string, password: string): Promise<Identity> {
 export async function resumeLogin(): Promise<Identity | null> {
   const resumed = token ? await call<Identity>("whoami", {}).catch(() => null) : null;
   if (resumed || tabStore.get("loggedOut")) return resumed;
-  return logIn("fasti", "").catch(() => null);
+  return logIn("fasti", "", chosenDatabase()).catch(() => null);
 }
 
 export async function logOut() {
@@ -79,7 +80,7 @@ export async function logOut() {
 }
 
 export async function openSession(): Promise<string> {
-  return (await call<{ session: string }>("open", {})).session;
+  return (await call<{ session: string }>("open", { database: chosenDatabase() })).session;
 }
 
 /** Closes a session, even while the page unloads. A session that is missed ends by its idle timeout. */
@@ -99,12 +100,22 @@ export async function cancelQuery(id: string) {
 export const ownStatementMark = "/* console */";
 
 /** Runs one statement outside the editor's session, and returns its rows by column name. */
-export async function select<Row>(sql: string, params: Value[] = [], signal?: AbortSignal): Promise<Row[]> {
+export async function select<Row>(
+  sql: string,
+  params: Value[] = [],
+  signal?: AbortSignal,
+): Promise<{ rows: Row[]; warnings: Message[] }> {
   // The mark follows the first keyword, because pg_stat_statements drops a leading comment.
   const marked = sql.trim().replace(/^\w+/, `$& ${ownStatementMark}`);
-  const response = await query({ sql: marked, params, maxRows: 100_000 }, signal);
+  const response = await query(
+    { sql: marked, params, maxRows: 100_000, database: chosenDatabase(), catalogPath: true },
+    signal,
+  );
   if (response.error) throw new ApiError(200, response.error);
   const { columns = [], rows = [], truncated } = response.results[0] ?? {};
   if (truncated) throw new ApiError(200, { message: "This list is too long for the console to show." });
-  return rows.map((row) => Object.fromEntries(columns.map((column, i) => [column.name, row[i]])) as Row);
+  return {
+    rows: rows.map((row) => Object.fromEntries(columns.map((column, i) => [column.name, row[i]])) as Row),
+    warnings: response.notices.filter((notice) => notice.severity === "WARNING"),
+  };
 }

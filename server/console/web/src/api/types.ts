@@ -32,6 +32,9 @@ export interface QueryRequest {
   sql: string;
   params?: Value[];
   session?: string;
+  database?: string;
+  /** Resolves unqualified names only in pg_catalog. */
+  catalogPath?: boolean;
   id?: string;
   maxRows?: number;
 }

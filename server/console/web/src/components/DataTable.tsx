@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { formatCount } from "../lib/format";
 import { nextOrder, type SortKey, type SortOrder, sortBy } from "../lib/sort";
+import { formatTimestamp, parseTime } from "../lib/time";
 
 export interface Field<Row> {
   title: string;
@@ -26,6 +27,14 @@ export function numberField<Row>(
       return text === null ? "–" : format(text, row);
     },
   };
+}
+
+export function textField<Row>(title: string, value: (row: Row) => string | null): Field<Row> {
+  return { title, sortKey: value, cell: (row) => value(row) || "–" };
+}
+
+export function timeField<Row>(title: string, value: (row: Row) => string | null): Field<Row> {
+  return { title, sortKey: (row) => parseTime(value(row)), cell: (row) => formatTimestamp(value(row)) };
 }
 
 export function ariaSort(order: SortOrder | null, column: number) {

@@ -2,9 +2,18 @@ import { useContext, useEffect } from "preact/hooks";
 import type { Identity } from "../api/client";
 import { type Page, pages } from "../hooks/useRoute";
 import { ThemeContext } from "../hooks/useTheme";
+import { DatabasePicker } from "./DatabasePicker";
 import { Icon, IconButton } from "./Icon";
 
-const titles: Record<Page, string> = { query: "Query", tables: "Tables", cluster: "Cluster", statements: "Statements" };
+const titles: Record<Page, string> = {
+  query: "Query",
+  tables: "Tables",
+  jobs: "Jobs",
+  sessions: "Sessions",
+  statements: "Statements",
+  databases: "Databases",
+  cluster: "Cluster",
+};
 
 interface Props {
   identity: Identity;
@@ -24,6 +33,7 @@ export function Header({ identity, page, onToggleTheme, onLogOut }: Props) {
       <span class="brand">
         <img src="/console/icon.svg" alt="" /> Fasti
       </span>
+      <DatabasePicker page={page} />
       <nav aria-label="Pages">
         {pages.map((target) => (
           <a key={target} href={`#/${target}`} aria-current={target === page ? "page" : undefined}>
@@ -32,7 +42,7 @@ export function Header({ identity, page, onToggleTheme, onLogOut }: Props) {
         ))}
       </nav>
       <div class="account">
-        <span class="muted wide-only">
+        <span class="muted version">
           node {identity.node} · {identity.version}
         </span>
         <span class="user" title={identity.superuser ? "Logged in as a superuser" : "Logged in"}>

@@ -2,7 +2,8 @@ import { useContext, useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { ThemeContext } from "../hooks/useTheme";
 import { resolveColor } from "../lib/colors";
-import { formatCompact } from "../lib/format";
+import { formatBytes, formatCompact } from "../lib/format";
+import { isolatedPoints } from "../lib/gaps";
 
 export type PlotOptions = Omit<uPlot.Options, "width" | "height">;
 
@@ -16,6 +17,9 @@ const timeLabels = [
   [0.001, "{ss}.{fff}", "\n{MMM} {D}, {HH}:{mm}", null, null, null, "\n{HH}:{mm}", null, 1],
 ];
 
+// Ticks at powers of two have round labels in kB, MB and GB.
+const byteSteps = Array.from({ length: 53 }, (_, i) => 2 ** i);
+
 function themedAxes(formatY: (value: number) => string, wholeNumbers: boolean): uPlot.Axis[] {
   const line = { stroke: resolveColor("var(--grid)"), width: 1 };
   const font = `11px ${getComputedStyle(document.body).fontFamily}`;
@@ -23,8 +27,23 @@ function themedAxes(formatY: (value: number) => string, wholeNumbers: boolean): 
   const label = (tick: number) => (wholeNumbers && !Number.isInteger(tick) ? "" : formatY(tick));
   return [
     { ...common, values: timeLabels, space: 80, size: 50 },
-    { ...common, values: (_, ticks) => ticks.map(label), size: 62 },
+    {
+      ...common,
+      values: (_, ticks) => ticks.map(label),
+      size: 62,
+      ...(formatY === formatBytes && { incrs: byteSteps }),
+    },
   ];
+}
+
+/** Marks all points of a sparse line. On a dense line it marks those between two gaps, which would be invisible. */
+export function linePoints(color: string): uPlot.Series.Points {
+  return {
+    fill: color,
+    size: 4,
+    space: 24,
+    filter: (chart, line, showsAll) => (showsAll ? null : isolatedPoints(Array.from(chart.data[line] ?? []))),
+  };
 }
 
 interface Props {

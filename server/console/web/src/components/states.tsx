@@ -53,6 +53,9 @@ export function Loaded<Row>({ from, children }: { from: Rows<Row>; children: (ro
           </button>
         </Alert>
       )}
+      {[...new Set(from.warnings?.map((warning) => warning.message))].map((message) => (
+        <Alert key={message} tone="warn" message={{ message }} />
+      ))}
       {from.rows ? <div class={from.error ? "stack stale" : "stack"}>{children(from.rows)}</div> : null}
       {!from.rows && !from.error && <Loading />}
     </>

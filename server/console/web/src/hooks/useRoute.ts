@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { TableName } from "../lib/sql";
 
-export const pages = ["query", "tables", "cluster", "statements"] as const;
+export const pages = ["query", "tables", "jobs", "sessions", "statements", "databases", "cluster"] as const;
 export type Page = (typeof pages)[number];
 
 export interface Route {

@@ -5,6 +5,8 @@ import type { Message, Value } from "../api/types";
 export interface Rows<Row> {
   /** Undefined until the first answer. A failed refresh keeps the earlier rows. */
   rows?: Row[];
+  /** Say, for example, that the rows of a node are missing. */
+  warnings?: Message[];
   error?: Message;
   reload: () => void;
 }
@@ -24,7 +26,7 @@ interface Options {
 /** Runs a statement and keeps its rows up to date while the tab is visible. */
 export function useRows<Row>(sql: string, { params = [], refreshMs }: Options = {}): Rows<Row> {
   const request = JSON.stringify([sql, params]);
-  const [state, setState] = useState<{ request: string; rows?: Row[]; error?: Message }>({ request });
+  const [state, setState] = useState<{ request: string } & Omit<Rows<Row>, "reload">>({ request });
   const [reloads, setReloads] = useState(0);
 
   // The request stands for sql and params, and reloads restarts the effect.
@@ -40,8 +42,8 @@ export function useRows<Row>(sql: string, { params = [], refreshMs }: Options = 
       // A statement can wait for long when the cluster has lost its majority. The earlier rows must not look current meanwhile.
       timer = window.setTimeout(() => report(slowAnswer), slowAnswerMs);
       try {
-        const rows = await select<Row>(sql, params, abort.signal);
-        if (!abort.signal.aborted) setState({ request, rows });
+        const answer = await select<Row>(sql, params, abort.signal);
+        if (!abort.signal.aborted) setState({ request, ...answer });
       } catch (error) {
         report(toMessage(error));
       }
@@ -62,5 +64,5 @@ export function useRows<Row>(sql: string, { params = [], refreshMs }: Options = 
   }, [request, refreshMs, reloads]);
 
   const reload = useCallback(() => setReloads((n) => n + 1), []);
-  return state.request === request ? { rows: state.rows, error: state.error, reload } : { reload };
+  return state.request === request ? { ...state, reload } : { reload };
 }

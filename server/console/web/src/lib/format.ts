@@ -48,3 +48,10 @@ export function sum<T>(items: readonly T[], value: (item: T) => Numeric | null):
 export function largest<T>(items: readonly T[], value: (item: T) => Numeric | null): number {
   return items.reduce((max, item) => Math.max(max, Number(value(item))), 0);
 }
+
+/** Spells out the clock part of an interval: "00:15:00" becomes "15 min". */
+export function formatInterval(interval: string): string {
+  return interval.replace(/(\d+):(\d\d):(\d\d(?:\.\d+)?)$/, (_, ...parts: string[]) =>
+    ["h", "min", "s"].flatMap((unit, i) => (Number(parts[i]) > 0 ? `${Number(parts[i])} ${unit}` : [])).join(" "),
+  );
+}

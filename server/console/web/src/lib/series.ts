@@ -1,5 +1,6 @@
 // Turns the rows of a result into the lines of a time-series chart.
 import type { Column, Result } from "../api/types";
+import { findGaps, guessWidths, type Point } from "./gaps";
 import { isNumericType, isTimeType } from "./sql";
 import { parseTime } from "./time";
 
@@ -17,8 +18,8 @@ export interface Series {
   column: number;
   /** The values of the label columns, or "" if there are no label columns. */
   label: string;
-  /** One point for each time: null where the value is NULL, undefined where the series has no row. */
-  points: (number | null | undefined)[];
+  /** One point for each time. A NULL value and a missing bucket interrupt the line. */
+  points: Point[];
 }
 
 export interface ChartData {
@@ -57,14 +58,31 @@ export function buildSeries(rows: Result["rows"], columns: ChartColumns): ChartD
   }
 
   const drawn = [...groups.values()].slice(0, maxSeries);
-  const times = [...new Set(drawn.flatMap((group) => [...group.rowAt.keys()]))].sort((a, b) => a - b);
+  const ownTimes = drawn.map((group) => [...group.rowAt.keys()].sort((a, b) => a - b));
+  const gaps = guessWidths(ownTimes).map((width, i) => findGaps(ownTimes[i] ?? [], width));
+  // A gap needs a time for its null. It gets a new one only if no other line has a row there.
+  const rowTimes = [...new Set(ownTimes.flat())].sort((a, b) => a - b);
+  const times = rowTimes.flatMap((time, k) => {
+    const next = rowTimes[k + 1] ?? Infinity;
+    const missing = gaps.find((own, i) => own.has(time) && drawn[i]?.rowAt.has(next))?.get(time);
+    return missing === undefined ? [time] : [time, missing];
+  });
   const series = columns.values.flatMap((column) =>
-    drawn.map(({ label, rowAt }) => ({ column, label, points: times.map((t) => toPoint(rowAt.get(t)?.[column])) })),
+    drawn.map(({ label, rowAt }, i) => {
+      let inGap = false;
+      const points = times.map((time) => {
+        const row = rowAt.get(time);
+        if (!row) return inGap ? null : undefined;
+        inGap = gaps[i]?.has(time) ?? false;
+        return toPoint(row[column]);
+      });
+      return { column, label, points };
+    }),
   );
   return { times, series, labelCount: groups.size, duplicates };
 }
 
-function toPoint(value: string | null | undefined): number | null | undefined {
+function toPoint(value: string | null | undefined): Point {
   if (value === null || value === undefined) return value;
   return Number.isFinite(Number(value)) ? Number(value) : null;
 }

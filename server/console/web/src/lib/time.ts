@@ -22,3 +22,9 @@ export function formatTime(seconds: number): string {
     .replace("T", " ")
     .replace(/(\.000)?Z$/, "");
 }
+
+/** Formats a timestamp from the server in UTC and in whole seconds. NULL and infinity become a dash. */
+export function formatTimestamp(text: string | null): string {
+  const seconds = parseTime(text);
+  return seconds === null ? "–" : formatTime(Math.floor(seconds));
+}

@@ -2,10 +2,12 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Identity, logIn, toMessage } from "../api/client";
 import type { Message } from "../api/types";
 import { Alert } from "../components/states";
+import { chosenDatabase, databaseHref, defaultDatabase } from "../lib/database";
 
 export function LoginPage({ expired, onLogin }: { expired: boolean; onLogin: (identity: Identity) => void }) {
   const [error, setError] = useState<Message>();
   const [busy, setBusy] = useState(false);
+  const [database, setDatabase] = useState(chosenDatabase);
   const user = useRef<HTMLInputElement>(null);
   const password = useRef<HTMLInputElement>(null);
 
@@ -18,7 +20,9 @@ export function LoginPage({ expired, onLogin }: { expired: boolean; onLogin: (id
     event.preventDefault();
     setBusy(true);
     try {
-      onLogin(await logIn(user.current?.value ?? "", password.current?.value ?? ""));
+      const identity = await logIn(user.current?.value ?? "", password.current?.value ?? "", database);
+      if (database === chosenDatabase()) onLogin(identity);
+      else location.assign(databaseHref(database, location.hash));
     } catch (failure) {
       setError(toMessage(failure));
       setBusy(false);
@@ -41,6 +45,17 @@ export function LoginPage({ expired, onLogin }: { expired: boolean; onLogin: (id
         <label>
           Password
           <input ref={password} name="password" type="password" autocomplete="current-password" />
+        </label>
+        <label>
+          Database
+          <input
+            name="database"
+            autocapitalize="off"
+            placeholder={defaultDatabase}
+            required
+            value={database}
+            onInput={(event) => setDatabase(event.currentTarget.value)}
+          />
         </label>
         <button type="submit" class="primary" disabled={busy}>
           Log in

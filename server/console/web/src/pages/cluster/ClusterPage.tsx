@@ -5,6 +5,7 @@ import { useRows } from "../../hooks/useRows";
 import { formatBytes, formatCount } from "../../lib/format";
 import { sortBy } from "../../lib/sort";
 import { type Group, groupHealth, type Health, type Node, nodeHealth, parseReplicas } from "./health";
+import { LastHour } from "./LastHour";
 
 /** A row of fasti.jobs. */
 interface Job {
@@ -149,6 +150,7 @@ export function ClusterPage({ ownNode }: { ownNode: number }) {
           {(rows) => <DataTable rows={rows} fields={nodeFields(ownNode)} rowKey={(n) => n.node_id} />}
         </Loaded>
       </Card>
+      <LastHour />
       {jobs.rows && jobs.rows.length > 0 && (
         <Card title="Drains and decommissions">
           <Loaded from={jobs}>

@@ -1,7 +1,7 @@
 import { useCallback, useMemo, useState } from "preact/hooks";
 import type uPlot from "uplot";
 import type { Column, Result } from "../../api/types";
-import { Plot, type PlotOptions } from "../../components/Plot";
+import { linePoints, Plot, type PlotOptions } from "../../components/Plot";
 import { Empty } from "../../components/states";
 import { Badge } from "../../components/widgets";
 import { repeatsColor, resolveColor, seriesColor } from "../../lib/colors";
@@ -131,7 +131,7 @@ function Panel({ times, lines, columns, titled }: PanelProps) {
             fill: lines.length === 1 ? color.replace("rgb(", "rgba(").replace(")", ", 0.1)") : undefined,
             width: 1.5,
             dash: repeatsColor(i) ? [6, 4] : undefined,
-            points: { fill: color, size: 4, space: 24 },
+            points: linePoints(color),
             value: (_, value) => (typeof value === "number" ? legendNumber.format(value) : ""),
           };
         }),

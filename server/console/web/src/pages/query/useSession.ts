@@ -27,7 +27,7 @@ export function useSession() {
 
   useEffect(() => {
     const close = () => state.id && closeSession(state.id);
-    const warn = (event: Event) => state.transaction !== "idle" && event.preventDefault();
+    const warn = (event: Event) => (state.transaction !== "idle" || state.queryId !== "") && event.preventDefault();
     addEventListener("pagehide", close);
     addEventListener("beforeunload", warn);
     return () => {
@@ -43,6 +43,8 @@ export function useSession() {
       return await query({ sql, maxRows, session: state.id, id: state.queryId });
     } catch (error) {
       throw error instanceof ApiError && error.status === 0 ? new ApiError(0, outcomeUnknown) : error;
+    } finally {
+      state.queryId = "";
     }
   }
 

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { select, toMessage } from "../../api/client";
 import type { Message } from "../../api/types";
-import { DataTable, type Field, numberField } from "../../components/DataTable";
+import { DataTable, type Field, numberField, textField } from "../../components/DataTable";
 import { Alert, Empty, Loaded } from "../../components/states";
 import { Card } from "../../components/widgets";
 import { useRows } from "../../hooks/useRows";
@@ -11,6 +11,7 @@ import { StatementText } from "./StatementText";
 interface Running {
   pid: string;
   user_name: string;
+  database: string | null;
   application_name: string | null;
   query: string | null;
   started: string | null;
@@ -19,8 +20,9 @@ interface Running {
 }
 
 const runningSql = `
-SELECT pid, user_name, application_name, query, started, date_part('epoch', duration) * 1000 AS ms, memory
-FROM fasti.queries WHERE pid <> pg_backend_pid() ORDER BY started, pid`;
+SELECT pid, user_name, application_name, query, started, date_part('epoch', duration) * 1000 AS ms, memory, database
+FROM fasti.queries LEFT JOIN (SELECT pid, datname AS database FROM pg_stat_activity) sessions USING (pid)
+WHERE pid <> pg_backend_pid() ORDER BY started, pid`;
 
 // The start time identifies the statement, because its session may have gone on to another one since the last refresh.
 const cancelSql = "SELECT pg_cancel_backend(pid) FROM fasti.queries WHERE pid = $1 AND started = $2";
@@ -31,7 +33,7 @@ export function RunningStatements() {
 
   async function cancel({ pid, started }: Running) {
     try {
-      const found = (await select(cancelSql, [pid, started])).length > 0;
+      const found = (await select(cancelSql, [pid, started])).rows.length > 0;
       const message = found ? `Cancelled the statement of session ${pid}.` : "The statement had ended already.";
       setOutcome({ message: { message }, tone: "info" });
     } catch (error) {
@@ -43,6 +45,7 @@ export function RunningStatements() {
   const fields: Field<Running>[] = [
     { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} /> },
     { title: "Role", class: "wide-only", sortKey: (row) => row.user_name, cell: (row) => row.user_name },
+    { ...textField("Database", (row) => row.database), class: "wide-only" },
     { title: "Application", class: "wide-only", cell: (row) => row.application_name || "–" },
     { title: "Session", class: "number wide-only", cell: (row) => row.pid },
     { ...numberField("Memory", (row) => row.memory, formatBytes), class: "number wide-only" },

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { ownStatementMark } from "../../api/client";
-import { DataTable, type Field, numberField } from "../../components/DataTable";
+import { DataTable, type Field, numberField, textField } from "../../components/DataTable";
 import { Empty, Loaded } from "../../components/states";
 import { Card, Choice, Meter } from "../../components/widgets";
 import { useRows } from "../../hooks/useRows";
@@ -11,6 +11,8 @@ import { StatementText } from "./StatementText";
 interface Statistics {
   queryid: string | null;
   role: string;
+  dbid: string;
+  database: string | null;
   query: string | null;
   calls: string;
   rows: string;
@@ -24,8 +26,9 @@ type Ranking = keyof typeof rankings;
 const rankingNames = Object.keys(rankings) as Ranking[];
 
 const slowestSql = (ranking: Ranking) => `
-SELECT queryid, pg_get_userbyid(userid) AS role, query, calls, rows, total_exec_time, mean_exec_time, max_exec_time
-FROM pg_stat_statements WHERE $1 OR strpos(query, $2) = 0
+SELECT queryid, pg_get_userbyid(userid) AS role, query, calls, rows, total_exec_time, mean_exec_time, max_exec_time,
+       dbid, datname AS database
+FROM pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid WHERE $1 OR strpos(query, $2) = 0
 ORDER BY ${rankings[ranking]} DESC LIMIT 100`;
 
 function fields(rows: Statistics[], ranking: Ranking): Field<Statistics>[] {
@@ -40,6 +43,7 @@ function fields(rows: Statistics[], ranking: Ranking): Field<Statistics>[] {
   return [
     { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} /> },
     { title: "Role", class: "wide-only", sortKey: (row) => row.role, cell: (row) => row.role },
+    { ...textField("Database", (row) => row.database), class: "wide-only" },
     ...rankingNames.map(measure),
     { ...numberField("Rows", (row) => row.rows), class: "number wide-only" },
   ];
@@ -69,7 +73,7 @@ export function SlowestStatements() {
             <DataTable
               rows={rows}
               fields={fields(rows, ranking)}
-              rowKey={(row) => `${row.role}/${row.queryid ?? rows.indexOf(row)}`}
+              rowKey={(row) => `${row.role}/${row.dbid}/${row.queryid ?? rows.indexOf(row)}`}
               pageSize={25}
             />
           ) : (

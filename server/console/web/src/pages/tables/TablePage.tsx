@@ -3,12 +3,15 @@ import { Icon } from "../../components/Icon";
 import { Empty, Loaded } from "../../components/states";
 import { Card, Stats } from "../../components/widgets";
 import { useRows } from "../../hooks/useRows";
-import { formatBytes, formatCount } from "../../lib/format";
-import { previewSql, quoteTable, type TableName, tableLabel } from "../../lib/sql";
+import { formatBytes, formatCount, formatInterval } from "../../lib/format";
+import { previewSql, type TableName, tableLabel } from "../../lib/sql";
 import { openInEditor } from "../query/editorRequests";
+import { Definition } from "./Definition";
 import { DueHistogram } from "./DueHistogram";
+import { Indexes } from "./Indexes";
+import { Partitions } from "./Partitions";
 import { Shards } from "./Shards";
-import { formatInterval, type TableRow, tablesSql } from "./tableRows";
+import { type TableRow, tablesSql } from "./tableRows";
 
 interface ColumnRow {
   name: string;
@@ -19,7 +22,7 @@ interface ColumnRow {
 const columnsSql = `
 SELECT attname AS name, pg_catalog.format_type(atttypid, atttypmod) AS type, attnotnull AS not_null
 FROM pg_catalog.pg_attribute
-WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped
+WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped
 ORDER BY attnum`;
 
 const columnFields: Field<ColumnRow>[] = [
@@ -75,12 +78,41 @@ export function TablePage({ table }: { table: TableName }) {
 }
 
 function TableDetails({ table }: { table: TableRow }) {
-  const columns = useRows<ColumnRow>(columnsSql, { params: [quoteTable(table)] });
+  const columns = useRows<ColumnRow>(columnsSql, { params: [table.oid], refreshMs: 10_000 });
   const options = optionNames.flatMap((name) => {
     const value = table[name];
     if (value === null) return [];
     return { name, value: name === "slice" || name === "retention" ? formatInterval(value) : value };
   });
+  return (
+    <>
+      {table.relkind === "p" ? <Partitions oid={table.oid} /> : <StoredRows table={table} />}
+      <div class="side-by-side">
+        <Card title="Columns">
+          <Loaded from={columns}>
+            {(rows) => <DataTable rows={rows} fields={columnFields} rowKey={(c) => c.name} />}
+          </Loaded>
+        </Card>
+        {table.relkind !== "p" && (
+          <Card title="Options">
+            <DataTable
+              rows={options}
+              rowKey={(option) => option.name}
+              fields={[
+                { title: "Option", cell: (option) => <code>{option.name}</code> },
+                { title: "Value", cell: (option) => option.value },
+              ]}
+            />
+          </Card>
+        )}
+      </div>
+      <Indexes oid={table.oid} />
+      <Definition oid={table.oid} />
+    </>
+  );
+}
+
+function StoredRows({ table }: { table: TableRow }) {
   return (
     <>
       <Stats
@@ -93,23 +125,6 @@ function TableDetails({ table }: { table: TableRow }) {
       />
       {table.due_column !== null && <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />}
       <Shards table={table} />
-      <div class="side-by-side">
-        <Card title="Columns">
-          <Loaded from={columns}>
-            {(rows) => <DataTable rows={rows} fields={columnFields} rowKey={(c) => c.name} />}
-          </Loaded>
-        </Card>
-        <Card title="Options">
-          <DataTable
-            rows={options}
-            rowKey={(option) => option.name}
-            fields={[
-              { title: "Option", cell: (option) => <code>{option.name}</code> },
-              { title: "Value", cell: (option) => option.value },
-            ]}
-          />
-        </Card>
-      </div>
     </>
   );
 }

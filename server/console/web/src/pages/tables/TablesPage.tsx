@@ -4,17 +4,20 @@ import { Empty, Loaded } from "../../components/states";
 import { Badge, Card, Meter, matchesSearch, Search, Stats } from "../../components/widgets";
 import { tableHref } from "../../hooks/useRoute";
 import { useRows } from "../../hooks/useRows";
-import { formatBytes, formatCount, largest, sum } from "../../lib/format";
+import { formatBytes, formatCount, formatInterval, largest, sum } from "../../lib/format";
 import { quoteTable, tableLabel } from "../../lib/sql";
 import { openInEditor } from "../query/editorRequests";
-import { formatInterval, type TableRow, tablesSql } from "./tableRows";
+import { addUpPartitions, type TableRow, tablesSql } from "./tableRows";
 
 const exampleTable = "CREATE TABLE cpu (ts timestamptz NOT NULL, host text, usage float8);";
 
 function TableKind({ table }: { table: TableRow }) {
+  if (table.relkind === "p") return <Badge tone="info">partitioned</Badge>;
+  if (table.relkind === "m") return <Badge>materialized view</Badge>;
   return (
     <span class="badges">
       {table.time_column ? <Badge tone="info">time series</Badge> : <Badge>regular</Badge>}
+      {table.parent && <Badge>partition</Badge>}
       {table.due_column && <Badge tone="good">queue</Badge>}
     </span>
   );
@@ -37,7 +40,7 @@ function fields(maxBytes: number): Field<TableRow>[] {
 }
 
 export function TablesPage() {
-  const tables = useRows<TableRow>(`${tablesSql} ORDER BY bytes DESC, 1, 2`, { refreshMs: 5000 });
+  const tables = useRows<TableRow>(`${tablesSql} ORDER BY 1, 2`, { refreshMs: 5000 });
   return (
     <div class="page">
       <h1>Tables</h1>
@@ -61,7 +64,9 @@ function NoTables() {
 
 function TableList({ tables }: { tables: TableRow[] }) {
   const [search, setSearch] = useState("");
-  const found = tables.filter((table) => matchesSearch(tableLabel(table), search));
+  const totals = addUpPartitions(tables).sort((a, b) => Number(b.bytes) - Number(a.bytes));
+  // Partitions would crowd out the other tables, so only a search lists them.
+  const found = totals.filter((table) => (search ? matchesSearch(tableLabel(table), search) : table.parent === null));
   return (
     <>
       <Stats
@@ -78,7 +83,7 @@ function TableList({ tables }: { tables: TableRow[] }) {
         actions={<Search label="Find a table" value={search} onChange={setSearch} />}
       >
         {found.length > 0 ? (
-          <DataTable rows={found} fields={fields(largest(tables, (t) => t.bytes))} rowKey={quoteTable} />
+          <DataTable rows={found} fields={fields(largest(totals, (t) => t.bytes))} rowKey={quoteTable} />
         ) : (
           <Empty icon="tables" title="No table matches" />
         )}

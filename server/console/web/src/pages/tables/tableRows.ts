@@ -1,7 +1,12 @@
 import type { TableName } from "../../lib/sql";
 
-/** A row of fasti.tables. */
+/** A row of fasti.tables, with columns of pg_class. */
 export interface TableRow extends TableName {
+  oid: string;
+  relkind: string;
+  /** The OID of the table that this one is a partition of. */
+  parent: string | null;
+  bounds: string | null;
   rows: string;
   bytes: string;
   shards: string;
@@ -20,12 +25,18 @@ export interface TableRow extends TableName {
 
 export const tablesSql = `
 SELECT table_schema AS schema, table_name AS name, rows, bytes, shards, time_column, slice, partitions, partition_by,
-       order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column
-FROM fasti.tables`;
+       order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column,
+       table_id::oid AS oid, relkind, inhparent AS parent, pg_get_expr(relpartbound, c.oid) AS bounds
+FROM fasti.tables LEFT JOIN pg_class c ON c.oid = table_id::oid LEFT JOIN pg_inherits ON inhrelid = c.oid`;
 
-/** Spells out the clock part of an interval: "00:15:00" becomes "15 min". */
-export function formatInterval(interval: string): string {
-  return interval.replace(/(\d+):(\d\d):(\d\d(?:\.\d+)?)$/, (_, ...parts: string[]) =>
-    ["h", "min", "s"].flatMap((unit, i) => (Number(parts[i]) > 0 ? `${Number(parts[i])} ${unit}` : [])).join(" "),
-  );
+/** Gives each partitioned table the rows, bytes and shards of its partitions at all levels. */
+export function addUpPartitions(tables: TableRow[]): TableRow[] {
+  const totals = new Map<string | null, TableRow>(tables.map((table) => [table.oid, { ...table }]));
+  for (const table of tables) {
+    for (let above = totals.get(table.parent); above; above = totals.get(above.parent)) {
+      for (const key of ["rows", "bytes", "shards"] as const)
+        above[key] = String(Number(above[key]) + Number(table[key]));
+    }
+  }
+  return [...totals.values()];
 }

@@ -1,0 +1,40 @@
+import { type Field, textField } from "../../components/DataTable";
+import { RowList } from "../../components/RowList";
+import { Badge, Card } from "../../components/widgets";
+import { useRows } from "../../hooks/useRows";
+
+interface Index {
+  name: string;
+  kind: string;
+  valid: string;
+  definition: string;
+}
+
+const indexesSql = `
+SELECT relname AS name, CASE WHEN indisprimary THEN 'primary key' WHEN indisunique THEN 'unique' ELSE amname::text END AS kind,
+       indisvalid AS valid, pg_get_indexdef(indexrelid) AS definition
+FROM pg_index JOIN pg_class c ON c.oid = indexrelid LEFT JOIN pg_am a ON a.oid = relam
+WHERE indrelid = $1::oid ORDER BY NOT indisprimary, 1`;
+
+const fields: Field<Index>[] = [
+  textField("Name", (index) => index.name),
+  {
+    title: "Kind",
+    cell: (index) => (
+      <span class="badges">
+        <Badge>{index.kind}</Badge>
+        {index.valid !== "t" && <Badge tone="warn">not valid</Badge>}
+      </span>
+    ),
+  },
+  { title: "Definition", class: "prose", cell: (index) => <code>{index.definition}</code> },
+];
+
+export function Indexes({ oid }: { oid: string }) {
+  const indexes = useRows<Index>(indexesSql, { params: [oid], refreshMs: 10_000 });
+  return (
+    <Card title="Indexes">
+      <RowList from={indexes} fields={fields} rowKey={(index) => index.name} empty="None." />
+    </Card>
+  );
+}
