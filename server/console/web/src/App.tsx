@@ -56,7 +56,7 @@ function MonitoringPage({ route, identity }: { route: Route; identity: Identity 
     case "tables":
       return route.table ? <TablePage key={JSON.stringify(route.table)} table={route.table} /> : <TablesPage />;
     case "jobs":
-      return <JobsPage />;
+      return <JobsPage superuser={identity.superuser} />;
     case "sessions":
       return <SessionsPage />;
     case "databases":

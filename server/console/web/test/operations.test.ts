@@ -1,13 +1,18 @@
 // Uses the pages for operators on a single node, in a second database.
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { quoteName } from "../src/lib/sql";
 import { Console, expectTexts, launchBrowser } from "./browser";
 import { FastiNode } from "./node";
 
 const [node, browser] = await Promise.all([FastiNode.start("--memory"), launchBrowser()]);
+const backups = mkdtempSync(join(tmpdir(), "fasti-console-"));
 after(async () => {
   await Promise.all([browser.close(), node.kill()]);
+  rmSync(backups, { recursive: true });
 });
 
 // These names would break unquoted SQL or an address, and would add elements if they were read as HTML.
@@ -38,6 +43,7 @@ await node.sql(
   SELECT time_bucket('1 day', ts), max(usage) FROM private.cpu GROUP BY 1`,
   { database: shop },
 );
+await node.sql(`SELECT fasti.schedule_backups($$${backups}$$, interval '1 day', interval '30 days')`);
 
 const openShop = (t: TestContext) => Console.open(t, browser, node, {}, `/?database=${encodeURIComponent(shop)}`);
 const expectNoMarkupOrError = (c: Console) => expectTexts(c.page.locator("#app b, #app u, [role=alert]"), []);
@@ -119,7 +125,7 @@ test("a chain of waits leads to the session that blocks it, which can be ended",
   await Promise.all(waiting);
 });
 
-test("jobs and continuous aggregates show what the role may see", async (t) => {
+test("jobs, continuous aggregates and backups show what the role may see", async (t) => {
   const c = await openShop(t);
   await c.visit("Jobs");
   await c.row("Scheduled jobs", /^broken .* failing 1 h /).waitFor();
@@ -128,6 +134,7 @@ test("jobs and continuous aggregates show what the role may see", async (t) => {
     .first()
     .waitFor();
   await c.row("Continuous aggregates", /^private.<u>daily<\/u> private.cpu .* 2 [\d.]+ k?B$/).waitFor();
+  await c.row("Backups", /succeeded/).waitFor();
   await expectNoMarkupOrError(c);
 
   await c.page.goto(`${node.url}/#/jobs`);
@@ -139,6 +146,7 @@ test("jobs and continuous aggregates show what the role may see", async (t) => {
   await c.button("Log in").click();
   await c.row("Continuous aggregates", /daily.* – –$/).waitFor();
   await c.card("Failed runs").getByText("None.").waitFor();
+  await c.card("Backups").getByText("Only superusers").waitFor();
   await expectTexts(c.page.getByLabel("Current database").locator("option"), [shop, "postgres"]);
 
   await node.openSession(shop);

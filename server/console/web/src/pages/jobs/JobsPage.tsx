@@ -1,13 +1,15 @@
 import { Aggregates } from "./Aggregates";
+import { Backups } from "./Backups";
 import { FailedRuns, Jobs } from "./Jobs";
 
-export function JobsPage() {
+export function JobsPage({ superuser }: { superuser: boolean }) {
   return (
     <div class="page">
       <h1>Jobs</h1>
       <Jobs />
       <FailedRuns />
       <Aggregates />
+      <Backups superuser={superuser} />
     </div>
   );
 }
