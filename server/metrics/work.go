@@ -90,7 +90,7 @@ func (c *Collector) addJobs(counters *jobs.Counters) {
 }
 
 func (c *Collector) addBackups(read func() schedule.Health) {
-	age := c.gauge("fasti_backup_age_seconds", "Age of the last good scheduled backup, or of the schedule before the first; 0 without a schedule.")
+	age := c.gauge("fasti_backup_age_seconds", "Age of the last good scheduled backup, or time since the first was due; 0 without a schedule.")
 	interval := c.gauge("fasti_backup_interval_seconds", "Time between two scheduled backups; 0 without a schedule.")
 	failing := c.gauge("fasti_backup_failing", "1 if the last scheduled backup, or the pruning after it, has failed.")
 	c.addReader(func(s *samples) {

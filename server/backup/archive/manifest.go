@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/backup/place"
 )
@@ -113,8 +114,14 @@ func (m *Manifest) files() []File {
 	return files
 }
 
-func (m *Manifest) skipsRows() bool {
-	return slices.ContainsFunc(m.Tables, func(t Table) bool { return t.RowsSkipped })
+// skipped returns the tables whose rows the backup lacks.
+func (m *Manifest) skipped() (ids []schema.TableID) {
+	for _, t := range m.Tables {
+		if t.RowsSkipped {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
 }
 
 func newID(at time.Time) string {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/backup/place"
 )
 
@@ -60,9 +61,13 @@ type pruner struct {
 	// kept has the names of the manifests whose files are in needed.
 	kept    map[string]bool
 	expired []manifestRef
-	// lastGood has the ID of each cluster's latest good backup, and lastWhole that of the latest one
-	// without skipped rows.
-	lastGood, lastWhole map[string]string
+	// good has the good backups that no other supersedes.
+	good []goodBackup
+}
+
+type goodBackup struct {
+	cluster, id string
+	skipped     []schema.TableID
 }
 
 type manifestRef struct{ folder, id string }
@@ -77,7 +82,6 @@ func Prune(ctx context.Context, from place.Place, o PruneOptions) (Pruned, error
 	defer d.close()
 	p := &pruner{
 		PruneOptions: o, downloader: d, needed: map[string]bool{}, released: map[string]bool{}, kept: map[string]bool{},
-		lastGood: map[string]string{}, lastWhole: map[string]string{},
 	}
 	if err := p.plan(ctx); err != nil {
 		return Pruned{}, fmt.Errorf("nothing was pruned: %w", err)
@@ -153,7 +157,11 @@ func (p *pruner) hasExpired(folder string, m *Manifest) bool {
 
 // isSuperseded reports whether a later good backup can take the place of m.
 func (p *pruner) isSuperseded(m *Manifest) bool {
-	return m.ID < p.lastWhole[m.Cluster] || m.skipsRows() && m.ID < p.lastGood[m.Cluster]
+	skipped := m.skipped()
+	hasRows := func(id schema.TableID) bool { return !slices.Contains(skipped, id) }
+	return slices.ContainsFunc(p.good, func(g goodBackup) bool {
+		return g.cluster == m.Cluster && g.id > m.ID && !slices.ContainsFunc(g.skipped, hasRows)
+	})
 }
 
 // recordIfGood lets m supersede earlier backups if it has all its files and its restore can be planned.
@@ -165,10 +173,7 @@ func (p *pruner) recordIfGood(ctx context.Context, m *Manifest) {
 	if p.copy(ctx, &catalog, m.Catalog, func(int64) {}) != nil || rehearse(m, catalog.data, func(string) {}) != nil {
 		return
 	}
-	p.lastGood[m.Cluster] = max(p.lastGood[m.Cluster], m.ID)
-	if !m.skipsRows() {
-		p.lastWhole[m.Cluster] = m.ID
-	}
+	p.good = append(p.good, goodBackup{m.Cluster, m.ID, m.skipped()})
 }
 
 func (p *pruner) keep(folder string, m *Manifest) {

@@ -101,8 +101,9 @@ func (b backups) try(p place.Place, cluster string, at int, content string) (*Ma
 	catalog, catalogErr := u.store(b.Context(), b.catalog)
 	m := Manifest{
 		ID: newID(onDay(at)), Cluster: cluster, Time: onDay(at), Catalog: []File{catalog},
-		Tables: []Table{{Chunks: []Chunk{{Files: []File{rows}}}, RowsSkipped: content == "skipped"}},
+		Tables: []Table{{Chunks: []Chunk{{Files: []File{rows}}}, RowsSkipped: strings.HasPrefix(content, "skipped")}},
 	}
+	m.Tables[0].ID = schema.TableID(len(content))
 	return &m, errors.Join(err, rowsErr, catalogErr, u.publish(b.Context(), m, func(string) {}))
 }
 
@@ -124,6 +125,7 @@ func TestPruneChooses(t *testing.T) {
 	first, second, foreign := b.write(p, "a", 1, "shared"), b.write(p, "a", 2, "second"), b.write(p, "b", 1, "foreign")
 	b.write(p, "b", 2, "shared")
 	b.write(p, "a", 3, "whole")
+	b.write(p, "a", 4, "skipped in another table")
 	skipping := b.write(p, "a", 4, "skipped")
 	b.write(p, "a", 5, "skipped")
 	p.files.Delete(b.write(p, "a", 6, "damaged").Tables[0].files()[0].name())
@@ -171,7 +173,8 @@ func TestPruneLeftovers(t *testing.T) {
 	for _, now := range slices.Sorted(maps.Keys(want)) {
 		_, err := Prune(t.Context(), p, pruneBefore(now))
 		require.NoError(t, err)
-		require.Equal(t, want[now], []int{len(p.in(dataFolder)), len(p.in(claimFolder)), len(p.in(partialFolder)), len(p.in(condemnedFolder))}, "day %d", now)
+		left := []int{len(p.in(dataFolder)), len(p.in(claimFolder)), len(p.in(partialFolder)), len(p.in(condemnedFolder))}
+		require.Equal(t, want[now], left, "day %d", now)
 	}
 }
 

@@ -102,7 +102,7 @@ func (d directory) list(folder string, temporary bool) (map[string]Info, error) 
 	}
 	files := map[string]Info{}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), temporaryPrefix) != temporary {
+		if strings.HasPrefix(e.Name(), temporaryPrefix) != temporary || temporary && e.IsDir() {
 			continue
 		}
 		// A prune would delete the data of a manifest that the listing omits.
@@ -136,7 +136,8 @@ func remove(path string) error {
 func (d directory) Tidy(_ context.Context, folder string, before time.Time) error {
 	files, err := d.list(folder, true)
 	for name, info := range files {
-		if err == nil && info.Modified.Before(before) {
+		isOurs := strings.TrimRight(name, "0123456789") == temporaryPrefix // as os.CreateTemp names them
+		if err == nil && isOurs && info.Modified.Before(before) {
 			err = remove(filepath.Join(string(d), folder, name))
 		}
 	}

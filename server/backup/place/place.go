@@ -56,7 +56,7 @@ func Open(location string, o S3Options) (Place, error) {
 	scheme, rest, isURL := strings.Cut(location, "://")
 	switch {
 	case !isURL:
-		return directory(location), nil
+		return impatient{directory(location)}, nil
 	case scheme == "s3":
 		return openS3(rest, o, defaultPatience())
 	}

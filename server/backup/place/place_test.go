@@ -1,11 +1,13 @@
 package place
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -32,9 +34,22 @@ func TestTidy(t *testing.T) {
 	p, temporary := directory(root), filepath.Join(root, "data", temporaryPrefix+"1")
 	require.NoError(t, p.Put(t.Context(), "data/a", nil))
 	require.NoError(t, os.WriteFile(temporary, nil, 0o600))
+	require.NoError(t, os.WriteFile(temporary+".sql", nil, 0o600))
 	require.NoError(t, p.Tidy(t.Context(), "data", time.Now().Add(-time.Hour)))
 	require.FileExists(t, temporary)
 	require.NoError(t, p.Tidy(t.Context(), "data", time.Now().Add(time.Hour)))
 	require.NoFileExists(t, temporary)
+	require.FileExists(t, temporary+".sql")
 	require.FileExists(t, filepath.Join(root, "data", "a"))
+}
+
+// TestHangingCall cancels a call that ignores its context.
+func TestHangingCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := make(chan error)
+		defer close(hang)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.ErrorIs(t, awaitChange(ctx, func() error { return <-hang }), context.DeadlineExceeded)
+	})
 }

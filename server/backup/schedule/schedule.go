@@ -18,6 +18,8 @@ const (
 	// The pause after a failed backup begins with firstRetry, and doubles up to maxDoublings times.
 	firstRetry   = 15 * time.Second
 	maxDoublings = 7
+	// clockTolerance is how far a stored time may lie ahead before the clock counts as set back.
+	clockTolerance = time.Minute
 	// maxInterval keeps all intervals within a time.Duration.
 	maxInterval = 100 * 366 * 24 * time.Hour
 )
@@ -59,6 +61,8 @@ type Schedule struct {
 	// Requests counts the calls of fasti.request_backup, and Requested is the time of the last one.
 	Requests  int64 `json:"requests,omitzero"`
 	Requested int64 `json:"requested,omitzero"`
+	// Repeats counts how often the run in progress has begun again after an interruption.
+	Repeats int `json:"repeats,omitzero"`
 	// Status.First is when the place was set.
 	Status jobs.Status `json:"status"`
 	// Outcomes belong to the runs in Status.History, by their numbers.
@@ -93,15 +97,34 @@ func (s *Schedule) NextStart(zones *value.Zones) int64 {
 	p := schema.Policy{
 		Every: s.Every, Fixed: true, InitialStart: s.InitialStart, Timezone: s.Timezone, NextStart: s.Requested, NextStartSet: s.Requests,
 	}
+	next := jobs.NextStart(&p, &s.Status, zones)
 	// A run that has failed after its backup is not retried, because that would only add backups.
 	if last, _ := s.Status.Last(); s.Status.FailedInARow > 0 && s.Outcomes[last.Number].Backup.ID == "" {
-		p.MaxRetries, p.RetryPeriod.Micros = -1, firstRetry.Microseconds()<<min(s.Status.FailedInARow-1, maxDoublings)
+		return min(next, last.Finish+firstRetry.Microseconds()<<min(s.Status.FailedInARow-1, maxDoublings))
 	}
-	return jobs.NextStart(&p, &s.Status, zones)
+	return next
+}
+
+// isDue reports whether a manager that has no run in progress must start one.
+func (s *Schedule) isDue(now int64, zones *value.Zones) bool {
+	last, _ := s.Status.Last()
+	return s.Status.Running != 0 || s.NextStart(zones) <= now || last.Finish > now+clockTolerance.Microseconds()
+}
+
+// pruneTime returns the time from which the next good run counts Keep. After a long outage or a jump
+// of the clock, the old backups thus stay for one more run.
+func (s *Schedule) pruneTime(now time.Time) time.Time {
+	return time.UnixMicro(min(now.UnixMicro(), s.lastGoodOrStart()+int64(2e6*seconds(s.Every))))
+}
+
+// lastGoodOrStart returns the time of the last good snapshot, or else when the first is due.
+func (s *Schedule) lastGoodOrStart() int64 {
+	return cmp.Or(s.LastGood.Time, max(s.Status.First, s.InitialStart))
 }
 
 func (s *Schedule) record(run jobs.Run, o Outcome) {
 	s.Status.Record(run)
+	s.Repeats = 0
 	last, _ := s.Status.Last()
 	if s.Outcomes == nil {
 		s.Outcomes = map[int64]Outcome{}
@@ -114,7 +137,7 @@ func (s *Schedule) record(run jobs.Run, o Outcome) {
 
 // Health has the values of the metrics. It is zero without a schedule.
 type Health struct {
-	// AgeSeconds counts from the last good snapshot, or before the first from when the place was set.
+	// AgeSeconds counts from the last good snapshot, or before the first from when that was due.
 	AgeSeconds, IntervalSeconds float64
 	IsFailing                   bool
 }
@@ -124,6 +147,6 @@ func (s *Schedule) Health(now time.Time) Health {
 	if s == nil {
 		return Health{}
 	}
-	age := now.Sub(time.UnixMicro(cmp.Or(s.LastGood.Time, s.Status.First)))
+	age := now.Sub(time.UnixMicro(s.lastGoodOrStart()))
 	return Health{AgeSeconds: max(0, age.Seconds()), IntervalSeconds: seconds(s.Every), IsFailing: s.Status.FailedInARow > 0}
 }

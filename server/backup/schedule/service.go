@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"time"
 
 	"github.com/dejaq/fasti/meta/etcd"
@@ -50,11 +51,12 @@ type Service struct {
 // run is one backup and the prune that follows it.
 type run struct {
 	// due is the schedule that made the run due.
-	due    *Schedule
-	term   uint64
-	start  int64
-	cancel context.CancelFunc
-	done   chan struct{}
+	due     *Schedule
+	term    uint64
+	start   int64
+	repeats int
+	cancel  context.CancelFunc
+	done    chan struct{}
 }
 
 var errReplaced = errors.New("the schedule was removed or replaced")
@@ -88,7 +90,7 @@ func (s *Service) Tick(ctx context.Context) (*Schedule, error) {
 		if term != s.current.term || err == nil && !s.current.belongsTo(stored) {
 			s.current.cancel()
 		}
-	case term != 0 && stored != nil && (stored.Status.Running != 0 || stored.NextStart(s.zones) <= now):
+	case term != 0 && stored != nil && stored.isDue(now, s.zones):
 		ctx, cancel := context.WithCancel(ctx)
 		r := &run{due: stored, term: term, start: now, cancel: cancel, done: make(chan struct{})}
 		s.current = r
@@ -130,7 +132,10 @@ func (s *Service) report(ctx context.Context, r *run, change func(*Schedule)) er
 
 // execute does a run. It returns an error only if it has not recorded the result.
 func (s *Service) execute(ctx context.Context, r *run) error {
-	if err := s.report(ctx, r, func(stored *Schedule) { stored.Status.Running = r.start }); err != nil {
+	if r.due.Status.Running != 0 {
+		r.repeats = r.due.Repeats + 1
+	}
+	if err := s.report(ctx, r, func(stored *Schedule) { stored.Status.Running, stored.Repeats = r.start, r.repeats }); err != nil {
 		return err
 	}
 	outcome, err := s.work(ctx, r)
@@ -154,13 +159,24 @@ func (s *Service) execute(ctx context.Context, r *run) error {
 }
 
 func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
+	defer func() { // as with a statement, a bug must not end the node
+		if p := recover(); p != nil {
+			s.opts.Logger.Error("a scheduled backup panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+			err = fmt.Errorf("internal error: %v", p)
+		}
+	}()
 	o.Node = s.opts.Node
+	if r.repeats > 1 { // the backup itself may be what ends the managers, so it has to pause
+		return o, errors.New("the backup was interrupted twice by a restart or a change of the manager")
+	}
 	if r.due.Cluster != s.opts.Cluster {
 		return o, errors.New("the schedule is that of the cluster from which this one was recovered; call fasti.schedule_backups again")
 	}
 	if o.Backup, err = s.opts.Worker.BackUp(ctx, r.due.Place); err != nil {
 		return o, err
 	}
+	// Timestamps stay ahead after a clock has been set back, which would hide the age of the backup.
+	o.Backup.Time = min(o.Backup.Time, s.opts.Clock().UnixMicro())
 	// The user may have raised Keep during the backup.
 	var newest Settings
 	if err := s.report(ctx, r, func(stored *Schedule) { stored.LastGood, newest = o.Backup, stored.Settings }); err != nil {
@@ -168,7 +184,7 @@ func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
 	}
 	now, err := s.opts.ConfirmedClock()
 	if err == nil {
-		o.Removed, err = s.opts.Worker.Prune(ctx, newest.Place, newest.keptSince(now))
+		o.Removed, err = s.opts.Worker.Prune(ctx, newest.Place, newest.keptSince(r.due.pruneTime(now)))
 	}
 	if err != nil {
 		return o, fmt.Errorf("the backup is complete, but pruning failed: %w", err)

@@ -171,3 +171,39 @@ func TestKeepMonths(t *testing.T) {
 	s := Settings{Keep: schema.Interval{Months: 1}}
 	require.Equal(t, time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), s.keptSince(time.Date(2026, 3, 31, 0, 0, 0, 0, time.UTC)))
 }
+
+// TestRepeatedInterruptions ends two managers during one run, which was requested before the initial start.
+func TestRepeatedInterruptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory, day := etcd.NewMemory(), schema.Interval{Days: 1}
+		m := elect(t, memory, 1, "a")
+		require.NoError(t, m.Set(t.Context(), Settings{Place: "/a", Every: day, Keep: day, InitialStart: time.Now().AddDate(0, 1, 0).UnixMicro()}))
+		require.NoError(t, m.Request(t.Context()))
+		for node := range schema.NodeID(2) {
+			m.hold = make(chan struct{})
+			m.after(time.Second)
+			require.Equal(t, 1, m.backups)
+			m.Close()
+			m = elect(t, memory, node+2, "a")
+		}
+		require.Equal(t, Health{IntervalSeconds: 86400, IsFailing: true}, m.after(time.Second).Health(time.Now()))
+		require.Zero(t, m.after(time.Second).LastGood)
+		require.NotZero(t, m.after(firstRetry).LastGood)
+	})
+}
+
+// TestClockJump sets the clock a year ahead for one run.
+func TestClockJump(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := elect(t, etcd.NewMemory(), 1, "a")
+		m.opts.ConfirmedClock = func() (time.Time, error) { return m.opts.Clock(), nil }
+		m.setHourly("/a", 1)
+		m.after(0)
+		m.opts.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
+		m.after(0)
+		m.opts.Clock = time.Now
+		m.after(0)
+		m.after(time.Minute)
+		require.Equal(t, []time.Duration{24 * time.Hour, 22 * time.Hour, 24 * time.Hour}, m.kept)
+	})
+}
