@@ -105,6 +105,31 @@ func TestConnectedTables(t *testing.T) {
 	}
 }
 
+// TestJobsAndOddIndexes overwrites more jobs than one transaction holds. The backup also has an
+// unbuilt index that names an object, and an index whose function has lost a temporary type.
+func TestJobsAndOddIndexes(t *testing.T) {
+	t.Parallel()
+	node, place := startNode(t), t.TempDir()
+	psql(t, node, "CREATE TABLE t AS SELECT 1 AS a", "CREATE DOMAIN pg_temp.d AS int",
+		"CREATE FUNCTION naming(x int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN PERFORM 'int4'::regtype; RETURN x; END $$",
+		"CREATE FUNCTION broken(x int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'DECLARE v pg_temp.d; BEGIN RETURN x + 1; END'",
+		"CREATE INDEX unbuilt ON t (naming(a))", "CREATE UNIQUE INDEX lost ON t (broken(a))",
+		"CREATE PROCEDURE j(int, jsonb) LANGUAGE sql AS 'SELECT 1'",
+		"SELECT add_job('j', '1 day', '{\"k\": 1}', scheduled => false) FROM generate_series(1, 700)",
+		"CREATE TEMP TABLE brief (a int)", "CREATE FUNCTION orphan(int, jsonb) RETURNS bigint RETURN (SELECT count(*) FROM brief)",
+		"SELECT add_job('orphan', '1 day')", "DISCARD TEMP")
+	require.Equal(t, "700", psql(t, node, "SELECT count(*) FROM pg_catalog.fasti_jobs"))
+	backUp(t, node, place)
+	require.Contains(t, succeeds(t, restoreArgs(node, place, "--overwrite")...), `index "lost"`)
+	require.Equal(t, "1\nunbuilt\n700", psql(t, node, "TABLE t", "SELECT indexname FROM pg_indexes WHERE tablename = 't'", "SELECT count(*) FROM pg_catalog.fasti_jobs"))
+
+	// A dump adds the deleted job, and neither the existing ones nor one without a procedure.
+	file := filepath.Join(t.TempDir(), "jobs")
+	psql(t, node, "CREATE PROCEDURE gone(int, jsonb) LANGUAGE sql AS 'SELECT 1'", "SELECT add_job('gone', '1 day')", `\copy (TABLE pg_catalog.fasti_jobs) TO `+file,
+		"DROP PROCEDURE gone CASCADE", "SELECT delete_job(min(job_id)) FROM timescaledb_information.jobs", `\copy pg_catalog.fasti_jobs FROM `+file)
+	require.Equal(t, "700", psql(t, node, "SELECT count(*) FROM pg_catalog.fasti_jobs"))
+}
+
 // TestBackupBesideDDL takes a backup while another session removes rows and renames labels without a pause.
 func TestBackupBesideDDL(t *testing.T) {
 	t.Parallel()

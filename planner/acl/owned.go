@@ -120,6 +120,7 @@ func (b *binder) reassignOwned(s *ast.Owned) (*bound.Statement, error) {
 		return nil, resolve.PermissionError("permission denied to reassign objects")
 	}
 	c := bound.NewChange(b.View())
+	st := c.Statement("REASSIGN OWNED")
 	var owner schema.ObjectID // of a relation, whose columns follow it
 	for _, h := range b.holdings(c) {
 		if o := b.View().ObjectByID(h.id); o != nil && o.Kind == schema.DefaultsObject {
@@ -135,8 +136,16 @@ func (b *binder) reassignOwned(s *ast.Owned) (*bound.Statement, error) {
 			return nil, err
 		}
 		h.set(to.ID, privilege.Reowned(h.acl, owner, to.ID))
+		// Otherwise the code of the old owner would start by itself, with the privileges of the new one.
+		if o := b.View().ObjectByID(h.id); o != nil && o.Job != nil && !o.Job.Paused {
+			c.Object(o).Job.Paused = true
+			warning := sqlerr.New(sqlerr.Warning, "%s is paused, because it would now run as \"%s\"", h.what, to.Name).
+				WithHint("Check what it does, and resume it with alter_job.")
+			warning.Severity = "WARNING"
+			st.Notices = append(st.Notices, warning)
+		}
 	}
-	return c.Statement("REASSIGN OWNED"), nil
+	return st, nil
 }
 
 // checkReassign applies the rules of OWNER TO to a schema or a function. Like PostgreSQL, it exempts

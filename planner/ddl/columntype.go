@@ -252,6 +252,9 @@ func (b *binder) retypeKeys(t *schema.Table) error {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if x.Unbuilt != "" {
+			if err := b.retypeUnbuilt(t, x); err != nil {
+				return err
+			}
 			continue
 		}
 		for k := range x.Keys {

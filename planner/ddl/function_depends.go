@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
@@ -84,15 +85,31 @@ func withCalls(list []schema.Dependency, used []bind.UsedFunction) []schema.Depe
 	return list
 }
 
+// checkMayExecute checks the current role's EXECUTE on the functions among the dependencies of a new
+// index. Later statements compute the index without that privilege.
+func (b *binder) checkMayExecute(depends []schema.Dependency) error {
+	for _, d := range depends {
+		if o := b.View().ObjectByID(d.ID); o != nil && o.Function != nil && !b.IsSuperuser() {
+			if have, _ := privilege.Rights(b.View(), b.User(), privilege.Object(o)); have&schema.Execute == 0 {
+				return privilege.Denied("function", o.Name)
+			}
+		}
+	}
+	return nil
+}
+
 func mutableIndex(what string) error {
 	return sqlerr.New(sqlerr.InvalidObjectDefinition, "functions in index %s must be marked IMMUTABLE", what)
 }
 
 // eachDerivedDependency calls visit with each function that an index, a generated column or a
-// continuous aggregate calls.
-func (b *binder) eachDerivedDependency(visit func(d schema.Dependency, user string) error) error {
+// continuous aggregate calls. withUnbuilt includes the indexes that store nothing.
+func (b *binder) eachDerivedDependency(withUnbuilt bool, visit func(d schema.Dependency, user string) error) error {
 	for _, t := range b.View().Tables() {
 		for i := range t.Indexes {
+			if t.Indexes[i].Unbuilt != "" && !withUnbuilt {
+				continue
+			}
 			for _, d := range t.Indexes[i].Depends {
 				if err := visit(d, "index "+b.DisplayName(t.Namespace, t.Indexes[i].Name)); err != nil {
 					return err
@@ -136,7 +153,7 @@ func (b *binder) checkKeepsStoredValues(old, o *schema.Object) error {
 		was.SecurityDefiner == f.SecurityDefiner && slices.Equal(was.Settings, f.Settings) && slices.EqualFunc(was.Inputs(), f.Inputs(), sameDefault) {
 		return nil
 	}
-	return b.eachDerivedDependency(func(d schema.Dependency, user string) error {
+	return b.eachDerivedDependency(f.Volatility != 'i', func(d schema.Dependency, user string) error {
 		if d.ID != o.ID {
 			return nil
 		}
@@ -149,7 +166,7 @@ func (b *binder) checkKeepsStoredValues(old, o *schema.Object) error {
 // another function, because that body might resolve to the new one. For a built-in function that
 // cannot happen, since the bodies that indexes use prefer those.
 func (b *binder) checkKeepsIndexCalls(o *schema.Object) error {
-	return b.eachDerivedDependency(func(d schema.Dependency, user string) error {
+	return b.eachDerivedDependency(true, func(d schema.Dependency, user string) error {
 		called := b.View().ObjectByID(d.ID)
 		if d.Column != indirectCall || called == nil || called.Name != o.Name || called.Namespace != o.Namespace && called.Namespace != "public" {
 			return nil
@@ -166,7 +183,7 @@ func (b *binder) checkMovable(old, o *schema.Object) error {
 	if err := b.checkKeepsIndexCalls(o); err != nil {
 		return err
 	}
-	return b.eachDerivedDependency(func(d schema.Dependency, user string) error {
+	return b.eachDerivedDependency(true, func(d schema.Dependency, user string) error {
 		// The function's own body is resolved in the function's schema.
 		if d.ID == old.ID && (d.Column == indirectCall || old.Namespace != o.Namespace && !old.Function.Standard) {
 			return refuse(user)

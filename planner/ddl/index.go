@@ -227,7 +227,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			return x, nil, nil, err
 		}
 	}
-	err = b.settleUnbuilt(&x, s, derived)
+	err = cmp.Or(b.checkMayExecute(x.Depends), b.settleUnbuilt(&x, s, derived))
 	return x, derived, names, err
 }
 

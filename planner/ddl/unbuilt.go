@@ -107,6 +107,27 @@ func (b *binder) settleUnbuilt(x *schema.Index, s *ast.CreateIndex, derived []ex
 	return b.RequireLevel(cluster.LevelMoreIndexes, "this "+x.Unbuilt+" index")
 }
 
+// retypeUnbuilt checks the expressions of an unbuilt index as CREATE INDEX does, after a column of t
+// has changed its type. Otherwise a dump would not restore.
+func (b *binder) retypeUnbuilt(t *schema.Table, x *schema.Index) error {
+	// Only the expressions of a built index are bound.
+	alone := *t
+	alone.Indexes = []schema.Index{*x}
+	alone.Indexes[0].Unbuilt = ""
+	derived, err := b.IndexExprs(&alone)
+	for k := 0; k < len(x.Keys) && err == nil; k++ {
+		if key := &x.Keys[k]; key.Column < 0 {
+			key.Type = derived[0].Type()
+			err = cmp.Or(b.immutable(derived[0], "expression"), checkUnbuiltKey(x.Unbuilt, key.Class, key.Type))
+			derived = derived[1:]
+		}
+	}
+	if err == nil && x.Predicate != "" {
+		err = b.immutable(derived[0], "predicate")
+	}
+	return resolve.WithoutPosition(err)
+}
+
 // unbuiltNotice tells the user that x speeds nothing up, and why.
 func unbuiltNotice(x *schema.Index, derived []expr.Expr) *sqlerr.Error {
 	n := sqlerr.New(sqlerr.SuccessfulCompletion, "index \"%s\" is recorded but not built, so queries will not use it", x.Name)

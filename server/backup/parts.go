@@ -22,21 +22,28 @@ const markerID schema.ObjectID = math.MaxUint32
 // survivors are the existing tables that lose a referring table.
 func (p *planner) arrange(stored, survivors []descriptor) *schedule {
 	groups, replaces := components{}, map[schema.ObjectID]bool{}
-	var foundation, connected []descriptor
+	var foundation, connected, jobs []descriptor
+	s := newSchedule(p.Catalog)
 	for _, old := range slices.Sorted(maps.Keys(p.dropped)) {
+		// A job may use any table, so the old jobs are dropped first and the new ones stored last.
+		if d := lookUp(p.Catalog, old); d.is(schema.JobObject) {
+			s.step(nil, []descriptor{d})
+			continue
+		}
 		replacement := p.ids[p.dropped[old]]
 		groups.join(old, replacement)
 		replaces[replacement], connected = true, append(connected, lookUp(p.Catalog, old))
 	}
 	// Roles, schemas and new enums come first, because they would otherwise connect everything.
 	for _, d := range slices.Concat(stored, survivors) {
-		if o := d.object; o != nil && (o.Kind.Global() || len(o.Labels) > 0 && !replaces[o.ID]) {
+		if d.is(schema.JobObject) {
+			jobs = append(jobs, d)
+		} else if o := d.object; o != nil && (o.Kind.Global() || len(o.Labels) > 0 && !replaces[o.ID]) {
 			foundation = append(foundation, d)
 		} else {
 			connected = append(connected, d)
 		}
 	}
-	s := newSchedule(p.Catalog)
 	s.createGradually(foundation)
 	groups.joinRelated(connected)
 	isSurvivor := indexByID(survivors)
@@ -50,6 +57,7 @@ func (p *planner) arrange(stored, survivors []descriptor) *schedule {
 		s.dropGradually(drop) // this also updates the survivors
 		s.createGradually(slices.DeleteFunc(store, func(d descriptor) bool { return isSurvivor[d.id()].exists() }))
 	}
+	s.createGradually(jobs)
 	return s
 }
 

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -55,7 +56,7 @@ func (p *planner) preview(stored []descriptor) (_ *catalog.View, late []LateInde
 				p.notes = append(p.notes, fmt.Sprintf("%s cannot be computed and was left out: %v", description, err))
 				continue
 			}
-			if usesObjectNumbers(final, &alone, derived) {
+			if x.Unbuilt == "" && usesObjectNumbers(final, &alone, derived) {
 				x.State, late = schema.IndexBuilding, append(late, LateIndex{d.table.ID, x.ID, description})
 			}
 			kept = append(kept, x)
@@ -118,6 +119,11 @@ func newDeriver(view *catalog.View, t *schema.Table) (*write.Deriver, []expr.Exp
 	derived, err := sqlplanner.Derived(view, t, syscat.NamesIn(view.In(t.Database)))
 	if err != nil {
 		return nil, nil, err
+	}
+	// A function is no longer inlined once something that its body names is gone.
+	isRoutine := func(x expr.Expr) bool { call, ok := x.(expr.Call); return ok && call.Func.IsRoutine() }
+	if slices.ContainsFunc(derived, func(e expr.Expr) bool { return expr.Any(e, isRoutine) }) {
+		return nil, nil, errors.New("the body of one of its functions is no longer valid")
 	}
 	deriver, err := write.NewDeriver(t, derived)
 	return deriver, derived, err

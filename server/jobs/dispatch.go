@@ -43,6 +43,11 @@ func (l *lane) next(now time.Time) *task {
 	}
 	t := l.waiting[i]
 	t.began, l.waiting, l.running = now, slices.Delete(l.waiting, i, i+1), append(l.running, t)
+	// Users choose how many jobs of add_job there are and how long they take, so their owners take turns.
+	if t.id.Kind() == schema.JobProcedure {
+		own := slices.DeleteFunc(slices.Clone(l.waiting), func(other *task) bool { return other.owner != t.owner })
+		l.waiting = append(slices.DeleteFunc(l.waiting, func(other *task) bool { return other.owner == t.owner }), own...)
+	}
 	return t
 }
 

@@ -57,3 +57,17 @@ func TestDefaultTimeLimit(t *testing.T) {
 		require.Equal(w, sqlerr.QueryCanceled, last.Code)
 	})
 }
+
+// One role has queued many jobs of add_job before another role's. The roles take turns.
+func TestOwnersTakeTurns(t *testing.T) {
+	var l lane
+	for i, owner := range []schema.ObjectID{1, 1, 1, 1, 2, 2} {
+		l.waiting = append(l.waiting, &task{id: schema.JobID(10*i) + schema.JobID(schema.JobProcedure), owner: owner})
+	}
+	var order []schema.TableID
+	for len(l.waiting) > 0 {
+		order = append(order, l.next(time.Time{}).id.Table())
+		l.running = nil
+	}
+	require.Equal(t, []schema.TableID{0, 4, 1, 5, 2, 3}, order)
+}

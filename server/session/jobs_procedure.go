@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -75,6 +76,7 @@ func restoreJobs(ctx context.Context, s *Session, st *ast.Copy, options copyio.O
 		return err
 	}
 	var rows int64
+	earlier := policy.Procedures(s.view())
 	b, err := source.reader.Next()
 	for ; b != nil && err == nil; b, err = source.reader.Next() {
 		for _, row := range b.Rows().Selection() {
@@ -82,7 +84,7 @@ func restoreJobs(ctx context.Context, s *Session, st *ast.Copy, options copyio.O
 			for i, v := range b.Cols {
 				c.Args = append(c.Args, expr.Const{Value: vector.At(v, int(row)), T: columns[i].Type})
 			}
-			if _, err := addJob(s, q, c); err != nil {
+			if earlier, err = restoreJob(s, q, c, earlier); err != nil {
 				return err
 			}
 			rows++
@@ -95,4 +97,26 @@ func restoreJobs(ctx context.Context, s *Session, st *ast.Copy, options copyio.O
 		s.completeRows(w, "COPY", rows)
 	}
 	return err
+}
+
+// restoreJob adds the job of one row of a dump, unless it is among the earlier ones, which existed before
+// the COPY. It returns those of them that no row has matched yet.
+func restoreJob(s *Session, q *op.Context, c *ddl.Call, earlier []policy.Job) ([]policy.Job, error) {
+	skip := func(severity, reason string) {
+		s.notice(&sqlerr.Error{Severity: severity, Code: sqlerr.Warning, Message: "skipping a job of " + c.Text("proc") + ": " + reason})
+	}
+	if i := slices.IndexFunc(earlier, func(j policy.Job) bool {
+		return j.RoutineName() == c.Text("proc") && s.view().ObjectByID(j.Owner()).Name == c.Text("owner") &&
+			j.Config == c.Text("config") && policy.IntervalText(j.Every) == c.Text("schedule_interval")
+	}); i >= 0 {
+		skip("NOTICE", "it exists already")
+		return slices.Delete(earlier, i, i+1), nil
+	}
+	_, err := addJob(s, q, c)
+	// A partial dump may lack the routine or the owner of one job, which must not cost the others.
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && (e.Code == sqlerr.UndefinedFunction || e.Code == sqlerr.UndefinedObject) {
+		skip("WARNING", e.Message)
+		return earlier, nil
+	}
+	return earlier, err
 }

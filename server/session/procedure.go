@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file has CALL and DO. No plan is running while their bodies run, so they can end the
@@ -84,7 +85,14 @@ func (s *Session) firstRow(ctx context.Context, p *plan, params []vector.Datum) 
 	if err != nil {
 		return nil, err
 	}
+	if b == nil || b.Count() == 0 {
+		return nil, errSetForValue()
+	}
 	return appendRow(nil, b.Cols, int(b.Rows().Selection()[0])), nil
+}
+
+func errSetForValue() error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "set-valued function called in context that cannot accept a set")
 }
 
 func appendRow(dst []vector.Datum, cols []*vector.Vector, row int) []vector.Datum {

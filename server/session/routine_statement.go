@@ -162,6 +162,9 @@ func (f frameRunner) runPlanned(r *nestedRun, p *plan, each routine.RowFunc) (ro
 	}
 	result := routine.Result{Tag: r.plan.Tag, Count: r.count, Columns: r.plan.resultFields()}
 	if procedure := r.plan.Procedure; procedure != nil {
+		if r.count != 1 {
+			return result, errSetForValue()
+		}
 		result.Outputs = procedure.Slots
 		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, appendRow(nil, r.rows.Columns(), 0), f.MayCommit())
 		if err == nil && each != nil && row != nil {
