@@ -338,6 +338,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return err
 		}
 		for _, o := range a.Options {
+			if o.Name == "pg_attver" {
+				continue // PostgreSQL 15.20 gives it to every column, and an older pg_dump writes it out
+			}
 			if a.To == "SET" && o.Name != "n_distinct" && o.Name != "n_distinct_inherited" {
 				return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", o.Name)
 			}
