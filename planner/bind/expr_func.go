@@ -200,6 +200,8 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 		return nil, nil, err
 	}
 	b.changesTables = b.changesTables || sig.ChangesTables
+	// These two call the time partitioning function of a hypertable that has one.
+	b.callsRoutines = b.callsRoutines || (sig.Name == "show_chunks" || sig.Name == "drop_chunks") && !b.onlyAnalyzing()
 	args, err = b.order(sig, args, order, e.Pos)
 	return sig, args, err
 }

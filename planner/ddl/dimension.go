@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/ast"
@@ -24,6 +25,8 @@ type dimension struct {
 	Size string `json:"size,omitempty"`
 	// Numeric says that Size is a number and not an interval.
 	Numeric bool `json:"numeric,omitempty"`
+	// Function names the function that computes the time from the column, or is empty.
+	Function string `json:"function,omitempty"`
 }
 
 // newDimension returns a dimension of the given size, which may be nil.
@@ -44,13 +47,18 @@ func (d dimension) size() *option {
 }
 
 // Dimension computes by_range and by_hash.
-func Dimension(c *Call) (vector.Datum, error) {
+func Dimension(view *catalog.View, c *Call) (vector.Datum, error) {
 	if !c.Given("column_name") {
 		return vector.Datum{}, sqlerr.New(sqlerr.InvalidParameterValue, "column_name cannot be NULL")
 	}
 	size := cmp.Or(c.option("partition_interval"), c.option("number_partitions"))
-	text, err := json.Marshal(newDimension(c.Text("column_name"), c.Sig.Name == "by_hash", size))
-	return vector.StringDatum(string(text)), cmp.Or(err, c.Refuse("partition_func"))
+	d := newDimension(c.Text("column_name"), c.Sig.Name == "by_hash", size)
+	d.Function = c.functionName(view, "partition_func")
+	text, err := json.Marshal(d)
+	if d.Hash {
+		err = cmp.Or(err, c.Refuse("partition_func"))
+	}
+	return vector.StringDatum(string(text)), err
 }
 
 // dimensionOf returns a call's argument "dimension". The older signatures have none. For those it
@@ -74,7 +82,7 @@ func (b *binder) ownHypertable(c *Call) (*schema.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t, CheckHypertable(t)
+	return t, cmp.Or(c.RefuseTimeFunction(t), CheckHypertable(t))
 }
 
 // addDimension binds both signatures of add_dimension. A table has one hash over all its partition
@@ -138,6 +146,8 @@ func addedDimension(c *Call) (dimension, error) {
 	switch {
 	case err != nil:
 		return d, err
+	case d.Function != "":
+		return d, sqlerr.NotSupported("a partitioning function for a further dimension")
 	case c.Given("number_partitions") && d.size() != nil:
 		return d, sqlerr.New(sqlerr.InvalidParameterValue, "cannot specify both the number of partitions and an interval")
 	case c.Given("number_partitions"):

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -35,6 +36,7 @@ func (b *binder) createHypertable(c *Call) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.Function = cmp.Or(d.Function, c.functionName(b.View(), "time_partitioning_func"))
 	change := bound.NewChange(b.View())
 	answer := func(created bool) *bound.Statement {
 		id := vector.IntDatum(int64(t.ID))
@@ -44,25 +46,28 @@ func (b *binder) createHypertable(c *Call) (*bound.Statement, error) {
 		return c.answer(change, id, vector.StringDatum(t.Namespace), vector.StringDatum(t.Name), vector.BoolDatum(created))
 	}
 	switch {
-	case c.Bool("if_not_exists") && (t.FixedOrigin || b.mayBeOlderHypertable(c, t, d)):
+	case c.Bool("if_not_exists") && (t.FixedOrigin || HasTimeFunction(t) || b.mayBeOlderHypertable(c, t, d)):
 		st := answer(false)
 		st.Notice("table \"%s\" is already a hypertable, skipping", t.Name)
 		st.Notices[0].Code = codeHypertableExists
 		return st, nil
-	case t.FixedOrigin || t.RollupID() != 0:
+	case t.FixedOrigin || HasTimeFunction(t) || t.RollupID() != 0:
 		return nil, sqlerr.New(codeHypertableExists, "table \"%s\" is already a hypertable", t.Name)
 	}
 
-	r := &alterRows{old: t, table: change.Table(t), anew: true}
-	if err := b.layOutHypertable(c, r.table, d); err != nil {
-		return nil, err
-	}
+	r := &alterRows{old: t, table: change.Table(t), anew: d.Function == ""}
 	if !c.Bool("migrate_data") {
 		r.none(expr.Const{Value: vector.BoolDatum(true), T: expr.Bool},
 			sqlerr.New(sqlerr.FeatureNotSupported, "table \"%s\" is not empty", t.Name).
 				WithHint("You can migrate data by specifying 'migrate_data => true' when calling this function."))
-	} else if !t.Columns[r.table.Time].NotNull {
+	}
+	if d.Function != "" {
+		err = b.addTimeFunction(c, r, d)
+	} else if err = b.layOutHypertable(c, r.table, d); err == nil && c.Bool("migrate_data") && !t.Columns[r.table.Time].NotNull {
 		r.noNulls(r.table.Time)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return answer(true), b.alterRows(change, r)
 }
@@ -70,7 +75,7 @@ func (b *binder) createHypertable(c *Call) (*bound.Statement, error) {
 // timeDimension returns the first dimension that a call of create_hypertable asks for.
 func timeDimension(c *Call) (dimension, error) {
 	// The other arguments name or size TimescaleDB's chunk tables, which changes no result.
-	if err := c.Refuse("partitioning_func", "time_partitioning_func", "data_nodes"); err != nil {
+	if err := c.Refuse("partitioning_func", "data_nodes"); err != nil {
 		return dimension{}, err
 	}
 	if c.Bool("distributed") || c.Given("replication_factor") && c.Text("replication_factor") != "0" {
@@ -90,7 +95,7 @@ func timeDimension(c *Call) (dimension, error) {
 // finding its hypertable. With the default width, such a table looks like any other that has rows.
 func (b *binder) mayBeOlderHypertable(c *Call, t *schema.Table, d dimension) bool {
 	switch {
-	case !t.Sliced() || t.Columns[t.Time].Name != d.Column:
+	case !t.Sliced() || d.Function != "" || t.Columns[t.Time].Name != d.Column:
 		return false
 	case t.Width != defaultWidth:
 		return true

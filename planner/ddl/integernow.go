@@ -46,6 +46,10 @@ func (b *binder) setIntegerNowFunc(c *Call) (*bound.Statement, error) {
 	switch {
 	case t == nil:
 		return b.nullAnswer(c), err
+	case HasTimeFunction(t):
+		st := c.answer(change)
+		st.Notice("set_integer_now_func has no effect on a hypertable with a time partitioning function")
+		return st, nil
 	case t.TimeUnit == 0:
 		return nil, sqlerr.NotSupported("custom time function").
 			WithHint("A custom time function can only be set for hypertables that have integer time dimensions.")

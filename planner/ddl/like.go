@@ -156,6 +156,9 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 // likeChecks adds the CHECK constraints of src to t under their names.
 func likeChecks(t, src *schema.Table, include ast.LikeOptions) error {
 	for _, k := range src.Checks {
+		if isTimeConstraint(k) {
+			continue // a copy of a hypertable is a plain table
+		}
 		if HasConstraint(t, k.Name) {
 			return constraintTaken(t, k.Name)
 		}

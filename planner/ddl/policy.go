@@ -42,7 +42,9 @@ func (b *binder) policyTable(c *Call) (*schema.Table, string, error) {
 	switch ofRollup := c.Given("continuous_aggregate"); {
 	case ofRollup && !t.StoresRollup():
 		return nil, "", sqlerr.New(sqlerr.FeatureNotSupported, "\"%s\" is not a continuous aggregate", of.Name)
-	case !t.Sliced() && c.Sig.Name != "remove_retention_policy": // which reports that there is no policy
+	case HasTimeFunction(t) && (c.Sig.Name == "add_retention_policy" || c.Sig.Name == "add_reorder_policy"):
+		return nil, "", c.RefuseTimeFunction(t)
+	case !t.Sliced() && !HasTimeFunction(t) && c.Sig.Name != "remove_retention_policy": // which reports that there is no policy
 		return nil, "", sqlerr.New(codeNoHypertable, "\"%s\" is not a hypertable or a continuous aggregate", of.Name)
 	case t.JobID(schema.JobRefresh) > schema.MaxJobID:
 		return nil, "", sqlerr.New(sqlerr.ProgramLimitExceeded, "the OID of \"%s\" is too high for the ID of a job", of.Name)
@@ -97,7 +99,7 @@ func (b *binder) addRetentionPolicy(c *Call) (*bound.Statement, error) {
 	if t == nil {
 		return b.nullAnswer(c), err
 	}
-	if err := c.Refuse("drop_created_before"); err != nil { // a shard does not record when it was created
+	if err := c.Refuse("drop_created_before"); err != nil { // the option retention goes by the times of the rows
 		return nil, err
 	}
 	if !c.Given("drop_after") {
@@ -308,6 +310,9 @@ func (a age) option() *option {
 // ageArgument reads an interval, or an integer if t's time column is one. A string is read as
 // whichever it looks like. ok is false for an argument of another type.
 func (b *binder) ageArgument(c *Call, t *schema.Table, param string) (a age, ok bool, err error) {
+	if f := TimeFunctionOf(b.View(), t); f != nil {
+		t = f.Chunked
+	}
 	arg := c.Arg(param)
 	if arg.T.ID == types.Text || arg.T.ID == types.Varchar {
 		text := c.Text(param)

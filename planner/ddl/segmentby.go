@@ -35,7 +35,7 @@ func compressionOption(written string) string {
 // only choose the sort order: the segmentby columns, then the time column. rewrite is true if an
 // index that the old order served needs entries now.
 func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, reset bool) (rewrite bool, err error) {
-	if len(list) > 0 && !t.Sliced() {
+	if len(list) > 0 && !t.Sliced() && !HasTimeFunction(t) {
 		return false, sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", list[0].Name).At(list[0].Pos)
 	}
 	for _, w := range list {
@@ -50,7 +50,7 @@ func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, res
 			}
 			continue
 		}
-		if name == "tuning" {
+		if name == "tuning" || HasTimeFunction(t) {
 			st.Notice("storage parameter \"%s\" has no effect", w.Name)
 			continue
 		}

@@ -166,7 +166,7 @@ func (d *dependentTexts) checkRowShapes(u *stored.Uses) (err error) {
 		return refusal
 	}
 	// Those may also call a function that has the text.
-	return d.b.eachDerivedDependency(func(called schema.Dependency, _ string) error {
+	return d.b.eachDerivedDependency(true, func(called schema.Dependency, _ string) error {
 		if o := u.Text.Object; o != nil && o.Function != nil && called.ID == o.ID {
 			return refusal
 		}

@@ -686,6 +686,11 @@ func timeColumn(t *schema.Table, o *options) error {
 
 // duration reads an interval in µs; for an integer time column a number counts its units.
 func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error) {
+	return durationIn(b.Options.Values, t, name, v)
+}
+
+// durationIn is duration under the given settings.
+func durationIn(settings *value.Settings, t *schema.Table, name string, v *option) (int64, error) {
 	bad := func(detail string) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"%s\": %s", name, v.text).WithDetail("%s", detail).At(v.pos)
 	}
@@ -707,7 +712,7 @@ func (b *binder) duration(t *schema.Table, name string, v *option) (int64, error
 		}
 		return n, nil
 	}
-	d, err := value.Parse(types.Of(types.Interval), v.text, b.Options.Values)
+	d, err := value.Parse(types.Of(types.Interval), v.text, settings)
 	if err != nil {
 		return 0, resolve.WithPosition(err, v.pos)
 	}

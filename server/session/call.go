@@ -88,8 +88,8 @@ func (e *Engine) hasShards(t *schema.Table) bool {
 	return len(e.Cluster.View().AllShards(t.Storage())) > 0
 }
 
-func describeDimension(_ *Session, _ *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
-	d, err := ddl.Dimension(c)
+func describeDimension(s *Session, _ *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+	d, err := ddl.Dimension(s.view(), c)
 	return [][]vector.Datum{{d}}, err
 }
 

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -23,7 +22,14 @@ func (s *Session) showChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 	if !c.Given("relation") {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "invalid hypertable or continuous aggregate")
 	}
-	t, starts, err := s.selectChunks(q, c)
+	t, err := c.Table(s.view(), "relation")
+	if err != nil {
+		return nil, err
+	}
+	if ddl.HasTimeFunction(t) {
+		return computedChunks(s, q, c, t)
+	}
+	starts, err := s.selectChunks(q, c, t)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +37,7 @@ func (s *Session) showChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 	if a, err := s.authority(); err != nil || !a.superuser && !privilege.SeesShards(a.view, a.current.ID, t) {
 		return nil, err
 	}
-	return chunkNames(q, t, starts), nil
+	return chunkNames(q, t, slices.Concat(starts...)), nil
 }
 
 // dropChunks is drop_chunks. It waits for the table's writers and notes the slices, which are
@@ -39,11 +45,19 @@ func (s *Session) showChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 func (s *Session) dropChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if !slices.ContainsFunc([]string{"older_than", "newer_than", "created_before", "created_after"}, c.Given) {
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range for dropping chunks").
-			WithHint("At least one of older_than and newer_than must be provided.")
+			WithHint("At least one of older_than, newer_than, created_before and created_after must be provided.")
 	}
 	var locked schema.TableID
 	for {
-		t, starts, err := s.selectChunks(q, c)
+		t, err := c.Table(s.view(), "relation")
+		if err != nil {
+			return nil, err
+		}
+		if ddl.HasTimeFunction(t) {
+			names, err := computedChunks(s, q, c, t)
+			return reportDropped(s, c, names), err
+		}
+		starts, err := s.selectChunks(q, c, t)
 		if err == nil {
 			err = s.checkNotWrittenByCaller(c, t.Storage())
 		}
@@ -62,13 +76,19 @@ func (s *Session) dropChunks(q *op.Context, c *ddl.Call) ([][]vector.Datum, erro
 		if err != nil {
 			return nil, s.translate(err)
 		}
-		s.tx.drops = append(s.tx.drops, dropsOf(t, starts, now)...)
-		names := chunkNames(q, t, starts)
-		for i := 0; i < len(names) && c.Bool("verbose"); i++ {
-			s.notice(&sqlerr.Error{Severity: "INFO", Code: sqlerr.SuccessfulCompletion, Message: "dropping chunk " + names[i][0].S})
+		for _, neighbours := range starts {
+			s.tx.drops = append(s.tx.drops, dropsOf(t, neighbours, now)...)
 		}
-		return names, nil
+		return reportDropped(s, c, chunkNames(q, t, slices.Concat(starts...))), nil
 	}
+}
+
+// reportDropped sends the messages that the argument verbose asks for, and returns names.
+func reportDropped(s *Session, c *ddl.Call, names [][]vector.Datum) [][]vector.Datum {
+	for i := 0; i < len(names) && c.Bool("verbose"); i++ {
+		s.notice(&sqlerr.Error{Severity: "INFO", Code: sqlerr.SuccessfulCompletion, Message: "dropping chunk " + names[i][0].S})
+	}
+	return names
 }
 
 // checkMayDropChunks checks that the current role may drop slices of t, and that t allows it.
@@ -82,57 +102,47 @@ func (s *Session) checkMayDropChunks(t *schema.Table) error {
 	case slices.ContainsFunc(a.view.Lineage(t), func(t *schema.Table) bool { return len(t.Referrers) > 0 }):
 		return sqlerr.NotSupported("drop_chunks of a table that foreign keys refer to")
 	}
-	if name := t.TimelessIndex(); name != "" {
+	if name := t.TimelessIndex(); name != "" && !ddl.HasTimeFunction(t) {
 		return sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", name).
 			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
 	}
 	return nil
 }
 
-// selectChunks returns the table of a call of show_chunks or drop_chunks, and the starts of the
-// slices that the arguments select, in order.
-func (s *Session) selectChunks(q *op.Context, c *ddl.Call) (t *schema.Table, starts []int64, err error) {
-	if t, err = c.Table(s.view(), "relation"); err != nil {
-		return nil, nil, err
+// selectChunks returns the starts of the slices that a call of show_chunks or drop_chunks selects, in
+// order. It has one list for each selected range that has slices.
+func (s *Session) selectChunks(q *op.Context, c *ddl.Call, t *schema.Table) (selected [][]int64, err error) {
+	if err := ddl.CheckHypertable(t); err != nil {
+		return nil, err
 	}
-	// A shard does not record when it was created.
-	if err := cmp.Or(c.Refuse("created_before", "created_after"), ddl.CheckHypertable(t)); err != nil {
-		return nil, nil, err
-	}
-	from, before := int64(math.MinInt64), int64(math.MaxInt64)
-	if c.Given("older_than") {
-		before, err = chunkBound(q, t, c.Arg("older_than"))
-	}
-	if err == nil && c.Given("newer_than") {
-		from, err = chunkBound(q, t, c.Arg("newer_than"))
+	ranges, err := selectedRanges(s, q, c, t)
+	if err == nil && c.Sig.ChangesTables {
+		err = s.checkMayDropChunks(t) // before the notice, which tells that chunks exist
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if c.Given("older_than") && c.Given("newer_than") && from >= before {
-		return nil, nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range").
-			WithHint("The start of the time range must be before the end.")
-	}
-	shards := s.engine.DB.Slices(t, from, before)
-	if all := len(shards); c.Sig.ChangesTables {
-		// The check comes first, because the notice tells that chunks exist.
-		if err := s.checkMayDropChunks(t); err != nil {
-			return nil, nil, err
+	for _, r := range ranges {
+		shards := s.engine.DB.Slices(t, r.from, r.before)
+		if all := len(shards); c.Sig.ChangesTables {
+			if shards = s.engine.Rollups.Droppable(t, r.from, r.before, shards); len(shards) < all {
+				s.notice(&sqlerr.Error{
+					Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion,
+					Message: "keeping chunks that share a bucket of a continuous aggregate with times outside the range",
+				})
+			}
 		}
-		if shards = s.engine.Rollups.Droppable(t, from, before, shards); len(shards) < all {
-			s.notice(&sqlerr.Error{
-				Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion,
-				Message: "keeping chunks that share a bucket of a continuous aggregate with times outside the range",
-			})
+		var starts []int64
+		for _, id := range shards {
+			if !s.DropsSlice(t, id.Start) {
+				starts = append(starts, id.Start)
+			}
 		}
-	}
-	for _, id := range shards {
-		if !s.DropsSlice(t, id.Start) {
-			starts = append(starts, id.Start)
+		if slices.Sort(starts); len(starts) > 0 {
+			selected = append(selected, slices.Compact(starts))
 		}
 	}
-	slices.Sort(starts)
-	return t, slices.Compact(starts), nil
+	return selected, nil
 }
 
 func chunkNames(q *op.Context, t *schema.Table, starts []int64) [][]vector.Datum {

@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/foreignkey"
@@ -122,23 +121,9 @@ func (d *pendingDrop) concerns(view *catalog.View, a *privilege.Access) bool {
 
 // deleteStatement returns the DELETE of the rows in d. t is the table's current descriptor.
 func (d *pendingDrop) deleteStatement(t *schema.Table) foreignkey.Statement {
-	column := t.Columns[t.Time]
-	boundType := types.Of(types.Timestamp)
-	switch {
-	case t.TimeUnit != 0:
-		boundType = types.Of(types.Int8)
-	case column.Type.ID == types.Timestamptz:
-		boundType = types.Of(types.Timestamptz)
-	}
-	last := int64(math.MaxInt64)
-	if next := firstValueFrom(t, d.before); next != math.MaxInt64 {
-		last = next - 1
-	}
-	return foreignkey.Statement{
-		Text:   fmt.Sprintf("DELETE FROM %s WHERE t.%s BETWEEN $1 AND $2", expiry.TableAs(t), lex.QuoteIdent(column.Name)),
-		Types:  []types.Type{boundType, boundType},
-		Params: []vector.Datum{vector.IntDatum(firstValueFrom(t, d.from)), vector.IntDatum(last)},
-	}
+	sql := timeRange{d.from, d.before}.parameters(t)
+	sql.Text = fmt.Sprintf("DELETE FROM %s WHERE t.%s BETWEEN $1 AND $2", expiry.TableAs(t), lex.QuoteIdent(t.Columns[t.Time].Name))
+	return sql
 }
 
 // firstValueFrom returns the smallest value of the time column of t that is not before us. It returns

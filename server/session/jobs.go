@@ -107,7 +107,7 @@ func (s *Session) ownChunk(q *op.Context, c *ddl.Call) (t *schema.Table, start i
 	t, start, found := s.findChunk(q, name)
 	// The error for another role must not tell whether the chunk exists.
 	if t != nil {
-		if err := s.checkOwnsRows(t); err != nil {
+		if err := cmp.Or(s.checkOwnsRows(t), c.RefuseTimeFunction(t)); err != nil {
 			return nil, 0, nil, err
 		}
 	}

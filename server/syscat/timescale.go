@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
@@ -35,13 +36,24 @@ func timescaleViews() []fastiTable {
 	}
 }
 
-// hypertables returns the tables that were declared as time series.
-func (r *Reader) hypertables() []*schema.Table {
-	return slices.DeleteFunc(slices.Clone(r.view.Tables()), func(t *schema.Table) bool { return !ddl.IsTimeSeries(t) || t.RollupID() != 0 })
+// hypertables returns the tables that were declared as time series. For a table with a partitioning
+// function, it returns ddl.TimeFunction.Chunked.
+func (r *Reader) hypertables() (tables []*schema.Table) {
+	for _, t := range r.view.Tables() {
+		if f := ddl.TimeFunctionOf(r.view, t); f != nil {
+			tables = append(tables, f.Chunked)
+		} else if ddl.IsTimeSeries(t) && t.RollupID() == 0 {
+			tables = append(tables, t)
+		}
+	}
+	return tables
 }
 
 // chunks returns the starts of a table's slices, in order.
 func (r *Reader) chunks(t *schema.Table) []int64 {
+	if ddl.HasTimeFunction(t) { // only a scan finds its chunks
+		return nil
+	}
 	var starts []int64
 	for _, id := range r.cluster.View().Slices(t, math.MinInt64, math.MaxInt64) {
 		if r.session == nil || !r.session.DropsSlice(t, id.Start) {
@@ -52,8 +64,9 @@ func (r *Reader) chunks(t *schema.Table) []int64 {
 	return slices.Compact(starts)
 }
 
-func typeOf(t *schema.Table, column int) vector.Datum {
-	return vector.IntDatum(int64(int32(t.Columns[column].Type.OID())))
+// columnTypeOf returns the declared type of a hypertable's column.
+func (r *Reader) columnTypeOf(t *schema.Table, column int) vector.Datum {
+	return vector.IntDatum(int64(int32(r.view.TableByID(t.ID).Columns[column].Type.OID())))
 }
 
 func (r *Reader) hypertableRows() [][]vector.Datum {
@@ -64,14 +77,14 @@ func (r *Reader) hypertableRows() [][]vector.Datum {
 			dimensions++
 		}
 		rows = append(rows, []vector.Datum{
-			text(t.Namespace), text(t.Name), text(r.roleName(owner(t.Owner))), number(dimensions), number(len(r.chunks(t))),
-			vector.BoolDatum(true), vector.NullDatum, text(t.Columns[t.Time].Name), typeOf(t, t.Time),
+			text(t.Namespace), text(t.Name), text(r.roleName(owner(t.Owner))), number(dimensions), orNull(ddl.HasTimeFunction(t), number(len(r.chunks(t)))),
+			vector.BoolDatum(true), vector.NullDatum, text(t.Columns[t.Time].Name), r.columnTypeOf(t, t.Time),
 		})
 	}
 	return rows
 }
 
-// chunkRows leaves is_compressed NULL from the first table on whose groups do not answer, so that the
+// chunkRows leaves is_compressed and the creation time NULL from the first table on whose groups do not answer, so that the
 // chunks can also be listed during an outage or an upgrade.
 func (r *Reader) chunkRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	var rows [][]vector.Datum
@@ -84,14 +97,19 @@ func (r *Reader) chunkRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 		if unknown == nil {
 			figures, unknown = r.monitor.Slices(r.q.Go, t.Storage(), ts, false)
 		}
-		integers := t.TimeUnit != 0
-		for _, start := range r.chunks(t) {
-			end := start + t.Width
+		integers, starts := t.TimeUnit != 0, r.chunks(t)
+		var times cluster.CreationTimes
+		if unknown == nil && len(starts) > 0 {
+			times, unknown = r.cluster.CreationTimes(r.q.Go, t)
+		}
+		for _, start := range starts {
+			end, created := start+t.Width, times.Of(start)
 			rows = append(rows, []vector.Datum{
-				text(t.Namespace), text(t.Name), text(t.Namespace), text(ChunkName(t, start, r.q.Values)), text(t.Columns[t.Time].Name), typeOf(t, t.Time),
+				text(t.Namespace), text(t.Name), text(t.Namespace), text(ChunkName(t, start, r.q.Values)), text(t.Columns[t.Time].Name), r.columnTypeOf(t, t.Time),
 				orNull(integers, number(start)), orNull(integers, number(end)),
 				orNull(!integers, number(inUnits(t, start))), orNull(!integers, number(inUnits(t, end))),
-				orNull(unknown != nil, vector.BoolDatum(figures[start].Compressed())), vector.NullDatum, vector.NullDatum,
+				orNull(unknown != nil, vector.BoolDatum(figures[start].Compressed())), vector.NullDatum,
+				orNull(created.Earliest != created.Latest, number(created.Latest-vector.EpochUnixMicro)),
 			})
 		}
 	}
@@ -105,13 +123,13 @@ func (r *Reader) dimensionRows() [][]vector.Datum {
 		integers := t.TimeUnit != 0
 		width := vector.Interval{Days: int32(t.Width / day), Micros: t.Width % day}
 		rows = append(rows, []vector.Datum{
-			text(t.Namespace), text(t.Name), number(1), text(t.Columns[t.Time].Name), typeOf(t, t.Time), text("Time"),
+			text(t.Namespace), text(t.Name), number(1), text(t.Columns[t.Time].Name), r.columnTypeOf(t, t.Time), text("Time"),
 			orNull(integers, vector.WordDatum(width.Word())), orNull(!integers, number(inUnits(t, t.Width))), vector.NullDatum, vector.NullDatum,
 		})
 		if len(t.PartitionBy) > 0 {
 			// The hash is of all these columns together; the type is that of the first.
 			rows = append(rows, []vector.Datum{
-				text(t.Namespace), text(t.Name), number(2), columnNames(t, t.PartitionBy), typeOf(t, t.PartitionBy[0]), text("Space"),
+				text(t.Namespace), text(t.Name), number(2), columnNames(t, t.PartitionBy), r.columnTypeOf(t, t.PartitionBy[0]), text("Space"),
 				vector.NullDatum, vector.NullDatum, vector.NullDatum, number(t.Partitions),
 			})
 		}
