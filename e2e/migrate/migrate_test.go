@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/e2e/roundtrip"
 )
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
@@ -135,19 +136,26 @@ func testObjects(t *testing.T, p pair) {
 		require.ErrorContains(t, err, "SQLSTATE 28")
 	}
 	require.Contains(t, p.migrate(t, 1), "the target database is not empty")
+	require.Empty(t, roundtrip.Check(t, p.target.dsn, roundtrip.Options{}))
 }
 
 // testUnsupported checks that objects which cannot move are listed, and stop everything unless they are skipped.
 func testUnsupported(t *testing.T, p pair) {
-	p.source.run(t, `CREATE TABLE shapes (c circle); CREATE VIEW round AS SELECT count(*) FROM shapes; SELECT lo_create(0); CREATE TABLE plain AS SELECT 1 AS n`)
+	p.source.run(t, `CREATE TABLE shapes (c circle); CREATE VIEW round AS SELECT count(*) FROM shapes; SELECT lo_create(0); CREATE TABLE plain AS SELECT 1 AS n;
+		CREATE EXTENSION pgcrypto; CREATE TABLE member AS TABLE plain; ALTER EXTENSION pgcrypto ADD TABLE member;
+		CREATE FOREIGN DATA WRAPPER remote OPTIONS (password 'wrapper secret'); REVOKE ALL ON DATABASE unsupported FROM PUBLIC, CURRENT_USER`)
+	escaping := pair{database{dsn: p.source.dsn + " options='-c standard_conforming_strings=off'"}, p.target}
+	require.Contains(t, escaping.migrate(t, 1), "standard_conforming_strings=on")
 	for _, out := range []string{p.migrate(t, 1, "--check"), p.migrate(t, 1)} {
 		require.Regexp(t, "unsupported: table public.shapes: .*circle", out)
 		require.Contains(t, out, "unsupported: view public.round: it needs table public.shapes")
 		require.Contains(t, out, "unsupported: large objects")
+		require.Contains(t, out, "unsupported: table public.member: it belongs to the extension pgcrypto")
+		require.Contains(t, out, "remote: fasti migrate does not copy")
 	}
 	require.Equal(t, "|", p.target.run(t, "SELECT to_regclass('plain'), to_regnamespace('fasti_migration')"))
-	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "objects left out: 3")
-	p.requireSame(t, "TABLE plain")
+	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "objects left out: 5")
+	p.requireSame(t, "TABLE plain", "SELECT has_database_privilege('public', current_database(), 'CONNECT')")
 }
 
 // testResume kills the command in the middle of a piece, and again after it has created the foreign
@@ -186,19 +194,34 @@ func TestFromTimescaleDB(t *testing.T) {
 	if server == "" {
 		t.Skip("TEST_TIMESCALEDB names no server")
 	}
-	p := newPair(t, server, fastitest.Start(t, "--data", t.TempDir()), "migrate_"+strings.ToLower(rand.Text()))
+	fasti := fastitest.Start(t, "--data", t.TempDir())
+	p := newPair(t, server, fasti, "migrate_"+strings.ToLower(rand.Text()))
 	p.source.runFile(t, "testdata/timescale.sql")
 	p.source.run(t, gate+"CREATE MATERIALIZED VIEW late AS SELECT gate(); SET timezone = 'UTC'")
+	alter := "ALTER DATABASE " + p.source.run(t, "SELECT current_database()")
+	p.source.run(t, alter+" SET timescaledb.restoring = on")
+	require.Contains(t, p.migrate(t, 1), "hides the rows of compressed chunks")
+	p.source.run(t, alter+" RESET ALL")
+	p.source.dsn += " options='-c timescaledb.enable_columnarscan=off'"
 	p.migrate(t, 0, "--check")
 	p.killAtGate(t)
 	require.Empty(t, p.target.run(t, "SELECT job_id FROM timescaledb_information.jobs WHERE proc_name = 'policy_retention'"))
 	p.source.run(t, "SELECT drop_chunks('ticks', 200); UPDATE ticks SET n = 7 WHERE at = 450")
 	p.migrate(t, 0)
-	for _, relation := range []string{"readings", "ticks", "sales", "hourly", "daily", "berlin", "tick_counts", "monthly", "best"} {
+	for _, relation := range []string{"readings", "ticks", "sales", "hourly", "daily", "berlin", "tick_counts", "monthly", "best", "audit"} {
 		p.requireSame(t, "SELECT to_json(r)::text COLLATE \"C\" FROM "+relation+" r ORDER BY 1")
 	}
 	p.requireSame(t, `SELECT proc_name, hypertable_name, schedule_interval, scheduled, config - 'hypertable_id' - 'mat_hypertable_id'
 			FROM timescaledb_information.jobs WHERE job_id >= 1000 AND proc_name <> 'refresh_rollup' ORDER BY 1, 2`,
 		`SELECT hypertable_name, column_name, time_interval, integer_interval, num_partitions FROM timescaledb_information.dimensions
-			WHERE hypertable_name IN ('readings', 'ticks', 'sales') ORDER BY 1, 2`)
+			WHERE hypertable_name IN ('readings', 'ticks', 'sales') ORDER BY 1, 2`,
+		"SELECT next_start FROM timescaledb_information.jobs WHERE hypertable_name = 'sales'", "SELECT count(*) FROM show_chunks('audit', 500)")
+	require.Empty(t, roundtrip.Check(t, p.target.dsn, roundtrip.Options{}))
+
+	// Without its dimension, the table must not get a retention that goes by another column.
+	p = newPair(t, server, fasti, "migrate_"+strings.ToLower(rand.Text()))
+	p.source.run(t, "CREATE EXTENSION timescaledb")
+	p.source.run(t, `CREATE TABLE people (seen float8, born timestamptz); SELECT create_hypertable('people', 'seen', time_partitioning_func => 'to_timestamp(float8)'::regprocedure);
+		SELECT add_retention_policy('people', interval '1 year')`)
+	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "(policy_retention of public.people): it needs hypertable public.people")
 }

@@ -10,15 +10,15 @@ import (
 // addAccess adds what pg_dump leaves out or ties to the database's name: roles, memberships, and the
 // database's owner, privileges and settings.
 func (p *planner) addAccess(ctx context.Context, target connection) error {
-	rows, err := target.query(ctx, "SELECT rolname, current_database() FROM pg_roles")
+	rows, err := target.query(ctx, "SELECT rolname, current_database(), rolsuper FROM pg_roles")
 	if err != nil {
 		return err
 	}
-	exists := map[string]bool{}
+	isSuperuser := map[string]bool{}
 	for _, row := range rows {
-		exists[row[0]] = true
+		isSuperuser[row[0]] = row[2] == "t"
 	}
-	p.addRoles(ctx, exists)
+	p.addRoles(ctx, isSuperuser)
 	p.addMemberships(ctx)
 	database := identifier(rows[0][1])
 	p.addDatabase(ctx, database)
@@ -26,7 +26,8 @@ func (p *planner) addAccess(ctx context.Context, target connection) error {
 	return nil
 }
 
-func (p *planner) addRoles(ctx context.Context, exists map[string]bool) {
+// addRoles adds the roles that the target lacks. isSuperuser has an entry for each role of the target.
+func (p *planner) addRoles(ctx context.Context, isSuperuser map[string]bool) {
 	catalog := "pg_roles" // it hides the passwords
 	if len(p.query(ctx, "SELECT 1 WHERE has_table_privilege('pg_authid', 'SELECT')")) > 0 {
 		catalog = "pg_authid"
@@ -36,8 +37,11 @@ func (p *planner) addRoles(ctx context.Context, exists map[string]bool) {
 			CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT ' || rolconnlimit, 'VALID UNTIL ' || quote_literal(rolvaliduntil))
 		FROM `+catalog+` WHERE rolname !~ '^pg_' ORDER BY 1`) {
 		name, canLogIn, verifier, options := row[0], row[1] == "t", row[2], row[3]
-		switch {
-		case exists[name]:
+		switch isSuper, exists := isSuperuser[name]; {
+		case isSuper && !strings.HasPrefix(options, "SUPERUSER"):
+			p.notes = append(p.notes, fmt.Sprintf("role %s is a superuser only on the target, so its members, views, jobs and SECURITY DEFINER functions gain privileges", name))
+			fallthrough
+		case exists:
 			p.notes = append(p.notes, fmt.Sprintf("role %s exists on the target, and keeps its attributes and password", name))
 			continue
 		case strings.HasPrefix(verifier, "SCRAM-SHA-256$"):
@@ -65,8 +69,9 @@ func (p *planner) addMemberships(ctx context.Context) {
 
 func (p *planner) addDatabase(ctx context.Context, database string) {
 	for _, row := range p.query(ctx, `SELECT format('ALTER DATABASE %s OWNER TO %s;', target, datdba::regrole),
-			(SELECT format('REVOKE ALL ON DATABASE %s FROM PUBLIC;', target) || string_agg(format('GRANT %s ON DATABASE %s TO %s %s', privilege_type, target,
-				CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END), ';') FROM aclexplode(datacl)),
+			(SELECT format('REVOKE ALL ON DATABASE %s FROM PUBLIC;', target) || concat(string_agg(format('GRANT %s ON DATABASE %s TO %s %s', privilege_type, target,
+				CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END), ';'))
+				FROM aclexplode(CASE WHEN cardinality(datacl) > 0 THEN datacl END) HAVING datacl IS NOT NULL),
 			CASE WHEN datcollate !~ '^(C|POSIX)($|\.)' THEN datcollate END
 		FROM pg_database, (VALUES (`+literal(database)+`)) v (target) WHERE datname = current_database()`) {
 		p.add(&step{label: "owner and privileges of the database", sql: row[0] + row[1]})

@@ -64,7 +64,7 @@ func (p *planner) addAggregates(ctx context.Context) {
 		s.label, s.sql = "continuous aggregate "+a.name, row[13]
 		for object := range strings.FieldsSeq(row[14]) {
 			if needed := p.objects[object]; needed != nil {
-				s.needs = append(s.needs, needed)
+				s.needs = append(s.needs, p.timeSeries(needed))
 			}
 		}
 		a.history = p.add(&step{label: "expired buckets of " + a.name, needs: []*step{s}, refusal: row[15]})
@@ -126,7 +126,7 @@ func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 	}
 	begun := &step{label: "freezing of " + a.name}
 	if m.journal.has(begun) { // discard the buckets of the earlier snapshot
-		err = w.target.exec(ctx, "CALL refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, force => true)")
+		err = w.target.exec(ctx, "CALL pg_catalog.refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, force => true)")
 	} else {
 		err = m.journal.run(ctx, begun)
 	}

@@ -19,12 +19,16 @@ const commonSettings = `SET client_encoding = 'UTF8'; SET DateStyle = 'ISO, MDY'
 SET extra_float_digits = 3; SET bytea_output = 'hex'; SET standard_conforming_strings = on; SET row_security = off;
 SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SELECT pg_catalog.set_config('search_path', '', false);`
 
-// sourceSettings also make a scan return its rows in the same order each time.
+// sourceSettings also make a scan return its rows in the same order each time. With one of
+// TimescaleDB's settings off, a scan would silently leave out compressed or tiered rows.
 const sourceSettings = commonSettings + `SET default_transaction_read_only = on; SET lock_timeout = '1min';
 SET synchronize_seqscans = off; SET max_parallel_workers_per_gather = 0; SET jit = off;
-SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'`
+SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
+SELECT set_config(name, 'on', false) FROM pg_settings
+WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|columnarscan|tiered_reads)$' AND setting = 'off'`
 
 // targetSettings keep public in the path for the bodies of the functions that constraints call.
+// Our own statements therefore name pg_catalog, or they could call a function that came from the source.
 const targetSettings = commonSettings + `SET check_function_bodies = off; SET idle_session_timeout = 0; SET lock_timeout = 0;
 SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public`
 

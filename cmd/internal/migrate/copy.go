@@ -166,7 +166,7 @@ func (m *migration) fillOthers(ctx context.Context) error {
 		var err error
 		switch sequence, view := m.plan.sequences[s], m.plan.materialized[s]; {
 		case s.refusal == "" && sequence != "":
-			sql, err = w.source.value(ctx, "SELECT format('SELECT setval(%L, %L, %L)', "+literal(sequence)+", last_value, is_called) FROM "+sequence)
+			sql, err = w.source.value(ctx, "SELECT format('SELECT pg_catalog.setval(%L, %L, %L)', "+literal(sequence)+", last_value, is_called) FROM "+sequence)
 		case s.refusal == "" && view != "":
 			sql = "SET LOCAL row_security = on; REFRESH MATERIALIZED VIEW " + view
 		default:

@@ -65,7 +65,6 @@ func TestParseArchive(t *testing.T) {
 // TestStepOf checks that what newer releases of PostgreSQL add to a definition does not keep it from moving.
 func TestStepOf(t *testing.T) {
 	for _, c := range []struct{ kind, dumped, want string }{
-		{"TABLE", "CREATE TABLE t (a int);\nALTER TABLE ONLY t ALTER COLUMN a SET (pg_attver=29670176);\n", "CREATE TABLE t (a int);\n"},
 		{"SEQUENCE", "CREATE UNLOGGED SEQUENCE s;", "CREATE SEQUENCE s;"},
 		{"ACL", "GRANT SELECT,MAINTAIN,UPDATE ON TABLE t TO r;", "GRANT SELECT,UPDATE ON TABLE t TO r;"},
 	} {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -32,7 +33,12 @@ func dumpSchema(ctx context.Context, program, dsn, password, snapshot string) ([
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the schema: %w\n%sThis needs a pg_dump that is at least as new as the source; name it with --pg-dump", err, &complaints)
 	}
-	return parseArchive(archive)
+	entries, err := parseArchive(archive)
+	// The options of a connection string replace PGOPTIONS. The target would then double every backslash.
+	if slices.ContainsFunc(entries, func(e entry) bool { return e.kind == "STDSTRINGS" && strings.Contains(e.create, "'off'") }) {
+		return nil, errors.New("add -c standard_conforming_strings=on to the options of the source's connection string")
+	}
+	return entries, err
 }
 
 var (

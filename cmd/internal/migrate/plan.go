@@ -35,7 +35,9 @@ type plan struct {
 type planner struct {
 	plan
 	source connection
-	err    error
+	// hypertables holds the step that declares the time dimension of a table, by the table's step.
+	hypertables map[*step]*step
+	err         error
 }
 
 func (p *planner) query(ctx context.Context, sql string) (rows [][]string) {
@@ -66,10 +68,14 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 	}
 	hasTimescale := len(p.query(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")) > 0
 	if hasTimescale {
+		if err := p.checkChunksAreReadable(ctx); err != nil {
+			return nil, err
+		}
 		entries = p.withoutTimescaleInternals(ctx, entries)
 	}
 	p.addEntries(entries)
 	p.addRelations(ctx, pieceBytes)
+	p.addTablesOfExtensions(ctx)
 	if hasTimescale {
 		p.addHypertables(ctx)
 		p.addAggregates(ctx)
@@ -90,10 +96,6 @@ const notCopied = "fasti migrate does not copy this kind of object"
 
 // maintainPrivilege finds a privilege of PostgreSQL 17 in a list. The rest of the list can move.
 var maintainPrivilege = regexp.MustCompile(`(GRANT [A-Z,]+),MAINTAIN\b`)
-
-// columnOptions finds the options of a column, which mean nothing to Fasti. PostgreSQL 15.20 gives
-// every column the internal option pg_attver.
-var columnOptions = regexp.MustCompile(`(?m)^ALTER TABLE ONLY .* ALTER COLUMN .* SET \([\w=,. -]+\);\n`)
 
 func (p *planner) addEntries(entries []entry) {
 	byID := map[string]*step{}
@@ -117,9 +119,6 @@ func stepOf(e entry) *step {
 	if e.isBeforeData {
 		s.phase = beforeRows
 	}
-	if e.kind == "TABLE" || strings.HasSuffix(e.kind, "VIEW") {
-		s.sql = columnOptions.ReplaceAllString(s.sql, "")
-	}
 	if rest, ok := strings.CutPrefix(s.sql, "CREATE UNLOGGED SEQUENCE "); ok { // Fasti logs everything
 		s.sql = "CREATE SEQUENCE " + rest
 	}
@@ -137,7 +136,7 @@ func stepOf(e entry) *step {
 		if e.namespace != "" {
 			s.label += " in " + e.namespace
 		}
-	case "USER MAPPING": // it holds a password, which must not reach the target's log
+	case "USER MAPPING", "SERVER", "FOREIGN DATA WRAPPER", "FOREIGN TABLE": // options may hold a password, which must not reach the target's log
 		s.sql, s.refusal = "", notCopied
 	case "TRIGGER":
 		s.phase = afterVerification
@@ -155,13 +154,14 @@ func stepOf(e entry) *step {
 }
 
 // addRelations finds the relations that have contents. It divides tables into ranges of pages,
-// which PostgreSQL can scan since version 14.
+// which PostgreSQL can scan since version 14. Only in a heap does the size of the file bound the pages.
 func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 	for _, row := range p.query(ctx, `SELECT c.oid, c.oid::regclass, relkind,
 			(SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) FROM pg_attribute
 				WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''),
 			(SELECT oid FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p'),
-			CASE WHEN current_setting('server_version_num')::int >= 140000 THEN coalesce(pg_relation_size(c.oid), 0) ELSE 0 END,
+			CASE WHEN current_setting('server_version_num')::int >= 140000 AND relam = (SELECT oid FROM pg_am WHERE amname = 'heap')
+				THEN coalesce(pg_relation_size(c.oid), 0) ELSE 0 END,
 			current_setting('block_size'), relispartition
 		FROM pg_class c WHERE relkind IN ('r', 'p', 'S', 'm') AND relispopulated AND relpersistence <> 't' AND c.oid >= 16384 ORDER BY c.oid`) {
 		s, name, kind := p.objects[relationClass+row[0]], row[1], row[2]
@@ -180,6 +180,7 @@ func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 			p.sequences[s] = name
 		case "m":
 			p.materialized[s] = name
+			p.notes = append(p.notes, fmt.Sprintf("materialized view %s is refreshed, so rows that its query no longer returns do not move", name))
 		case "r":
 			t := &table{step: s, name: name, columns: row[3]}
 			size, pageSize := p.integer(row[5]), max(p.integer(row[6]), 1)
@@ -194,6 +195,15 @@ func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 			t.divide(bounds)
 			p.tables = append(p.tables, t)
 		}
+	}
+}
+
+// addTablesOfExtensions reports the tables that pg_dump leaves to CREATE EXTENSION, which creates none in Fasti.
+func (p *planner) addTablesOfExtensions(ctx context.Context) {
+	for _, row := range p.query(ctx, `SELECT c.oid::regclass, extname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+			JOIN pg_depend ON (classid, objid, deptype) = (c.tableoid, c.oid, 'e') JOIN pg_extension e ON e.oid = refobjid
+		WHERE relkind = 'r' AND nspname !~ '^`+timescaleSchemas+`$' ORDER BY 1`) {
+		p.add(&step{label: "table " + row[0], refusal: "it belongs to the extension " + row[1]})
 	}
 }
 

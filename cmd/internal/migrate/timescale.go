@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,16 @@ import (
 )
 
 // The queries of TimescaleDB's catalogs read a column through to_jsonb if only some versions have it.
+
+// checkChunksAreReadable refuses a source on which TimescaleDB is switched off. Its compressed chunks
+// would read as empty, also for the verification.
+func (p *planner) checkChunksAreReadable(ctx context.Context) error {
+	if on := p.query(ctx, `SELECT name FROM unnest(ARRAY['timescaledb.restoring', 'timescaledb.disable_load']) name
+		WHERE nullif(current_setting(name, true), '')::bool`); len(on) > 0 {
+		return fmt.Errorf("the source has %s on, which hides the rows of compressed chunks; turn it off", on[0][0])
+	}
+	return nil
+}
 
 // withoutTimescaleInternals removes what TimescaleDB has created in users' schemas: chunks with
 // their indexes and privileges, triggers, and the rules of continuous aggregates.
@@ -41,19 +52,22 @@ func (p *planner) addHypertables(ctx context.Context) {
 	for _, t := range p.tables {
 		tables[t.step] = t
 	}
-	follow := func(t *table, label, sql string, functionOIDs ...string) {
-		s := p.add(&step{label: label + " " + t.name, sql: sql, needs: []*step{t.step}, isDefinition: true})
+	p.hypertables = map[*step]*step{}
+	follow := func(t *table, label, sql string, functionOIDs ...string) *step {
+		s := p.add(&step{label: label + " " + t.name, sql: sql, needs: []*step{p.timeSeries(t.step)}, isDefinition: true})
 		t.step.followers = append(t.step.followers, s)
 		for _, oid := range functionOIDs {
 			if function := p.objects[functionClass+oid]; function != nil {
 				s.needs = append(s.needs, function)
 			}
 		}
+		return s
 	}
 	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', schema_name, table_name))::oid, d.id, column_name, column_type,
 			coalesce('number_partitions => ' || num_slices, 'chunk_time_interval => ' || interval_length),
 			CASE WHEN partitioning_func_schema !~ '^_timescaledb_' THEN format('%I.%I', partitioning_func_schema, partitioning_func) END,
-			now, to_regprocedure(now || '()')::oid
+			now, to_regprocedure(now || '()')::oid,
+			to_regprocedure(quote_ident(partitioning_func_schema) || '.' || quote_ident(partitioning_func) || '(' || column_type || ')')::oid
 		FROM _timescaledb_catalog.hypertable h JOIN _timescaledb_catalog.dimension d ON hypertable_id = h.id,
 			LATERAL (SELECT quote_ident(integer_now_func_schema) || '.' || quote_ident(integer_now_func)) f (now) ORDER BY d.id`) {
 		t, column, function := tables[p.objects[relationClass+row[0]]], row[2], row[5]
@@ -65,7 +79,7 @@ func (p *planner) addHypertables(ctx context.Context) {
 			if function != "" {
 				arguments += ", partitioning_func => " + literal(function)
 			}
-			follow(t, "dimension "+column+" of", "SELECT add_dimension("+arguments+")")
+			follow(t, "dimension "+column+" of", "SELECT pg_catalog.add_dimension("+arguments+")")
 			continue
 		}
 		t.isHypertable = true
@@ -80,9 +94,9 @@ func (p *planner) addHypertables(ctx context.Context) {
 			}
 		}
 		t.divide(append(bounds, noEnd))
-		follow(t, "hypertable", "SELECT create_hypertable("+arguments+")")
+		p.hypertables[t.step] = follow(t, "hypertable", "SELECT pg_catalog.create_hypertable("+arguments+")", row[8])
 		if row[6] != "" {
-			follow(t, "integer_now function of", fmt.Sprintf("SELECT set_integer_now_func(%s, %s)", literal(t.name), literal(row[6])), row[7])
+			follow(t, "integer_now function of", fmt.Sprintf("SELECT pg_catalog.set_integer_now_func(%s, %s)", literal(t.name), literal(row[6])), row[7])
 		}
 	}
 	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', hypertable_schema, hypertable_name))::oid,
@@ -94,18 +108,22 @@ func (p *planner) addHypertables(ctx context.Context) {
 	}
 }
 
+// timeSeries returns the step after which a relation has the time dimension that it has on the source.
+// Without that step, a retention would drop rows by whichever time column Fasti has guessed.
+func (p *planner) timeSeries(relation *step) *step { return cmp.Or(p.hypertables[relation], relation) }
+
 // jobsQuery returns the label, the relation and the statements of each job. IDs below 1000 are
 // TimescaleDB's own jobs. A user's job is added as its owner, whose privileges it runs with.
 const jobsQuery = `SELECT format('job %s (%s)', j.id, concat_ws(' of ', proc_name, relation)), relation::oid,
-	format('%s SELECT alter_job(%s, %s); RESET ROLE',
-		CASE WHEN policy IS NULL THEN format('SET LOCAL ROLE %s;', owner) END,
-		coalesce(policy, format('add_job(%L, %L::interval, config => %L::jsonb%s)', format('%I.%I', proc_schema, proc_name), schedule_interval, config,
+	format('%s SELECT pg_catalog.alter_job(%s, %s); RESET ROLE',
+		CASE WHEN policy IS NULL THEN format(CASE pg_typeof(owner) WHEN 'name'::regtype THEN 'SET LOCAL ROLE %I;' ELSE 'SET LOCAL ROLE %s;' END, owner) END,
+		coalesce(policy, format('pg_catalog.add_job(%L, %L::interval, config => %L::jsonb%s)', format('%I.%I', proc_schema, proc_name), schedule_interval, config,
 			', check_config => ' || quote_literal(quote_ident(optional->>'check_schema') || '.' || quote_ident(optional->>'check_name')))),
 		concat_ws(', ', format('schedule_interval => %L::interval, scheduled => %L::bool, max_retries => %s, retry_period => %L::interval',
 				schedule_interval, scheduled, max_retries, retry_period),
 			CASE WHEN policy IS NULL THEN format('max_runtime => %L::interval', max_runtime) END,
 			CASE WHEN optional->>'fixed_schedule' = 'true' THEN 'fixed_schedule => true, initial_start => ' || quote_literal(optional->>'initial_start') || '::timestamptz' END,
-			(SELECT 'next_start => ''infinity''::timestamptz' FROM timescaledb_information.jobs WHERE job_id = j.id AND next_start = 'infinity'),
+			(SELECT format('next_start => %L::timestamptz', next_start) FROM timescaledb_information.jobs WHERE job_id = j.id AND next_start > now()),
 			'timezone => ' || quote_literal(optional->>'timezone')))
 FROM JOBS j LEFT JOIN _timescaledb_catalog.hypertable h ON h.id = j.hypertable_id
 	LEFT JOIN _timescaledb_catalog.continuous_agg ON mat_hypertable_id = h.id,
@@ -115,10 +133,10 @@ FROM JOBS j LEFT JOIN _timescaledb_catalog.hypertable h ON h.id = j.hypertable_i
 		FROM jsonb_each(CASE jsonb_typeof(config) WHEN 'object' THEN config END)
 		WHERE key IN ('drop_after', 'drop_created_before', 'compress_after', 'compress_created_before', 'start_offset', 'end_offset')) a,
 	LATERAL (SELECT CASE WHEN proc_schema ~ '^_timescaledb_' THEN CASE proc_name
-		WHEN 'policy_retention' THEN format('add_retention_policy(%L, %s)', relation, ages)
-		WHEN 'policy_compression' THEN format('add_compression_policy(%L, %s)', relation, ages)
-		WHEN 'policy_reorder' THEN format('add_reorder_policy(%L, %L)', relation, config->>'index_name')
-		WHEN 'policy_refresh_continuous_aggregate' THEN format('add_continuous_aggregate_policy(%L, %s, schedule_interval => %L::interval)', relation, ages, schedule_interval)
+		WHEN 'policy_retention' THEN format('pg_catalog.add_retention_policy(%L, %s)', relation, ages)
+		WHEN 'policy_compression' THEN format('pg_catalog.add_compression_policy(%L, %s)', relation, ages)
+		WHEN 'policy_reorder' THEN format('pg_catalog.add_reorder_policy(%L, %L)', relation, config->>'index_name')
+		WHEN 'policy_refresh_continuous_aggregate' THEN format('pg_catalog.add_continuous_aggregate_policy(%L, %s, schedule_interval => %L::interval)', relation, ages, schedule_interval)
 		END END AS policy) p
 WHERE j.id >= 1000 ORDER BY j.id`
 
@@ -127,7 +145,7 @@ func (p *planner) addJobs(ctx context.Context) {
 		for _, row := range p.query(ctx, strings.Replace(jobsQuery, "JOBS", catalog[0], 1)) {
 			s := p.add(&step{label: row[0], sql: row[2], phase: afterVerification})
 			if relation := p.objects[relationClass+row[1]]; relation != nil {
-				s.needs = []*step{relation}
+				s.needs = []*step{p.timeSeries(relation)}
 			}
 		}
 	}

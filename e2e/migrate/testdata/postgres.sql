@@ -48,3 +48,5 @@ CREATE TABLE events_2024_1 PARTITION OF events_2024 FOR VALUES WITH (MODULUS 2, 
 CREATE TABLE events_rest PARTITION OF events DEFAULT;
 CREATE INDEX ON events (note);
 INSERT INTO events SELECT i, timestamptz '2024-12-01' + i * interval '1 day', i FROM generate_series(1, 50) i;
+-- It fits untyped arguments better than the built-in function.
+CREATE FUNCTION setval(text, text, text) RETURNS int RETURN 0;

@@ -42,3 +42,9 @@ SELECT add_compression_policy('readings', interval '40 years');
 SELECT add_continuous_aggregate_policy('hourly', interval '1 day', NULL, interval '1 hour', initial_start => '2024-01-01 00:00+00', timezone => 'Europe/Berlin');
 CREATE PROCEDURE tidy(id int, config jsonb) LANGUAGE sql AS 'SELECT 1';
 SELECT add_job('tidy', '1 day', config => '{"note": "it''s"}');
+-- This retention would drop every row, but it is put off.
+SELECT alter_job(add_retention_policy('sales', interval '1 day'), next_start => '2100-01-01');
+CREATE TABLE audit (ref text PRIMARY KEY);
+CREATE FUNCTION time_of(text) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RETURN split_part($1, '-', 1); END $$;
+SELECT create_hypertable('audit', 'ref', chunk_time_interval => 100, time_partitioning_func => 'time_of');
+INSERT INTO audit VALUES ('150-a'), ('950-b');
