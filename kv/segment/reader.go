@@ -67,7 +67,9 @@ func ReaderOf(it *store.Iterator) *Reader { return &Reader{it: it} }
 // header returns the stored header of a segment, valid until the next call; ErrCorrupt when there is
 // none.
 func (r *Reader) header(id ID) ([]byte, error) {
-	if r.key = keys.Segment(id.Group, id.Table, id.Block); !r.it.SeekGE(r.key) || !bytes.Equal(r.it.Key(), r.key) {
+	// A seek for one prefix skips most files by their filters, but no step can follow it.
+	r.at = chunkKey{}
+	if r.key = keys.Segment(id.Group, id.Table, id.Block); !r.it.SeekPrefixGE(r.key) || !bytes.Equal(r.it.Key(), r.key) {
 		return nil, cmp.Or(r.it.Error(), ErrCorrupt)
 	}
 	return r.it.ValueAndErr()

@@ -104,6 +104,11 @@ func integer(name string, lo, hi int64) func(string) (string, error) {
 // split cuts a number from its unit.
 func split(text string) (number float64, unit string, err error) {
 	text = strings.TrimSpace(text)
+	// Most values are a whole number with a unit. Each failed attempt below allocates an error.
+	digits := strings.TrimRight(text, "kMGTBmsinh")
+	if n, err := strconv.ParseInt(digits, 0, 64); err == nil && !strings.ContainsAny(digits, "_xX") {
+		return float64(n), text[len(digits):], nil
+	}
 	for i := len(text); i > 0; i-- {
 		// The longest head that is a number, as strtol and strtod find it.
 		head := text[:i]

@@ -145,7 +145,7 @@ func (v *Variables) format() value.Settings {
 
 // text returns the value of a parameter that is defined.
 func (v *Variables) text(name string) string {
-	text, _ := v.Get(name)
+	text, _ := v.get(name)
 	return text
 }
 

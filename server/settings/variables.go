@@ -69,19 +69,24 @@ func (v *Variables) publish(values *Values) bool {
 
 // Get returns the value of a parameter as SHOW prints it. ok is false if there is no such
 // parameter.
-func (v *Variables) Get(name string) (text string, ok bool) {
-	key := strings.ToLower(name)
+func (v *Variables) Get(name string) (text string, ok bool) { return v.get(strings.ToLower(name)) }
+
+// get is Get for a name in lower case.
+func (v *Variables) get(key string) (text string, ok bool) {
 	for _, scope := range []map[string]string{v.local, v.session} {
 		if text, ok := scope[key]; ok {
 			return text, true
 		}
 	}
-	return v.ResetValue(key)
+	return v.resetValue(key)
 }
 
 // ResetValue returns the value that RESET gives a parameter.
 func (v *Variables) ResetValue(name string) (text string, ok bool) {
-	key := strings.ToLower(name)
+	return v.resetValue(strings.ToLower(name))
+}
+
+func (v *Variables) resetValue(key string) (text string, ok bool) {
 	if text, ok := v.startup[key]; ok {
 		return text, true
 	}

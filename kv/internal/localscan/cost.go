@@ -188,9 +188,8 @@ func (sn *Snapshot) countRareTerm(sc *Scan, u read.Unit, terms []vector.Datum, m
 	}
 	for ; ; limit = min(growth*limit, most) {
 		for _, term := range terms {
-			var entries int64
 			u.From, u.To = keys.Bounds(termPrefix(sc.index.index, &u, term))
-			if err := sn.countEntries(sc, &u, func() bool { entries++; return entries < limit }); err != nil || entries < limit {
+			if entries, err := sn.countTerm(sc, &u, limit); err != nil || entries < limit {
 				return entries, err
 			}
 		}

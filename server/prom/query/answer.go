@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"math"
+	"net/http"
 	"strconv"
 	"sync"
 
@@ -34,7 +35,8 @@ var spareWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 6
 
 func (a *answer) write(w io.Writer) error {
 	out := &output{w: spareWriters.Get().(*bufio.Writer)} //nolint:errcheck // the pool holds only this type
-	out.w.Reset(w)
+	body := &countingWriter{Writer: w}
+	out.w.Reset(body)
 	defer func() {
 		out.w.Reset(nil)
 		spareWriters.Put(out.w)
@@ -59,7 +61,21 @@ func (a *answer) write(w io.Writer) error {
 	if out.text("}"); out.err != nil {
 		return out.err
 	}
+	// A known length saves a short answer the separate packet that ends a chunked one.
+	if response, ok := w.(http.ResponseWriter); ok && body.writes == 0 {
+		response.Header().Set("Content-Length", strconv.Itoa(out.w.Buffered()))
+	}
 	return out.w.Flush()
+}
+
+type countingWriter struct {
+	io.Writer
+	writes int
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	c.writes++
+	return c.Writer.Write(b)
 }
 
 // output writes JSON until its first error.

@@ -18,6 +18,8 @@ const (
 	maxSeries = 500_000
 	// maxAlternatives is the most values of a matcher such as a=~"x|y" that are looked up one by one.
 	maxAlternatives = 64
+	// Up to fewSeries series start with room for firstPoints each, which is cheaper than growing.
+	fewSeries, firstPoints = 128, 512
 	// These estimate the memory of an element, without its texts.
 	seriesBytes, labelBytes, pointBytes = 256, 48, 16
 )
@@ -139,6 +141,9 @@ func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hint
 			s, current = found[id], id
 		}
 		before := cap(s.points)
+		if before == 0 && len(found) <= fewSeries {
+			s.points = make([]point, 0, firstPoints)
+		}
 		if s.points = append(s.points, point{time, value}); cap(s.points) > before {
 			return q.reserve((cap(s.points) - before) * pointBytes)
 		}
