@@ -65,7 +65,7 @@ func testLoads(t *testing.T, l, other loader) {
 	data := loadData()
 
 	// A role that may only insert loads a table with a key, an expression index and an added column.
-	l.exec("CREATE TABLE m " + columns + "; ALTER TABLE m ADD PRIMARY KEY (id); CREATE INDEX ON m ((-id))")
+	l.exec("CREATE TABLE m " + columns + " WITH (time_column = 'ts'); ALTER TABLE m ADD PRIMARY KEY (id); CREATE INDEX ON m ((-id))")
 	l.exec("ALTER TABLE m ADD extra int DEFAULT 3; CREATE ROLE writer; GRANT INSERT ON m TO writer; SET ROLE writer")
 	require.Equal(t, "23505", sqlstate(l.load(data+"7\t2026-01-01\tagain\n")))
 	other.requireRows(0)

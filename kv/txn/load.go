@@ -1,13 +1,13 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"math"
 
 	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -102,31 +102,73 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 	return l.moveRows(ctx, tbl, derive)
 }
 
-// moveRows copies the table's rows to the draft. It then undoes the statement's own writes, which
-// would otherwise leave the rest of the transaction no room.
+// moveRows copies the table's rows to the draft. It undoes the statement's own writes, which would
+// otherwise leave the rest of the transaction no room.
 func (l *Load) moveRows(ctx context.Context, tbl *schema.Table, derive Derive) error {
-	var starts []writebuf.Position
-	for _, buffer := range l.t.buffered.Buffers {
-		starts = append(starts, buffer.Seen)
-	}
-	// The new snapshot shows the rows loaded so far, and any that were committed just before the lock.
-	if err := l.t.Statement(ctx); err != nil {
-		return err
-	}
-	err := EachBatch(ctx, l.t, tbl, func(b *vector.Batch) error {
+	insert := func(b *vector.Batch) error {
 		b, err := derive(b)
 		if err != nil {
 			return err
 		}
 		return l.filler.insert(ctx, b)
-	})
+	}
+	if w := l.t.tables[tbl.Storage()]; w != nil {
+		if err := l.eachLoaded(ctx, w, insert); err != nil {
+			return err
+		}
+	}
+	if err := l.t.Restart(); err != nil {
+		return err
+	}
+	// The new snapshot shows the rows of earlier statements, and any that were committed just before the lock.
+	if err := l.t.Statement(ctx); err != nil {
+		return err
+	}
+	return EachBatch(ctx, l.t, tbl, insert)
+}
+
+// eachLoaded calls f with the rows that the statement has inserted. A scan would hold all those of a
+// shard in memory.
+func (l *Load) eachLoaded(ctx context.Context, w *table, f func(*vector.Batch) error) (err error) {
+	written, err := w.inBuffers()
 	if err != nil {
 		return err
 	}
-	for i, start := range starts {
-		l.t.buffered.Buffers[i].Seen = start
+	rows, err := l.t.db.local.NewFetcher(w.codec, l.t.readTS, allColumns(w.tbl))
+	if err != nil {
+		return err
 	}
-	return l.t.Restart()
+	defer func() { err = errors.Join(err, rows.Close()) }()
+	flush := func() error {
+		defer rows.Reset()
+		b, err := rows.Batch()
+		if b.Len == 0 || err != nil {
+			return err
+		}
+		return cmp.Or(f(&b), admission.Pace(ctx), ctx.Err())
+	}
+	for _, buffer := range l.t.buffered.Buffers {
+		start := buffer.Seen
+		buffer.Seen = buffer.End()
+		err := buffer.EachRowAfter(start, written, func(locator, value []byte) error {
+			if err := rows.AddValue(locator, value); err != nil || !rows.Full() {
+				return err
+			}
+			return flush()
+		})
+		if buffer.Seen = start; err != nil {
+			return err
+		}
+	}
+	return flush()
+}
+
+func allColumns(tbl *schema.Table) []int {
+	ordinals := make([]int, len(tbl.Columns))
+	for i := range ordinals {
+		ordinals[i] = i
+	}
+	return ordinals
 }
 
 // Finish returns the draft that has all rows of the table, or nil if the Load has not needed one.
@@ -164,11 +206,7 @@ func (db *DB) hasRows(ctx context.Context, tbl *schema.Table) (found bool, err e
 // EachBatch calls f with all rows of a table that the current statement of t sees. A batch has at
 // least one row, and is valid until f returns.
 func EachBatch(ctx context.Context, t *Txn, tbl *schema.Table, f func(*vector.Batch) error) (err error) {
-	spec := read.Spec{Table: tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
-	for i := range tbl.Columns {
-		spec.Columns = append(spec.Columns, i)
-	}
-	scan, err := t.Scan(ctx, spec)
+	scan, err := t.Scan(ctx, read.Spec{Table: tbl, Columns: allColumns(tbl), Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true})
 	if err != nil {
 		return err
 	}

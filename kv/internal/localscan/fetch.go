@@ -35,6 +35,11 @@ func (f *Fetcher) Add(locator []byte, own writebuf.Version) (exists bool, err er
 	return f.morsel.Rows() > before, err
 }
 
+// AddValue adds a row whose value the caller has already.
+func (f *Fetcher) AddValue(locator, value []byte) error {
+	return f.scanner.Add(&f.morsel.rows, locator, value)
+}
+
 // Batch decodes the rows that have been added. They are valid until Reset or Close.
 func (f *Fetcher) Batch() (b vector.Batch, err error) {
 	m := f.morsel

@@ -111,6 +111,25 @@ func (s *Set) Views(ctx context.Context, tbl Table) (all Views, _ error) {
 	return all, nil
 }
 
+// EachRowAfter calls f with the rows of a table that were written between a position and Seen. Unlike a
+// scan, it does not sort them, and so needs only one chunk in memory.
+func (buf *Buffer) EachRowAfter(from Position, tbl Table, f func(locator, value []byte) error) error {
+	extents, err := buf.extentsAfter(from, tbl.Storage)
+	v := View{buffer: buf, codec: tbl.Codec, walked: new(atomic.Int64)}
+	for i := 0; i < len(extents) && err == nil; i++ {
+		readErr := v.walk(&extents[i], nil, nil, leastShard, greatestShard, func(key []byte, it *mvcc.Writes) bool {
+			if w := &it.Write; !w.Index && len(w.Value) > 0 && !mvcc.IsStub(w.Value) {
+				err = f(key, w.Value)
+			}
+			return err == nil
+		})
+		if readErr != nil {
+			return readErr
+		}
+	}
+	return err
+}
+
 // view is Set.Views for one group.
 func (buf *Buffer) view(ctx context.Context, tbl Table) (*View, error) {
 	id, codec := tbl.Storage, tbl.Codec
