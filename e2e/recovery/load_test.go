@@ -101,7 +101,7 @@ func testLoads(t *testing.T, l, other loader) {
 	for i := range 3000 {
 		fmt.Fprintf(&wide, "%d\t2026-01-01\t%02000[1]d\n", i)
 	}
-	l.exec("BEGIN; CREATE TEMPORARY TABLE m " + columns)
+	l.exec("BEGIN; CREATE TEMPORARY TABLE m (gone text, id int, ts text, body text); ALTER TABLE m DROP gone")
 	require.NoError(t, l.load(wide.String()))
 	l.exec("INSERT INTO m VALUES (0, now(), repeat('x', 1500000)); COMMIT")
 	l.requireRows(3001)

@@ -13,25 +13,26 @@ interface Example {
   chart?: boolean;
 }
 
+// An example runs with one click, so it must not reach the functions or views of the database's owner.
 const generatedSeries: Example = {
   title: "Chart generated data",
   chart: true,
-  sql: `SELECT date_trunc('minute', now()) - i * interval '1 minute' AS ts, 'host-' || h AS host,
-       20 * h + 10 * sin(i / 12.0 + h) + 4 * random() AS usage
-FROM generate_series(0, 180) AS i, generate_series(1, 3) AS h;`,
+  sql: `SELECT pg_catalog.date_trunc('minute', pg_catalog.now()) - i * interval '1 minute' AS ts, 'host-' || h AS host,
+       20 * h + 10 * pg_catalog.sin(i / 12.0 + h) + 4 * pg_catalog.random() AS usage
+FROM pg_catalog.generate_series(0, 180) AS i, pg_catalog.generate_series(1, 3) AS h;`,
 };
 
 const tableSizes: Example = {
   title: "List tables by size",
-  sql: "SELECT table_name, rows, pg_size_pretty(bytes) AS size FROM fasti.tables ORDER BY bytes DESC;",
+  sql: "SELECT table_name, rows, pg_catalog.pg_size_pretty(bytes) AS size FROM fasti.tables ORDER BY bytes DESC;",
 };
 
 function examplesFor(relations: Relation[]): Example[] {
-  const own = relations.filter((relation) => !isSystemSchema(relation.schema));
+  const own = relations.filter((relation) => !relation.isView && !isSystemSchema(relation.schema));
   for (const table of own.sort((a, b) => b.estimatedRows - a.estimatedRows)) {
     const time = table.columns.find((column) => isTimeType(column.type));
     if (!time) continue;
-    const perHour = `SELECT date_trunc('hour', ${typedName(time.name)}) AS hour, count(*)
+    const perHour = `SELECT pg_catalog.date_trunc('hour', ${typedName(time.name)}) AS hour, pg_catalog.count(*)
 FROM ${typedName(table.schema)}.${typedName(table.name)}
 GROUP BY 1 ORDER BY 1 DESC LIMIT 1000;`;
     return [

@@ -4,6 +4,7 @@ import type { TableName } from "../../lib/sql";
 
 export interface Relation extends TableName {
   estimatedRows: number;
+  isView?: boolean;
   columns: { name: string; type: string }[];
 }
 
@@ -13,10 +14,11 @@ interface ColumnRow {
   name: string;
   type: string;
   reltuples: string;
+  relkind: string;
 }
 
 const columnsSql = `
-SELECT n.nspname AS schema, c.relname AS relation, a.attname AS name, t.typname AS type, c.reltuples
+SELECT n.nspname AS schema, c.relname AS relation, a.attname AS name, t.typname AS type, c.reltuples, c.relkind
 FROM pg_catalog.pg_class c
 JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
@@ -30,10 +32,17 @@ export function isSystemSchema(schema: string): boolean {
 
 function groupColumns(rows: ColumnRow[]): Relation[] {
   const relations: Relation[] = [];
-  for (const { schema, relation, name, type, reltuples } of rows) {
+  for (const { schema, relation, name, type, reltuples, relkind } of rows) {
     const last = relations.at(-1);
     if (last?.schema === schema && last.name === relation) last.columns.push({ name, type });
-    else relations.push({ schema, name: relation, estimatedRows: Number(reltuples), columns: [{ name, type }] });
+    else
+      relations.push({
+        schema,
+        name: relation,
+        estimatedRows: Number(reltuples),
+        isView: relkind === "v",
+        columns: [{ name, type }],
+      });
   }
   return relations;
 }

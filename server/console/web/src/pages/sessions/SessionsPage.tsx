@@ -86,7 +86,11 @@ function sessionFields(end: (session: Session) => void): Field<Session & { depth
     },
     textField("Database", (s) => s.database),
     { title: "State", sortKey: (s) => s.state, cell: (s) => <State session={s} /> },
-    { title: "Latest statement", class: "prose", cell: (s) => (s.query ? <StatementText sql={s.query} /> : "–") },
+    {
+      title: "Latest statement",
+      class: "prose",
+      cell: (s) => (s.query ? <StatementText sql={s.query} database={s.database} /> : "–"),
+    },
     numberField("In state", (s) => s.state_ms, formatAge),
     numberField("Transaction", (s) => s.transaction_ms, formatAge),
     {

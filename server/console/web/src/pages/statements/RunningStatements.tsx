@@ -43,7 +43,7 @@ export function RunningStatements() {
   }
 
   const fields: Field<Running>[] = [
-    { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} /> },
+    { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} database={row.database} /> },
     { title: "Role", class: "wide-only", sortKey: (row) => row.user_name, cell: (row) => row.user_name },
     { ...textField("Database", (row) => row.database), class: "wide-only" },
     { title: "Application", class: "wide-only", cell: (row) => row.application_name || "–" },

@@ -41,7 +41,7 @@ function fields(rows: Statistics[], ranking: Ranking): Field<Statistics>[] {
     return numberField(name, value, (n) => <Meter share={Number(n) / max}>{format(n)}</Meter>);
   };
   return [
-    { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} /> },
+    { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} database={row.database} /> },
     { title: "Role", class: "wide-only", sortKey: (row) => row.role, cell: (row) => row.role },
     { ...textField("Database", (row) => row.database), class: "wide-only" },
     ...rankingNames.map(measure),

@@ -25,7 +25,10 @@ const unitsPerSecond: Record<string, number> = { s: 1, ms: 1e3, us: 1e6, ns: 1e9
 function waits({ table, column, unit }: DueColumn): string {
   const name = quoteName(column);
   const seconds = unit === null ? `date_part('epoch', ${name})` : `${name}::float8 / ${unitsPerSecond[unit] ?? 1}`;
-  return `(SELECT ${seconds} - date_part('epoch', now()) AS wait FROM ${quoteTable(table)} WHERE ${name} IS NOT NULL) AS waits`;
+  // TABLESAMPLE fails on a view. The owner could otherwise replace the table with one while the page is
+  // open, and so have their functions run with the visitor's privileges.
+  const source = `${quoteTable(table)} TABLESAMPLE SYSTEM (100)`;
+  return `(SELECT ${seconds} - date_part('epoch', now()) AS wait FROM ${source} WHERE ${name} IS NOT NULL) AS waits`;
 }
 
 /** Counts the waiting rows, in all and within each window. */
