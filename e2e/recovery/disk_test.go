@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -66,18 +67,22 @@ func TestFullDisk(t *testing.T) {
 
 	hog := newHog(t, dir)
 	hog.leave(190 << 20) // between the marks of so small a disk, 96 and 256 MiB
-	require.Eventually(t, func() bool { return health(t, s) != "ok\n" }, 10*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(health(t, s), "the disk is nearly full") }, 10*time.Second, 10*time.Millisecond)
 
 	for _, sql := range []string{
 		"INSERT INTO keep VALUES (-1, 0)", "UPDATE fill SET id = id + 1", "CREATE TABLE copy AS SELECT * FROM keep", "CREATE INDEX ON keep (n)",
 	} {
-		require.Equal(t, "53100", run(sql), sql)
+		// When the server shrinks its logs or ends a compaction, it may see that space before the hog
+		// has taken it. It then rightly accepts writes until it looks again.
+		require.Eventually(t, func() bool {
+			defer run("ROLLBACK")
+			return run("BEGIN; "+sql) == "53100"
+		}, 10*time.Second, 10*time.Millisecond, sql)
 	}
 	require.EqualValues(t, stored, count(t, c, "SELECT count(*) FROM fill"))
 	require.Empty(t, run("UPDATE keep SET n = 1")) // as who leases messages does
 	require.Empty(t, run("DELETE FROM keep WHERE id > 500"))
 	require.EqualValues(t, 500, count(t, c, "SELECT count(*) FROM keep"))
-	require.Contains(t, health(t, s), "the disk is nearly full")
 	hog.pause() // only the truncated rows can make room
 	require.Empty(t, run("TRUNCATE fill"))
 	require.Eventually(t, func() bool { return s.Metrics(t)[`fasti_store_disk_bytes{store="data"}`] < 64<<20 }, time.Minute, 100*time.Millisecond)
