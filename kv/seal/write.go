@@ -1,6 +1,7 @@
 package seal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -51,7 +52,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 			err = errors.Join(err, segment.Delete(s.opts.Data, p.local.Apply, id))
 		}
 	}()
-	out := sealBuffer{w: w, codec: p.codec}
+	out := sealBuffer{w: w, codec: p.codec, checkSpace: func() error { return s.node.CheckDiskSpace(g.ID()) }}
 	if p.codec.Packs() {
 		if out.parts, err = mvcc.NewParts(p.snap, p.read.Timestamp); err != nil {
 			return nil, err
@@ -173,6 +174,9 @@ func (k *kept) copy() error {
 
 // sealBuffer carries rows from a scanner to a writer.
 type sealBuffer struct {
+	// checkSpace is called for each batch, because the copy of one large shard can fill the disk.
+	checkSpace func() error
+
 	w       *segment.Writer
 	codec   *mvcc.Codec
 	parts   *mvcc.Parts // nil when rows do not lie in parts
@@ -205,7 +209,7 @@ func (b *sealBuffer) write(ctx context.Context, read rowSource) (n uint32, sorte
 	counted := func(visit func(*vector.Batch) error) error {
 		n = 0 // the sorter's last pass reads all rows
 		return read(func(batch *vector.Batch) error {
-			if err := admission.Pace(ctx); err != nil {
+			if err := cmp.Or(admission.Pace(ctx), b.checkSpace()); err != nil {
 				return err
 			}
 			n += uint32(batch.Len)

@@ -124,6 +124,32 @@ func TestPackWithoutRoom(t *testing.T) {
 	require.Equal(t, 1, e.count(keys.KindSegment))
 }
 
+// A segment is abandoned when the disk fills up while it is being written.
+func TestSegmentFillsDisk(t *testing.T) {
+	full, checksLeft := errors.New("no room"), -1
+	e := newEnv(t, func(o *Options) {
+		o.SealQuiet, o.Room = -1, func(schema.GroupID) error {
+			if checksLeft == 0 {
+				return full
+			}
+			checksLeft--
+			return nil
+		}
+	})
+	tbl := e.table(nil)
+	const batches = 8
+	for range batches {
+		e.insert(tbl, make([]row, vector.MaxRows)...)
+	}
+	checksLeft = batches / 2
+	require.ErrorIs(t, e.db.Seal(bg, tbl.ID), full)
+	require.Zero(t, e.count(keys.KindSegment))
+	checksLeft = -1
+	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.Equal(t, 1, e.count(keys.KindSegment))
+	require.Len(t, e.all(tbl), batches*vector.MaxRows)
+}
+
 // Long rows come a few megabytes at a time from parts, and those that a segment has got are as many parts as before.
 func TestLongRows(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.SealRows = -1, 1000 })
