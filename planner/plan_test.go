@@ -20,7 +20,7 @@ import (
 
 // rowCounts are what the tests' estimator knows.
 func rowCounts(t *schema.Table) (int64, bool) {
-	n, ok := map[string]int64{"flights": 3000000, "airports": 3400, "cpu": 2000000, "u": 10}[t.Name]
+	n, ok := map[string]int64{"flights": 3000000, "airports": 3400, "cpu": 2000000, "u": 10, "states": 1000000}[t.Name]
 	return n, ok
 }
 

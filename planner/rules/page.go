@@ -161,40 +161,53 @@ const (
 func (s estimator) LookUpGroups(root logical.Node, next *int) logical.Node {
 	return rewriteUp(root, func(n logical.Node) logical.Node {
 		j, ok := n.(*logical.Join)
-		if !ok || j.Kind != physical.Left || j.Lateral || j.Asof || isVolatile(j) {
+		if !ok {
 			return n
 		}
 		whole := groupedScan(j.Right)
-		if whole == nil || logical.Volatile(j.Right) {
-			return n
-		}
-		// The left keys move into the scan, which must not be the place where they fail.
-		on := estimate.SplitCondition(j.On, logical.Columns(j.Left), logical.Columns(j.Right))
-		if on.Others > 0 || slices.ContainsFunc(on.LeftKeys, func(k expr.Expr) bool { return !expr.IsTotal(k) }) {
+		if whole == nil {
 			return n
 		}
 		unused := *next
-		lateral := &logical.Join{Kind: physical.Left, Lateral: true, Left: j.Left, Right: filter(j.Right, j.On)}
-		lateral = Parametrize(lateral, &unused).(*logical.Join) //nolint:errcheck // it keeps the kind of the node
-		lateral.Right = PushDown(Normalize(lateral.Right))
-
+		lateral, share := s.asLookups(j, &unused)
+		if lateral == nil {
+			return n
+		}
 		scan := groupedScan(lateral.Right)
 		if scan == nil {
 			return n
 		}
 		rowCost := lookupRowCost(scan, whole)
-		left := s.Of(j.Left)
-		groupRows := s.of(whole) * estimate.PairShare(left, s.Of(j.Right), on)
-		startCost := float64(lookupCost)
-		if scan.Table.Sliced() {
-			startCost = slicedLookupCost
-		}
-		if rowCost == 0 || left.Rows*(startCost+groupRows*rowCost) >= s.of(whole) {
+		if rowCost == 0 || s.of(j.Left)*(lookupStartCost(scan)+s.of(whole)*share*rowCost) >= s.of(whole) {
 			return n
 		}
 		*next = unused
 		return lateral
 	})
+}
+
+// asLookups returns a left join as a lateral join whose right side has the conditions, or nil if that
+// is unsafe. share is the estimated fraction of the right rows that one left row asks for.
+func (s estimator) asLookups(j *logical.Join, next *int) (lateral *logical.Join, share float64) {
+	if j.Kind != physical.Left || j.Lateral || j.Asof || isVolatile(j) || logical.Volatile(j.Right) {
+		return nil, 0
+	}
+	// The left keys move into the scan, which must not be the place where they fail.
+	on := estimate.SplitCondition(j.On, logical.Columns(j.Left), logical.Columns(j.Right))
+	if on.Others > 0 || slices.ContainsFunc(on.LeftKeys, func(k expr.Expr) bool { return !expr.IsTotal(k) }) {
+		return nil, 0
+	}
+	lateral = &logical.Join{Kind: physical.Left, Lateral: true, Left: j.Left, Right: filter(j.Right, j.On)}
+	lateral = Parametrize(lateral, next).(*logical.Join) //nolint:errcheck // it keeps the kind of the node
+	lateral.Right = PushDown(Normalize(lateral.Right))
+	return lateral, estimate.PairShare(s.Of(j.Left), s.Of(j.Right), on)
+}
+
+func lookupStartCost(scan *logical.Scan) float64 {
+	if scan.Table.Sliced() {
+		return slicedLookupCost
+	}
+	return lookupCost
 }
 
 // groupedScan returns the scan of a tree that only groups and projects one table, or nil.

@@ -61,6 +61,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		ReadTargetOnce,
 		LimitEarly,
 		func(n logical.Node) logical.Node { return est.LookUpGroups(n, &next) },
+		func(n logical.Node) logical.Node { return est.LookUpFirstRows(n, &next) },
 		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
 		LastRowsOfJoins,

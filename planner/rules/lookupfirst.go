@@ -1,0 +1,105 @@
+package rules
+
+import (
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// sortRowCost is the cost of sorting one row, in the units of lookupCost.
+const sortRowCost = 4
+
+// LookUpFirstRows makes a left join with the first row of each key fetch that row for each left row,
+// if that is cheaper than sorting the table. The binder makes such a join of a subquery like this:
+//
+//	SELECT (SELECT state FROM states WHERE entity = e.id AND at < $1 ORDER BY at DESC LIMIT 1) FROM entities e
+//
+// next is the next free parameter number.
+func (s estimator) LookUpFirstRows(root logical.Node, next *int) logical.Node {
+	return rewriteUp(root, func(n logical.Node) logical.Node {
+		j, ok := n.(*logical.Join)
+		if !ok {
+			return n
+		}
+		all, ok := firstRowsOfTable(j.Right)
+		if !ok || !keepsLeftRows(j) || all.seeks() {
+			return n
+		}
+		unused := *next
+		lateral, share := s.asLookups(j, &unused)
+		if lateral == nil {
+			return n
+		}
+		// The shape is the same only if all conditions of the join have moved into the scan.
+		one, ok := firstRowsOfTable(lateral.Right)
+		if !ok {
+			return n
+		}
+		rowCost, rows := lookupRowCost(one.scan, all.scan), s.of(all.scan)*share
+		if one.stopsEarly() {
+			rows = 1
+		}
+		if rowCost == 0 || s.of(j.Left)*(lookupStartCost(one.scan)+rows*rowCost) >= s.of(all.scan)*(1+sortRowCost) {
+			return n
+		}
+		*next, lateral.Right = unused, distinctToLimit(lateral.Right)
+		return lateral
+	})
+}
+
+// firstRowsQuery has the nodes of a tree that returns the first row of each key of one table.
+type firstRowsQuery struct {
+	distinct *logical.DistinctOn
+	sort     *logical.Sort // nil if any row will do
+	scan     *logical.Scan
+}
+
+func firstRowsOfTable(n logical.Node) (q firstRowsQuery, ok bool) {
+	if q.distinct, ok = belowProjects(n).(*logical.DistinctOn); !ok {
+		return q, false
+	}
+	n = q.distinct.Input
+	if sort, ok := n.(*logical.Sort); ok && sort.Limit < 0 && sort.Count == nil && len(sort.Keys) > 0 {
+		q.sort, n = sort, sort.Input
+	}
+	q.scan, ok = belowProjects(n).(*logical.Scan)
+	return q, ok && !q.scan.Virtual && q.scan.Sample == nil
+}
+
+func belowProjects(n logical.Node) logical.Node {
+	if p, ok := n.(*logical.Project); ok {
+		return belowProjects(p.Input)
+	}
+	return n
+}
+
+// seeks reports whether one scan can seek the rows of all keys, which is faster than a scan for each.
+func (q firstRowsQuery) seeks() bool {
+	if q.sort == nil || len(q.distinct.Keys) != 1 {
+		return false
+	}
+	within := q.sort.Keys[groups(q.distinct, q.sort):]
+	return len(within) > 0 && seeksSeries(q.sort.Input, q.distinct.Keys[0], within[0].Expr)
+}
+
+// stopsEarly reports whether the scan can end at its first row, because it reads in the wanted order.
+func (q firstRowsQuery) stopsEarly() bool {
+	if q.sort == nil {
+		return true
+	}
+	by, ok := q.sort.Keys[0].Expr.(expr.Column)
+	if !ok {
+		return false
+	}
+	_, ok = indexed(q.sort.Input, nil, by.Index)
+	return ok
+}
+
+// distinctToLimit replaces the DISTINCT ON of a firstRowsQuery that has only one key left by LIMIT 1.
+func distinctToLimit(n logical.Node) logical.Node {
+	if d, ok := n.(*logical.DistinctOn); ok {
+		return &logical.Limit{Input: d.Input, Count: expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}}
+	}
+	return logical.MapInputs(n, distinctToLimit)
+}
