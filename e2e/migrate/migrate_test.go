@@ -215,6 +215,8 @@ func TestFromTimescaleDB(t *testing.T) {
 			FROM timescaledb_information.jobs WHERE job_id >= 1000 AND proc_name <> 'refresh_rollup' ORDER BY 1, 2`,
 		`SELECT hypertable_name, column_name, time_interval, integer_interval, num_partitions FROM timescaledb_information.dimensions
 			WHERE hypertable_name IN ('readings', 'ticks', 'sales') ORDER BY 1, 2`,
+		`SELECT attname, segmentby_column_index, orderby_column_index FROM timescaledb_information.compression_settings
+			WHERE hypertable_name = 'readings' ORDER BY 1`,
 		"SELECT next_start FROM timescaledb_information.jobs WHERE hypertable_name = 'sales'", "SELECT count(*) FROM show_chunks('audit', 500)")
 	require.Empty(t, roundtrip.Check(t, p.target.dsn, roundtrip.Options{}))
 

@@ -53,6 +53,7 @@ const (
 	// only with this field.
 	tableMicrosNamed = 56  // varint, 1
 	tableOrderSource = 60  // varint
+	tableOrderWithin = 61  // varint
 	tableFixedOrigin = 75  // varint, 1
 	tableTimeChoice  = 76  // varint
 	tableStripe      = 130 // zigzag
@@ -153,6 +154,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
 		}
 		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
+		b = appendUint(b, tableOrderWithin, uint64(t.OrderWithin))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
 	})
 }
@@ -253,6 +255,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setOrdinals(&t.OrderBy, f)
 		case tableOrderSource:
 			return setUint(&t.OrderSource, f)
+		case tableOrderWithin:
+			return setUint(&t.OrderWithin, f)
 		case tableReplicas:
 			return setOrdinal(&t.Replicas, f)
 		case tableRetention:

@@ -5,7 +5,7 @@ import "slices"
 // OrderSource says where a table's OrderBy comes from.
 type OrderSource uint8
 
-// The option order_by takes precedence over TimescaleDB's segmentby, and both over an index.
+// The option order_by takes precedence over TimescaleDB's segmentby and orderby, and all over an index.
 const (
 	OrderFromOption OrderSource = iota
 	OrderFromSegmentBy
@@ -24,6 +24,17 @@ func (t *Table) SortedBy() []int {
 // HasExplicitOrder reports whether the table's order was set with the option order_by.
 func (t *Table) HasExplicitOrder() bool {
 	return len(t.OrderBy) > 0 && t.OrderSource == OrderFromOption
+}
+
+// CompressionOrder returns the columns that TimescaleDB's segmentby and orderby have put before the
+// time column in OrderBy. Both are empty if the order has another source.
+func (t *Table) CompressionOrder() (segmentBy, orderBy []int) {
+	end := slices.Index(t.OrderBy, t.Time)
+	if t.OrderSource != OrderFromSegmentBy || end < 0 {
+		return nil, nil
+	}
+	cut := max(end-int(t.OrderWithin), 0)
+	return t.OrderBy[:cut:cut], t.OrderBy[cut:end:end]
 }
 
 // AdoptOrder sorts t like the index x if x is on (series, time) and t has no better reason for its

@@ -160,6 +160,9 @@ type Table struct {
 	OrderBy     []int
 	OrderedKeys bool
 	OrderSource OrderSource
+	// OrderWithin is how many of the columns before the last of OrderBy come from TimescaleDB's orderby
+	// and not from its segmentby. It does not affect how rows are stored, so it needs no cluster level.
+	OrderWithin uint16
 	Replicas    int
 	// Retention in µs, 0 for ever.
 	Retention int64

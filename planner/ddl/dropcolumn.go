@@ -114,6 +114,10 @@ func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
 	}
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(gone, x.Name) })
 	decides := func(list []int) bool { return slices.Contains(list, i) }
+	if segmentBy, orderBy := t.CompressionOrder(); decides(orderBy) {
+		setCompressionOrder(t, segmentBy, slices.DeleteFunc(slices.Clone(orderBy), func(o int) bool { return o == i }))
+		b.altered.anew = true
+	}
 	if decides(t.OrderBy) && !t.HasExplicitOrder() {
 		// The rewrite chooses an order from the remaining indexes, and fills those that it does not serve.
 		t.OrderBy, t.OrderSource, b.altered.anew = nil, schema.OrderFromOption, true

@@ -32,12 +32,14 @@ func compressionOption(written string) string {
 }
 
 // setCompression applies TimescaleDB's compression options to t. Fasti always compresses, so they
-// only choose the sort order: the segmentby columns, then the time column. rewrite is true if an
-// index that the old order served needs entries now.
+// only choose the sort order: the segmentby columns, the orderby columns that precede the time
+// column, and then that column. An option that is not listed keeps its columns. rewrite is true if
+// an index that the old order served needs entries now.
 func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, reset bool) (rewrite bool, err error) {
 	if len(list) > 0 && !t.Sliced() && !HasTimeFunction(t) {
 		return false, sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", list[0].Name).At(list[0].Pos)
 	}
+	segmentBy, orderBy := t.CompressionOrder()
 	for _, w := range list {
 		v, err := optionValue(w)
 		if err != nil {
@@ -60,27 +62,44 @@ func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, res
 				return false, err
 			}
 		}
+		if at := slices.Index(cols, t.Time); name == "orderby" && at >= 0 {
+			cols = cols[:at] // later columns would only decide between rows of the same time
+		}
 		cols = slices.DeleteFunc(cols, func(o int) bool { return o == t.Time })
 		switch {
-		case name == "orderby":
-			if len(cols) > 0 {
-				st.Notice("storage parameter \"%s\" has no effect: the rows of a series are sorted by time", w.Name)
-			}
-		case len(cols) == 0:
-			if t.OrderSource == schema.OrderFromSegmentBy { // the order stays until an index suggests another
-				t.OrderSource = schema.OrderFromIndex
-			}
-		case len(t.Key) > 0:
+		case len(cols) > 0 && len(t.Key) > 0:
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by the primary key", w.Name)
-		case t.HasExplicitOrder():
+		case len(cols) > 0 && t.HasExplicitOrder():
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by order_by", w.Name)
+		case name == "orderby":
+			orderBy = cols
 		default:
-			cols = append(cols, t.Time)
-			rewrite = rewrite || t.IndexesNeedOrder(cols)
-			t.OrderBy, t.OrderSource, t.OrderedKeys = cols, schema.OrderFromSegmentBy, false
+			segmentBy = cols
 		}
 	}
-	return rewrite, nil
+	return setCompressionOrder(t, segmentBy, orderBy), nil
+}
+
+// setCompressionOrder sorts t by the columns of both options and then by time. It reports whether an
+// index that the old order served needs entries now.
+func setCompressionOrder(t *schema.Table, segmentBy, orderBy []int) (rewrite bool) {
+	orderBy = slices.DeleteFunc(slices.Clone(orderBy), func(o int) bool { return slices.Contains(segmentBy, o) })
+	oldSegmentBy, oldOrderBy := t.CompressionOrder()
+	if slices.Equal(segmentBy, oldSegmentBy) && slices.Equal(orderBy, oldOrderBy) {
+		return false
+	}
+	order := slices.Concat(segmentBy, orderBy, []int{t.Time})
+	rewrite = t.IndexesNeedOrder(order)
+	t.OrderSource, t.OrderWithin = schema.OrderFromSegmentBy, uint16(len(orderBy))
+	if len(order) == 1 {
+		// Nothing is asked for any more, so the next index may choose. Until then, a series that
+		// segmentby has named stays together, and so does one that an index relies on.
+		if t.OrderSource = schema.OrderFromIndex; rewrite || len(oldOrderBy) == 0 {
+			return false
+		}
+	}
+	t.OrderBy, t.OrderedKeys = order, false
+	return rewrite
 }
 
 // compressionColumns returns the ordinals of the columns that segmentby or orderby lists.

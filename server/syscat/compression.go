@@ -34,8 +34,8 @@ func compressionViews() []fastiTable {
 	}
 }
 
-// storedOrder cuts the order of a table's packed rows in two: the columns before the time column,
-// which name a series, and the others.
+// storedOrder cuts the order of a table's packed rows in two: the columns that name a series, and
+// the others. Those begin with the columns of the option orderby, or else with the time column.
 func storedOrder(t *schema.Table) (segmentBy, orderBy []int) {
 	order := t.OrderBy
 	if len(t.Key) > 0 {
@@ -43,7 +43,8 @@ func storedOrder(t *schema.Table) (segmentBy, orderBy []int) {
 	}
 	for i, o := range order {
 		if o == t.Time {
-			return order[:i], order[i:]
+			_, within := t.CompressionOrder()
+			return order[:i-len(within)], order[i-len(within):]
 		}
 	}
 	return order, nil

@@ -100,10 +100,13 @@ func (p *planner) addHypertables(ctx context.Context) {
 		}
 	}
 	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', hypertable_schema, hypertable_name))::oid,
-			string_agg(quote_ident(attname), ', ' ORDER BY segmentby_column_index)
-		FROM timescaledb_information.compression_settings WHERE segmentby_column_index IS NOT NULL GROUP BY 1 ORDER BY 1`) {
+			string_agg(quote_ident(attname), ', ' ORDER BY segmentby_column_index) FILTER (WHERE segmentby_column_index IS NOT NULL),
+			string_agg(quote_ident(attname), ', ' ORDER BY orderby_column_index) FILTER (WHERE orderby_column_index IS NOT NULL)
+		FROM timescaledb_information.compression_settings GROUP BY 1
+		HAVING count(segmentby_column_index) > 0 OR count(orderby_column_index) > 1 ORDER BY 1`) {
 		if t := tables[p.objects[relationClass+row[0]]]; t != nil {
-			follow(t, "compression of", fmt.Sprintf("ALTER TABLE %s SET (timescaledb.compress, timescaledb.compress_segmentby = %s)", t.name, literal(row[1])))
+			follow(t, "compression of", fmt.Sprintf("ALTER TABLE %s SET (timescaledb.compress, timescaledb.compress_segmentby = %s, timescaledb.compress_orderby = %s)",
+				t.name, literal(row[1]), literal(row[2])))
 		}
 	}
 }

@@ -4,7 +4,7 @@ CREATE EXTENSION timescaledb;
 CREATE TABLE readings (ts timestamptz NOT NULL, sensor int, value float8);
 SELECT create_hypertable('readings', 'ts', 'sensor', 2, chunk_time_interval => interval '1 day');
 INSERT INTO readings SELECT timestamptz '2024-03-25 00:00+00' + i * interval '5 min', i % 3, i FROM generate_series(0, 5000) i;
-ALTER TABLE readings SET (timescaledb.compress, timescaledb.compress_segmentby = 'sensor');
+ALTER TABLE readings SET (timescaledb.compress, timescaledb.compress_segmentby = 'sensor', timescaledb.compress_orderby = 'value, ts DESC');
 CREATE TABLE ticks (at int, n int, PRIMARY KEY (n, at));
 SELECT create_hypertable('ticks', 'at', chunk_time_interval => 100, associated_schema_name => 'public');
 CREATE FUNCTION tick_now() RETURNS int STABLE LANGUAGE sql AS 'SELECT extract(epoch FROM now())::int';
