@@ -73,6 +73,8 @@ type Options struct {
 	Level uint32
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
+	// Placeholders names the literals that are bound as parameters. It may be nil.
+	Placeholders *resolve.Placeholders
 }
 
 // Prepared is a planned statement. It is immutable and may be executed many
@@ -235,7 +237,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Upgrading: o.Upgrading, Level: o.Level, RawLocators: o.RawLocators,
+		Upgrading: o.Upgrading, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, EvaluateNow: o.EvaluateNow, Variables: o.Variables,

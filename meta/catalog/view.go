@@ -62,6 +62,9 @@ type Stamp struct {
 // Stamp returns the stamp of the view. All databases of one state have the same stamp.
 func (v *View) Stamp() Stamp { return Stamp{v.rev, v.identity} }
 
+// OfDescriptors returns a stamp that stays equal while only the rest of the metadata changes.
+func (s Stamp) OfDescriptors() Stamp { return Stamp{identity: s.identity} }
+
 // entry is a table with the revision of its descriptor's last change.
 type entry struct {
 	table  *schema.Table

@@ -33,7 +33,7 @@ func (b *Binder) bind(e ast.Expr, sc *scope) (expr.Expr, error) {
 func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Const:
-		return b.constant(e)
+		return literalOrPlaceholder(b, e)
 	case *ast.ColumnRef:
 		if sc.clause == inDefault {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot use column reference in DEFAULT expression").At(e.Pos)

@@ -55,10 +55,14 @@ func (b *Binder) coerceBase(e expr.Expr, to types.Type, ctx function.CastContext
 			return e, true, nil
 		}
 		if c, ok := e.(expr.Const); ok {
-			if folded, ok := b.literalAs(c, to); ok {
+			if folded, ok := NumberAs(c, to, b.Options.Values); ok {
 				r, err := b.modify(folded, to, ctx)
 				return r, true, err
 			}
+		}
+		if converted, ok := placeholderAs(b.Options.Placeholders, e, to); ok {
+			r, err := b.modify(converted, to, ctx)
+			return r, true, err
 		}
 		sig, ok := function.CastFor(from.ID, to.ID, ctx)
 		if !ok {
@@ -237,10 +241,10 @@ func needsClock(text string, t types.ID) bool {
 	return false
 }
 
-// literalAs converts a numeric constant to another number type, where the cast
+// NumberAs converts a numeric constant to another number type, where the cast
 // is exact and cannot fail, so that plans compare and store constants of the
 // column's type. ok is false for everything else.
-func (b *Binder) literalAs(c expr.Const, to types.Type) (expr.Const, bool) {
+func NumberAs(c expr.Const, to types.Type, values *value.Settings) (expr.Const, bool) {
 	t := to.Plain()
 	if c.Value.Null {
 		if _, ok := function.CastFor(c.T.ID, to.ID, function.Explicit); !ok {
@@ -269,20 +273,20 @@ func (b *Binder) literalAs(c expr.Const, to types.Type) (expr.Const, bool) {
 		case types.Float4:
 			return expr.Const{Value: vector.FloatDatum(float64(float32(i))), T: t}, true
 		case types.Numeric:
-			return b.reparse(c, t)
+			return reparse(c, t, values)
 		}
 	case types.Numeric:
 		if to.ID == types.Float8 || to.ID == types.Float4 {
-			return b.reparse(c, t)
+			return reparse(c, t, values)
 		}
 	}
 	return expr.Const{}, false
 }
 
 // reparse converts a constant through its text.
-func (b *Binder) reparse(c expr.Const, t types.Type) (expr.Const, bool) {
-	text := value.Append(nil, c.T, c.Value, b.Options.Values)
-	d, err := value.Parse(t, string(text), b.Options.Values)
+func reparse(c expr.Const, t types.Type, values *value.Settings) (expr.Const, bool) {
+	text := value.Append(nil, c.T, c.Value, values)
+	d, err := value.Parse(t, string(text), values)
 	if err != nil {
 		return expr.Const{}, false
 	}

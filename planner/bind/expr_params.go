@@ -3,6 +3,7 @@ package bind
 import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -55,6 +56,9 @@ func (b *Binder) untyped(p *ast.Param, other expr.Expr, pos int) (expr.Expr, err
 
 // setParam gives p the type t, which must be what other uses of it say.
 func (b *Binder) setParam(p expr.Param, t types.Type) (expr.Expr, error) {
+	if p.N >= resolve.FirstPlaceholder {
+		return usePlaceholder(b.Options.Placeholders, p.N, t), nil
+	}
 	t = t.Plain()
 	have := &b.params[p.N-1]
 	if have.ID == types.Unknown {
@@ -75,7 +79,7 @@ func (b *Binder) checkParams(root logical.Node) error {
 		logical.Exprs(n, func(e expr.Expr) {
 			expr.Walk(e, func(x expr.Expr) bool {
 				p, ok := x.(expr.Param)
-				if ok && p.T.ID == types.Unknown && err == nil && b.params[p.N-1].ID != types.Unknown {
+				if ok && p.T.ID == types.Unknown && err == nil && p.N < resolve.FirstPlaceholder && b.params[p.N-1].ID != types.Unknown {
 					err = sqlerr.New(sqlerr.AmbiguousParameter, "could not determine data type of parameter $%d", p.N).At(b.paramPos[p.N].first)
 				}
 				return true

@@ -52,11 +52,19 @@ func lowerScan(n *logical.Scan) rel {
 // inexact reports whether a value that fixes a column may be no value at all, or equal to
 // one with another key.
 func inexact(e expr.Expr) bool {
-	switch e.(type) {
+	switch e := e.(type) {
 	case expr.Const, expr.Param:
 		return !isInt(e.Type().ID)
+	case expr.Call:
+		return !WidensInteger(e) || inexact(e.Args[0])
 	}
 	return true
+}
+
+// WidensInteger reports whether c casts an integer to a larger integer type.
+func WidensInteger(c expr.Call) bool {
+	sig := function.ByID(c.Func)
+	return sig != nil && sig.Kind == function.Cast && isInt(sig.Args[0]) && isInt(c.T.ID) && sig.Args[0] < c.T.ID
 }
 
 // cheapFirst orders conjuncts: those that cannot fail and look at numbers

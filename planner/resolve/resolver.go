@@ -61,6 +61,8 @@ type Options struct {
 	Level uint32
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
+	// Placeholders names the literals that are bound as parameters. It may be nil.
+	Placeholders *Placeholders
 }
 
 // Resolver looks up the names of one statement and checks the current role's privileges.

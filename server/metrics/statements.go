@@ -14,6 +14,7 @@ const otherClass = "other"
 func (c *Collector) addStatements(read func() stats.Totals) {
 	duration := c.describe("fasti_statement_duration_seconds", "Duration of statements, including those that failed.", "kind")
 	failures := c.counter("fasti_statement_errors_total", "Errors sent to clients, by SQLSTATE class.", "class")
+	reused := c.counter("fasti_plans_reused_total", "Queries that got the plan of an earlier one with the same shape.")
 	retries := c.counter("fasti_statement_retries_total", "Statements that the server ran again after a conflict.")
 	transactions := c.counter("fasti_transactions_total", "Transactions that have ended.", "result")
 	deadlocks := c.counter("fasti_deadlocks_total", "Deadlocks that were ended by failing a statement.")
@@ -38,6 +39,7 @@ func (c *Collector) addStatements(read func() stats.Totals) {
 		for _, class := range classes {
 			s.add(failures, float64(byClass[class]), class)
 		}
+		s.add(reused, float64(totals.ReusedPlans))
 		s.add(retries, float64(totals.Retries))
 		s.add(transactions, float64(totals.Commits), "commit")
 		s.add(transactions, float64(totals.Rollbacks), "rollback")

@@ -11,6 +11,7 @@ const (
 	NotCached Kind = iota
 	Prepared       // plans of prepared statements
 	Internal       // plans of the server's own statements
+	Template       // plans that are reused with other literals
 	Program        // compiled functions
 	// The remaining kinds are for the statements of functions, of DO, and of PL/pgSQL's EXECUTE.
 	Function

@@ -38,6 +38,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		}
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
 		p.statement.described = describeForStats(&next)
+		p.statement.start, p.statement.end = next.Pos, next.Pos+len(next.Source)
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
 			return s.fail(err, text)

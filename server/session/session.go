@@ -133,6 +133,7 @@ type Session struct {
 	statements    preparedStatements
 	memory        stateMemory
 	plans         quota.Cache
+	templates     planTemplates
 	portals       map[string]*portal
 	resting       map[*planner.Prepared]operators // closed, to be opened again
 	lastCopy      *statement                      // see simpleStatement; nil for none

@@ -32,6 +32,8 @@ import (
 type statement struct {
 	text string   // the whole query string: positions of errors speak of it
 	ast  ast.Stmt // nil for an empty one
+	// text[start:end] is the source of ast if the client has sent it as a statement. Otherwise end is 0.
+	start, end int
 	// given are the parameter types the client has said, Invalid leaves one open; and
 	// from the first plan on, all of them.
 	given     []types.Type
@@ -115,7 +117,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.Scope, v.Values, v.Relations)
 		defer o.Variables.Done()
 	}
-	prepared, err := planner.Plan(stmt, o)
+	prepared, err := s.templates.plan(s, st, stmt, key, o)
 	if err != nil {
 		return nil, err
 	}
@@ -315,6 +317,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	}
 	if len(list) == 1 {
 		st.ast, st.described = list[0].AST, describeForStats(&list[0])
+		st.start, st.end = list[0].Pos, list[0].Pos+len(list[0].Source)
 		if err := s.allowed(st.ast); err != nil {
 			return s.fail(err, text)
 		}

@@ -33,6 +33,8 @@ type Values struct {
 	CopyFromAtomic bool
 	// Pushdown lets parts of a plan run on the nodes that lead their shards.
 	Pushdown bool
+	// ReusePlans lets queries that differ only in literals share the work of planning.
+	ReusePlans bool
 
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout time.Duration
@@ -104,6 +106,7 @@ func (v *Variables) rebuild() {
 		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
 		ReplicaRole:              v.text("session_replication_role") == "replica",
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
+		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		LockTimeout:              v.duration("lock_timeout"),

@@ -147,6 +147,13 @@ func (r *Recorder) CountRollback() {
 	r.totals.Rollbacks++
 }
 
+// CountReusedPlan counts a query that got the plan of an earlier one.
+func (r *Recorder) CountReusedPlan() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.totals.ReusedPlans++
+}
+
 // CountRetry counts a statement that is rerun, and forgets the changes of its undone run.
 func (r *Recorder) CountRetry() {
 	read, _ := r.Rows.Take()

@@ -64,6 +64,8 @@ type Totals struct {
 	Errors map[string]uint64
 	// Retries counts the statements that the server reran after a conflict. They are not Rollbacks.
 	Commits, Rollbacks, Retries, Deadlocks, Sessions uint64
+	// ReusedPlans counts the queries that got the plan of an earlier one.
+	ReusedPlans uint64
 	// RowsRead counts the rows that scans have examined, and RowsReturned those sent to clients.
 	RowsRead, RowsReturned uint64
 	// The rows that successful statements have changed, even if their transaction rolled back.
@@ -85,6 +87,7 @@ func (t *Totals) Add(other *Totals) {
 	}
 	t.Commits += other.Commits
 	t.Rollbacks += other.Rollbacks
+	t.ReusedPlans += other.ReusedPlans
 	t.Retries += other.Retries
 	t.Deadlocks += other.Deadlocks
 	t.Sessions += other.Sessions

@@ -1,0 +1,21 @@
+package resolve
+
+import (
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// FirstPlaceholder is the parameter number of slot 0. It is above those of clients and of rules.
+const FirstPlaceholder = 1 << 24
+
+// FirstConverted + i is the parameter number of Placeholders.Uses[i] converted to another number type.
+const FirstConverted = 2 << 24
+
+// Placeholders names the literals that are bound as parameters, so that the plan does not depend on
+// their values. Such a plan cannot run until planner/reuse has put constants in their place.
+type Placeholders struct {
+	// Slots numbers the literals. Equal literals may share a slot.
+	Slots map[*ast.Const]int
+	// Uses is filled by the binder, with one entry for each type that it gives to a placeholder.
+	Uses []expr.Param
+}
