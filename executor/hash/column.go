@@ -33,6 +33,7 @@ type column struct {
 	// settled says that the last batch had no new values: those of the next are most likely known.
 	settled bool
 	word    wordTable
+	direct  directTable
 	text    textTable
 	pair    pairTable
 
@@ -56,7 +57,7 @@ type remap struct {
 }
 
 func newColumn(t types.Type, packed bool) column {
-	c := column{t: t.ID, typ: t, null: none}
+	c := column{t: t.ID, typ: t, null: none, direct: directTable{lo: math.MaxInt64, hi: math.MinInt64}}
 	switch vector.KindOf(t) {
 	case vector.Bool:
 		c.width = 1
@@ -88,14 +89,17 @@ func newColumn(t types.Type, packed bool) column {
 }
 
 func (c *column) bytes() int64 {
-	return c.word.bytes() + c.text.bytes() + c.pair.bytes() + int64(cap(c.remap.ids))*4
+	return c.word.bytes() + c.text.bytes() + c.pair.bytes() + int64(cap(c.remap.ids)+cap(c.direct.slots))*4
 }
 
 // reserve makes room for so many values; texts, whose lengths are not known, get none.
 func (c *column) reserve(n int) {
 	switch c.class {
 	case words:
-		c.word.reserve(n)
+		// Integers choose their table when they have seen the next values.
+		if c.direct.expected = n; vector.KindOf(c.typ) == vector.Float64 {
+			c.word.reserve(n)
+		}
 	case pairs:
 		c.pair.reserve(n)
 	}
@@ -133,9 +137,9 @@ func (c *column) number(ids []uint32, v *vector.Vector, rows vector.Rows, insert
 	}
 	switch v.Kind {
 	case vector.Int32:
-		return numberWords(c, &c.word, ids, v.I32[:v.Len], v.Nulls, sel, insert, fresh)
+		return numberIntegers(c, ids, v.I32[:v.Len], v.Nulls, sel, insert, fresh)
 	case vector.Int64:
-		return numberWords(c, &c.word, ids, v.I64[:v.Len], v.Nulls, sel, insert, fresh)
+		return numberIntegers(c, ids, v.I64[:v.Len], v.Nulls, sel, insert, fresh)
 	}
 	c.words(v, rows)
 	return numberWords(c, &c.word, ids, c.value, v.Nulls, sel, insert, fresh)

@@ -42,6 +42,19 @@ func touch[T int32 | int64 | uint64](t *wordTable, vals []T, sel []uint16) {
 	t.touched = sum
 }
 
+// touch is the function touch for pairs. It also reads the keys that the slots lead to.
+func (t *pairTable) touch(keys []pair, sel []uint16) {
+	if len(t.slots) < largeSlots || len(t.keys) == 0 {
+		return
+	}
+	slots, seed, sum := t.slots, t.seed, uint64(0)
+	for _, r := range sel {
+		place := uint32(slots[keys[r].hash(seed)&uint64(len(slots)-1)])
+		sum += t.keys[place-uint32(bit(place != 0))].lo
+	}
+	t.touched = sum
+}
+
 // shortKeys sets keys to the shortKey of the values in the rows of sel; false when some
 // value has none.
 func shortKeys(keys []uint64, arena []byte, spans []vector.Span, sel []uint16) bool {

@@ -35,11 +35,28 @@ type Table struct {
 	sel     []uint16 // rows that may still be found
 	runs    runs
 	watch   *watch
+
+	deciding []int            // the key columns that are compared; nil for all
+	compared []*vector.Vector // a buffer for their vectors
 }
 
 // New returns an empty table for keys of these types, at least one.
-func New(keys []types.Type) *Table {
-	t := NewNumbers(keys)
+func New(keys []types.Type) *Table { return NewNumbers(keys).keeping(keys) }
+
+// NewDecidedBy is New for keys that are equal whenever their columns at some positions are. The other
+// columns are stored, but neither hashed nor compared.
+func NewDecidedBy(keys []types.Type, positions []int) *Table {
+	compared := make([]types.Type, len(positions))
+	for i, at := range positions {
+		compared[i] = keys[at]
+	}
+	t := NewNumbers(compared).keeping(keys)
+	t.deciding = positions
+	return t
+}
+
+// keeping makes t store its keys.
+func (t *Table) keeping(keys []types.Type) *Table {
 	kinds := make([]vector.Kind, len(keys))
 	for i, k := range keys {
 		kinds[i] = vector.KindOf(k)
@@ -144,10 +161,11 @@ func (t *Table) Find(ids []uint32, keys []*vector.Vector, rows vector.Rows) erro
 // Finder returns a table whose Find may run beside that of t and other Finders,
 // as long as nobody calls Map.
 func (t *Table) Finder() *Table {
-	f := &Table{columns: make([]column, len(t.columns)), steps: make([]step, len(t.steps)), keys: t.keys, n: t.n}
+	f := &Table{columns: make([]column, len(t.columns)), steps: make([]step, len(t.steps)), keys: t.keys, n: t.n, deciding: t.deciding}
 	for i, c := range t.columns {
 		f.columns[i] = column{
-			t: c.t, typ: c.typ, class: c.class, width: c.width, bits: c.bits, n: c.n, null: c.null, word: c.word, text: c.text, pair: c.pair,
+			t: c.t, typ: c.typ, class: c.class, width: c.width, bits: c.bits, n: c.n, null: c.null,
+			word: c.word, direct: c.direct, text: c.text, pair: c.pair,
 		}
 	}
 	for i, s := range t.steps {
@@ -163,6 +181,13 @@ func (t *Table) Finder() *Table {
 }
 
 func (t *Table) number(ids []uint32, keys []*vector.Vector, rows vector.Rows, insert bool) error {
+	if t.deciding != nil {
+		t.compared = t.compared[:0]
+		for _, at := range t.deciding {
+			t.compared = append(t.compared, keys[at])
+		}
+		keys = t.compared
+	}
 	if t.steps == nil {
 		return t.columns[0].number(ids, keys[0], rows, insert, &t.fresh)
 	}
@@ -318,6 +343,7 @@ func (s *step) number(ids []uint32, rows vector.Rows, insert bool, fresh *[]uint
 		return tooMany()
 	}
 	if s.bits <= 64 {
+		touch(&s.word, s.lo, sel)
 		for _, r := range sel {
 			k := s.lo[r]
 			id := s.word.find(k)
@@ -329,6 +355,7 @@ func (s *step) number(ids []uint32, rows vector.Rows, insert bool, fresh *[]uint
 		}
 		return nil
 	}
+	s.pair.touch(s.two, sel)
 	for _, r := range sel {
 		k := s.two[r]
 		id := s.pair.find(k)

@@ -134,6 +134,8 @@ type pairTable struct {
 	ids   []uint32 // of the keys; nil while number = place
 	seed  uint64
 	watch *watch
+
+	touched uint64 // as in wordTable
 }
 
 // find returns the number of key, none when it is absent.
