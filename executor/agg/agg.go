@@ -37,6 +37,7 @@ type Aggregate struct {
 	built   bool
 	more    bool    // a Partial gives its groups before the end of the input
 	frozen  *frozen // nil while there is memory
+	spilled int64   // bytes that DISTINCT calls have written to files
 
 	given  int // groups
 	slices []vector.Scratch
@@ -127,7 +128,10 @@ type call struct {
 	sel    []uint16         // rows that pass it
 	cache  arguments
 
-	seen *seen // of a DISTINCT
+	// These are for DISTINCT. pending replaces seen when that has become too large.
+	seen    *seen
+	pending *pendingRows
+	inputs  []types.Type
 }
 
 func newCall(g physical.Agg, in []types.Type, mode physical.AggMode) (*call, error) {
@@ -146,6 +150,9 @@ func newCall(g physical.Agg, in []types.Type, mode physical.AggMode) (*call, err
 			return nil, sqlerr.New(sqlerr.InternalError, "partial aggregate %s with DISTINCT", g.Func)
 		}
 		c.seen = newSeen(ts)
+		for _, e := range all {
+			c.inputs = append(c.inputs, e.Type())
+		}
 	}
 	if g.Filter == nil {
 		return c, nil
@@ -228,7 +235,7 @@ func (a *Aggregate) Open(q *op.Context) error {
 		a.watch(c)
 	}
 	for i := range a.cols {
-		a.cols[i].q = q
+		a.cols[i].q, a.cols[i].mayScale = q, a.keys > 0
 	}
 	return a.input.Open(q)
 }
@@ -307,10 +314,10 @@ func (a *Aggregate) build() error {
 			return err
 		}
 		if b == nil {
-			if a.frozen != nil {
-				return a.frozen.parts.Finish()
+			if err := a.addPending(); err != nil || a.frozen == nil {
+				return err
 			}
-			return nil
+			return a.frozen.parts.Finish()
 		}
 		if a.mode == physical.Final {
 			err = a.merge(b)
@@ -458,7 +465,7 @@ func (c *call) add(gids []uint32, runs hash.Runs, args []*vector.Vector, rows ve
 	var nulls []uint64 // of rows in sel that do not count
 	if len(args) > 0 {
 		must := c.must
-		if one && c.zeros && c.seen == nil && integers(args[0]) {
+		if one && c.zeros && c.seen == nil && c.pending == nil && integers(args[0]) {
 			must = 0
 		}
 		args, sel = cache.flat(args, rows, must, c.scaled)
@@ -475,6 +482,8 @@ func (c *call) add(gids []uint32, runs hash.Runs, args []*vector.Vector, rows ve
 	switch {
 	case len(sel) == 0:
 		return nil
+	case c.pending != nil:
+		return c.pending.add(gids, args, vector.Rows{N: rows.N, Sel: sel}, false)
 	case !one:
 		return c.state.update(gids, args, sel)
 	case gids == nil:
@@ -532,7 +541,8 @@ func (a *Aggregate) merge(b *vector.Batch) (err error) {
 	at := a.keys
 	for _, c := range a.calls {
 		n := len(c.state.partials())
-		in, sel := a.args.flat(b.Cols[at:at+n], b.Rows(), 0, false)
+		_, isNumeric := c.state.(*numericSum)
+		in, sel := a.args.flat(b.Cols[at:at+n], b.Rows(), 0, isNumeric && gids != nil)
 		if err := c.state.merge(gids, in, sel); err != nil {
 			return err
 		}
@@ -607,6 +617,9 @@ func (a *Aggregate) bytes() int64 {
 		if c.seen != nil {
 			n += c.seen.bytes()
 		}
+		if c.pending != nil {
+			n += c.pending.parts.Memory()
+		}
 	}
 	return n
 }
@@ -614,9 +627,9 @@ func (a *Aggregate) bytes() int64 {
 // Figures returns the memory that the groups took, and the disk that rows of
 // others did.
 func (a *Aggregate) Figures() []op.Figure {
-	disk := int64(0)
+	disk := a.spilled
 	if a.frozen != nil {
-		disk = a.frozen.parts.Written()
+		disk += a.frozen.parts.Written()
 	}
 	return op.MemoryFigures(a.account, disk)
 }
@@ -628,7 +641,7 @@ func (a *Aggregate) Close() error {
 		a.q.Pool.Put(a.gids)
 		a.gids = nil
 	}
-	err := a.closeSorted()
+	err := a.closeFiles()
 	a.table, a.calls = nil, nil
 	a.given, a.groups = 0, 0
 	return errors.Join(err, a.frozen.close(), a.input.Close())

@@ -30,7 +30,8 @@
 //
 // When a Partial exceeds its memory, it emits its groups and starts again. The other operators keep
 // the groups that they have. They write the rows of any new groups to files, partitioned by the
-// hash of the keys, and aggregate those files afterwards.
+// hash of the keys, and aggregate those files afterwards. A DISTINCT call with too many values
+// does the same with its own rows (type pendingRows).
 //
 // # Sums of floats
 //

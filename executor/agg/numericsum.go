@@ -60,19 +60,38 @@ func (s *numericSum) update(gids []uint32, args []*vector.Vector, sel []uint16) 
 }
 
 func (s *numericSum) updateScaled(gids []uint32, v *vector.Vector, sel []uint16) error {
-	scale := int32(v.Exp)
-	for _, r := range sel {
-		a, x := &s.acc[gids[r]], v.I64[r]
-		a.n++
-		lo, carry := bits.Add64(a.lo, uint64(x), 0)
-		hi, _ := bits.Add64(uint64(a.hi), uint64(x>>63), carry)
-		if a.scale != scale || a.big != 0 || (a.hi^int64(hi))&(x^int64(hi)) < 0 {
-			if err := s.add128(a, decimal.Int128Of(x), scale); err != nil {
-				return err
-			}
-			continue
+	for scale := int32(v.Exp); ; sel = sel[1:] {
+		if sel = addSmall(s.acc, gids, v.I64, scale, sel); len(sel) == 0 {
+			return nil
 		}
-		a.hi, a.lo = int64(hi), lo
+		a := &s.acc[gids[sel[0]]]
+		a.n++
+		if err := s.add128(a, decimal.Int128Of(v.I64[sel[0]]), scale); err != nil {
+			return err
+		}
+	}
+}
+
+// addSmall adds coefficients until one needs another scale or overflows its sum, and returns the rows
+// from that one on. It calls no function, so that its variables stay in registers.
+func addSmall(acc []numericAcc, gids []uint32, vals []int64, scale int32, sel []uint16) []uint16 {
+	for i, r := range sel {
+		a, x := &acc[gids[r]], vals[r]
+		if (a.scale^scale)|a.big != 0 {
+			if a.big != 0 || a.scale > scale || a.lo|uint64(a.hi) != 0 {
+				return sel[i:]
+			}
+			a.scale = scale // the first value of a group
+		}
+		lo, carry := bits.Add64(a.lo, uint64(x), 0)
+		if step := x>>63 + int64(carry); step != 0 {
+			if a.hi == math.MaxInt64 || a.hi == math.MinInt64 {
+				return sel[i:]
+			}
+			a.hi += step
+		}
+		a.lo = lo
+		a.n++
 	}
 	return nil
 }
@@ -162,13 +181,37 @@ func (s *numericSum) at(g int) decimal.Decimal {
 func (s *numericSum) partials() []vector.Kind { return []vector.Kind{vector.Bytes, vector.Int64} }
 
 func (s *numericSum) partial(from, to int, out []column) {
+	scaled := out[0].mayScale && s.writeScaled(from, to, &out[0])
 	for g := from; g < to; g++ {
-		out[0].setText(g-from, s.at(g).Encode(out[0].arena()))
+		if !scaled {
+			out[0].setText(g-from, s.at(g).Encode(out[0].arena()))
+		}
 		out[1].v.I64[g-from] = s.acc[g].n
 	}
 }
 
+// writeScaled writes the sums of groups [from, to) in Form Scaled, which spares encoding and decoding
+// them. It returns false, and writes nothing, unless all groups have a sum of 64 bits with the same scale.
+func (s *numericSum) writeScaled(from, to int, out *column) bool {
+	scale := s.acc[from].scale
+	out.own.I64 = zeros(out.own.I64, to-from)
+	for i, a := range s.acc[from:to] {
+		if a.n == 0 || a.big != 0 || a.scale != scale || scale > decimal.ShortScale || a.hi != int64(a.lo)>>63 {
+			return false
+		}
+		out.own.I64[i] = int64(a.lo)
+	}
+	out.v = vector.Vector{Kind: vector.Bytes, Form: vector.Scaled, Exp: uint8(scale), Len: to - from, I64: out.own.I64}
+	return true
+}
+
 func (s *numericSum) merge(gids []uint32, in []*vector.Vector, sel []uint16) error {
+	if in[0].Form == vector.Scaled {
+		for _, r := range sel {
+			s.acc[gids[r]].n += in[1].I64[r] - 1 // updateScaled counts one
+		}
+		return s.updateScaled(gids, in[0], sel)
+	}
 	for _, r := range sel {
 		a := &s.acc[group(gids, r)]
 		a.n += in[1].I64[r]
@@ -180,6 +223,9 @@ func (s *numericSum) merge(gids []uint32, in []*vector.Vector, sel []uint16) err
 }
 
 func (s *numericSum) final(from, to int, out *column) error {
+	if out.mayScale && !s.avg && s.writeScaled(from, to, out) {
+		return nil
+	}
 	for g := from; g < to; g++ {
 		if s.acc[g].n == 0 {
 			out.setNull(g - from)

@@ -2,10 +2,10 @@ package agg
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/dejaq/fasti/executor/builtin/datetime"
-	"github.com/dejaq/fasti/executor/sort"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -16,17 +16,14 @@ import (
 func newOrderedSet(sig *function.Signature, args []types.Type, result types.Type) (orderedSet, error) {
 	switch sig.Name {
 	case "percentile_cont", "percentile_disc":
-		return &percentile{between: sig.Name == "percentile_cont", many: sig.Args[0].IsArray(), kind: vector.KindOf(args[0])}, nil
+		return &percentile{between: sig.Name == "percentile_cont", many: sig.Args[0].IsArray(), kind: vector.KindOf(args[0]), kept: vector.NewBuilder(vector.KindOf(args[0]))}, nil
 	case "mode":
-		return &mode{t: args[0]}, nil
+		return &mode{}, nil
 	case "rank", "dense_rank", "percent_rank", "cume_dist":
-		return &hypothetical{name: sig.Name, ts: args}, nil
+		return &hypothetical{name: sig.Name}, nil
 	}
 	return nil, sqlerr.NotSupported("aggregate %s", sig.ID)
 }
-
-// group returns the rows of group g in order.
-func (s *sorted) group(g int) []uint32 { return s.order[s.starts[g]:s.starts[g+1]] }
 
 // percentile is percentile_cont, which may lie between two values, and
 // percentile_disc.
@@ -35,26 +32,79 @@ type percentile struct {
 	many    bool        // for an array of fractions
 	kind    vector.Kind // of a value
 
-	one column // a value on its way into an array
-	to  nested.Builder
+	fractions []byte          // a copy of the array
+	positions []int           // of the rows that the fractions need, ascending
+	kept      *vector.Builder // the values at these positions
+	one       column          // a value on its way into an array
+	to        nested.Builder
 }
 
-func (p *percentile) final(s *sorted, from, to int, out *column) error {
-	cols := s.rows.Columns()
-	v, fractions := cols[firstArg], cols[s.direct]
-	for g := from; g < to; g++ {
-		i, rows := g-from, s.group(g)
-		if len(rows) == 0 || fractions.IsNull(int(rows[0])) {
-			out.setNull(i)
-			continue
+func (p *percentile) pick(rows *groupRows, i int, out *column) error {
+	if rows.size == 0 {
+		out.setNull(i)
+		return nil
+	}
+	p.kept.Reset()
+	p.positions = append(p.positions[:0], 0)
+	first, err := p.keepNext(rows)
+	if err != nil {
+		return err
+	}
+	fractions := first.Cols[rows.direct]
+	switch {
+	case fractions.IsNull(0):
+		out.setNull(i)
+		return nil
+	case p.many:
+		p.fractions = append(p.fractions[:0], fractions.Bytes(0)...)
+		return p.array(rows, i, out)
+	}
+	f := fractions.Float(0)
+	if err := p.want(f, rows.size); err != nil {
+		return err
+	}
+	if err := p.keepWanted(rows); err != nil {
+		return err
+	}
+	return p.at(f, rows.size, i, out)
+}
+
+// keepNext reads one row and keeps its value.
+func (p *percentile) keepNext(rows *groupRows) (*vector.Batch, error) {
+	b, err := rows.read(1)
+	if err != nil {
+		return nil, err
+	}
+	return b, p.kept.AppendRows(b.Cols[firstArg:], []uint32{0})
+}
+
+// want notes which of n rows the fraction f needs.
+func (p *percentile) want(f float64, n int) error {
+	if f < 0 || f > 1 || math.IsNaN(f) {
+		return sqlerr.New(sqlerr.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", strconv.FormatFloat(f, 'g', 6, 64))
+	}
+	place := p.place(f, n)
+	p.positions = append(p.positions, int(math.Floor(place)), int(math.Ceil(place)))
+	return nil
+}
+
+// place returns the position of the fraction f among n rows, which may lie between two of them.
+func (p *percentile) place(f float64, n int) float64 {
+	if p.between {
+		return f * float64(n-1)
+	}
+	return max(math.Ceil(f*float64(n)), 1) - 1
+}
+
+// keepWanted reads the wanted values after the first.
+func (p *percentile) keepWanted(rows *groupRows) error {
+	slices.Sort(p.positions)
+	p.positions = slices.Compact(p.positions)
+	for _, position := range p.positions[1:] {
+		if err := rows.skipTo(position); err != nil {
+			return err
 		}
-		var err error
-		if p.many {
-			err = p.array(fractions.Bytes(int(rows[0])), v, rows, i, out)
-		} else {
-			err = p.at(fractions.Float(int(rows[0])), v, rows, i, out)
-		}
-		if err != nil {
+		if _, err := p.keepNext(rows); err != nil {
 			return err
 		}
 	}
@@ -63,9 +113,17 @@ func (p *percentile) final(s *sorted, from, to int, out *column) error {
 
 // array writes the values at each of an array of fractions to row i, as an array
 // of the same form.
-func (p *percentile) array(fractions []byte, v *vector.Vector, rows []uint32, i int, out *column) error {
-	fs, err := nested.OpenArray(fractions)
+func (p *percentile) array(rows *groupRows, i int, out *column) error {
+	fs, err := nested.OpenArray(p.fractions)
+	for k := 0; err == nil && k < fs.Len(); k++ {
+		if !fs.IsNull(k) {
+			err = p.want(fs.Float(k), rows.size)
+		}
+	}
 	if err != nil {
+		return err
+	}
+	if err := p.keepWanted(rows); err != nil {
 		return err
 	}
 	p.to.Reset(p.kind)
@@ -73,7 +131,7 @@ func (p *percentile) array(fractions []byte, v *vector.Vector, rows []uint32, i 
 		p.one.reset(p.kind, 1)
 		if fs.IsNull(k) {
 			p.one.setNull(0)
-		} else if err := p.at(fs.Float(k), v, rows, 0, &p.one); err != nil {
+		} else if err := p.at(fs.Float(k), rows.size, 0, &p.one); err != nil {
 			return err
 		}
 		p.to.AppendRow(&p.one.v, 0)
@@ -82,18 +140,15 @@ func (p *percentile) array(fractions []byte, v *vector.Vector, rows []uint32, i 
 	return nil
 }
 
-// at writes the value at fraction f of rows to row i.
-func (p *percentile) at(f float64, v *vector.Vector, rows []uint32, i int, out *column) error {
-	if !(f >= 0 && f <= 1) {
-		return sqlerr.New(sqlerr.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", strconv.FormatFloat(f, 'g', 6, 64))
-	}
+// at writes the value at fraction f of n rows to row i.
+func (p *percentile) at(f float64, n, i int, out *column) error {
+	v, place := p.kept.Columns()[0], p.place(f, n)
+	lo, _ := slices.BinarySearch(p.positions, int(math.Floor(place)))
 	if !p.between {
-		at := max(int(math.Ceil(f*float64(len(rows)))), 1) - 1
-		out.copy(i, v, int(rows[at]))
+		out.copy(i, v, lo)
 		return nil
 	}
-	place := f * float64(len(rows)-1)
-	lo, hi := int(rows[int(math.Floor(place))]), int(rows[int(math.Ceil(place))])
+	hi, _ := slices.BinarySearch(p.positions, int(math.Ceil(place)))
 	part := place - math.Floor(place)
 	if p.kind == vector.Float64 {
 		a, b := v.F64[lo], v.F64[hi]
@@ -113,41 +168,52 @@ func (p *percentile) at(f float64, v *vector.Vector, rows []uint32, i int, out *
 }
 
 // mode is the most frequent value, of several the first in the order.
-type mode struct{ t types.Type }
+type mode struct {
+	best    column // the first value of the longest run so far
+	pending column // the first value of the run that the last batch has left open
+}
 
-func (m *mode) final(s *sorted, from, to int, out *column) error {
-	v := s.rows.Columns()[firstArg]
-	var scratch vector.Scratch
-	var edges []bool
-	for g := from; g < to; g++ {
-		rows := s.group(g)
-		if len(rows) == 0 {
-			out.setNull(g - from)
-			continue
+func (m *mode) pick(rows *groupRows, i int, out *column) error {
+	keep := func(c *column, v *vector.Vector, row int) {
+		c.reset(v.Kind, 1)
+		c.copy(0, v, row)
+	}
+	longest, length := 0, 0
+	for rows.at < rows.size {
+		b, differs, err := rows.readRuns()
+		if err != nil {
+			return err
 		}
-		edges = zeros(edges, len(rows))
-		sort.Changes(edges, scratch.Gather(v, rows), m.t, 0)
-		best, most, start := 0, 0, 0
-		for i := 1; i <= len(rows); i++ {
-			if i < len(rows) && !edges[i] {
-				continue
+		// A run is represented by its first value, because equal values may print differently.
+		head, headRow := &m.pending.v, 0
+		var best *vector.Vector
+		bestRow := 0
+		for r, isNew := range differs {
+			if isNew || length == 0 {
+				head, headRow, length = b.Cols[firstArg], r, 0
 			}
-			if i-start > most {
-				best, most = start, i-start
+			if length++; length > longest {
+				best, bestRow, longest = head, headRow, length
 			}
-			start = i
 		}
-		out.copy(g-from, v, int(rows[best]))
+		if best != nil {
+			keep(&m.best, best, bestRow)
+		}
+		if head != &m.pending.v {
+			keep(&m.pending, head, headRow)
+		}
+	}
+	if longest == 0 {
+		out.setNull(i)
+	} else {
+		out.copy(i, &m.best.v, 0)
 	}
 	return nil
 }
 
 // hypothetical is the rank that a row of the direct arguments would have: it is
 // put among the others of its group, before its peers or, for cume_dist, behind.
-type hypothetical struct {
-	name string
-	ts   []types.Type
-}
+type hypothetical struct{ name string }
 
 // flag returns what the hypothetical row has in the column that orders it among its
 // peers, where others have 0.
@@ -158,43 +224,34 @@ func (h *hypothetical) flag() int32 {
 	return -1
 }
 
-func (h *hypothetical) final(s *sorted, from, to int, out *column) error {
-	flags := s.rows.Columns()[s.flag].I32
-	for g := from; g < to; g++ {
-		i, rows := g-from, s.group(g)
-		at := 0
-		for at < len(rows) && flags[rows[at]] == 0 {
-			at++
+func (h *hypothetical) pick(rows *groupRows, i int, out *column) error {
+	before, denseRank := 0, int64(1)
+	for found := false; !found && rows.at < rows.size; {
+		b, differs, err := rows.readRuns()
+		if err != nil {
+			return err
 		}
-		others := float64(max(len(rows)-1, 0))
-		switch h.name {
-		case "rank":
-			out.v.I64[i] = int64(at + 1)
-		case "dense_rank":
-			out.v.I64[i] = h.distinct(s, rows[:min(at+1, len(rows))])
-		case "percent_rank":
-			if others > 0 {
-				out.v.F64[i] = float64(at) / others
+		for r := 0; !found && r < b.Len; r++ {
+			if differs[r] {
+				denseRank++
 			}
-		default:
-			out.v.F64[i] = float64(at+1) / (others + 1)
+			if found = b.Cols[rows.flag].Int(r) != 0; !found {
+				before++
+			}
 		}
+	}
+	others := float64(max(rows.size-1, 0))
+	switch h.name {
+	case "rank":
+		out.v.I64[i] = int64(before + 1)
+	case "dense_rank":
+		out.v.I64[i] = denseRank
+	case "percent_rank":
+		if others > 0 {
+			out.v.F64[i] = float64(before) / others
+		}
+	default:
+		out.v.F64[i] = float64(before+1) / (others + 1)
 	}
 	return nil
-}
-
-// distinct counts the combinations of values in rows; one when there are none.
-func (h *hypothetical) distinct(s *sorted, rows []uint32) int64 {
-	edges := make([]bool, len(rows))
-	var scratch vector.Scratch
-	for i, t := range h.ts {
-		sort.Changes(edges, scratch.Gather(s.rows.Columns()[firstArg+i], rows), t, 0)
-	}
-	n := int64(1)
-	for _, e := range edges {
-		if e {
-			n++
-		}
-	}
-	return n
 }

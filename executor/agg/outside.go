@@ -13,8 +13,7 @@ import (
 
 // outside has the rows of a sorted state that are not in memory: in a file as they
 // came, then from a sort by group and order. Results are asked for in the order of
-// groups, so that only the groups of one batch of results are in memory, of an
-// ordered-set aggregate one.
+// groups, so that only the groups of one batch of results are in memory.
 type outside struct {
 	file   *spool.File // nil for none
 	sort   *sort.Sort
@@ -70,8 +69,8 @@ func (s *sorted) startOutside() error {
 	return err
 }
 
-// take returns rows of the groups before to, in order; nil when there are no more.
-func (o *outside) take(to int) (*vector.Batch, error) {
+// take returns up to most rows of the groups before to, in order; nil when there are no more.
+func (o *outside) take(to, most int) (*vector.Batch, error) {
 	if o.batch != nil && o.at == o.batch.Len {
 		var err error
 		if o.batch, err = o.sort.Next(); err != nil {
@@ -83,7 +82,7 @@ func (o *outside) take(to int) (*vector.Batch, error) {
 		return nil, nil
 	}
 	from, groups := o.at, o.batch.Cols[groupColumn].I32
-	for o.at < o.batch.Len && int(groups[o.at]) < to {
+	for o.at < min(o.batch.Len, from+most) && int(groups[o.at]) < to {
 		o.at++
 	}
 	if o.at == from {
@@ -94,9 +93,6 @@ func (o *outside) take(to int) (*vector.Batch, error) {
 
 // finalOutside is final for rows outside memory.
 func (s *sorted) finalOutside(from, to int, out *column) error {
-	if s.set != nil {
-		return s.pickOutside(from, to, out)
-	}
 	inner, _, err := newState(s.call.Func, s.ts, s.call.T)
 	if err != nil {
 		return err
@@ -105,7 +101,7 @@ func (s *sorted) finalOutside(from, to int, out *column) error {
 	gids := make([]uint32, vector.MaxRows)
 	var args arguments
 	for {
-		b, err := s.outside.take(to)
+		b, err := s.outside.take(to, vector.MaxRows)
 		if err != nil {
 			return err
 		}
@@ -121,43 +117,6 @@ func (s *sorted) finalOutside(from, to int, out *column) error {
 			return err
 		}
 	}
-}
-
-// pickOutside computes an ordered-set aggregate, whose group must fit in memory.
-func (s *sorted) pickOutside(from, to int, out *column) error {
-	account := s.q.Memory.Child("ordered aggregate")
-	defer account.Close()
-	one := sorted{q: s.q, ts: s.ts, set: s.set, direct: s.direct, flag: s.flag, groups: 1, rows: s.builder()}
-	var res column
-	for g := from; g < to; g++ {
-		one.rows.Reset()
-		one.order = one.order[:0]
-		for {
-			b, err := s.outside.take(g + 1)
-			if err != nil {
-				return err
-			}
-			if b == nil {
-				break
-			}
-			if err := one.rows.AppendChecked(b, one.q.Check); err != nil {
-				return err
-			}
-			for range b.Len {
-				one.order = append(one.order, uint32(len(one.order)))
-			}
-			if err := account.Set(one.rows.Bytes() + size(one.order, 4)); err != nil {
-				return err
-			}
-		}
-		one.starts = []uint32{0, uint32(len(one.order))}
-		res.reset(out.v.Kind, 1)
-		if err := s.set.final(&one, 0, 1, &res); err != nil {
-			return err
-		}
-		out.copy(g-from, &res.v, 0)
-	}
-	return nil
 }
 
 func (o *outside) close() error {

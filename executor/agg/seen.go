@@ -17,9 +17,10 @@ type seen struct {
 	ids    []uint32 // numbers of the arguments of a batch
 	fresh  []uint16
 
-	width int      // bits of a group, a power of two
-	bits  []uint64 // by group, then by number
-	count int      // of pairs
+	grouped bool     // false if there is only one group, for which values is enough
+	width   int      // bits of a group, a power of two
+	bits    []uint64 // by group, then by number
+	count   int      // of pairs
 
 	pairs   *hash.Table // of group<<32 | number, once bits are given up
 	pair    vector.Vector
@@ -69,6 +70,7 @@ func (s *seen) sieve(gids []uint32, args, flat []*vector.Vector, rows vector.Row
 		}
 		return s.fresh, nil
 	}
+	s.grouped = true
 	last := uint32(0)
 	for _, r := range rows.Sel {
 		last = max(last, gids[r])
@@ -114,34 +116,57 @@ func (s *seen) room(groups int) bool {
 	return true
 }
 
-// giveUpBits moves what is known to a table.
-func (s *seen) giveUpBits() error {
-	s.pairs = hash.New([]types.Type{types.Of(types.Int8)})
-	if s.check != nil {
-		s.pairs.Watch(s.check)
+// eachPair passes all pairs of a group and the number of a value to visit, in batches.
+func (s *seen) eachPair(visit func(groups, values []uint32) error) (err error) {
+	var groups, values []uint32
+	add := func(group, value uint32) {
+		if groups, values = append(groups, group), append(values, value); len(groups) == vector.MaxRows {
+			if err == nil {
+				err = visit(groups, values)
+			}
+			groups, values = groups[:0], values[:0]
+		}
 	}
-	s.pair = vector.Vector{Kind: vector.Int64, I64: make([]int64, vector.MaxRows)}
-	s.pairIDs = make([]uint32, vector.MaxRows)
-	n := 0
-	flush := func() error {
-		s.pair.Len = n
-		err := s.pairs.Map(s.pairIDs, []*vector.Vector{&s.pair}, vector.Rows{N: n})
-		n = 0
-		return err
-	}
-	words := s.width / 64
-	for i, w := range s.bits {
-		for ; w != 0; w &= w - 1 {
-			s.pair.I64[n] = int64(i/words)<<32 | int64(i%words*64+bits.TrailingZeros64(w))
-			if n++; n == vector.MaxRows {
-				if err := flush(); err != nil {
-					return err
-				}
+	switch {
+	case !s.grouped:
+		for value := range s.values.Len() {
+			add(0, uint32(value))
+		}
+	case s.pairs != nil:
+		for _, pair := range s.pairs.Keys()[0].I64 {
+			add(uint32(pair>>32), uint32(pair))
+		}
+	default:
+		words := s.width / 64
+		for i, w := range s.bits {
+			for ; w != 0; w &= w - 1 {
+				add(uint32(i/words), uint32(i%words*64+bits.TrailingZeros64(w)))
 			}
 		}
 	}
-	s.bits = nil
-	return flush()
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	return visit(groups, values)
+}
+
+// giveUpBits moves what is known to a table.
+func (s *seen) giveUpBits() error {
+	pairs := hash.New([]types.Type{types.Of(types.Int8)})
+	if s.check != nil {
+		pairs.Watch(s.check)
+	}
+	s.pair = vector.Vector{Kind: vector.Int64, I64: make([]int64, vector.MaxRows)}
+	s.pairIDs = make([]uint32, vector.MaxRows)
+	err := s.eachPair(func(groups, values []uint32) error {
+		for i, g := range groups {
+			s.pair.I64[i] = int64(g)<<32 | int64(values[i])
+		}
+		s.pair.Len = len(groups)
+		return pairs.Map(s.pairIDs, []*vector.Vector{&s.pair}, vector.Rows{N: len(groups)})
+	})
+	s.pairs, s.bits = pairs, nil
+	return err
 }
 
 // freshPairs is sieve by the table.

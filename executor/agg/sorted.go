@@ -56,8 +56,8 @@ type sorted struct {
 	flags  vector.Vector
 	cols   []*vector.Vector
 
-	some []bool   // with hypothetical: the groups that have rows
-	new  []uint16 // rows that are the first of their group
+	sizes []int    // the number of rows in each group
+	new   []uint16 // rows that are the first of their group
 
 	done   bool
 	order  []uint32 // the rows
@@ -66,10 +66,10 @@ type sorted struct {
 	outside outside
 }
 
-// orderedSet computes the results of an ordered-set aggregate. The rows of group
-// g are s.order[s.starts[g]:s.starts[g+1]].
+// orderedSet computes an ordered-set aggregate.
 type orderedSet interface {
-	final(s *sorted, from, to int, out *column) error
+	// pick writes the result for one group to row i of out.
+	pick(rows *groupRows, i int, out *column) error
 }
 
 // groupColumn and firstArg are places in sorted.rows.
@@ -115,18 +115,11 @@ func newSorted(g physical.Agg, ts []types.Type) (s *sorted, strict bool, err err
 
 // builder returns an empty builder of the columns that are kept.
 func (s *sorted) builder() *vector.Builder {
-	kinds := make([]vector.Kind, len(s.types))
-	for i, t := range s.types {
-		kinds[i] = vector.KindOf(t)
-	}
-	return vector.NewBuilder(kinds...)
+	return vector.NewBuilder(kindsOf(s.types)...)
 }
 
 func (s *sorted) resize(groups int) {
-	s.groups = groups
-	if s.flag >= 0 {
-		s.some = grow(s.some, groups)
-	}
+	s.groups, s.sizes = groups, grow(s.sizes, groups)
 }
 
 func (s *sorted) update(gids []uint32, args []*vector.Vector, sel []uint16) error {
@@ -136,8 +129,8 @@ func (s *sorted) update(gids []uint32, args []*vector.Vector, sel []uint16) erro
 	for _, r := range sel {
 		g := group(gids, r)
 		s.gids.I32[r] = int32(g)
-		if s.flag >= 0 && !s.some[g] {
-			s.some[g] = true
+		if s.sizes[g]++; s.flag >= 0 && s.sizes[g] == 1 {
+			s.sizes[g]++
 			s.new = append(s.new, r)
 		}
 	}
@@ -201,11 +194,11 @@ func (s *sorted) final(from, to int, out *column) error {
 			return err
 		}
 	}
+	if s.set != nil {
+		return s.pickAll(from, to, out)
+	}
 	if s.outside.file != nil {
 		return s.finalOutside(from, to, out)
-	}
-	if s.set != nil {
-		return s.set.final(s, from, to, out)
 	}
 	return s.inner.final(from, to, out)
 }
@@ -228,11 +221,8 @@ func (s *sorted) finish() error {
 		return err
 	}
 	s.starts = make([]uint32, s.groups+1)
-	for _, g := range cols[groupColumn].I32[:n] {
-		s.starts[g+1]++
-	}
-	for g := range s.groups {
-		s.starts[g+1] += s.starts[g]
+	for g, size := range s.sizes {
+		s.starts[g+1] = s.starts[g] + uint32(size)
 	}
 	if s.inner == nil {
 		return nil
@@ -261,7 +251,7 @@ func (s *sorted) finish() error {
 }
 
 func (s *sorted) bytes() int64 {
-	n := s.rows.Bytes() + size(s.order, 4) + size(s.starts, 4) + size(s.some, 1)
+	n := s.rows.Bytes() + size(s.order, 4) + size(s.starts, 4) + size(s.sizes, 8)
 	if s.outside.file != nil {
 		n += s.outside.file.Memory()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 )
@@ -25,12 +26,8 @@ type frozen struct {
 
 // freeze makes a the owner of the groups that it has.
 func (a *Aggregate) freeze() {
-	kinds := make([]vector.Kind, len(a.in))
-	for i, t := range a.in {
-		kinds[i] = vector.KindOf(t)
-	}
 	a.frozen = &frozen{
-		parts: hash.NewPartitions(a.q.Spool, kinds, a.keyTypes(), a.level+1),
+		parts: hash.NewPartitions(a.q.Spool, kindsOf(a.in), a.keyTypes(), a.level+1),
 		over:  a.bytes() - a.account.Used(),
 		known: make([]uint16, 0, vector.MaxRows), // not nil: that would select all rows
 		other: make([]uint16, 0, vector.MaxRows),
@@ -59,31 +56,46 @@ func (a *Aggregate) sieve(b *vector.Batch, keys []*vector.Vector) (*vector.Batch
 	return &vector.Batch{Len: b.Len, Sel: f.known, Cols: b.Cols}, nil
 }
 
-// shed writes the rows of calls with an order to files when a holds too much.
+// hasRows reports whether c has an order, and rows in memory.
+func (c *call) hasRows() bool { return c.sorted != nil && c.sorted.rows.Len() > 0 }
+
+// hasSeenMuch reports whether c is a DISTINCT whose values take more memory than their files would.
+func (c *call) hasSeenMuch() bool {
+	return c.seen != nil && c.seen.bytes() > 2*hash.Parts*spool.PieceSize
+}
+
+// shed moves the rows of ordered calls and the values of DISTINCT calls to files when a holds too much.
 func (a *Aggregate) shed() error {
-	if a.q.Spool == nil || !slices.ContainsFunc(a.calls, func(c *call) bool { return c.sorted != nil && c.sorted.rows.Len() > 0 }) {
+	if a.q.Spool == nil || !slices.ContainsFunc(a.calls, func(c *call) bool { return c.hasRows() || c.hasSeenMuch() }) {
 		return nil
 	}
 	if spill, err := a.q.Keep(a.account, a.bytes()); err != nil || !spill {
 		return err
 	}
 	for _, c := range a.calls {
-		if c.sorted == nil {
-			continue
+		if c.hasRows() {
+			if err := c.sorted.spill(); err != nil {
+				return err
+			}
 		}
-		if err := c.sorted.spill(); err != nil {
-			return err
+		if c.hasSeenMuch() {
+			if err := c.spillSeen(a.q); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// closeSorted closes the files of calls with an order.
-func (a *Aggregate) closeSorted() error {
+// closeFiles closes the files of the calls.
+func (a *Aggregate) closeFiles() error {
 	var err error
 	for _, c := range a.calls {
 		if c.sorted != nil {
 			err = errors.Join(err, c.sorted.outside.close())
+		}
+		if c.pending != nil {
+			err = errors.Join(err, c.pending.parts.Close())
 		}
 	}
 	return err
@@ -96,7 +108,7 @@ func (a *Aggregate) keep() (stop bool, err error) {
 	}
 	switch {
 	case a.frozen != nil:
-		return false, a.account.Set(a.bytes() - a.frozen.over + a.frozen.parts.Memory())
+		return false, a.account.Set(max(0, a.bytes()-a.frozen.over) + a.frozen.parts.Memory())
 	case a.table == nil:
 		return false, a.account.Set(a.bytes())
 	}
@@ -131,7 +143,7 @@ func (a *Aggregate) nextFrozen() (*vector.Batch, error) {
 	if a.table != nil {
 		// The files need the memory.
 		a.table = nil
-		if err := a.closeSorted(); err != nil {
+		if err := a.closeFiles(); err != nil {
 			return nil, err
 		}
 		for _, c := range a.calls {

@@ -130,6 +130,8 @@ func stateOf(name string, arg types.Type, args []types.Type, result types.Type) 
 type column struct {
 	v   vector.Vector
 	own vector.Vector // keeps the bitmaps while v has none
+	// mayScale says that the reader accepts numerics in Form Scaled.
+	mayScale bool
 
 	q       *op.Context // nil: nobody cancels, and nobody counts memory
 	account *op.Account // of a long value while it is made
