@@ -35,7 +35,7 @@ func TestCancelWithinValue(t *testing.T) {
 		"md5(s)", "sha224(b)", "sha256(b)", "sha384(b)", "sha512(b)",
 		"encode(b, 'hex')", "encode(b, 'base64')", "encode(b, 'escape')",
 		"decode(hex, 'hex')", "decode(hex, 'base64')", "decode(hex, 'escape')",
-		"left(s, 12000) LIKE '%' || left(s, 6000) || 'b%c'",
+		"left(s, 12000) LIKE '%' || left(s, 6000) || 'b%c_'",
 		"s ~ '[xy],?z'", "regexp_count(s, ',')", "regexp_replace(s, ',', ';', 'g')", "regexp_split_to_array(s, ',')",
 		"string_to_array(s, ',')", "array_to_string(a, ',')", "array_fill(few[1], ARRAY[12000000])",
 		"few && other", "a || a", "a || 1", "array_position(a, 2)", "array_positions(a, 2)",

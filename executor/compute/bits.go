@@ -2,6 +2,7 @@ package compute
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 )
@@ -9,6 +10,9 @@ import (
 // narrow appends the rows on which the condition holds. For the conditions on
 // truth v is Bool, Flat or Const.
 func narrow(sel []uint16, v *vector.Vector, rows vector.Rows, t truth) []uint16 {
+	if rows.Sel != nil && v.Form == vector.Flat && v.Nulls == nil && t < isNull {
+		return narrowBits(sel, v.Bits, rows.Sel, t != notTrue)
+	}
 	if rows.Sel != nil {
 		for _, i := range rows.Sel {
 			if holds(v, int(i), t) {
@@ -94,4 +98,19 @@ func zeroUnder[T any](d []T, nulls []uint64) {
 			x &= x - 1
 		}
 	}
+}
+
+// narrowBits appends the rows whose bit has the wanted value. It writes every row and advances only past
+// those, because a processor cannot predict them.
+func narrowBits(sel []uint16, set []uint64, rows []uint16, wanted bool) []uint16 {
+	n, flip := len(sel), 1
+	if wanted {
+		flip = 0
+	}
+	sel = slices.Grow(sel, len(rows))[:n+len(rows)]
+	for _, r := range rows {
+		sel[n] = r
+		n += int(set[r>>6]>>(r&63)&1) ^ flip
+	}
+	return sel[:n]
 }

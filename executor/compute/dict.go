@@ -63,6 +63,18 @@ func (p *Program) callDict(s *step, out *register, rows vector.Rows) bool {
 
 // mapBools is mapCode for all rows of a condition. It collects each word of bits in a register.
 func mapBools(dst, src []uint64, codes []uint32) {
+	// The answers for a small dictionary fit in a register.
+	for ; len(src) == 1 && len(codes) >= 64; dst, codes = dst[1:], codes[64:] {
+		answers, block, word := src[0], (*[64]uint32)(codes), uint64(0)
+		for i := 63; i >= 0; i-- {
+			var answer uint64
+			if answers&(1<<(block[i]&63)) != 0 {
+				answer = 1
+			}
+			word = 2*word + answer
+		}
+		dst[0] = word
+	}
 	for n := 0; 64*n < len(codes); n++ {
 		var word uint64
 		for i, c := range codes[64*n : min(64*n+64, len(codes))] {

@@ -141,12 +141,17 @@ var (
 	dateAsTimestamp = &kernel.Conversion{
 		Name: "date as timestamp", To: types.Timestamp,
 		Kernel: func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-			for i, d := range args[0].I32[:rows.N] {
+			const ordinary = 1 << 24 // dates within so many days of 2000 need no checks
+			times := out.I64[:rows.N]
+			for i, d := range args[0].I32[:len(times)] {
+				if times[i] = int64(d) * value.Day; uint32(d+ordinary) < 2*ordinary {
+					continue
+				}
 				us, fits := dateMicros(d)
 				if !fits {
 					us = vector.TimeInfinity - 1
 				}
-				out.I64[i] = us
+				times[i] = us
 			}
 			return nil
 		},

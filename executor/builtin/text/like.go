@@ -9,75 +9,53 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// likePattern is a compiled pattern of LIKE. The usual shapes are plain
-// comparisons; the others run likeMatch.
+// likePattern is a compiled pattern of LIKE. A pattern without _ is matched by searching for its literal
+// parts. The others run likeMatch.
 type likePattern struct {
-	shape   likeShape
-	literal []byte // of all shapes but general
-	text    []byte // the pattern
-	bytes   bool   // over bytea: _ is a byte
+	parts [][]byte // the literal text before, between and after the % signs; nil for likeMatch
+	text  []byte   // the pattern
+	bytes bool     // over bytea: _ is a byte
 }
-
-type likeShape uint8
-
-const (
-	likeGeneral  likeShape = iota
-	likeEqual              // abc
-	likePrefix             // abc%
-	likeSuffix             // %abc
-	likeContains           // %abc%
-)
 
 // compileLike never fails: a bad end shows only when a match gets there.
 func compileLike(pattern []byte, overBytes bool) *likePattern {
 	p := &likePattern{text: bytes.Clone(pattern), bytes: overBytes}
-	rest := pattern
-	open := len(rest) > 0 && rest[0] == '%'
-	if open {
-		rest = rest[1:]
-	}
-	for i := 0; i < len(rest); i++ {
-		switch c := rest[i]; c {
+	parts := [][]byte{nil}
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
 		case '_':
 			return p
-		case '\\':
-			if i++; i == len(rest) {
-				return p
-			}
-			p.literal = append(p.literal, rest[i])
 		case '%':
-			if i != len(rest)-1 {
+			if len(parts) == 1 || parts[len(parts)-1] != nil { // %% is the same as %
+				parts = append(parts, nil)
+			}
+			continue
+		case '\\':
+			if i++; i == len(pattern) {
 				return p
 			}
-			p.shape = likePrefix
-			if open {
-				p.shape = likeContains
-			}
-			return p
-		default:
-			p.literal = append(p.literal, c)
 		}
+		parts[len(parts)-1] = append(parts[len(parts)-1], pattern[i])
 	}
-	p.shape = likeEqual
-	if open {
-		p.shape = likeSuffix
-	}
+	p.parts = parts
 	return p
 }
 
 // match reports whether s matches. Errors: 22025.
 func (p *likePattern) match(e *kernel.Env, s []byte) (bool, error) {
-	switch p.shape {
-	case likeEqual:
-		return bytes.Equal(s, p.literal), nil
-	case likePrefix:
-		return bytes.HasPrefix(s, p.literal), nil
-	case likeSuffix:
-		return bytes.HasSuffix(s, p.literal), nil
-	case likeContains:
-		return bytes.Contains(s, p.literal), nil
+	switch len(p.parts) {
+	case 0:
+		return likeMatch(e, s, p.text, p.bytes)
+	case 1:
+		return bytes.Equal(s, p.parts[0]), nil
 	}
-	return likeMatch(e, s, p.text, p.bytes)
+	last := len(p.parts) - 1
+	s, found := bytes.CutPrefix(s, p.parts[0])
+	// Taking the first occurrence of each part leaves the most text for the others.
+	for i := 1; found && i < last; i++ {
+		_, s, found = bytes.Cut(s, p.parts[i])
+	}
+	return found && bytes.HasSuffix(s, p.parts[last]), nil
 }
 
 // likeMatch matches by going back to the last % only: what an earlier one could
