@@ -275,17 +275,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		return made(window.New(in, inputTypes(n), n))
 	case *physical.Aggregate:
-		in, err := b.build(n.Input)
-		if err != nil {
-			return nil, err
-		}
-		if b.kept != nil && onlyCounts(n) {
-			return limit.NewCount(in), nil
-		}
-		if n.Mode == physical.Final {
-			return made(agg.NewFinal(in, n))
-		}
-		return made(agg.New(in, b.types(n.Input), n))
+		return b.aggregate(n)
 	case *physical.Insert:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -359,6 +349,26 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	return nil, sqlerr.NotSupported("the plan node %T", n)
 }
 
+func (b *builder) aggregate(n *physical.Aggregate) (op.Operator, error) {
+	in, err := b.build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	var a *agg.Aggregate
+	switch {
+	case b.kept != nil && onlyCounts(n):
+		return limit.NewCount(in), nil
+	case n.Mode == physical.Final:
+		a, err = agg.NewFinal(in, n)
+	default:
+		a, err = agg.New(in, b.types(n.Input), n)
+	}
+	if err == nil {
+		a.UsePrimaryKeys()
+	}
+	return made(a, err)
+}
+
 func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	if n.Merge != physical.NotMerged {
 		all, err := b.all(n.Inputs())
@@ -373,7 +383,7 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		if build, err = join.NewBuild(right, n); err != nil {
+		if build, err = b.newBuild(right, n); err != nil {
 			return nil, err
 		}
 	}
@@ -386,6 +396,15 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 		j.AwaitLeftRow()
 	}
 	return made(j, err)
+}
+
+// newBuild returns the right side of the hash join n.
+func (b *builder) newBuild(right op.Operator, n *physical.Join) (*join.Build, error) {
+	build, err := join.NewBuild(right, n)
+	if err == nil && b.env.analysis.Effect(n) < expr.Raises {
+		build.FilterScans()
+	}
+	return build, err
 }
 
 func (b *builder) apply(n *physical.Apply) (op.Operator, error) {

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/exchange"
 	"github.com/dejaq/fasti/executor/join"
@@ -72,6 +73,7 @@ func divisible(n physical.Node) bool {
 type chain struct {
 	builder *builder
 	node    physical.Node
+	builds  []*join.Build // from the top down
 }
 
 // share makes what the workers share below n.
@@ -89,9 +91,10 @@ func (c *chain) share(n physical.Node) error {
 		if err != nil {
 			return err
 		}
-		if c.builder.builds[n], err = join.NewBuild(right, n); err != nil {
+		if c.builder.builds[n], err = c.builder.newBuild(right, n); err != nil {
 			return err
 		}
+		c.builds = append(c.builds, c.builder.builds[n])
 		return c.share(n.Left)
 	}
 	for _, in := range n.Inputs() {
@@ -158,7 +161,8 @@ func (c *chain) Close() error {
 	for _, s := range c.builder.shared {
 		errs = append(errs, s.rows.Close())
 	}
-	for _, j := range c.builder.builds {
+	// The input of a lower Build may still be using the key filters of a higher one.
+	for _, j := range slices.Backward(c.builds) {
 		errs = append(errs, j.Close())
 	}
 	return errors.Join(errs...)

@@ -605,9 +605,10 @@ var joinTypes = [...]string{
 }
 
 func (x *explainer) join(n *physical.Join) *block {
+	joinType := joinTypes[n.Kind] + [...]string{physical.Matched: " Semi", physical.Unmatched: " Anti"}[n.Only]
 	kind := "Join"
 	if n.Kind != physical.Inner {
-		kind = joinTypes[n.Kind] + " Join"
+		kind = joinType + " Join"
 	}
 	cond := "Hash Cond"
 	if n.Asof != physical.NotAsof {
@@ -622,8 +623,8 @@ func (x *explainer) join(n *physical.Join) *block {
 		kind = "Nested Loop " + kind
 	}
 	b := x.leaf(kind, "")
-	b.about = append(b.about, prop{name: "Join Type", text: joinTypes[n.Kind]})
-	if how, _, ok := strings.Cut(kind, " "+joinTypes[n.Kind]); ok {
+	b.about = append(b.about, prop{name: "Join Type", text: joinType})
+	if how, _, ok := strings.Cut(kind, " "+joinType); ok {
 		b.kind = how
 		if how != "Nested Loop" {
 			b.kind += " Join"

@@ -36,7 +36,7 @@ var order = []string{
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit",
-	"executor/builtin", "executor/compute", "executor/hash", "executor/demand", "executor/filter",
+	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",

@@ -81,7 +81,7 @@ func validEntryConds(s *physical.Scan) bool {
 
 func validJoin(j *physical.Join) bool {
 	right, ok := j.Right.(*physical.Input)
-	if !ok || !validFields(right.Out) || !joinsRowwise(j) || j.Feed != nil {
+	if !ok || !validFields(right.Out) || !joinsRowwise(j) || j.Feed != nil || j.Only != physical.AllRows {
 		return false
 	}
 	mismatched := func(x physical.Inequality) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/hash"
+	"github.com/dejaq/fasti/executor/keyfilter"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -24,8 +25,11 @@ type Build struct {
 	late  bool             // keys are numbered when all rows are there
 	node  *physical.Join
 	times *times      // of an ASOF join, else nil
-	fed   *op.Context // of the left side; nil without a Feed
+	fed   *op.Context // of the left side; nil if Feed has added nothing to it
 	level int         // how many joins have passed the rows on in files
+
+	targets []keyfilter.Target
+	sets    []*keyfilter.Set // by key
 
 	mu      sync.Mutex // held while building
 	opened  bool
@@ -85,7 +89,7 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 // newTable returns an empty table of keys; it keeps them only for Feed, or where no rows
 // are kept.
 func (b *Build) newTable() *hash.Table {
-	if b.keep && b.node.Feed == nil {
+	if b.keep && b.node.Feed == nil && (b.targets == nil || b.late) {
 		return hash.NewNumbers(b.types)
 	}
 	return hash.New(b.types)
@@ -97,6 +101,9 @@ func (b *Build) Open(q *op.Context) error {
 	defer b.mu.Unlock()
 	if b.reusable {
 		b.reusable, b.opened, b.done, b.told, b.null, b.count = false, false, false, false, false, 0
+	}
+	if b.done {
+		return nil // Read reports its own error
 	}
 	if b.opened {
 		return b.err
@@ -382,6 +389,10 @@ func (b *Build) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.account.Close()
+	for _, s := range b.sets {
+		s.Close()
+	}
+	b.sets = nil
 	if b.fed != nil {
 		b.fed.Close()
 		b.fed = nil

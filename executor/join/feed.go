@@ -1,9 +1,11 @@
 package join
 
 import (
+	"context"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/keyfilter"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
@@ -11,23 +13,62 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// Feed returns the context in which the left side is to be opened, once: q, or if the
-// join has a physical.Feed one that has its parameter, until Close; the right side is
-// read for that.
+// FilterScans makes Feed pass the keys to the scans below the left side; see package keyfilter. It must
+// be called before Open, and only if neither side has side effects.
+func (b *Build) FilterScans() {
+	if b.targets = keyfilter.Targets(b.node); b.targets != nil && !b.late {
+		b.table = b.newTable()
+	}
+}
+
+// Feed opens the Build, and returns the context in which the left side is to be opened, once. If the join
+// has a physical.Feed or key filters, it reads the right side, and the context has them until Close.
 func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 	f := b.node.Feed
-	if f == nil {
-		return q, nil
+	if err := b.Open(q); err != nil || f == nil && (b.targets == nil || keyfilter.IsUnread(q.Go)) {
+		return q, err
 	}
-	if err := b.Open(q); err != nil {
+	// Read keeps its error. Without a Feed it is reported only if somebody asks the join for rows.
+	err := b.Read(q)
+	switch {
+	case err != nil && f != nil:
 		return nil, err
+	case err != nil || b.count == 0:
+		b.fed = q.Child(keyfilter.Unread(q.Go))
+	default:
+		b.fed = q.Child(b.withFilters(q))
 	}
-	if err := b.Read(q); err != nil {
-		return nil, err
+	if f != nil {
+		b.setParameter(b.fed, f)
 	}
-	fed := q.Child(q.Go)
-	b.fed = fed
-	fed.Params = slices.Clone(q.Params)
+	return b.fed, nil
+}
+
+// withFilters adds the key filters of the join to the Go context of q.
+func (b *Build) withFilters(q *op.Context) context.Context {
+	if b.targets == nil || b.parts != nil {
+		return q.Go
+	}
+	for i, key := range b.node.RightKeys {
+		switch column, _ := key.(expr.Column); {
+		case !keyfilter.IsInteger(key.Type()):
+			b.sets = append(b.sets, keyfilter.OfTable(b.table))
+		case b.late:
+			b.sets = append(b.sets, keyfilter.OfIntegers(q, b.rows.Columns()[column.Index]))
+		default:
+			b.sets = append(b.sets, keyfilter.OfIntegers(q, b.table.Keys()[i]))
+		}
+	}
+	filters := make([]keyfilter.Filter, len(b.targets))
+	for i, t := range b.targets {
+		filters[i] = keyfilter.Filter{Target: t, Set: b.sets[t.Key]}
+	}
+	return keyfilter.With(q.Go, filters)
+}
+
+// setParameter gives fed the parameter of f.
+func (b *Build) setParameter(fed *op.Context, f *physical.Feed) {
+	fed.Params = slices.Clone(fed.Params)
 	for len(fed.Params) < f.Param {
 		fed.Params = append(fed.Params, vector.Datum{})
 	}
@@ -47,7 +88,6 @@ func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 		}
 		fed.Params[f.Param-1] = vector.StringDatum(string(values.AppendTo(nil)))
 	}
-	return fed, nil
 }
 
 // valueOfRow evaluates e for the only right row. It returns the zero Datum if that fails, because

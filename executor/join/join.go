@@ -41,7 +41,8 @@ type Join struct {
 	match int              // of its matches: the next to pair
 	only  [1]uint32        // what partners returns of a key that occurs once
 
-	tail  int // next right row to look at when the left side is done
+	ends  []uint32 // where the lists of the keys end after dropMatched; nil before
+	tail  int      // next right row to look at when the left side is done
 	ended bool
 
 	parted *parted // nil when the right side is in memory
@@ -50,7 +51,7 @@ type Join struct {
 // New returns the join of left, and the right side that build reads; owned says
 // that nobody else uses build.
 func New(left op.Operator, build *Build, owned bool, n *physical.Join) (*Join, error) {
-	j := &Join{matches: matches{kind: n.Kind}, left: left, build: build, owned: owned, asof: n.Asof}
+	j := &Join{matches: matches{kind: n.Kind, result: n.Only}, left: left, build: build, owned: owned, asof: n.Asof}
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	j.pairs = newPairWindow(l, r)
 	if n.Kind == physical.Inner || n.Kind == physical.Left {
@@ -362,6 +363,9 @@ func (j *Join) pair() (int, error) {
 		}
 		var all []uint32
 		if j.wild == nil {
+			if j.result != physical.AllRows && j.match == 0 {
+				j.dropMatched(j.ids[r])
+			}
 			all = j.partners(j.ids[r])
 		} else {
 			if j.match == 0 {
@@ -390,6 +394,8 @@ func (j *Join) partners(key uint32) []uint32 {
 	case b.starts == nil:
 		j.only[0] = key
 		return j.only[:]
+	case j.ends != nil:
+		return b.list[b.starts[key]:j.ends[key]]
 	default:
 		return b.list[b.starts[key]:b.starts[key+1]]
 	}
@@ -411,7 +417,7 @@ func (j *Join) every(r uint16, room *int) (more bool) {
 }
 
 // rest returns the right rows without a partner of Right and Full, when the left
-// side is done.
+// side is done. For physical.Matched it returns those with a partner instead.
 func (j *Join) rest() (*vector.Batch, error) {
 	if j.seenRight == nil || j.build.rows == nil {
 		return nil, nil
@@ -421,7 +427,7 @@ func (j *Join) rest() (*vector.Batch, error) {
 	}
 	j.rights = j.rights[:0]
 	for n := j.build.rows.Len(); j.tail < n && len(j.rights) < j.q.BatchRows; j.tail++ {
-		if j.seenRight[j.tail>>6]>>(uint(j.tail)&63)&1 == 0 {
+		if j.isMatched(uint32(j.tail)) == (j.result == physical.Matched) {
 			j.rights = append(j.rights, uint32(j.tail))
 		}
 	}

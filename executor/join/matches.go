@@ -12,6 +12,7 @@ import (
 // rows that it finds no partner for.
 type matches struct {
 	kind     physical.JoinKind
+	result   physical.RightRows
 	residual *compute.Program // over the columns of both sides, of the left one with asof; nil for none
 	q        *op.Context
 
@@ -66,7 +67,7 @@ func (m *matches) emit(right []*vector.Vector) (*vector.Batch, error) {
 			m.seenRight[r>>6] |= 1 << (r & 63)
 		}
 	}
-	if m.kind >= physical.Semi {
+	if m.kind >= physical.Semi || m.result != physical.AllRows {
 		return nil, nil
 	}
 	return filter.Narrow(b, sel, &m.narrow, &m.dense), nil

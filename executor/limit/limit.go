@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/keyfilter"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/expr"
@@ -19,6 +20,7 @@ type Limit struct {
 	count, offset expr.Expr
 	skip, left    int64 // rows still to skip, and then to give
 	above, below  *op.Demand
+	unread        *op.Context // of the input, for LIMIT 0
 
 	sel []uint16
 	out vector.Batch
@@ -50,7 +52,11 @@ func (l *Limit) Open(q *op.Context) error {
 	case left < 0:
 		return sqlerr.New(sqlerr.InvalidRowCountInLimit, "LIMIT must not be negative")
 	}
-	l.skip, l.left = skip, left
+	if l.skip, l.left = skip, left; left == 0 {
+		// A join would otherwise read its whole right side when it is opened.
+		l.unread = q.Child(keyfilter.Unread(q.Go))
+		q = l.unread
+	}
 	return l.input.Open(q)
 }
 
@@ -134,4 +140,11 @@ func (l *Limit) cut(b *vector.Batch, from, to int) *vector.Batch {
 func (l *Limit) Reusable() bool { return op.CanReuse(l.input) }
 
 // Close closes the input.
-func (l *Limit) Close() error { return l.input.Close() }
+func (l *Limit) Close() error {
+	err := l.input.Close()
+	if l.unread != nil {
+		l.unread.Close()
+		l.unread = nil
+	}
+	return err
+}

@@ -58,6 +58,9 @@ func identifyingScans(n physical.Node) int {
 		if n.Kind >= physical.Semi {
 			return left
 		}
+		if n.Only != physical.AllRows {
+			return right
+		}
 		if n.Kind == physical.Inner && left > 0 && right > 0 {
 			return left + right
 		}

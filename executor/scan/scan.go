@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/filter"
+	"github.com/dejaq/fasti/executor/keyfilter"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
@@ -34,6 +35,8 @@ type Source struct {
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
 	leads    []vector.Datum // Spec.Leads; set by Open
+	// keyFilters come from the joins above the scan; set by Open.
+	keyFilters []keyfilter.Filter
 	// lastStretch is the last stretch that a physical.BucketLimit needs. Readers load it without mu.
 	lastStretch atomic.Uint64
 }
@@ -55,7 +58,7 @@ func (s *Source) Open(q *op.Context) error {
 		}
 	}
 	spec, exact, ok := SpecOf(q, s.node)
-	s.leads = spec.Leads
+	s.leads, s.keyFilters = spec.Leads, keyfilter.Of(q.Go, s.node)
 	s.lastStretch.Store(math.MaxUint64)
 	if s.lo, s.hi = spec.Lo, spec.Hi; !exact {
 		s.lo, s.hi = math.MaxInt64, math.MinInt64
@@ -96,6 +99,7 @@ func (s *Source) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := s.rows
+	s.keyFilters = nil
 	s.rows, s.opened, s.err = nil, true, errors.New("scan: source is closed")
 	if rows == nil {
 		return nil
@@ -130,6 +134,10 @@ type Scan struct {
 	// locator is the position of the locator, of a sample.
 	locator int
 	drawn   []uint16
+
+	keyFilters []*keyFilter
+	picked     []uint16 // the rows of the morsel that they have left of the batch; empty for all
+	unmatched  int64    // the number of rows that they have dropped
 
 	q      *op.Context
 	reader read.Reader
@@ -324,7 +332,7 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	if err := s.source.Open(q); err != nil {
 		return err
 	}
-	if s.source.rows == nil {
+	if s.openKeyFilters(); s.source.rows == nil {
 		return nil
 	}
 	if s.lookedUp != nil {
@@ -425,6 +433,9 @@ func (s *Scan) look() (out bool, err error) {
 			return out, err
 		}
 	}
+	if out, err = s.lacksKeys(); out || err != nil {
+		return out, err
+	}
 	s.how = s.whole
 	if s.left == nil && s.coarse == nil {
 		return false, nil
@@ -449,7 +460,11 @@ func (s *Scan) look() (out bool, err error) {
 
 // window reads rows [from, to) of the morsel; nil when the filter keeps none.
 func (s *Scan) window(from, to int) (*vector.Batch, error) {
-	n, r := to-from, s.how
+	n, err := s.pick(from, to)
+	if n == 0 || err != nil {
+		return nil, err
+	}
+	r := s.how
 	s.out = vector.Batch{Len: n, Cols: s.cols, Seq: s.morsel.Seq()}
 	s.leaveOut(s.source.node.Unread, n)
 	if r.cond == nil && s.source.sample == nil && s.firsts == nil && s.keep == nil {
@@ -481,7 +496,6 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 			return nil, err
 		}
 		s.leaveOut(r.first[r.early:], n)
-		var err error
 		if s.passed, err = r.gate.Filter(s.q, &s.out, s.passed[:0]); err != nil || len(s.passed) == 0 {
 			return nil, err
 		}
@@ -517,21 +531,8 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 		}
 	}
 	s.leaveOut(s.source.node.Unread, kept)
-	s.rows = s.rows[:0]
-	for _, i := range s.sel {
-		s.rows = append(s.rows, i+uint16(from))
-	}
-	for _, i := range r.rest {
-		if s.cols[i] = s.coarse.times(i, kept); s.cols[i] != nil {
-			continue
-		}
-		if err := s.morsel.DecodeSel(i, s.rows, &s.own[i]); err != nil {
-			return nil, s.q.Explain(err)
-		}
-		s.cols[i] = &s.own[i]
-	}
-	s.out.Len = kept
-	return &s.out, nil
+	s.rows, s.out.Len = s.morselRows(s.rows, s.sel, from), kept
+	return &s.out, s.decodeRows(r.rest, s.rows)
 }
 
 // leaveOut has NULL stand for n rows of columns that are not decoded, or not yet.
@@ -598,7 +599,11 @@ func (s *Scan) chooseFirsts(from, to int) error {
 	return nil
 }
 
+// decode decodes those of rows [from, to) of the morsel that the key filters have left.
 func (s *Scan) decode(columns []int, from, to int) error {
+	if len(s.picked) > 0 {
+		return s.decodeRows(columns, s.picked)
+	}
 	for _, i := range columns {
 		if s.cols[i] = s.coarse.times(i, to-from); s.cols[i] != nil {
 			continue
@@ -624,7 +629,7 @@ func (s *Scan) end() error {
 // which may have been left before its end, how many shards were read.
 func (s *Scan) Figures() (f []op.Figure) {
 	if len(s.source.node.Filter) > 0 {
-		removed := s.read - s.given - s.unwanted
+		removed := s.read - s.given - s.unwanted - s.unmatched
 		if s.firsts != nil {
 			removed -= s.firsts.removed
 		}
@@ -632,6 +637,9 @@ func (s *Scan) Figures() (f []op.Figure) {
 	}
 	if s.firsts != nil {
 		f = append(f, op.Figure{Name: "Rows of Known Keys", Value: s.firsts.removed})
+	}
+	if s.unmatched > 0 {
+		f = append(f, op.Figure{Name: "Rows Removed by Join Keys", Value: s.unmatched})
 	}
 	f = s.segments.appendFigures(f)
 	if rows := s.source.rows; rows != nil && s.owned && s.source.node.Order.By != physical.NoOrder {
@@ -663,6 +671,7 @@ func (s *Scan) Close() error {
 	if s.owned {
 		err = errors.Join(err, s.source.Close())
 	}
+	s.keyFilters = nil
 	s.pooled.release()
 	for i := range s.own {
 		if s.own[i].Kind == vector.Bytes { // its text is the reader's

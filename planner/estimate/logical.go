@@ -60,7 +60,7 @@ func (e *Estimator) compute(n logical.Node) Relation {
 		return e.Of(n.Input).aggregate(n.Keys, definitions(n.KeyCols, n.Keys))
 	case *logical.DistinctOn:
 		in := e.Of(n.Input)
-		return in.withRows(in.groups(n.Keys))
+		return in.withRows(in.Groups(n.Keys))
 	case *logical.SingleRow:
 		return e.Of(n.Input).withRows(1)
 	case *logical.Limit:

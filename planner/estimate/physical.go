@@ -77,7 +77,7 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		}
 		return in[0].aggregate(n.Keys, elementOf(n.Keys))
 	case *physical.DistinctOn:
-		return in[0].withRows(in[0].groups(n.Keys))
+		return in[0].withRows(in[0].Groups(n.Keys))
 	case *physical.SingleRow:
 		return in[0].withRows(1)
 	case *physical.Limit:
@@ -98,6 +98,10 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		both := beside(n.Left, in[0].Relation, in[1].Relation)
 		if n.Asof != physical.NotAsof {
 			return both.withRows(in[0].Rows)
+		}
+		if n.Only != physical.AllRows {
+			kind := [...]physical.JoinKind{physical.Matched: physical.Semi, physical.Unmatched: physical.Anti}[n.Only]
+			return both.withRows(joinRows(kind, in[1].Relation, in[0].Relation, Condition{n.RightKeys, n.LeftKeys, len(n.Residual)}))
 		}
 		return both.withRows(joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{n.LeftKeys, n.RightKeys, len(n.Residual)}))
 	case *physical.Apply:

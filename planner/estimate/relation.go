@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -32,6 +33,8 @@ type Relation struct {
 	Rows float64
 	// column describes the column that expr.Column.Index names. It is nil if nothing is known.
 	column func(index int) column
+	// evaluate is Source.Evaluate for the rows of a table, and otherwise nil.
+	evaluate func(expr.Expr) (vector.Datum, error)
 }
 
 // column describes a column as it is in the table that it comes from, before any filter. The zero
@@ -112,9 +115,11 @@ func (r Relation) share(conds []expr.Expr) float64 {
 	share := 1.0
 	for _, c := range conds {
 		op, x, y := comparison(c)
-		bound, isConst := y.(expr.Const)
-		at, ok := Position(bound.T.ID, bound.Value)
-		if mirrored[op] == "" || !isConst || !ok {
+		at, ok := 0.0, false
+		if mirrored[op] != "" {
+			at, ok = r.position(y)
+		}
+		if !ok {
 			share *= r.shareOf(c)
 			continue
 		}
@@ -138,6 +143,26 @@ func (r Relation) share(conds []expr.Expr) float64 {
 		share *= (1 - v.NullShare) * max((in.high-in.low)/(v.Max-v.Min), minRangeShare, 1/max(1, v.Distinct))
 	}
 	return share
+}
+
+// position returns the Position of a bound that is known while planning, such as a date plus an interval.
+func (r Relation) position(bound expr.Expr) (float64, bool) {
+	if c, ok := bound.(expr.Const); ok {
+		return Position(c.T.ID, c.Value)
+	}
+	isUnknown := func(e expr.Expr) bool {
+		_, isParam := e.(expr.Param)
+		return isParam
+	}
+	if r.evaluate == nil || hasColumns(bound) || expr.Any(bound, isUnknown) ||
+		expr.VolatilityOf(bound) != function.Immutable || expr.EffectOf(bound) >= expr.Raises {
+		return 0, false
+	}
+	value, err := r.evaluate(bound)
+	if err != nil {
+		return 0, false // the statement reports it, if it comes to the condition
+	}
+	return Position(bound.Type().ID, value)
 }
 
 // shareOf returns the fraction of the rows on which one condition holds.
@@ -165,11 +190,14 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 		}
 		return negateIf(c.Not, EqualShare)
 	}
-	if op, x, y := comparison(cond); op == "=" || op == "<>" {
+	switch op, x, y := comparison(cond); op {
+	case "=", "<>":
 		if hasColumns(y) {
 			return negateIf(op == "<>", EqualShare)
 		}
 		return negateIf(op == "<>", r.equalShare(x))
+	case "~~", "~~*", "!~~", "!~~*": // people search with LIKE for what is rare
+		return negateIf(op[0] == '!', max(EqualShare, r.equalShare(x)))
 	}
 	return OtherShare
 }
@@ -189,8 +217,8 @@ func (r Relation) equalShare(e expr.Expr) float64 {
 	return EqualShare
 }
 
-// groups returns the number of different combinations of the keys.
-func (r Relation) groups(keys []expr.Expr) float64 {
+// Groups returns the number of different combinations of the keys.
+func (r Relation) Groups(keys []expr.Expr) float64 {
 	groups := 1.0
 	for _, k := range keys {
 		c := r.describe(k)
@@ -208,7 +236,7 @@ func (r Relation) groups(keys []expr.Expr) float64 {
 
 // aggregate returns one row for each group. key returns the key that a result column holds, or nil.
 func (r Relation) aggregate(keys []expr.Expr, key func(index int) expr.Expr) Relation {
-	return r.project(key).withRows(r.groups(keys))
+	return r.project(key).withRows(r.Groups(keys))
 }
 
 func (r Relation) limit(count expr.Expr) Relation {

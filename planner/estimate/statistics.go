@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // Statistics describes the rows of a table at the time when it was sampled. It is immutable.
@@ -45,12 +46,14 @@ func Position(t types.ID, d vector.Datum) (float64, bool) {
 	}
 }
 
-// Source is what the planner knows about the contents of tables. Either function may be nil.
+// Source is what the planner knows about the contents of tables. Each function may be nil.
 type Source struct {
 	// Rows returns the approximate number of rows that a table has now.
 	Rows func(*schema.Table) (rows int64, ok bool)
 	// Statistics returns nil for a table that has not been sampled.
 	Statistics func(*schema.Table) *Statistics
+	// Evaluate computes an immutable expression without columns.
+	Evaluate func(expr.Expr) (vector.Datum, error)
 }
 
 // UnknownRows is the assumed size of a table without a row count.
@@ -97,7 +100,7 @@ func (s Source) statistics(t *schema.Table) *Statistics {
 // negative number.
 func (s Source) table(t *schema.Table, ordinal func(int) int) Relation {
 	rows, stats := max(1, s.TableRows(t)), s.statistics(t)
-	return Relation{Rows: rows, column: func(i int) column {
+	return Relation{Rows: rows, evaluate: s.Evaluate, column: func(i int) column {
 		o := ordinal(i)
 		if o < 0 {
 			return column{}

@@ -129,6 +129,8 @@ type (
 		PerRange bool
 		// PerRow says that Right is evaluated for each left row even if it reads no left column.
 		PerRow bool
+		// BuildLeft says that a Semi or Anti join should keep its left side in memory, as the smaller one.
+		BuildLeft bool
 		// Param is the parameter of a physical.Feed that the join may have, 0 if none.
 		Param int
 		// LeftOrder and RightOrder, columns that On finds equal in pairs, are the orders

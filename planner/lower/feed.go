@@ -82,6 +82,9 @@ func seekingScan(n physical.Node, key expr.Expr) *physical.Scan {
 			}
 			key = x.Keys[c.Index]
 		case *physical.Join:
+			if width := len(x.Left.Fields()); x.Only != physical.AllRows && c.Index >= width {
+				return seekingScan(x.Right, expr.Column{Index: c.Index - width, T: c.T})
+			}
 			if x.Kind == physical.Right || x.Kind == physical.Full || c.Index >= len(x.Left.Fields()) {
 				return nil
 			}
@@ -176,6 +179,9 @@ func origin(n physical.Node, col int) (physical.Node, int) {
 			}
 			n, col = x.Input, c.Index
 		case *physical.Join:
+			if width := len(x.Left.Fields()); x.Only != physical.AllRows && col >= width {
+				return origin(x.Right, col-width)
+			}
 			if x.Kind == physical.Right || x.Kind == physical.Full || col >= len(x.Left.Fields()) {
 				return nil, 0
 			}

@@ -1,6 +1,8 @@
 package lower
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -22,6 +24,9 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 			return r
 		}
 		n = unordered(n).(*logical.Join)
+	}
+	if n.BuildLeft {
+		return lowerReversed(n, need)
 	}
 	in := plus(need, n.On...)
 	left := lower(n.Left, in)
@@ -73,6 +78,29 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	j.Out = append(j.Out, right.node.Fields()...)
 	both.node, both.chain = j, left.chain
 	return both
+}
+
+// lowerReversed lowers a semi or anti join that should build its left side.
+func lowerReversed(n *logical.Join, need logical.Set) rel {
+	left, right := logical.Columns(n.Left), logical.Columns(n.Right)
+	hasKey := slices.ContainsFunc(n.On, func(c expr.Expr) bool {
+		_, _, ok := hashKeys(c, left, right, false)
+		return ok
+	})
+	// The usual join searches by inequalities and stops at a row's first partner, which saves more.
+	if !hasKey || len(inequalities(n.On, left, right)) > 0 {
+		usual := *n
+		if usual.BuildLeft = false; n.Kind == physical.Anti {
+			usual.Param = 0 // it needs the left rows without a partner
+		}
+		return lowerJoin(&usual, need)
+	}
+	r := lowerJoin(&logical.Join{Kind: physical.Right, Left: n.Right, Right: n.Left, On: n.On, Param: n.Param}, need)
+	j := r.node.(*physical.Join) //nolint:errcheck // a plain right join is lowered to nothing else
+	if j.Only = physical.Matched; n.Kind == physical.Anti {
+		j.Only = physical.Unmatched
+	}
+	return r
 }
 
 // hashKeys splits an equality into a left and a right key of one type; ok is

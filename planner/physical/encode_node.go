@@ -283,7 +283,7 @@ func (c *coder) node(v *Node) {
 		enum(c, &n.Mode, Final+1)
 		c.fields(&n.Out)
 	case *Join:
-		enum(c, &n.Kind, AntiNull+1)
+		c.joinKind(n)
 		c.node(&n.Left)
 		c.node(&n.Right)
 		c.exprs(&n.LeftKeys)
@@ -544,4 +544,14 @@ func (c *coder) keyCond(k *KeyCond) {
 func (c *coder) bound(b *Bound) {
 	enum(c, &b.Op, Greater+1)
 	c.expr(&b.Value)
+}
+
+// joinKind codes Kind and Only in one byte. Only is zero in every fragment, so nodes of releases that do
+// not know it read the byte as Kind.
+func (c *coder) joinKind(n *Join) {
+	const kinds = byte(AntiNull + 1)
+	both := byte(n.Kind) + kinds*byte(n.Only)
+	if enum(c, &both, kinds*byte(Unmatched+1)); c.reading {
+		n.Kind, n.Only = JoinKind(both%kinds), RightRows(both/kinds)
+	}
 }

@@ -203,7 +203,10 @@ type (
 		// right rows by them and search, instead of trying all rows that have a left row's key.
 		Inequalities []Inequality
 		// Feed, if not nil, tells scans below Left which of their rows can find a partner.
-		Feed                *Feed
+		Feed *Feed
+		// Only makes a Right join a semi or anti join whose result comes from the side that is built.
+		// Its left columns are always NULL then.
+		Only                RightRows
 		Merge               Merge
 		Asof                Asof
 		LeftTime, RightTime expr.Expr // of equal types; nil without Asof
@@ -589,6 +592,16 @@ const (
 	// AntiNull is NOT IN: no row when the right side holds a NULL, and rows with
 	// a NULL key only when the right side is empty.
 	AntiNull
+)
+
+// RightRows says which rows a Right join returns.
+type RightRows uint8
+
+// The results of a Right join.
+const (
+	AllRows   RightRows = iota // all pairs, and the right rows without a partner
+	Matched                    // each right row that has a partner, once
+	Unmatched                  // the right rows without a partner
 )
 
 // Merge says in which order the sides of a join come, if that serves it.

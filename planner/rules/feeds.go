@@ -9,7 +9,7 @@ import (
 // numbered from next on, by which it may tell its left side what can have one.
 func Feeds(n logical.Node, next int) logical.Node {
 	number := func(j *logical.Join) logical.Node {
-		if j.Lateral || j.Asof || len(j.On) == 0 || j.Kind != physical.Inner && j.Kind != physical.Right && j.Kind != physical.Semi {
+		if j.Lateral || j.Asof || len(j.On) == 0 || j.Kind != physical.Inner && j.Kind != physical.Right && j.Kind != physical.Semi && !j.BuildLeft {
 			return j
 		}
 		c := *j

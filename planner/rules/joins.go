@@ -39,7 +39,42 @@ func (o *joinOrder) visit(n logical.Node) logical.Node {
 	if j, ok := n.(*logical.Join); ok && j.Kind == physical.Left && !j.Lateral && !j.Asof && o.est.of(j.Right) > 2*o.est.of(j.Left) && !readsCatalogOnly(j) {
 		return &logical.Join{Kind: physical.Right, Left: j.Right, Right: j.Left, On: j.On}
 	}
+	if j, ok := n.(*logical.Join); ok && o.shouldBuildLeft(j) {
+		reversed := *j
+		reversed.BuildLeft = true
+		return &reversed
+	}
 	return n
+}
+
+// cheapBuildRows is the size up to which a subquery is built whatever the other side seems to have.
+const cheapBuildRows = 1000
+
+// shouldBuildLeft reports whether j is a semi or anti join whose subquery is much larger than its left side.
+func (o *joinOrder) shouldBuildLeft(j *logical.Join) bool {
+	if j.Kind != physical.Semi && j.Kind != physical.Anti || j.Lateral {
+		return false
+	}
+	if o.est.of(j.Right) <= max(cheapBuildRows, streamBias*o.est.of(j.Left)) || readsCatalogOnly(j.Right) {
+		return false
+	}
+	// Without other conditions, the usual join keeps only the subquery's distinct keys.
+	on := estimate.SplitCondition(j.On, logical.Columns(j.Left), logical.Columns(j.Right))
+	if len(on.LeftKeys) == 0 || on.Others == 0 && o.est.Of(j.Right).Groups(on.RightKeys) <= o.est.of(j.Left) {
+		return false
+	}
+	// All left rows are read before the first result, which a LIMIT must not be able to notice.
+	return logical.EffectOf(j) == expr.Pure && !logical.Volatile(j) && hasKnownEnd(j.Left)
+}
+
+// hasKnownEnd reports whether all rows of n come from tables and lists of values. A recursion or a
+// set-returning function may rely on a LIMIT to stop it.
+func hasKnownEnd(n logical.Node) bool {
+	switch n.(type) {
+	case *logical.Recursive, *logical.CTEScan, *logical.ProjectSet, *logical.Input:
+		return false
+	}
+	return !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !hasKnownEnd(in) })
 }
 
 // readsCatalogOnly reports whether system tables are the only source of rows of the nodes.

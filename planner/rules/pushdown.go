@@ -197,6 +197,7 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 		toLeft, all = split(all, left.Covers)
 		toRight, all = split(all, right.Covers)
 		on = all
+		toLeft, toRight = append(toLeft, impliedForSide(on, left)...), append(toRight, impliedForSide(on, right)...)
 	case physical.Left:
 		toLeft, stay = split(conds, left.Covers)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })

@@ -48,7 +48,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		return w.With([]logical.Node{query, input}), nil
 	}
 	next := o.Params + 1
-	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics}
+	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate}
 	est, partitions := newEstimator(tables), expander{Options: o}
 	for _, rule := range []func(logical.Node) logical.Node{
 		HideExpired,

@@ -49,5 +49,5 @@ func (s *Session) analyzeTables(ctx context.Context, tables []*schema.Table, all
 
 // estimates returns what the planner knows about the contents of tables.
 func (e *Engine) estimates() estimate.Source {
-	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.Of}
+	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.Of, Evaluate: e.evaluateConstant}
 }
