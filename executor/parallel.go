@@ -113,7 +113,7 @@ func (c *chain) Open(q *op.Context) (workers int, err error) {
 
 // aloneBatches is how many full batches one worker has read before a second is of any use:
 // starting it takes 100 µs, in which queries of few expressions read 10,000 to 50,000 rows.
-const aloneBatches = 4
+const aloneBatches = 8
 
 // open opens the scans below n and returns how many shards they read, but for small ones.
 func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {

@@ -36,7 +36,7 @@ type bucketCounter struct {
 	flip    int64        // complements values in a descending scan, so that less is always earlier
 	first   []seenBucket // in order, at most enough
 	refined int          // batches since the last one that had a new bucket for first
-	slice   int64        // the start of the slice of the last batch
+	slice   int64        // the start of the slice, or of the shard, of the last batch
 	sel     []uint16
 }
 

@@ -39,6 +39,7 @@ func (db *DB) initReadPath() {
 		Dropped: db.gone.has, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows, SpanShards: o.spanShards,
+			Times: new(colscan.TimeCache),
 		},
 	}
 	db.sites = remotescan.Env{Node: site{db}, Local: &db.local, Writes: &db.buffers, Router: db.router, Logger: o.Logger}

@@ -21,8 +21,12 @@ func (m *morsel) inSegment() bool { return m.window.extent.kind == fromSegment }
 func (m *morsel) Segment() (id segment.ID, ok bool) { return m.window.extent.id, m.inSegment() }
 
 func (m *morsel) Times() (lo, hi int64, ok bool) {
-	if m.inSegment() {
-		return read.ShardTimes(m.Table, m.window.first, m.window.last)
+	if w := &m.window; m.inSegment() {
+		lo, hi, ok = read.ShardTimes(m.Table, w.first, w.last)
+		if t := &w.source.entered.times; ok && t.IsComplete && w.first == w.last {
+			lo, hi = t.Min, t.Max+1
+		}
+		return lo, hi, ok
 	}
 	return read.ShardTimes(m.Table, m.First, m.Last)
 }

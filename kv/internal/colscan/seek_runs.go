@@ -94,7 +94,7 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 	if r.column < 0 || !sh.Sorted || int(sh.Rows) < c.scan.Env.SearchRows || sh.ID.Partition == schema.NullPartition {
 		return false, nil
 	}
-	cuts := c.times.cuts(c.scan.Spec.Table, sh.ID)
+	cuts := c.cutsEntered()
 	if !cuts && r.end == wholeRuns || r.short.header == src.header && r.short.number == number || !c.ordered(src.header) {
 		return false, nil
 	}

@@ -49,7 +49,7 @@ func (c *Source) KeepTimes(lo, hi int64) {
 // seekTimes is seek for the wanted times.
 func (c *Source) seekTimes(src *extent, w *window, start, n int) (int, error) {
 	r, sh := &c.times, &src.header.Shards[src.shard.number]
-	if sh.Rows < timeSeekRows || sh.ID.Partition == schema.NullPartition || !r.cuts(c.scan.Spec.Table, sh.ID) {
+	if sh.Rows < timeSeekRows || sh.ID.Partition == schema.NullPartition || !c.cutsEntered() {
 		return n, nil
 	}
 	ch, err := w.chunk(r.column)

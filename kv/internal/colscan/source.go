@@ -20,6 +20,7 @@ type Env struct {
 	// Group returns a group that has a replica on this node.
 	Group   func(schema.GroupID) (*replica.Group, error)
 	Changes *ChangeCache
+	Times   *TimeCache
 	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
 	// shards are read several at a time.
 	SearchRows int
@@ -89,9 +90,10 @@ type Source struct {
 	first bool   // the unit is among these
 	slots []slot // by column of the scan
 	// seeker finds the rows of the wanted series.
-	seeker seeker
-	times  timeRange // of the wanted rows
-	runs   runSeeker
+	seeker  seeker
+	times   timeRange // of the wanted rows
+	runs    runSeeker
+	entered enteredShard
 	// locators are asked for: then changed shards are not read from segments.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted

@@ -44,6 +44,7 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			group, start := c.groups.Group(src.header, src.at)
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
+			c.enterShard(src)
 			sought, err := c.skipGroups(src, w, n)
 			if !sought && err == nil {
 				sought, err = c.seekRuns(src, w, n)

@@ -121,7 +121,7 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	if err := sn.readFrom(ctx, sc, shards); err != nil {
 		return err
 	}
-	sc.cutRows(shards)
+	sc.cutRows(sc.pruneOverflow(shards))
 	return nil
 }
 

@@ -31,8 +31,8 @@ type Scan struct {
 	// view has the groups of the shards, and moves the shards of which the store may have a second copy.
 	view  *cluster.View
 	moves replica.Moves
-	// afterGap has the shards that follow a pruned partition in their group. Each begins a unit, because
-	// a unit's key range would otherwise include that partition again.
+	// afterGap has the shards that follow a pruned shard in their group. Each begins a unit, because
+	// a unit's key range would otherwise include that shard again.
 	afterGap map[schema.ShardID]bool
 
 	cutting sync.Mutex // guards the next three fields from the first Open on

@@ -1,0 +1,54 @@
+package localscan
+
+import (
+	"math"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// pruneOverflow removes the shards of overflowing slices whose rows are known to lie outside the time
+// bounds; see colscan.TimeCache. The scan must have passed the barriers of the shards, which are in order.
+func (s *Scan) pruneOverflow(shards []schema.Shard) []schema.Shard {
+	if !s.spec.Table.Sliced() || len(s.own) > 0 || !s.readsColumns() {
+		return shards
+	}
+	kept := shards[:0]
+	var inGap map[schema.GroupID]bool
+	for i := range shards {
+		sh := &shards[i]
+		overflows := sh.ID.Sequence > 0 || i+1 < len(shards) && shards[i+1].ID.Sequence > 0
+		if overflows && s.missesTimes(sh) {
+			if inGap == nil {
+				inGap = map[schema.GroupID]bool{}
+			}
+			inGap[sh.Group] = true
+			continue
+		}
+		if inGap != nil && inGap[sh.Group] {
+			if s.afterGap == nil {
+				s.afterGap = map[schema.ShardID]bool{}
+			}
+			s.afterGap[sh.ID], inGap[sh.Group] = true, false
+		}
+		kept = append(kept, *sh)
+	}
+	return kept
+}
+
+// missesTimes reports whether a shard certainly has no row within the time bounds.
+func (s *Scan) missesTimes(sh *schema.Shard) bool {
+	lo, hi := s.spec.Lo, s.spec.Hi
+	if sh.ID.Partition == schema.NullPartition || lo <= sh.ID.Start && s.spec.Table.SliceEnd(sh.ID.Start) <= hi {
+		return false
+	}
+	times := s.env.Columns.Times.Request(sh.ID)
+	isOutside := times.Max < lo || hi <= times.Min && hi != math.MaxInt64 // the greatest bound includes infinity
+	if !times.IsComplete || !isOutside || times.Commit > s.at {
+		return false
+	}
+	var last [1]schema.Timestamp
+	if g := s.env.Host.Group(sh.Group); g != nil {
+		g.LastTS([]schema.ShardID{sh.ID}, last[:])
+	}
+	return last[0] == times.Commit
+}
