@@ -60,7 +60,7 @@ func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, isReused 
 		p, err = planner.Plan(q.Tree, o)
 		return p, false, err
 	}
-	estimates := hashEstimates(filled.Plan, estimate.Source{Rows: o.Rows, Statistics: o.Statistics})
+	estimates := hashEstimates(filled.Plan, estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate})
 	isSame, isKnown := t.verdicts[estimates]
 	if isSame {
 		return filled, true, nil

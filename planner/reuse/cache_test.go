@@ -173,6 +173,21 @@ func TestFollowsEstimates(t *testing.T) {
 	require.False(t, f.warm(query+"20000"), "the sides of the join have changed places")
 }
 
+// A literal keeps its value where that decides whether an expression matches a key.
+func TestMatchedKeys(t *testing.T) {
+	for _, query := range []string{
+		"SELECT 1 FROM cpu GROUP BY GROUPING SETS ((id), (id > 5)) HAVING id > %d",
+		"SELECT (SELECT host FROM tags WHERE id > %d) FROM cpu ORDER BY (SELECT host FROM tags WHERE id > 5)",
+		"SELECT (SELECT host FROM tags WHERE id > %d) FROM cpu GROUP BY (SELECT host FROM tags WHERE id > 5)",
+	} {
+		for _, values := range [][2]int{{5, 6}, {6, 5}} {
+			f := newFixture(t)
+			f.warm(fmt.Sprintf(query, values[0]))
+			require.False(t, f.check(fmt.Sprintf(query, values[1])), query)
+		}
+	}
+}
+
 // The types that a client gives to its parameters are part of the shape.
 func TestParameterTypes(t *testing.T) {
 	f := newFixture(t)

@@ -96,19 +96,37 @@ func (s *shape) visitQuery(stmt ast.Stmt) {
 	case *ast.Select:
 		s.visitWith(q.With)
 		for _, t := range q.Targets {
-			if sub, ok := t.Expr.(*ast.Subquery); ok {
+			if sub, ok := t.Expr.(*ast.Subquery); ok && !mayRepeatSubquery(q) {
 				s.visitQuery(sub.Query)
 			}
 		}
 		for _, t := range q.From {
 			s.visitTable(t)
 		}
-		s.visitConditions(q.Where, q.Having)
+		s.visitConditions(q.Where)
+		// A condition that equals a key of a grouping set is NULL in the other sets.
+		if !slices.ContainsFunc(q.GroupBy, func(e ast.Expr) bool { _, is := e.(*ast.Grouping); return is }) {
+			s.visitConditions(q.Having)
+		}
 	case *ast.SetOp:
 		s.visitWith(q.With)
 		s.visitQuery(q.Left)
 		s.visitQuery(q.Right)
 	}
+}
+
+// mayRepeatSubquery reports whether a key of q might repeat a subquery of its select list. The binder
+// matches the two by their text, including the literals.
+func mayRepeatSubquery(q *ast.Select) bool {
+	mayMatch := func(key ast.Expr) bool {
+		switch key.(type) {
+		case *ast.ColumnRef, *ast.Const:
+			return false
+		}
+		return true
+	}
+	return slices.ContainsFunc(q.GroupBy, mayMatch) || slices.ContainsFunc(q.DistinctOn, mayMatch) ||
+		slices.ContainsFunc(q.Tail.OrderBy, func(item ast.OrderItem) bool { return mayMatch(item.Expr) })
 }
 
 func (s *shape) visitWith(with *ast.With) {
