@@ -47,9 +47,13 @@ func (c *Cache) Clear() {
 	clear(c.counts)
 }
 
-// Plan is planner.Plan, and also reports whether it has spared the planning. o.Values is required.
+// Sizes lets the caller remember the bytes of the syntax tree and of the plan for all queries of a
+// template, because measuring them takes longer than filling the template. They are 0 at first.
+type Sizes struct{ Tree, Plan int64 }
+
+// Plan is planner.Plan. reused is nil unless it has spared the planning. o.Values is required.
 // Until the next Clear, the options may differ only in Params, the time and the sizes of tables.
-func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, isReused bool, err error) {
+func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, reused *Sizes, err error) {
 	defer c.shape.release()
 	var filled *planner.Prepared
 	t := c.templateOf(q, o)
@@ -58,12 +62,12 @@ func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, isReused 
 	}
 	if filled == nil {
 		p, err = planner.Plan(q.Tree, o)
-		return p, false, err
+		return p, nil, err
 	}
 	estimates := hashEstimates(filled.Plan, estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate})
 	isSame, isKnown := t.verdicts[estimates]
 	if isSame {
-		return filled, true, nil
+		return filled, &t.sizes, nil
 	}
 	if p, err = planner.Plan(q.Tree, o); err == nil && !isKnown {
 		if len(t.verdicts) == maxVerdicts {
@@ -71,7 +75,7 @@ func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, isReused 
 		}
 		t.verdicts[estimates] = reflect.DeepEqual(filled, p)
 	}
-	return p, false, err
+	return p, nil, err
 }
 
 // templateOf reads the shape of q, and returns its template. That is nil while the shape is rare.

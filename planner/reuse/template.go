@@ -35,6 +35,7 @@ type template struct {
 	// verdicts says whether the template has given the planner's own plan, by the hash of the estimates.
 	verdicts map[uint64]bool
 	bytes    int
+	sizes    Sizes
 }
 
 // A hole is a constant that each query supplies.

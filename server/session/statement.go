@@ -117,7 +117,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.Scope, v.Values, v.Relations)
 		defer o.Variables.Done()
 	}
-	prepared, err := s.templates.plan(s, st, stmt, key, o)
+	prepared, bytes, err := s.templates.plan(s, st, stmt, key, o)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (s *Session) planStatement(st *statement) (*plan, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	st.given = prepared.Params
-	p := &plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev()}
+	p := &plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev(), bytes: bytes}
 	st.plan = p
 	st.chargePlan(s)
 	return p, nil

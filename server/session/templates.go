@@ -7,6 +7,10 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 )
 
+// constantGrowth estimates the bytes of a constant for each byte of its literal. It covers a query
+// whose literals are longer than those that were measured.
+const constantGrowth = 8
+
 // planTemplates are the plans that a session reuses for queries with other literals.
 type planTemplates struct {
 	cache reuse.Cache
@@ -17,12 +21,13 @@ type planTemplates struct {
 	charges int
 }
 
-// plan is planner.Plan for tree, which is that of st.
-func (t *planTemplates) plan(s *Session, st *statement, tree ast.Stmt, key planKey, o planner.Options) (*planner.Prepared, error) {
+// plan is planner.Plan for tree, which is that of st. bytes is plan.size, or 0 if that is not known yet.
+func (t *planTemplates) plan(s *Session, st *statement, tree ast.Stmt, key planKey, o planner.Options) (_ *planner.Prepared, bytes int64, _ error) {
 	// A statement that is planned again reads its literals by the settings of its first plan.
 	query, isQuery := st.ast.(ast.Query)
 	if !isQuery || st.end == 0 || st.plan != nil || !key.settings.ReusePlans {
-		return planner.Plan(tree, o)
+		p, err := planner.Plan(tree, o)
+		return p, 0, err
 	}
 	before := t.cache.Bytes()
 	// On a busy node, new row counts and shards change the revision between any two refreshes of a
@@ -31,14 +36,18 @@ func (t *planTemplates) plan(s *Session, st *statement, tree ast.Stmt, key planK
 		t.cache.Clear()
 		t.key, t.level = key, o.Level
 	}
-	p, isReused, err := t.cache.Plan(reuse.Query{Tree: query, Text: st.text, Start: st.start, End: st.end}, o)
-	if isReused {
+	p, reused, err := t.cache.Plan(reuse.Query{Tree: query, Text: st.text, Start: st.start, End: st.end}, o)
+	if reused != nil {
 		s.recorder.CountReusedPlan()
+		if reused.Plan == 0 {
+			reused.Tree, reused.Plan = st.treeSize(), (&plan{Prepared: p, key: key}).size()
+		}
+		st.treeBytes, bytes = reused.Tree, reused.Plan+constantGrowth*int64(st.end-st.start)
 	}
 	if t.cache.Bytes() != before {
 		t.charge(&s.plans)
 	}
-	return p, err
+	return p, bytes, err
 }
 
 // charge charges the templates as one entry, so they are evicted together.

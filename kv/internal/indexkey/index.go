@@ -62,6 +62,7 @@ func Of(s *layout.Layout) []Index {
 			continue
 		}
 		x := Index{Index: &t.Indexes[i], pred: -1}
+		x.Fields = slices.Grow(x.Fields, len(x.Keys))
 		columns := make([]int, 0, len(x.Keys))
 		for k, key := range x.Keys {
 			c := key.Column
