@@ -59,3 +59,27 @@ func TestIndexWorthReading(t *testing.T) {
 	}
 	require.NoError(t, tx.Rollback(bg))
 }
+
+// Many prefixes of a regular table's key are looked up, unless a current segment is read faster.
+func TestPrefixesWorthLookingUp(t *testing.T) {
+	e := pathsEnv(t)
+	tbl := e.table(func(t *schema.Table) { t.Key, t.Time, t.Width, t.Origin = []int{1, 0}, -1, 0, 0 })
+	rows, ids := make([]row, 20000), make([]int, 20000)
+	for i := range rows {
+		rows[i], ids[i] = row{id: int64(i)}, i
+	}
+	for part := range slices.Chunk(rows, vector.MaxRows) {
+		e.insert(tbl, part...)
+	}
+	path := func(prefixes int) string {
+		tx := e.begin(ReadCommitted)
+		defer func() { require.NoError(t, tx.Rollback(bg)) }()
+		return describePath(t, tx, read.Spec{Table: tbl, Columns: []int{1}, KeyIn: intDatums(ids[:prefixes]...)})
+	}
+	require.Regexp(t, "^versions", path(300))
+	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.Contains(t, path(300), "from a segment")
+	require.Regexp(t, "^versions", path(10))
+	e.insert(tbl, row{id: -1})
+	require.Regexp(t, "^versions", path(300))
+}

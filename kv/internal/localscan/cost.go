@@ -2,11 +2,14 @@ package localscan
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -58,7 +61,36 @@ func (sn *Snapshot) worthLookup(sc *Scan) bool {
 	if len(s.Key)+1 < len(s.Table.Key) {
 		shards = max(1, sn.View.ShardCount(s.Table.Storage()))
 	}
-	return len(s.KeyIn)*shards <= MaxUnits
+	return len(s.KeyIn)*shards <= MaxUnits && !sn.segmentsBeatPrefixes(sc)
+}
+
+// prefixLookups is how many lookups of a whole key take as long as reading the rows of one key prefix
+// in one shard, which needs a unit and a seek in every level of the store. Obtained empirically.
+const prefixLookups = 8
+
+// segmentsBeatPrefixes reports whether KeyIn lists so many prefixes of a regular table's key that its
+// segments are read faster. Such a table usually hashes its whole key, so each prefix is sought in
+// every partition.
+func (sn *Snapshot) segmentsBeatPrefixes(sc *Scan) bool {
+	s, t := &sc.spec, sc.spec.Table
+	if t.Sliced() || len(t.Key) < 2 || len(s.Key) > 0 || len(s.KeyIn) <= shortKeyList ||
+		len(sc.own) > 0 || !colscan.Serves(s, sc.codec) {
+		return false
+	}
+	all, sought := sn.rowShards(s), sn.PrefixShards(&read.Spec{Table: t, Key: s.KeyIn[:1]})
+	return sn.Env.LookupCost(s)*prefixLookups*int64(len(sought)) > sn.rowsIn(all) &&
+		!slices.ContainsFunc(all, func(sh schema.Shard) bool { return !sn.isInSegment(t, sh) })
+}
+
+// isInSegment reports whether a segment has the current rows of a shard.
+func (sn *Snapshot) isInSegment(t *schema.Table, sh schema.Shard) bool {
+	g := sn.Env.Host.Group(sh.Group)
+	h, err := segment.Find(sn.Env.Data.Reader(), segment.ID{Group: sh.Group, Table: t.Storage(), Block: segment.Block(t, sh.ID.Start)})
+	if g == nil || h == nil || err != nil { // the lookups need no segment, so a damaged one is no error
+		return false
+	}
+	st, _ := g.Shard(sh.ID)
+	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool { return in.ID == sh.ID && in.LastTS == st.LastTS })
 }
 
 // rowsIn returns how many rows shards have.
