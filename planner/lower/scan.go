@@ -67,8 +67,7 @@ func WidensInteger(c expr.Call) bool {
 	return sig != nil && sig.Kind == function.Cast && isInt(sig.Args[0]) && isInt(c.T.ID) && sig.Args[0] < c.T.ID
 }
 
-// cheapFirst orders conjuncts: those that cannot fail and look at numbers
-// first, then other total ones, then the rest; each group as written.
+// cheapFirst orders conjuncts by their cost, and otherwise as they were written.
 func cheapFirst(conds []expr.Expr) []expr.Expr {
 	if len(conds) < 2 {
 		return conds
@@ -78,33 +77,43 @@ func cheapFirst(conds []expr.Expr) []expr.Expr {
 	return out
 }
 
-// cost is 0 for a total comparison of fixed-width values, 1 for other total
-// conditions, 2 for what may fail.
+// The costs of conditions, in the order in which they are evaluated.
+const (
+	comparesNumbers = iota // one comparison of fixed-width values
+	computesLittle         // arithmetic, or a comparison of text, which a dictionary often answers
+	extractsValues         // builds text or searches a document for each row
+	mayFail
+)
+
+// cost returns the highest of those costs that a part of e has.
 func cost(e expr.Expr) int {
-	worst, calls := 0, 0
+	worst, calls := comparesNumbers, 0
 	expr.Walk(e, func(x expr.Expr) bool {
 		switch x := x.(type) {
 		case expr.Call:
-			if calls++; calls > 1 && worst < 1 {
-				worst = 1
-			}
-			s := function.ByID(x.Func)
-			if s == nil || !s.Total {
-				worst = 2
-			}
-			for _, a := range x.Args {
-				if worst < 1 && wide(a) {
-					worst = 1
-				}
+			calls++
+			switch s := function.ByID(x.Func); {
+			case s == nil || !s.Total:
+				worst = mayFail
+			case worst < extractsValues && (wide(x) && s.Kind != function.Cast || slices.Contains(s.Args, types.JSONB)) &&
+				slices.ContainsFunc(x.Args, isColumn):
+				worst = extractsValues
+			case calls > 1 || slices.ContainsFunc(x.Args, wide):
+				worst = max(worst, computesLittle)
 			}
 		case expr.In:
-			if worst < 1 && wide(x.X) {
-				worst = 1
+			if wide(x.X) {
+				worst = max(worst, computesLittle)
 			}
 		}
-		return worst < 2
+		return worst < mayFail
 	})
 	return worst
+}
+
+func isColumn(e expr.Expr) bool {
+	_, ok := e.(expr.Column)
+	return ok
 }
 
 // wide reports whether e is a value of bytes.
