@@ -1,7 +1,10 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -36,8 +39,9 @@ func (s estimator) LookUpFirstRows(root logical.Node, next *int) logical.Node {
 		if !ok {
 			return n
 		}
-		rowCost, rows := lookupRowCost(one.scan, all.scan), s.of(all.scan)*share
-		if one.stopsEarly() {
+		// Conditions that the index does not decide may reject every row of a key.
+		rowCost, rows := lookupRowCost(one.scan, all.scan), s.table(all.scan)*share
+		if s.stopsEarly(one) {
 			rows = 1
 		}
 		if rowCost == 0 || s.of(j.Left)*(lookupStartCost(one.scan)+rows*rowCost) >= s.of(all.scan)*(1+sortRowCost) {
@@ -83,17 +87,49 @@ func (q firstRowsQuery) seeks() bool {
 	return len(within) > 0 && seeksSeries(q.sort.Input, q.distinct.Keys[0], within[0].Expr)
 }
 
-// stopsEarly reports whether the scan can end at its first row, because it reads in the wanted order.
-func (q firstRowsQuery) stopsEarly() bool {
-	if q.sort == nil {
-		return true
+// stopsEarly reports whether the first entry that the scan finds in an index, or in the primary key,
+// is the wanted row.
+func (s estimator) stopsEarly(q firstRowsQuery) bool {
+	scan := q.scan
+	if q.sort != nil {
+		scan, _ = belowProjects(s.want(q.sort.Input, q.sort.Keys, 1, 0)).(*logical.Scan)
+		if len(scan.Order) == 0 {
+			return false
+		}
 	}
-	by, ok := q.sort.Keys[0].Expr.(expr.Column)
-	if !ok {
-		return false
+	primary := make([]schema.IndexKey, len(scan.Table.Key))
+	for i, o := range scan.Table.Key {
+		primary[i].Column = o
 	}
-	_, ok = indexed(q.sort.Input, nil, by.Index)
-	return ok
+	return decidesScan(primary, scan) || slices.ContainsFunc(scan.Table.Indexes, func(x schema.Index) bool {
+		return x.State == schema.IndexReady && !x.Inverted && x.Predicate == "" && decidesScan(x.Keys, scan)
+	})
+}
+
+// decidesScan reports whether an index with these keys decides all conditions of a scan, and returns
+// the rows in the order of its first sort key.
+func decidesScan(keys []schema.IndexKey, scan *logical.Scan) bool {
+	decided, ordered := logical.Set{}, len(scan.Order) == 0
+	for _, k := range keys {
+		i := slices.Index(scan.Ordinals, k.Column)
+		if i < 0 || k.Column < 0 {
+			break
+		}
+		c := scan.Out[i]
+		if decided.Add(c.ID); fixes(scan.Filter, c.ID) {
+			continue
+		}
+		if !ordered && expr.Equal(scan.Order[0].Expr, c.Ref()) {
+			want := scan.Order[0]
+			noNulls := scan.Table.Columns[k.Column].NotNull || slices.Contains(expr.Columns(scan.Filter...), c.ID)
+			ordered = noNulls || (want.Desc == k.Desc) == (want.NullsFirst == k.NullsFirst)
+		}
+		break
+	}
+	return ordered && !slices.ContainsFunc(scan.Filter, func(c expr.Expr) bool {
+		_, testsNull := c.(expr.IsNull)
+		return !decided.Covers(c) || !testsNull && !simpleComparison(c)
+	})
 }
 
 // distinctToLimit replaces the DISTINCT ON of a firstRowsQuery that has only one key left by LIMIT 1.
