@@ -114,8 +114,9 @@ func (b *binder) removeColumn(t *schema.Table, i, pos int) error {
 	}
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(gone, x.Name) })
 	decides := func(list []int) bool { return slices.Contains(list, i) }
-	if segmentBy, orderBy := t.CompressionOrder(); decides(orderBy) {
-		setCompressionOrder(t, segmentBy, slices.DeleteFunc(slices.Clone(orderBy), func(o int) bool { return o == i }))
+	if segmentBy, orderBy := t.CompressionOrder(); len(orderBy) > 0 && (decides(segmentBy) || decides(orderBy)) {
+		isDropped := func(o int) bool { return o == i }
+		setCompressionOrder(t, slices.DeleteFunc(slices.Clone(segmentBy), isDropped), slices.DeleteFunc(slices.Clone(orderBy), isDropped))
 		b.altered.anew = true
 	}
 	if decides(t.OrderBy) && !t.HasExplicitOrder() {

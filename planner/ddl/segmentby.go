@@ -69,7 +69,7 @@ func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, res
 		switch {
 		case len(cols) > 0 && len(t.Key) > 0:
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by the primary key", w.Name)
-		case len(cols) > 0 && t.HasExplicitOrder():
+		case !reset && t.HasExplicitOrder():
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by order_by", w.Name)
 		case name == "orderby":
 			orderBy = cols
@@ -92,13 +92,16 @@ func setCompressionOrder(t *schema.Table, segmentBy, orderBy []int) (rewrite boo
 	rewrite = t.IndexesNeedOrder(order)
 	t.OrderSource, t.OrderWithin = schema.OrderFromSegmentBy, uint16(len(orderBy))
 	if len(order) == 1 {
-		// Nothing is asked for any more, so the next index may choose. Until then, a series that
+		// Nothing is asked for any more, so an index may choose. Until then, a series that
 		// segmentby has named stays together, and so does one that an index relies on.
 		if t.OrderSource = schema.OrderFromIndex; rewrite || len(oldOrderBy) == 0 {
 			return false
 		}
 	}
 	t.OrderBy, t.OrderedKeys = order, false
+	for i := 0; i < len(t.Indexes) && len(t.OrderBy) == 1; i++ {
+		t.AdoptOrder(&t.Indexes[i])
+	}
 	return rewrite
 }
 
