@@ -39,6 +39,11 @@ func (m missingBounds) isEmpty(n physical.Node) bool {
 		return slices.ContainsFunc(n.Filter, m.rejectsAll)
 	case *physical.Aggregate:
 		return len(n.Keys) > 0 && m.isEmpty(n.Input) // without keys it always returns a row
+	case *physical.Join:
+		needsBoth := n.Kind == physical.Inner || n.Kind == physical.Semi
+		return (needsBoth || n.Kind == physical.Left) && m.isEmpty(n.Left) || (needsBoth || n.Kind == physical.Right) && m.isEmpty(n.Right)
+	case *physical.ProjectSet:
+		return len(n.Calls) == 1 && n.Calls[0].Func == function.RollupPatch && m.includesAny(n.Calls[0].Args)
 	case *physical.Filter, *physical.Project, *physical.Gather:
 		return m.isEmpty(n.Inputs()[0])
 	}
@@ -51,10 +56,14 @@ func (m missingBounds) rejectsAll(cond expr.Expr) bool {
 	if !ok {
 		return false
 	}
-	if name := function.ByID(call.Func).Name; name != ">=" && name != "<=" {
+	if sig := function.ByID(call.Func); sig == nil || sig.Name != ">=" && sig.Name != "<=" {
 		return false
 	}
-	return slices.ContainsFunc(call.Args, func(arg expr.Expr) bool {
+	return m.includesAny(call.Args)
+}
+
+func (m missingBounds) includesAny(args []expr.Expr) bool {
+	return slices.ContainsFunc(args, func(arg expr.Expr) bool {
 		p, ok := arg.(expr.Param)
 		return ok && slices.Contains(m, p.N)
 	})

@@ -31,7 +31,7 @@ var order = []string{
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
 	"planner/privilege", "planner/policy", "planner/partition", "planner/physical", "planner/logical", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
-	"planner/ddl", "planner/estimate", "planner/lower", "planner/rules", "planner", "planner/reuse",
+	"planner/ddl", "planner/joingraph", "planner/estimate", "planner/lower", "planner/rules", "planner", "planner/reuse",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",

@@ -15,6 +15,7 @@ import (
 
 // client runs random statements on one connection.
 type client struct {
+	source
 	conn *pgx.Conn
 	rng  *rand.Rand
 	// keyed means that (device, ts) is unique.
@@ -79,6 +80,9 @@ func (c *client) value() string {
 	if c.rng.IntN(10) == 0 {
 		return "NULL::int"
 	}
+	if c.isShop {
+		return fmt.Sprint(c.rng.IntN(orderIDs))
+	}
 	return fmt.Sprint(c.rng.IntN(1000))
 }
 
@@ -88,6 +92,9 @@ func (c *client) row() string {
 
 // write changes the tables with one random statement.
 func (c *client) write(ctx context.Context) error {
+	if c.isShop && c.rng.IntN(4) > 0 {
+		return c.writeShop(ctx)
+	}
 	var sql string
 	switch n := c.rng.IntN(100); {
 	case n < 15: // rows in the order of time, as a collector sends them
@@ -200,7 +207,7 @@ func (c *client) compareReads(ctx context.Context, v view, read string, args []a
 	labelled := func(label, from string) string {
 		return fmt.Sprintf("SELECT '%s' || line FROM (%s) lines (line)", label, fmt.Sprintf(read, from))
 	}
-	statements := []string{labelled("v", v.name), labelled("q", "("+v.oracle()+")")}
+	statements := []string{labelled("v", v.name), labelled("q", "("+v.oracle(c.views())+")")}
 	if !stable {
 		statements = []string{strings.Join(statements, " UNION ALL ")}
 	}
@@ -272,7 +279,7 @@ func (c *client) transaction(ctx context.Context, between func() error) (err err
 		} else if err := between(); err != nil { // another session would wait for a writer's locks
 			return err
 		}
-		if err := c.compare(ctx, pick(c.rng, views...), repeatable); err != nil {
+		if err := c.compare(ctx, pick(c.rng, c.views()...), repeatable); err != nil {
 			return err
 		}
 	}
@@ -285,8 +292,8 @@ func (c *client) transaction(ctx context.Context, between func() error) (err err
 // compareInCursor changes the source while a cursor is open. The cursor must not see that, in the
 // view as little as in its query.
 func (c *client) compareInCursor(ctx context.Context) error {
-	v := pick(c.rng, views...)
-	err := c.exec(ctx, fmt.Sprintf("DECLARE c CURSOR FOR SELECT 'v' || x FROM %s x UNION ALL SELECT 'q' || x FROM (%s) x", v.name, v.oracle()))
+	v := pick(c.rng, c.views()...)
+	err := c.exec(ctx, fmt.Sprintf("DECLARE c CURSOR FOR SELECT 'v' || x FROM %s x UNION ALL SELECT 'q' || x FROM (%s) x", v.name, v.oracle(c.views())))
 	if err != nil {
 		return err
 	}
@@ -311,11 +318,11 @@ func (c *client) step(ctx context.Context, alone bool, between func() error) err
 		if err := c.write(ctx); err != nil {
 			return err
 		}
-		return c.compare(ctx, pick(c.rng, views...), alone)
+		return c.compare(ctx, pick(c.rng, c.views()...), alone)
 	case n < 50:
 		return c.write(ctx)
 	case n < 80:
-		v := pick(c.rng, views...)
+		v := pick(c.rng, c.views()...)
 		if err := c.refresh(ctx, v); err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ func (r *run) schema() string { return fmt.Sprint("seed", r.seed) }
 // newClient returns a client that is not connected yet.
 func (r *run) newClient() *client {
 	r.clients++
-	c := &client{rng: rand.New(rand.NewPCG(r.seed, r.clients)), keyed: r.source.key != "", head: windowEnd, focus: windowStart}
+	c := &client{source: r.source, rng: rand.New(rand.NewPCG(r.seed, r.clients)), keyed: r.source.key != "", head: windowEnd, focus: windowStart}
 	r.t.Cleanup(func() {
 		if c.conn != nil {
 			_ = c.conn.Close(context.Background()) // the server may have been killed
@@ -86,7 +86,7 @@ func (r *run) create(dsn string) *client {
 // finish compares every view before and after a refresh, and drops the schema.
 func (r *run) finish(c *client) {
 	ctx := r.t.Context()
-	for _, v := range views {
+	for _, v := range c.views() {
 		r.check(c, c.compareReads(ctx, v, everyRow, nil, true))
 		r.check(c, c.refresh(ctx, v))
 		r.check(c, c.compareReads(ctx, v, everyRow, nil, true))
@@ -217,7 +217,8 @@ func TestConcurrentClients(t *testing.T) {
 	args := []string{"--data", t.TempDir(), "--sql", fastitest.FreeAddress(t)}
 	server := fastitest.Start(t, args...)
 	dsn := server.DSN()
-	eachSeed(t, 1, func(r *run) {
+	eachSeed(t, 2, func(r *run) {
+		r.source.isShop = r.seed%3 == 2
 		c, w := r.create(dsn), &crowd{run: r}
 		w.work(4, func() string { return dsn }, func() {
 			w.await(80)
@@ -235,7 +236,8 @@ func TestConcurrentClients(t *testing.T) {
 // seeds that is the manager, which runs the background refreshes.
 func TestFailover(t *testing.T) {
 	cluster := fastitest.StartCluster(t)
-	eachSeed(t, 1, func(r *run) {
+	eachSeed(t, 2, func(r *run) {
+		r.source.isShop = r.seed%3 == 2
 		fastitest.AwaitLeaders(r.t, cluster.DSN(), len(cluster.Nodes))
 		// The nodes keep their addresses, but their fields change while they restart.
 		var dsns []string

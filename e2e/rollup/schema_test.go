@@ -10,13 +10,22 @@ import (
 // storage layer learns a row's time, and in how slices and buckets line up.
 type source struct {
 	key, width string
+	// isShop adds shopTables, and replaces the views with shopViews.
+	isShop bool
+}
+
+func (s source) views() []view {
+	if s.isShop {
+		return shopViews
+	}
+	return views
 }
 
 var sources = []source{
-	{"", "7 days"},
-	{", PRIMARY KEY (device, ts)", "1 day"},
-	{"", "100 hours"},
-	{", UNIQUE (device, ts)", "30 days"},
+	{key: "", width: "7 days"},
+	{key: ", PRIMARY KEY (device, ts)", width: "1 day"},
+	{key: "", width: "100 hours"},
+	{key: ", UNIQUE (device, ts)", width: "30 days"},
 }
 
 // The rows lie in a window that has a change of Berlin's clocks, a leap day and three ends of months.
@@ -55,10 +64,10 @@ var views = []view{
 }
 
 // oracle returns the view's query with every continuous aggregate in it replaced by its own query.
-func (v view) oracle() string {
+func (v view) oracle(views []view) string {
 	for _, inner := range views {
 		if inner.name == v.on {
-			return strings.Replace(v.query, "FROM "+v.on, fmt.Sprintf("FROM (%s) %s", inner.oracle(), v.on), 1)
+			return strings.Replace(v.query, "FROM "+v.on, fmt.Sprintf("FROM (%s) %s", inner.oracle(views), v.on), 1)
 		}
 	}
 	return v.query
@@ -75,7 +84,10 @@ func (s source) setup() []string {
 		fmt.Sprintf(`INSERT INTO readings SELECT t, (extract(epoch FROM t)::bigint / 60) %% %d, extract(minute FROM t)
 			FROM generate_series(%s, %s, '317 minutes') t`, devices, literal(windowStart), literal(windowEnd)),
 	}
-	for i, v := range views {
+	if s.isShop {
+		all = append(all, shopTables...)
+	}
+	for i, v := range s.views() {
 		all = append(all, v.create(i%3 != 1))
 	}
 	return all

@@ -17,13 +17,14 @@ type PerRange struct {
 	make  func(params []vector.Datum) (op.Operator, error)
 	kinds []vector.Kind // of the left columns
 
-	q     *op.Context
-	child *op.Context // with the parameters
-	right op.Operator // nil while none is open
-	batch *vector.Batch
-	todo  []uint16 // the rows of batch that have not been started
-	out   vector.Batch
-	guard func(last bool) error // see GuardRanges; nil for none
+	q        *op.Context
+	child    *op.Context // with the parameters
+	right    op.Operator // nil while none is open
+	batch    *vector.Batch
+	todo     []uint16 // the rows of batch that have not been started
+	out      vector.Batch
+	guard    func(last bool) error // see GuardRanges; nil for none
+	attached any                   // see AttachToRanges
 }
 
 // perRangeKey is the context key of the innermost PerRange.
@@ -36,6 +37,22 @@ func GuardRanges(q *op.Context, check func(last bool) error) {
 	if p, ok := q.Go.Value(perRangeKey{}).(*PerRange); ok {
 		p.guard = check
 	}
+}
+
+// AttachToRanges lets the function that returns the ranges of a PerRange pass a value to the functions
+// of its right side.
+func AttachToRanges(q *op.Context, value any) {
+	if p, ok := q.Go.Value(perRangeKey{}).(*PerRange); ok {
+		p.attached = value
+	}
+}
+
+// AttachedToRanges returns the value of AttachToRanges, or nil.
+func AttachedToRanges(q *op.Context) any {
+	if p, ok := q.Go.Value(perRangeKey{}).(*PerRange); ok {
+		return p.attached
+	}
+	return nil
 }
 
 func (p *PerRange) checkRanges(last bool) error {
@@ -139,7 +156,7 @@ func (p *PerRange) Close() (err error) {
 	if p.guard != nil && p.q.Go.Err() == nil { // a LIMIT has ended the read
 		err = errors.Join(err, p.checkRanges(true))
 	}
-	err, p.guard = errors.Join(err, p.left.Close()), nil
+	err, p.guard, p.attached = errors.Join(err, p.left.Close()), nil, nil
 	if p.child != nil {
 		p.child.Close()
 	}

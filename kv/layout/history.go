@@ -2,6 +2,7 @@ package layout
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -10,6 +11,14 @@ import (
 // transactions that begin at or after from.
 func HistoryStart(t *schema.Table, from schema.Timestamp) schema.Timestamp {
 	return from - min(from>>schema.LogicalBits, schema.Timestamp(t.History/1000))<<schema.LogicalBits
+}
+
+// TrackedHistory is how long a table keeps its old row versions for txn.ChangedRows.
+const TrackedHistory = 2 * time.Minute
+
+// TrackedStart is HistoryStart for TrackedHistory.
+func TrackedStart(from schema.Timestamp) schema.Timestamp {
+	return from - min(from>>schema.LogicalBits, schema.Timestamp(TrackedHistory.Milliseconds()))<<schema.LogicalBits
 }
 
 // WithDroppedColumns returns a table with all the columns that stored rows still have. Rewritten rows

@@ -103,6 +103,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 		return nil, err
 	}
 	g.m.prepGone, g.m.gaps = g.prepGone, h.gaps
+	g.m.rowLog = rowLog{tracked: h.tracksRows, maxBytes: int(min(maxRowLogBytes, h.opts.Data.CacheBytes()/rowLogShare))}
 	if err := g.m.openJournal(h.dir); err != nil {
 		return nil, errors.Join(err, g.m.close())
 	}

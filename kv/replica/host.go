@@ -194,9 +194,11 @@ type Host struct {
 	dir       *directory.Directory
 	// journalAllowed is the argument of AllowJournals.
 	journalAllowed atomic.Pointer[func(schema.TableID) bool]
-	oracle         atomic.Pointer[Oracle]
-	oracleSet      chan struct{} // closed when oracle is
-	setOnce        sync.Once
+	// rowsTracked is the function that TrackRows has set, or nil.
+	rowsTracked atomic.Pointer[func(schema.TableID) bool]
+	oracle      atomic.Pointer[Oracle]
+	oracleSet   chan struct{} // closed when oracle is
+	setOnce     sync.Once
 	// collectable says that a group that is led elsewhere has versions to collect.
 	collectable chan struct{}
 	// trimmed says that a group may have garbage to collect in the store.

@@ -78,6 +78,7 @@ type machine struct {
 	rows   newestRows
 	ends   ends
 	logged loggedShards
+	rowLog rowLog
 }
 
 // replicated is what the entries have made: the same in all replicas.

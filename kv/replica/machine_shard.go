@@ -47,6 +47,9 @@ type shard struct {
 	countedTS, missedTS schema.Timestamp
 	// changes says which times recent commits have affected, or is nil. It is not replicated.
 	changes *changeLog
+	// If logsRows is set, the group's rowLog has every row that commits above unloggedTS have written.
+	logsRows   bool
+	unloggedTS schema.Timestamp
 
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64
@@ -58,6 +61,7 @@ type shard struct {
 	addUntold         schema.Timestamp
 	addChange         loggedChange
 	addUnknownTS      schema.Timestamp // for changeLog.unknownTS
+	addLogged         bool             // rowLog has all rows of the entry so far
 	touched           bool
 }
 
@@ -320,6 +324,10 @@ func (m *machine) touch(s *shard, w *mvcc.Write, size int, ts schema.Timestamp) 
 	if !s.touched {
 		s.touched = true
 		m.touched = append(m.touched, s)
+		s.addLogged = m.rowLog.tracked != nil && m.rowLog.tracked(s.id.Table)
+	}
+	if s.addLogged {
+		m.rowLog.note(s, w, ts)
 	}
 	s.addRows += w.Delta()
 	s.addTS = max(s.addTS, ts)
@@ -375,6 +383,7 @@ func (m *machine) putShards() error {
 
 func (m *machine) publishShards() {
 	m.rows.publish()
+	m.rowLog.publish(m.touched)
 	for _, s := range m.touched {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
 		m.logged.publish(s)

@@ -79,6 +79,8 @@ type Options struct {
 	GroupRows int
 	// CompactRows is the fewest released rows of a table for which the store is compacted.
 	CompactRows int64
+	// IsTracked reports whether background packing leaves a table's versions for layout.TrackedHistory. It may be nil.
+	IsTracked func(storage schema.TableID) bool
 }
 
 // Status is what a Sealer remembers between passes.

@@ -511,7 +511,8 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		few := sh.Rows > 0 && sh.Rows < int64(s.opts.PackRows) // they stay versions
 		if packs && rests && !full && !few && c.PacksIn(sh.ID) {
 			// What a history may be asked for stays as it was written.
-			if keeps := c.Table().History > 0 && sh.LastTS > layout.HistoryStart(c.Table(), limit); keeps {
+			tracked := quiet > 0 && s.opts.IsTracked != nil && s.opts.IsTracked(sh.ID.Table) && sh.LastTS > layout.TrackedStart(limit)
+			if tracked || c.Table().History > 0 && sh.LastTS > layout.HistoryStart(c.Table(), limit) {
 				done = false
 			} else {
 				rest = append(rest, sh.ID)

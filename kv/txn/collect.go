@@ -158,6 +158,9 @@ func (db *DB) horizons() replica.Horizons {
 			h.Kept[t.Storage()] = layout.HistoryStart(t, h.All)
 		}
 	}
+	for id := range db.opts.Tracked() {
+		h.Kept[id] = min(h.Of(id), layout.TrackedStart(h.All))
+	}
 	return h
 }
 

@@ -76,6 +76,9 @@ type Options struct {
 	CollectInterval time.Duration
 	// Tables returns at least the tables that keep a history for ReadAt. Default: none.
 	Tables func() []*schema.Table
+	// Tracked returns the storages that ChangedRows will be asked about. It is called for every applied
+	// commit, so it must return at once. Default: none.
+	Tracked func() map[schema.TableID]bool
 	// Settle is told when the rows were committed that belong to a change of the metadata with
 	// this With.Since: who reads between the two would see only the change. Default: ignored.
 	Settle func(ctx context.Context, since, committed schema.Timestamp) error
@@ -179,6 +182,9 @@ func (o *Options) setDefaults() error {
 	if o.Tables == nil {
 		o.Tables = func() []*schema.Table { return nil }
 	}
+	if o.Tracked == nil {
+		o.Tracked = func() map[schema.TableID]bool { return nil }
+	}
 	if o.Settle == nil {
 		o.Settle = func(context.Context, schema.Timestamp, schema.Timestamp) error { return nil }
 	}
@@ -258,6 +264,7 @@ func New(o Options) (*DB, error) {
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
 	o.Host.AllowJournals(db.mayJournal)
+	o.Host.TrackRows(db.isTracked)
 	if o.Peers != nil {
 		db.router = o.Peers.Router
 	} else {

@@ -95,6 +95,7 @@ func (db *DB) startPeers() {
 	p.remove = append(p.remove, db.sites.Serve()...)
 	p.remove = append(p.remove,
 		db.router.Handle(remotescan.Method(methodChanges), db.serveChanges),
+		db.router.Handle(remotescan.Method(methodChangedRows), db.serveChangedRows),
 		db.validation.Serve(),
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
 		mux.Handle(methodLease, db.serveLease),

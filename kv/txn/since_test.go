@@ -3,6 +3,7 @@ package txn
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +52,7 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 		if s.at > tx.ReadTS() {
 			break
 		}
+		m.checkChangedRows(t, tx, view, s)
 		for _, pair := range [][2]map[string]row{{view, s.rows}, {s.rows, view}} {
 			for id, r := range pair[0] {
 				switch {
@@ -61,6 +63,34 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 					require.Greater(t, newestAt(set, r.ts), s.at, "%v in %v", r, set)
 				}
 			}
+		}
+	}
+}
+
+// checkChangedRows asserts that ChangedRows, if it knows them, returns the values in which a statement's
+// view differs from a snapshot, and none that neither of them has.
+func (m *model) checkChangedRows(t *rapid.T, tx *Txn, view map[string]row, s modelSnapshot) {
+	changes, err := ChangedRows(bg, tx, m.tbl, []int{0, 1, 2, 3}, s.at)
+	require.NoError(t, err)
+	if changes.IsUnknown {
+		return
+	}
+	surplus := map[[4]vector.Datum]int{}
+	for sign, rows := range map[int]map[string]row{1: view, -1: s.rows} {
+		for _, r := range rows {
+			var values [4]vector.Datum
+			for i, v := range batchOf([]row{r}).Cols[:4] {
+				values[i] = vector.At(v, 0)
+			}
+			surplus[values] += sign
+		}
+	}
+	for _, r := range changes.Rows {
+		require.Contains(t, surplus, [4]vector.Datum(r))
+	}
+	for values, n := range surplus {
+		if n != 0 {
+			require.Contains(t, changes.Rows, values[:])
 		}
 	}
 }
@@ -174,11 +204,54 @@ func FuzzChangeMessages(f *testing.F) {
 	f.Add(w.B)
 	f.Fuzz(func(t *testing.T, message []byte) {
 		readChangeQuery(wire.NewReader(message))
+		readRowQuery(wire.NewReader(message))
+		readRowChanges(wire.NewReader(message), 2)
 		r := wire.NewReader(message)
 		if set := readChangeSet(r); r.Err() == nil {
 			require.Equal(t, set.Newest(), ChangeSet{flatten(slices.Clone(set.Ranges)), set.Nulls}.Newest())
 		}
 	})
+}
+
+// A tracked table reports its changed rows after a garbage collection, also when later commits have
+// pushed their keys out of the row log. Any other table reports that it has forgotten them.
+func TestChangedRowsOutliveTheLog(t *testing.T) {
+	var tracked atomic.Pointer[map[schema.TableID]bool]
+	tracked.Store(new(map[schema.TableID]bool))
+	e := newEnv(t, func(o *Options) { o.Tracked = func() map[schema.TableID]bool { return *tracked.Load() } })
+	keyed := func(t *schema.Table) { t.Key = []int{0, 1} }
+	tbl, busy, other := e.table(keyed), e.table(keyed), e.table(keyed)
+	tracked.Store(&map[schema.TableID]bool{tbl.ID: true, busy.ID: true})
+	e.insert(tbl, row{100, 1, "a", 7})
+	e.insert(other, row{100, 1, "a", 7})
+	since := e.timestamp()
+	changes := func(of *schema.Table) RowChanges {
+		tx := e.begin(ReadCommitted)
+		defer func() { e.must(tx.Rollback(bg)) }()
+		_, err := e.db.Collect(bg)
+		e.must(err)
+		c, err := ChangedRows(bg, tx, of, []int{1}, since)
+		e.must(err)
+		return c
+	}
+	for _, from := range []*schema.Table{tbl, other} {
+		tx := e.begin(ReadCommitted)
+		rows := scan(t, tx, read.Spec{Table: from})
+		e.must(tx.Delete(bg, from, locatorsOf(rows), vector.Rows{N: 1}, batchOf(rowsOf(rows))))
+		e.must(tx.Commit(bg))
+	}
+	require.Equal(t, [][]vector.Datum{{vector.IntDatum(1)}}, changes(tbl).Rows)
+	require.True(t, changes(other).IsUnknown)
+
+	const commits, rowsPerCommit = 120, 500 // more than the largest log holds
+	for i := range int64(commits) {
+		var rows []row
+		for k := range int64(rowsPerCommit) {
+			rows = append(rows, row{i, k, "a", 0})
+		}
+		e.insert(busy, rows...)
+	}
+	require.Len(t, changes(busy).Rows, commits*rowsPerCommit)
 }
 
 // BenchmarkChangedSince asks about a table of 5,000 shards, of which one has changed.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -21,4 +22,40 @@ func (v *View) RollupsOn(source schema.ObjectID) []*schema.Object {
 	return slices.DeleteFunc(slices.Clone(v.Objects(schema.ViewObject)), func(o *schema.Object) bool {
 		return o.Rollup() == nil || o.Rollup().Source != source
 	})
+}
+
+// JoinedBy returns the tables that the query of a continuous aggregate reads beside its source.
+func (v *View) JoinedBy(o *schema.Object) (joined []*schema.Table) {
+	for _, ref := range o.View.Refs {
+		if t := v.TableByID(schema.TableID(ref.ID)); t != nil && ref.ID != o.Rollup().Source {
+			joined = append(joined, t)
+		}
+	}
+	return joined
+}
+
+// JoinedStorages returns a function that gives the storages of the tables that continuous aggregates
+// currently join. That function takes no lock, and its result must not be changed.
+func (c *Catalog) JoinedStorages() func() map[schema.TableID]bool {
+	type result struct {
+		identity *byte
+		storages map[schema.TableID]bool
+	}
+	var last atomic.Pointer[result]
+	return func() map[schema.TableID]bool {
+		v := c.View()
+		if r := last.Load(); r != nil && r.identity == v.identity {
+			return r.storages
+		}
+		storages := map[schema.TableID]bool{}
+		for _, o := range v.Objects(schema.ViewObject) {
+			if o.Rollup() != nil {
+				for _, t := range v.JoinedBy(o) {
+					storages[t.Storage()] = true
+				}
+			}
+		}
+		last.Store(&result{v.identity, storages})
+		return storages
+	}
 }

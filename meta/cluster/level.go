@@ -20,7 +20,7 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 9
+	MaxLevel = 10
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
@@ -109,6 +109,8 @@ const (
 	LevelCreationTimes = 9
 	// LevelTimeFunctions allows time partitioning functions. An earlier release would drop chunks by another column.
 	LevelTimeFunctions = 9
+	// LevelChangedRows allows asking a leader which rows have changed. An earlier release lacks that call.
+	LevelChangedRows = 10
 
 	firstRollingLevel = 2
 )

@@ -27,7 +27,8 @@ import (
 //
 // Each range is a scan of its own, and so reads only its own shards. If the defining query reads
 // another continuous aggregate, the stale range becomes that one's from and to. Otherwise each range
-// of the upper level would run all ranges of the lower one.
+// of the upper level would run all ranges of the lower one. A query with joins has two more branches
+// (patchParts).
 func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	rows := b.View().TableByID(o.Rollup().Rows)
 	stored := b.scan(rows, false, o.Name, false)
@@ -50,7 +51,22 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	all := perRange(ranges, b.appendParts(o, result{&logical.Filter{Input: stored, Conds: current}, storedCols}, stale))
+	parts := []result{{&logical.Filter{Input: stored, Conds: current}, storedCols}, stale}
+	if call := &ranges.Calls[0]; hasJoins(b, o) {
+		groups := namingColumns(stale)
+		if len(b.View().JoinedBy(o)) == 0 {
+			groups = nil // a change below makes whole buckets stale
+		}
+		call.Args = append(call.Args, expr.Const{T: types.Of(types.Int4), Value: vector.IntDatum(int64(len(groups)))})
+		if len(groups) > 0 {
+			patched, err := patchParts(b, o, call, groups)
+			if err != nil {
+				return result{}, err
+			}
+			parts = append(parts, patched...)
+		}
+	}
+	all := perRange(ranges, b.appendParts(o, parts...))
 	if source := b.View().RollupSource(o); source.Columns[source.Time].NotNull {
 		return all, nil
 	}
@@ -67,19 +83,28 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 
 // RollupRefresh binds the statement that computes the rows of a continuous aggregate for the times
 // from $1 to $2, both included, and inserts them into its table.
-func (b *Binder) RollupRefresh(o *schema.Object) (*bound.Statement, error) {
-	rows := b.View().TableByID(o.Rollup().Rows)
-	t := rows.Columns[rows.Time].Type
-	b.params = []types.Type{t, t}
-	r, err := b.rollupPart(o, &scope{}, []expr.Expr{expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t}})
+func (b *Binder) RollupRefresh(o *schema.Object, groups ...Match) (*bound.Statement, error) {
+	query, err := RollupGroups(b, o, groups)
 	if err != nil {
 		return nil, err
 	}
-	insert := &logical.Insert{Input: r.node, Table: rows}
-	for _, c := range r.cols {
+	insert := &logical.Insert{Input: query.Root, Table: b.View().TableByID(o.Rollup().Rows)}
+	for _, c := range query.Out {
 		insert.Row = append(insert.Row, c.ID)
 	}
 	return &bound.Statement{Root: insert, Tag: "INSERT", Writes: true}, nil
+}
+
+// timeParams declares $1 and $2 as times of a table, and returns them.
+func timeParams(b *Binder, table *schema.Table) []expr.Expr {
+	t := table.Columns[table.Time].Type
+	b.params = []types.Type{t, t}
+	return []expr.Expr{expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t}}
+}
+
+// rollupBetweenParams is rollupPart for the times from $1 to $2.
+func rollupBetweenParams(b *Binder, o *schema.Object) (result, error) {
+	return b.rollupPart(o, &scope{}, timeParams(b, b.View().TableByID(o.Rollup().Rows)))
 }
 
 // rollupPart binds the defining query of a continuous aggregate for the source rows whose time
@@ -201,7 +226,7 @@ func producerOf(n logical.Node, id int) (logical.Node, int) {
 }
 
 // rangesOf returns the call of a function that describes o, and its n result columns of type t.
-func (b *Binder) rangesOf(f function.ID, o *schema.Object, t types.Type, n int, args ...expr.Expr) (logical.Node, []expr.Expr) {
+func (b *Binder) rangesOf(f function.ID, o *schema.Object, t types.Type, n int, args ...expr.Expr) (*logical.ProjectSet, []expr.Expr) {
 	call := logical.SetCall{Func: f, Args: append([]expr.Expr{objectID(o.ID)}, args...)}
 	var refs []expr.Expr
 	for _, name := range []string{"stored_from", "stored_to", "stale_from", "stale_to"}[:n] {

@@ -12,7 +12,7 @@ func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
 	for _, b := range n.Binds {
 		bound.Add(b.Col.ID)
 	}
-	left := narrow(gather(lower(n.Left, bound), bound), bound)
+	left := narrow(gather(lower(withWantedBuckets(n), bound), bound), bound)
 	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right)}
 	// An uncorrelated subquery has one value for all rows, even if it is volatile.
 	a.Memo = a.Memo || n.Guard.ID != 0 && len(n.Binds) == 0 && !n.PerRow

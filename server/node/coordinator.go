@@ -205,6 +205,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		Data: n.data, Terms: inverted.AppendTerms,
 		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
+		Tracked: tables.JoinedStorages(),
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
 			Catalog: func() (reached, changed int64) {
@@ -261,7 +262,7 @@ func (n *Node) openEngine(c *coordinator) {
 	values.Zones = value.NewZones()
 	c.engine.Rollups = &rollup.Service{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Spool: n.spool, Values: values,
-		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock,
+		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock, Statistics: samples.Of,
 	}
 	c.db.OnDrop(c.engine.Rollups.BeforeDrop)
 	c.db.FilterExpiry(c.engine.Rollups.Droppable)

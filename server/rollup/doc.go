@@ -9,10 +9,20 @@
 // The planner turns a read into the stored rows of some ranges of time, UNION ALL the query over the
 // other ranges (planner/bind/select_rollup.go). The plan asks [Functions] for the ranges each time it
 // runs. They are the state at the statement's snapshot, less the buckets in which txn.ChangedSince
-// reports a change after the state's timestamp. A change in a joined table makes every bucket stale.
+// reports a change after the state's timestamp.
 //
 // A continuous aggregate on top of another reads that one as a view. It takes its changes from the
 // time-partitioned table at the bottom, so the levels can be refreshed in any order.
+//
+// # Joined tables
+//
+// txn.ChangedRows returns the old and new values of the rows that differ in the columns that the query
+// reads. A trace (trace.go) follows them to the source, which gives the buckets, and to a grouping
+// column, which gives the stale groups in those buckets. Wherever that fails, more becomes stale.
+//
+// Stale groups are never stored as such. A read computes them into a patch (patch.go), which replaces
+// their stored rows, and which later reads bring forward like a stored state. A refresh replaces the
+// stored rows (repair.go). Any other change of the state makes their buckets stale.
 //
 // # Refreshing
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/join"
 	"github.com/dejaq/fasti/executor/op"
@@ -11,11 +12,12 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// Functions is an op.System with the two functions that the plan of a read calls.
+// Functions is an op.System with the functions that the plan of a read calls.
 type Functions struct {
 	// Txn runs the statement, and Catalog is what the statement sees.
 	Txn     *txn.Txn
@@ -23,13 +25,16 @@ type Functions struct {
 	Service *Service
 }
 
-// Function returns nil, because both functions return sets.
+// Function returns nil, because all its functions return sets.
 func (Functions) Function(function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	return nil
 }
 
-// Set returns the code of function.RollupRanges and function.RollupNulls, and nil for any other.
+// Set returns the code of function.RollupRanges, RollupPatch and RollupNulls, and nil for any other.
 func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if id == function.RollupPatch {
+		return patchRows
+	}
 	if id != function.RollupRanges && id != function.RollupNulls {
 		return nil
 	}
@@ -40,7 +45,7 @@ func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 			return err
 		case id == function.RollupRanges && args[1].Null:
 		case id == function.RollupRanges:
-			return q.Explain(f.ranges(q, r, span{args[1].I, args[2].I}, add))
+			return q.Explain(f.ranges(q, r, args, add))
 		case len(f.Service.Cluster.View().Slice(r.source.Storage(), 0, schema.NullPartition)) > 0:
 			return add([]vector.Datum{vector.BoolDatum(true)})
 		}
@@ -48,26 +53,56 @@ func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 	}
 }
 
+// wantedBuckets returns the values of the bucket that the arguments of function.RollupRanges allow.
+func wantedBuckets(args []vector.Datum) span {
+	wanted := span{args[1].I, args[2].I}
+	for i := function.RollupRangesArgs + 1; i < len(args); i += 2 {
+		bound, value := physical.BoundOp(args[i].I), args[i+1].I
+		if bound == physical.Less {
+			value = addSaturating(value, -1)
+		}
+		if bound != physical.Less && bound != physical.AtMost {
+			wanted.from = max(wanted.from, value)
+		}
+		if bound != physical.Greater && bound != physical.AtLeast {
+			wanted.to = min(wanted.to, value)
+		}
+	}
+	return wanted
+}
+
 // ranges computes function.RollupRanges. The rows divide the wanted buckets into ranges that are
-// read from the stored rows and stale ranges that must be computed.
-func (f Functions) ranges(q *op.Context, r *rollup, wanted span, add func([]vector.Datum) error) error {
-	s, err := r.stateNow(q.Go, f.Txn)
+// read from the stored rows, stale ranges that must be computed, and ranges with a patch.
+func (f Functions) ranges(q *op.Context, r *rollup, args []vector.Datum, add func([]vector.Datum) error) (err error) {
+	reader, window := &snapshot{f.Service, f.Txn, f.Catalog, q.Workers}, r.buckets.covering(wantedBuckets(args))
+	p, groupColumns := &patch{}, 0
+	if len(args) > function.RollupRangesArgs {
+		groupColumns = int(args[function.RollupRangesArgs].I)
+		p, err = reader.patchFor(q.Go, r, window)
+	} else {
+		p.state, _, err = reader.stateNow(q.Go, r)
+	}
 	if err != nil {
 		return err
 	}
-	all, rev := spans{}.union(r.buckets.covering(wanted)), f.Service.Cluster.View().Rev()
-	// This follows stateNow, so it finds every drop that has hidden changes from stateNow.
+	s, all, rev := p.state, spans{}.union(window), f.Service.Cluster.View().Rev()
+	// This follows the search for changes, so it finds every drop that has hidden some.
 	if err := f.Service.atPresent(q.Go, func(present *txn.Txn) error { return f.allowForDrops(q.Go, present, r, &s, all) }); err != nil {
 		return err
 	}
-	stale := all.minus(s.stored())
-	stored := all.minus(stale)
+	var patched spans
+	width := 4
+	if groupColumns > 0 {
+		patched, width = s.partial.minus(s.frozen), 6+2*groupColumns
+	}
+	stored := all.intersect(s.stored())
+	stale := all.minus(stored).minus(patched)
 	if len(stale) > 0 {
 		join.GuardRanges(q, f.guard(q, r, stale, rev))
 	}
 	for len(stored)+len(stale) > 0 {
 		// A row has a stored range and the stale range after it. Either may be missing.
-		row := []vector.Datum{vector.NullDatum, vector.NullDatum, vector.NullDatum, vector.NullDatum}
+		row := slices.Repeat([]vector.Datum{vector.NullDatum}, width)
 		if len(stored) > 0 && (len(stale) == 0 || stored[0].from < stale[0].from) {
 			row[0], row[1], stored = vector.IntDatum(stored[0].from), vector.IntDatum(stored[0].to), stored[1:]
 		}
@@ -76,6 +111,55 @@ func (f Functions) ranges(q *op.Context, r *rollup, wanted span, add func([]vect
 		}
 		if err := add(row); err != nil {
 			return err
+		}
+	}
+	if len(patched) == 0 {
+		return nil
+	}
+	join.AttachToRanges(q, patchOfRead{p.rows, r.rows.Time})
+	return reader.patchedRanges(r, patched, s.groups, add)
+}
+
+// patchedRanges returns the rows of function.RollupRanges for the times in which some groups are stale.
+func (s *snapshot) patchedRanges(r *rollup, times spans, stale groupSet, add func([]vector.Datum) error) error {
+	joins, err := s.joinsOf(r.view)
+	if err != nil {
+		return err
+	}
+	row := slices.Repeat([]vector.Datum{vector.NullDatum}, 6)
+	for _, g := range joins.Groups {
+		values, t, array := stale[g.Ordinal], r.rows.Columns[g.Ordinal].Type, vector.NullDatum
+		if len(values) > 0 {
+			array = arrayOf(t, values.list(t))
+		}
+		row = append(row, array, vector.BoolDatum(values[vector.NullDatum]))
+	}
+	for _, x := range times {
+		row[4], row[5] = vector.IntDatum(x.from), vector.IntDatum(x.to)
+		if err := add(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// patchOfRead is what function.RollupRanges leaves for function.RollupPatch.
+type patchOfRead struct {
+	rows   [][]vector.Datum
+	bucket int // the ordinal
+}
+
+// patchRows computes function.RollupPatch.
+func patchRows(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+	p, ok := join.AttachedToRanges(q).(patchOfRead)
+	if !ok || len(args) == 1 {
+		return sqlerr.NotSupported("calling fasti_rollup_patch directly")
+	}
+	for _, row := range p.rows {
+		if t := row[p.bucket].I; args[1].I <= t && t <= args[2].I {
+			if err := add(row); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -88,7 +172,7 @@ func (f Functions) allowForDrops(ctx context.Context, present *txn.Txn, r *rollu
 	if err != nil {
 		return err
 	}
-	s.current = s.current.minus(lost) // the read of the lower level decides about these
+	s.markStale(lost) // the read of the lower level decides about these
 	frozen, err := f.Service.frozenAt(ctx, present, r)
 	if frozen = frozen.minus(s.frozen).intersect(wanted); len(frozen) == 0 || err != nil {
 		return err

@@ -32,6 +32,8 @@ const (
 	restFactor = 24
 	// maxRest bounds the pause, so that one slow query does not stop the other jobs for hours.
 	maxRest = time.Minute
+	// maxTraceRest bounds the pause after following joined tables. It is well below layout.TrackedHistory.
+	maxTraceRest = 30 * time.Second
 )
 
 // Window is the times that a refresh covers, as values of the bucket's type. A nil end is open.
@@ -89,7 +91,7 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 
 // invalidate stores a span of whole buckets as stale, also in the continuous aggregates above.
 func (c *change) invalidate(ctx context.Context, times span) error {
-	c.now.current = c.now.current.minus(spans{times})
+	c.now.markStale(spans{times})
 	if err := c.save(ctx, nil); err != nil {
 		return err
 	}
@@ -104,7 +106,7 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 		var rest span
 		err = s.update(ctx, id, s.Workers, func(c *change) error {
 			var piece spans
-			if piece, rest = c.nextPiece(times, nil); len(piece) == 0 {
+			if piece, rest = c.nextPiece(times, nil); len(piece) == 0 && !c.isBehind {
 				return nil
 			}
 			if c.dropping = dropping; dropping == nil {
@@ -112,8 +114,8 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 					return err
 				}
 			}
-			refreshed = true
-			return c.save(ctx, piece)
+			refreshed = refreshed || len(piece)+len(c.now.partial) > 0
+			return c.repairAndSave(ctx, piece)
 		})
 		times = rest
 	}
@@ -123,6 +125,9 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 // Maintain is the background job of the continuous aggregate whose rows t stores. It stores some of
 // the stale buckets that are no longer changing.
 func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error) {
+	if isDue, err := s.catchUp(ctx, t.RollupID()); !isDue || err != nil {
+		return err
+	}
 	began, budget := time.Now(), idleWork
 	busy, worked := false, false
 	times := span{math.MinInt64, math.MaxInt64}
@@ -133,12 +138,12 @@ func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error
 				return nil
 			}
 			recently := c.now.at - min(c.now.at, schema.Timestamp(quietTime.Milliseconds())<<schema.LogicalBits)
-			changing, err := c.changedSince(ctx, c.tx, recently)
-			if busy = len(changing) > 0; err != nil || busy && s.isResting() {
+			changing, err := c.changedSince(ctx, c.rollup, recently, c.staleIn(times))
+			if busy = len(changing.stale) > 0; err != nil || busy && s.isResting() {
 				return err
 			}
 			var piece spans
-			if piece, rest = c.nextPiece(times, changing); len(piece) == 0 {
+			if piece, rest = c.nextPiece(times, changing.stale); len(piece) == 0 {
 				return nil
 			}
 			if err := c.awaitDrop(ctx, busyWork); err != nil {
@@ -146,7 +151,7 @@ func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error
 				return err
 			}
 			worked = true
-			return c.save(ctx, piece)
+			return c.repairAndSave(ctx, piece)
 		})
 		// The query may fail for one bucket. That must not keep the later ones stale.
 		if times = rest; firstErr == nil && !errors.Is(err, errDropped) {
@@ -162,6 +167,31 @@ func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error
 	return firstErr
 }
 
+// catchUp stores the effect of the changes in joined tables. It reports whether the job should go on.
+//
+// It cannot wait for a quiet time or for the shared pause, because the old versions of those tables would
+// be collected. Instead each continuous aggregate has a short pause of its own.
+func (s *Service) catchUp(ctx context.Context, id schema.ObjectID) (isDue bool, err error) {
+	began := time.Now()
+	if r, err := lookUp(s.Catalog.View(), id, s.Values.Zones); err != nil || len(r.joined) == 0 {
+		return true, nil // the job reports the error
+	}
+	if next := s.nextTrace.get(id); next != nil && began.Before(*next) {
+		return false, nil
+	}
+	err = s.update(ctx, id, 1, func(c *change) error {
+		if !c.isBehind {
+			return nil
+		}
+		defer func() { s.nextTrace.put(id, new(time.Now().Add(min(restFactor*time.Since(began), maxTraceRest))), 0) }()
+		return c.repairAndSave(ctx, nil)
+	})
+	if errors.Is(err, errDropped) {
+		return false, nil
+	}
+	return true, err
+}
+
 func (s *Service) isResting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,9 +205,9 @@ func (s *Service) rest(d time.Duration) {
 	s.restUntil = time.Now().Add(min(max(0, time.Until(s.restUntil))+d, maxRest))
 }
 
-// staleIn returns the times in a span whose stored rows are neither current nor frozen.
+// staleIn returns the times in a span whose buckets are stale as a whole.
 func (c *change) staleIn(times span) spans {
-	return spans{}.union(times.intersect(c.buckets.all)).minus(c.now.current).minus(c.now.frozen)
+	return spans{}.union(times.intersect(c.buckets.all)).minus(c.now.current).minus(c.now.partial).minus(c.now.frozen)
 }
 
 // nextPiece returns the first stale spans in times, except for skip, that one transaction should

@@ -67,8 +67,8 @@ func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	c := &change{rollup: r, service: s, tx: tx, catalog: view, workers: 1}
-	if c.now, err = c.stateNow(ctx, tx); err != nil {
+	c := &change{rollup: r, snapshot: snapshot{s, tx, view, 1}}
+	if c.now, _, err = c.stateNow(ctx, r); err != nil {
 		return err
 	}
 	c.now.frozen = c.now.frozen.union(times)

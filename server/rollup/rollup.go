@@ -3,7 +3,6 @@ package rollup
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/read"
@@ -23,9 +22,16 @@ type rollup struct {
 	// query reads, also through other continuous aggregates.
 	source *schema.Table
 	joined []*schema.Table
-	// buckets are its own. levels are those of every continuous aggregate from the source up to it.
+	// buckets are its own. levels are the continuous aggregates from the source up to it.
 	buckets *buckets
-	levels  []*buckets
+	levels  []*level
+}
+
+// level is one continuous aggregate of a hierarchy, with the tables that its own query joins.
+type level struct {
+	*buckets
+	view   *schema.Object
+	joined []*schema.Table
 }
 
 // errDropped is returned for a continuous aggregate that does not exist.
@@ -38,18 +44,14 @@ func lookUp(view *catalog.View, id schema.ObjectID, zones *value.Zones) (*rollup
 	}
 	r := &rollup{view: o, rows: view.TableByID(o.Rollup().Rows), state: view.TableByID(o.Rollup().State), source: view.RollupSource(o)}
 	for ; o.Rollup() != nil; o = view.ObjectByID(o.Rollup().Source) {
-		level, err := newBuckets(o.Rollup().Bucket, r.rows.Columns[r.rows.Time].Type.ID, zones)
+		buckets, err := newBuckets(o.Rollup().Bucket, r.rows.Columns[r.rows.Time].Type.ID, zones)
 		if err != nil {
 			return nil, err
 		}
-		r.levels = append(r.levels, level)
-		for _, ref := range o.View.Refs {
-			if t := view.TableByID(schema.TableID(ref.ID)); t != nil && ref.ID != o.Rollup().Source {
-				r.joined = append(r.joined, t)
-			}
-		}
+		l := &level{buckets, o, view.JoinedBy(o)}
+		r.levels, r.joined = append(r.levels, l), append(r.joined, l.joined...)
 	}
-	r.buckets = r.levels[0]
+	r.buckets = r.levels[0].buckets
 	slices.Reverse(r.levels)
 	return r, nil
 }
@@ -96,48 +98,6 @@ func (r *rollup) readRecord(ctx context.Context, tx *txn.Txn, key int64) (_ []by
 		return nil, err
 	}
 	return []byte(vector.At(&column, 0).S), nil
-}
-
-// stateNow returns the state at the transaction's snapshot: the stored state without the buckets
-// that have changed since it was stored.
-func (r *rollup) stateNow(ctx context.Context, tx *txn.Txn) (state, error) {
-	stored, err := r.readState(ctx, tx)
-	if err != nil {
-		return state{}, err
-	}
-	now := state{at: tx.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
-	if len(stored.current) == 0 || now.inputs == nil || !slices.Equal(now.inputs, stored.inputs) {
-		return now, nil
-	}
-	changed, err := r.changedSince(ctx, tx, stored.at)
-	now.current = stored.current.minus(changed)
-	return now, err
-}
-
-// changedSince returns the buckets whose rows may differ between a timestamp and the transaction's
-// statement, which also sees the transaction's own writes.
-func (r *rollup) changedSince(ctx context.Context, tx *txn.Txn, since schema.Timestamp) (spans, error) {
-	for _, t := range r.joined {
-		changes, err := tx.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, since)
-		if err != nil || changes.Newest() > since {
-			return spans{r.buckets.all}, err
-		}
-	}
-	changes, err := tx.ChangedSince(ctx, r.source, math.MinInt64, math.MaxInt64, since)
-	if err != nil {
-		return nil, err
-	}
-	var changed spans
-	for _, c := range changes.Ranges {
-		if c.Newest > since {
-			changed = append(changed, timesOf(r.source, c.Lo, c.Hi))
-		}
-	}
-	// A bucket's value is among its times, so the buckets of one level are the changed times of the next.
-	for _, level := range r.levels {
-		changed = changed.union().aligned(level.covering)
-	}
-	return changed, nil
 }
 
 // maxCurrentSpans bounds state.current, and so the scans of one read. Beyond it the shortest spans

@@ -144,3 +144,24 @@ func TestTimesOfCoversEveryValueOfTheInstants(t *testing.T) {
 		})
 	}
 }
+
+// Bridging keeps the widest gaps.
+func TestBridged(t *testing.T) {
+	set := spans{{0, 1}, {3, 4}, {20, 21}, {25, 25}}
+	require.Equal(t, set, set.bridged(4))
+	require.Equal(t, spans{{0, 4}, {20, 25}}, set.bridged(2))
+	require.Equal(t, spans{{0, 25}}, set.bridged(1))
+}
+
+// A cache stays within both of its bounds by dropping what was used longest ago.
+func TestCacheIsBounded(t *testing.T) {
+	var c cache[int, int]
+	for i := range maxCached + 1 {
+		c.put(i, &i, 1)
+		require.NotNil(t, c.get(0))
+	}
+	require.Nil(t, c.get(1))
+	c.put(2, new(2), maxCachedBytes-1)
+	require.Len(t, c.entries, 2)
+	require.NotNil(t, c.get(0))
+}

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/replica"
@@ -18,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/parse"
@@ -58,6 +57,13 @@ type Service struct {
 	Version string
 	// Clock returns the present.
 	Clock func() time.Time
+	// Statistics is planner.Options.Statistics.
+	Statistics func(*schema.Table) *estimate.Statistics
+
+	analyses cache[schema.ObjectID, analysis]
+	patches  cache[patchKey, patch]
+	// nextTrace is when the background job may next follow the joined tables of a continuous aggregate.
+	nextTrace cache[schema.ObjectID, time.Time]
 
 	mu sync.Mutex
 	// restUntil is when the background job may next work beside a load.
@@ -69,20 +75,26 @@ type Service struct {
 // of two concurrent changes conflicts and is retried.
 type change struct {
 	*rollup
-	service *Service
-	tx      *txn.Txn
-	catalog *catalog.View
-	workers int
+	snapshot
 	// dropping is the table whose slices wait for the change, or nil.
 	dropping *schema.Table
 	// now is the state at the snapshot.
 	now state
+	// isBehind says that joined tables have been written since the state was stored. It must be stored
+	// again while they still have their old versions.
+	isBehind bool
 }
 
 // update runs f in a transaction and commits it. It tries again after a conflict.
 func (s *Service) update(ctx context.Context, id schema.ObjectID, workers int, f func(*change) error) error {
 	for attempt := 1; ; attempt++ {
 		err := s.attempt(ctx, id, workers, f)
+		if errors.Is(err, errRepairFailed) {
+			err = s.attempt(ctx, id, workers, func(c *change) error {
+				c.now.dropPartial()
+				return f(c)
+			})
+		}
 		if errors.Is(err, replica.ErrLockTimeout) {
 			return sqlerr.New(sqlerr.LockNotAvailable, "could not refresh a continuous aggregate: another refresh or a statement holds its locks")
 		}
@@ -119,14 +131,16 @@ func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, 
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	c := &change{service: s, tx: tx, catalog: s.Catalog.View(), workers: workers}
+	c := &change{snapshot: snapshot{s, tx, s.Catalog.View(), workers}}
 	if c.rollup, err = lookUp(c.catalog, id, s.Values.Zones); err != nil {
 		return err
 	}
 	c.catalog = c.catalog.In(c.view.Database)
-	if c.now, err = c.stateNow(ctx, tx); err != nil {
+	now, changed, err := c.stateNow(ctx, c.rollup)
+	if err != nil {
 		return err
 	}
+	c.now, c.isBehind = now, changed.ofJoined
 	if err := f(c); err != nil {
 		return err
 	}
@@ -142,6 +156,7 @@ func (c *change) save(ctx context.Context, stale spans) error {
 		}
 	}
 	// The state comes before the rows, so that a conflict is found before the work is done.
+	c.now.dropPartial()
 	c.now.current = c.now.current.union(stale...).longest(maxStoredSpans)
 	if err := c.writeState(ctx, c.rollup, &c.now); err != nil || len(stale) == 0 {
 		return err
@@ -185,12 +200,13 @@ func (c *change) restampDependents(ctx context.Context, r *rollup, changed span)
 		if err != nil {
 			return err
 		}
-		now, err := above.stateNow(ctx, c.tx)
+		now, _, err := c.stateNow(ctx, above)
 		if err != nil {
 			return err
 		}
 		stale := above.buckets.covering(changed)
-		now.current = now.current.minus(spans{}.union(stale))
+		now.dropPartial()
+		now.markStale(spans{}.union(stale))
 		if err := c.writeState(ctx, above, &now); err != nil {
 			return err
 		}
@@ -217,23 +233,6 @@ func (c *change) plan(format string, args ...any) (physical.Node, error) {
 	return p.Plan, nil
 }
 
-func (c *change) planOptions() planner.Options {
-	return planner.Options{
-		Catalog: storedTables{c.catalog}, View: c.catalog, Values: c.service.Values,
-		Rows: func(t *schema.Table) (int64, bool) {
-			rows, _, known := c.service.Cluster.View().TableRows(t.Storage())
-			return rows, known
-		},
-	}
-}
-
-// storedTables is a planner.Catalog in which the tables of continuous aggregates can be named.
-type storedTables struct{ view *catalog.View }
-
-func (s storedTables) Table(namespace, name string) (t *schema.Table, virtual bool) {
-	return s.view.Table(namespace, name), false
-}
-
 // run runs one statement of the transaction.
 func (c *change) run(ctx context.Context, plan physical.Node, params ...vector.Datum) error {
 	return c.query(ctx, plan, func(*vector.Batch) error { return nil }, params...)
@@ -244,22 +243,7 @@ func (c *change) query(ctx context.Context, plan physical.Node, emit func(*vecto
 	if err := c.tx.Statement(ctx); err != nil {
 		return err
 	}
-	s := c.service
-	env := &executor.Env{DB: c.tx}
-	bound := executor.Over(c.tx)
-	if env.Txn = bound; len(s.Cluster.View().Nodes()) > 1 {
-		env.Pushdown = &fragment.Coordinator{Router: bound, Network: s.DB.Network(), Version: s.Version}
-	}
-	root, err := executor.Build(plan, env)
-	if err != nil {
-		return err
-	}
-	q := op.NewContext(s.DB.Admission().Ensure(ctx), op.Options{
-		Memory: s.Memory, WorkMem: workMem, Spool: s.Spool.Space(-1), Workers: c.workers, Values: s.Values, Params: params,
-		System: Functions{Txn: c.tx, Catalog: c.catalog, Service: s}, Expiry: s.Clock(),
-	})
-	defer q.Close()
-	err = executor.Run(q, root, emit)
+	err := c.execute(ctx, plan, emit, params...)
 	if err == nil && c.tx.Outdated() {
 		return txn.ErrConflict
 	}

@@ -90,3 +90,12 @@ func (a spans) longest(n int) spans {
 	slices.SortStableFunc(byLength, func(x, y span) int { return cmp.Compare(uint64(y.to-y.from), uint64(x.to-x.from)) })
 	return spans(nil).union(byLength[:n]...)
 }
+
+// bridged returns at most n spans that contain a, by closing its narrowest gaps.
+func (a spans) bridged(n int) spans {
+	if len(a) <= n {
+		return a
+	}
+	all := spans{a.hull()}
+	return all.minus(all.minus(a).longest(n - 1))
+}

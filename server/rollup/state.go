@@ -18,6 +18,10 @@ type state struct {
 	inputs []schema.TableID
 	// frozen holds the times whose stored rows are final, because slices have been dropped there.
 	frozen spans
+	// In the times of partial, which are not in current, the stored rows were right except for groups.
+	// These two fields are not stored.
+	partial spans
+	groups  groupSet
 }
 
 const stateVersion = 1

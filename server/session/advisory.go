@@ -35,7 +35,7 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 	if id == "pg_snapshot_xip(pg_snapshot)" {
 		return runningIDs
 	}
-	if id == function.RollupRanges || id == function.RollupNulls {
+	if id == function.RollupRanges || id == function.RollupPatch || id == function.RollupNulls {
 		return f.rollupFunctions().Set(id)
 	}
 	return f.Reader.Set(id)

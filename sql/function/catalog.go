@@ -320,6 +320,7 @@ aclexplode(_text) grantor:oid,grantee:oid,privilege_type:text,is_grantable:bool 
 fasti_sequence(oid) last_value:int8,log_cnt:int8,is_called:bool v
 fasti_rollup_ranges(oid,int8,int8) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s
 fasti_rollup_nulls(oid) bool s
+fasti_rollup_patch(oid) bool s
 pg_sequence_parameters(oid) start_value:int8,minimum_value:int8,maximum_value:int8,increment:int8,cycle_option:bool,cache_size:int8,data_type:oid s
 pg_options_to_table(_text) option_name:text,option_value:text s
 _pg_expandarray(_int2) x:int2,n:int4
