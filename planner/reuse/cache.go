@@ -73,7 +73,7 @@ func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, reused *S
 		if len(t.verdicts) == maxVerdicts {
 			clear(t.verdicts)
 		}
-		t.verdicts[estimates] = reflect.DeepEqual(filled, p)
+		t.verdicts[estimates] = reflect.DeepEqual(filled, p) //nolint:govet // the only errors are notices, and a template has none
 	}
 	return p, nil, err
 }
