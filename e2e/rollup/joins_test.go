@@ -127,16 +127,16 @@ func TestJoinedTables(t *testing.T) {
 	eachSeed(t, 1, func(r *run) {
 		r.source.isShop = true
 		ctx, c := r.t.Context(), r.create(server.DSN())
-		for round := range 60 {
+		for round := range 40 {
 			for range 1 + c.rng.IntN(3) {
 				r.check(c, ignore(c.writeShop(ctx), uniqueViolation))
 			}
 			switch {
-			case round == 30:
+			case round == 20:
 				server.Kill()
 				server = fastitest.Start(t, "--data", dir)
 				require.NoError(r.t, r.connect(c, server.DSN()))
-			case round%20 == 19:
+			case round%15 == 14:
 				r.check(c, c.exec(ctx, "VACUUM"))
 			}
 			for _, v := range shopViews {

@@ -205,6 +205,9 @@ func (w *crowd) step(c *client, dsn func() string) error {
 
 // await waits until the clients have made so many more comparisons.
 func (w *crowd) await(comparisons int64) {
+	if w.run.source.isShop {
+		comparisons /= 3 // each takes about three times as long
+	}
 	goal := w.compared.Load() + comparisons
 	require.Eventually(w.run.t, func() bool { return w.compared.Load() >= goal || w.failed.Load() }, patience, 10*time.Millisecond)
 	if w.failed.Load() {

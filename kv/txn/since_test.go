@@ -218,7 +218,10 @@ func FuzzChangeMessages(f *testing.F) {
 func TestChangedRowsOutliveTheLog(t *testing.T) {
 	var tracked atomic.Pointer[map[schema.TableID]bool]
 	tracked.Store(new(map[schema.TableID]bool))
-	e := newEnv(t, func(o *Options) { o.Tracked = func() map[schema.TableID]bool { return *tracked.Load() } })
+	e := newEnv(t, func(o *Options) {
+		o.Tracked = func() map[schema.TableID]bool { return *tracked.Load() }
+		o.SealQuiet = -1 // the sealer's reads would hold the horizon back
+	})
 	keyed := func(t *schema.Table) { t.Key = []int{0, 1} }
 	tbl, busy, other := e.table(keyed), e.table(keyed), e.table(keyed)
 	tracked.Store(&map[schema.TableID]bool{tbl.ID: true, busy.ID: true})
