@@ -200,3 +200,20 @@ func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
 		requireWork(step.change+" and a refresh", 0, 0)
 	}
 }
+
+// A joined row changes before a snapshot, and changes back before its bucket is frozen. The stored rows are
+// then never rewritten, but they are wrong for that snapshot.
+func TestUndoneChangeBeforeDrop(t *testing.T) {
+	suite := fastitest.StartSuite(t, "--memory")
+	reader, writer := suite.Connect(t), suite.Connect(t)
+	execAll(t, writer, "CREATE TABLE m AS SELECT timestamptz '2024-01-01Z' AS ts, 1 AS k", "CREATE TABLE d AS SELECT 1 AS k, 1 AS price",
+		view{name: "r", query: byDay + "k, sum(price) FROM m JOIN d USING (k) GROUP BY 1, 2"}.create(true),
+		"SELECT alter_job(job_id, scheduled => false) FROM timescaledb_information.jobs", "UPDATE d SET price = 2")
+	execAll(t, reader, "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE r")
+	execAll(t, writer, "UPDATE d SET price = 1", "SELECT drop_chunks('m', now())")
+	var sum int
+	if err := reader.QueryRow(t.Context(), "SELECT sum FROM r").Scan(&sum); sqlState(err) != serializationFailure {
+		require.NoError(t, err)
+		require.Equal(t, 2, sum)
+	}
+}

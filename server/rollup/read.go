@@ -177,6 +177,9 @@ func (f Functions) allowForDrops(ctx context.Context, present *txn.Txn, r *rollu
 	if frozen = frozen.minus(s.frozen).intersect(wanted); len(frozen) == 0 || err != nil {
 		return err
 	}
+	if err := f.checkJoinedUnchanged(ctx, r); err != nil {
+		return err
+	}
 	// Usually the snapshot has the final rows already, because they were stored long before the drop.
 	changes, err := present.ChangedSince(ctx, r.rows, math.MinInt64, math.MaxInt64, s.at)
 	if err != nil {
@@ -189,6 +192,21 @@ func (f Functions) allowForDrops(ctx context.Context, present *txn.Txn, r *rollu
 	}
 	s.frozen = s.frozen.union(frozen...)
 	return nil
+}
+
+// checkJoinedUnchanged fails a read of newly frozen buckets if joined tables have been written since the
+// snapshot's state was stored. Without the source rows, the effect cannot be traced. Nor do the stored rows
+// show it, because freezing writes none for a change that was undone after the snapshot.
+func (f Functions) checkJoinedUnchanged(ctx context.Context, r *rollup) error {
+	stored, err := r.readState(ctx, f.Txn)
+	if err != nil {
+		return err
+	}
+	changed, err := (&snapshot{f.Service, f.Txn, f.Catalog, 1}).changedSince(ctx, r, stored.at, nil)
+	if err == nil && changed.ofJoined {
+		return r.errSlicesDropped()
+	}
+	return err
 }
 
 // frozenBelow returns the buckets of r for which a lower level has been frozen since the snapshot.

@@ -102,7 +102,7 @@ func (c *change) invalidate(ctx context.Context, times span) error {
 // it ends even while the source keeps changing. A caller that passes dropping is dropping slices of
 // that table, and so may hold the lock of the source.
 func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span, dropping *schema.Table) (refreshed bool, err error) {
-	for !times.empty() && err == nil {
+	for isFirst := true; !times.empty() && err == nil; isFirst = false {
 		var rest span
 		err = s.update(ctx, id, s.Workers, func(c *change) error {
 			var piece spans
@@ -113,6 +113,9 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 				if err := c.awaitDrop(ctx, lockTimeout); err != nil {
 					return err
 				}
+			}
+			if isFirst && len(c.now.partial) > 0 {
+				piece, rest = nil, times // a large repair leaves whole buckets stale, so the pass begins after it
 			}
 			refreshed = refreshed || len(piece)+len(c.now.partial) > 0
 			return c.repairAndSave(ctx, piece)
