@@ -110,7 +110,7 @@ func eachRow(emit func([]vector.Datum) error) func(*vector.Batch) error {
 func unlessAvoidable(err error) error {
 	_, isTooLarge := errors.AsType[*txn.TooLargeError](err)
 	e, isSQL := errors.AsType[*sqlerr.Error](err)
-	if isTooLarge || errors.Is(err, errUntraceable) || isSQL && !slices.Contains([]string{"08", "40", "53", "57", "58", "XX"}, string(e.Code[:2])) {
+	if isTooLarge || errors.Is(err, errUntraceable) || isSQL && !slices.Contains([]string{"08", "40", "53", "57", "58", "XX"}, e.Code[:2]) {
 		return nil
 	}
 	return err
