@@ -325,6 +325,9 @@ var allMutants = []struct {
 	{"a rescue does without a silent survivor (G3)", [2]string{"kv/sim", "TestRescueKeepsLastWrite"}, []edit{
 		{"kv/rescue/survey.go", "cmp.Or(err, checkMoves(", "cmp.Or(nil, checkMoves("},
 	}},
+	{"a table accepts writes before its unique keys are verified", [2]string{"kv/txn", "TestUnverifiedTableRefusesWrites"}, []edit{
+		{"kv/txn/txn.go", "if t.db.opts.Cluster.View().IsUnverified(", "if false && t.db.opts.Cluster.View().IsUnverified("},
+	}},
 	{"damaged replicas that could elect a leader are ignored (G3)", [2]string{"kv/rescue", "TestDamagedSurvivors"}, []edit{
 		{"kv/rescue/survey.go", "best.CanElect(others)", "best.CanElect(others[:0])"},
 	}},
