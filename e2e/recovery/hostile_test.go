@@ -77,7 +77,7 @@ func TestHostileQueries(t *testing.T) {
 		"long texts joined":   {"SELECT count(upper(a.t)) FROM (SELECT repeat(t, 50000) t FROM big LIMIT 5) a, big b", []string{""}},
 		"long texts sorted":   {"SELECT repeat(t, 10000) t FROM big ORDER BY t DESC, id", []string{"53400"}},
 		"long texts crossed":  {"SELECT a.t FROM (SELECT repeat('x', 1000000) t FROM big LIMIT 5) a, big b ORDER BY b.id", []string{"53400"}},
-		"distinct long texts": {"SELECT count(DISTINCT repeat(t, 10000)) FROM big", []string{"53200"}},
+		"distinct long texts": {"SELECT count(DISTINCT repeat(t, 10000)) FROM big", []string{"53400"}},
 		"padding":             {"SELECT count(lpad(t, 1000000)) FROM big", []string{""}},
 		"long padding":        {"SELECT lpad('x', 200000000)", []string{"53200"}},
 		"too long padding":    {"SELECT rpad('x', 2000000000, 'yz')", []string{"54000"}},
