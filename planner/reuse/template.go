@@ -27,7 +27,7 @@ const (
 
 // A template is the plan of a shape, with placeholders.
 type template struct {
-	// isUnfit says that the shape is always planned anew. Only bytes is set then.
+	// isUnfit marks a query whose plan cannot be reused. All other fields except bytes are then unset.
 	isUnfit bool
 	plan    *planner.Prepared
 	patch   patch
