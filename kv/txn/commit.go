@@ -418,7 +418,7 @@ func (t *Txn) commitError(err error) error {
 		return errors.Join(ErrConflict, err)
 	case errors.Is(err, replica.ErrLocksLost), errors.Is(err, replica.ErrShardFull): // room was promised
 		return errors.Join(ErrLost, err)
-	case errors.Is(err, replica.ErrSchemaChanged), errors.Is(err, replica.ErrShardNotOpen):
+	case errors.Is(err, replica.ErrSchemaChanged):
 		return errors.Join(ErrTableGone, err)
 	case errors.Is(err, replica.ErrExpired):
 		return errors.Join(ErrUnknown, err)

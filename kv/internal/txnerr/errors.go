@@ -31,13 +31,16 @@ func WithTable(tbl *schema.Table, err error) error {
 	return err
 }
 
-// FromGroup adds ErrNoGroup to an error which says that a group has not served a request. It must
-// not be used for a request that may have committed a transaction.
+// FromGroup adds ErrNoGroup to an error which says that a group has not served a request, and ErrTableGone
+// if the group no longer has the shard. It must not be used for a request that may have committed a transaction.
 func FromGroup(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrClosed), errors.Is(err, replica.ErrUnknown):
 		return errors.Join(ErrNoGroup, err)
+	case errors.Is(err, replica.ErrShardNotOpen):
+		// A node that was frozen has lost its table locks, so the shard may have been moved or dropped.
+		return errors.Join(ErrTableGone, err)
 	}
 	return err
 }

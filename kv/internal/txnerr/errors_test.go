@@ -15,6 +15,7 @@ import (
 
 func TestFromGroup(t *testing.T) {
 	require.NoError(t, FromGroup(nil))
+	require.ErrorIs(t, FromGroup(replica.ErrShardNotOpen), ErrTableGone, "the shard has moved, so a retry finds it")
 	require.ErrorIs(t, FromGroup(replica.ErrNotLeader), ErrNoGroup)
 	require.NotErrorIs(t, FromGroup(errors.Join(replica.ErrUnknown, context.Canceled)), ErrNoGroup, "the client did not wait")
 }
