@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/dejaq/fasti/kv/encoding"
@@ -43,6 +44,8 @@ type storedChunk struct {
 type cachedHeader struct {
 	*Header
 	raw []byte // as it was stored
+	// version is a store.HeaderVersion at which the store had this header.
+	version atomic.Uint64
 }
 
 // chunkKey names a chunk by the header that it was read for: a later segment with the same ID may
@@ -75,15 +78,21 @@ func (c *Cache) Close() { c.share.Hold(0) }
 
 // Find returns the header of a segment, ErrCorrupt when there is none.
 func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
+	c.mu.Lock()
+	h := c.headers[id]
+	c.mu.Unlock()
+	if h != nil && r.version != 0 && h.version.Load() == r.version {
+		return h.Header, nil
+	}
 	v, err := r.header(id)
 	if err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	h := c.headers[id]
-	c.mu.Unlock()
 	// Another one may have had its place in an older state of the store.
 	if h != nil && bytes.Equal(h.raw, v) {
+		if r.version > h.version.Load() {
+			h.version.Store(r.version)
+		}
 		return h.Header, nil
 	}
 	n := &cachedHeader{raw: bytes.Clone(v)}

@@ -53,12 +53,14 @@ type Reader struct {
 	it  *store.Iterator
 	key []byte
 	at  chunkKey // the chunk that was read last
+	// version is the store.HeaderVersion of what it sees.
+	version uint64
 }
 
 // NewReader returns a Reader over r, which the caller closes before r.
 func NewReader(r store.Reader) (*Reader, error) {
 	it, err := r.NewIter(nil)
-	return &Reader{it: it}, err
+	return &Reader{it: it, version: store.HeaderVersion(r)}, err
 }
 
 // ReaderOf returns a Reader that sees what it does, and owns it.

@@ -143,7 +143,7 @@ func (s *Store) Ingest(imports []*Import) error {
 	}
 	s.writes.RLock()
 	defer s.writes.RUnlock()
-	return errors.Join(s.db.Ingest(context.Background(), paths), s.Failed())
+	return errors.Join(s.headers.count(func() error { return s.db.Ingest(context.Background(), paths) }), s.Failed())
 }
 
 // MemTableBytes returns the size of a full memtable.

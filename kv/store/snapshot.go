@@ -48,7 +48,7 @@ func (s *Store) replaceGroups(groups GroupRange, f func() error) error {
 		next.latest[id] = next.count
 	}
 	s.replaced.Store(next)
-	return f()
+	return s.headers.count(f)
 }
 
 // Mark is a point in time from which a reader can detect that the keys of a group were replaced.
@@ -82,7 +82,9 @@ func (m Mark) Check(reads func(schema.GroupID) bool) error {
 func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
 	m.s.installing.RLock()
 	defer m.s.installing.RUnlock()
-	return &Snapshot{mark: m, reads: reads, snap: m.s.snapshots.take(m.s.db)}
+	s := &Snapshot{mark: m, reads: reads}
+	s.headerVersion = m.s.headers.versionDuring(func() { s.snap = m.s.snapshots.take(m.s.db) })
+	return s
 }
 
 // Snapshot is the state of a store when it was taken. It returns ErrReplaced once a group that it
@@ -91,6 +93,8 @@ type Snapshot struct {
 	mark  Mark
 	reads func(schema.GroupID) bool
 	snap  *pebble.Snapshot
+
+	headerVersion uint64
 
 	// Directory is the state that package directory adds to the snapshot, or nil. It is closed with the snapshot.
 	Directory io.Closer

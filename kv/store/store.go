@@ -53,6 +53,8 @@ type Store struct {
 	// installing is held while a group's keys are replaced: a Snapshot is of before or after it.
 	installing sync.RWMutex
 	replaced   atomic.Pointer[replacements]
+
+	headers headerWrites
 	// failed is the first fatal error (S4).
 	failed  atomic.Pointer[error]
 	failing chan struct{} // closed when failed has been set
@@ -144,6 +146,9 @@ func (s *Store) write(b *Batch) error {
 	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
 	s.writes.RLock()
 	defer s.writes.RUnlock()
+	if writesHeaders(b) {
+		return s.headers.count(func() error { return s.db.Apply(b, pebble.NoSync) })
+	}
 	return s.db.Apply(b, pebble.NoSync)
 }
 
