@@ -84,6 +84,9 @@ func (s *Searcher) Key(d vector.Datum) int64 {
 	return textKey(s.dict.Values, d.S)
 }
 
+// IsText reports whether the keys stand for text. Such keys cannot be compared between chunks.
+func (s *Searcher) IsText() bool { return s.dict != nil }
+
 func textKey(values *vector.Vector, text string) int64 {
 	code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= text })
 	if code == values.Len || string(values.Bytes(code)) != text {

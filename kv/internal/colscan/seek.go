@@ -47,6 +47,9 @@ type seeker struct {
 	values      vector.Vector
 	// firstShare is about which fraction of the last searched shard preceded its first wanted row, or 0.
 	firstShare float64
+	// probed is the last probe of skipGroups. rowsPerLead is the slope between two such probes, or 0.
+	probed      leadProbe
+	rowsPerLead float64
 }
 
 // usualRanges is for how many ranges leadRanges makes room at once.
@@ -125,6 +128,23 @@ func (c *Source) seek(src *extent, w *window, start, n int) (int, error) {
 	return end - first, nil
 }
 
+// leadProbe is a row of a segment with its lead value, which is an integer.
+type leadProbe struct {
+	shard *segment.Shard
+	row   int
+	lead  int64
+}
+
+// slopeLeads is how far apart the lead values of two probes must be to give a useful slope.
+const slopeLeads = 64
+
+func (s *seeker) noteProbe(p leadProbe) {
+	if leads := float64(p.lead) - float64(s.probed.lead); p.shard == s.probed.shard && max(leads, -leads) >= slopeLeads {
+		s.rowsPerLead = float64(p.row-s.probed.row) / leads
+	}
+	s.probed = p
+}
+
 // skipGroups moves src past the row groups of its shard that precede the next wanted value, and reports
 // whether there were any. It finds them by binary search, which opens few of their chunks. n is the
 // number of rows that src has left in the row group of w.
@@ -142,6 +162,7 @@ func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
 		// Neighbouring shards usually have the same series, and so have each at about the same place.
 		row, steps = min(src.at+int(s.firstShare*rows), end-1), guessSteps
 	}
+	wanted, mayEstimate := s.ranges[s.next].lo, true
 	for ; src.at < end; steps-- {
 		probe.group, probe.start = c.groups.Group(h, row)
 		groupEnd := min(end, probe.start+int(h.Groups[probe.group].Rows))
@@ -150,12 +171,22 @@ func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if ok && leads.At(last) < leads.Key(s.ranges[s.next].lo) {
+		if ok && leads.At(last) < leads.Key(wanted) {
 			src.at, row = groupEnd, groupEnd
 		} else {
 			end, row = probe.start, probe.start-1
 		}
-		if steps <= 0 {
+		isInteger := ok && !leads.IsText()
+		if isInteger {
+			s.noteProbe(leadProbe{&h.Shards[src.shard.number], groupEnd - 1, leads.At(last)})
+		}
+		switch {
+		case steps > 0:
+		case isInteger && mayEstimate && s.rowsPerLead > 0:
+			// Series are mostly numbered in sequence and equally long. If not, this wastes three probes.
+			estimate := float64(s.probed.row) + (float64(wanted.I)-float64(s.probed.lead))*s.rowsPerLead
+			row, steps, mayEstimate = int(min(max(estimate, float64(src.at)), float64(end-1))), guessSteps+1, false
+		default:
 			row = (src.at + end) / 2
 		}
 	}
