@@ -10,13 +10,17 @@ import (
 // wordTable does right after it has grown.
 const directSpread = 16
 
-// directTable numbers integers that lie close together, as generated ids do. It is an array indexed by
-// the value, so it needs no hashing, and ascending values touch its memory in order.
+// directTable numbers integers that lie close together, as generated ids do, or at even steps, as time
+// buckets do. It is an array indexed by the value, so it needs no hashing, and ascending values touch
+// its memory in order.
 type directTable struct {
-	slots []uint32 // the number of the value base+i, plus one; nil while the column uses its wordTable
-	base  int64
+	slots  []uint32 // the number of the value base+i·stride.step, plus one; nil while the column uses its wordTable
+	base   int64
+	stride stride
 	// lo and hi bound the values of the column, whichever table has them.
 	lo, hi int64
+	// step is the greatest common divisor of the values' distances. It is 0 until two values differ.
+	step uint64
 	// expected is the number of keys from Reserve.
 	expected int
 	// retry is the number of keys from which the values may move here. It keeps them from moving back
@@ -40,6 +44,11 @@ func numberIntegers[T int32 | int64](c *column, ids []uint32, vals []T, nulls []
 		}
 		c.settled = false
 	}
+	if insert && nulls == nil && d.slots != nil && !c.full() {
+		if sel = addCovered(c, ids, vals, sel, fresh); len(sel) == 0 {
+			return nil
+		}
+	}
 	if insert {
 		widenBounds(d, vals, nulls, sel)
 		if err := c.chooseTable(len(sel)); err != nil {
@@ -49,9 +58,9 @@ func numberIntegers[T int32 | int64](c *column, ids []uint32, vals []T, nulls []
 	if d.slots == nil {
 		return numberWords(c, &c.word, ids, vals, nulls, sel, insert, fresh)
 	}
-	before, slots, base := c.n, d.slots, d.base
+	before, slots, base, stride := c.n, d.slots, d.base, d.stride
 	for _, r := range sel {
-		switch at := uint64(int64(vals[r]) - base); {
+		switch at := stride.steps(int64(vals[r]) - base); {
 		case nulls != nil && nulls[r>>6]>>(r&63)&1 != 0:
 			ids[r] = c.numberNull(r, insert, fresh)
 		case at >= uint64(len(slots)):
@@ -67,13 +76,33 @@ func numberIntegers[T int32 | int64](c *column, ids []uint32, vals []T, nulls []
 	return nil
 }
 
+// addCovered numbers the rows up to the first one for whose value the directTable has no slot, and
+// returns the rest. Most batches fit, and so need no separate pass for their bounds.
+func addCovered[T int32 | int64](c *column, ids []uint32, vals []T, sel []uint16, fresh *[]uint32) []uint16 {
+	d := &c.direct
+	before, slots, base, stride := c.n, d.slots, d.base, d.stride
+	for i, r := range sel {
+		v := int64(vals[r])
+		at := stride.steps(v - base)
+		if at >= uint64(len(slots)) {
+			return sel[i:]
+		}
+		if slots[at] == 0 {
+			slots[at], d.lo, d.hi = c.new(r, fresh)+1, min(d.lo, v), max(d.hi, v)
+		}
+		ids[r] = slots[at] - 1
+	}
+	c.settled = c.n == before
+	return nil
+}
+
 // findDirect is findWords for a directTable.
 func findDirect[T int32 | int64](d *directTable, ids []uint32, vals []T, sel []uint16) bool {
-	slots, base := d.slots, d.base
+	slots, base, stride := d.slots, d.base, d.stride
 	over := uint64(0) // has bit 32 when some is none
 	for _, r := range sel {
 		id := none
-		if at := uint64(int64(vals[r]) - base); at < uint64(len(slots)) {
+		if at := stride.steps(int64(vals[r]) - base); at < uint64(len(slots)) {
 			id = slots[at] - 1
 		}
 		ids[r] = id
@@ -89,8 +118,14 @@ func widenBounds[T int32 | int64](d *directTable, vals []T, nulls []uint64, sel 
 			lo, hi = min(lo, int64(vals[r])), max(hi, int64(vals[r]))
 		}
 	}
-	d.lo, d.hi = lo, hi
+	if d.lo <= d.hi {
+		d.step = gcd(d.step, uint64(d.lo-lo))
+	}
+	d.lo, d.hi, d.step = lo, hi, commonStep(d.step, lo, vals, nulls, sel)
 }
+
+// valueAt returns the value that belongs in a slot.
+func (d *directTable) valueAt(slot int) int64 { return d.base + int64(slot)*int64(d.stride.step) }
 
 // chooseTable moves the values to the table that suits their bounds, before so many rows are added.
 func (c *column) chooseTable(rows int) error {
@@ -98,16 +133,17 @@ func (c *column) chooseTable(rows int) error {
 	if c.full() {
 		return tooMany()
 	}
-	if d.lo > d.hi || d.slots != nil && d.lo >= d.base && d.hi < d.base+int64(len(d.slots)) {
+	step := max(d.step, 1)
+	if d.lo > d.hi || d.slots != nil && d.stride.step == step && d.lo >= d.base && d.hi < d.valueAt(len(d.slots)) {
 		return nil
 	}
 	// The rows may all have the same few values, so they count for less than known keys.
 	limit := int64(directSpread*max(int(c.n), d.expected) + rows)
-	const far = math.MaxInt64 / 4 // sums of nearer values do not overflow
-	isDense := d.lo > -far && d.hi < far && d.hi-d.lo < limit
+	const far = math.MaxInt64 / 16 // sums of nearer values do not overflow
+	isDense := d.lo > -far && d.hi < far && (d.hi-d.lo)/int64(step) < limit
 	switch {
 	case isDense && (d.slots != nil || c.n >= d.retry):
-		return c.growDirect()
+		return c.growDirect(strideOf(step))
 	case d.slots != nil:
 		return c.leaveDirect()
 	case d.expected > 0:
@@ -117,34 +153,42 @@ func (c *column) chooseTable(rows int) error {
 }
 
 // growDirect moves the values to a directTable that covers their bounds.
-func (c *column) growDirect() error {
+func (c *column) growDirect(to stride) error {
 	d := &c.direct
-	// The room for further values goes to the end at which the range has grown.
-	from, to := d.lo, d.hi+1
-	if spare, end := (to-from)/2, d.base+int64(len(d.slots)); d.slots != nil {
-		if from = d.base; d.lo < d.base {
-			from = d.lo - spare
+	step, sameStep := int64(to.step), d.slots != nil && d.stride == to
+	first, last := d.lo, d.hi
+	if sameStep {
+		// The room for further values goes to the end at which the range has grown.
+		spare := int64(to.steps(last-first)+1) / 2 * step
+		if first = d.base; d.lo < first {
+			first = d.lo - spare
 		}
-		if to = end; d.hi >= end {
-			to = d.hi + 1 + spare
+		if last = d.valueAt(len(d.slots) - 1); d.hi > last {
+			last = d.hi + spare
 		}
 	}
-	slots, err := op.Zeros[uint32](int(to-from), c.watch.ask)
+	slots, err := op.Zeros[uint32](int(to.steps(last-first))+1, c.watch.ask)
 	if err != nil {
 		return err
 	}
-	if d.slots != nil {
-		copy(slots[d.base-from:], d.slots)
+	if sameStep {
+		copy(slots[to.steps(d.base-first):], d.slots)
+	} else {
+		for i, id := range d.slots {
+			if id != 0 {
+				slots[to.steps(d.valueAt(i)-first)] = id
+			}
+		}
 	}
 	for i, s := range c.word.slots {
 		if c.watch.ends(i + 1) {
 			return c.watch.ended()
 		}
 		if s.id != 0 {
-			slots[int64(s.key)-from] = s.id
+			slots[to.steps(int64(s.key)-first)] = s.id
 		}
 	}
-	d.slots, d.base, c.word.slots, c.word.taken = slots, from, nil, 0
+	d.slots, d.base, d.stride, c.word.slots, c.word.taken = slots, first, to, nil, 0
 	return nil
 }
 
@@ -157,7 +201,7 @@ func (c *column) leaveDirect() error {
 			return c.watch.ended()
 		}
 		if id != 0 {
-			c.word.insert(uint64(d.base+int64(i)), id-1)
+			c.word.insert(uint64(d.valueAt(i)), id-1)
 		}
 	}
 	d.slots, d.retry = nil, 2*c.n

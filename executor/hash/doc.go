@@ -14,7 +14,7 @@
 // whose slots hold a hash and the key's number; the keys are stored separately. A longer key takes
 // several tables: one table assigns a number to the first columns, and the next table packs that
 // number together with further columns. A key of a single column needs no packing. If its values
-// are integers that lie close together, they index an array instead of a hash table (directTable).
+// are integers that lie close together or at even steps, they index an array instead of a hash table (directTable).
 //
 // The per-column tables work the same way. Values of up to 7 bytes go into a word table and values
 // of up to 15 bytes into a pair table. Only longer values are compared in an arena. Each value of a
