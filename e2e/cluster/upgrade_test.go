@@ -238,3 +238,15 @@ func TestUpgradeClusterFromLevel9(t *testing.T) {
 	nodes := startOldCluster(t, "testdata/level9", "127.83.9.%d:23999")
 	fastitest.AwaitValue(t, nodes[0].DSN(), "WITH u AS (UPDATE cpu SET usage = 0 RETURNING 1) SELECT count(*) FROM u", "2730")
 }
+
+// TestUpgradeFromLevel10 opens a table that is sorted by compress_orderby, and a continuous aggregate
+// that has not stored the last change of a joined table.
+func TestUpgradeFromLevel10(t *testing.T) {
+	t.Parallel()
+	const level10 = "testdata/level10"
+	s := fastitest.Start(t, "--data", filepath.Join(unpack(t, level10, "single.tar.gz"), "single"), "--cache", "16MiB")
+	requireOldAnswers(t, level10, s)
+	_, err := s.Connect(t).Exec(t.Context(), "CALL refresh_continuous_aggregate('daily', NULL, NULL)")
+	require.NoError(t, err)
+	requireOldAnswers(t, level10, s)
+}
