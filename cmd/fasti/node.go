@@ -37,7 +37,7 @@ func newNodeCommand() *cobra.Command {
 	dsn := dsnFlag(set)
 	set.StringVar(dsn, "url", "", "another name for --dsn")
 	noWait := set.Bool("no-wait", false, "return as soon as the drain or decommission has begun")
-	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster, or rotate their secret", RunE: requireSubcommand}
+	group := &cobra.Command{Use: "node", Short: "List, drain or decommission the nodes of a running cluster, recover from their loss, or rotate their secret", RunE: requireSubcommand}
 	addFlags(group, group.PersistentFlags(), set)
 	group.AddCommand(newCommand("list", "Show all nodes", new(flag.FlagSet), func([]string) int { return withSQLClient(*dsn, listNodes) }))
 	for _, change := range []struct{ name, short string }{
