@@ -11,53 +11,21 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
-
-// maxRowChangeBytes bounds the memory of RowChanges.
-const maxRowChangeBytes = 16 << 20
-
-// RowChanges has the old and the new values of the rows that differ between two snapshots.
-type RowChanges struct {
-	// Rows are in any order, and may repeat. An inserted or deleted row has one element.
-	Rows [][]vector.Datum
-	// IsUnknown says that any row may have changed.
-	IsUnknown bool
-
-	bytes int
-}
-
-// RowMemory returns about how many bytes a row of values takes in a list of rows.
-func RowMemory(row []vector.Datum) int {
-	const sliceBytes, datumBytes = 24, 56
-	bytes := sliceBytes
-	for _, d := range row {
-		bytes += datumBytes + len(d.S)
-	}
-	return bytes
-}
-
-func (c *RowChanges) add(row []vector.Datum) error {
-	if c.bytes += RowMemory(row); c.bytes > maxRowChangeBytes {
-		return localscan.ErrTooManyChanges
-	}
-	c.Rows = append(c.Rows, row)
-	return nil
-}
 
 // ChangedRows returns the rows of a table that differ in some columns between a snapshot at since and
 // the statement of t. It has the same two blind spots as Txn.ChangedSince.
 //
 // The changes are unknown if there are too many, if t has written the table, or if the old versions
 // have been collected. The tables in Options.Tracked keep those for layout.TrackedHistory.
-func ChangedRows(ctx context.Context, t *Txn, tbl *schema.Table, columns []int, since schema.Timestamp) (all RowChanges, err error) {
+func ChangedRows(ctx context.Context, t *Txn, tbl *schema.Table, columns []int, since schema.Timestamp) (all read.RowChanges, err error) {
 	if err := t.beginRead(ctx); err != nil {
 		return all, err
 	}
-	w, unknown := t.tables[tbl.Storage()], RowChanges{IsUnknown: true}
+	w, unknown := t.tables[tbl.Storage()], read.RowChanges{IsUnknown: true}
 	if t.view.Level() < cluster.LevelChangedRows || w != nil && (len(w.times.spans) > 0 || w.times.nulls) {
 		return unknown, nil
 	}
@@ -70,12 +38,11 @@ func ChangedRows(ctx context.Context, t *Txn, tbl *schema.Table, columns []int, 
 	for _, id := range groups {
 		found, err := q.ask(ctx, t, id)
 		if err := cmp.Or(t.checkTable(tbl), err); err != nil {
-			return RowChanges{}, t.scanError(tbl, err)
+			return read.RowChanges{}, t.scanError(tbl, err)
 		}
-		if all.bytes += found.bytes; found.IsUnknown || all.bytes > maxRowChangeBytes {
-			return unknown, nil
+		if all.Merge(found); all.IsUnknown {
+			break
 		}
-		all.Rows = append(all.Rows, found.Rows...)
 	}
 	return all, nil
 }
@@ -90,12 +57,12 @@ type rowQuery struct {
 	since   schema.Timestamp
 }
 
-func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found RowChanges, err error) {
+func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found read.RowChanges, err error) {
 	if t.db.shared() {
 		err = t.db.sites.AtLeader(ctx, id, methodChangedRows, func(g *replica.Group) (err error) {
 			found, err = q.answerAtSite(ctx, t.db, g)
 			return err
-		}, q.write, func(r *wire.Reader) { found = readRowChanges(r, len(q.columns)) })
+		}, q.write, func(r *wire.Reader) { found = read.DecodeRowChanges(r, len(q.columns)) })
 		return found, err
 	}
 	g, err := t.db.local.Group(id)
@@ -109,21 +76,21 @@ func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found Ro
 }
 
 // answerAtSite answers the query at the leader of a group, in a cluster.
-func (q *rowQuery) answerAtSite(ctx context.Context, db *DB, g *replica.Group) (RowChanges, error) {
+func (q *rowQuery) answerAtSite(ctx context.Context, db *DB, g *replica.Group) (read.RowChanges, error) {
 	mark := db.opts.Data.Mark()
 	view, err := db.awaitViews(ctx, q.point.Rev)
 	if err == nil {
 		_, err = g.TableBarrier(ctx, q.point.Present, q.point.Storage)
 	}
 	if err != nil {
-		return RowChanges{}, err
+		return read.RowChanges{}, err
 	}
 	found, err := q.answer(ctx, db, g, view.PlacedAt(q.point.Storage, q.point.Placement))
 	return found, cmp.Or(site{db}.VerifyGroup(ctx, q.point, mark, g), err)
 }
 
 // answer answers the query for a group whose read barrier the caller has passed.
-func (q *rowQuery) answer(ctx context.Context, db *DB, g *replica.Group, view *cluster.View) (found RowChanges, err error) {
+func (q *rowQuery) answer(ctx context.Context, db *DB, g *replica.Group, view *cluster.View) (found read.RowChanges, err error) {
 	written := slices.DeleteFunc(g.WrittenSince(q.point.Storage, q.since), func(w replica.WrittenRows) bool {
 		s, ok := view.Shard(w.Shard) // as in ChangeSet.addGroup
 		return !ok || !s.State.Live() || s.Group != g.ID() || s.ID.Partition != schema.NullPartition && s.ID.Index()
@@ -133,12 +100,12 @@ func (q *rowQuery) answer(ctx context.Context, db *DB, g *replica.Group, view *c
 		return found, err
 	}
 	if g.Forgot(q.point.Storage) <= q.since {
-		diff := localscan.Diff{Codec: codec, Columns: q.columns, Since: q.since, Until: q.point.At, Emit: found.add}
+		diff := localscan.Diff{Codec: codec, Columns: q.columns, Since: q.since, Until: q.point.At, Emit: found.Add}
 		err = diff.Run(ctx, &db.local, g.ID(), written)
 	}
 	// The versions may also have been collected while they were read.
-	if g.Forgot(q.point.Storage) > q.since || errors.Is(err, localscan.ErrTooManyChanges) {
-		return RowChanges{IsUnknown: true}, nil
+	if g.Forgot(q.point.Storage) > q.since || errors.Is(err, read.ErrTooManyChanges) {
+		return read.RowChanges{IsUnknown: true}, nil
 	}
 	return found, err
 }
@@ -152,7 +119,7 @@ func (db *DB) serveChangedRows(ctx context.Context, g *replica.Group, in *wire.R
 		return err
 	}
 	found, err := q.answerAtSite(ctx, db, g)
-	found.write(out)
+	found.Write(out)
 	return err
 }
 
@@ -177,21 +144,4 @@ func readRowQuery(r *wire.Reader) rowQuery {
 	})
 	q.since = route.ReadTimestamp(r)
 	return q
-}
-
-func (c *RowChanges) write(w *wire.Writer) {
-	w.Bool(c.IsUnknown)
-	wire.WriteList(w, c.Rows, func(row []vector.Datum) { wire.WriteList(w, row, w.Datum) })
-}
-
-func readRowChanges(r *wire.Reader, columns int) RowChanges {
-	c := RowChanges{IsUnknown: r.Bool()}
-	c.Rows = wire.ReadList(r, func() []vector.Datum {
-		row := wire.ReadList(r, r.Datum)
-		if c.bytes += RowMemory(row); len(row) != columns {
-			r.Fail("wrong number of columns")
-		}
-		return row
-	})
-	return c
 }

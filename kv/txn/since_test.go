@@ -205,7 +205,7 @@ func FuzzChangeMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		readChangeQuery(wire.NewReader(message))
 		readRowQuery(wire.NewReader(message))
-		readRowChanges(wire.NewReader(message), 2)
+		read.DecodeRowChanges(wire.NewReader(message), 2)
 		r := wire.NewReader(message)
 		if set := readChangeSet(r); r.Err() == nil {
 			require.Equal(t, set.Newest(), ChangeSet{flatten(slices.Clone(set.Ranges)), set.Nulls}.Newest())
@@ -228,7 +228,7 @@ func TestChangedRowsOutliveTheLog(t *testing.T) {
 	e.insert(tbl, row{100, 1, "a", 7})
 	e.insert(other, row{100, 1, "a", 7})
 	since := e.timestamp()
-	changes := func(of *schema.Table) RowChanges {
+	changes := func(of *schema.Table) read.RowChanges {
 		tx := e.begin(ReadCommitted)
 		defer func() { e.must(tx.Rollback(bg)) }()
 		_, err := e.db.Collect(bg)

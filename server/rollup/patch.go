@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
@@ -81,7 +81,7 @@ func (s *snapshot) computeGroups(ctx context.Context, r *rollup, p *patch) error
 			if p.groups.has(row[:m.Column]) { // an earlier match has returned it
 				return nil
 			}
-			if p.rows, p.bytes = append(p.rows, row), p.bytes+txn.RowMemory(row); p.bytes > maxPatchBytes {
+			if p.rows, p.bytes = append(p.rows, row), p.bytes+read.RowMemory(row); p.bytes > maxPatchBytes {
 				return errUntraceable
 			}
 			return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -156,7 +157,7 @@ func (t *trace) follow(ctx context.Context, start *joingraph.Relation, path []*j
 			for i, d := range row {
 				values[i][d] = true
 			}
-			if bytes += txn.RowMemory(row); bytes > maxLookupBytes {
+			if bytes += read.RowMemory(row); bytes > maxLookupBytes {
 				return errUntraceable
 			}
 			return nil

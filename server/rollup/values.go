@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -56,7 +56,7 @@ func (a groupSet) union(b groupSet) groupSet {
 func (a groupSet) memory() (bytes int) {
 	for _, values := range a {
 		for d := range values {
-			bytes += txn.RowMemory([]vector.Datum{d})
+			bytes += read.RowMemory([]vector.Datum{d})
 		}
 	}
 	return bytes

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -22,9 +23,6 @@ const (
 	// diffBatch is how many rows are compared at once.
 	diffBatch = 1024
 )
-
-// ErrTooManyChanges says that a Diff has given up.
-var ErrTooManyChanges = errors.New("txn: too many changed rows")
 
 // Diff compares the rows of a table at two timestamps.
 type Diff struct {
@@ -81,7 +79,7 @@ func (d *Diff) addVersions(ctx context.Context, e *Env, group schema.GroupID, sh
 		case !ok:
 			return err
 		case d.steps > maxDiffSteps:
-			return ErrTooManyChanges
+			return read.ErrTooManyChanges
 		case d.steps%diffBatch == 0 && ctx.Err() != nil:
 			return context.Cause(ctx)
 		case ts > d.Since:
@@ -111,7 +109,7 @@ func (d *Diff) addParts(ctx context.Context, e *Env, group schema.GroupID, shard
 		case part.TS <= d.Since:
 			continue
 		case part.Sealed():
-			return ErrTooManyChanges
+			return read.ErrTooManyChanges
 		}
 		for _, id := range part.IDs() {
 			if err := d.add(binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, group, shard), uint64(id))); err != nil {
@@ -125,7 +123,7 @@ func (d *Diff) addParts(ctx context.Context, e *Env, group schema.GroupID, shard
 // add reads a row on both sides.
 func (d *Diff) add(locator []byte) (err error) {
 	if d.rows++; d.rows > maxDiffRows {
-		return ErrTooManyChanges
+		return read.ErrTooManyChanges
 	}
 	var exists [2]bool
 	for i := range d.sides {
