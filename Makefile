@@ -295,7 +295,7 @@ bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for t
 bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
 
-scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency on three nodes
+scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency with three and five replicas
 	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'TestScale|TestReplicationCost' -scale -v -count 1 -timeout 30m
 
 deps:

@@ -13,14 +13,24 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// TestReplicationCost compares the latency of single-row statements on one node and on three. The
-// servers take turns in short rounds, so that a slow phase of the machine affects all of them.
+// TestReplicationCost compares the latency of single-row statements on one node and with three and five
+// replicas. The servers take turns in short rounds, so that a slow phase of the machine affects all of them.
 func TestReplicationCost(t *testing.T) {
 	if !*scaleFlag {
 		t.Skip("run by make scale")
 	}
+	for _, nodes := range []int{3, 5} {
+		t.Run(fmt.Sprint(nodes, " replicas"), func(t *testing.T) { compareLatency(t, nodes) })
+	}
+}
+
+// compareLatency measures a cluster in which every node has a replica of every group.
+func compareLatency(t *testing.T, nodes int) {
 	const rows, rounds, perRound = 10_000, 15, 100
-	c := fastitest.StartCluster(t)
+	c := fastitest.StartNodes(t, make([]fastitest.NodeSpec, nodes)...)
+	fastitest.AwaitValue(t, c.DSN(), fmt.Sprintf("SELECT fasti.group_replicas(%d)::text", nodes), fmt.Sprint(nodes))
+	fastitest.AwaitValue(t, c.DSN(),
+		fmt.Sprintf("SELECT bool_and(live_replicas = %d AND replicas NOT LIKE '%%learner%%')::text FROM fasti.groups", nodes), "true")
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	systems := []*system{newSystem(t, "single node", fastitest.Start(t, "--data", t.TempDir()).DSN())}
 	for i, n := range c.Nodes {
@@ -49,7 +59,7 @@ func TestReplicationCost(t *testing.T) {
 	}
 
 	var report strings.Builder
-	report.WriteString("\n| median µs | single node | node 1 | node 2 | node 3 | mean ratio |\n| --- | ---: | ---: | ---: | ---: | ---: |\n")
+	report.WriteString("\n| median µs | single node | mean over the nodes | ratio |\n| --- | ---: | ---: | ---: |\n")
 	for _, statement := range statements {
 		took := make([][]time.Duration, len(systems))
 		for range rounds {
@@ -62,13 +72,15 @@ func TestReplicationCost(t *testing.T) {
 			}
 		}
 		medians := make([]float64, len(systems))
-		fmt.Fprintf(&report, "| %s |", statement.name)
 		for i := range systems {
 			slices.Sort(took[i])
 			medians[i] = 1000 * millis(took[i][len(took[i])/2])
-			fmt.Fprintf(&report, " %.0f |", medians[i])
 		}
-		fmt.Fprintf(&report, " %.1f |\n", (medians[1]+medians[2]+medians[3])/3/medians[0])
+		mean := 0.0
+		for _, median := range medians[1:] {
+			mean += median / float64(nodes)
+		}
+		fmt.Fprintf(&report, "| %s | %.0f | %.0f | %.1f |\n", statement.name, medians[0], mean, mean/medians[0])
 	}
 	t.Log(report.String())
 }
