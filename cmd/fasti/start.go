@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dejaq/fasti/cmd/internal/gcpace"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/prom/query"
@@ -53,6 +54,7 @@ func start(flags *config.Flags) int {
 	}
 	ignoreProxy()
 	limitHeap(c.MemoryBudget().Runtime)
+	gcpace.Start(c.Cache)
 	// The garbage collector runs whenever the heap has doubled. A small heap would double many
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)

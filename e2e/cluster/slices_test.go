@@ -17,7 +17,7 @@ var (
 )
 
 // TestManySlicesCost prints the peak memory of a data node whose tables have one row in each default
-// slice, and that of a gateway which joins afterwards.
+// slice and are then scanned and written again, and that of a gateway which joins afterwards.
 func TestManySlicesCost(t *testing.T) {
 	if *sliceTables == 0 {
 		t.Skip("a measurement; make many-slices runs it")
@@ -30,6 +30,10 @@ func TestManySlicesCost(t *testing.T) {
 		admin.run("INSERT INTO t%d SELECT '2025-01-01'::timestamp + i * interval '15 minutes', 1 FROM generate_series(1, 96 * %d) i", i, *sliceDays)
 	}
 	time.Sleep(35 * time.Second) // until the rows are packed and their counts are published
+	for i := range *sliceTables {
+		require.Equal(t, "t", admin.run("SELECT sum(v) = 96 * %d FROM t%d", *sliceDays, i))
+		admin.run("INSERT INTO t%d VALUES ('2025-01-02', 0)", i)
+	}
 	t.Logf("the data node has needed %d MiB", data.MaxRSS(t)>>20)
 	gateway := c.Add(t, fastitest.NodeSpec{Roles: "gateway"})
 	require.Equal(t, "t", client{t, gateway.Connect(t)}.run("SELECT sum(v) = 96 * %d FROM t0", *sliceDays))
