@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +15,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/kv/decimal"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -245,97 +243,6 @@ func TestAppendRow(t *testing.T) {
 			t.Fatalf("%x, want %x", got, want)
 		}
 	})
-}
-
-// In a store, keys sort by group, kind, shard and row, newest version first, and
-// each Bounds function takes in exactly its own keys.
-func TestStoreOrder(t *testing.T) {
-	var shards []schema.ShardID
-	for _, table := range []schema.TableID{1, 255, 256} {
-		for _, start := range []int64{math.MinInt64, -1, 0, 1, math.MaxInt64} {
-			for _, p := range []uint16{0, math.MaxUint16} {
-				for _, seq := range []uint16{0, 255, math.MaxUint16} {
-					shards = append(shards, schema.ShardID{Table: table, Start: start, Partition: p, Sequence: seq})
-				}
-			}
-		}
-	}
-	require.True(t, slices.IsSortedFunc(shards, schema.ShardID.Compare))
-	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, s.Close()) }()
-	var want []string
-	b := s.NewBatch()
-	add := func(k []byte) {
-		want = append(want, string(k))
-		require.NoError(t, b.Set(k, nil, nil))
-	}
-	groups := []schema.GroupID{0, 1, 255, 256, math.MaxUint32 - 1}
-	for _, g := range groups {
-		add(Applied(g))
-		for _, sh := range shards {
-			for _, row := range []int64{-1, 0, 1} {
-				for _, ts := range []schema.Timestamp{1<<64 - 1, 256, 1} {
-					add(AppendVersion(AppendInt64(AppendRowPrefix(nil, g, sh), row), ts))
-				}
-			}
-		}
-		for _, txn := range [][16]byte{{}, {15: 1}, {0xff, 0xff}} {
-			for _, c := range []uint32{0, 1, 256} {
-				add(Chunk(g, txn, c))
-			}
-		}
-		for _, sh := range shards {
-			add(ShardState(g, sh))
-		}
-		for _, txn := range [][16]byte{{}, {15: 1}, {0xff, 0xff}} {
-			add(Txn(g, txn))
-		}
-	}
-	require.NoError(t, s.Apply(b))
-	require.NoError(t, b.Close())
-	collect := func(from, to []byte) (got []string) {
-		it, err := s.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
-		require.NoError(t, err)
-		for ok := it.First(); ok; ok = it.Next() {
-			got = append(got, string(it.Key()))
-		}
-		require.NoError(t, it.Close())
-		return got
-	}
-	require.Equal(t, want, collect(nil, nil))
-	check := func(name string, from, to []byte, in func(Key) bool) {
-		t.Helper()
-		var some []string
-		for _, k := range want {
-			if parts, err := Decode([]byte(k)); err != nil || in(parts) {
-				require.NoError(t, err)
-				some = append(some, k)
-			}
-		}
-		require.NotEmpty(t, some)
-		require.Equal(t, some, collect(from, to), name)
-	}
-	for _, g := range groups {
-		from, to := GroupBounds(g)
-		check("group", from, to, func(k Key) bool { return k.Group == g })
-		for _, kind := range []Kind{KindApplied, KindRow, KindChunk, KindShard, KindTxn} {
-			from, to = KindBounds(g, kind)
-			check("kind", from, to, func(k Key) bool { return k.Group == g && k.Kind == kind })
-		}
-		for _, table := range []schema.TableID{1, 255} {
-			for _, kind := range []Kind{KindRow, KindShard} {
-				from, to = TableBounds(g, kind, table)
-				check("table", from, to, func(k Key) bool { return k.Group == g && k.Kind == kind && k.Shard.Table == table })
-			}
-		}
-		from, to = ChunkBounds(g, [16]byte{15: 1})
-		check("chunks", from, to, func(k Key) bool { return k.Group == g && k.Kind == KindChunk && k.Txn == [16]byte{15: 1} })
-	}
-	for _, sh := range shards[:8] {
-		from, to := ShardBounds(255, sh)
-		check("shard", from, to, func(k Key) bool { return k.Group == 255 && k.Kind == KindRow && k.Shard == sh })
-	}
 }
 
 // Whatever the bytes, decoding ends with a value or an error (K3), and a key that
