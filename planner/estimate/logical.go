@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -82,7 +83,15 @@ func (e *Estimator) compute(n logical.Node) Relation {
 
 func (e *Estimator) join(n *logical.Join) Relation {
 	left, right := e.Of(n.Left), e.Of(n.Right)
+	on := SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))
+	var foreignKeys map[int]column
+	if n.Kind == physical.Inner {
+		foreignKeys = describeForeignKeys(left, right, on)
+	}
 	both := Relation{column: func(id int) column {
+		if c, ok := foreignKeys[id]; ok {
+			return c
+		}
 		if c := left.describe(expr.Column{Index: id}); c != (column{}) || n.Filters() {
 			return c
 		}
@@ -94,7 +103,27 @@ func (e *Estimator) join(n *logical.Join) Relation {
 	if n.Asof {
 		return both.withRows(left.Rows)
 	}
-	return both.withRows(joinRows(n.Kind, left, right, SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))))
+	return both.withRows(joinRows(n.Kind, left, right, on))
+}
+
+// describeForeignKeys returns, by column ID, the columns without statistics that an inner join equates
+// with a known column of a smaller table. They have only that column's values afterwards.
+//
+// Two tables that refer to the same 25 countries would otherwise seem to match row by row, and would be
+// joined first. That matters after a restart, until the tables have been sampled again.
+func describeForeignKeys(left, right Relation, on Condition) map[int]column {
+	described := map[int]column{}
+	note := func(key expr.Expr, child, parent column) {
+		if c, ok := key.(expr.Column); ok && child.Distinct == 0 && parent.Distinct > 0 && parent.sourceRows < child.sourceRows {
+			described[c.Index] = parent
+		}
+	}
+	for i := range on.LeftKeys {
+		l, r := left.describe(on.LeftKeys[i]), right.describe(on.RightKeys[i])
+		note(on.LeftKeys[i], l, r)
+		note(on.RightKeys[i], r, l)
+	}
+	return described
 }
 
 // SplitCondition finds the equalities between two sides, given by their columns, among conds.
