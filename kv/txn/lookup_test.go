@@ -83,3 +83,32 @@ func TestPrefixesWorthLookingUp(t *testing.T) {
 	e.insert(tbl, row{id: -1})
 	require.Regexp(t, "^versions", path(300))
 }
+
+// Fewer entries make an index of a regular table not worth reading while its segments are current.
+func TestIndexBesideSegments(t *testing.T) {
+	e := pathsEnv(t)
+	tbl := e.table(func(t *schema.Table) {
+		t.Key, t.Time, t.Width, t.Origin = []int{1}, -1, 0, 0
+		t.Indexes = []schema.Index{{ID: 7, Name: "host", Keys: []schema.IndexKey{{Column: 2}}, State: schema.IndexReady}}
+	})
+	rows := make([]row, 40000)
+	for i := range rows {
+		rows[i] = row{id: int64(i), host: strconv.Itoa(i % 130)} // about 300 rows for each host
+	}
+	for part := range slices.Chunk(rows, vector.MaxRows) {
+		e.insert(tbl, part...)
+	}
+	path := func(host string, columns ...int) string {
+		tx := e.begin(ReadCommitted)
+		defer func() { require.NoError(t, tx.Rollback(bg)) }()
+		ranges := []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum(host)}}}
+		return describePath(t, tx, read.Spec{Table: tbl, Columns: columns, Index: 7, Ranges: ranges})
+	}
+	require.Regexp(t, "^index", path("1", 3))
+	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.Contains(t, path("1", 3), "from a segment")
+	require.Regexp(t, "^index", path("absent", 3))
+	require.Regexp(t, "^covering", path("1", 2))
+	e.insert(tbl, row{id: -1})
+	require.Regexp(t, "^index", path("1", 3))
+}

@@ -73,13 +73,18 @@ const prefixLookups = 8
 // every partition.
 func (sn *Snapshot) segmentsBeatPrefixes(sc *Scan) bool {
 	s, t := &sc.spec, sc.spec.Table
-	if t.Sliced() || len(t.Key) < 2 || len(s.Key) > 0 || len(s.KeyIn) <= shortKeyList ||
-		len(sc.own) > 0 || !colscan.Serves(s, sc.codec) {
+	if t.Sliced() || len(t.Key) < 2 || len(s.Key) > 0 || len(s.KeyIn) <= shortKeyList {
 		return false
 	}
 	all, sought := sn.rowShards(s), sn.PrefixShards(&read.Spec{Table: t, Key: s.KeyIn[:1]})
-	return sn.Env.LookupCost(s)*prefixLookups*int64(len(sought)) > sn.rowsIn(all) &&
-		!slices.ContainsFunc(all, func(sh schema.Shard) bool { return !sn.isInSegment(t, sh) })
+	return sn.Env.LookupCost(s)*prefixLookups*int64(len(sought)) > sn.rowsIn(all) && sn.readsSegments(sc, all)
+}
+
+// readsSegments reports whether a scan of all rows would find those of a regular table's shards in segments.
+func (sn *Snapshot) readsSegments(sc *Scan, shards []schema.Shard) bool {
+	t := sc.spec.Table
+	return !t.Sliced() && len(sc.own) == 0 && colscan.Serves(&sc.spec, sc.codec) &&
+		!slices.ContainsFunc(shards, func(sh schema.Shard) bool { return !sn.isInSegment(t, sh) })
 }
 
 // isInSegment reports whether a segment has the current rows of a shard.
@@ -111,6 +116,9 @@ const (
 	// coveredShare: an entry that has all columns is read in this part of the time in which a
 	// row is looked up. Obtained empirically.
 	coveredShare = 4
+	// segmentShare is how many times faster a regular table is scanned if its segments are current. The
+	// lookups through an index still read row versions. Obtained from TPC-H's queries 17 and 19.
+	segmentShare = 12
 )
 
 // worthEntries reports whether reading the entries in the units of a scan, and the rows that they
@@ -134,10 +142,17 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 	samples := min(units, sampledUnits)
 	entries, rows := int64(0), int64(-1)
 	worth = true
+	segmentsChecked := sc.index.cover != nil // entries that have all columns need no lookups
 	look := func() {
 		if all := entries * units / samples; all >= sampledEntries {
 			if rows < 0 {
 				rows = sn.rowsIn(shards)
+			}
+			// Reading the segments' headers takes time, so it waits until they can change the decision.
+			if !segmentsChecked && all*cost <= rows && all*cost*segmentShare > rows {
+				if segmentsChecked = true; sn.readsSegments(sc, shards) {
+					cost *= segmentShare
+				}
 			}
 			// A search in the sorted rows finds so many rows of a series faster than their entries do.
 			worth = all*cost <= rows && (len(sc.spec.Leads) == 0 || !sc.spec.Table.RepeatsOrder(x.Index))
