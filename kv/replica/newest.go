@@ -28,6 +28,9 @@ const (
 // done for a row. The machine's mu guards it; it changes when an entry is published.
 //
 // A row that nobody asks for while the young generation fills goes with the old one.
+//
+// The directory has only busy shards, so it does not replace this cache. Without the cache, pgbench's
+// reads of 2,000 rows by key, in a table of 500,000 that is not being written, are a fifth slower.
 type newestRows struct {
 	young, old  map[string]*newestRow // by locator
 	bytes, aged int                   // of young and of old, about

@@ -27,7 +27,7 @@
 // the metadata under an ID that is never reused (admit.go). If none of them has a cluster, it waits
 // until Init tells one of them to found it (init.go).
 //
-// A new node is a client of the metadata store. The manager chooses up to three nodes with the meta
+// A new node is a client of the metadata store. The manager chooses up to five nodes with the meta
 // role to be etcd members. A chosen node starts its etcd server as a learner, which has no vote.
 // Once there are three members, the manager promotes the learners to voters (membership.go).
 //
