@@ -55,7 +55,7 @@ func start(flags *config.Flags) int {
 	ignoreProxy()
 	limitHeap(c.MemoryBudget().Runtime)
 	gcpace.Start(c.Cache)
-	// The garbage collector runs whenever the heap has doubled. A small heap would double many
+	// The garbage collector runs at the latest when the heap has doubled. A small heap would double many
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
@@ -115,7 +115,7 @@ func start(flags *config.Flags) int {
 
 // limitHeap makes the garbage collector run before the process exceeds its memory. Without cgo,
 // as the binary is shipped, the stores' cache is on the Go heap, and the heap would otherwise
-// grow to twice the cache plus twice what statements use. GOMEMLIMIT overrides the limit.
+// grow far beyond the cache and what statements use. GOMEMLIMIT overrides the limit.
 func limitHeap(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit)

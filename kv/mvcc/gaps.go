@@ -32,7 +32,7 @@ func worthGap(steps int) bool { return steps >= gapSteps || invariants.Enabled &
 // then looked at by an iterator made after that, and known as far as it is empty and was not
 // written meanwhile. Each group's writer alone watches its keys and cuts; readers are many.
 //
-// A queue that is too large for the directory depends on this. Take 300,000 jobs with --cache 64MiB,
+// A queue that is too large for kv/directory depends on this. Take 300,000 jobs with --cache 64MiB,
 // and delete the first 50,000. Without gaps, pgbench then leases single jobs at a tenth of the rate.
 type Gaps struct {
 	known atomic.Pointer[[]gap] // in order, disjoint; never changed

@@ -29,7 +29,7 @@ const (
 //
 // A row that nobody asks for while the young generation fills goes with the old one.
 //
-// The directory has only busy shards, so it does not replace this cache. Without the cache, pgbench's
+// Package directory has only busy shards, so it does not replace this cache. Without it, pgbench's
 // reads of 2,000 rows by key, in a table of 500,000 that is not being written, are a fifth slower.
 type newestRows struct {
 	young, old  map[string]*newestRow // by locator

@@ -107,7 +107,7 @@ func (e *Estimator) join(n *logical.Join) Relation {
 }
 
 // describeForeignKeys returns, by column ID, the columns without statistics that an inner join equates
-// with a known column of a smaller table. They have only that column's values afterwards.
+// with a known column of a smaller table. After the join, they have only values of that column.
 //
 // Two tables that refer to the same 25 countries would otherwise seem to match row by row, and would be
 // joined first. That matters after a restart, until the tables have been sampled again.
