@@ -98,15 +98,18 @@ func TestIndexBesideSegments(t *testing.T) {
 	for part := range slices.Chunk(rows, vector.MaxRows) {
 		e.insert(tbl, part...)
 	}
-	path := func(host string, columns ...int) string {
-		tx := e.begin(ReadCommitted)
+	pathIn := func(tx *Txn, host string, columns ...int) string {
 		defer func() { require.NoError(t, tx.Rollback(bg)) }()
 		ranges := []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum(host)}}}
 		return describePath(t, tx, read.Spec{Table: tbl, Columns: columns, Index: 7, Ranges: ranges})
 	}
+	path := func(host string, columns ...int) string { return pathIn(e.begin(ReadCommitted), host, columns...) }
+	old := e.begin(RepeatableRead)
+	e.insert(tbl, row{id: -2})
 	require.Regexp(t, "^index", path("1", 3))
 	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
 	require.Contains(t, path("1", 3), "from a segment")
+	require.Regexp(t, "^index", pathIn(old, "1", 3), "the segment is too new for this snapshot")
 	require.Regexp(t, "^index", path("absent", 3))
 	require.Regexp(t, "^covering", path("1", 2))
 	e.insert(tbl, row{id: -1})

@@ -323,6 +323,12 @@ func (c *Source) findAppended(id segment.ID, h *segment.Header, number int) (boo
 // a default is read from versions: a segment does not say which default it was
 // written with, and a change of the catalog may have failed since.
 func (s *Scan) has(h *segment.Header, columns []int) bool {
+	return HasColumns(h, s.Spec.Table, columns)
+}
+
+// HasColumns reports whether some columns of a table can be read from a segment. That excludes a
+// column that was added with a default.
+func HasColumns(h *segment.Header, t *schema.Table, columns []int) bool {
 	for _, o := range columns {
 		if o == read.Locator {
 			if !slices.Contains(h.Columns, segment.RowIDs) {
@@ -330,7 +336,7 @@ func (s *Scan) has(h *segment.Header, columns []int) bool {
 			}
 			continue
 		}
-		col := &s.Spec.Table.Columns[o]
+		col := &t.Columns[o]
 		if col.Missing != nil || !slices.Contains(h.Columns, segment.Column{ID: col.ID, Type: col.Type.ID}) {
 			return false
 		}

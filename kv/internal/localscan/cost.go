@@ -84,17 +84,20 @@ func (sn *Snapshot) segmentsBeatPrefixes(sc *Scan) bool {
 func (sn *Snapshot) readsSegments(sc *Scan, shards []schema.Shard) bool {
 	t := sc.spec.Table
 	return !t.Sliced() && len(sc.own) == 0 && colscan.Serves(&sc.spec, sc.codec) &&
-		!slices.ContainsFunc(shards, func(sh schema.Shard) bool { return !sn.isInSegment(t, sh) })
+		!slices.ContainsFunc(shards, func(sh schema.Shard) bool { return !sn.isInSegment(&sc.spec, sh) })
 }
 
-// isInSegment reports whether a segment has the current rows of a shard.
-func (sn *Snapshot) isInSegment(t *schema.Table, sh schema.Shard) bool {
-	g := sn.Env.Host.Group(sh.Group)
+// isInSegment reports whether a segment has the rows of a shard that a scan sees, with all wanted columns.
+func (sn *Snapshot) isInSegment(s *read.Spec, sh schema.Shard) bool {
+	t, g := s.Table, sn.Env.Host.Group(sh.Group)
 	h, err := segment.Find(sn.Env.Data.Reader(), segment.ID{Group: sh.Group, Table: t.Storage(), Block: segment.Block(t, sh.ID.Start)})
 	if g == nil || h == nil || err != nil { // the lookups need no segment, so a damaged one is no error
 		return false
 	}
 	st, _ := g.Shard(sh.ID)
+	if st.LastTS > sn.At || !colscan.HasColumns(h, t, s.Columns) {
+		return false
+	}
 	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool { return in.ID == sh.ID && in.LastTS == st.LastTS })
 }
 
@@ -142,15 +145,18 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 	samples := min(units, sampledUnits)
 	entries, rows := int64(0), int64(-1)
 	worth = true
-	segmentsChecked := sc.index.cover != nil // entries that have all columns need no lookups
+	// Segments gain nothing over entries that have all columns. Nor do they speed up the expressions
+	// of an index, which a scan would have to compute for every row.
+	maySpeedUp := sc.index.cover == nil && x.Predicate == "" &&
+		!slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
 	look := func() {
 		if all := entries * units / samples; all >= sampledEntries {
 			if rows < 0 {
 				rows = sn.rowsIn(shards)
 			}
 			// Reading the segments' headers takes time, so it waits until they can change the decision.
-			if !segmentsChecked && all*cost <= rows && all*cost*segmentShare > rows {
-				if segmentsChecked = true; sn.readsSegments(sc, shards) {
+			if maySpeedUp && all*cost <= rows && all*cost*segmentShare > rows {
+				if maySpeedUp = false; sn.readsSegments(sc, shards) {
 					cost *= segmentShare
 				}
 			}
