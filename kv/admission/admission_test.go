@@ -177,3 +177,22 @@ func TestBulkWritesTakeTurns(t *testing.T) {
 		admit(bulkTurn)()
 	})
 }
+
+// Clients that wait for each commit cannot reach 100 commits a second once long work has slowed them
+// down. Long work must give way to them all the same, but not to slow commits that are far apart.
+func TestSlowCommitsWithoutPauses(t *testing.T) {
+	const took = 150 * time.Millisecond
+	for pause, want := range map[time.Duration]bool{time.Millisecond: true, 50 * time.Millisecond: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(2)
+			for range 20 {
+				time.Sleep(pause + took)
+				c.NoteSmallCommit()
+				c.NoteCommitTime(took)
+			}
+			require.Equal(t, want, c.Contended(), "pauses of %v", pause)
+			time.Sleep(contendedFor)
+			require.False(t, c.Contended())
+		})
+	}
+}

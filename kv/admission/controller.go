@@ -72,7 +72,8 @@ func (c *Controller) NoteSmallCommit() {
 	}
 }
 
-// Contended reports whether small commits are frequent, so that long work should hold them up as little as it can.
+// Contended reports whether small commits are frequent or follow each other without a pause, so that long
+// work should hold them up as little as it can.
 func (c *Controller) Contended() bool {
 	return c != nil && int64(c.now()) < c.contendedUntil.Load()
 }

@@ -14,7 +14,13 @@ type commitTimes struct {
 	// the network allow.
 	best, mean atomic.Int64
 	notedAt    atomic.Int64
+	// streak counts the latest commits that each began without a pause after the one before.
+	streak atomic.Int64
 }
+
+// contendedStreak is how many commits without a pause make the node contended. It matches the burst
+// of commits that earns enough credit for that.
+const contendedStreak = int64(maxCredit / 2 / commitCredit)
 
 // NoteCommitTime reports how long a small commit has taken since it got its locks.
 func (c *Controller) NoteCommitTime(took time.Duration) {
@@ -31,7 +37,16 @@ func (c *Controller) NoteCommitTime(took time.Duration) {
 		times.best.Store(min(sample, best+best/1024+1))
 	}
 	times.mean.Add((sample - times.mean.Load()) / 64)
-	times.notedAt.Store(int64(c.now()))
+
+	// The rate of commits understates the demand if the clients wait for each answer. Long work that
+	// started first can keep them at 20 commits a second, too few to make it give way. But such clients
+	// still send each commit right after the one before, however slow those are.
+	now := c.now()
+	if pause := now - took - time.Duration(times.notedAt.Swap(int64(now))); pause >= commitCredit {
+		times.streak.Store(0)
+	} else if times.streak.Add(1) >= contendedStreak {
+		c.contendedUntil.Store(int64(now + contendedFor))
+	}
 }
 
 // commitsAreDelayed reports whether small commits are frequent and take much longer than they could.
