@@ -13,7 +13,7 @@ FLIGHTS  ?=
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
 .PHONY: demo idle-topics many-slices footprint prometheus promql test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
 help:
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 ##@ Run and build
 
@@ -258,9 +258,31 @@ differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED ch
 
 ##@ Benchmarks
 
+# The benchmarks measure the binary as it is shipped.
+bench footprint scale: export FASTI_BUILD = release
+bench-%: export FASTI_BUILD = release
+
 bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=path of the full csv.gz), and the package benchmarks
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 45m
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 90m
 	$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...
+
+.PHONY: bench-flights bench-writes bench-beside bench-prometheus
+bench-flights: deps ## the part of bench that loads and queries the FLIGHTS
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run '^TestBench$$' -bench-report -v -count 1 -timeout 30m
+
+bench-writes: deps ## the part of bench with small transactions, TPC-B, and large statements on a table with a primary key
+	$(GO) test ./e2e/bench -run 'TestTransactions|TestTPCB|TestKeyedWrites' -bench-report -v -count 1 -timeout 30m
+
+bench-beside: deps ## the part of bench that times small commits beside queries, backups and loads of the FLIGHTS
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestCommitsBesideLongWork -bench-report -v -count 1 -timeout 30m
+
+SERIES  ?= 100000
+SCRAPES ?= 240
+CACHE   ?= 256MiB
+VICTORIA_METRICS ?= victoria-metrics
+bench-prometheus: ## remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out)
+	$(GO) test ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
+	  -prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' -v -count 1 -timeout 1h
 
 BACKLOG ?= 1000000
 SPAN    ?= 8s
@@ -274,20 +296,20 @@ bench-fresh: deps ## the part of bench that times a one-host query during a load
 	$(GO) test ./e2e/bench -run TestFreshRows -bench-report -v -count 1 -timeout 10m
 
 bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one (READINGS)
-	FASTI_BUILD=release $(GO) test ./e2e/bench -run TestRollup -bench-report $(if $(READINGS),-rollup-rows $(READINGS)) -v -count 1 -timeout 30m
+	$(GO) test ./e2e/bench -run TestRollup -bench-report $(if $(READINGS),-rollup-rows $(READINGS)) -v -count 1 -timeout 30m
 
 .PHONY: bench-backup
 bench-backup: deps ## backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestBackupRate -bench-report -v -count 1 -timeout 30m
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestBackupRate -bench-report -v -count 1 -timeout 30m
 
 bench-river: deps ## the job queue River inserts and works 100,000 jobs, beside PostgreSQL 15
-	FASTI_BUILD=release $(GO) test ./e2e/bench -run TestRiverRate -bench-report -v -count 1 -timeout 30m
+	$(GO) test ./e2e/bench -run TestRiverRate -bench-report -v -count 1 -timeout 30m
 
 bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
-	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m
 
 footprint: deps ## the disk space of an empty node, and of idle nodes that hold the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" FASTI_BUILD=release $(GO) test ./e2e/bench -run Footprint -footprint -v -count 1 -timeout 20m
+	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run Footprint -footprint -v -count 1 -timeout 20m
 
 bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
 	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m

@@ -16,11 +16,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 var (
 	backlogFlag = flag.Int64("queue-rows", 1_000_000, "standing messages of TestBroker with -bench-report, and of TestLongCycle")
-	spanFlag    = flag.Duration("queue-span", 8*time.Second, "length of a workload of TestBroker with -bench-report; a cycle runs twice as long")
+	spanFlag    = flag.Duration("queue-span", 8*time.Second, "length of a timed workload, such as those of TestBroker, with -bench-report; a cycle runs twice as long")
 	cycleFlag   = flag.Duration("queue-cycle", 0, "run TestLongCycle for so long")
 )
 
@@ -65,6 +67,7 @@ func TestBroker(t *testing.T) {
 }
 
 // TestLongCycle runs only the cycle on Fasti, to show whether its rate, memory and disk stay level.
+// It then times a restart after a crash.
 func TestLongCycle(t *testing.T) {
 	if *cycleFlag <= 0 {
 		t.Skip("needs -queue-cycle")
@@ -85,6 +88,12 @@ func TestLongCycle(t *testing.T) {
 			elapsed, rate, 100*rate/first, mib(residentBytes(t, server.PID())), mib(diskBytes(t, data)))
 	}
 	q.checkCount()
+
+	server.Kill()
+	began := time.Now()
+	q.s = newSystem(t, "Fasti", fastitest.Start(t, "--data", data).DSN())
+	q.checkCount()
+	printf(t, "\nAfter kill -9, the node has counted all messages within %.1f s.\n\n", time.Since(began).Seconds())
 }
 
 // printf prints a part of a report at once, without the indentation of the test's log.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 var cliffsFlag = flag.Bool("queue-cliffs", false, "run TestQueueCliffs, with sizes that follow from -queue-rows")
@@ -37,6 +39,15 @@ func TestQueueCliffs(t *testing.T) {
 	rows := *backlogFlag
 	small, large := queueLayout{bodyBytes: bodyBytes, key: keyByID}, queueLayout{bodyBytes: largeBody, key: keyByID}
 	var report strings.Builder
+	// compare measures the queue on PostgreSQL, and reports it beside Fasti's rate and CPU time.
+	compare := func(t *testing.T, name, cache string, rate float64, cpu time.Duration, postgres *queue) {
+		backlog := postgres.standing()
+		postmaster, _, err := processStat(int(postgres.s.conn.PgConn().PID()))
+		require.NoError(t, err)
+		postgresRate, postgresCPU := measureCycle(postgres, postmaster)
+		fmt.Fprintf(&report, "| %s | %d | %s | %.0f | %.0f | %.2f | %d µs | %d µs |\n",
+			name, backlog, cache, rate, postgresRate, rate/postgresRate, cpu.Microseconds(), postgresCPU.Microseconds())
+	}
 	for _, c := range []struct {
 		name    string
 		layout  queueLayout
@@ -44,7 +55,6 @@ func TestQueueCliffs(t *testing.T) {
 		// timesCache is the size of the backlog's rows divided by --cache, or 0 for the default cache.
 		timesCache float64
 	}{
-		{"200-byte bodies", small, rows, 0},
 		{"4 kB bodies within the cache", large, rows / 10, 0.2},
 		{"4 kB bodies beyond the cache", large, rows / 10, 1.6},
 		{"A backlog of four times the cache", small, rows * 3 / 2, 4},
@@ -63,24 +73,42 @@ func TestQueueCliffs(t *testing.T) {
 			server, _, systems := start(t, args...)
 			rate, cpu := measureCycle(newQueueOf(t, systems[0], c.layout, c.backlog), server.PID())
 			server.Kill() // its compactions would slow PostgreSQL down
-			postmaster, _, err := processStat(int(systems[1].conn.PgConn().PID()))
-			require.NoError(t, err)
-			postgresRate, postgresCPU := measureCycle(newQueueOf(t, systems[1], c.layout, c.backlog), postmaster)
-			fmt.Fprintf(&report, "| %s | %d | %s | %.0f | %.0f | %.2f | %d µs | %d µs |\n",
-				c.name, c.backlog, cache, rate, postgresRate, rate/postgresRate, cpu.Microseconds(), postgresCPU.Microseconds())
+			compare(t, c.name, cache, rate, cpu, newQueueOf(t, systems[1], c.layout, c.backlog))
 		})
 	}
+	t.Run("Three nodes", func(t *testing.T) {
+		// Test clusters have a tiny cache. This is the largest that a node gets by default.
+		const cache = "4GiB"
+		spec := fastitest.NodeSpec{Args: []string{"--cache", cache}}
+		cluster := fastitest.StartNodes(t, spec, spec, spec)
+		fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
+		var pids []int
+		for _, node := range cluster.Nodes {
+			pids = append(pids, node.PID())
+		}
+		rate, cpu := measureCycle(newQueue(t, newSystem(t, "Fasti", cluster.Nodes[0].DSN()), rows), pids...)
+		for _, node := range cluster.Nodes {
+			node.Kill()
+		}
+		compare(t, "Three nodes", cache, rate, cpu, newQueue(t, newSystem(t, "PostgreSQL", fastitest.StartPostgres(t)), rows))
+	})
 	printf(t, "\n| Cycle | Waiting | `--cache` | Fasti, messages/s | PostgreSQL 15 | Ratio | Fasti, CPU for a message | PostgreSQL 15 |\n"+
 		"| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n%s\n", &report)
 }
 
-// measureCycle returns the cycle's rate, and the CPU time that the server spends on each message.
-func measureCycle(q *queue, pid int) (rate float64, cpu time.Duration) {
+// measureCycle returns the cycle's rate, and the CPU time that the servers spend on each message.
+func measureCycle(q *queue, pids ...int) (rate float64, cpu time.Duration) {
 	conns := q.connect(cycleWorkers)
 	q.cycle(conns, *spanFlag/2) // the work that the load has left behind must not count
-	cpuBefore, removedBefore := serverCPU(q.t, pid), q.removed.Load()
+	used := func() (total time.Duration) {
+		for _, pid := range pids {
+			total += serverCPU(q.t, pid)
+		}
+		return total
+	}
+	cpuBefore, removedBefore := used(), q.removed.Load()
 	rate = q.cycle(conns, 2**spanFlag)
-	cpu = (serverCPU(q.t, pid) - cpuBefore) / time.Duration(q.removed.Load()-removedBefore)
+	cpu = (used() - cpuBefore) / time.Duration(q.removed.Load()-removedBefore)
 	q.checkCount()
 	return rate, cpu
 }

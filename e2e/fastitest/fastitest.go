@@ -248,8 +248,14 @@ func (s *Server) Stop(t testing.TB) {
 // MaxRSS returns the process's peak resident memory in bytes.
 func (s *Server) MaxRSS(t testing.TB) int64 {
 	t.Helper()
+	return MaxRSS(t, s.PID())
+}
+
+// MaxRSS returns the peak resident memory of any process in bytes.
+func MaxRSS(t testing.TB, pid int) int64 {
+	t.Helper()
 	NeedLinux(t)
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)
 	for _, line := range strings.Split(string(status), "\n") {
 		var kb int64
