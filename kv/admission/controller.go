@@ -15,7 +15,7 @@ const (
 	maxHandicap = 200 * time.Millisecond
 	// Each small commit adds commitCredit to a credit that runs down with the clock. Cores are kept
 	// free while the credit is above half of maxCredit, which takes over 100 commits a second. An
-	// occasional commit thus does not slow long work down.
+	// occasional commit thus does not slow long work down. NoteCommitTime has a second rule for slow commits.
 	commitCredit, maxCredit = 10 * time.Millisecond, 200 * time.Millisecond
 	// contendedFor is how long that state outlasts the credit. Otherwise long work that has stalled the
 	// commits once would conclude that there are none, and stall them again.

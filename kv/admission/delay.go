@@ -18,8 +18,8 @@ type commitTimes struct {
 	streak atomic.Int64
 }
 
-// contendedStreak is how many commits without a pause make the node contended. It matches the burst
-// of commits that earns enough credit for that.
+// contendedStreak is how many commits without a pause make the node contended. A burst of so many
+// fast commits would do the same, by filling half of maxCredit.
 const contendedStreak = int64(maxCredit / 2 / commitCredit)
 
 // NoteCommitTime reports how long a small commit has taken since it got its locks.
@@ -40,7 +40,8 @@ func (c *Controller) NoteCommitTime(took time.Duration) {
 
 	// The rate of commits understates the demand if the clients wait for each answer. Long work that
 	// started first can keep them at 20 commits a second, too few to make it give way. But such clients
-	// still send each commit right after the one before, however slow those are.
+	// still send each commit right after the one before, however slow those are. A pause counts if it is
+	// as long as commitCredit, because then the client would stay below 100 commits a second anyway.
 	now := c.now()
 	if pause := now - took - time.Duration(times.notedAt.Swap(int64(now))); pause >= commitCredit {
 		times.streak.Store(0)
@@ -49,7 +50,7 @@ func (c *Controller) NoteCommitTime(took time.Duration) {
 	}
 }
 
-// commitsAreDelayed reports whether small commits are frequent and take much longer than they could.
+// commitsAreDelayed reports whether the node is contended and small commits take much longer than they could.
 func (c *Controller) commitsAreDelayed() bool {
 	times := &c.commitTimes
 	// A node that has become a follower still counts commits, but no longer learns their durations.

@@ -24,7 +24,7 @@ import (
 // to ingest them as files, but hold up the other commits of their group only briefly.
 func (db *DB) buildBytes() int64 { return min(4<<20, db.opts.MaxTxnBytes/8) }
 
-// nextBuildBytes is buildBytes, but far less while small commits are frequent, since those wait while a
+// nextBuildBytes is buildBytes, but far less while small commits keep arriving, since those wait while a
 // transaction is applied. It stays above the size at which the transaction would count as small itself.
 func (db *DB) nextBuildBytes() int64 {
 	if db.Admission().Contended() {
