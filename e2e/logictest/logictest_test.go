@@ -64,8 +64,10 @@ func clean(t *testing.T, c *pgconn.PgConn) {
 		require.NoError(t, err, sql)
 		return results
 	}
-	for _, row := range exec(`SELECT format('DROP SCHEMA %I CASCADE', nspname) FROM pg_namespace
-		WHERE nspname !~ '^(pg_|fasti$|information_schema$|_?timescaledb)'`)[0].Rows {
+	// One statement drops all schemas. Dropping one alone could cascade to a key column of a table in
+	// another, which Fasti does not support.
+	for _, row := range exec(`SELECT 'DROP SCHEMA ' || string_agg(quote_ident(nspname), ', ') || ' CASCADE' FROM pg_namespace
+		WHERE nspname !~ '^(pg_|fasti$|information_schema$|_?timescaledb)' HAVING count(*) > 0`)[0].Rows {
 		exec(string(row[0]))
 	}
 	for _, row := range exec(`SELECT format('DROP OWNED BY %1$I; DROP ROLE %1$I', rolname) FROM pg_roles WHERE rolname !~ '^(pg_|fasti$|postgres$)'`)[0].Rows {
