@@ -79,14 +79,17 @@ func clean(t *testing.T, c *pgconn.PgConn) {
 // firstIDs matches the ids that the first tables of a database get.
 var firstIDs = regexp.MustCompile(`(?m)^\(?16[34]\d\d\b`)
 
+// globalDefaults matches changes of default privileges, which may apply to all schemas and so outlast clean.
+var globalDefaults = regexp.MustCompile(`(?m)^ALTER DEFAULT PRIVILEGES\b`)
+
 // runFile returns how many records it ran. It uses the running servers, unless they are nil or the file
-// expects the ids of a new database.
+// expects the ids of a new database or would change the privileges of later files.
 func runFile(t *testing.T, servers *fastitest.Suite, file string, parameters map[string]string) (total int) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	records, err := parse(string(text))
 	require.NoError(t, err)
-	fresh := servers == nil || firstIDs.Match(text)
+	fresh := servers == nil || firstIDs.Match(text) || globalDefaults.Match(text)
 	if fresh {
 		servers = fastitest.StartSuite(t, "--memory")
 	}
