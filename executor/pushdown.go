@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 
+	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/exchange"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/join"
@@ -291,7 +292,8 @@ func (visit Visit) Build(ctx context.Context, t fragment.Task) (_ op.Operator, r
 			end()
 		}
 	}()
-	b := &builder{env: &Env{Txn: store}, inputs: t.Inputs}
+	// The coordinator may stop after any row, so the rows before a failing row have to reach it.
+	b := &builder{env: &Env{Txn: store, analysis: demand.Analyze(t.Plan, new(op.Demand))}, inputs: t.Inputs}
 	if t.Stats != nil {
 		b.env.Profile = &Profile{nodes: t.Stats}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -233,6 +234,31 @@ func TestPushdownErrorsAndNotices(t *testing.T) {
 	d.cluster.beforeNext(func(*op.Context) error { panic("a bug") })
 	_, _, _, err := d.run(t, readingWays()[0])
 	require.Equal(t, sqlerr.InternalError, sqlerr.Code(err))
+}
+
+// A site computes whole batches. A row that fails there must not fail a statement that stops before it.
+func TestPushdownFailsOnlyForRowsThatAreTaken(t *testing.T) {
+	// Several sites or shards would return the rows in any order.
+	d := newClusterDatabase(1)
+	d.ShardRows, d.MorselRows = 100, 100
+	d.text(t, "CREATE TABLE h (rack int)")
+	d.text(t, "INSERT INTO h VALUES (0)")
+	d.text(t, "CREATE TABLE few (id int)")
+	d.text(t, "INSERT INTO few SELECT generate_series(1, 20)")
+	for _, c := range []struct {
+		query, fragment string
+		goodRows        int
+	}{
+		{"SELECT 6 / (3 - id) FROM few", "Limit few/0", 2},
+		// The site does not know this limit. It reaches the failing row while it still has rows to send.
+		{"SELECT 6 / (20 - id) FROM few UNION ALL SELECT 0", "few/0", 19},
+		{"SELECT id FROM few LEFT JOIN h ON rack = id + 1 WHERE 6 / (coalesce(rack, 9) - id) IS NOT NULL", "Limit Filter Join few/0", 8},
+	} {
+		good := fmt.Sprint(c.query, " LIMIT ", c.goodRows)
+		require.Equal(t, c.fragment, d.pushed(t, good))
+		require.NotContains(t, d.text(t, good), "ERROR")
+		require.Contains(t, d.text(t, fmt.Sprint(c.query, " LIMIT ", c.goodRows+1)), "ERROR 22012")
+	}
 }
 
 // The sites never return a row here, so only cancellation can end them. run checks that they have.

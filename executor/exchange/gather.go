@@ -213,11 +213,9 @@ func (g *Gather) Next() (*vector.Batch, error) {
 	if bug != nil {
 		panic(bug)
 	}
-	if err != nil {
+	// The error of a row waits until the queue is empty. The workers have been told to stop.
+	if !ok || err != nil && !op.IsRowError(err) {
 		return nil, err
-	}
-	if !ok {
-		return nil, nil
 	}
 	g.out = b
 	return b.rows.Batch(), nil

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -114,6 +115,28 @@ func TestGatherStops(t *testing.T) {
 	c = &chain{t: t, rand: rand.New(rand.NewPCG(1, 1)), workers: 3}
 	require.NoError(t, gather(t, c).Close())
 	require.Equal(t, 1, c.closed)
+}
+
+// A LIMIT may be satisfied with the rows before a failing row, so they must come before its error.
+// Other errors come at once, because a statement can only restart while the client has no rows.
+func TestGatherReturnsRowsBeforeFailingRow(t *testing.T) {
+	for code, wantsRow := range map[string]bool{sqlerr.DivisionByZero: true, sqlerr.SerializationFailure: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &chain{t: t, rand: rand.New(rand.NewPCG(1, 1)), workers: 2, rows: rowsOf(2), fail: sqlerr.New(code, "failed")}
+			g := gather(t, c)
+			require.NoError(t, g.Open(optest.Context(t, op.Options{Workers: 2})))
+			synctest.Wait() // until worker 1 has queued its row and failed
+
+			gotRow := false
+			b, err := g.Next()
+			for ; b != nil; b, err = g.Next() {
+				gotRow = gotRow || b.Cols[0].Int(int(b.Rows().Selection()[0])) == 1
+			}
+			require.Equal(t, code, sqlerr.Code(err))
+			require.Equal(t, wantsRow, gotRow, code)
+			require.NoError(t, g.Close())
+		})
+	}
 }
 
 // A statement that is cancelled, by its context or at any check, ends the

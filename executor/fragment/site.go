@@ -179,8 +179,12 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 	for !out.stopped {
 		b, err := root.Next()
 		if err != nil {
-			// The notices came before the error. If they cannot be sent, neither can the error.
-			_ = out.sendNotices()
+			// The notices and rows came before the error. If they cannot be sent, neither can the error.
+			if op.IsRowError(err) {
+				_ = out.flush()
+			} else {
+				_ = out.sendNotices()
+			}
 			return 0, err
 		}
 		if b == nil {
