@@ -20,7 +20,7 @@ func TestLargeTypesDoNotGrow(t *testing.T) {
 		limit     int
 	}{
 		{"server/session", "Session", 262},
-		{"planner/bind", "Binder", 356},
+		{"planner/bind", "Binder", 354},
 		{"kv/txn", "Txn", 114},
 	} {
 		t.Run(c.name, func(t *testing.T) {
