@@ -133,7 +133,7 @@ var allMutants = []struct {
 		{"kv/txn/txn.go", "	if t.present < t.db.opts.Host.Horizon() {\n", "	if t.db.closed.Load() {\n"},
 	}},
 	{"rows are put into parts that somebody has changed since they were read", [2]string{"kv/replica", "TestRewrite"}, []edit{
-		{"kv/replica/repack.go", "!ok || s.lastTS != last {", "!ok {"},
+		{"kv/replica/repack.go", "!ok || s.lastTS != last {", "!ok || s.lastTS != last && false {"},
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replica", "TestCrashBeforeInstall"}, []edit{
 		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				g.goOn(t)\n"},
