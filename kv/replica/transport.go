@@ -25,7 +25,8 @@ type Transport interface {
 	// for one that is lost for certain. The message must not change any more.
 	Send(g schema.GroupID, m *Message) bool
 	// SendSnapshot brings a snapshot to replica m.To: what write writes is read by
-	// ReceiveSnapshot of its Host, whose error it returns.
+	// ReceiveSnapshot of its Host, whose error it returns. It must not return while write is
+	// still running, because the caller then releases the state that write reads.
 	SendSnapshot(ctx context.Context, g schema.GroupID, m *Message, write func(io.Writer) error) error
 }
 

@@ -40,6 +40,13 @@ func (n *network) reach(from, to uint64) *node {
 	return n.nodes[to]
 }
 
+// setApart cuts a node off from the others, or connects it again.
+func (n *network) setApart(id uint64, apart bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.apart[id] = apart
+}
+
 // wire is the Transport of one node.
 type wire struct {
 	*network
@@ -60,7 +67,9 @@ func (w wire) SendSnapshot(ctx context.Context, g schema.GroupID, m *pb.Message,
 		return errors.New("out of reach")
 	}
 	r, p := io.Pipe()
-	go func() { _ = p.CloseWithError(write(p)) }()
+	var writer sync.WaitGroup
+	defer writer.Wait() // write holds an iterator, which must be closed before the sender's store is
+	writer.Go(func() { _ = p.CloseWithError(write(p)) })
 	err := to.ReceiveSnapshot(ctx, g, m, r)
 	_ = r.CloseWithError(io.ErrClosedPipe)
 	return err
@@ -152,9 +161,7 @@ func TestVoters(t *testing.T) {
 	// Who is cut off learns that it does not lead any more, and answers nothing meanwhile: nor
 	// does it refuse what the next leader may have accepted, or has it carried out what that has prepared.
 	old, x := n.leader(t)
-	n.mu.Lock()
-	n.apart[old] = true
-	n.mu.Unlock()
+	n.setApart(old, true)
 	questions := []func() error{
 		func() error { _, err := x.commit(1, 0, insert("a", "3")); return err },
 		func() error { return x.g(1).ReadBarrier(ctx, oracle.now()) },
@@ -171,9 +178,7 @@ func TestVoters(t *testing.T) {
 	_, l = n.leader(t)
 	l.mustCommit(1, update("a", "2"))
 	require.ErrorIs(t, x.g(1).ReadBarrier(ctx, oracle.now()), ErrNotLeader)
-	n.mu.Lock()
-	n.apart[old] = false
-	n.mu.Unlock()
+	n.setApart(old, false)
 	n.equal(t)
 	for id := range disks {
 		n.stop(id)
@@ -305,9 +310,13 @@ func TestCrashBeforeInstall(t *testing.T) {
 	collector.turn <- struct{}{}
 	x.awaitInstall()
 	time.Sleep(5 * x.opts.Tick) // whatever the log begins with meanwhile
+	// The node keeps running after its disk is copied, and installs the snapshot. The leader must not
+	// hear of that, because it would then count on entries that the copy lacks.
+	n.setApart(1, true)
 	crashed := disk.CrashClone(store.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	<-collector.turn
 	n.stop(1)
+	n.setApart(1, false)
 	n.start(t, crashed, oracle, 1, 1, 2, 3)
 	n.equal(t)
 	for id := uint64(1); id <= 3; id++ {
