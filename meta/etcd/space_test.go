@@ -76,12 +76,19 @@ func TestQuotaOfAllMembers(t *testing.T) {
 	a.opts.RetryFor = time.Minute
 	a.found()
 	b.join(a)
-	for range 24 {
+	write := func() {
 		require.NoError(t, a.Retry(t.Context(), func(ctx context.Context) error {
 			_, err := a.Txn(ctx, Txn{Then: []Op{Put("/k", make([]byte, quota/16))}})
 			return err
 		}))
 		time.Sleep(10 * time.Millisecond) // etcd measures its file when it commits, ten times a second
 	}
-	require.Eventually(t, func() bool { return b.local.Load().server.Server.Backend().Size() < quota }, time.Minute, 10*time.Millisecond)
+	for range 24 {
+		write()
+	}
+	// The last write may have filled b's file again. Old revisions are removed only when a write is
+	// refused, so the writes go on until the file has shrunk.
+	for deadline := time.Now().Add(time.Minute); b.local.Load().server.Server.Backend().Size() >= quota; write() {
+		require.True(t, time.Now().Before(deadline), "b's file stays above the quota")
+	}
 }
