@@ -1,6 +1,10 @@
 package catalog
 
-import "github.com/dejaq/fasti/meta/schema"
+import (
+	"reflect"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
 
 // MaxPartitionDepth bounds the levels of a hierarchy of partitioned tables.
 const MaxPartitionDepth = 16
@@ -41,4 +45,34 @@ func (v *View) WithPartitions(t *schema.Table) []*schema.Table {
 		list = append(list, v.PartitionsOf(list[i])...)
 	}
 	return list
+}
+
+// repartitions reports whether a snapshot from the time of before would find other rows in t if it
+// were read through the partitions that t has in after.
+func repartitions(before, after *View, t *schema.Table) bool {
+	if t.Partitioning == nil {
+		return false
+	}
+	old := before.PartitionsOf(t)
+	hasDefault := false
+	for _, child := range old {
+		now := after.TableByID(child.ID)
+		if now == nil || !reflect.DeepEqual(now.PartitionOf, child.PartitionOf) {
+			return true // dropped, detached, or attached again with another bound
+		}
+		hasDefault = hasDefault || child.PartitionOf.IsDefault
+	}
+	// A new table has no rows in an older snapshot, so adding it is harmless. The exception is a
+	// parent with a default partition, which may have held the rows that are now sought in the new one.
+	for _, child := range after.PartitionsOf(t) {
+		if was := before.TableByID(child.ID); was != nil && was.PartitionOf != nil && was.PartitionOf.Parent == t.ID {
+			continue
+		}
+		for _, added := range after.WithPartitions(child) {
+			if hasDefault || before.TableByID(added.ID) != nil {
+				return true
+			}
+		}
+	}
+	return false
 }

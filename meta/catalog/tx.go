@@ -288,6 +288,9 @@ func (t *Tx) complete(since schema.Timestamp) *schema.Change {
 		if old.Storage() != x.Storage() {
 			x.Since = since
 		}
+		if repartitions(t.on, t.view, old) {
+			x.Since, x.Changed = since, since
+		}
 		for k := range x.Indexes {
 			if was := old.Index(x.Indexes[k].ID); was == nil || was.State != x.Indexes[k].State {
 				x.Indexes[k].Since = since

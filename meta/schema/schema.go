@@ -205,7 +205,8 @@ type Table struct {
 	// StorageID is what Storage returns since the rows have been written anew; 0: ID.
 	StorageID TableID
 	// Since is the commit timestamp from which on that storage is complete: who reads at
-	// an older one does not find the rows.
+	// an older one does not find the rows. For a partitioned table, it is the timestamp from which on
+	// its present partitions hold exactly its rows.
 	Since Timestamp
 	// Changed is the commit timestamp from which on the table has its present name and
 	// columns.

@@ -248,6 +248,9 @@ func (d *dropper) finish(tag string, cascade bool, skipped []string) (*bound.Sta
 		if t := d.View.TableByID(schema.TableID(id)); t != nil && len(t.ForeignKeys) > 0 {
 			release(d.Change, &schema.Table{ID: t.ID}, t.ForeignKeys)
 		}
+		if t := d.View.TableByID(schema.TableID(id)); t != nil && t.PartitionOf != nil {
+			d.Table(d.View.Parent(t)) // its descriptor tells older snapshots that rows are missing
+		}
 	}
 	d.Plan.Change.Drop = append(d.Plan.Change.Drop, d.order...)
 	d.Plan.Change.Objects = slices.DeleteFunc(d.Plan.Change.Objects, func(o *schema.Object) bool {

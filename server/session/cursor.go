@@ -104,6 +104,9 @@ func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vecto
 		}
 	}
 	t, err := s.data(ctx)
+	if err == nil {
+		err = checkPartitions(s, p, t.ReadTS())
+	}
 	if err != nil {
 		return nil, err
 	}

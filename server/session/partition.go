@@ -5,11 +5,14 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // tablesOf returns the table that a plan names in a, with its partitions. It is empty for other relations.
@@ -25,6 +28,33 @@ func storedAmong(view *catalog.View, a *privilege.Access, storages []schema.Tabl
 	for _, t := range tablesOf(view, a) {
 		if slices.Contains(storages, t.Storage()) {
 			return t
+		}
+	}
+	return nil
+}
+
+// checkPartitions refuses a plan that reads a partitioned table whose partitions have changed since
+// the snapshot. The plan scans the present partitions, so it would miss rows or find foreign ones.
+// No scan can notice that, because none reads the parent, and pruning may leave no scan at all.
+func checkPartitions(s *Session, p *planner.Prepared, snapshot schema.Timestamp) error {
+	for _, a := range p.Access {
+		if a.Need == schema.Insert {
+			continue // new rows belong in the present partitions
+		}
+		view := s.view()
+		parent := view.TableByID(schema.TableID(a.Relation))
+		if parent == nil || parent.Partitioning == nil {
+			continue
+		}
+		for _, t := range view.WithPartitions(parent) {
+			switch {
+			case t.Partitioning == nil || snapshot >= t.Since:
+			case !s.tx.asOf.IsZero():
+				return &read.PastError{Table: t, Newer: true}
+			default:
+				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
+					WithDetail("The partitions of relation \"%s\" have changed since the snapshot was taken.", t.Name)
+			}
 		}
 	}
 	return nil
