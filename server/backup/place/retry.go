@@ -1,6 +1,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/xml"
@@ -11,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"github.com/minio/minio-go/v7"
 )
 
@@ -35,13 +36,18 @@ func defaultPatience() patience {
 func retry[T any](ctx context.Context, p patience, transfer func() (T, error)) (T, error) {
 	pauses := backoff.NewExponentialBackOff()
 	pauses.InitialInterval = p.pause
-	return backoff.Retry(ctx, func() (T, error) {
+	result, err := backoff.Retry(ctx, func() (T, error) {
 		result, err := transfer()
 		if err != nil && !isTransient(err) {
 			err = backoff.Permanent(err)
 		}
 		return result, err
 	}, backoff.WithBackOff(pauses), backoff.WithMaxTries(p.attempts), backoff.WithMaxElapsedTime(0))
+	// The library wraps the error in its reason for giving up, which tells the user nothing.
+	if stopped := backoff.AsRetryError(err); stopped != nil {
+		err = cmp.Or(context.Cause(ctx), stopped.LastErr)
+	}
+	return result, err
 }
 
 func isTransient(err error) bool {

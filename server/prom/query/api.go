@@ -24,7 +24,7 @@ import (
 
 const (
 	// engineVersion is the release of Prometheus in go.mod. Grafana chooses its requests by it.
-	engineVersion = "3.3.1"
+	engineVersion = "3.16.0"
 	// maxSamples bounds the samples that the engine holds for one query, including its result.
 	maxSamples = 5_000_000
 	// maxSteps is Prometheus's bound for the steps of a range query.
@@ -100,7 +100,7 @@ func (r *request) route(ctx context.Context, route string) error {
 // prepare returns nil after it has set r.err.
 func (r *request) prepare(ctx context.Context, source storage.Queryable, isRange bool) (query promql.Query) {
 	text := r.Get("query")
-	options := promql.NewPrometheusQueryOpts(false, r.duration("lookback_delta", 0))
+	options := promql.NewPrometheusQueryOpts(false, r.duration("lookback_delta", 0), nil)
 	var err error
 	if isRange {
 		r.require("start", "end", "step")

@@ -108,7 +108,7 @@ func (p *params) selectors() (selectors [][]*labels.Matcher) {
 		if !p.checkLength(name, text) {
 			return nil
 		}
-		matchers, err := parser.ParseMetricSelector(text)
+		matchers, err := parser.NewParser(parser.Options{}).ParseMetricSelector(text)
 		if err != nil {
 			p.fail(name, "%v", err)
 		} else if !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches("") }) {

@@ -17,7 +17,7 @@ func TestLookups(t *testing.T) {
 		`{a=~"x|y",b="1"}`:            "[map[a:x b:1] map[a:y b:1]]",
 		`{a=~"x|",b=~"(?i)y",c!~"z"}`: "[map[]]",
 	} {
-		matchers, err := parser.ParseMetricSelector(selector)
+		matchers, err := parser.NewParser(parser.Options{}).ParseMetricSelector(selector)
 		require.NoError(t, err)
 		require.Equal(t, want, fmt.Sprint(lookups(matchers)), selector)
 	}

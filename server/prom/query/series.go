@@ -19,6 +19,7 @@ type point struct {
 }
 
 func (p *point) T() int64                      { return p.time }
+func (p *point) ST() int64                     { return 0 } // start timestamps are not stored
 func (p *point) F() float64                    { return p.value }
 func (p *point) H() *histogram.Histogram       { return nil }
 func (p *point) FH() *histogram.FloatHistogram { return nil }
