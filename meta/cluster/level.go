@@ -20,7 +20,7 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 10
+	MaxLevel = 11
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
@@ -111,6 +111,9 @@ const (
 	LevelTimeFunctions = 9
 	// LevelChangedRows allows asking a leader which rows have changed. An earlier release lacks that call.
 	LevelChangedRows = 10
+	// LevelKeyRanges lets a scan send ranges of the primary key, and read a time-partitioned table in the
+	// order of that key. An earlier release would refuse the ranges, and leave out the packed rows.
+	LevelKeyRanges = 11
 
 	firstRollingLevel = 2
 )
