@@ -103,14 +103,62 @@ func (b *broker) produce(ctx context.Context, conn *pgx.Conn) (idle bool, err er
 	return false, err
 }
 
-// consume leases some messages and deletes them. It abandons one batch in five, as a consumer that
-// crashes would, so that messages are leased more than once.
-func (b *broker) consume(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
-	began := time.Now()
-	leases, err := takeLeases(ctx, conn, rand.N(messageBuckets), 10)
-	if err != nil || len(leases) == 0 {
-		return true, err
+// consumer returns the step of a worker that never polls. It leases from a bucket only after a
+// notification, and until a lease is not full.
+func (b *broker) consumer() func(context.Context, *pgx.Conn) (idle bool, err error) {
+	var listening *pgx.Conn
+	var notified [messageBuckets]bool
+	return func(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+		if conn != listening {
+			if _, err := conn.Exec(ctx, "LISTEN messages_due"); err != nil {
+				return false, err
+			}
+			listening, notified = conn, [messageBuckets]bool{}
+		}
+		if bucket := slices.Index(notified[:], true); bucket >= 0 {
+			isEmpty, err := b.consume(ctx, conn, bucket)
+			notified[bucket] = !isEmpty
+			return false, err
+		}
+		// Take all notifications that have arrived. The timeout only lets the worker see that the broker stops.
+		for wait := 200 * time.Millisecond; ; wait = time.Millisecond {
+			waiting, cancel := context.WithTimeout(ctx, wait)
+			n, err := conn.WaitForNotification(waiting)
+			cancel()
+			if err != nil {
+				return false, nil // the caller notices a lost connection
+			}
+			bucket, err := strconv.Atoi(n.Payload)
+			if err != nil {
+				return false, err
+			}
+			notified[bucket] = true
+		}
 	}
+}
+
+// consume leases some messages and deletes them. It abandons one batch in five, as a consumer that
+// crashes would, so that messages are leased more than once. Another one in five it holds for a
+// while and then rolls back, without trying again.
+func (b *broker) consume(ctx context.Context, conn *pgx.Conn, bucket int) (isEmpty bool, err error) {
+	const limit = 10
+	if rand.N(5) == 0 {
+		if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
+			return false, err
+		}
+		held, err := takeLeases(ctx, conn, bucket, limit)
+		if len(held) > 0 {
+			time.Sleep(rand.N(time.Second))
+		}
+		_, failure := conn.Exec(ctx, "ROLLBACK")
+		return err == nil && len(held) < limit, cmp.Or(err, failure)
+	}
+	began := time.Now()
+	leases, err := takeLeases(ctx, conn, bucket, limit)
+	if err != nil || len(leases) == 0 {
+		return err == nil, err
+	}
+	isEmpty = len(leases) < limit
 	var ids []string
 	b.mu.Lock()
 	for _, l := range leases {
@@ -121,10 +169,10 @@ func (b *broker) consume(ctx context.Context, conn *pgx.Conn) (idle bool, err er
 	}
 	b.mu.Unlock()
 	if rand.N(5) == 0 {
-		return false, nil
+		return isEmpty, nil
 	}
 	if _, err = conn.Exec(ctx, "DELETE FROM messages WHERE id = ANY($1)", ids); err != nil {
-		return false, err
+		return isEmpty, err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -133,7 +181,7 @@ func (b *broker) consume(ctx context.Context, conn *pgx.Conn) (idle bool, err er
 			b.deleted[id] = time.Now()
 		}
 	}
-	return false, nil
+	return isEmpty, nil
 }
 
 // await waits until the broker's records satisfy a condition.
@@ -159,8 +207,8 @@ func (b *broker) work(messages int) {
 	})
 }
 
-// Workers on three nodes lease messages while nodes are killed. No two leases of a message overlap,
-// and every message whose INSERT was acknowledged is delivered.
+// Workers on three nodes lease messages when they are notified, while nodes are killed. No two leases of
+// a message overlap, and every message whose INSERT was acknowledged is delivered.
 //
 // The target "make leases" runs it with 500 workers.
 func TestLeasesUnderKill(t *testing.T) {
@@ -172,7 +220,7 @@ func TestLeasesUnderKill(t *testing.T) {
 	if *leasesFlag {
 		fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	}
-	_, err := c.Connect(t).Exec(t.Context(), createMessages)
+	_, err := c.Connect(t).Exec(t.Context(), createMessages+"; ALTER TABLE messages SET (due_column = 'at', due_by = 'bucket')")
 	require.NoError(t, err)
 
 	b := &broker{t: t, leases: map[string][]lease{}, deleted: map[string]time.Time{}}
@@ -185,7 +233,7 @@ func TestLeasesUnderKill(t *testing.T) {
 		b.run(n.DSN(), b.produce)
 	}
 	for i := range workers {
-		b.run(c.Nodes[i%len(c.Nodes)].DSN(), b.consume)
+		b.run(c.Nodes[i%len(c.Nodes)].DSN(), b.consumer())
 	}
 	for i := range kills {
 		victim := c.Nodes[i%len(c.Nodes)]

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -60,6 +61,7 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 		return nil, err
 	}
 	err := l.validate(r, &w)
+	err = cmp.Or(err, l.reportLocks(r, &w)) // also after a failure, because the rows were locked all the same
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
 	if err == nil {

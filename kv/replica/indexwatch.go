@@ -13,39 +13,43 @@ import (
 // indexWatches lists the callers of WatchIndexes. The applier reads the list without a lock.
 type indexWatches struct {
 	mu   sync.Mutex // held while list is replaced
-	list atomic.Pointer[[]*indexWatch]
+	list atomic.Pointer[[]*IndexWatch]
 }
 
-type indexWatch struct {
-	added func(schema.TableID, schema.ShardID, []byte)
-	moved func(schema.TableID)
+// IndexWatch follows the indexes of a group and the locks on their rows. All its functions are
+// required. They must return at once and must not call the group.
+type IndexWatch struct {
+	// Added and Removed are called for each entry that a committed transaction adds to an index or
+	// removes from it. The key begins with the index's ID and is valid only during the call.
+	//
+	// The applier calls them before the change is in the data store, so a reader must pass ReadBarrier
+	// with a later timestamp to find it. The same transaction may remove an entry again. Entries that
+	// arrive in a snapshot are not reported, but a leader never receives one.
+	Added, Removed func(index schema.TableID, shard schema.ShardID, key []byte)
+	// Moved is called when a move has changed the OwnShards of a storage. The entries of moving shards
+	// are not reported.
+	Moved func(storage schema.TableID)
+	// Locks is called when a request has locked a row of a storage. It returns the function that
+	// wants to know the rows, or nil.
+	Locks func(storage schema.TableID) RowLocked
 }
 
-// WatchIndexes calls added for each entry that a committed transaction adds to an index in this
-// group, until stop is called. The key begins with the index's ID and is valid only during the call.
-//
-// The applier calls added before the entry is in the data store, so added must return at once, and
-// a reader must pass ReadBarrier with a later timestamp to find the entry. The same transaction may
-// remove the entry again. Entries that arrive in a snapshot are not reported, but a leader never
-// receives one.
-//
-// The entries of moving shards are not reported either. Instead the applier calls moved when a move
-// has changed the OwnShards of a storage. That function must not call the group.
-func (g *Group) WatchIndexes(added func(index schema.TableID, shard schema.ShardID, key []byte), moved func(storage schema.TableID)) (stop func()) {
-	x, watch := &g.m.watches, &indexWatch{added, moved}
-	x.change(func(list []*indexWatch) []*indexWatch { return append(list, watch) })
+// WatchIndexes informs a watch until stop is called.
+func (g *Group) WatchIndexes(watch *IndexWatch) (stop func()) {
+	x := &g.m.watches
+	x.change(func(list []*IndexWatch) []*IndexWatch { return append(list, watch) })
 	return func() {
-		x.change(func(list []*indexWatch) []*indexWatch {
-			return slices.DeleteFunc(list, func(w *indexWatch) bool { return w == watch })
+		x.change(func(list []*IndexWatch) []*IndexWatch {
+			return slices.DeleteFunc(list, func(w *IndexWatch) bool { return w == watch })
 		})
 	}
 }
 
 // change replaces the list by what edit makes of a copy.
-func (x *indexWatches) change(edit func([]*indexWatch) []*indexWatch) {
+func (x *indexWatches) change(edit func([]*IndexWatch) []*IndexWatch) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var list []*indexWatch
+	var list []*IndexWatch
 	if old := x.list.Load(); old != nil {
 		list = slices.Clone(*old)
 	}
@@ -53,21 +57,25 @@ func (x *indexWatches) change(edit func([]*indexWatch) []*indexWatch) {
 	x.list.Store(&list)
 }
 
-// report passes a write to the watches, if it adds an index entry.
+// report passes a write to the watches, if it changes an index.
 func (x *indexWatches) report(w *mvcc.Write) {
 	list := x.list.Load()
-	if list == nil || !w.Index || w.Kind.Tombstone() || len(w.Key) < 4 {
+	if list == nil || !w.Index || len(w.Key) < 4 {
 		return
 	}
 	for _, watch := range *list {
-		watch.added(schema.TableID(binary.BigEndian.Uint32(w.Key)), w.Shard, w.Key)
+		changed := watch.Added
+		if w.Kind.Tombstone() {
+			changed = watch.Removed
+		}
+		changed(schema.TableID(binary.BigEndian.Uint32(w.Key)), w.Shard, w.Key)
 	}
 }
 
 func (x *indexWatches) reportMoved(storage schema.TableID) {
 	if list := x.list.Load(); list != nil {
 		for _, watch := range *list {
-			watch.moved(storage)
+			watch.Moved(storage)
 		}
 	}
 }

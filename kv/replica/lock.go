@@ -76,6 +76,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 		o.Brief = make(chan struct{})
 	}
 	var pushed []TxnID
+	reporter := lockReporter{watches: &g.m.watches, txn: r.Txn}
 	for it, held := mvcc.ReadWrites(r.Keys), 0; r.Limit == 0 || held < r.Limit; {
 		if !it.Next() {
 			if err := it.Err(); err != nil {
@@ -95,6 +96,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 			return dst, l.term, err
 		case ok:
 			dst, held = append(dst, Held), held+1
+			reporter.report(&it.Write)
 		default:
 			dst = append(dst, Skipped)
 		}

@@ -14,6 +14,14 @@ import (
 // Kept returns the number of lasting locks.
 func (t *Table) Kept() int { return t.taken }
 
+// KeptBy returns the number of lasting locks that a transaction has taken and not unlocked.
+func (t *Table) KeptBy(txn txnid.ID) (n int) {
+	for _, o := range t.lasting[txn] {
+		n += len(o.Hashes)
+	}
+	return n
+}
+
 // Transactions iterates over the transactions that have taken lasting locks.
 func (t *Table) Transactions() iter.Seq[txnid.ID] { return maps.Keys(t.lasting) }
 

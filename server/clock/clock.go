@@ -60,7 +60,11 @@ type reading struct {
 // middle is the range of reading.atBase in which this node's clock is the median itself. Otherwise
 // the nearer end is the median. Of an even number of clocks, it is the earlier median up to to, and
 // one of the two medians up to tied.
-type middle struct{ from, to, tied int64 }
+type middle struct {
+	from, to, tied int64
+	// others has reading.atBase of all other nodes.
+	others []int64
+}
 
 // New returns a Clock that has no readings yet.
 func New(o Options) *Clock {
@@ -77,6 +81,26 @@ func (c *Clock) Now() time.Time {
 	}
 	now, _ := c.read(&middle{from: m.from, to: m.tied})
 	return now
+}
+
+// Range returns the earliest and the latest time that Now returns on any node. Both err on the early
+// side, by the delay of an answer. They follow a jump of another node's clock at the next comparison.
+func (c *Clock) Range() (slowest, fastest time.Time) {
+	m := c.middle.Load()
+	elapsed := time.Since(c.base).Microseconds() // first, so that a pause cannot make the result late
+	now := c.Now()
+	if m == nil {
+		return now, now
+	}
+	own := now.UnixMicro() - elapsed
+	median, low, high := min(max(own, m.from), m.tied), own, own
+	for _, other := range m.others {
+		// A node that is further from the median uses the median. A reading can be off by CompareEvery.
+		if max(other-median, median-other) <= (tolerance + CompareEvery).Microseconds() {
+			low, high = min(low, other), max(high, other)
+		}
+	}
+	return now.Add(time.Duration(low-own) * time.Microsecond), now.Add(time.Duration(high-own) * time.Microsecond)
 }
 
 // Cautious is Now, except that the earlier half of the clocks wins a tie.
@@ -179,7 +203,7 @@ func (c *Clock) update(change func()) {
 	}
 	slices.Sort(sorted)
 	earlier, later := len(c.readings)/2, (len(c.readings)+1)/2 // so many clocks are before each median
-	c.middle.Store(&middle{sorted[earlier], sorted[earlier+1], sorted[later+1]})
+	c.middle.Store(&middle{sorted[earlier], sorted[earlier+1], sorted[later+1], sorted[1 : len(sorted)-1]})
 }
 
 func (c *Clock) message() []byte {

@@ -27,6 +27,29 @@ func firstOf(offsets []time.Duration) *Clock {
 	return New(o)
 }
 
+// Range covers the times that the nodes use, and leaves out a clock that its node does not trust.
+func TestRange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const s = time.Second
+		for _, c := range []struct {
+			slowest, fastest time.Duration
+			offsets          []time.Duration
+		}{
+			{s, s, []time.Duration{s}},
+			{-4 * s, 0, []time.Duration{0, -4 * s}},
+			{-5 * s, 5 * s, []time.Duration{5 * s, 0, -5 * s}},
+			{0, 2 * s, []time.Duration{0, 2 * s, year}},
+			{-s, 0, []time.Duration{year, 0, -s}},
+		} {
+			clock := firstOf(c.offsets)
+			clock.Compare(t.Context())
+			time.Sleep(time.Minute)
+			slowest, fastest := clock.Range()
+			require.Equal(t, []time.Duration{c.slowest, c.fastest}, []time.Duration{time.Until(slowest), time.Until(fastest)}, "%v", c)
+		}
+	})
+}
+
 // A node's time is its own while that is near the median, and the median otherwise. Its clock jumps
 // only after the comparison.
 func TestMedian(t *testing.T) {

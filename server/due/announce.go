@@ -101,7 +101,7 @@ func (t *timer) catchUp(ctx context.Context) error {
 	if !more() {
 		return nil
 	}
-	reached := t.now()
+	unsettled, reached := t.firstUnsettled(0), t.now()
 	return t.read(ctx, func(s *snapshot) error {
 		out := t.newAnnouncer()
 		for _, shard := range t.group.OwnShards(t.index.storage) {
@@ -115,6 +115,9 @@ func (t *timer) catchUp(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+		}
+		if out.added > 0 {
+			defer t.remindOf(unsettled, reached)
 		}
 		return out.flush(ctx)
 	})

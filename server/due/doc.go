@@ -18,9 +18,24 @@
 // The group's applier reports each new entry (replica.Group.WatchIndexes). An entry in the future moves
 // the time of its shard forward if necessary. An entry that is already due is looked up at once.
 //
-// Removed entries are not reported. Instead the timer reads the clock first, then takes a timestamp,
+// The timer does not track the entries that are removed. Instead it reads the clock first, then takes a timestamp,
 // passes the read barrier, and notifies only for entries that exist at that timestamp. A
 // notification is thus never early, and never for a row that was moved or deleted before its time.
+//
+// # Reminders
+//
+// A consumer can be notified and still not get the row, for two reasons. A reminder then announces
+// the row again if it is still there. Reminders run every remindEvery, but only while one of the
+// reasons may hold, so a backlog that nobody touches causes none.
+//
+// First, the row may not be due yet by the clock of the consumer's node. The timer therefore
+// announces a row when the fastest clock of the cluster reaches its time, and repeats that until the
+// slowest clock has passed it (remind.go). With synchronized clocks, that is one repetition.
+//
+// Second, another transaction may have locked the row, and then leave its due time as it is. The
+// group reports each row lock. The timer lists the row until a commit removes its index entry, which
+// is what a lease does. Otherwise the timer waits until the row is free and looks it up (locked.go).
+// Of locks that it cannot list, it knows only the transaction, and catches up when that releases any.
 //
 // # Catching up
 //

@@ -3,11 +3,13 @@ package due
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math"
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -109,6 +111,10 @@ type snapshot struct {
 	index   *dueIndex
 	group   schema.GroupID
 	scanner *mvcc.Scanner
+	// The remaining fields serve the lookup of rows.
+	table  *schema.Table
+	stored store.Reader
+	at     schema.Timestamp
 }
 
 // bound returns the store key that separates the entries of a shard which are due before a time
@@ -167,4 +173,46 @@ func (s *snapshot) has(shard schema.ShardID, entry []byte) (bool, error) {
 	s.scanner.Seek(from, to, nil)
 	_, _, ok, err := s.scanner.NextEntry()
 	return ok, err
+}
+
+// eachRow calls visit with the due time and the encoded due_by value of those rows that exist and
+// have a due time. It leaves out the rows that are stored by column, and reports whether there were any.
+func (s *snapshot) eachRow(rows []lockedRow, visit func(at int64, by []byte) error) (hasPacked bool, err error) {
+	if len(rows) == 0 {
+		return false, nil
+	}
+	codec, err := mvcc.NewCodec(s.table) // the reader's codec may lack columns that were added since
+	if err != nil {
+		return false, err
+	}
+	seeker, err := mvcc.NewSeeker(s.stored)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, seeker.Close()) }()
+	d, _ := s.table.Deadline(s.index.purpose)
+	for _, row := range rows {
+		_, stored, _, err := seeker.Newest(s.group, row.shard, []byte(row.key), s.at)
+		if err != nil {
+			return hasPacked, err
+		}
+		if hasPacked = hasPacked || mvcc.InPart(stored); len(stored) == 0 || mvcc.InPart(stored) || mvcc.IsStub(stored) {
+			continue
+		}
+		values, err := codec.Row([]byte(row.key), stored)
+		if err != nil {
+			return hasPacked, err
+		}
+		if values[d.Column].Null {
+			continue
+		}
+		var by []byte
+		if s.index.hasBy {
+			by = keys.AppendIndexedDatum(nil, s.index.byType, keys.Order{}, values[d.By])
+		}
+		if err := visit(values[d.Column].I, by); err != nil {
+			return hasPacked, err
+		}
+	}
+	return hasPacked, nil
 }

@@ -73,7 +73,7 @@ func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error
 func (t *timer) reportDelay(alarms []alarm, previous int64) {
 	for _, a := range alarms { // in the order of their times
 		if a.at > previous {
-			t.opts.OnAnnounced(t.opts.Clock().Sub(time.UnixMicro(t.index.clock.UnixMicros(a.at))))
+			t.opts.OnAnnounced(t.opts.fastestClock().Sub(time.UnixMicro(t.index.clock.UnixMicros(a.at))))
 			return
 		}
 	}

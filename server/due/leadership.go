@@ -39,7 +39,7 @@ func startLeadership(ctx context.Context, s *Service, g *replica.Group, term uin
 		timers: map[schema.TableID]*timer{}, expiries: map[schema.TableID]*expiryWatch{},
 	}
 	l.ctx, l.cancel = context.WithCancel(ctx)
-	l.unwatch = g.WatchIndexes(l.entryAdded, l.shardsMoved)
+	l.unwatch = g.WatchIndexes(&replica.IndexWatch{Added: l.entryAdded, Removed: l.entryRemoved, Moved: l.shardsMoved, Locks: l.watchLocks})
 	for _, x := range *s.indexes.Load() {
 		l.update(x)
 	}
@@ -109,6 +109,34 @@ func (l *leadership) entryAdded(index schema.TableID, shard schema.ShardID, key 
 	}
 }
 
+// entryRemoved runs in the group's applier, for the entries of all indexes.
+func (l *leadership) entryRemoved(index schema.TableID, shard schema.ShardID, key []byte) {
+	if t := l.timerOf(shard.Table); t != nil && t.index.id == index {
+		if _, _, rowKey, err := t.index.split(key); err == nil {
+			t.rowMoved(shard, rowKey)
+		}
+	}
+}
+
+// watchLocks passes the row locks of a storage to its timer, if it has one.
+func (l *leadership) watchLocks(storage schema.TableID) replica.RowLocked {
+	if t := l.timerOf(storage); t != nil {
+		return t.rowLocked
+	}
+	return nil
+}
+
+// timerOf returns the timer of a storage, or nil. Other tables do not pay for the mutex.
+func (l *leadership) timerOf(storage schema.TableID) *timer {
+	x := (*l.service.byStorage.Load())[storage]
+	if x == nil || !x.wanted.Load() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.timers[x.id]
+}
+
 // shardsMoved runs in the group's applier.
 func (l *leadership) shardsMoved(storage schema.TableID) {
 	l.mu.Lock()
@@ -165,12 +193,11 @@ func (l *leadership) replace(t *timer, failure error) {
 	}
 }
 
-// wakeAll makes each timer compare its alarms with the clock again.
-func (l *leadership) wakeAll() {
+func (l *leadership) eachTimer(f func(*timer)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, t := range l.timers {
-		t.trigger(&t.firing)
+		f(t)
 	}
 }
 

@@ -32,8 +32,10 @@ type Options struct {
 	Data    *store.Store
 	Oracle  replica.Oracle
 	Catalog *catalog.Catalog
-	// Clock returns the time by which rows fall due. It must be the one that now() returns to their consumers.
-	Clock func() time.Time
+	// Clock returns the time that now() returns on this node. ClockRange returns the earliest and the
+	// latest such time of all nodes, because the consumers of a row may be on any node.
+	Clock      func() time.Time
+	ClockRange func() (slowest, fastest time.Time)
 	// HasListener reports whether a session on any node listens on a channel.
 	HasListener func(channel string) bool
 	// Publish sends one notification for each payload to the channel's listeners on all nodes.
@@ -41,6 +43,12 @@ type Options struct {
 	// OnAnnounced receives the delay between a due time and its notifications, once for each wake-up.
 	OnAnnounced func(delay time.Duration)
 	Logger      *slog.Logger
+}
+
+// fastestClock returns the time by which rows are announced first.
+func (o *Options) fastestClock() time.Time {
+	_, fastest := o.ClockRange()
+	return fastest
 }
 
 // Service starts and stops the timers of a node.
@@ -51,9 +59,11 @@ type Service struct {
 	wake   chan struct{}
 
 	// indexes maps the IDs of all due and TTL indexes to their state. The appliers read the map, so
-	// the supervisor replaces it as a whole. The same holds for byChannel, which has the due indexes.
+	// the supervisor replaces it as a whole. The same holds for byChannel and byStorage, which have
+	// the due indexes.
 	indexes   atomic.Pointer[map[schema.TableID]*trackedIndex]
 	byChannel atomic.Pointer[map[string][]*trackedIndex]
+	byStorage atomic.Pointer[map[schema.TableID]*trackedIndex]
 
 	mu sync.Mutex
 	// changed holds the channels whose listeners have changed since the supervisor last looked.
@@ -75,6 +85,7 @@ func Start(o Options) *Service {
 	s := &Service{opts: o, cancel: cancel, wake: make(chan struct{}, 1), changed: map[string]bool{}, led: map[*replica.Group]*leadership{}}
 	s.byChannel.Store(new(map[string][]*trackedIndex))
 	s.indexes.Store(new(map[schema.TableID]*trackedIndex))
+	s.byStorage.Store(new(map[schema.TableID]*trackedIndex))
 	s.wg.Go(func() { s.supervise(ctx) })
 	return s
 }
@@ -108,7 +119,7 @@ func (s *Service) supervise(ctx context.Context) {
 	defer s.followLeaders(ctx) // stops all timers, because ctx has ended
 	tick := time.NewTicker(superviseEvery)
 	defer tick.Stop()
-	clockSet, clockSetAt := s.opts.Clock(), time.Now()
+	var clocks clockWatch
 	var notBefore time.Time
 	for rev := int64(-1); ; {
 		select {
@@ -126,11 +137,32 @@ func (s *Service) supervise(ctx context.Context) {
 			rev, notBefore = v.TablesRev(), time.Now().Add(time.Duration(len(v.Tables()))*pausePerTable)
 			s.followCatalog(v)
 		}
-		// Timers sleep by the monotonic clock, and rows fall due by the wall clock, which Round(0) selects.
-		if now := s.opts.Clock(); (now.Round(0).Sub(clockSet) - time.Since(clockSetAt)).Abs() > minClockStep {
-			clockSet, clockSetAt = now, time.Now()
-			for _, l := range s.led {
-				l.wakeAll()
+		s.followClocks(&clocks)
+	}
+}
+
+// clockWatch has the cluster's slowest and fastest clock as of the last jump, and the time of that.
+type clockWatch struct{ slowest, fastest, slowestAt, fastestAt time.Time }
+
+// followClocks tells the timers when a clock has jumped. Timers sleep by the monotonic clock, and
+// rows fall due by the wall clocks, which Round(0) selects.
+func (s *Service) followClocks(w *clockWatch) {
+	slowest, fastest := s.opts.ClockRange()
+	slowest, fastest, now := slowest.Round(0), fastest.Round(0), time.Now()
+	if w.slowestAt.IsZero() {
+		*w = clockWatch{slowest, fastest, now, now}
+	}
+	if step := fastest.Sub(w.fastest) - now.Sub(w.fastestAt); step.Abs() > minClockStep {
+		w.fastest, w.fastestAt = fastest, now
+		for _, l := range s.led {
+			l.eachTimer(func(t *timer) { t.trigger(&t.firing) })
+		}
+	}
+	if step := slowest.Sub(w.slowest) - now.Sub(w.slowestAt); step.Abs() > minClockStep {
+		w.slowest, w.slowestAt = slowest, now
+		for _, l := range s.led {
+			if step < 0 {
+				l.eachTimer((*timer).slowestClockFell)
 			}
 		}
 	}
@@ -171,6 +203,7 @@ func (s *Service) followCatalog(view *catalog.View) {
 	old := *s.indexes.Load()
 	indexes := make(map[schema.TableID]*trackedIndex, len(old))
 	byChannel := make(map[string][]*trackedIndex, len(*s.byChannel.Load()))
+	byStorage := make(map[schema.TableID]*trackedIndex, len(*s.byStorage.Load()))
 	var added []*trackedIndex
 	for _, t := range view.Tables() {
 		for _, purpose := range []schema.IndexPurpose{schema.DueIndex, schema.TTLIndex} {
@@ -184,12 +217,13 @@ func (s *Service) followCatalog(view *catalog.View) {
 				added = append(added, x)
 			}
 			if indexes[x.id] = x; purpose == schema.DueIndex {
-				byChannel[x.channel] = append(byChannel[x.channel], x)
+				byChannel[x.channel], byStorage[x.storage] = append(byChannel[x.channel], x), x
 			}
 		}
 	}
 	s.indexes.Store(&indexes)
 	s.byChannel.Store(&byChannel)
+	s.byStorage.Store(&byStorage)
 	for id, x := range old {
 		if indexes[id] != x {
 			s.setWanted(x, false)

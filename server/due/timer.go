@@ -2,6 +2,7 @@ package due
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -31,8 +32,8 @@ type timer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu                 sync.Mutex // guards the following fields, which the group's applier writes too
-	firing, catchingUp task
+	mu                            sync.Mutex // guards the following fields, which the group's applier writes too
+	firing, catchingUp, reminding task
 	// wakeUp triggers firing at the earliest alarm. It is nil before the first one.
 	wakeUp *time.Timer
 	// reached is the time up to which the timer has read the index, or is reading it.
@@ -41,6 +42,11 @@ type timer struct {
 	// overdue lists new entries at or before reached. overdueKeys holds their keys.
 	overdue     []overdueEntry
 	overdueKeys []byte
+	// recent and locked say which rows the next reminder has to look at.
+	recent recentRows
+	locked lockedRows
+	// reminder triggers reminding. It is nil unless a reminder is scheduled.
+	reminder *time.Timer
 }
 
 type overdueEntry struct {
@@ -48,7 +54,7 @@ type overdueEntry struct {
 	key   []byte
 }
 
-// task is one of a timer's two activities. The triggers that arrive during a run share the next run.
+// task is one of a timer's activities. The triggers that arrive during a run share the next run.
 type task struct {
 	run             func(context.Context) error
 	wanted, running bool
@@ -60,7 +66,7 @@ func startTimer(l *leadership, index dueIndex) *timer {
 	t := &timer{reader: reader{opts: &l.service.opts, index: index, group: l.group}, owner: l}
 	t.ctx, t.cancel = context.WithCancel(l.ctx)
 	// Rows that are due by now are left to the first catch-up.
-	t.reached = t.now()
+	t.reached, t.recent = t.now(), recentRows{from: never, to: math.MinInt64}
 	scheduled := false
 	t.firing.run = func(ctx context.Context) error {
 		var err error
@@ -72,7 +78,12 @@ func startTimer(l *leadership, index dueIndex) *timer {
 		}
 		return err
 	}
-	t.catchingUp.run = func(ctx context.Context) error { return l.inTurn(ctx, t.catchUp) }
+	noteEarlierLocks := sync.OnceFunc(t.noteEarlierLocks) // not now, because the applier may be the caller
+	t.catchingUp.run = func(ctx context.Context) error {
+		noteEarlierLocks()
+		return l.inTurn(ctx, t.catchUp)
+	}
+	t.reminding.run = t.remind
 	t.trigger(&t.firing)
 	t.trigger(&t.catchingUp)
 	return t
@@ -85,6 +96,9 @@ func (t *timer) stop() {
 	t.cancel()
 	if t.wakeUp != nil {
 		t.wakeUp.Stop()
+	}
+	if t.reminder != nil {
+		t.reminder.Stop()
 	}
 }
 
@@ -118,8 +132,8 @@ func (t *timer) takeTrigger(k *task) bool {
 	return k.running
 }
 
-// now returns the greatest due time that has been reached.
-func (t *timer) now() int64 { return t.index.clock.Reached(t.opts.Clock().UnixMicro()) }
+// now returns the greatest due time that has been reached on any node.
+func (t *timer) now() int64 { return t.index.clock.Reached(t.opts.fastestClock().UnixMicro()) }
 
 // scheduleShards sets the first alarm of each shard that exists. It runs before the first fire.
 func (t *timer) scheduleShards(ctx context.Context) error {
@@ -156,7 +170,7 @@ func (t *timer) dueOrSleep() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := t.schedule.earliest()
-	micros := t.index.clock.UnixMicros(next) - t.opts.Clock().UnixMicro()
+	micros := t.index.clock.UnixMicros(next) - t.opts.fastestClock().UnixMicro()
 	switch wait := time.Duration(min(micros, maxSleep.Microseconds())) * time.Microsecond; {
 	case t.ctx.Err() != nil:
 	case len(t.overdue) > 0 || micros <= 0:
@@ -178,6 +192,7 @@ func (t *timer) fire(ctx context.Context) error {
 	t.reached, t.overdue, t.overdueKeys = reached, nil, nil
 	t.mu.Unlock()
 
+	unsettled := t.firstUnsettled(0)
 	return t.read(ctx, func(s *snapshot) error {
 		out := t.newAnnouncer()
 		for _, e := range overdue {
@@ -194,6 +209,9 @@ func (t *timer) fire(ctx context.Context) error {
 		}
 		if err := out.flush(ctx); err != nil {
 			return err
+		}
+		if out.added > 0 {
+			t.remindOf(unsettled, reached)
 		}
 		if out.added > addedOverdue {
 			t.reportDelay(alarms, previous)
@@ -237,9 +255,9 @@ func (t *timer) announceEntry(ctx context.Context, s *snapshot, out *announcer, 
 // acknowledgement removes. Stepping over all of them at every wake-up would take long. The search
 // therefore gives up when it has used its budget, and continues when the searched time has passed.
 func (t *timer) nextAlarm(s *snapshot, shard schema.ShardID, reached int64) (int64, error) {
-	began, from := time.Now(), reached+1
+	began, clock, from := time.Now(), t.opts.fastestClock(), reached+1
 	for window := firstWindow; window < lastWindow; window *= 8 {
-		to := max(from, t.index.clock.Reached(began.Add(window).UnixMicro())+1)
+		to := max(from, t.index.clock.Reached(clock.Add(window).UnixMicro())+1)
 		if at, err := s.first(shard, from, to); at != never || err != nil {
 			return at, err
 		}

@@ -15,7 +15,8 @@ func (n *Node) startDueTimers() {
 	}
 	hub := n.notifications
 	timers := due.Start(due.Options{
-		Host: n.host, Data: n.data, Oracle: n.routing.oracle, Catalog: n.catalog, Clock: n.clock.Now, HasListener: hub.Listened,
+		Host: n.host, Data: n.data, Oracle: n.routing.oracle, Catalog: n.catalog, HasListener: hub.Listened,
+		Clock: n.clock.Now, ClockRange: n.clock.Range,
 		Publish: func(channel string, payloads []string) error {
 			list := make([]notify.Notification, len(payloads))
 			for i, payload := range payloads {
