@@ -52,11 +52,11 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 
 // readTable calls read with a reader of a file that bypasses the cache.
 func (s *Store) readTable(ctx context.Context, path string, read func(*sstable.Reader) error) error {
-	f, err := s.fs.Open(path)
+	f, err := openTable(s.fs, path)
 	if err != nil {
 		return err
 	}
-	readable, err := sstable.NewSimpleReadable(checkedTable{f})
+	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}

@@ -2,10 +2,13 @@ package store
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"math/bits"
+	"runtime"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -25,12 +28,33 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Open implements FS.
 func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := g.FS.Open(name, opts...)
-	if err != nil || !strings.HasSuffix(name, ".sst") {
-		return f, err
+	if !strings.HasSuffix(name, ".sst") {
+		return g.FS.Open(name, opts...)
+	}
+	return openTable(g.FS, name, opts...)
+}
+
+// openTable opens a table's file as a checkedTable.
+func openTable(fs FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.Open(name, opts...)
+	if isUnreadable(err) {
+		return nil, Corruption(err)
+	} else if err != nil {
+		return nil, err
 	}
 	return checkedTable{f}, nil
 }
+
+// isUnreadable reports whether an error says that the disk cannot return the stored bytes. That is how
+// a bad sector shows, and a flipped bit on a file system with checksums of its own. The remedy is the
+// same as for a wrong checksum.
+func isUnreadable(err error) bool {
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG) || errors.Is(err, syscall.ENODATA) ||
+		runtime.GOOS == "linux" && errors.Is(err, errnoCorruptFileSystem)
+}
+
+// errnoCorruptFileSystem is Linux's EUCLEAN, which package syscall lacks on other systems.
+const errnoCorruptFileSystem = syscall.Errno(117)
 
 // checkedTable is a table's file. Pebble reads either exactly one block of it, or the footer at its end.
 type checkedTable struct{ vfs.File }
@@ -38,6 +62,9 @@ type checkedTable struct{ vfs.File }
 // ReadAt implements vfs.File.
 func (t checkedTable) ReadAt(block []byte, offset int64) (int, error) {
 	n, err := t.File.ReadAt(block, offset)
+	if isUnreadable(err) {
+		return n, Corruption(fmt.Errorf("block %d/%d: %w", offset, max(len(block)-trailerLen, 0), err))
+	}
 	if err != nil || n < trailerLen {
 		return n, err
 	}

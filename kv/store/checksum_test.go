@@ -3,8 +3,11 @@ package store
 import (
 	"crypto/rand"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,4 +34,32 @@ func TestChecksumFailsFirst(t *testing.T) {
 	require.ErrorAs(t, err, new(corruptValueError))
 	require.Equal(t, paths[0], Damage(err).Path)
 	require.Len(t, s.Damaged(), 1)
+}
+
+// A file that the disk cannot open or read is damaged, whether a read or the background check meets it.
+// Other failures, such as a lack of file descriptors, say nothing about the file.
+func TestUnreadableFileIsDamaged(t *testing.T) {
+	key := []byte("some key\x00")
+	for name, meet := range map[string]func(*Store) error{
+		"read":   func(s *Store) error { _, _, err := s.Get(key); return err },
+		"verify": func(s *Store) error { return s.Verify(t.Context(), GroupRange{Last: math.MaxUint32}, nil) },
+	} {
+		for errno, damaged := range map[syscall.Errno]int{syscall.EIO: 1, syscall.EMFILE: 0} {
+			var isFailing atomic.Bool
+			s, err := Open(Options{Dir: t.TempDir(), FS: Intercept(DiskFS(), func(op DiskOperation, path string) error {
+				if isFailing.Load() && op == DiskRead && filepath.Ext(path) == ".sst" {
+					return errno
+				}
+				return nil
+			}), OnFatal: func(error) {}})
+			require.NoError(t, err)
+			b := s.NewBatch()
+			require.NoError(t, errors.Join(b.Set(key, key, nil), s.Apply(b), b.Close(), s.Flush()))
+			isFailing.Store(true)
+			err = meet(s)
+			require.Len(t, s.Damaged(), damaged, "%s with %v: %v", name, errno, err)
+			isFailing.Store(false)
+			_ = s.Close() // a background read may have met the failure too
+		}
+	}
 }

@@ -14,6 +14,7 @@ import (
 type (
 	FS            = vfs.FS
 	File          = vfs.File
+	OpenOption    = vfs.OpenOption
 	CrashableFS   = vfs.MemFS
 	CrashCloneCfg = vfs.CrashCloneCfg
 	// DiskUsage is the space of a disk, in bytes.

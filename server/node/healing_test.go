@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,7 +32,22 @@ type sickDisk struct {
 	stall sync.RWMutex // syncs wait while it is locked
 	full  atomic.Bool
 	slow  atomic.Bool
+	// unreadable is the path of a file whose reads fail with EIO.
+	unreadable atomic.Value
 }
+
+// Open wraps the unreadable file.
+func (d *sickDisk) Open(name string, opts ...store.OpenOption) (store.File, error) {
+	f, err := d.FS.Open(name, opts...)
+	if err == nil && d.unreadable.Load() == name {
+		f = badSectors{f}
+	}
+	return f, err
+}
+
+type badSectors struct{ store.File }
+
+func (badSectors) ReadAt([]byte, int64) (int, error) { return 0, syscall.EIO }
 
 func (d *sickDisk) GetDiskUsage(string) (store.DiskUsage, error) {
 	usage := store.DiskUsage{TotalBytes: 100 << 30, AvailBytes: 50 << 30}
@@ -136,16 +152,20 @@ func (w *ward) work(i int) {
 	w.t.Logf("node %d took %v", i+1, time.Since(began))
 }
 
-// corrupt overwrites a few bytes of a node's largest data file while the node runs or is stopped.
-func (w *ward) corrupt(i int, offset func(size int64) int64) (path string) {
+func (w *ward) largestFile(i int) (path string, size int64) {
 	paths, err := filepath.Glob(filepath.Join(w.nodes[i].opts.Config.Data, "data", "*.sst"))
 	require.NoError(w.t, err)
-	var size int64
 	for _, p := range paths {
 		if info, err := os.Stat(p); err == nil && info.Size() > size {
 			path, size = p, info.Size()
 		}
 	}
+	return path, size
+}
+
+// corrupt overwrites a few bytes of a node's largest data file while the node runs or is stopped.
+func (w *ward) corrupt(i int, offset func(size int64) int64) string {
+	path, size := w.largestFile(i)
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	require.NoError(w.t, err)
 	_, err = f.WriteAt([]byte("garbage!"), offset(size))
@@ -165,8 +185,8 @@ func (w *ward) awaitRepair(i int, path string) {
 	require.Empty(w.t, w.nodes[i].data.Damaged())
 }
 
-// The first node, which is the manager, gets a stalled disk, and the others a full disk and a file that
-// cannot be opened. Statements go on each time, and the cluster becomes whole again by itself.
+// The first node, which is the manager, gets a stalled disk, and the others a full disk, a file that
+// cannot be opened and one with bad sectors. Statements go on each time, and the cluster becomes whole again by itself.
 func TestSickDisks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
@@ -199,6 +219,14 @@ func TestSickDisks(t *testing.T) {
 	w.work(2)
 	w.awaitRepair(2, path)
 	w.work(2)
+
+	c = w.stop(1)
+	path, _ = w.largestFile(1)
+	w.disks[1].unreadable.Store(path)
+	w.start(1, c)
+	w.work(1)
+	w.awaitRepair(1, path)
+	w.work(1)
 }
 
 func newSlowWard(t *testing.T) *ward {
