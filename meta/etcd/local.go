@@ -93,17 +93,22 @@ func startSoleMember(ctx context.Context, o *Options, p *Peer) (*localMember, er
 	if err != nil {
 		return nil, err
 	}
-	timeout := time.NewTimer(o.StartTimeout)
+	timeout := time.NewTicker(o.StartTimeout)
 	defer timeout.Stop()
-	select {
-	case <-r.server.Server.ReadyNotify():
-		return r, nil
-	case <-r.server.Server.StopNotify():
-		err = errors.New("it stopped while it started")
-	case <-timeout.C:
-		err = fmt.Errorf("it was not ready within %v", o.StartTimeout)
-	case <-ctx.Done():
-		err = context.Cause(ctx)
+	for err == nil {
+		select {
+		case <-r.server.Server.ReadyNotify():
+			return r, nil
+		case <-r.server.Server.StopNotify():
+			err = errors.New("it stopped while it started")
+		case <-timeout.C:
+			// A member without peers is only slow, whereas one with peers cannot win its election here.
+			if len(r.server.Server.Cluster().Members()) > 1 {
+				err = fmt.Errorf("it was not ready within %v", o.StartTimeout)
+			}
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
 	}
 	return nil, errors.Join(fmt.Errorf("etcd: the store in %s: %w", o.Dir, err), r.close())
 }

@@ -38,8 +38,8 @@ type Options struct {
 	RequestTimeout time.Duration
 	// RetryFor bounds all attempts of one operation together. Default 10 s.
 	RetryFor time.Duration
-	// StartTimeout bounds the wait for the first election of a store that is alone.
-	// Default 30 s.
+	// StartTimeout bounds the wait for the first election of a store that is opened as alone, but
+	// has other members. A sole member may take any time. Default 30 s.
 	StartTimeout time.Duration
 	// Peer shares the store with other nodes. Default: it is alone, until Share.
 	Peer *Peer
@@ -166,7 +166,12 @@ func (s *Store) openShared(ctx context.Context) error {
 	s.wg.Go(s.maintainRoute)
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()
-	return s.announce(ctx)
+	// Like awaitRoute, this waits for as long as it takes: the majority may be lost again, or be slow.
+	for {
+		if err := s.announce(ctx); !errors.Is(err, ErrUnavailable) {
+			return err
+		}
+	}
 }
 
 // HasStore reports whether dir holds a member of a store.

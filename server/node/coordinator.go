@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/expiry"
+	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/prom/store"
@@ -129,7 +130,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
-	n.startJobs(c)
+	n.openJobs(c)
 	n.startMover(c)
 	remover := &expiry.Remover{
 		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log,
@@ -139,6 +140,8 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	n.openSessions(c)
 	n.openSamples(c)
 	n.startBackups(c)
+	// The scheduler starts last, because a job of add_job runs any SQL in a session of its own.
+	c.onClose(every(jobs.TickEvery, c.engine.Jobs.Tick))
 	return nil
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// startJobs starts the coordinator's job scheduler.
-func (n *Node) startJobs(c *coordinator) {
+// openJobs creates the coordinator's job scheduler, which runs nothing until it gets its first tick.
+func (n *Node) openJobs(c *coordinator) {
 	s := jobs.New(jobs.Options{
 		Store: n.meta, Tables: c.catalog.Select(func(t *schema.Table) bool { return len(policy.Of(t)) > 0 }), Table: c.catalog.Table,
 		InCharge: n.expires, Term: n.managerTerm.Load, Clock: n.clock.Now, Logger: n.log.With(slog.String("component", "jobs")),
@@ -33,7 +33,6 @@ func (n *Node) startJobs(c *coordinator) {
 	s.Register(schema.JobRefreshPolicy, c.engine.Rollups.Maintain)
 	c.engine.Jobs = s
 	c.onClose(func(context.Context) error { s.Close(); return nil })
-	c.onClose(every(jobs.TickEvery, s.Tick))
 }
 
 // applyRetention drops the slices of t that are older than its retention.

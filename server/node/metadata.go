@@ -35,12 +35,16 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 	}
 	n.onClose(func(context.Context) error { return n.meta.Close() })
 
-	n.cluster, err = cluster.Open(ctx, n.meta, cluster.Options{
+	boot := cluster.Options{
 		Node: n.self.Node, Groups: c.Groups,
 		Info: cluster.Node{
 			Name: name, Version: Version, SQL: address(n.sql), RPC: n.advertised(),
 			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta),
 		},
+	}
+	err = n.awaitMetadata(ctx, func(ctx context.Context) (err error) {
+		n.cluster, err = cluster.Open(ctx, n.meta, boot)
+		return err
 	})
 	if errors.Is(err, cluster.ErrNodeDead) {
 		return n.leaveCluster()
@@ -49,6 +53,26 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 	}
 	n.onClose(func(context.Context) error { return n.cluster.Close() })
 	return nil
+}
+
+// awaitMetadata runs a step of the node's start, and repeats it for as long as the metadata store is
+// too slow for it. Exiting would not help on an overloaded machine, where the next start would have to
+// replay the logs again. The step must leave nothing behind when it fails.
+func (n *Node) awaitMetadata(ctx context.Context, step func(context.Context) error) error {
+	var failure repeatedFailure
+	for {
+		err := step(ctx)
+		isSlow := errors.Is(err, etcd.ErrUnavailable) || errors.Is(err, etcd.ErrUncertain) || errors.Is(err, context.DeadlineExceeded)
+		if !isSlow || errors.Is(err, etcd.ErrNoSpace) || n.opts.inspect != nil { // a command such as fasti check reports the failure
+			return err
+		}
+		if failure.isNew(ctx, err) {
+			n.log.Warn("waiting for the metadata store", slog.Any("error", err))
+		}
+		if !sleep(ctx, retryPause) {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
 }
 
 // leaveCluster records that the node is dead, so that later starts are refused without asking the

@@ -357,7 +357,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	role := &managerRole{n: n}
 	n.onClose(role.stop)
 	if alone {
-		if err := role.follow(ctx); err != nil {
+		if err := n.awaitMetadata(ctx, role.follow); err != nil {
 			return err
 		}
 	}
@@ -365,7 +365,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	n.onClose(every(pollEvery, n.noticeDeaths))
 	n.onClose(n.stopCoordinator)
 	if alone {
-		if err := n.startCoordinator(ctx); err != nil {
+		if err := n.awaitMetadata(ctx, n.startCoordinator); err != nil {
 			return err
 		}
 	}

@@ -59,11 +59,19 @@ func (r *routing) setHooks(o *replica.Options) {
 
 // openCatalog starts to follow the catalog and the list of coordinators.
 func (n *Node) openCatalog(ctx context.Context) (err error) {
-	if n.catalog, err = catalog.Open(ctx, n.meta, catalog.Options{}); err != nil {
+	err = n.awaitMetadata(ctx, func(ctx context.Context) (err error) {
+		n.catalog, err = catalog.Open(ctx, n.meta, catalog.Options{})
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("open catalog: %w", err)
 	}
 	n.onClose(func(context.Context) error { return n.catalog.Close() })
-	if n.registry, err = live.Open(ctx, n.meta); err != nil {
+	err = n.awaitMetadata(ctx, func(ctx context.Context) (err error) {
+		n.registry, err = live.Open(ctx, n.meta)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	n.onClose(func(context.Context) error { n.registry.Close(); return nil })
