@@ -13,7 +13,7 @@
 //
 // Memory that a statement is using cannot be taken back, so there is no single pool that everything
 // waits for. Caches and memtables share --cache, statements and sessions have their own budgets,
-// and --memory sizes them all.
+// and --max-memory sizes them all.
 package config
 
 import (
@@ -108,6 +108,9 @@ type Config struct {
 	LogLevel  slog.Level
 	// LogMinDuration, unless nil, is the default of the parameter log_min_duration_statement.
 	LogMinDuration *time.Duration
+	// Warning, unless empty, says why the configuration is probably a mistake. Flags.Load sets it. The
+	// node repeats it in its log, in /healthz and at each login.
+	Warning string
 }
 
 // Default returns the configuration of a node that is told nothing.
@@ -140,7 +143,7 @@ func (c *Config) Validate() error {
 		case c.Token == "":
 			complain("--join needs --token-file or --token: what fasti token prints on a node of the cluster")
 		case c.Memory:
-			complain("--join with --memory: an in-memory node cannot be part of a cluster")
+			complain("--join with --in-memory or a bare --memory: an in-memory node cannot be part of a cluster")
 		case c.RPC == "":
 			complain("--join needs --rpc: an address for other nodes")
 		}
@@ -174,9 +177,9 @@ func (c *Config) Validate() error {
 		complain("--cache=%d: must be at least 8MiB", c.Cache)
 	}
 	if c.MaxMemory != 0 && c.MaxMemory < minMemoryLimit {
-		complain("--memory=%d: must be at least 256MiB", c.MaxMemory)
+		complain("--max-memory=%d: must be at least 256MiB", c.MaxMemory)
 	} else if c.MaxMemory != 0 && c.Cache > c.MaxMemory/2 {
-		complain("--cache=%d: must be at most half of --memory", c.Cache)
+		complain("--cache=%d: must be at most half of --max-memory", c.Cache)
 	}
 	if c.Reserve < 0 {
 		complain("--reserve=%d: must not be negative", c.Reserve)

@@ -1,10 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 	"time"
 )
@@ -20,6 +22,7 @@ type Flags struct {
 	file      string
 	tokenFile string
 	needsJoin bool
+	memory    memoryFlag
 }
 
 // StartFlags returns the flags of fasti start.
@@ -28,7 +31,12 @@ func StartFlags() *Flags {
 	set, c := f.Set, &f.config
 	set.StringVar(&f.file, "config", "", "YAML `file` whose keys are these flags; flags and variables override it")
 	set.StringVar(&c.Data, "data", c.Data, "data `directory`")
-	set.Var(memoryFlag{c}, "memory", "with a size, as in --memory=2GiB: limit the node's memory; without one: keep all data in memory and lose it when the process ends")
+	set.Func("max-memory", "`size` of the node's memory, from which it derives its budgets, such as 2GiB (default that of the container or machine)", func(s string) (err error) {
+		c.MaxMemory, err = ParseSize(s)
+		return err
+	})
+	set.BoolVar(&c.Memory, "in-memory", false, "keep all data in memory, and lose it when the process ends")
+	set.Var(&f.memory, "memory", "older spelling of --max-memory if a size follows, and of --in-memory otherwise")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
 	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
 	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
@@ -103,6 +111,7 @@ func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Wri
 func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 	given := map[string]bool{}
 	f.Set.Visit(func(option *flag.Flag) { given[option.Name] = true })
+	commandLine := maps.Clone(given)
 	var errs []error
 	f.Set.VisitAll(func(option *flag.Flag) {
 		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(option.Name, "-", "_"))
@@ -119,6 +128,20 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 		if lines, err = f.applyFile(given); err != nil {
 			return f.config, WithoutTokens(errors.Join(append(errs, err)...))
 		}
+	}
+	errs = append(errs, f.applyMemoryFlag(func(name string) source {
+		switch {
+		case commandLine[name]:
+			return fromCommandLine
+		case given[name]:
+			return fromEnvironment
+		case lines[name] > 0:
+			return fromFile
+		}
+		return notGiven
+	}))
+	if line, ok := lines["memory"]; ok { // Validate names only the current spellings
+		lines["max-memory"], lines["in-memory"] = cmp.Or(lines["max-memory"], line), cmp.Or(lines["in-memory"], line)
 	}
 	if c := &f.config; c.MaxMemory > 0 && !given["cache"] && lines["cache"] == 0 {
 		c.Cache = min(c.Cache, CacheFor(c.MaxMemory))

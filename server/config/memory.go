@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 )
@@ -42,28 +44,70 @@ func (c *Config) memoryBudget(available int64) MemoryBudget {
 	return b
 }
 
-// memoryFlag is --memory. With a size it sets Config.MaxMemory. Without one it keeps the meaning that
-// it has always had, and sets Config.Memory.
-type memoryFlag struct{ config *Config }
+// memoryFlag is --memory, the older spelling of two flags. With a size it means --max-memory, and
+// without one --in-memory.
+type memoryFlag struct {
+	inMemory         bool
+	size             int64
+	hasMode, hasSize bool
+}
 
 // IsBoolFlag lets the flag stand without a value.
-func (memoryFlag) IsBoolFlag() bool { return true }
+func (*memoryFlag) IsBoolFlag() bool { return true }
 
 // Get implements flag.Getter.
-func (f memoryFlag) Get() any { return f.config != nil && f.config.Memory }
+func (f *memoryFlag) Get() any { return f.inMemory }
 
 // String implements flag.Value.
-func (f memoryFlag) String() string { return fmt.Sprint(f.Get()) }
+func (f *memoryFlag) String() string { return strconv.FormatBool(f.inMemory) }
 
 // Set implements flag.Value.
-func (f memoryFlag) Set(text string) (err error) {
+func (f *memoryFlag) Set(text string) (err error) {
 	if on, err := strconv.ParseBool(text); err == nil {
-		f.config.Memory = on
+		f.inMemory, f.hasMode = on, true
 		return nil
 	}
-	if f.config.MaxMemory, err = ParseSize(text); err != nil {
+	if f.size, err = ParseSize(text); err != nil {
 		return fmt.Errorf("%q is neither true nor false, nor a size such as 512MiB", text)
 	}
+	f.hasSize = true
+	return nil
+}
+
+// source says where an option was given. A greater source overrides a lesser one.
+type source int
+
+const (
+	notGiven source = iota
+	fromFile
+	fromEnvironment
+	fromCommandLine
+)
+
+// storeMarker is the file by which package datadir marks a data directory.
+const storeMarker = "FASTI"
+
+// applyMemoryFlag lets --memory stand in for the current spellings, unless one of those overrides it.
+//
+// A shell turns "--memory $SIZE" into a bare --memory if SIZE is unset, and the node would then lose
+// all data at its exit. A data directory beside the flag is the sign of that mistake.
+func (f *Flags) applyMemoryFlag(sourceOf func(name string) source) error {
+	c, old := &f.config, sourceOf("memory")
+	if f.memory.hasSize && old > sourceOf("max-memory") {
+		c.MaxMemory = f.memory.size
+	}
+	if !f.memory.hasMode || old <= sourceOf("in-memory") {
+		return nil
+	}
+	isConfirmed := c.Memory
+	if c.Memory = f.memory.inMemory; !c.Memory || isConfirmed || sourceOf("data") == notGiven || c.Data == "" {
+		return nil
+	}
+	const advice = "use --max-memory SIZE to limit the memory, or --in-memory to store nothing"
+	if _, err := os.Stat(filepath.Join(c.Data, storeMarker)); err == nil && old == fromCommandLine && sourceOf("data") == fromCommandLine {
+		return fmt.Errorf("--memory without a size would ignore the existing store in %s and keep all data in memory; %s", c.Data, advice)
+	}
+	c.Warning = "all data is kept in memory and will be lost at exit: --memory has no size, so the data directory is not used; " + advice
 	return nil
 }
 

@@ -280,7 +280,7 @@ func (n *Node) openSessions(c *coordinator) {
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
-		TLS: n.tls, Guard: !n.opts.Config.Insecure,
+		TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
 		Logger: n.log.With(slog.String("component", "pgwire")),
 	})
 	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })

@@ -17,6 +17,9 @@ import (
 // troubles returns a line for each problem that an operator should look at.
 func (n *Node) troubles() []string {
 	lines := n.health.troubles()
+	if warning := n.opts.Config.Warning; warning != "" {
+		lines = append(lines, warning)
+	}
 	if !n.started() {
 		return append(lines, "this node is starting; in a cluster it waits until a majority of the nodes that store the metadata is running")
 	}

@@ -96,6 +96,9 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 		return "", e
 	}
 	c.out.encoding = c.handler.Encoding
+	if text := s.opts.LoginWarning; text != "" {
+		c.out.notice(&sqlerr.Error{Severity: "WARNING", Code: sqlerr.Warning, Message: text})
+	}
 	return "", nil
 }
 

@@ -48,6 +48,8 @@ type Options struct {
 	TLS *tls.Config
 	// Guard has clients that are not on this machine come by TLS and with a password.
 	Guard bool
+	// LoginWarning, unless empty, is sent as a warning to each client that has logged in.
+	LoginWarning string
 	// Logger gets one line per failed login or lost connection. Default: none.
 	Logger *slog.Logger
 }

@@ -12,7 +12,7 @@ x-node: &node
   environment: *environment
   restart: unless-stopped
   stop_grace_period: 2m
-  # Without a limit, each node would size its cache for the whole machine.
+  # Without a limit here or in FASTI_MAX_MEMORY, each node would size its cache for the whole machine.
   mem_limit: 2g
 
 services:

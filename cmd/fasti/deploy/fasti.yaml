@@ -12,7 +12,10 @@ data: /var/lib/fasti/data
 #tls-cert: /etc/fasti/server.crt
 #tls-key: /etc/fasti/server.key
 
-# The default is a quarter of the memory, and at most 4GiB.
+# The memory from which the node sizes its budgets. The default is that of the machine.
+#max-memory: 4GiB
+
+# The default is a quarter of that memory, and at most 4GiB.
 #cache: 1GiB
 
 # For a cluster, set these keys on every node before its first start, and then run

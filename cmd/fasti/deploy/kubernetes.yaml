@@ -100,7 +100,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
-          # The node sizes its cache from the memory limit.
+          # The node sizes its budgets from the memory limit, unless --max-memory is lower.
           resources:
             requests: {cpu: "1", memory: 4Gi}
             limits: {memory: 4Gi}
