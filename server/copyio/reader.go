@@ -127,6 +127,9 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 	return r, nil
 }
 
+// BufferBytes returns the size of the buffer for the input, which grows with the longest line.
+func (r *Reader) BufferBytes() int { return cap(r.buf) }
+
 // AllowLines changes the length of the longest line of the text formats, up to 1 GiB.
 func (r *Reader) AllowLines(bytes int) { r.longest = min(bytes, maxArena) }
 

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -90,6 +91,10 @@ func (a *Activity) Remove(b *Backend) {
 
 // Set records what the session is doing.
 func (b *Backend) Set(s BackendState) {
+	// An idle session must not keep all of a huge statement, of which the views show only the start.
+	if len(s.Query) > maxQueryText && s.State != "active" {
+		s.Query = strings.Clone(strings.ToValidUTF8(s.Query[:maxQueryText], ""))
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.state = s

@@ -278,7 +278,7 @@ func (n *Node) openSessions(c *coordinator) {
 	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
-		MaxConnections: n.files.Sessions, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
+		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
 		TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
 		Logger: n.log.With(slog.String("component", "pgwire")),

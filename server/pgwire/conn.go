@@ -31,6 +31,9 @@ type conn struct {
 	handler Handler
 	writer  Writer
 
+	// These are the memory of the current message, of the unnamed portal's parameters, and of a line of COPY.
+	message, portal, line charge
+
 	pid, secret uint32
 	// authenticated, unless empty, is a role that needs no password on this connection.
 	authenticated string
@@ -67,7 +70,7 @@ type conn struct {
 
 func newConn(s *Server, n net.Conn) *conn {
 	c := &conn{server: s, net: n}
-	c.frames.r = n
+	c.frames.r, c.frames.reserve = n, refuseLarge
 	c.out.w = n
 	c.writer.c = c
 	return c
@@ -90,8 +93,10 @@ func (c *conn) serve() {
 	}
 	defer c.server.registry.remove(c)
 	defer c.server.sessions.Add(-1)
+	defer c.releaseMemory()
 	defer c.handler.Close()
 	defer c.running.close()
+	c.frames.reserve = c.reserve
 	c.end(c.loop())
 }
 
@@ -130,7 +135,15 @@ func (c *conn) begin() error {
 func (c *conn) loop() error {
 	for {
 		typ, body, err := c.advance()
+		refused, isRefused := errors.AsType[refusedError](err)
+		isHandled := false
 		switch {
+		case isRefused && final(refused.reason):
+			return refused.reason
+		case isRefused:
+			if !c.skipping {
+				c.refuse(typ, refused.reason)
+			}
 		case errors.Is(err, errTooLong):
 			if !c.skipping {
 				c.refuse(typ, sqlerr.New(sqlerr.ProgramLimitExceeded, "message of %d bytes or more exceeds the limit", limit(typ)))
@@ -145,7 +158,9 @@ func (c *conn) loop() error {
 			if err := c.dispatch(typ, body); err != nil {
 				return err
 			}
+			isHandled = !c.skipping
 		}
+		c.settle(typ, body, isHandled)
 		if err := c.pace(typ); err != nil {
 			return err
 		}
@@ -420,6 +435,9 @@ func (c *conn) failExtended(err error) {
 func (c *conn) ready() {
 	c.failed, c.unsynced = false, false
 	status := c.handler.TxStatus()
+	if status == 'I' {
+		c.portal.shrinkTo(0) // portals end with their transaction
+	}
 	if c.listening = status == 'I' && c.handler.Listening(); c.listening {
 		c.deliver()
 	}

@@ -12,6 +12,12 @@
 // This package therefore reads each message (frame) itself. It limits the length by message type,
 // grows the buffer only as bytes arrive, and validates the frame with guard before decoding it.
 //
+// # Memory
+//
+// A message above 64 KiB takes its memory from a pool that all connections share, before its body is
+// read (budget.go). Parameters stay charged while the unnamed portal has them. A message that finds no
+// room waits, and is finally dropped with an error. No message that large is read before the login.
+//
 // # Invariants
 //
 //   - P1: a pgproto3 decoder receives only complete frames that are within their size limit and

@@ -40,7 +40,15 @@ type frames struct {
 	small []byte
 	// data counts the bytes of a CopyData body not yet taken by copyData.
 	data int
+	// reserve, unless nil, is asked before a body of more than freeMessage bytes is read. It gets the
+	// first byte of the body. If it fails, the frame is dropped, and advance returns a refusedError.
+	reserve func(typ byte, size int, first byte) error
 }
+
+// refusedError says why a frame was read and dropped. The stream is in step.
+type refusedError struct{ reason error }
+
+func (e refusedError) Error() string { return e.reason.Error() }
 
 // limit returns the bound of a body of type typ, -1 for an unknown type.
 func limit(typ byte) int {
@@ -96,6 +104,16 @@ func (f *frames) advance() (typ byte, body []byte, err error) {
 			return typ, nil, err
 		}
 		return typ, nil, errTooLong
+	case n > freeMessage && f.reserve != nil:
+		if err := f.fill(1); err != nil {
+			return typ, nil, unexpected(err)
+		}
+		if reason := f.reserve(typ, n, f.buf[f.start]); reason != nil {
+			if err := f.discard(n); err != nil {
+				return typ, nil, err
+			}
+			return typ, nil, refusedError{reason}
+		}
 	}
 	if err := f.fill(n); err != nil {
 		return typ, nil, unexpected(err)

@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -32,6 +33,11 @@ type Options struct {
 	// Drain is how long Close waits for running statements before it cancels
 	// them. Default 10 s.
 	Drain time.Duration
+	// MessageMemory bounds the bytes of all messages above 1 MiB that are being received or handled,
+	// including the parameters of unnamed portals. Those above 64 KiB share half as much again. Default 1 GiB.
+	MessageMemory int64
+	// MemoryWait is how long a message waits for that memory before it is refused. Default 30 s.
+	MemoryWait time.Duration
 	// Account looks up the role that a client asks for. Default: every name is a superuser
 	// without a password.
 	Account func(user string) auth.Account
@@ -70,6 +76,7 @@ func (o *Options) ensureDefaults() {
 	if o.Drain == 0 {
 		o.Drain = 10 * time.Second
 	}
+	o.MessageMemory, o.MemoryWait = cmp.Or(o.MessageMemory, 1<<30), cmp.Or(o.MemoryWait, 30*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -87,6 +94,8 @@ type Server struct {
 	// passwords serves Authenticate.
 	passwords auth.Cache
 
+	mediumMessages, largeMessages pool
+
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	conns    sync.WaitGroup
@@ -100,6 +109,7 @@ type Server struct {
 func NewServer(open Open, o Options) *Server {
 	o.ensureDefaults()
 	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
+	s.mediumMessages, s.largeMessages = newPool(o.MessageMemory/2), newPool(o.MessageMemory)
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	return s
 }

@@ -162,6 +162,9 @@ type CopyIn struct {
 // CopyDone, 57014 after CopyFail. Pieces end anywhere.
 func (in *CopyIn) Next() ([]byte, error) {
 	f := &in.w.c.frames
+	reserve := f.reserve
+	f.reserve = refuseLarge
+	defer func() { f.reserve = reserve }()
 	for {
 		if in.ctx.Err() != nil {
 			return nil, context.Cause(in.ctx)
@@ -173,7 +176,7 @@ func (in *CopyIn) Next() ([]byte, error) {
 			return piece, in.broken(err)
 		}
 		typ, body, err := f.advance()
-		if err != nil {
+		if _, isRefused := errors.AsType[refusedError](err); err != nil && !isRefused {
 			return nil, in.broken(err)
 		}
 		switch typ {

@@ -275,6 +275,9 @@ func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
 }
 
 func (s *copySource) read() ([]byte, error) {
+	if err := s.in.Hold(s.reader.BufferBytes()); err != nil {
+		return nil, err
+	}
 	data, err := s.in.Next()
 	s.bytes += len(data)
 	return data, err
