@@ -37,6 +37,7 @@ func unpack(t *testing.T, fixture, archive string) string {
 	dir := t.TempDir()
 	out, err := exec.CommandContext(t.Context(), "tar", "-xzf", filepath.Join(fixture, archive), "--no-same-owner", "-C", dir).CombinedOutput()
 	require.NoError(t, err, "%s", out)
+	addSecret(t, dir)
 	return dir
 }
 
