@@ -23,6 +23,7 @@ func newMigrateCommand() *cobra.Command {
 	set.StringVar(&o.Source, "from", "", "connection `string` of the source (default: FASTI_SOURCE_URL)")
 	set.BoolVar(&o.Check, "check", false, "only list the objects that cannot move")
 	set.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave out the objects that cannot move")
+	set.BoolVar(&o.FreezeBuckets, "freeze-buckets", false, "keep the stored buckets of continuous aggregates that differ from their raw rows")
 	set.StringVar(&o.PgDump, "pg-dump", "pg_dump", "the program `file` that reads the schema; at least as new as the source")
 	numberFlag(set, &o.Jobs, "jobs", "the `number` of pieces to copy at once (default 4)", 1, 32)
 	numberFlag(set, &pieceMiB, "piece-size", "the size of a plain table's pieces in `MiB` (default 64)", 1, 1<<20)

@@ -3,7 +3,6 @@ package migrate
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"os"
 	"os/exec"
 	"strings"
@@ -78,6 +77,15 @@ func (p pair) migrate(t *testing.T, wantCode int, flags ...string) string {
 	return string(out)
 }
 
+// start runs a migration in the background. The returned function waits for its success.
+func (p pair) start(t *testing.T, flags ...string) (wait func()) {
+	t.Helper()
+	cmd := p.command(t, flags...)
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	require.NoError(t, cmd.Start())
+	return func() { require.NoError(t, cmd.Wait()) }
+}
+
 func (p pair) requireSame(t *testing.T, queries ...string) {
 	t.Helper()
 	for _, sql := range queries {
@@ -90,6 +98,11 @@ func (p pair) requireSame(t *testing.T, queries ...string) {
 // gate is for CHECK constraints. It lets a test hold up the copy of one row with an advisory lock.
 const gate = `CREATE FUNCTION gate() RETURNS bool LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN true; END';`
 
+func (p pair) awaitGate(t *testing.T) {
+	t.Helper()
+	fastitest.AwaitValue(t, p.target.dsn, "SELECT count(*)::text FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted", "1")
+}
+
 // killAtGate starts a migration, and kills it while it waits in gate.
 func (p pair) killAtGate(t *testing.T) {
 	t.Helper()
@@ -97,7 +110,7 @@ func (p pair) killAtGate(t *testing.T) {
 	cmd := p.command(t, "--jobs=1")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	require.NoError(t, cmd.Start())
-	fastitest.AwaitValue(t, p.target.dsn, "SELECT count(*)::text FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted", "1")
+	p.awaitGate(t)
 	require.NoError(t, cmd.Process.Kill())
 	require.Error(t, cmd.Wait())
 	p.target.run(t, "SELECT pg_advisory_unlock(1)")
@@ -109,7 +122,14 @@ func TestFromPostgres(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		test func(*testing.T, pair)
-	}{{"objects", testObjects}, {"unsupported", testUnsupported}, {"resume", testResume}, {"difference", testDifference}} {
+	}{
+		{"objects", testObjects},
+		{"unsupported", testUnsupported},
+		{"resume", testResume},
+		{"difference", testDifference},
+		{"stale", testMaterialized},
+		{"queued", testQueuedDDL},
+	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, newPair(t, postgres, fasti, c.name)) })
 	}
 	require.NotContains(t, fasti.Log(), "SCRAM-SHA-256$")
@@ -187,43 +207,33 @@ func testDifference(t *testing.T, p pair) {
 	require.Regexp(t, "DIFFERENT: public.twins: the source has 2 rows.* the target has 2 rows", p.migrate(t, 1))
 }
 
-// TestFromTimescaleDB moves compressed hypertables, expired buckets and jobs. It kills the command
-// after the buckets have moved, and lets the source change and drop chunks before it resumes.
-func TestFromTimescaleDB(t *testing.T) {
-	server := os.Getenv("TEST_TIMESCALEDB")
-	if server == "" {
-		t.Skip("TEST_TIMESCALEDB names no server")
+// testMaterialized checks that a materialized view moves without consent only if a refresh would not change it.
+func testMaterialized(t *testing.T, p pair) {
+	p.source.run(t, `CREATE TABLE prices AS SELECT 1 AS n; CREATE MATERIALIZED VIEW yesterday AS TABLE prices; DELETE FROM prices;
+		INSERT INTO prices VALUES (2); CREATE FUNCTION top() RETURNS int LANGUAGE sql AS 'SELECT max(n) FROM prices';
+		CREATE MATERIALIZED VIEW "100% today" (best) AS SELECT top(); ALTER DATABASE stale SET timezone = 'Asia/Tokyo';
+		SET timezone = 'Asia/Tokyo'; CREATE MATERIALIZED VIEW local_today AS SELECT timestamptz '2024-01-01 23:00+00'::date`)
+	for _, out := range []string{p.migrate(t, 1, "--check"), p.migrate(t, 1)} {
+		require.Contains(t, out, "unsupported: stored rows of materialized view public.yesterday")
+		require.NotContains(t, out, "today")
 	}
-	fasti := fastitest.Start(t, "--data", t.TempDir())
-	p := newPair(t, server, fasti, "migrate_"+strings.ToLower(rand.Text()))
-	p.source.runFile(t, "testdata/timescale.sql")
-	p.source.run(t, gate+"CREATE MATERIALIZED VIEW late AS SELECT gate(); SET timezone = 'UTC'")
-	alter := "ALTER DATABASE " + p.source.run(t, "SELECT current_database()")
-	p.source.run(t, alter+" SET timescaledb.restoring = on")
-	require.Contains(t, p.migrate(t, 1), "hides the rows of compressed chunks")
-	p.source.run(t, alter+" RESET ALL")
-	p.source.dsn += " options='-c timescaledb.enable_columnarscan=off'"
-	p.migrate(t, 0, "--check")
-	p.killAtGate(t)
-	require.Empty(t, p.target.run(t, "SELECT job_id FROM timescaledb_information.jobs WHERE proc_name = 'policy_retention'"))
-	p.source.run(t, "SELECT drop_chunks('ticks', 200); UPDATE ticks SET n = 7 WHERE at = 450")
-	p.migrate(t, 0)
-	for _, relation := range []string{"readings", "ticks", "sales", "hourly", "daily", "berlin", "tick_counts", "monthly", "best", "audit"} {
-		p.requireSame(t, "SELECT to_json(r)::text COLLATE \"C\" FROM "+relation+" r ORDER BY 1")
-	}
-	p.requireSame(t, `SELECT proc_name, hypertable_name, schedule_interval, scheduled, config - 'hypertable_id' - 'mat_hypertable_id'
-			FROM timescaledb_information.jobs WHERE job_id >= 1000 AND proc_name <> 'refresh_rollup' ORDER BY 1, 2`,
-		`SELECT hypertable_name, column_name, time_interval, integer_interval, num_partitions FROM timescaledb_information.dimensions
-			WHERE hypertable_name IN ('readings', 'ticks', 'sales') ORDER BY 1, 2`,
-		`SELECT attname, segmentby_column_index, orderby_column_index FROM timescaledb_information.compression_settings
-			WHERE hypertable_name = 'readings' ORDER BY 1`,
-		"SELECT next_start FROM timescaledb_information.jobs WHERE hypertable_name = 'sales'", "SELECT count(*) FROM show_chunks('audit', 500)")
-	require.Empty(t, roundtrip.Check(t, p.target.dsn, roundtrip.Options{}))
+	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "objects left out: 1")
+	require.Equal(t, "2|2024-01-02", p.target.run(t, "SELECT * FROM yesterday, local_today"))
+}
 
-	// Without its dimension, the table must not get a retention that goes by another column.
-	p = newPair(t, server, fasti, "migrate_"+strings.ToLower(rand.Text()))
-	p.source.run(t, "CREATE EXTENSION timescaledb")
-	p.source.run(t, `CREATE TABLE people (seen float8, born timestamptz); SELECT create_hypertable('people', 'seen', time_partitioning_func => 'to_timestamp(float8)'::regprocedure);
-		SELECT add_retention_policy('people', interval '1 year')`)
-	require.Contains(t, p.migrate(t, 0, "--skip-unsupported"), "(policy_retention of public.people): it needs hypertable public.people")
+// testQueuedDDL lets DDL wait for the command's first connection, so that its second one queues
+// behind the DDL. The command must give way and start again.
+func testQueuedDDL(t *testing.T, p pair) {
+	p.source.run(t, "CREATE TABLE first AS SELECT 1 AS n; CREATE TABLE second AS SELECT 2 AS n")
+	p.source.run(t, "BEGIN; LOCK second")
+	wait := p.start(t)
+	const waiting = "SELECT count(*)::text FROM pg_locks WHERE NOT granted AND relation = "
+	fastitest.AwaitValue(t, p.source.dsn, waiting+"'second'::regclass", "1")
+	altering := open(t, p.source.dsn).conn.Exec(t.Context(), "ALTER TABLE first ADD added int DEFAULT 3")
+	// The command may have given way already, and then the DDL is done.
+	fastitest.AwaitValue(t, p.source.dsn, "SELECT (("+waiting+"'first'::regclass) = '1' OR EXISTS (SELECT FROM pg_attribute WHERE attname = 'added'))::text", "true")
+	p.source.run(t, "COMMIT")
+	require.NoError(t, altering.Close())
+	wait()
+	p.requireSame(t, "TABLE first", "TABLE second")
 }

@@ -24,8 +24,12 @@ type aggregate struct {
 	columns, texts, rounded string
 	bucket                  *timeColumn
 	width, zone             string
-	// retention is that of the raw rows, or empty.
-	retention string
+	// id and rawID are TimescaleDB's numbers for the tables of the buckets and of the raw rows.
+	id, rawID string
+	// integerNow is the function that returns the current time for integer buckets, or empty.
+	integerNow string
+	// expired is set by judgeBuckets.
+	expired []bucketRange
 }
 
 // addAggregates replaces the views that pg_dump has written, which read TimescaleDB's internal tables.
@@ -34,21 +38,22 @@ func (p *planner) addAggregates(ctx context.Context) {
 			format('%I.%I', h.schema_name, h.table_name), direct, columns, texts, rounded, column_name, column_type,
 			coalesce(f->>'bucket_width', (to_jsonb(a)->>'bucket_width') || CASE WHEN column_type::text !~ 'int' THEN ' microseconds' ELSE '' END),
 			coalesce(f->>'bucket_timezone', f->>'timezone'),
-			(SELECT min(config->>'drop_after') FROM timescaledb_information.jobs
-				WHERE proc_name = 'policy_retention' AND config->>'hypertable_id' = raw_hypertable_id::text),
+			raw_hypertable_id,
 			format('CREATE VIEW %1$s (%2$s) WITH ("timescaledb.continuous" = true, "timescaledb.materialized_only" = %3$s) AS %4$s ALTER VIEW %1$s OWNER TO %5$s',
 				v.oid::regclass, columns, materialized_only::text, pg_get_viewdef(direct), relowner::regrole),
 			(SELECT string_agg(refclassid::oid || '/' || refobjid, ' ') FROM pg_depend JOIN pg_rewrite r ON (classid, objid) = (r.tableoid, r.oid) WHERE ev_class = direct),
 			CASE WHEN to_jsonb(a)->>'finalized' = 'false' THEN 'it has the old format; run cagg_migrate on the source'
 				WHEN NOT has_bucket THEN 'the view does not select its bucket'
-				WHEN has_summary THEN 'the toolkit''s summaries have another format in Fasti' END
+				WHEN has_summary THEN 'the toolkit''s summaries have another format in Fasti' END,
+			h.id, (SELECT min(quote_ident(integer_now_func_schema) || '.' || quote_ident(integer_now_func))
+				FROM _timescaledb_catalog.dimension WHERE hypertable_id IN (h.id, raw_hypertable_id))
 		FROM _timescaledb_catalog.continuous_agg a JOIN _timescaledb_catalog.hypertable h ON h.id = a.mat_hypertable_id
 			JOIN _timescaledb_catalog.dimension d ON d.id = (SELECT min(id) FROM _timescaledb_catalog.dimension WHERE hypertable_id = h.id)
 			JOIN pg_class v ON v.oid = to_regclass(format('%I.%I', user_view_schema, user_view_name))
 			LEFT JOIN _timescaledb_catalog.continuous_aggs_bucket_function b ON b.mat_hypertable_id = h.id,
 			to_jsonb(b) f, to_regclass(format('%I.%I', direct_view_schema, direct_view_name)) direct,
 			LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS columns, string_agg(format('%I::text', attname), ', ' ORDER BY attnum) AS texts,
-					string_agg(format(CASE atttypid WHEN 'float8'::regtype THEN 'to_char(%I, ''9.999999999EEEE'')' ELSE '%I' END, attname), ', ') AS rounded,
+					`+roundedColumns+` AS rounded,
 					bool_or(attname = column_name) AS has_bucket,
 					bool_or(atttypid IN (SELECT objid FROM pg_depend JOIN pg_extension e ON e.oid = refobjid WHERE extname = 'timescaledb_toolkit')) AS has_summary
 				FROM pg_attribute WHERE attrelid = v.oid AND attnum > 0) c
@@ -59,7 +64,8 @@ func (p *planner) addAggregates(ctx context.Context) {
 		}
 		a := &aggregate{
 			name: row[1], nameLiterals: row[2], stored: row[3], direct: row[4], columns: row[5], texts: row[6], rounded: row[7],
-			bucket: newTimeColumn(row[8], row[9]), width: row[10], zone: cmp.Or(row[11], "UTC"), retention: row[12],
+			bucket: newTimeColumn(row[8], row[9]), width: row[10], zone: cmp.Or(row[11], "UTC"),
+			id: row[16], rawID: row[12], integerNow: row[17],
 		}
 		s.label, s.sql = "continuous aggregate "+a.name, row[13]
 		for object := range strings.FieldsSeq(row[14]) {
@@ -75,55 +81,10 @@ func (p *planner) addAggregates(ctx context.Context) {
 	}
 }
 
-// expiredQuery finds the buckets to freeze, which TimescaleDB does not record.
-//
-// A stored bucket that differs from its raw rows has either lost rows, or awaits a refresh. It
-// counts as expired if it is older than the retention, or than the first intact bucket after the
-// last one without raw rows. So a late row among expired buckets does not replace their history.
-// A bucket that has not ended is never frozen, because it would ignore new rows.
-//
-// Each result row is a range of about 50,000 rows at most, which one transaction can store: whether
-// it is expired, its number of buckets, its first and last bucket, and its bounds as Fasti counts them.
-const expiredQuery = `WITH buckets AS (
-	SELECT b, s.n, s.hash AS stored, c.hash AS computed, least({end}, lead(b) OVER (ORDER BY b)) AS e
-	FROM (SELECT {bucket}, count(*), sum(hashtextextended(ROW({rounded})::text, 0)) FROM {stored} GROUP BY 1) s (b, n, hash)
-	FULL JOIN (SELECT {bucket}, sum(hashtextextended(ROW({rounded})::text, 0)) FROM {direct} d ({columns}) GROUP BY 1) c (b, hash) USING (b)
-), judged AS (
-	SELECT *, CASE WHEN stored IS NOT NULL AND stored IS DISTINCT FROM computed THEN {ended} AND ({old} OR
-		(b > (SELECT min(b) FROM buckets WHERE stored = computed AND (b <= (SELECT max(b) FROM buckets WHERE computed IS NULL)) IS NOT TRUE)) IS NOT TRUE) END AS expired
-	FROM buckets
-), runs AS (
-	SELECT *, count(*) FILTER (WHERE expired IS NOT TRUE) OVER w AS run, div(sum(n) OVER w, 50000) AS part FROM judged WINDOW w AS (ORDER BY b)
-)
-SELECT expired, count(*), min(b), max(b), {first}, {next} - 1 FROM runs WHERE expired IS NOT NULL
-GROUP BY expired, CASE WHEN expired THEN ARRAY[run, part] END ORDER BY 3`
-
-func (a *aggregate) expiredQuery() string {
-	width, zone := literal(a.width), literal(a.zone)
-	end, ended, old := "b + "+width+"::interval", "e <= now()", "false"
-	number := "(extract(epoch FROM %s::timestamp - '2000-01-01'::timestamp) * 1000000)::int8"
-	if a.retention != "" {
-		old = "b < now() - " + literal(a.retention) + "::interval"
-	}
-	switch a.bucket.layout {
-	case "":
-		end, ended, old, number = "b + "+width+"::int8", "(computed IS NULL OR b < (SELECT max(b) FROM buckets))", "false", "%s"
-	case dateLayout:
-		number = "(%s::date - '2000-01-01'::date)"
-	case zonedLayout:
-		end = fmt.Sprintf("(b AT TIME ZONE %s + %s::interval) AT TIME ZONE %[1]s", zone, width)
-	}
-	return strings.NewReplacer("{end}", end, "{ended}", ended, "{old}", old, "{first}", fmt.Sprintf(number, "min(b)"), "{next}", fmt.Sprintf(number, "max(e)"),
-		"{bucket}", a.bucket.name, "{rounded}", a.rounded, "{columns}", a.columns, "{stored}", a.stored, "{direct}", a.direct).Replace(expiredQuery)
-}
-
 // copyHistory copies the expired buckets, and compares them with what the target's view then shows.
 func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 	w := m.workers[0]
-	ranges, err := w.source.query(ctx, a.expiredQuery())
-	if err != nil {
-		return err
-	}
+	var err error
 	begun := &step{label: "freezing of " + a.name}
 	if m.journal.has(begun) { // discard the buckets of the earlier snapshot
 		err = w.target.exec(ctx, "CALL pg_catalog.refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, force => true)")
@@ -134,13 +95,9 @@ func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 		return err
 	}
 	var inSource, inTarget checksum
-	for _, r := range ranges {
-		if r[0] != "t" {
-			m.printf("note: %s stored buckets of %s from %s to %s differ from their raw rows; Fasti computes them from those rows", r[1], a.name, r[2], r[3])
-			continue
-		}
-		where := fmt.Sprintf(" WHERE %s BETWEEN %s AND %s", a.bucket.name, literal(r[2]), literal(r[3]))
-		rows := fmt.Sprintf("SELECT %s, %s, %s, ARRAY[%s] FROM %s", a.nameLiterals, literal(r[4]), literal(r[5]), a.texts, a.stored+where)
+	for _, r := range a.expired {
+		where := fmt.Sprintf(" WHERE %s BETWEEN %s AND %s", a.bucket.name, literal(r.first), literal(r.last))
+		rows := fmt.Sprintf("SELECT %s, %s, %s, ARRAY[%s] FROM %s", a.nameLiterals, literal(r.from), literal(r.to), a.texts, a.stored+where)
 		if err := w.pipe(ctx, rows, "pg_catalog.fasti_frozen_rows"); err != nil {
 			return err
 		}

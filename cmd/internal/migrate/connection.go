@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -116,32 +115,4 @@ func inParallel[T any](ctx context.Context, workers []*worker, items []T, do fun
 		})
 	}
 	return group.Wait()
-}
-
-// shareSnapshot starts the source transactions and returns the name of their snapshot.
-//
-// The locks come first, because TRUNCATE and the compression of a chunk hide rows from older
-// snapshots. Each worker takes them all, or it could later queue behind DDL that waits for another worker.
-func shareSnapshot(ctx context.Context, workers []*worker) (snapshot string, err error) {
-	lock, err := workers[0].source.value(ctx, `SELECT 'LOCK TABLE ' || string_agg(c.oid::regclass::text, ', ' ORDER BY c.oid) || ' IN ACCESS SHARE MODE'
-		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|information_schema$|_timescaledb_(catalog|config|cache)$)'
-			AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')`)
-	if err != nil {
-		return "", err
-	}
-	for _, w := range workers {
-		if err := w.source.exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY;"+lock); err != nil {
-			return "", fmt.Errorf("failed to lock the source's tables against DDL: %w", err)
-		}
-		if snapshot == "" {
-			snapshot, err = w.source.value(ctx, "SELECT pg_export_snapshot()")
-		} else {
-			err = w.source.exec(ctx, "SET TRANSACTION SNAPSHOT "+literal(snapshot))
-		}
-		if err != nil {
-			return "", err
-		}
-	}
-	return snapshot, nil
 }

@@ -69,7 +69,7 @@ func (m *migration) copyPiece(ctx context.Context, w *worker, p *piece) error {
 		w.batch, pending = w.batch[:0], checksum{}
 		return nil
 	}
-	err := w.source.eachRow(ctx, p.query(), func(line []byte) error {
+	err := w.readPiece(ctx, p, func(line []byte) error {
 		if skipped.rows < earlier.rows {
 			skipped.addRow(line)
 			return nil
@@ -112,51 +112,6 @@ func (w *worker) commitBatch(ctx context.Context, p *piece, batch checksum) erro
 	return nil
 }
 
-// verifyTables reads all rows back from the target, and compares them with those read from the source.
-func (m *migration) verifyTables(ctx context.Context) error {
-	var reads []*piece
-	for _, t := range m.plan.tables {
-		if t.time == nil {
-			reads = append(reads, &piece{table: t, span: span{noStart, noEnd}})
-			continue
-		}
-		for _, p := range t.pieces {
-			reads = append(reads, &piece{table: t, span: p.span})
-		}
-	}
-	err := m.eachPiece(ctx, "verifying", reads, func(ctx context.Context, w *worker, p *piece) error {
-		// The text of a regclass depends on the path.
-		if err := w.target.exec(ctx, "SET search_path = pg_catalog"); err != nil {
-			return err
-		}
-		return cmp.Or(p.copied.addQuery(ctx, w.target, p.query()), w.target.exec(ctx, "SET search_path = public"))
-	})
-	if err != nil {
-		return err
-	}
-	for _, t := range m.plan.tables {
-		var inSource, inTarget checksum
-		for _, p := range t.pieces {
-			inSource.add(p.copied)
-		}
-		for ; len(reads) > 0 && reads[0].table == t; reads = reads[1:] {
-			inTarget.add(reads[0].copied)
-		}
-		m.compare(t.name, inSource, inTarget)
-	}
-	return nil
-}
-
-func (m *migration) compare(name string, inSource, inTarget checksum) {
-	if inSource == inTarget {
-		m.printf("equal: %s: %s", name, &inSource)
-		m.rows += inSource.rows
-		return
-	}
-	m.printf("DIFFERENT: %s: the source has %s; the target has %s", name, &inSource, &inTarget)
-	m.differs = true
-}
-
 // fillOthers sets the sequences and refreshes the materialized views. Sequences ignore snapshots,
 // so their values are at least those that the copied rows have used.
 func (m *migration) fillOthers(ctx context.Context) error {
@@ -168,7 +123,7 @@ func (m *migration) fillOthers(ctx context.Context) error {
 		case s.refusal == "" && sequence != "":
 			sql, err = w.source.value(ctx, "SELECT format('SELECT pg_catalog.setval(%L, %L, %L)', "+literal(sequence)+", last_value, is_called) FROM "+sequence)
 		case s.refusal == "" && view != "":
-			sql = "SET LOCAL row_security = on; REFRESH MATERIALIZED VIEW " + view
+			sql = m.refreshSettings + "REFRESH MATERIALIZED VIEW " + view
 		default:
 			continue
 		}

@@ -9,4 +9,8 @@
 // every batch commits together with its record in a journal on the target. A resumed run has a new
 // snapshot of the source, so it reads the recorded rows again and keeps only those whose checksum
 // still matches. The result is always the snapshot of the run that verifies it.
+//
+// The verification compares the target with the checksums of what was read, and with counts that
+// the source makes in another way. Anything that would lose or change data is a refused step, so it
+// needs the user's consent; a note never reports such a thing.
 package migrate

@@ -20,6 +20,8 @@ type Options struct {
 	// Check only reports what would not move.
 	Check           bool
 	SkipUnsupported bool
+	// FreezeBuckets keeps the stored buckets that differ from their raw rows for an unknown reason.
+	FreezeBuckets bool
 	// Jobs is the number of connections to each server, at least 1.
 	Jobs int
 	// PieceBytes is the size of a plain table's pieces on the source's disk.
@@ -32,17 +34,22 @@ type migration struct {
 	Options
 	// The first worker also does everything that is not parallel.
 	workers []*worker
+	// guard holds the locks on TimescaleDB's chunks. It is not connected for a plain PostgreSQL.
+	guard   connection
 	journal *journal
 	plan    *plan
-	refused int
-	rows    int64
-	differs bool
+	// refreshSettings precede the query of a materialized view.
+	refreshSettings string
+	refused         int
+	rows            int64
+	differs         bool
 }
 
 // Run starts a migration, or resumes the one that the target database holds.
 func Run(ctx context.Context, o Options) error {
 	m := &migration{Options: o}
 	defer func() {
+		m.guard.close(ctx)
 		for _, w := range m.workers {
 			w.source.close(ctx)
 			w.target.close(ctx)
@@ -59,13 +66,13 @@ func Run(ctx context.Context, o Options) error {
 		return nil
 	}
 	// Once retention may have run, the rows can no longer be compared.
-	if verified := (&step{label: "verification"}); m.journal.has(verified) {
+	if m.journal.has(verification()) {
 		m.printf("note: an earlier run has copied and verified the rows, so later changes of the source are not copied")
 	} else {
 		if err := m.copyAndVerify(ctx); err != nil {
 			return err
 		}
-		if err := m.journal.run(ctx, verified); err != nil {
+		if err := m.journal.run(ctx, verification()); err != nil {
 			return err
 		}
 	}
@@ -78,6 +85,9 @@ func Run(ctx context.Context, o Options) error {
 	m.printf("the migration is complete; objects left out: %d", m.refused)
 	return nil
 }
+
+// verification returns the journal's record that all rows have been copied and verified.
+func verification() *step { return &step{label: "verification"} }
 
 // open connects to both servers, and reads the journal and the plan.
 func (m *migration) open(ctx context.Context) error {
@@ -109,11 +119,7 @@ func (m *migration) open(ctx context.Context) error {
 	} else if shards != "" {
 		return errors.New("the source is Fasti; use fasti backup and fasti restore")
 	}
-	snapshot, err := shareSnapshot(ctx, m.workers)
-	if err != nil {
-		return err
-	}
-	entries, err := dumpSchema(ctx, m.PgDump, m.Source, source.Password, snapshot)
+	entries, err := m.takeSnapshot(ctx, source)
 	if err != nil {
 		return err
 	}
@@ -127,6 +133,9 @@ func (m *migration) check(ctx context.Context) (err error) {
 		err = m.journal.resume(m.plan)
 	} else {
 		err = try(ctx, m.journal.target, m.plan.steps)
+	}
+	if err == nil && !m.journal.has(verification()) {
+		err = m.checkDerivedRows(ctx)
 	}
 	if err != nil {
 		return err
@@ -143,6 +152,20 @@ func (m *migration) check(ctx context.Context) (err error) {
 		return fmt.Errorf("%d of the source's objects cannot move, so nothing was changed; --skip-unsupported leaves them out", m.refused)
 	}
 	return nil
+}
+
+// checkDerivedRows finds the stored results that the target would compute differently.
+func (m *migration) checkDerivedRows(ctx context.Context) error {
+	for _, a := range m.plan.aggregates {
+		if a.history.inheritRefusal(); a.history.refusal != "" {
+			continue
+		}
+		fmt.Fprintln(m.Progress, "looking for", a.history.label)
+		if err := m.workers[0].inSavepoint(ctx, func() error { return m.judgeBuckets(ctx, a) }); err != nil {
+			return fmt.Errorf("failed to find the %s: %w", a.history.label, err)
+		}
+	}
+	return m.checkMaterializedViews(ctx)
 }
 
 func (m *migration) copyAndVerify(ctx context.Context) error {
@@ -171,8 +194,7 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 		if a.history.refusal != "" {
 			continue
 		}
-		fmt.Fprintln(m.Progress, "looking for", a.history.label)
-		if err := m.copyHistory(ctx, a); err != nil {
+		if err := m.workers[0].inSavepoint(ctx, func() error { return m.copyHistory(ctx, a) }); err != nil {
 			return fmt.Errorf("failed to copy the %s: %w", a.history.label, err)
 		}
 	}

@@ -11,25 +11,31 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // timescaleSchemas matches the schemas that belong to TimescaleDB and its toolkit.
 const timescaleSchemas = "(_timescaledb_(internal|catalog|config|cache|functions|debug)|timescaledb_(information|experimental)|toolkit_experimental)"
 
+var errDumpBlocked = errors.New("pg_dump cannot lock a table of the source")
+
 // dumpSchema runs pg_dump at a snapshot. The password travels in the environment, because every
 // user of the machine can read a command line.
-func dumpSchema(ctx context.Context, program, dsn, password, snapshot string) ([]entry, error) {
+func dumpSchema(ctx context.Context, program, dsn, password, snapshot string, lockWait time.Duration) ([]entry, error) {
 	dsn, err := withoutPassword(dsn)
 	if err != nil {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, program, "--format=custom", "--schema-only", "--no-password", "--encoding=UTF8", "--no-subscriptions",
-		"--lock-wait-timeout=60000", "--exclude-schema="+timescaleSchemas, "--snapshot="+snapshot, "--dbname="+dsn)
+		fmt.Sprint("--lock-wait-timeout=", lockWait.Milliseconds()), "--exclude-schema="+timescaleSchemas, "--snapshot="+snapshot, "--dbname="+dsn)
 	// The text of a definition must be the same in each run, and mean the same on the target.
 	cmd.Env = append(os.Environ(), "PGPASSWORD="+password, "PGTZ=UTC", "PGOPTIONS="+os.Getenv("PGOPTIONS")+" -c standard_conforming_strings=on")
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	archive, err := cmd.Output()
+	if err != nil && strings.Contains(complaints.String(), "LOCK TABLE") && !strings.Contains(complaints.String(), "permission denied") {
+		return nil, fmt.Errorf("%w:\n%s", errDumpBlocked, &complaints)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the schema: %w\n%sThis needs a pg_dump that is at least as new as the source; name it with --pg-dump", err, &complaints)
 	}

@@ -31,6 +31,11 @@ type plan struct {
 	notes                   []string
 }
 
+// refuse adds something that cannot move, and that no other step needs.
+func (p *plan) refuse(label, reason string) {
+	p.steps = append(p.steps, &step{label: label, refusal: reason})
+}
+
 // A planner reads the source's catalogs. After an error its queries return no rows.
 type planner struct {
 	plan
@@ -83,7 +88,7 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 	}
 	for _, row := range p.query(ctx, `SELECT 'large objects' WHERE EXISTS (SELECT FROM pg_largeobject_metadata) UNION ALL
 		SELECT format('subscription %I', subname) FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database()`) {
-		p.add(&step{label: row[0], refusal: notCopied})
+		p.refuse(row[0], notCopied)
 	}
 	if p.err != nil {
 		return nil, fmt.Errorf("failed to read the source's catalogs: %w", p.err)
@@ -180,9 +185,8 @@ func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 			p.sequences[s] = name
 		case "m":
 			p.materialized[s] = name
-			p.notes = append(p.notes, fmt.Sprintf("materialized view %s is refreshed, so rows that its query no longer returns do not move", name))
 		case "r":
-			t := &table{step: s, name: name, columns: row[3]}
+			t := &table{step: s, name: name, columns: row[3], counts: []string{"SELECT count(*) FROM ONLY " + name}}
 			size, pageSize := p.integer(row[5]), max(p.integer(row[6]), 1)
 			pages := max(pieceBytes/pageSize, 1)
 			bounds := []int64{0}
@@ -203,7 +207,7 @@ func (p *planner) addTablesOfExtensions(ctx context.Context) {
 	for _, row := range p.query(ctx, `SELECT c.oid::regclass, extname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 			JOIN pg_depend ON (classid, objid, deptype) = (c.tableoid, c.oid, 'e') JOIN pg_extension e ON e.oid = refobjid
 		WHERE relkind = 'r' AND nspname !~ '^`+timescaleSchemas+`$' ORDER BY 1`) {
-		p.add(&step{label: "table " + row[0], refusal: "it belongs to the extension " + row[1]})
+		p.refuse("table "+row[0], "it belongs to the extension "+row[1])
 	}
 }
 

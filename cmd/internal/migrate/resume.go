@@ -76,7 +76,7 @@ func recheck(ctx context.Context, w *worker, p *piece) error {
 	}
 	var first checksum
 	p.isComplete = true
-	err := w.source.eachRow(ctx, p.query(), func(line []byte) error {
+	err := w.readPiece(ctx, p, func(line []byte) error {
 		if first.rows < p.copied.rows {
 			first.addRow(line)
 		} else {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,6 +19,10 @@ type table struct {
 	// which mean nothing on the target.
 	time   *timeColumn
 	pieces []*piece
+	// counts are queries whose results add up to storedRows. They share nothing with the queries of
+	// the pieces: they read each heap whole, and decompress nothing.
+	counts     []string
+	storedRows atomic.Int64
 }
 
 // A span is the half-open range [from, to).
@@ -66,6 +71,16 @@ func (t *table) rowsIn(s span) string {
 }
 
 func (p *piece) query() string { return "SELECT " + p.table.columns + p.table.rowsIn(p.span) }
+
+// sourceQuery leaves out the chunks that were created after the snapshot. TimescaleDB reads those
+// too, and once it has compressed them, every snapshot sees their rows.
+func (p *piece) sourceQuery() string {
+	if !p.table.isHypertable {
+		return p.query()
+	}
+	// IS TRUE keeps the planner from making a join, which could change the order of the rows.
+	return p.query() + " AND (tableoid IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = " + literal(p.table.name) + "::regclass)) IS TRUE"
+}
 
 // A timeColumn prints the bounds of chunks, which are integers or microseconds since 1970.
 type timeColumn struct {

@@ -10,6 +10,10 @@ import (
 
 // The queries of TimescaleDB's catalogs read a column through to_jsonb if only some versions have it.
 
+// fromChunks lists the chunks as c, each with its hypertable as parent.
+const fromChunks = ` FROM pg_class c JOIN pg_inherits ON inhrelid = c.oid JOIN pg_class parent ON parent.oid = inhparent
+	JOIN pg_namespace n ON n.oid = parent.relnamespace JOIN _timescaledb_catalog.hypertable h ON (h.schema_name, h.table_name) = (n.nspname, parent.relname)`
+
 // checkChunksAreReadable refuses a source on which TimescaleDB is switched off. Its compressed chunks
 // would read as empty, also for the verification.
 func (p *planner) checkChunksAreReadable(ctx context.Context) error {
@@ -24,8 +28,7 @@ func (p *planner) checkChunksAreReadable(ctx context.Context) error {
 // their indexes and privileges, triggers, and the rules of continuous aggregates.
 func (p *planner) withoutTimescaleInternals(ctx context.Context, entries []entry) []entry {
 	internal := map[string]bool{}
-	for _, row := range p.query(ctx, `SELECT '`+relationClass+`' || inhrelid FROM pg_inherits JOIN pg_class c ON c.oid = inhparent
-			JOIN pg_namespace n ON n.oid = relnamespace JOIN _timescaledb_catalog.hypertable ON (schema_name, table_name) = (nspname, relname)
+	for _, row := range p.query(ctx, `SELECT '`+relationClass+`' || c.oid`+fromChunks+`
 		UNION ALL SELECT t.tableoid || '/' || t.oid FROM pg_trigger t WHERE tgname IN ('ts_insert_blocker', 'ts_cagg_invalidation_trigger')
 		UNION ALL SELECT r.tableoid || '/' || r.oid FROM pg_rewrite r JOIN _timescaledb_catalog.continuous_agg
 			ON ev_class = to_regclass(format('%I.%I', user_view_schema, user_view_name))`) {
@@ -99,6 +102,7 @@ func (p *planner) addHypertables(ctx context.Context) {
 			follow(t, "integer_now function of", fmt.Sprintf("SELECT pg_catalog.set_integer_now_func(%s, %s)", literal(t.name), literal(row[6])), row[7])
 		}
 	}
+	p.addChunkCounts(ctx, tables)
 	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', hypertable_schema, hypertable_name))::oid,
 			string_agg(quote_ident(attname), ', ' ORDER BY segmentby_column_index) FILTER (WHERE segmentby_column_index IS NOT NULL),
 			string_agg(quote_ident(attname), ', ' ORDER BY orderby_column_index) FILTER (WHERE orderby_column_index IS NOT NULL)
@@ -111,23 +115,46 @@ func (p *planner) addHypertables(ctx context.Context) {
 	}
 }
 
+// addChunkCounts counts the rows of hypertables where they are stored. With ONLY, a query of a chunk
+// returns just its uncompressed rows. The others are in a second table, in batches that know their sizes.
+func (p *planner) addChunkCounts(ctx context.Context, tables map[*step]*table) {
+	for _, row := range p.query(ctx, `SELECT parent.oid, c.oid::regclass, CASE WHEN c.relam = (SELECT oid FROM pg_am WHERE amname = 'heap') THEN
+			quote_ident(compressed.schema_name) || '.' || quote_ident(compressed.table_name) END`+fromChunks+`
+		JOIN pg_namespace own ON own.oid = c.relnamespace
+		JOIN _timescaledb_catalog.chunk k ON (k.schema_name, k.table_name) = (own.nspname, c.relname)
+		LEFT JOIN _timescaledb_catalog.chunk compressed ON compressed.id = k.compressed_chunk_id`) {
+		t := tables[p.objects[relationClass+row[0]]]
+		if t == nil {
+			continue
+		}
+		t.counts = append(t.counts, "SELECT count(*) FROM ONLY "+row[1])
+		if row[2] != "" {
+			t.counts = append(t.counts, "SELECT coalesce(sum(_ts_meta_count), 0) FROM ONLY "+row[2])
+		}
+	}
+}
+
 // timeSeries returns the step after which a relation has the time dimension that it has on the source.
 // Without that step, a retention would drop rows by whichever time column Fasti has guessed.
 func (p *planner) timeSeries(relation *step) *step { return cmp.Or(p.hypertables[relation], relation) }
 
-// jobsQuery returns the label, the relation and the statements of each job. IDs below 1000 are
-// TimescaleDB's own jobs. A user's job is added as its owner, whose privileges it runs with.
+// jobsQuery returns the label, the relation and the statements of each job, whether it is scheduled,
+// and whether it is a user's own. IDs below 1000 are TimescaleDB's jobs. A user's job is added as its
+// owner, whose privileges it runs with.
+//
+// Every job arrives paused, because it may do more harm in Fasti than it did on the source.
 const jobsQuery = `SELECT format('job %s (%s)', j.id, concat_ws(' of ', proc_name, relation)), relation::oid,
 	format('%s SELECT pg_catalog.alter_job(%s, %s); RESET ROLE',
 		CASE WHEN policy IS NULL THEN format(CASE pg_typeof(owner) WHEN 'name'::regtype THEN 'SET LOCAL ROLE %I;' ELSE 'SET LOCAL ROLE %s;' END, owner) END,
 		coalesce(policy, format('pg_catalog.add_job(%L, %L::interval, config => %L::jsonb%s)', format('%I.%I', proc_schema, proc_name), schedule_interval, config,
 			', check_config => ' || quote_literal(quote_ident(optional->>'check_schema') || '.' || quote_ident(optional->>'check_name')))),
-		concat_ws(', ', format('schedule_interval => %L::interval, scheduled => %L::bool, max_retries => %s, retry_period => %L::interval',
-				schedule_interval, scheduled, max_retries, retry_period),
+		concat_ws(', ', format('schedule_interval => %L::interval, scheduled => false, max_retries => %s, retry_period => %L::interval',
+				schedule_interval, max_retries, retry_period),
 			CASE WHEN policy IS NULL THEN format('max_runtime => %L::interval', max_runtime) END,
 			CASE WHEN optional->>'fixed_schedule' = 'true' THEN 'fixed_schedule => true, initial_start => ' || quote_literal(optional->>'initial_start') || '::timestamptz' END,
 			(SELECT format('next_start => %L::timestamptz', next_start) FROM timescaledb_information.jobs WHERE job_id = j.id AND next_start > now()),
-			'timezone => ' || quote_literal(optional->>'timezone')))
+			'timezone => ' || quote_literal(optional->>'timezone'))),
+	scheduled, policy IS NULL
 FROM JOBS j LEFT JOIN _timescaledb_catalog.hypertable h ON h.id = j.hypertable_id
 	LEFT JOIN _timescaledb_catalog.continuous_agg ON mat_hypertable_id = h.id,
 	to_jsonb(j) optional,
@@ -144,12 +171,25 @@ FROM JOBS j LEFT JOIN _timescaledb_catalog.hypertable h ON h.id = j.hypertable_i
 WHERE j.id >= 1000 ORDER BY j.id`
 
 func (p *planner) addJobs(ctx context.Context) {
+	var hasJobs, hasOwnJobs bool
 	for _, catalog := range p.query(ctx, "SELECT coalesce(to_regclass('_timescaledb_catalog.bgw_job'), to_regclass('_timescaledb_config.bgw_job'))") {
 		for _, row := range p.query(ctx, strings.Replace(jobsQuery, "JOBS", catalog[0], 1)) {
 			s := p.add(&step{label: row[0], sql: row[2], phase: afterVerification})
 			if relation := p.objects[relationClass+row[1]]; relation != nil {
 				s.needs = []*step{p.timeSeries(relation)}
 			}
+			if row[3] == "f" {
+				p.notes = append(p.notes, s.label+" is paused on the source too")
+			}
+			hasJobs, hasOwnJobs = true, hasOwnJobs || row[4] == "t"
 		}
+	}
+	if hasJobs {
+		p.notes = append(p.notes, "all jobs and policies arrive paused, also retention; find them in timescaledb_information.jobs, "+
+			"and start each with SELECT alter_job(ID, scheduled => true)")
+	}
+	if hasOwnJobs && len(p.aggregates) > 0 {
+		p.notes = append(p.notes, "do not start a job that deletes raw rows, because in Fasti that erases their history in a continuous aggregate; "+
+			"let it call drop_chunks instead")
 	}
 }

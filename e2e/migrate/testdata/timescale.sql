@@ -1,6 +1,4 @@
 -- Each paragraph is sent alone, because a refresh cannot run in a transaction.
-CREATE EXTENSION timescaledb;
-
 CREATE TABLE readings (ts timestamptz NOT NULL, sensor int, value float8);
 SELECT create_hypertable('readings', 'ts', 'sensor', 2, chunk_time_interval => interval '1 day');
 INSERT INTO readings SELECT timestamptz '2024-03-25 00:00+00' + i * interval '5 min', i % 3, i FROM generate_series(0, 5000) i;
