@@ -18,11 +18,13 @@ import (
 	protocol "github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/backup/archive"
 	"github.com/dejaq/fasti/server/backup/place"
+	"github.com/dejaq/fasti/server/datadir"
 )
 
 // placeFlags are the flags that backup and restore share.
 type placeFlags struct {
-	location, id string
+	location     string
+	selection    archive.Selection
 	s3           place.S3Options
 	list, verify bool
 	skipRows     []string
@@ -30,7 +32,8 @@ type placeFlags struct {
 
 func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 	set.StringVar(&f.location, locationFlag, "", "the `directory` on this machine, or s3://BUCKET/PREFIX, that holds the backups")
-	set.StringVar(&f.id, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
+	set.StringVar(&f.selection.ID, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
+	set.StringVar(&f.selection.Cluster, "cluster", "", "take the latest backup of the cluster whose `ID` begins like this; --list shows them")
 	set.BoolVar(&f.list, "list", false, "only list the backups")
 	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged, and plan its restore")
 	set.Func("skip-rows", "leave out the rows of the table `DATABASE.SCHEMA.TABLE`; may be repeated", func(path string) error {
@@ -58,7 +61,7 @@ func (f *placeFlags) run(work func(place.Place) int) int {
 	case f.list:
 		return listBackups(p)
 	case f.verify:
-		return verifyBackup(p, f.id)
+		return verifyBackup(p, f.selection)
 	}
 	return work(p)
 }
@@ -75,14 +78,17 @@ func newBackupCommand() *cobra.Command {
 		switch {
 		case where.location == "":
 			return fail(exitUsage, errors.New("--to is required"))
-		case where.id != "" && !where.verify:
-			return fail(exitUsage, errors.New("--backup chooses the backup for --verify"))
+		case where.selection != archive.Selection{} && !where.verify:
+			return fail(exitUsage, errors.New("--backup or --cluster chooses the backup for --verify"))
 		case prune.enabled != (prune.keep != nil), prune.dryRun && !prune.enabled:
 			return fail(exitUsage, errors.New("to remove old backups, pass both --prune and --keep"))
 		case prune.enabled && (*full || where.list || where.verify || len(where.skipRows) > 0):
 			return fail(exitUsage, errors.New("--prune does not combine with --full, --list, --verify or --skip-rows"))
 		case prune.enabled:
 			return where.run(prune.run)
+		}
+		if warning := datadir.WarnAboutBackups(where.location); warning != "" && !where.list && !where.verify {
+			fmt.Fprintln(os.Stderr, "warning:", warning)
 		}
 		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full, where.skipRows) })
 	})
@@ -132,22 +138,26 @@ func newRestoreCommand() *cobra.Command {
 			return fail(exitUsage, errors.New("--as needs --table"))
 		}
 		o.SkipRows = where.skipRows
-		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.id, o) })
+		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.selection, o) })
 	})
 	cmd.Long = `Restore a backup into a running node or cluster of any size. The backup is checked first, and
 nothing that exists is replaced without --overwrite.`
 	return cmd
 }
 
-func restoreBackup(dsn string, p place.Place, id string, o archive.RestoreOptions) int {
+func restoreBackup(dsn string, p place.Place, selection archive.Selection, o archive.RestoreOptions) int {
 	var bar phases
 	o.Progress = bar.begin
-	var m *archive.Manifest
+	var m archive.Choice
 	var done archive.Restored
 	err := withConnection(dsn, "fasti restore", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-		if m, err = archive.Choose(ctx, p, id); err == nil {
-			done, err = archive.Restore(ctx, conn, p, m, o)
+		if m, err = archive.Choose(ctx, p, selection); err != nil {
+			return err
 		}
+		if err := m.Ambiguity(); err != nil {
+			return err
+		}
+		done, err = archive.Restore(ctx, conn, p, m.Manifest, o)
 		return err
 	})
 	bar.clear()
@@ -196,17 +206,20 @@ func listBackups(p place.Place) int {
 	return 0
 }
 
-func verifyBackup(p place.Place, id string) int {
+func verifyBackup(p place.Place, selection archive.Selection) int {
 	var bar phases
-	m, err := archive.Choose(context.Background(), p, id)
+	m, err := archive.Choose(context.Background(), p, selection)
+	if ambiguity := m.Ambiguity(); ambiguity != nil {
+		fmt.Fprintf(os.Stderr, "warning: only the latest of all backups is verified, because %v\n", ambiguity)
+	}
 	if err == nil {
-		err = archive.Verify(context.Background(), p, m, bar.begin, bar.note)
+		err = archive.Verify(context.Background(), p, m.Manifest, bar.begin, bar.note)
 	}
 	bar.clear()
 	if err != nil {
 		return fail(exitFailure, err)
 	}
-	fmt.Fprintf(os.Stdout, "backup %s is intact: %s\n", m.ID, describeBackup(m))
+	fmt.Fprintf(os.Stdout, "backup %s is intact: %s\n", m.ID, describeBackup(m.Manifest))
 	return 0
 }
 

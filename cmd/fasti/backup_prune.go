@@ -9,8 +9,10 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/backup/archive"
 	"github.com/dejaq/fasti/server/backup/place"
+	"github.com/dejaq/fasti/server/backup/schedule"
 )
 
 // pruneFlags are the flags of fasti backup --prune.
@@ -22,7 +24,7 @@ type pruneFlags struct {
 func (f *pruneFlags) define(set *flag.FlagSet) {
 	set.BoolVar(&f.enabled, "prune", false, "only remove the backups that are older than --keep, except for each cluster's last good one")
 	set.BoolVar(&f.dryRun, "dry-run", false, "only show what --prune would remove")
-	set.Func("keep", "the `age` up to which --prune keeps backups, such as 36h, 30d or 8w", func(s string) error {
+	set.Func("keep", "the `age` up to which --prune keeps backups, such as 36h, 30d or 8w (m means minutes)", func(s string) error {
 		d, err := model.ParseDuration(s)
 		f.keep = new(time.Duration(d))
 		return err
@@ -30,7 +32,12 @@ func (f *pruneFlags) define(set *flag.FlagSet) {
 }
 
 func (f *pruneFlags) run(p place.Place) int {
-	pruned, err := archive.Prune(context.Background(), p, archive.PruneOptions{Before: time.Now().Add(-*f.keep), DryRun: f.dryRun, Clock: time.Now})
+	before, age := time.Now().Add(-*f.keep), schedule.Spell(schema.Interval{Micros: f.keep.Microseconds()})
+	fmt.Fprintf(os.Stdout, "keeping the backups of the last %s, since %s\n", age, before.UTC().Format(time.RFC3339))
+	if *f.keep < schedule.ShortKeep {
+		fmt.Fprintf(os.Stderr, "warning: --keep is only %s, which leaves little time to notice a loss; m means minutes, so write 180d for six months\n", age)
+	}
+	pruned, err := archive.Prune(context.Background(), p, archive.PruneOptions{Before: before, DryRun: f.dryRun, Clock: time.Now})
 	verb := "removed"
 	if f.dryRun {
 		verb = "would remove"

@@ -70,22 +70,22 @@ func TestNodeToClusterAndBack(t *testing.T) {
 	// A backup of another cluster to the same place takes over nothing.
 	_, read := backUp(t, cluster.Nodes[2].DSN(), place)
 	require.NotEqual(t, "0", read)
-	_, read = backUp(t, cluster.Nodes[0].DSN(), place)
+	latest, read := backUp(t, cluster.Nodes[0].DSN(), place)
 	require.Contains(t, []string{"0", "2"}, read) // the table with a ttl_column may have been cleaned up
 	checkBehaviour(t, cluster.Nodes[0].DSN())
 
 	second := startNode(t)
-	succeeds(t, restoreArgs(second, place)...)
+	succeeds(t, restoreArgs(second, place, "--backup", latest)...)
 	require.Equal(t, want, contents(t, second))
 	checkBehaviour(t, second)
 
 	changed := contents(t, second)
-	fails(t, "already exists", restoreArgs(second, place)...)
+	fails(t, "already exists", restoreArgs(second, place, "--backup", latest)...)
 	require.Equal(t, changed, contents(t, second))
 	psql(t, second, "CREATE VIEW newer AS TABLE orders", "ALTER TYPE shop.mood ADD VALUE 'odd'", "ALTER ROLE ada NOLOGIN")
-	fails(t, "view public.newer depends on it", restoreArgs(second, place, "--overwrite")...)
+	fails(t, "view public.newer depends on it", restoreArgs(second, place, "--backup", latest, "--overwrite")...)
 	psql(t, second, "DROP VIEW newer")
-	succeeds(t, restoreArgs(second, place, "--overwrite")...)
+	succeeds(t, restoreArgs(second, place, "--backup", latest, "--overwrite")...)
 	require.Equal(t, want, contents(t, second))
 	checkBehaviour(t, second)
 }

@@ -145,7 +145,12 @@ func (p *Part) Rebase(now *catalog.View) (err error) {
 	}
 	for _, d := range descriptorsOf(now.Tables(), allObjects(now)) {
 		d.needs(func(id schema.ObjectID) {
-			if isDropped[id] && p.dropped[d.id()] == 0 {
+			switch {
+			case !isDropped[id] || isDropped[d.id()] || p.dropped[d.id()] != 0:
+			case isMetricView(now, d):
+				// The metric is newer than the plan. It gets its view again with its next sample.
+				isDropped[d.id()], p.Change.Drop = true, append(p.Change.Drop, d.id())
+			default:
 				err = sqlerr.New(sqlerr.SerializationFailure, "%s has changed during the restore", d)
 			}
 		})

@@ -64,6 +64,8 @@ type planner struct {
 	kept map[schema.ObjectID]bool
 	// dropped maps what is overwritten to the ID in the backup of its replacement.
 	dropped map[schema.ObjectID]schema.ObjectID
+	// carried are the views of metrics that the backup lacks. They are dropped and created again.
+	carried []descriptor
 	notes   []string
 }
 
@@ -107,7 +109,11 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored = append(stored, p.lockLeftoverSuperusers()...)
+	views, err := p.recreateCarriedViews()
+	if err != nil {
+		return nil, err
+	}
+	stored = slices.Concat(stored, views, p.lockLeftoverSuperusers())
 	final, late, err := p.preview(stored)
 	if err != nil {
 		return nil, err
@@ -317,6 +323,7 @@ func (p *planner) checkDrops() (survivors []descriptor, err error) {
 			p.dropped[d.id()] = p.dropped[d.partOf()]
 		}
 	}
+	p.carryOverViews(all)
 	for _, d := range all {
 		if isDropped(d.id()) {
 			// The parent would lose the rows, and foreign keys may refer to them.

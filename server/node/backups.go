@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/server/backup/archive"
 	"github.com/dejaq/fasti/server/backup/place"
 	"github.com/dejaq/fasti/server/backup/schedule"
+	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -26,7 +27,7 @@ func (n *Node) startBackups(c *coordinator) {
 	log := n.log.With(slog.String("component", "backup"))
 	s := schedule.New(schedule.Options{
 		Store: n.meta, Worker: backupWorker{n, c, log}, Cluster: n.cluster.View().ClusterID(), Node: n.self.Node,
-		Term: n.managerTerm.Load, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed, Logger: log,
+		Term: n.managerTerm.Load, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed, WarnAboutPlace: datadir.WarnAboutBackups, Logger: log,
 	})
 	c.engine.System.Backups = s
 	c.onClose(func(context.Context) error { s.Close(); return nil })
@@ -74,6 +75,9 @@ func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Bac
 		return schedule.Backup{}, err
 	}
 	defer p.Close()
+	if warning := datadir.WarnAboutBackups(location); warning != "" {
+		w.log.Warn("a scheduled backup is not safe", slog.String("reason", warning))
+	}
 	conn, err := w.connect(ctx)
 	if err != nil {
 		return schedule.Backup{}, err

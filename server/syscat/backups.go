@@ -109,9 +109,16 @@ func (c *call) scheduleBackups() error {
 	if !c.args[4].Null {
 		s.Timezone = c.text(4)
 	}
-	err := c.Backups.Set(c.q.Go, s)
-	if err == nil && strings.HasPrefix(s.Place, "/") && len(c.cluster.View().Nodes()) > 1 {
+	if err := c.Backups.Set(c.q.Go, s); err != nil {
+		return err
+	}
+	meaning, warnings := c.Backups.Review(s)
+	c.q.Note(sqlerr.SuccessfulCompletion, "%s", meaning)
+	for _, warning := range warnings {
+		c.warn("%s", warning)
+	}
+	if strings.HasPrefix(s.Place, "/") && len(c.cluster.View().Nodes()) > 1 {
 		c.warn("unless all nodes share this directory, each backup is stored only on the node that is the manager at its time")
 	}
-	return err
+	return nil
 }

@@ -83,6 +83,10 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 	if w.uploader, err = newUploader(ctx, p, o.Full); err != nil {
 		return Result{}, err
 	}
+	if w.archived > 0 {
+		w.Note(fmt.Sprintf("the bucket has archived %d files, so earlier backups cannot be read; this backup writes again what it needs. "+
+			"Remove the lifecycle rule, because it will archive files of this backup too", w.archived))
+	}
 	if err := w.exec(ctx, sessionSettings); err != nil {
 		return Result{}, err
 	}

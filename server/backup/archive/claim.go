@@ -13,7 +13,7 @@ import (
 
 // This file is a backup's side of the protocol with Prune, which doc.go describes.
 
-var errPruned = errors.New("a concurrent prune removed files of this backup")
+var errPruned = errors.New("a concurrent prune removed files of this backup, or the bucket archived them")
 
 // survey finds out which files of the place a backup may use. No upload may be running.
 func (u *uploader) survey(ctx context.Context) (err error) {
@@ -23,8 +23,11 @@ func (u *uploader) survey(ctx context.Context) (err error) {
 	}
 	files, err := u.place.List(ctx, dataFolder)
 	u.sizes = make(map[string]int64, len(files))
+	u.archived = 0
 	for name, info := range files {
-		if !u.condemned[name] {
+		if info.IsArchived {
+			u.archived++ // writing the file again makes it readable
+		} else if !u.condemned[name] {
 			u.sizes[name] = info.Size
 		}
 	}

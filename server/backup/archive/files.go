@@ -40,9 +40,11 @@ type uploader struct {
 	buffers chan []byte
 	// condemned has the names that a prune may delete, even after they have been written again.
 	condemned map[string]bool
+	// archived counts the files of the place that cannot be read directly.
+	archived int
 
 	mu    sync.Mutex
-	sizes map[string]int64 // of the files in the place that are not condemned
+	sizes map[string]int64 // of the files in the place that are neither condemned nor archived
 	added int64
 }
 

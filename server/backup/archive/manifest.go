@@ -187,6 +187,9 @@ func writeManifest(ctx context.Context, p place.Place, folder string, m *Manifes
 	return p.Put(ctx, manifestName(folder, m.ID), data)
 }
 
+// errBadManifest begins the error for a manifest that was read but is not valid.
+var errBadManifest = errors.New("cannot use")
+
 func readManifest(ctx context.Context, p place.Place, folder, id string) (*Manifest, error) {
 	data, err := p.Get(ctx, manifestName(folder, id), maxManifestBytes)
 	if err != nil {
@@ -197,7 +200,7 @@ func readManifest(ctx context.Context, p place.Place, folder, id string) (*Manif
 		err = errors.New("it has been renamed or moved")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", manifestName(folder, id), err)
+		return nil, fmt.Errorf("%w %s: %w", errBadManifest, manifestName(folder, id), err)
 	}
 	return m, nil
 }
@@ -234,31 +237,4 @@ func List(ctx context.Context, p place.Place, f func(id string, m *Manifest, err
 		}
 	}
 	return ctx.Err()
-}
-
-// Choose returns the complete backup whose ID begins with prefix, or for "" the latest one. It never
-// falls back to an earlier backup if that one is damaged, because the user would not expect old data.
-func Choose(ctx context.Context, p place.Place, prefix string) (*Manifest, error) {
-	matching := func(folder string) ([]string, error) {
-		ids, err := listIDs(ctx, p, folder)
-		return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, prefix) }), err
-	}
-	ids, err := matching(completeFolder)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(ids) > 1 && prefix != "":
-		return nil, fmt.Errorf("the IDs of %d backups begin with %q; --list shows them", len(ids), prefix)
-	case len(ids) > 0:
-		return readManifest(ctx, p, completeFolder, ids[len(ids)-1])
-	}
-	switch ids, err = matching(partialFolder); {
-	case err != nil:
-		return nil, err
-	case len(ids) > 0:
-		return nil, fmt.Errorf("backup %s is incomplete; run fasti backup again to resume it", ids[len(ids)-1])
-	case prefix != "":
-		return nil, fmt.Errorf("there is no backup %q; --list shows the backups", prefix)
-	}
-	return nil, errors.New("there is no backup in this place")
 }

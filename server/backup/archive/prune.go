@@ -166,7 +166,11 @@ func (p *pruner) isSuperseded(m *Manifest) bool {
 
 // recordIfGood lets m supersede earlier backups if it has all its files and its restore can be planned.
 func (p *pruner) recordIfGood(ctx context.Context, m *Manifest) {
-	if p.isSuperseded(m) || slices.ContainsFunc(m.files(), func(f File) bool { return p.files[f.baseName()].Size != f.Size }) {
+	isUnreadable := func(f File) bool {
+		info := p.files[f.baseName()]
+		return info.Size != f.Size || info.IsArchived
+	}
+	if p.isSuperseded(m) || slices.ContainsFunc(m.files(), isUnreadable) {
 		return
 	}
 	var catalog limitedBuffer

@@ -107,7 +107,7 @@ func (d directory) list(folder string, temporary bool) (map[string]Info, error) 
 		}
 		// A prune would delete the data of a manifest that the listing omits.
 		if info, err := e.Info(); err == nil {
-			files[e.Name()] = Info{info.Size(), info.ModTime()}
+			files[e.Name()] = Info{Size: info.Size(), Modified: info.ModTime()}
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

@@ -32,7 +32,12 @@ type Place interface {
 type Info struct {
 	Size     int64
 	Modified time.Time
+	// IsArchived says that a bucket has moved the file to a storage class from which Get cannot read.
+	IsArchived bool
 }
+
+// ErrArchived is the error of Get for an archived file.
+var ErrArchived = errors.New("the bucket has archived the file; ask the service to restore it first")
 
 const maxLocationBytes = 800
 

@@ -53,3 +53,28 @@ func TestHangingCall(t *testing.T) {
 		require.ErrorIs(t, awaitChange(ctx, func() error { return <-hang }), context.DeadlineExceeded)
 	})
 }
+
+// TestArchivedAndMissingFiles lets a service list storage classes, refuse to read an archived object,
+// and refuse to delete a missing one.
+func TestArchivedAndMissingFiles(t *testing.T) {
+	p := openFake(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodDelete:
+			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+		case r.URL.Query().Has("list-type"):
+			listing := ""
+			for _, class := range []string{"STANDARD", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"} {
+				listing += fmt.Sprintf("<Contents><Key>data/%s</Key><StorageClass>%[1]s</StorageClass></Contents>", class)
+			}
+			_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", listing)
+		default:
+			http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
+		}
+	})
+	files, err := p.List(t.Context(), "data")
+	require.NoError(t, err)
+	require.Equal(t, map[string]Info{"STANDARD": {}, "GLACIER_IR": {}, "GLACIER": {IsArchived: true}, "DEEP_ARCHIVE": {IsArchived: true}}, files)
+	_, err = p.Get(t.Context(), "data/GLACIER", 1)
+	require.ErrorIs(t, err, ErrArchived)
+	require.NoError(t, p.Delete(t.Context(), "data/gone"))
+}

@@ -71,8 +71,11 @@ func (b *bucket) describe(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+	switch minio.ToErrorResponse(err).Code {
+	case minio.NoSuchKey:
 		err = fs.ErrNotExist
+	case "InvalidObjectState":
+		err = ErrArchived
 	}
 	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, b.redact(err))
 }
@@ -136,7 +139,9 @@ func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]Info, 
 		if object.Err != nil {
 			return nil, b.describe(folder, object.Err)
 		}
-		files[strings.TrimPrefix(object.Key, prefix)] = Info{object.Size, object.LastModified}
+		// A temporary copy of an archived object does not count, because it expires.
+		isArchived := object.StorageClass == "GLACIER" || object.StorageClass == "DEEP_ARCHIVE"
+		files[strings.TrimPrefix(object.Key, prefix)] = Info{Size: object.Size, Modified: object.LastModified, IsArchived: isArchived}
 	}
 	return files, ctx.Err()
 }
@@ -148,7 +153,11 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	_, err := retry(ctx, b.patience, func() (struct{}, error) {
 		return struct{}{}, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
 	})
-	return b.describe(name, err)
+	// Unlike Amazon's, some services refuse to delete a missing object, for example in a repeated request.
+	if err = b.describe(name, err); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Tidy has nothing to do, because an object is written by one request.

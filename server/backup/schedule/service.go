@@ -36,6 +36,8 @@ type Options struct {
 	Clock func() time.Time
 	// ConfirmedClock decides which backups are old, so that one wrong clock removes none.
 	ConfirmedClock func() (time.Time, error)
+	// WarnAboutPlace says why a place is unsafe, or returns "". Only Review calls it.
+	WarnAboutPlace func(place string) string
 	Logger         *slog.Logger
 }
 

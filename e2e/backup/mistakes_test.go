@@ -1,0 +1,106 @@
+package backup
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// TestPlaceOfTwoClusters backs up an empty replacement into the place of the original. A restore must
+// not guess which of the two the user wants.
+func TestPlaceOfTwoClusters(t *testing.T) {
+	t.Parallel()
+	original, replacement, place := startNode(t), startNode(t), t.TempDir()
+	psql(t, original, "CREATE TABLE t AS SELECT 1 AS n")
+	backUp(t, original, place)
+	psql(t, original, "INSERT INTO t VALUES (2)")
+	wanted, _ := backUp(t, original, place)
+	backUp(t, replacement, place)
+
+	fails(t, "backups of 2 clusters", restoreArgs(original, place, "--overwrite")...)
+	fails(t, "backups of 2 clusters", restoreArgs(replacement, place, "--table", "t")...)
+	out := succeeds(t, "backup", "--verify", "--to", place)
+	cluster := regexp.MustCompile(`cluster (\w+): backup ` + wanted + ` \(tables: 1, rows: 2\)`).FindStringSubmatch(out)
+	require.NotNil(t, cluster, out)
+	require.Contains(t, succeeds(t, "backup", "--verify", "--to", place, "--cluster", cluster[1]), wanted+" is intact")
+	fails(t, "no such complete backup", restoreArgs(replacement, place, "--cluster", "other")...)
+	succeeds(t, restoreArgs(replacement, place, "--cluster", cluster[1])...)
+	require.Equal(t, "3", psql(t, replacement, "SELECT sum(n) FROM t"))
+}
+
+// TestLikelyMistakes checks the warnings about short times and about a place inside the data directory.
+func TestLikelyMistakes(t *testing.T) {
+	t.Parallel()
+	data, outside := t.TempDir(), t.TempDir()
+	dsn := fastitest.Start(t, "--data", data).DSN()
+	require.NoError(t, os.Symlink(data, filepath.Join(outside, "link")))
+	inside, safe := filepath.Join(outside, "link", "new", "place"), filepath.Join(outside, "place")
+	require.Contains(t, succeeds(t, "backup", "--dsn", dsn, "--to", inside), "warning: the place is inside the data directory")
+	require.NotContains(t, succeeds(t, "backup", "--dsn", dsn, "--to", safe), "warning")
+	require.Contains(t, succeeds(t, "backup", "--to", safe, "--prune", "--keep", "6m"), "warning: --keep is only 6 minutes")
+	out := succeeds(t, "backup", "--to", safe, "--prune", "--keep", "36h")
+	require.Contains(t, out, "keeping the backups of the last 1 day 12 hours")
+	require.NotContains(t, out, "warning")
+
+	config, err := pgconn.ParseConfig(dsn)
+	require.NoError(t, err)
+	var notices string
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Severity + ": " + n.Message + "\n" }
+	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close(t.Context()) }()
+	schedule := func(place, keep string) string {
+		notices = ""
+		require.NoError(t, conn.Exec(t.Context(), fmt.Sprintf("SELECT fasti.schedule_backups('%s', '1 day', '%s', '2100-01-01')", place, keep)).Close())
+		return notices
+	}
+	require.Equal(t, "NOTICE: backups are scheduled at intervals of 1 day, and are kept for 6 months\n", schedule(safe, "6 months"))
+	require.Regexp(t, "WARNING: keep is only 30 seconds.*\nWARNING: the place is inside", schedule(inside, "30"))
+}
+
+// TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a
+// metric that the backup lacks must stay with its privileges, and read the restored tables.
+func TestOverwriteBesideNewMetric(t *testing.T) {
+	t.Parallel()
+	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	dsn := server.DSN()
+	send := func(metric string, value int) {
+		body := fmt.Sprintf(`{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":%q,"gauge":{"dataPoints":[{"asInt":%d}]}}]}]}]}`, metric, value)
+		response, err := http.Post("http://"+server.HTTP+"/prometheus/api/v1/otlp/v1/metrics", "application/json", strings.NewReader(body))
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		fastitest.AwaitValue(t, dsn, "SELECT value::text FROM metrics."+metric, fmt.Sprint(value))
+	}
+	send("early", 1)
+	backUp(t, dsn, place)
+	send("late", 2)
+	psql(t, dsn, "CREATE ROLE guest", "GRANT SELECT ON metrics.late TO guest", "CREATE VIEW mine AS TABLE metrics.late")
+	fails(t, "view public.mine depends on it", restoreArgs(dsn, place, "--overwrite")...)
+	psql(t, dsn, "DROP VIEW mine")
+
+	// Another view appears while the restore, which has made its plan, waits for its locks.
+	holder := server.Connect(t)
+	_, err := holder.Exec(t.Context(), "BEGIN; LOCK prometheus.samples IN ROW EXCLUSIVE MODE")
+	require.NoError(t, err)
+	output := make(chan string, 1)
+	go func() {
+		out, _ := fastitest.Run(t, restoreArgs(dsn, place, "--overwrite")...)
+		output <- out
+	}()
+	fastitest.AwaitValue(t, dsn, "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
+	_, err = holder.Exec(t.Context(), "CREATE VIEW metrics.latest AS TABLE prometheus.samples; COMMIT")
+	require.NoError(t, err)
+	require.Contains(t, <-output, "restored 5 tables")
+	require.Equal(t, "1\n0\nt", psql(t, dsn, "SELECT value FROM metrics.early", "SELECT count(*) FROM metrics.late",
+		"SELECT has_table_privilege('guest', 'metrics.late', 'SELECT')"))
+	send("late", 3)
+}
