@@ -67,6 +67,9 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		done: make(chan error, 1),
 	}
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
+	if limited, ok := l.(*limiter); ok {
+		s.http.Handler, s.http.ConnState = limited.protect(mux), limited.track
+	}
 	go func() { s.done <- s.http.Serve(l) }()
 	return s
 }

@@ -102,7 +102,7 @@ func TestFileLimits(t *testing.T) {
 		require.Less(t, l.Sessions, l.SQLSockets)
 		require.LessOrEqual(t, 2*l.SQLSockets+l.HTTPSockets+l.StoreFiles, descriptors*15/16, descriptors)
 	}
-	require.Equal(t, FileLimits{SQLSockets: 4096, Sessions: 2000, HTTPSockets: 256, StoreFiles: 4096}, fileLimits(20000))
+	require.Equal(t, FileLimits{SQLSockets: 2304, Sessions: 2000, HTTPSockets: 10046, StoreFiles: 4096}, fileLimits(20000))
 }
 
 // TestToken reads the token from a file, and looks for it in everything that is printed.

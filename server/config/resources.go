@@ -56,12 +56,15 @@ func ProcessFileLimits() FileLimits {
 }
 
 func fileLimits(descriptors int) FileLimits {
-	// The other descriptors are for store files, temporary files and connections between nodes.
-	sockets := min(max(descriptors*3/8, 8), 4096)
+	// SQL gets more sockets than its sessions need only if enough remain for 10,000 HTTP senders.
+	sockets := min(max(descriptors*3/8, 8), max(descriptors/10, 2304), 4096)
+	files := min(max(descriptors/8, (descriptors-2*sockets)/2, 16), 4096)
 	return FileLimits{
-		SQLSockets:  sockets,
-		Sessions:    min(sockets*7/8, 2000),
-		HTTPSockets: min(max(descriptors/32, 4), 256),
-		StoreFiles:  min(max(descriptors/8, (descriptors-2*sockets)/2, 16), 4096),
+		SQLSockets: sockets,
+		Sessions:   min(sockets*7/8, 2000),
+		// A proxied SQL client takes two descriptors. A sixteenth is left for temporary files and
+		// for connections between nodes.
+		HTTPSockets: min(max(descriptors*15/16-2*sockets-files, 4), 16384),
+		StoreFiles:  files,
 	}
 }

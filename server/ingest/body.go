@@ -65,14 +65,14 @@ func readBody(r *http.Request, encoding string, dst []byte, memory *reservation)
 	var err error
 	switch encoding {
 	case "identity":
-		dst, err = readAll(body, dst, memory)
+		dst, err = readAll(body, dst, r.ContentLength, memory)
 	case "gzip":
 		var unzipped *gzip.Reader
 		if unzipped, err = gzip.NewReader(body); err == nil {
-			dst, err = readAll(unzipped, dst, memory)
+			dst, err = readAll(unzipped, dst, r.ContentLength*4, memory)
 		}
 	case "snappy":
-		dst, err = readSnappy(body, dst, memory)
+		dst, err = readSnappy(body, dst, r.ContentLength, memory)
 	default:
 		return nil, refuse(http.StatusUnsupportedMediaType, "the content encoding %.20q is not supported", encoding)
 	}
@@ -99,11 +99,16 @@ func (t *trackedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readAll reserves memory as the data arrives, not by what the headers announce.
-func readAll(r io.Reader, dst []byte, memory *reservation) ([]byte, error) {
+// readAll reserves memory as the data arrives, not by what the headers announce. expected, unless
+// it is negative, can only make the first step smaller, so that thousands of small requests fit.
+func readAll(r io.Reader, dst []byte, expected int64, memory *reservation) ([]byte, error) {
+	first := 64 << 10
+	if expected >= 0 {
+		first = int(min(expected+512, int64(first)))
+	}
 	for reserved := 0; ; {
 		if len(dst) == reserved {
-			more := min(max(reserved, 64<<10), maxBody+1-reserved)
+			more := min(max(reserved, first), maxBody+1-reserved)
 			if err := memory.grow(more); err != nil {
 				return nil, err
 			}
@@ -121,8 +126,8 @@ func readAll(r io.Reader, dst []byte, memory *reservation) ([]byte, error) {
 	}
 }
 
-func readSnappy(r io.Reader, dst []byte, memory *reservation) ([]byte, error) {
-	compressed, err := readAll(r, nil, memory)
+func readSnappy(r io.Reader, dst []byte, length int64, memory *reservation) ([]byte, error) {
+	compressed, err := readAll(r, nil, length, memory)
 	if err != nil {
 		return nil, err
 	}

@@ -29,6 +29,12 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 	})
 }
 
+// maxHTTPConnections returns as many as the open-file limit allows, but fewer on a node with little memory.
+func (n *Node) maxHTTPConnections() int {
+	const connectionBytes = 32 << 10 // the buffers and the goroutine of an idle connection
+	return min(n.files.HTTPSockets, int(max(n.memory.Ingest/connectionBytes, 256)))
+}
+
 // openSamples starts the storage of the Prometheus endpoint.
 func (n *Node) openSamples(c *coordinator) {
 	c.samples = store.New(store.Options{

@@ -207,7 +207,7 @@ func (n *Node) start(ctx context.Context) error {
 	exported := prometheus.NewRegistry()
 	n.registerHealthMetrics(exported)
 	if n.http != nil {
-		l := admin.WithOptionalTLS(n.http, n.tls)
+		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
 		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(exported).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}
@@ -401,7 +401,6 @@ func (n *Node) listen() error {
 		n.onClose(closeListener(n.socket))
 	}
 	limitListeners(n.files.SQLSockets, &n.sql, &n.socket)
-	limitListeners(n.files.HTTPSockets, &n.http)
 	return nil
 }
 
