@@ -41,6 +41,8 @@ type API struct{ engine *promql.Engine }
 func New() *API {
 	return &API{promql.NewEngine(promql.EngineOpts{
 		MaxSamples: maxSamples, Timeout: ingest.QueryTimeout, EnableAtModifier: true, EnableNegativeOffset: true,
+		// No cost limit is set, but only this mode makes the engine notice a cancellation within a series.
+		EnableQueryCost:          true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
 	})}
 }
@@ -159,7 +161,7 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 }
 
 // checkSubqueries bounds the steps of the subqueries below a node that is evaluated over so many
-// seconds. The engine counts only the steps that have a sample, and cannot be canceled within a series.
+// seconds. The engine counts only the steps that have a sample, but allocates memory for all.
 func checkSubqueries(node parser.Node, seconds float64) error {
 	if s, ok := node.(*parser.SubqueryExpr); ok {
 		if seconds += s.Range.Seconds(); seconds/cmp.Or(s.Step, subqueryStep).Seconds() > maxSamples {

@@ -91,6 +91,8 @@ type resultBound struct {
 func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBound {
 	if s, ok := node.(*parser.SubqueryExpr); ok {
 		seconds, step = seconds+s.Range.Seconds(), cmp.Or(s.Step, subqueryStep).Seconds()
+	} else if _, ok := node.(*parser.StepInvariantExpr); ok {
+		seconds = 0 // the engine evaluates it once
 	}
 	var b resultBound
 	for _, child := range parser.Children(node) {
@@ -110,6 +112,9 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 		}
 	case *parser.Call:
 		b.series = max(b.series, 1) // vector and absent need no input
+		if err := m.checkWork(n, math.Floor(1+seconds/step), &b); err != nil {
+			m.abort(err)
+		}
 		m.measureCall(n, &b)
 	case *parser.BinaryExpr:
 		if n.VectorMatching != nil && len(n.VectorMatching.Include) > 0 { // group_left or group_right

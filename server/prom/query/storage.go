@@ -98,6 +98,10 @@ func (q *querier) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 	builder := labels.NewScratchBuilder(16)
 	visit := func(id int64, stored store.Labels) error {
 		for _, m := range matchers {
+			// The scan looks at the context only between batches, and a regular expression can be slow.
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
 			if !m.Matches(string(stored.Get([]byte(m.Name)))) {
 				return nil
 			}

@@ -1,0 +1,69 @@
+package query
+
+import (
+	"cmp"
+	"fmt"
+	"regexp/syntax"
+
+	"github.com/prometheus/prometheus/promql/parser"
+)
+
+// The engine looks at its context for each step and each sample, except in the two loops that this
+// file describes. A query is refused if it could spend more than some seconds in one of them.
+
+const (
+	// maxPinnedWork bounds the steps of a function times the samples of one series in its pinned range.
+	maxPinnedWork = 100_000_000
+	// maxRegexpWork bounds the bytes that label_replace matches times the size of its compiled expression.
+	maxRegexpWork = 2_000_000_000
+)
+
+// checkWork refuses a call that is evaluated for so many steps, if it could not be canceled in time.
+// input has the bounds for its arguments.
+func (m *labelMeter) checkWork(call *parser.Call, steps float64, input *resultBound) error {
+	if call.Func.Name == "label_replace" {
+		if input.series*input.lengths[literal(call.Args[3])]*programSize(literal(call.Args[4])) > maxRegexpWork {
+			return limitError("label_replace has too much work; use a simpler regular expression, shorter labels or fewer series")
+		}
+		return nil
+	}
+	for _, arg := range call.Args {
+		if steps*m.pinnedSamples(arg) > maxPinnedWork {
+			return limitError(fmt.Sprintf("%s exceeds the limit of %d samples that it reads again from a range with @; choose a longer step",
+				call.Func.Name, maxPinnedWork))
+		}
+	}
+	return nil
+}
+
+// pinnedSamples returns the most samples of one series in a range with an @ modifier. It returns 0
+// for any other expression.
+func (m *labelMeter) pinnedSamples(e parser.Expr) (most float64) {
+	switch e := unwrap(e).(type) {
+	case *parser.SubqueryExpr:
+		if e.Timestamp != nil {
+			return e.Range.Seconds() / cmp.Or(e.Step, subqueryStep).Seconds()
+		}
+	case *parser.MatrixSelector:
+		if selector, ok := e.VectorSelector.(*parser.VectorSelector); ok && selector.Timestamp != nil {
+			for _, s := range m.selected[selector.LabelMatchers[0]] {
+				most = max(most, float64(len(s.points)))
+			}
+		}
+	}
+	return most
+}
+
+// programSize returns the number of instructions of a regular expression. It returns 0 for an
+// invalid one, which the engine reports.
+func programSize(pattern string) float64 {
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	program, err := syntax.Compile(parsed.Simplify())
+	if err != nil {
+		return 0
+	}
+	return float64(len(program.Inst))
+}
