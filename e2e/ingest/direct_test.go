@@ -34,7 +34,7 @@ func TestInsertWithoutPlan(t *testing.T) {
 	c.expect("SELECT v, w FROM z", "1|2")
 
 	c.exec("ALTER ROLE agent SET default_transaction_read_only = on")
-	c.post(503, write+"&u=agent", "a v=1 4")
+	c.post(403, write+"&u=agent", "a v=1 4")
 }
 
 // TestIdentityColumn checks that a point sets an identity column only where COPY could.

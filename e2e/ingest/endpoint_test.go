@@ -111,7 +111,7 @@ func TestEndpointReads(t *testing.T) {
 	c.push(at(10, 9, "up", "a", "new"), at(10, 1, "mine"), at(10, 1, "kind"), at(10, 4, `o'd"d\`, `l'"\`, "x"))
 	fastitest.AwaitValue(t, s.DSN(), "SELECT value::text FROM metrics.up WHERE a = 'new'", "9")
 	fastitest.AwaitValue(t, s.DSN(), `SELECT "l'""\" FROM metrics."o'd""d\"`, "x")
-	c.expect("SELECT reloptions, (TABLE metrics.mine) FROM pg_class WHERE relname = 'up'", "{security_invoker=true}|1")
+	c.expect("SELECT reloptions, (TABLE metrics.mine) FROM pg_class WHERE relname = 'up'", "{security_barrier=true,security_invoker=true}|1")
 	require.Contains(t, strings.Join(c.rows("EXPLAIN SELECT * FROM metrics.up WHERE job = 'a'"), "\n"), "Seek Cond")
 
 	// An edited view stays as it is.
@@ -138,7 +138,7 @@ func TestEndpointSeries(t *testing.T) {
 	s := fastitest.Start(t, "--memory")
 	c, now := connect(t, s), time.Now().Unix()
 	const contents = "SELECT labels ->> 'k', count(time) FROM prometheus.series LEFT JOIN prometheus.samples ON series_id = id GROUP BY 1, id ORDER BY 1"
-	c.push(at(now, 1, "m", "k", "a"), at(now, 2, "m", "k", "a", "empty", ""))
+	c.push(at(now, 1, "m", "k", "a"), at(now, 1, "m", "k", "a", "empty", ""))
 	c.expect("SELECT value FROM prometheus.samples", "1")
 
 	// The changed series keeps the hash of the one that is sent again.

@@ -184,7 +184,7 @@ func TestAccess(t *testing.T) {
 
 	// Changes of the role apply to the next request.
 	c.exec("ALTER ROLE agent SET default_transaction_read_only = on")
-	c.post(503, "/write", line, "Authorization", token)
+	c.post(403, "/write", line, "Authorization", token)
 	c.exec("ALTER ROLE agent NOLOGIN")
 	c.post(401, "/write", line, "Authorization", token)
 	c.exec("ALTER ROLE agent LOGIN PASSWORD 'other'; ALTER ROLE fasti PASSWORD 'now set'")

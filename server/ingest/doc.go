@@ -18,5 +18,6 @@
 // coordinator, and an idle sender takes none of the node's connections.
 //
 // The status code decides whether a sender keeps its points. Every temporary failure is 503, because
-// that is the one code on which Telegraf and Prometheus both retry by default.
+// that is the one code on which Telegraf and Prometheus both retry by default. A failure that only
+// a change of the sender or the database can end has a status below 500 (permanent.go).
 package ingest

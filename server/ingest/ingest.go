@@ -68,12 +68,14 @@ type Handler struct {
 	// buffers has the *buffers of finished requests, until the next garbage collections.
 	buffers sync.Pool
 
-	requests, points *prometheus.CounterVec
+	requests, points, discarded *prometheus.CounterVec
 	// lastWarning is the Unix time of the last log line about a failed request.
 	lastWarning atomic.Int64
 	fallbacks   prometheus.Counter
 	// lastFallback is the minute, in Unix time, of the last log line about a fallback.
 	lastFallback atomic.Int64
+	// lastDiscard is the same for discarded parts.
+	lastDiscard atomic.Int64
 }
 
 // New returns a Handler and registers its metrics.
@@ -86,11 +88,17 @@ func New(o Options) *Handler {
 		points: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "fasti_ingest_points_total", Help: "Points of write requests that were stored or rejected.",
 		}, []string{"result"}),
+		discarded: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "fasti_ingest_discarded_total", Help: "Parts of write requests that were not stored, and did not make them fail.",
+		}, []string{"part"}),
 		fallbacks: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fasti_ingest_fallbacks_total", Help: "Write requests whose unknown database or retention policy was ignored.",
 		}),
 	}
-	o.Metrics.MustRegister(h.requests, h.points, h.fallbacks)
+	for part := range len(point.Discarded{}) {
+		h.discarded.WithLabelValues(point.Part(part).String()) // an alert needs to see the first increase
+	}
+	o.Metrics.MustRegister(h.requests, h.points, h.discarded, h.fallbacks)
 	return h
 }
 
@@ -109,7 +117,7 @@ func (h *Handler) Register(mux *http.ServeMux) {
 
 func (h *Handler) route(p protocol) http.HandlerFunc {
 	return h.observe(func(ctx context.Context, w http.ResponseWriter, r *http.Request) (int, error) {
-		err := h.write(ctx, p, r)
+		err := h.write(ctx, p, w, r)
 		return respond(w, err), err
 	})
 }
@@ -131,21 +139,21 @@ func (h *Handler) observe(serve func(context.Context, http.ResponseWriter, *http
 }
 
 // admitWriter logs a write request in.
-func (h *Handler) admitWriter(ctx context.Context, r *http.Request) (Database, string, error) {
+func (h *Handler) admitWriter(ctx context.Context, r *http.Request) (attempt, error) {
 	if isFromBrowser(r) {
-		return nil, "", refuse(http.StatusForbidden, "requests from web pages are not allowed")
+		return attempt{}, refuse(http.StatusForbidden, "requests from web pages are not allowed")
 	}
 	db := h.opts.Database()
 	if db == nil {
-		return nil, "", errNotReady()
+		return attempt{}, errNotReady()
 	}
 	user, err := h.authenticate(ctx, db, r)
-	return db, user, err
+	return attempt{db, user, db.View()}, err
 }
 
 // write stores the points of a request, and returns when they are durable.
-func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error {
-	db, user, err := h.admitWriter(ctx, r)
+func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, r *http.Request) error {
+	a, err := h.admitWriter(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -160,7 +168,7 @@ func (h *Handler) write(ctx context.Context, p protocol, r *http.Request) error 
 		} else if err != nil {
 			return err
 		}
-		return h.writePoints(ctx, db, user, r, &buf.batch)
+		return h.writePoints(ctx, a, w, r, &buf.batch)
 	})
 }
 
@@ -193,11 +201,12 @@ func (h *Handler) withBody(ctx context.Context, r *http.Request, encoding string
 }
 
 // writePoints stores a batch, and returns a refusal if any of its points were rejected.
-func (h *Handler) writePoints(ctx context.Context, db Database, user string, r *http.Request, batch *point.Batch) error {
-	result, err := h.store(ctx, db, user, r, batch)
+func (h *Handler) writePoints(ctx context.Context, a attempt, w http.ResponseWriter, r *http.Request, batch *point.Batch) error {
+	result, err := h.store(ctx, a.db, a.user, r, batch)
 	if err != nil {
-		return err
+		return a.refusePermanent(ctx, err)
 	}
+	h.reportDiscarded(w, r, &batch.Discarded)
 	h.points.WithLabelValues("stored").Add(float64(result.Stored))
 	h.points.WithLabelValues("rejected").Add(float64(batch.Rejected))
 	switch reasons := strings.Join(batch.Reasons, "; "); {

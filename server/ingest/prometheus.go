@@ -13,10 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/server/ingest/load"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file has the write routes under /prometheus.
@@ -27,6 +25,8 @@ const protobufType, jsonType = "application/x-protobuf", "application/json"
 type outcome struct {
 	stored, rejected int
 	reasons          string
+	// discarded describes the other parts of the request that were not stored.
+	discarded string
 }
 
 func loginOf(user string, r *http.Request) store.Login {
@@ -34,24 +34,8 @@ func loginOf(user string, r *http.Request) store.Login {
 	return store.Login{User: user, Database: cmp.Or(r.URL.Query().Get("db"), catalog.DefaultDatabase), Client: client}
 }
 
-// refusePermanent gives a status below 500 to the errors of package store that a retry cannot mend.
-func refusePermanent(err error) error {
-	switch e, ok := errors.AsType[*sqlerr.Error](err); {
-	case !ok:
-	case e.Code == sqlerr.InvalidCatalogName:
-		return refuse(http.StatusNotFound, "%.200s", e.Message)
-	case e.Code == sqlerr.ProgramLimitExceeded:
-		return refuse(http.StatusRequestEntityTooLarge, "%s", e.Message)
-	case e.Code == sqlerr.UniqueViolation && strings.Contains(e.Message, "series_pkey"):
-		// The request has lost its lock in a failover, and another node has taken its IDs.
-	case load.IsRowError(err):
-		return refuse(http.StatusBadRequest, "%s (SQLSTATE %s)", e.Message, e.Code)
-	}
-	return err
-}
-
-func (h *Handler) writeSamples(ctx context.Context, r *http.Request, encoding string, decode func(*sample.Batch, []byte) error) (o outcome, err error) {
-	db, user, err := h.admitWriter(ctx, r)
+func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *http.Request, encoding string, decode func(*sample.Batch, []byte) error) (o outcome, err error) {
+	a, err := h.admitWriter(ctx, r)
 	if err != nil {
 		return o, err
 	}
@@ -66,11 +50,11 @@ func (h *Handler) writeSamples(ctx context.Context, r *http.Request, encoding st
 		} else if err != nil {
 			return err
 		}
-		stored, err := db.Samples().Write(ctx, loginOf(user, r), batch)
+		stored, err := a.db.Samples().Write(ctx, loginOf(a.user, r), batch)
 		if err != nil {
-			return refusePermanent(err)
+			return a.refusePermanent(ctx, err)
 		}
-		o = outcome{stored, batch.Rejected, strings.Join(batch.Reasons, "; ")}
+		o = outcome{stored, batch.Rejected, strings.Join(batch.Reasons, "; "), h.reportDiscarded(w, r, &batch.Discarded)}
 		h.points.WithLabelValues("stored").Add(float64(o.stored))
 		h.points.WithLabelValues("rejected").Add(float64(o.rejected))
 		return nil
@@ -86,7 +70,7 @@ func (h *Handler) serveRemoteWrite(ctx context.Context, w http.ResponseWriter, r
 	case "io.prometheus.write.v2.Request":
 		decode = (*sample.Batch).DecodeWrite2
 	}
-	o, err := h.writeSamples(ctx, r, "snappy", decode)
+	o, err := h.writeSamples(ctx, w, r, "snappy", decode)
 	if o.rejected > 0 {
 		err = refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", o.reasons, o.stored, o.rejected)
 	}
@@ -107,7 +91,7 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 	case jsonType:
 		decode = (*sample.Batch).DecodeOTLPJSON
 	}
-	o, err := h.writeSamples(ctx, r, "identity", decode)
+	o, err := h.writeSamples(ctx, w, r, "identity", decode)
 	field := func(dst []byte, number protowire.Number, content string) []byte {
 		return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), content)
 	}
@@ -116,10 +100,18 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 		refused := asRefusal(err)
 		refused.setHeaders(w.Header())
 		status, object["message"], message = refused.status, refused.message, field(nil, 2, refused.message)
-	} else if o.rejected > 0 {
-		object["partialSuccess"] = map[string]string{"rejectedDataPoints": strconv.Itoa(o.rejected), "errorMessage": o.reasons}
+	} else if o.rejected > 0 || o.discarded != "" {
+		// Without rejected points, OTLP's clients take the message as a warning.
+		text := o.reasons
+		if o.discarded != "" {
+			text = strings.TrimPrefix(text+"; discarded: "+o.discarded, "; ")
+		}
+		object["partialSuccess"] = map[string]string{"rejectedDataPoints": strconv.Itoa(o.rejected), "errorMessage": text}
 		count := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(o.rejected))
-		message, err = field(nil, 1, string(field(count, 2, o.reasons))), errors.New(o.reasons)
+		message = field(nil, 1, string(field(count, 2, text)))
+	}
+	if o.rejected > 0 {
+		err = errors.New(o.reasons)
 	}
 	if mediaType != protobufType {
 		respondJSON(w, status, object)

@@ -69,7 +69,7 @@ func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 		_ = answer(w) // fails only if the client has left
 		return
 	}
-	refused, kind := asRefusal(refusePermanent(err)), "bad_data"
+	refused, kind := asRefusal(err), "bad_data"
 	switch refused.status {
 	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		refused.status, kind = http.StatusUnprocessableEntity, "execution"
@@ -111,9 +111,10 @@ func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservatio
 	}
 	login := loginOf(user, r)
 	login.Database = cmp.Or(r.Form.Get("db"), login.Database)
+	a := attempt{db, user, db.View()}
 	err = db.Samples().Read(ctx, login, func(ctx context.Context, reader *store.Reader) error {
 		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow})
 		return err
 	})
-	return answer, err
+	return answer, a.refusePermanent(ctx, err)
 }

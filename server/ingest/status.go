@@ -72,6 +72,8 @@ func respond(w http.ResponseWriter, err error) int {
 		code = "forbidden"
 	case http.StatusNotFound:
 		code = "not found"
+	case http.StatusConflict:
+		code = "conflict"
 	case http.StatusRequestEntityTooLarge:
 		code = "request too large"
 	case http.StatusUnsupportedMediaType:

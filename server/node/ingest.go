@@ -42,6 +42,7 @@ func (n *Node) openSamples(c *coordinator) {
 	})
 	c.onClose(every(store.MaintainEvery, c.samples.MaintainViews))
 	c.onClose(every(store.MaintainEvery, c.samples.MaintainSeries))
+	c.onClose(func(context.Context) error { c.samples.StopReads(); return nil })
 }
 
 // ingestDatabase is a coordinator as package ingest sees it.

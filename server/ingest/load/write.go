@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/ingest/point"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -108,6 +109,8 @@ type writer struct {
 	session  *session.Direct
 	encoder  rowEncoder
 	ordinals []int
+	// ignored counts the rows of the last transaction that existed, and that the role may not update.
+	ignored int
 }
 
 // write stores rows in one transaction, or in several if some of the rows have to be rejected.
@@ -117,6 +120,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return nil
 	}
 	if !mayExist {
+		w.ignored = 0
 		err = w.insertRows(ctx, ranges)
 		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || isConflict(err)
 	}
@@ -136,6 +140,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		for _, r := range ranges {
 			w.result.Stored += r.points()
 		}
+		w.batch.Discarded[point.ExistingPoints] += w.ignored
 		return nil
 	case !isPermanent(err):
 		return err
@@ -202,9 +207,14 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 	if err := w.session.Exec(ctx, "BEGIN"); err != nil {
 		return err
 	}
+	w.ignored = 0
 	for _, r := range ranges {
-		if _, err := w.session.Rows(ctx, statement(r.plan), w.columnArrays(r)...); err != nil {
+		inserted, err := w.session.Rows(ctx, statement(r.plan), w.columnArrays(r)...)
+		if err != nil {
 			return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), err)
+		}
+		if len(inserted) > 0 { // only an upsert that may not update returns a count
+			w.ignored += r.to - r.from - int(inserted[0][0].I)
 		}
 	}
 	// The tables are locked now. A column that has become an integer would have rounded its values.
@@ -246,12 +256,16 @@ func (w *writer) upsertStatement(p *plan) string {
 	}
 	// A role that may only insert must still be able to repeat a request. The clause names the
 	// primary key, because it would otherwise also drop the rows that another unique constraint refuses.
-	action := "ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
+	keep := w.insertStatement(p) + " ON CONFLICT ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
 	const needed = schema.Select | schema.Update
-	if have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target)); have&needed == needed && len(updates) > 0 {
-		action = "(" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
+	switch have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target)); {
+	case len(updates) == 0:
+		return keep
+	case have&needed != needed:
+		// Comparing the values would tell the role something about rows that it may not read.
+		return "WITH inserted AS (" + keep + " RETURNING 1) SELECT pg_catalog.count(*) FROM inserted"
 	}
-	return w.insertStatement(p) + " ON CONFLICT " + action
+	return w.insertStatement(p) + " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
 }
 
 // columnArrays returns the parameters of insertStatement.

@@ -106,6 +106,8 @@ type Batch struct {
 	// Rejected counts the points that are not stored. Reasons describes the first few rejections.
 	Rejected int
 	Reasons  []string
+	// Discarded counts what is left out without a rejection.
+	Discarded Discarded
 
 	values      []Value
 	text        []byte

@@ -8,9 +8,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// The field numbers of Prometheus remote write 1.0. Metadata and exemplars are skipped.
+// The field numbers of Prometheus remote write 1.0.
 const (
 	requestSeries    = 1
+	requestMetadata  = 3
+	seriesExemplars  = 3
 	seriesLabels     = 1
 	seriesSamples    = 2
 	seriesHistograms = 4
@@ -32,6 +34,9 @@ var ErrMalformed = errors.New("malformed protobuf message")
 func (b *Batch) DecodeRemoteWrite(data []byte) error {
 	d := remoteDecoder{Batch: b}
 	return eachField(data, func(f field) error {
+		if f.is(requestMetadata, protowire.BytesType) {
+			b.Discarded[Metadata]++
+		}
 		if !f.is(requestSeries, protowire.BytesType) {
 			return nil
 		}
@@ -74,6 +79,8 @@ func (d *remoteDecoder) decodeSeries(message []byte) error {
 			samples++
 		case f.is(seriesHistograms, protowire.BytesType):
 			histograms++
+		case f.is(seriesExemplars, protowire.BytesType):
+			d.Discarded[Exemplars]++
 		}
 		return nil
 	})

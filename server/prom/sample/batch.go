@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dejaq/fasti/server/ingest/point"
 )
 
 const (
@@ -23,7 +25,9 @@ const (
 	// MaxTime is the greatest distance of a sample from the Unix epoch, in milliseconds.
 	MaxTime = math.MaxInt64 / 1_000_000
 
-	maxReasons = 5
+	// maxFamilyBytes bounds the name of a family with metadata, which is stored as a primary key.
+	maxFamilyBytes = 1 << 10
+	maxReasons     = 5
 	// These estimate the memory of an element until it is stored, without its texts.
 	seriesBytes, sampleBytes, metadataBytes = 256, 96, 256
 )
@@ -49,6 +53,15 @@ func (k Key) All() iter.Seq2[[]byte, []byte] {
 	}
 }
 
+// String returns the labels as PromQL writes them.
+func (k Key) String() string {
+	var labels []string
+	for name, value := range k.All() {
+		labels = append(labels, fmt.Sprintf("%s=%q", name, value))
+	}
+	return "{" + strings.Join(labels, ", ") + "}"
+}
+
 // Sample is one value of a series.
 type Sample struct {
 	// Series is an argument for Batch.Key.
@@ -69,6 +82,8 @@ type Batch struct {
 	// Rejected counts the samples that are not stored, and Reasons has the first causes.
 	Rejected int
 	Reasons  []string
+	// Discarded counts what is left out without a rejection.
+	Discarded point.Discarded
 	// Reserve, unless nil, is called as the batch grows. Its error ends the decoding.
 	Reserve func(bytes int) error
 
@@ -204,7 +219,7 @@ func namesIncrease(labels []label) bool {
 // addMetadata keeps the first usable description of each family.
 func (b *Batch) addMetadata(family []byte, typ string, help, unit []byte) error {
 	size := len(family) + len(help) + len(unit)
-	if len(family) == 0 || size > MaxKeyBytes || typ == "unknown" && size == len(family) {
+	if typ == "unknown" && size == len(family) {
 		return nil
 	}
 	if _, isKnown := b.Metadata[string(family)]; isKnown {
@@ -216,6 +231,11 @@ func (b *Batch) addMetadata(family []byte, typ string, help, unit []byte) error 
 	text := func(s []byte) string {
 		return strings.ReplaceAll(strings.ToValidUTF8(string(s), "\uFFFD"), "\x00", "\uFFFD")
 	}
-	b.Metadata[text(family)] = Metadata{typ, text(help), text(unit)}
+	name := text(family)
+	if name == "" || len(name) > maxFamilyBytes || size > MaxKeyBytes {
+		b.Discarded[point.Metadata]++
+		return nil
+	}
+	b.Metadata[name] = Metadata{typ, text(help), text(unit)}
 	return b.grow(metadataBytes + 3*size)
 }

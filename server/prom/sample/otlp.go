@@ -16,6 +16,8 @@ import (
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/dejaq/fasti/server/ingest/point"
 )
 
 const (
@@ -120,7 +122,9 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 
 // addInfo adds the series target_info, through which queries find the attributes of the resource.
 func (t *target) addInfo() error {
-	if len(t.info) > 0 && len(t.identity) > 0 && t.newest > 0 {
+	if len(t.identity) == 0 {
+		t.batch.Discarded[point.ResourceAttributes] += len(t.info)
+	} else if len(t.info) > 0 && t.newest > 0 {
 		t.beginPoint(&otlp.NumberDataPoint{Attributes: t.info, TimeUnixNano: t.newest})
 		t.add("target_info", 1)
 	}
@@ -158,8 +162,7 @@ func (t *target) addMetric(m *otlp.Metric) error {
 		return nil
 	}
 	for _, p := range numbers {
-		t.beginPoint(p)
-		t.add(name, cmp.Or(p.GetAsDouble(), float64(p.GetAsInt())))
+		t.addNumber(name, p)
 	}
 	for _, p := range histograms {
 		t.addHistogram(name, p)
@@ -177,7 +180,28 @@ func (t *target) addMetric(m *otlp.Metric) error {
 	return cmp.Or(t.err, t.batch.addMetadata([]byte(name), typ, []byte(m.GetDescription()), []byte(unit)))
 }
 
+func (t *target) addNumber(name string, p *otlp.NumberDataPoint) {
+	t.batch.Discarded[point.Exemplars] += len(p.GetExemplars())
+	if p.GetValue() == nil && !hasNoValue(p) {
+		t.batch.Reject(1, "metric %.100q: a point has no value", name)
+		return
+	}
+	t.beginPoint(p)
+	t.add(name, cmp.Or(p.GetAsDouble(), float64(p.GetAsInt())))
+}
+
+// hasNoValue reports whether a point says that its series has ended.
+func hasNoValue(p dataPoint) bool {
+	return p.GetFlags()&uint32(otlp.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK) != 0
+}
+
 func (t *target) addHistogram(name string, p *otlp.HistogramDataPoint) {
+	t.batch.Discarded[point.Exemplars] += len(p.GetExemplars())
+	// The last bucket has no bound, and its count follows from the total.
+	if bounds, counts := len(p.GetExplicitBounds()), len(p.GetBucketCounts()); (counts < bounds || counts > bounds+1) && !hasNoValue(p) {
+		t.batch.Reject(1, "metric %.100q: a histogram has %d counts for %d bounds", name, counts, bounds)
+		return
+	}
 	t.beginPoint(p)
 	if p.Sum != nil {
 		t.add(name+"_sum", p.GetSum())
@@ -230,7 +254,7 @@ func (t *target) add(metric string, value float64) {
 	if t.err != nil {
 		return
 	}
-	if t.point.GetFlags()&uint32(otlp.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK) != 0 {
+	if hasNoValue(t.point) {
 		value = math.Float64frombits(StaleBits)
 	}
 	b := t.batch

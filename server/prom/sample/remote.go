@@ -6,13 +6,16 @@ import (
 	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/dejaq/fasti/server/ingest/point"
 )
 
-// The tags of remote write. Exemplars and the creation times of series are skipped.
+// The tags of remote write. The creation times of series are skipped.
 const (
 	v1Series    = 1<<3 | delimited
 	v1Metadata  = 3<<3 | delimited
 	v1Label     = 1<<3 | delimited
+	v1Exemplar  = 3<<3 | delimited
 	v1Histogram = 4<<3 | delimited
 	v1Name      = 1<<3 | delimited
 	v1Value     = 2<<3 | delimited
@@ -25,6 +28,7 @@ const (
 	v2PackedRefs = 1<<3 | delimited
 	v2Ref        = 1<<3 | varint
 	v2Histogram  = 3<<3 | delimited
+	v2Exemplar   = 4<<3 | delimited
 	v2Metadata   = 5<<3 | delimited
 	v2Help       = 3<<3 | varint
 	v2Unit       = 4<<3 | varint
@@ -69,6 +73,8 @@ func (b *Batch) decodeSeries1(message []byte) error {
 			f.err = b.decodeLabel1(f.bytes)
 		case seriesSample:
 			f.err = b.decodeSample(f.bytes)
+		case v1Exemplar:
+			b.Discarded[point.Exemplars]++
 		case v1Histogram:
 			histograms++
 		}
@@ -200,6 +206,8 @@ func (d *decoder2) decodeSeries(message []byte) error {
 			f.err = d.addRef(f.number)
 		case seriesSample:
 			f.err = d.decodeSample(f.bytes)
+		case v2Exemplar:
+			d.Discarded[point.Exemplars]++
 		case v2Histogram:
 			histograms++
 		case v2Metadata:

@@ -16,7 +16,7 @@
 //
 // The samples have no primary key, which would make each ten times as expensive. Instead, a node
 // remembers for each series a time after which it has no samples. A later sample is certainly new.
-// Any other sample is looked for in the table. Three rules keep that correct:
+// Any other sample is looked for in the table, and rejected if its value differs. Three rules keep that correct:
 //
 //  1. Within a node, a request claims its series in the cache until its transaction has ended.
 //  2. Between nodes, state.writer decides. It is a random token that one node knows. That node's
@@ -44,5 +44,6 @@
 // A node maintains only the databases to which it has written since it started. A restore that has
 // loaded the series but not yet their samples is therefore left alone. Maintenance runs as the
 // owner of the tables. It creates the views metrics.<name> (views.go), and deletes the series
-// whose samples have expired (retention.go).
+// whose samples have expired (retention.go). Only the repair of existing views (view_repair.go)
+// covers all databases.
 package store

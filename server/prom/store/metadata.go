@@ -15,8 +15,6 @@ const (
 	// metadata again after describedFor, and remembers about maxDescribed elements.
 	describedFor = 10 * time.Minute
 	maxDescribed = 200_000
-	// maxFamilyBytes bounds the name of a family with metadata, which is a primary key.
-	maxFamilyBytes = 1 << 10
 )
 
 // storeMetadata writes the metadata that the node has not written recently, and returns its hashes.
@@ -33,7 +31,7 @@ func (w *writer) storeMetadata(ctx context.Context) (hashes []uint64, err error)
 	}
 	for family, m := range w.batch.Metadata {
 		hash := maphash.Comparable(w.store.seed, description{m, family, uint64(w.layout.metadata.Storage())})
-		if !w.db.described[hash] && len(family) <= maxFamilyBytes {
+		if !w.db.described[hash] {
 			families, hashes = append(families, family), append(hashes, hash)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // serialSpan is up to how much time, summed over its series, one goroutine reads the samples of a selector.
@@ -25,6 +26,9 @@ type Reader struct {
 
 // Read calls use with a Reader, which is valid until use returns.
 func (s *Store) Read(ctx context.Context, login Login, use func(context.Context, *Reader) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(s.reads, func() { cancel(context.Cause(s.reads)) })()
 	return s.run(ctx, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
 		l, err := findLayout(conn.View())
 		if err == nil {
@@ -41,6 +45,12 @@ func (s *Store) Read(ctx context.Context, login Login, use func(context.Context,
 		}
 		return conn.Exec(ctx, "COMMIT")
 	})
+}
+
+// StopReads cancels all present and future calls of Read. A node that stops lets writes finish, but
+// has no reason to wait for a query.
+func (s *Store) StopReads() {
+	s.stopReads(sqlerr.New(sqlerr.AdminShutdown, "the node is shutting down"))
 }
 
 // scan calls each for every row of a query.
@@ -83,12 +93,16 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 		query, params[0] = `SELECT series_id, "time", value FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
 	}
 	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error {
-		value := c[2].F64[row]
-		if c[2].IsNull(row) {
-			value = math.Float64frombits(sample.StaleBits)
-		}
-		return visit(c[0].I64[row], toMillis(c[1].I64[row]), value)
+		return visit(c[0].I64[row], toMillis(c[1].I64[row]), valueAt(c[2], row))
 	})
+}
+
+// valueAt reads the column samples.value, in which NULL is a staleness marker.
+func valueAt(values *vector.Vector, row int) float64 {
+	if values.IsNull(row) {
+		return math.Float64frombits(sample.StaleBits)
+	}
+	return values.F64[row]
 }
 
 // Newest returns the time of the last sample in a range, for each of the series that has one.

@@ -49,6 +49,15 @@ type Store struct {
 	plans session.PlanPool
 	seed  maphash.Seed
 
+	// reads is canceled by StopReads.
+	reads     context.Context
+	stopReads context.CancelCauseFunc
+
+	// repairedAt is the catalog revision whose views need no repair, and reportedViews are those that
+	// cannot be repaired. Both belong to MaintainViews.
+	repairedAt    int64
+	reportedViews map[schema.ObjectID]bool
+
 	mu sync.Mutex
 	// databases has an element for each existing database that a request has written to.
 	databases map[schema.ObjectID]*database
@@ -82,7 +91,9 @@ type database struct {
 
 // New returns a Store. It creates no tables until the first write.
 func New(o Options) *Store {
-	return &Store{opts: o, cache: cache{limit: o.CacheBytes}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
+	s := &Store{opts: o, cache: cache{limit: o.CacheBytes}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
+	s.reads, s.stopReads = context.WithCancelCause(context.Background())
+	return s
 }
 
 func (s *Store) database(id schema.ObjectID) *database {
@@ -135,9 +146,7 @@ func (s *Store) asOwner(ctx context.Context, db *database, use func(context.Cont
 	if role == nil || named == nil {
 		return nil // they are being dropped
 	}
-	startup := Login{User: role.Name, Database: named.Name}.startup(true)
-	startup.IsBackground = true
-	return s.run(ctx, startup, func(ctx context.Context, conn *session.Direct) error {
+	return s.inBackground(ctx, role.Name, named.Name, func(ctx context.Context, conn *session.Direct) error {
 		if _, err := readState(ctx, conn, ""); err != nil {
 			return err
 		}
@@ -145,31 +154,45 @@ func (s *Store) asOwner(ctx context.Context, db *database, use func(context.Cont
 	})
 }
 
-// MaintainViews creates the views of new metrics. It runs no statement unless there is work. Only
-// one goroutine may call it.
+// inBackground calls use in a session that is not a client's, so its role need not be able to log in.
+func (s *Store) inBackground(ctx context.Context, role, database string, use func(context.Context, *session.Direct) error) error {
+	startup := Login{User: role, Database: database}.startup(true)
+	startup.IsBackground = true
+	// The owner may be a sender that has been made read-only since.
+	startup.Parameters["default_transaction_read_only"] = "off"
+	return s.run(ctx, startup, use)
+}
+
+// MaintainViews creates the views of new metrics, and repairs those that exist. It runs no statement
+// unless there is work. Only one goroutine may call it.
 func (s *Store) MaintainViews(ctx context.Context) {
-	s.maintain(ctx, func(db *database, _ *schema.Table) error { return s.maintainViews(ctx, db) })
+	repairErr := s.repairViews(ctx)
+	s.pauseAfter(ctx, errors.Join(repairErr, s.maintain(func(db *database, _ *schema.Table) error { return s.maintainViews(ctx, db) })))
 }
 
 // MaintainSeries is like MaintainViews, but removes expired series, which can take minutes.
 func (s *Store) MaintainSeries(ctx context.Context) {
 	s.cache.evictIdle(time.Now())
-	s.maintain(ctx, func(db *database, samples *schema.Table) error { return s.removeExpired(ctx, db, samples) })
+	s.pauseAfter(ctx, s.maintain(func(db *database, samples *schema.Table) error { return s.removeExpired(ctx, db, samples) }))
 }
 
 // maintain calls work for each database to whose present tables the node has written.
-func (s *Store) maintain(ctx context.Context, work func(db *database, samples *schema.Table) error) {
+func (s *Store) maintain(work func(db *database, samples *schema.Table) error) (err error) {
 	s.mu.Lock()
 	view := s.opts.Engine.Catalog.View()
 	maps.DeleteFunc(s.databases, func(id schema.ObjectID, _ *database) bool { return view.In(id).Database() == nil })
 	databases := slices.Collect(maps.Values(s.databases))
 	s.mu.Unlock()
-	var err error
 	for _, db := range databases {
 		if samples := view.In(db.id).Table(tableSchema, "samples"); samples != nil && uint64(samples.ID) == db.written.Load() {
 			err = errors.Join(err, work(db, samples))
 		}
 	}
+	return err
+}
+
+// pauseAfter logs a failure of the maintenance, and waits before the next attempt.
+func (s *Store) pauseAfter(ctx context.Context, err error) {
 	// Several nodes may do the same work at once. The one that loses needs no pause.
 	if err == nil || ctx.Err() != nil || sqlerr.Code(err) == sqlerr.SerializationFailure {
 		return

@@ -34,7 +34,7 @@ const (
 	// maxLabelColumns bounds the labels of a view, and maxLabelName the bytes of their names.
 	maxLabelColumns, maxLabelName = 250, 62
 	// scriptBytes bounds the DDL of one catalog change, which must fit into an etcd request.
-	scriptBytes = 96 << 10
+	scriptBytes, minViewBytes = 96 << 10, 300
 	// A request with at most promptSeries new series creates their views before it is answered.
 	promptSeries  = 100
 	promptTimeout = 5 * time.Second
@@ -122,21 +122,12 @@ func (s *Store) updateViews(ctx context.Context, db *database, from int64) error
 				"raise prometheus.max_views with ALTER DATABASE", slog.String("metric", point.Shorten(skipped)), slog.Uint64("database", uint64(db.id)))
 		}
 		var script []string
-		size, hasChanged := 0, false
 		for _, metric := range slices.Sorted(maps.Keys(views)) {
-			v := views[metric]
-			if v == nil || v.exists && (len(v.labels) == v.stored || !v.isUnedited()) {
-				continue
-			}
-			script, hasChanged = append(script, v.definition()), true
-			if size += len(script[len(script)-1]); size > scriptBytes {
-				if err := s.defineViews(ctx, conn, script); err != nil {
-					return err
-				}
-				script, size = nil, 0
+			if v := views[metric]; v != nil && (!v.exists || len(v.labels) > v.stored && v.isUnedited()) {
+				script = append(script, v.definition())
 			}
 		}
-		if err = s.defineViews(ctx, conn, script); err == nil && hasChanged {
+		if err = s.defineViews(ctx, conn, script); err == nil && len(script) > 0 {
 			db.views.countUpdate(time.Now())
 		}
 		return err
@@ -239,19 +230,32 @@ func (v *metricView) query() string {
 }
 
 func (v *metricView) definition() string {
-	head := "CREATE OR REPLACE VIEW " + viewSchema + "." + format.Ident(point.Shorten(v.metric))
-	if len(v.options) > 0 { // replacing a view would reset security_invoker, for example
-		head += " WITH (" + strings.Join(v.options, ", ") + ")"
+	options := v.options // replacing a view would reset security_invoker, for example
+	if !hasBarrierOption(options) {
+		options = append(slices.Clone(options), barrierOption+"=true")
 	}
+	head := "CREATE OR REPLACE VIEW " + viewSchema + "." + format.Ident(point.Shorten(v.metric)) + " WITH (" + strings.Join(options, ", ") + ")"
 	slices.Sort(v.labels[v.stored:])
 	return head + " AS " + v.query() + ";"
 }
 
-// defineViews runs definitions in one transaction, and leaves out those whose name is taken.
+// defineViews runs definitions in as few transactions as the size of a catalog change allows.
 func (s *Store) defineViews(ctx context.Context, conn *session.Direct, script []string) error {
-	if len(script) == 0 {
-		return nil
+	first, size := 0, 0
+	for i, definition := range script {
+		// Even a short ALTER VIEW stores the whole view.
+		if size += max(len(definition), minViewBytes); size > scriptBytes || i == len(script)-1 {
+			if err := s.defineTogether(ctx, conn, script[first:i+1]); err != nil {
+				return err
+			}
+			first, size = i+1, 0
+		}
 	}
+	return nil
+}
+
+// defineTogether runs definitions in one transaction, and leaves out those whose name is taken.
+func (s *Store) defineTogether(ctx context.Context, conn *session.Direct, script []string) error {
 	err := conn.Exec(ctx, strings.Join(script, ""))
 	switch code := sqlerr.Code(err); {
 	case !slices.Contains([]string{sqlerr.DuplicateTable, sqlerr.DuplicateObject, sqlerr.WrongObjectType, sqlerr.InsufficientPrivilege, sqlerr.ProgramLimitExceeded}, code):
@@ -260,8 +264,8 @@ func (s *Store) defineViews(ctx context.Context, conn *session.Direct, script []
 		s.opts.Logger.Warn("failed to create the view of a metric", slog.Any("error", err))
 		return nil
 	}
-	if err := s.defineViews(ctx, conn, script[:len(script)/2]); err != nil {
+	if err := s.defineTogether(ctx, conn, script[:len(script)/2]); err != nil {
 		return err
 	}
-	return s.defineViews(ctx, conn, script[len(script)/2:])
+	return s.defineTogether(ctx, conn, script[len(script)/2:])
 }

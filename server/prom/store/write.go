@@ -63,9 +63,10 @@ func compareRows(a, b row) int {
 	return cmp.Compare(a.time, b.time)
 }
 
-// Write stores a batch atomically, and returns how many of its samples are durable. A sample whose
-// series has one at that time already counts as durable and changes nothing. Samples of series beyond
-// the limit are added to the batch's rejections. After an error, the batch may or may not be stored.
+// Write stores a batch atomically, and returns how many of its samples are durable. The repetition of a
+// stored sample counts as durable and changes nothing. Samples that conflict with an earlier one, and
+// those of series beyond the limit, are added to the batch's rejections.
+// After an error, the batch may or may not be stored.
 func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (stored int, err error) {
 	w := writer{store: s, batch: batch}
 	w.writeBuffers = spareBuffers.Get().(*writeBuffers) //nolint:errcheck // the pool holds only this type
@@ -156,7 +157,6 @@ func (w *writer) chooseRows(ctx context.Context) error {
 	}
 	w.batch.Reject(len(w.batch.Samples)-len(w.rows), "the database has reached its limit of %d series (max_series in prometheus.totals)", w.maxSeries)
 	slices.SortFunc(w.rows, func(a, b row) int { return cmp.Or(compareRows(a, b), int(a.sample-b.sample)) })
-	w.rows = slices.CompactFunc(w.rows, func(a, b row) bool { return compareRows(a, b) == 0 })
 
 	// Rows that are far apart in time are looked for separately. Otherwise one old sample would
 	// make the request read the history of all its series.
@@ -167,20 +167,43 @@ func (w *writer) chooseRows(ctx context.Context) error {
 			doubtful[period] = append(doubtful[period], r)
 		}
 	}
-	if len(doubtful) == 0 {
-		return nil
+	var isStored []bool
+	if len(doubtful) > 0 {
+		isStored = make([]bool, len(w.batch.Samples))
 	}
-	isStored := make([]bool, len(w.batch.Samples))
 	for _, rows := range doubtful {
 		if err := w.findStored(ctx, rows, isStored); err != nil {
 			return err
 		}
 	}
-	w.rows = slices.DeleteFunc(w.rows, func(r row) bool { return isStored[r.sample] })
+	// Of several new samples with one series and time, the first in the request is stored.
+	kept := w.rows[:0]
+	for _, r := range w.rows {
+		switch {
+		case isStored != nil && isStored[r.sample]:
+		case len(kept) > 0 && compareRows(kept[len(kept)-1], r) == 0:
+			w.rejectIfDifferent(r, w.batch.Samples[kept[len(kept)-1].sample].Value)
+		default:
+			kept = append(kept, r)
+		}
+	}
+	w.rows = kept
 	return nil
 }
 
-// findStored looks for sorted rows in the table, and learns the newest times of their series.
+// rejectIfDifferent rejects a sample whose series has another value at that time.
+func (w *writer) rejectIfDifferent(r row, existing float64) {
+	s := w.batch.Samples[r.sample]
+	isStale := func(value float64) bool { return math.Float64bits(value) == sample.StaleBits }
+	// A dump does not keep the bits of a NaN, so all but the staleness marker count as equal.
+	if s.Value == existing || math.IsNaN(s.Value) && math.IsNaN(existing) && isStale(s.Value) == isStale(existing) {
+		return
+	}
+	w.batch.Reject(1, "duplicate sample for timestamp %d with another value: series %.300s", s.Time, w.batch.Key(s.Series))
+}
+
+// findStored looks for sorted rows in the table, and rejects those that conflict. It also learns the
+// newest times of their series.
 func (w *writer) findStored(ctx context.Context, rows []row, isStored []bool) error {
 	var ids []int64
 	from, to, hasUnknown := rows[0].time, rows[0].time, false
@@ -194,13 +217,15 @@ func (w *writer) findStored(ctx context.Context, rows []row, isStored []bool) er
 			w.facts[r.slot].newest, w.facts[r.slot].token = from-1, w.token
 		}
 	}
-	return w.conn.Scan(ctx, `SELECT series_id, "time"`+inRange, rangeParams(slices.Compact(ids), from, to), func(columns []*vector.Vector) error {
+	return w.conn.Scan(ctx, `SELECT series_id, "time", value`+inRange, rangeParams(slices.Compact(ids), from, to), func(columns []*vector.Vector) error {
 		for i := range columns[0].Len {
 			stored := row{id: columns[0].I64[i], time: toMillis(columns[1].I64[i])}
-			at, found := slices.BinarySearchFunc(rows, stored, compareRows)
-			if found {
-				isStored[rows[at].sample] = true
-			} else if at == len(rows) || rows[at].id != stored.id {
+			at, _ := slices.BinarySearchFunc(rows, stored, compareRows)
+			for k := at; k < len(rows) && compareRows(rows[k], stored) == 0 && !isStored[rows[k].sample]; k++ {
+				isStored[rows[k].sample] = true
+				w.rejectIfDifferent(rows[k], valueAt(columns[2], i))
+			}
+			if at == len(rows) || rows[at].id != stored.id {
 				at-- // the last row of the series
 			}
 			f := &w.facts[rows[at].slot]
