@@ -10,10 +10,11 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench bench-fresh bench-import bench-queue bench-cycle bench-slices scale sql-cluster differential deps
-.PHONY: demo idle-topics many-slices footprint prometheus promql test-all test-rest test-binary test-units test-race test-e2e test-deferred test-oracle
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench sql-cluster differential deps
+.PHONY: demo prometheus promql test-all test-rest test-binary test-race test-deferred test-oracle
 help:
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
+	  sub(/^### /, "") { printf "    %-15s %s\n", substr($$0, 1, index($$0, ":") - 1), substr($$0, index($$0, ":") + 2) }' $(MAKEFILE_LIST)
 
 ##@ Run and build
 
@@ -40,7 +41,7 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
-CHECKS = lint test test-console test-binary test-units test-race test-e2e test-rest test-deferred test-oracle test-short sql-histories
+CHECKS = lint test test-console test-binary test-race test-rest test-deferred test-oracle test-short sql-histories
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -54,8 +55,10 @@ GOTEST = $(GO) test -vet=off -count 1 -timeout 20m -exec 'env -u GOGC'
 # Property tests have tried all their cases in make test, and repeat the first 15 under the race detector.
 GOTEST_RACE = RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
-# The packages that take longest start first, so that none of them is left to run alone at the end.
-LONGEST = %/e2e/recovery %/e2e/cluster %/e2e/logictest %/e2e/isolation %/kv/txn %/kv/sim %/e2e/clients %/kv/replica %/meta/etcd
+# The packages that take longest start first, so that none of them is left to run alone at the end. Those that
+# mostly wait alternate with those that mostly compute.
+LONGEST = %/e2e/recovery %/e2e/cluster %/kv/txn %/e2e/logictest %/kv/replica %/e2e/isolation %/kv/sim %/meta/etcd \
+	%/e2e/backup %/e2e/rollup %/e2e/clients %/server/node %/server/embedded %/e2e/databases %/e2e/ingest
 longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),$1)
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
@@ -72,14 +75,16 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 
 # These tests measure how soon a statement stops, so they run after the others.
 TIMED = TestCancelWithin
-# Tests that the race detector makes ten times as long run in full only without it.
-SLOW = ^$(TIMED)|^TestInterruptedMoves$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+# Tests that the race detector makes ten times as long run in full only without it. So does TestMutants, which
+# would have to compile the server once more.
+SLOW = ^$(TIMED)|^TestMutants$$|^TestInterruptedMoves$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
-# The end-to-end suites mostly wait, so they run concurrently with the unit tests, which mostly compute.
+# Four packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
 test: test-binary ## every test that needs only Go; installs nothing
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-units test-e2e
+	@: >$(DEFERRED)
+	@TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 4 -skip '^$(TIMED)' $(PACKAGES)
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
 test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
@@ -90,13 +95,6 @@ test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the
 
 test-rest: deps test-binary ## the second half of test-all, after make test
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
-
-test-units:
-	@set -- $(UNITS); [ $$# = 0 ] || $(GOTEST) -p 2 -skip '^$(TIMED)' "$$@"
-
-test-e2e: test-binary
-	@: >$(DEFERRED)
-	@set -- $(filter $(E2E),$(PACKAGES)); [ $$# = 0 ] || TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 2 "$$@"
 
 test-race: test-binary
 	@set -- $(filter-out $(SEQUENTIAL),$(UNITS)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
@@ -152,7 +150,7 @@ lint-console: $(WEB_MODULES) ## type-check and lint the web console, and check t
 # The frameworks that e2e/clients runs. The console's linter checks their test programs too.
 CLIENTS = e2e/clients/testdata
 CLIENT_MODULES = $(CLIENTS)/node/node_modules/.package-lock.json
-.PHONY: lint-clients bench-river
+.PHONY: lint-clients
 
 $(CLIENT_MODULES): $(CLIENTS)/node/package-lock.json
 	@command -v npm >/dev/null || bash e2e/deps.sh
@@ -223,12 +221,6 @@ cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed,
 	$(GO) test ./server/node -run Fault -faults -count 1 -v
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h
 
-idle-topics: ## the CPU time that 10,000 idle tables with due rows cost each of three nodes
-	$(GO) test ./e2e/cluster -run TestIdleTopicsCost -topics 10000 -count 1 -v -timeout 1h
-
-many-slices: ## the memory of a data node and a gateway with 100 tables and 30 days of slices
-	$(GO) test ./e2e/cluster -run TestManySlicesCost -slice-tables 100 -count 1 -v -timeout 1h
-
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
@@ -258,67 +250,65 @@ differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED ch
 
 ##@ Benchmarks
 
-# The benchmarks measure the binary as it is shipped.
-bench footprint scale: export FASTI_BUILD = release
-bench-%: export FASTI_BUILD = release
-
-bench: deps ## loads, queries and transactions beside PostgreSQL 15 (FLIGHTS=path of the full csv.gz), and the package benchmarks
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -bench-report -v -count 1 -timeout 90m
-	$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...
-
-.PHONY: bench-flights bench-writes bench-beside bench-prometheus
-bench-flights: deps ## the part of bench that loads and queries the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run '^TestBench$$' -bench-report -v -count 1 -timeout 30m
-
-bench-writes: deps ## the part of bench with small transactions, TPC-B, and large statements on a table with a primary key
-	$(GO) test ./e2e/bench -run 'TestTransactions|TestTPCB|TestKeyedWrites' -bench-report -v -count 1 -timeout 30m
-
-bench-beside: deps ## the part of bench that times small commits beside queries, backups and loads of the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestCommitsBesideLongWork -bench-report -v -count 1 -timeout 30m
-
+NAME     = all
 SERIES  ?= 100000
 SCRAPES ?= 240
 CACHE   ?= 256MiB
-VICTORIA_METRICS ?= victoria-metrics
-bench-prometheus: ## remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out)
-	$(GO) test ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
-	  -prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' -v -count 1 -timeout 1h
-
 BACKLOG ?= 1000000
 SPAN    ?= 8s
-bench-queue: deps ## the part of bench that runs a broker's statements on BACKLOG messages, each workload for SPAN
-	$(GO) test ./e2e/bench -run 'TestBroker|TestQueueCliffs' -queue-cliffs -bench-report -queue-rows $(BACKLOG) -queue-span $(SPAN) -v -count 1 -timeout 30m
+VICTORIA_METRICS ?= victoria-metrics
 
-bench-cycle: deps ## Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
-	$(GO) test ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH) -v -count 1 -timeout 24h
+# The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
+bench: $(if $(filter prometheus idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
+	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
+	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
 
-bench-fresh: deps ## the part of bench that times a one-host query during a load and on the idle server
-	$(GO) test ./e2e/bench -run TestFreshRows -bench-report -v -count 1 -timeout 10m
+# bench.NAME has the arguments of go test, and the line above it is its help.
+report = ./e2e/bench -bench-report
+### all: the default: loads, queries and transactions beside PostgreSQL 15, and the package benchmarks
+bench.all = $(report)
+### flights: load and query the FLIGHTS
+bench.flights = $(report) -run '^TestBench$$'
+### writes: small transactions, TPC-B, and large statements on a table with a primary key
+bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
+### beside: small commits beside queries, backups and loads of the FLIGHTS
+bench.beside = $(report) -run TestCommitsBesideLongWork
+### prometheus: remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out)
+bench.prometheus = ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
+	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)'
+### queue: a broker's statements on BACKLOG messages, each workload for SPAN
+bench.queue = $(report) -run 'TestBroker|TestQueueCliffs' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
+### cycle: Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
+bench.cycle = ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH)
+### due: how late listeners are woken while 10,000,000 rows wait for their due time
+bench.due = ./e2e/bench -run TestDueLateness -due-waiting 10000000
+### river: the job queue River inserts and works 100,000 jobs
+bench.river = $(report) -run TestRiverRate
+### fresh: a one-host query during a load and on the idle server
+bench.fresh = $(report) -run TestFreshRows
+### rollup: a dashboard's queries over a continuous aggregate and over its source; a load with and without one (READINGS)
+bench.rollup = $(report) -run TestRollup $(if $(READINGS),-rollup-rows $(READINGS))
+### backup: backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS
+bench.backup = $(report) -run TestBackupRate
+### import: fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
+bench.import = $(report) -run TestImportRate
+### slices: cost against slices: one row a day, and ten times the FLIGHTS
+bench.slices = $(report) -run 'DailySeries|TenTimes'
+### footprint: the disk space of an empty node, and of idle nodes that hold the FLIGHTS
+bench.footprint = ./e2e/bench -run Footprint -footprint
+### scale: five data nodes and a gateway query the FLIGHTS, with bytes and shares of CPU time; latency with three and five replicas
+bench.scale = ./e2e/bench -run 'TestScale|TestReplicationCost' -scale
+### idle-topics: the CPU time that 10,000 idle tables with due rows cost each of three nodes
+bench.idle-topics = ./e2e/cluster -run TestIdleTopicsCost -topics 10000
+### many-slices: the memory of a data node and a gateway with 100 tables and 30 days of slices
+bench.many-slices = ./e2e/cluster -run TestManySlicesCost -slice-tables 100
 
-bench-rollup: deps ## a dashboard's queries over a continuous aggregate and over its source; a load with and without one (READINGS)
-	$(GO) test ./e2e/bench -run TestRollup -bench-report $(if $(READINGS),-rollup-rows $(READINGS)) -v -count 1 -timeout 30m
-
-.PHONY: bench-backup
-bench-backup: deps ## backup and restore beside pg_dump and pg_restore, a second backup's size, memory for ten times the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestBackupRate -bench-report -v -count 1 -timeout 30m
-
-bench-river: deps ## the job queue River inserts and works 100,000 jobs, beside PostgreSQL 15
-	$(GO) test ./e2e/bench -run TestRiverRate -bench-report -v -count 1 -timeout 30m
-
-bench-import: deps ## fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run TestImportRate -bench-report -v -count 1 -timeout 10m
-
-footprint: deps ## the disk space of an empty node, and of idle nodes that hold the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run Footprint -footprint -v -count 1 -timeout 20m
-
-bench-due: deps ## how late listeners are woken while 10,000,000 rows wait for their due time
-	$(GO) test ./e2e/bench -run TestDueLateness -due-waiting 10000000 -v -count 1 -timeout 30m
-
-bench-slices: deps ## the part of bench that shows cost against slices: one row a day, and ten times the FLIGHTS
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'DailySeries|TenTimes' -bench-report -v -count 1 -timeout 30m
-
-scale: deps ## five data nodes and a gateway answer the queries of bench (FLIGHTS), with bytes and shares of CPU time; latency with three and five replicas
-	FLIGHTS="$(FLIGHTS)" $(GO) test ./e2e/bench -run 'TestScale|TestReplicationCost' -scale -v -count 1 -timeout 30m
+# The benchmarks' earlier targets.
+.PHONY: footprint scale idle-topics many-slices
+footprint scale idle-topics many-slices: %: bench-%
+bench-%:
+	@$(MAKE) --no-print-directory bench NAME=$*
 
 deps:
 	@bash e2e/deps.sh

@@ -31,7 +31,7 @@ INSERT INTO series SELECT timestamptz '2025-01-01 00:00+00' + i * interval '86.4
 const seriesDigest = "SELECT count(*), md5(string_agg(series::text, '' ORDER BY ts, v)) FROM series"
 
 func TestIncremental(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	data, place := t.TempDir(), t.TempDir()
 	server := fastitest.Start(t, "--data", data)
 	var ids, digests []string
@@ -101,7 +101,7 @@ func relay(t *testing.T, server *fastitest.Server, toServer bool, limit int64, i
 }
 
 func TestInterruptions(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--memory"), t.TempDir()
 	psql(t, server.DSN(), createSeries)
 	cut := func() bool { return false }
@@ -142,7 +142,7 @@ func TestInterruptions(t *testing.T) {
 // TestTransfersUnderKill runs two backups at a time into one place, while clients move money between
 // a regular and a time-partitioned table, and the server and the backups are killed.
 func TestTransfersUnderKill(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	data, place := t.TempDir(), t.TempDir()
 	server := fastitest.Start(t, "--data", data)
 	psql(t, server.DSN(), `CREATE TABLE accounts (id int PRIMARY KEY, balance int);

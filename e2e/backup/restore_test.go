@@ -53,7 +53,7 @@ func checkBehaviour(t *testing.T, dsn string) {
 }
 
 func TestNodeToClusterAndBack(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, everything, later)
 	want := contents(t, node)
@@ -92,7 +92,7 @@ func TestNodeToClusterAndBack(t *testing.T) {
 
 // TestFixtures restores the backups that earlier releases wrote. They must never be replaced.
 func TestFixtures(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	source := startNode(t)
 	psql(t, source, everything)
 	if *writeFixture != "" {
@@ -110,7 +110,7 @@ func TestFixtures(t *testing.T) {
 }
 
 func TestOneTable(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, everything)
 	backUp(t, node, place)
@@ -143,7 +143,7 @@ func TestOneTable(t *testing.T) {
 }
 
 func TestDamageIsRefused(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	target := startNode(t)
 	damages := map[string]func(path string, data []byte) error{
 		"flipped":   func(path string, data []byte) error { data[len(data)/2] ^= 1; return os.WriteFile(path, data, 0o600) },
@@ -176,7 +176,7 @@ func TestDamageIsRefused(t *testing.T) {
 }
 
 func TestOnlySuperusers(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node := startNode(t)
 	psql(t, node, "CREATE ROLE reader LOGIN CREATEROLE CREATEDB IN ROLE pg_read_all_data")
 	config, err := pgx.ParseConfig(node)
@@ -188,7 +188,7 @@ func TestOnlySuperusers(t *testing.T) {
 
 // TestBeyondOneTransaction restores more rows and more definitions than one transaction may write.
 func TestBeyondOneTransaction(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	source, place := startNode(t), t.TempDir()
 	psql(t, source, "CREATE TABLE large AS SELECT i, repeat(md5(i::text), 8) AS pad FROM generate_series(1, 40000) i")
 	for batch := range 4 {

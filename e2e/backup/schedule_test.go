@@ -26,7 +26,7 @@ func takeScheduled(t *testing.T, dsn string) {
 
 // TestSchedule follows a schedule through a failure and a restart, and restores its backup.
 func TestSchedule(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	data, place := t.TempDir(), filepath.Join(t.TempDir(), "place")
 	server := fastitest.Start(t, "--data", data)
 	other := func(dsn string) string { return strings.Replace(dsn, "/fasti?", "/other?", 1) }
@@ -59,7 +59,7 @@ func TestSchedule(t *testing.T) {
 
 // TestScheduleAfterFailover kills the manager, and restores a backup that its successor has taken.
 func TestScheduleAfterFailover(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	c, place := fastitest.StartCluster(t), t.TempDir()
 	psql(t, c.DSN(), "CREATE TABLE t AS SELECT 1 AS n", fmt.Sprintf("SELECT fasti.schedule_backups('%s', '1 second', '1 hour')", place))
 	fastitest.AwaitValue(t, c.DSN(), "SELECT bool_or(succeeded) FROM fasti.backup_runs", "t")
@@ -75,7 +75,7 @@ func TestScheduleAfterFailover(t *testing.T) {
 // TestPruneBesideBackup stalls a backup that reuses the files of an earlier one. Meanwhile another
 // backup supersedes both, and a prune deletes those files.
 func TestPruneBesideBackup(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--memory"), t.TempDir()
 	prune := []string{"backup", "--to", place, "--prune", "--keep", "0"}
 	fails(t, "both --prune and --keep", prune[:4]...)

@@ -5,13 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
 )
 
 // TestStoredSQLOfEarlierRelease restores definitions whose names an earlier release did not fix. They
 // must ignore namesakes, block drops, follow renames and survive pg_dump.
 func TestStoredSQLOfEarlierRelease(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node := startNode(t)
 	succeeds(t, restoreArgs(node, "testdata/unfixed_names")...)
 	require.Equal(t, "1|a|ok\napp.named", psql(t, node,
@@ -36,7 +37,7 @@ func TestStoredSQLOfEarlierRelease(t *testing.T) {
 // TestNamesakesInEarlierBodies checks that the bodies of an earlier release neither take a stranger's
 // table nor choose between equal ones, and that their literals keep their time zone and date order.
 func TestNamesakesInEarlierBodies(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node := startNode(t)
 	succeeds(t, restoreArgs(node, "testdata/namesakes")...)
 	psql(t, node, "SET ROLE u", "CREATE TABLE public.sec (n int); CREATE TABLE u.sec (n int); CREATE TABLE public.gone (n int)", "CALL sd()")
@@ -60,7 +61,7 @@ func TestNamesakesInEarlierBodies(t *testing.T) {
 // TestStoredSQLSurvivesDump dumps definitions that need objects which pg_dump creates late, or whose
 // names have changed.
 func TestStoredSQLSurvivesDump(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	node := startNode(t)
 	psql(t, node, `
 		CREATE TABLE t (id int PRIMARY KEY, v int);

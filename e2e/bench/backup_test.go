@@ -67,7 +67,7 @@ func sizeOfFiles(t *testing.T, root string) (size int64) {
 // The sample in testdata has only six days, so its figure for one new day says little.
 func TestBackupRate(t *testing.T) {
 	if !*reportFlag {
-		t.Skip("make bench-backup runs it")
+		t.Skip("make bench NAME=backup runs it")
 	}
 	file := unpack(t, cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz"))
 	bin, err := fastitest.Binary()

@@ -34,7 +34,7 @@ type longWork func(ctx context.Context, s *system, c *pgx.Conn, worker int) erro
 // keep the server busy with each kind of long work.
 func TestCommitsBesideLongWork(t *testing.T) {
 	if !*reportFlag {
-		t.Skip("make bench-beside runs it")
+		t.Skip("make bench NAME=beside runs it")
 	}
 	fastitest.Need(t, "pg_dump")
 	file := unpack(t, cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz"))

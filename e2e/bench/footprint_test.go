@@ -64,7 +64,7 @@ func TestEmptyFootprint(t *testing.T) {
 // An idle node that holds the flights takes at most 150 MB beside its reserve, alone or in a cluster.
 func TestFootprint(t *testing.T) {
 	if !*footprint {
-		t.Skip("run make footprint")
+		t.Skip("run make bench NAME=footprint")
 	}
 	file := unpack(t, cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz"))
 	check := func(t *testing.T, dsn string, dirs ...string) {

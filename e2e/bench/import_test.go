@@ -19,7 +19,7 @@ import (
 // importer's peak memory for one file and for three times as many rows.
 func TestImportRate(t *testing.T) {
 	if !*reportFlag {
-		t.Skip("make bench-import runs it")
+		t.Skip("make bench NAME=import runs it")
 	}
 	zipped := cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz")
 	plain := unpack(t, zipped)

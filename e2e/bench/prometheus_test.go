@@ -40,7 +40,7 @@ type metricStore struct {
 // the other. It prints the rates of the writes and the times of range queries, whose answers must agree.
 func TestPrometheusRates(t *testing.T) {
 	if *seriesFlag == 0 {
-		t.Skip("make bench-prometheus runs it")
+		t.Skip("make bench NAME=prometheus runs it")
 	}
 	f := newFleet(*seriesFlag, *scrapesFlag)
 	printf(t, "\n%d series, %d scrapes\n\n| | Samples/s | First scrape | Peak memory | One series | Sum of a metric |\n| --- | ---: | ---: | ---: | ---: | ---: |\n",

@@ -17,7 +17,7 @@ import (
 // replicas. The servers take turns in short rounds, so that a slow phase of the machine affects all of them.
 func TestReplicationCost(t *testing.T) {
 	if !*scaleFlag {
-		t.Skip("run by make scale")
+		t.Skip("run by make bench NAME=scale")
 	}
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes, " replicas"), func(t *testing.T) { compareLatency(t, nodes) })

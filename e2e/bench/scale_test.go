@@ -31,7 +31,7 @@ const (
 // work is shared and how many bytes travel, and not how long it takes.
 func TestScale(t *testing.T) {
 	if !*scaleFlag {
-		t.Skip("run by make scale")
+		t.Skip("run by make bench NAME=scale")
 	}
 	file := unpack(t, cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz"))
 	alone := fastitest.Start(t, "--data", t.TempDir())

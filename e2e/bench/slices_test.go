@@ -16,6 +16,13 @@ import (
 // dailyRows is the length of a daily series from 1900 to 2026.
 const dailyRows = 46380
 
+// The limits of the measurements, which only -bench-report makes.
+const (
+	maxDailyLoad     = 2 * time.Second
+	maxDailyScan     = 20 // times PostgreSQL's elapsed time
+	maxTenTimesRatio = 12 // of the processor times of a scan
+)
+
 // cost is the time that a statement took, and the processor time that Fasti's process used
 // meanwhile. The latter depends much less on what else the machine does.
 type cost struct{ wall, cpu time.Duration }
@@ -56,28 +63,34 @@ func TestDailySeries(t *testing.T) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "one row a day, %d rows\n\n| | Fasti | its processor time | PostgreSQL 15 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: | ---: |\n", rows)
-	measure := func(what string, times int, sql string) {
-		f, p := costOf(t, fasti, server, times, sql), costOf(t, postgres, nil, times, sql)
+	measure := func(what string, times int, sql string) (f, p cost) {
+		f, p = costOf(t, fasti, server, times, sql), costOf(t, postgres, nil, times, sql)
 		fmt.Fprintf(&b, "| %s | %s ms | %s ms | %s ms | %.1f |\n", what,
 			number(millis(f.wall)), number(millis(f.cpu)), number(millis(p.wall)), float64(f.wall)/float64(p.wall))
+		return f, p
 	}
 	for round := range rounds {
 		for _, s := range systems {
 			s.exec(t, "DROP TABLE IF EXISTS daily")
 			s.exec(t, "CREATE TABLE daily (ts timestamp NOT NULL, v int)")
 		}
-		measure(fmt.Sprint("load ", round+1), 1, load)
+		if f, _ := measure(fmt.Sprint("load ", round+1), 1, load); *reportFlag && f.wall > maxDailyLoad {
+			t.Errorf("load %d took %v, more than %v", round+1, f.wall, maxDailyLoad)
+		}
 		for _, s := range systems {
 			s.exec(t, "VACUUM (ANALYZE) daily")
 		}
 		for _, q := range queries {
 			require.Equal(t, postgres.rows(t, q.sql), fasti.rows(t, q.sql), q.name)
-			measure(fmt.Sprintf("%s after load %d", q.name, round+1), scans, q.sql)
+			what := fmt.Sprintf("%s after load %d", q.name, round+1)
+			if f, p := measure(what, scans, q.sql); *reportFlag && f.wall > maxDailyScan*p.wall {
+				t.Errorf("%s took %v, more than %d times PostgreSQL's %v", what, f.wall, maxDailyScan, p.wall)
+			}
 		}
 	}
 	require.Equal(t, fmt.Sprint(rows), fasti.rows(t, `SELECT shards FROM fasti.tables WHERE table_name = 'daily'`)[1], "each row has its own slice")
 	if *reportFlag {
-		t.Logf("\n%s\nThe limits are 2 s for a load and 20 times PostgreSQL's time for a scan.", &b)
+		t.Logf("\n%s", &b)
 	}
 }
 
@@ -126,6 +139,9 @@ func TestTenTimesTheFlights(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %s | %s ms | %s ms | %.1f | %.1f |\n", q.name, number(millis(costs[0].cpu)), number(millis(costs[1].cpu)),
 			float64(costs[1].cpu)/float64(costs[0].cpu), float64(costs[1].wall)/float64(costs[0].wall))
+		if costs[1].cpu > maxTenTimesRatio*costs[0].cpu {
+			t.Errorf("%s took %v for ten times the rows, more than %d times %v", q.name, costs[1].cpu, maxTenTimesRatio, costs[0].cpu)
+		}
 	}
-	t.Logf("\n%s\nThe limit for a scan is a ratio of 12.", &b)
+	t.Logf("\n%s", &b)
 }

@@ -59,7 +59,7 @@ func TestDueRows(t *testing.T) {
 		"nanoseconds":  {"(id int PRIMARY KEY, at int8, bucket text) WITH (due_unit = 'ns', ", func(at time.Time) string { return fmt.Sprint(at.UnixNano()) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			fastitest.Parallel(t)
 			// The rows must be moved before their time, so a slow machine needs another attempt.
 			for attempt := 0; ; attempt++ {
 				w, l, q := connect(t), connect(t), fmt.Sprint(name, attempt)

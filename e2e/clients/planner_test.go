@@ -35,7 +35,7 @@ func TestJoinsDoNotCompareAllPairs(t *testing.T) {
 
 // TestStatistics follows the statistics from a sample to the estimates of EXPLAIN and to pg_class.
 func TestStatistics(t *testing.T) {
-	t.Parallel() // it mostly waits for the background job
+	fastitest.Parallel(t) // it mostly waits for the background job
 	c := fastitest.Start(t, "--memory").Connect(t)
 	exec := func(sql string) {
 		_, err := c.Exec(t.Context(), sql)

@@ -15,6 +15,7 @@ import (
 // TestDueRowsSurviveTheirLeader kills the node whose timer waits for rows. A listener on another node
 // must hear of each of them, and of none before its time. Its connection outlives the manager.
 func TestDueRowsSurviveTheirLeader(t *testing.T) {
+	fastitest.Parallel(t)
 	const rows = 30
 	c := fastitest.StartCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

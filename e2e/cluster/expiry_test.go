@@ -13,6 +13,7 @@ import (
 // Rows expire for the clients of all nodes, also in plans that run on other nodes. Of producers on
 // different nodes one gets an expired key, and a new manager takes over the removal.
 func TestExpiry(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	clients := connectAll(t, c)

@@ -82,6 +82,7 @@ func awaitFragments(t *testing.T, n *fastitest.ClusterNode, want float64) {
 
 // TestFragments shares one cluster among its parts, because starting it takes most of the time.
 func TestFragments(t *testing.T) {
+	fastitest.Parallel(t)
 	c := &fragmentCluster{Cluster: fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)}
 	c.gateway = c.Nodes[3]
 	fastitest.AwaitLeaders(t, c.gateway.DSN(), 3)

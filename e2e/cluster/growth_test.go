@@ -59,7 +59,7 @@ func (c client) awaitTrue(sql string) {
 // TestGrowth fills queues and slices on one node, and adds four nodes while a client writes. In the end
 // no node leads more than 30 % of the rows or of the queues, and tables that commit together share a group.
 func TestGrowth(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	queues, messages, days := 20, 2000, 10
 	if *fullGrowth {
 		queues, messages, days = 100, 5000, 365

@@ -19,7 +19,7 @@ var topicsFlag = flag.Int("topics", 0, "how many tables TestIdleTopicsCost creat
 // that have a due_column, a ttl_column and a listener. Every fifth has a row for tomorrow.
 func TestIdleTopicsCost(t *testing.T) {
 	if *topicsFlag == 0 {
-		t.Skip("a measurement; make idle-topics runs it")
+		t.Skip("a measurement; make bench NAME=idle-topics runs it")
 	}
 	c := fastitest.StartCluster(t)
 	t.Logf("profiles of node 1: http://%s/debug/pprof/", c.Nodes[0].HTTP)

@@ -11,6 +11,7 @@ import (
 
 // The manager runs the jobs, every node shows them, and a new manager continues their counts.
 func TestJobs(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	clients := connectAll(t, c)
 	manager := c.Manager(t)

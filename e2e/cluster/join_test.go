@@ -52,6 +52,7 @@ func awaitLog(t *testing.T, s *fastitest.Server, text string) {
 // Nodes with the same --join list wait for fasti init and then join at the same time. The first
 // node does not found a second cluster when it comes back with an empty disk.
 func TestInit(t *testing.T) {
+	fastitest.Parallel(t)
 	d := newDeployment(t, 3)
 	nodes := []*fastitest.Server{d.launch(0), d.launch(1)}
 	awaitLog(t, nodes[0], "run fasti init")
@@ -95,6 +96,7 @@ func TestInit(t *testing.T) {
 }
 
 func TestWrongToken(t *testing.T) {
+	fastitest.Parallel(t)
 	first := fastitest.Start(t, "--data", t.TempDir(), "--cache", "16MiB")
 	d := newDeployment(t, 1)
 	d.addresses = append(d.addresses, first.RPC)

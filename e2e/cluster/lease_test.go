@@ -212,6 +212,7 @@ func (b *broker) work(messages int) {
 //
 // The target "make leases" runs it with 500 workers.
 func TestLeasesUnderKill(t *testing.T) {
+	fastitest.Parallel(t)
 	workers, messages, kills := 24, 600, 1
 	if *leasesFlag {
 		workers, messages, kills = 500, 20000, 6
@@ -267,6 +268,7 @@ func TestLeasesUnderKill(t *testing.T) {
 // A lease through a gateway needs a few requests for each group, however many rows it takes and
 // however many rows another transaction holds.
 func TestLeaseRequests(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	gateway := c.Nodes[1]
 	requests := func() float64 {

@@ -18,6 +18,7 @@ import (
 
 // The script of make cluster prints a connection string that works, and stops all nodes on Ctrl-C.
 func TestLocalCluster(t *testing.T) {
+	fastitest.Parallel(t)
 	bin, err := fastitest.Binary()
 	require.NoError(t, err)
 	dir, port := t.TempDir(), fastitest.FreePorts(t, 15)

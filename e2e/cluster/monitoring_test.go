@@ -11,6 +11,7 @@ import (
 
 // TestMonitoring uses one cluster for all its steps, because a cluster takes long to start.
 func TestMonitoring(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes)) // a leader that moves would end the lock waits
 	t.Run("workload", func(t *testing.T) {

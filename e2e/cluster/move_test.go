@@ -32,7 +32,7 @@ func (c client) requireFailure(state, sql string) {
 
 // TestMoveShards moves shards on request, under each feature that knows where rows are stored.
 func TestMoveShards(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	run := func(name string, test func(t *testing.T, a, b client)) {
 		t.Run(name, func(t *testing.T) { test(t, client{t, c.Nodes[1].Connect(t)}, client{t, c.Nodes[2].Connect(t)}) })

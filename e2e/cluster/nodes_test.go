@@ -34,6 +34,7 @@ func readiness(t *testing.T, n *fastitest.ClusterNode) int {
 
 // A drained node leads nothing and refuses new clients, but keeps the clients that it has.
 func TestDrain(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{Zone: "rack a"}, fastitest.NodeSpec{}, fastitest.NodeSpec{})
 	first := c.Nodes[0]
 	list := strings.Split(nodeCommand(t, c.Nodes[1], "list"), "\n")
@@ -62,7 +63,7 @@ func TestDrain(t *testing.T) {
 
 // A decommissioned node hands its replicas and its vote to a spare node, stops, and stays out.
 func TestDecommission(t *testing.T) {
-	t.Parallel() // it mostly waits for timeouts
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 4), fastitest.NodeSpec{Roles: "gateway"})...)
 	first, gateway := c.Nodes[0], c.Nodes[4]
 	const parts = "SELECT string_agg(metadata, ' ' ORDER BY node_id) FROM fasti.nodes"
@@ -97,7 +98,7 @@ func TestDecommission(t *testing.T) {
 
 // A spare takes the vote of a node that stays frozen. That node goes on as a client when it wakes up.
 func TestLostVoter(t *testing.T) {
-	t.Parallel() // it mostly waits for timeouts
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, slices.Repeat([]fastitest.NodeSpec{{Args: []string{"--repair-after", "3s"}}}, 4)...)
 	frozen, spare := c.Nodes[0], c.Nodes[3]
 	const parts = "SELECT string_agg(metadata, ' ' ORDER BY node_id) FROM fasti.nodes"

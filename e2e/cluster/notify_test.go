@@ -55,6 +55,7 @@ func requireDisconnected(t *testing.T, listeners []client) {
 }
 
 func TestNotifications(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	m := c.Manager(t)
 	manager, second, third := c.Nodes[m], c.Nodes[(m+1)%3], c.Nodes[(m+2)%3]

@@ -89,6 +89,7 @@ func healthz(t require.TestingT, n *fastitest.ClusterNode) string {
 
 // TestPlacement runs five data nodes in three zones and a gateway.
 func TestPlacement(t *testing.T) {
+	fastitest.Parallel(t)
 	zones := map[int]string{1: "a", 2: "b", 3: "c", 4: "a", 5: "b"}
 	var specs []fastitest.NodeSpec
 	for id := 1; id <= len(zones); id++ {

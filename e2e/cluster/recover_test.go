@@ -126,7 +126,7 @@ func killRecoverAt(t *testing.T, dir, progress string) {
 // One node of three survives a crash under load. It was needed for every majority, so it has all
 // acknowledged writes, although it does not know that the last ones are committed.
 func TestRecoverOneOfThree(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	survivor, oldCluster := c.Nodes[2], c.Nodes[2].ClusterID
 	requireRefusal(t, "is in use by another process", survivor.Dir)
@@ -198,7 +198,7 @@ func TestRecoverOneOfThree(t *testing.T) {
 
 // The second node of two has no vote anywhere, but a copy of everything.
 func TestRecoverLearner(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	first, second, gateway := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	db := client{t, first.Connect(t)}
@@ -240,7 +240,7 @@ func TestRecoverLearner(t *testing.T) {
 
 // No node of five has all groups. Node 2 stops early, so its metadata and replicas are old.
 func TestRecoverFromSeveral(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	both, dataOnly := fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "data"}
 	c := fastitest.StartNodes(t, both, both, both, dataOnly, dataOnly)
 	awaitBalanced(t, c.DSN(), map[int]string{1: "", 2: "", 3: "", 4: "", 5: ""})
@@ -306,7 +306,7 @@ func TestRecoverFromSeveral(t *testing.T) {
 // One node of an old cluster may have missed a move only if its level allows moves. Otherwise the recovery
 // must not record one, because that would raise the level and lock the old release out.
 func TestRecoverKeepsLevel(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	for _, level := range []uint32{6, cluster.LevelShardMoves} {
 		dir := filepath.Join(unpack(t, fmt.Sprint("testdata/level", level), "cluster.tar.gz"), "node1")
 		runRecover(t, dir, "--yes")

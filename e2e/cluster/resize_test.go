@@ -10,6 +10,7 @@ import (
 // TestGrowAndShrink adds nodes and decommissions the oldest ones, which takes the metadata, the
 // manager and nearly every replica elsewhere. Clients on all nodes keep working and lose nothing.
 func TestGrowAndShrink(t *testing.T) {
+	fastitest.Parallel(t)
 	w := startWorkload(t, fastitest.StartCluster(t), 50*time.Millisecond)
 	defer w.stop()
 	w.awaitProgress()

@@ -50,6 +50,7 @@ func dialWith(t *testing.T, n *fastitest.ClusterNode, token, protocol string) (n
 
 // Clients see no error during a rotation, and afterwards the old token is worthless.
 func TestRotateSecret(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	w := startWorkload(t, c, 20*time.Millisecond)
 	defer w.stop()
@@ -118,6 +119,7 @@ func sendStep(t *testing.T, n *fastitest.ClusterNode, config *tls.Config, step s
 // An interrupted rotation is finished by repeating it. A node that is down meanwhile returns by itself
 // if it has received the new secret, and otherwise with the new token.
 func TestInterruptedRotation(t *testing.T) {
+	fastitest.Parallel(t)
 	spec := fastitest.NodeSpec{Args: []string{"--repair-after", "2s"}} // marks a node down sooner
 	c := fastitest.StartNodes(t, spec, spec, spec)
 	first, last := c.Nodes[0], c.Nodes[2]

@@ -90,6 +90,7 @@ func requireState(t *testing.T, state string, err error) {
 // Sessions on different nodes see and affect each other as on one server. The fourth node is a
 // gateway, so it has no replica of any group.
 func TestSessions(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	fastitest.AwaitLeaders(t, c.DSN(), 3) // a leader that moves would fail open transactions
 	t.Run("sequences", func(t *testing.T) { testSequences(t, c) })

@@ -20,7 +20,7 @@ var (
 // slice and are then scanned and written again, and that of a gateway which joins afterwards.
 func TestManySlicesCost(t *testing.T) {
 	if *sliceTables == 0 {
-		t.Skip("a measurement; make many-slices runs it")
+		t.Skip("a measurement; make bench NAME=many-slices runs it")
 	}
 	c := &fastitest.Cluster{}
 	data := c.Add(t, fastitest.NodeSpec{Args: []string{"--cache", *sliceCache}})

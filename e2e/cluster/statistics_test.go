@@ -10,6 +10,7 @@ import (
 
 // Each node shows and resets the statistics of all nodes.
 func TestStatisticsOfAllNodes(t *testing.T) {
+	fastitest.Parallel(t)
 	nodes := connectAll(t, fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}))
 	nodes[0].run("CREATE TABLE t (id int)")
 	for i, n := range nodes {

@@ -13,6 +13,7 @@ import (
 
 // Transactions on different nodes behave like those of one server, also when a node fails.
 func TestTransactions(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	t.Run("schema changes are visible at once", func(t *testing.T) { testSchemaVisibility(t, c) })
 	t.Run("row deadlock", func(t *testing.T) {

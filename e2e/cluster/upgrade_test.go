@@ -90,6 +90,7 @@ func requireWritable(t *testing.T, s *fastitest.Server) {
 }
 
 func TestUpgradeSingleNode(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
@@ -108,6 +109,7 @@ func TestUpgradeSingleNode(t *testing.T) {
 }
 
 func TestUpgradeFromLevel4(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level4, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
@@ -126,6 +128,7 @@ func TestUpgradeFromLevel4(t *testing.T) {
 }
 
 func TestUpgradeFromLevel5(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level5, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
@@ -134,6 +137,7 @@ func TestUpgradeFromLevel5(t *testing.T) {
 
 // TestUpgradeFromLevel6 recovers a killed node of level 6, rewrites its rows, and kills it again.
 func TestUpgradeFromLevel6(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level6, "single.tar.gz"), "single")
 	for range 2 {
 		s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
@@ -147,7 +151,7 @@ func TestUpgradeFromLevel6(t *testing.T) {
 
 // TestUpgradeClusterFromLevel6 recovers a killed cluster of level 6, rewrites its rows, and fails over.
 func TestUpgradeClusterFromLevel6(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	nodes := startOldCluster(t, level6, "127.83.6.%d:21099")
 	rewriteLevel6(t, nodes[1])
 	nodes[0].Kill()
@@ -201,6 +205,7 @@ func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.S
 }
 
 func TestUpgradeCluster(t *testing.T) {
+	fastitest.Parallel(t)
 	nodes := startOldCluster(t, format1, "127.83.1.%d:7433")
 	nodes[0].Kill()
 	fastitest.AwaitValue(t, nodes[1].DSN(), "SELECT count(*) FROM readings", "1983")
@@ -212,6 +217,7 @@ func TestUpgradeCluster(t *testing.T) {
 const level7 = "testdata/level7"
 
 func TestUpgradeFromLevel7(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level7, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
@@ -227,7 +233,7 @@ const level8 = "testdata/level8"
 
 // TestUpgradeClusterFromLevel8 finishes the stored move, and checks the answers before and after that.
 func TestUpgradeClusterFromLevel8(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	nodes := startOldCluster(t, level8, "127.83.8.%d:22999")
 	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.moves", "0")
 	requireOldAnswers(t, level8, nodes[1])
@@ -235,7 +241,7 @@ func TestUpgradeClusterFromLevel8(t *testing.T) {
 
 // TestUpgradeClusterFromLevel9 opens the three nodes that were left of five after a recovery of groups.
 func TestUpgradeClusterFromLevel9(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	nodes := startOldCluster(t, "testdata/level9", "127.83.9.%d:23999")
 	fastitest.AwaitValue(t, nodes[0].DSN(), "WITH u AS (UPDATE cpu SET usage = 0 RETURNING 1) SELECT count(*) FROM u", "2730")
 }
@@ -243,7 +249,7 @@ func TestUpgradeClusterFromLevel9(t *testing.T) {
 // TestUpgradeFromLevel10 opens a table that is sorted by compress_orderby, and a continuous aggregate
 // that has not stored the last change of a joined table.
 func TestUpgradeFromLevel10(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	const level10 = "testdata/level10"
 	s := fastitest.Start(t, "--data", filepath.Join(unpack(t, level10, "single.tar.gz"), "single"), "--cache", "16MiB")
 	requireOldAnswers(t, level10, s)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestIsolation(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	a := connect(t, s, "fasti", "fasti")
 	a.run("CREATE DATABASE other")
@@ -52,7 +52,7 @@ func TestIsolation(t *testing.T) {
 }
 
 func TestBackgroundWork(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	c := connect(t, s, "postgres", "postgres")
 	c.run("CREATE TYPE e AS ENUM ('x')", "CREATE TABLE q (id int PRIMARY KEY, e e, at timestamptz) WITH (due_column = 'at')",
@@ -67,7 +67,7 @@ func TestBackgroundWork(t *testing.T) {
 }
 
 func TestPrivileges(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	admin := connect(t, s, "fasti", "fasti")
 	admin.run("CREATE USER ada CREATEDB", "CREATE USER bob")
@@ -103,7 +103,7 @@ func TestPrivileges(t *testing.T) {
 }
 
 func TestTemplatesAndRenaming(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	admin, template := connect(t, s, "fasti", "postgres"), connect(t, s, "fasti", "template1")
 	template.run("CREATE SCHEMA s")
@@ -121,7 +121,7 @@ func TestTemplatesAndRenaming(t *testing.T) {
 }
 
 func TestDropOnCluster(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	nodes := fastitest.StartCluster(t).Nodes
 	admin := connect(t, nodes[0].Server, "fasti", "fasti")
 	admin.run("CREATE DATABASE big")
@@ -153,7 +153,7 @@ func TestDropOnCluster(t *testing.T) {
 }
 
 func TestIngest(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	admin := connect(t, s, "fasti", "fasti")
 	admin.run("CREATE DATABASE metrics", "CREATE DATABASE both_kinds", "CREATE SCHEMA both_kinds")

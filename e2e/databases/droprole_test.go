@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // DROP ROLE looks at every kind of object in other databases, also outside the schema public.
 func TestDropRoleBesideSchemasOfOtherDatabases(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s, admin, _, _ := startWithUsers(t)
 	admin.run("CREATE ROLE unused", "CREATE DATABASE depot")
 	connect(t, s, "fasti", "depot").run("CREATE SCHEMA stock", "CREATE TYPE stock.size AS ENUM ('s')",

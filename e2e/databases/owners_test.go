@@ -17,7 +17,7 @@ func startWithUsers(t *testing.T) (s *fastitest.Server, admin, ada, bob client) 
 }
 
 func TestRefreshAppliesTheOwnersPolicies(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	_, admin, _, bob := startWithUsers(t)
 	admin.run("CREATE TABLE r (who text)", "INSERT INTO r VALUES ('ada'), ('bob')", "GRANT SELECT ON r TO bob",
 		"ALTER TABLE r ENABLE ROW LEVEL SECURITY", "CREATE POLICY own ON r USING (who = current_user)")
@@ -28,7 +28,7 @@ func TestRefreshAppliesTheOwnersPolicies(t *testing.T) {
 }
 
 func TestRefreshLeavesNothingInTheSession(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	_, admin, _, bob := startWithUsers(t)
 	bob.run("CREATE TABLE q (a int)", "CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
 		"CREATE CONSTRAINT TRIGGER late AFTER INSERT ON q INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nothing()",
@@ -47,7 +47,7 @@ func TestRefreshLeavesNothingInTheSession(t *testing.T) {
 }
 
 func TestReferentialActionRunsAsOwner(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	_, admin, ada, bob := startWithUsers(t)
 	ada.run("CREATE TABLE parent (id int PRIMARY KEY)", "CREATE TABLE child (id int REFERENCES parent ON DELETE CASCADE)",
 		"INSERT INTO parent VALUES (1), (2)", "INSERT INTO child VALUES (1), (2)", "GRANT ALL ON parent TO bob",
@@ -72,7 +72,7 @@ func mustRun(t *testing.T, args ...string) string {
 
 // Restore and expiry compute index keys without a session, so they cannot call PL/pgSQL.
 func TestDomainCheckInIndex(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s, admin, _, _ := startWithUsers(t)
 	admin.run("CREATE FUNCTION ok(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 > 0; END'", "CREATE DOMAIN d AS int",
 		"CREATE TABLE t (a int PRIMARY KEY, until timestamptz) WITH (ttl_column = 'until')", "CREATE INDEX ON t ((a::d))",
@@ -85,7 +85,7 @@ func TestDomainCheckInIndex(t *testing.T) {
 }
 
 func TestRestoredTableGrantsNothingNew(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s, admin, ada, bob := startWithUsers(t)
 	ada.run("CREATE FUNCTION who() RETURNS text SECURITY DEFINER LANGUAGE sql AS 'SELECT current_user::text'",
 		"CREATE TABLE allowed (a int)", "CREATE TABLE t (a int, who text DEFAULT who())", "INSERT INTO t VALUES (1), (2)",

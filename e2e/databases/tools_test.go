@@ -37,7 +37,7 @@ func contents(t *testing.T, s *fastitest.Server) []string {
 }
 
 func TestDumpAll(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	from := startFilled(t)
 	want := contents(t, from)
 	require.Contains(t, want, "1\tshop\n")
@@ -54,7 +54,7 @@ func TestDumpAll(t *testing.T) {
 }
 
 func TestCommands(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	s := startFilled(t)
 	out, _ := tool(t, s, "\\c shop\nTABLE t;\n\\c fasti\nTABLE t;\n\\l+ shop", "psql", "-XqAt")
 	require.Regexp(t, `^1\|shop\n1\|fasti\nshop\|ada\|UTF8\|(?s:.*)\|pg_default\|a comment\n$`, out)
@@ -64,7 +64,7 @@ func TestCommands(t *testing.T) {
 }
 
 func TestBackup(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	from, to, place := startFilled(t), fastitest.Start(t, "--memory"), t.TempDir()
 	fasti := func(args ...string) {
 		out, err := fastitest.Run(t, args...)

@@ -23,6 +23,7 @@ const planQueries = 150
 // and indexes, of tables that differ in size and are analyzed. All values are small integers, so that rows meet and tie.
 func TestPlans(t *testing.T) {
 	p := &plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}
+	var compared uint64
 	for n := range *planSchemas {
 		p.r, p.made, p.indexes = rand.New(rand.NewPCG(*seed, 2<<32+n)), nil, nil
 		p.own("SET fasti.batch_rows = " + p.one("5", "64", "DEFAULT", "DEFAULT"))
@@ -32,7 +33,8 @@ func TestPlans(t *testing.T) {
 		}
 		p.both("ANALYZE")
 		require.Empty(t, run(t, p.theirs, "SET statement_timeout = '100ms'").code) // some joins are large
-		p.own("SET statement_timeout = '1s'")
+		// Only a hopeless plan takes this long for a query that PostgreSQL has answered.
+		p.own("SET statement_timeout = '2min'")
 		for range planQueries {
 			q := p.query()
 			want := run(t, p.theirs, q.sql)
@@ -40,7 +42,8 @@ func TestPlans(t *testing.T) {
 				require.Contains(t, []string{"57014", "0A000"}, want.code, "%s: %s", q.sql, want.message) // too long, or a FULL JOIN
 				continue
 			}
-			if got := run(t, p.ours, q.sql); got.code != "57014" && compareResults(q, &want, &got) != same {
+			compared++
+			if got := run(t, p.ours, q.sql); compareResults(q, &want, &got) != same {
 				p.report(q.sql, want, got)
 			}
 			if p.differences > 10 {
@@ -50,6 +53,7 @@ func TestPlans(t *testing.T) {
 		p.both("RESET statement_timeout")
 		p.both("DROP TABLE t0, t1, t2")
 	}
+	require.Greater(t, compared, *planSchemas*planQueries/2, "PostgreSQL has answered too few queries")
 }
 
 // plans is what TestPlans has of its tables, t0 and so on. Each has the columns id, which is unique, a, b and c.

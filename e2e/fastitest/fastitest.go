@@ -7,12 +7,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +76,10 @@ func Binary() (string, error) {
 
 // Main runs the tests of a package that starts servers and exits.
 func Main(m *testing.M) {
+	// The command line, which Run parses, can still override this. See Parallel.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(maxOverlap, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
+	}
 	code := m.Run()
 	if buildDir != "" {
 		_ = os.RemoveAll(buildDir)

@@ -77,16 +77,24 @@ func (s *Suite) Connect(t testing.TB) *pgx.Conn {
 	return connect(t, s.DSN())
 }
 
-// Crash kills all nodes and starts them again.
-func (s *Suite) Crash(t testing.TB) {
-	t.Helper()
+// Kill kills all nodes.
+func (s *Suite) Kill() {
 	if s.single != nil {
 		s.single.Kill()
-		s.single = Start(t, s.args...)
 		return
 	}
 	for _, n := range s.cluster.Nodes {
 		n.Kill()
+	}
+}
+
+// Crash kills all nodes and starts them again.
+func (s *Suite) Crash(t testing.TB) {
+	t.Helper()
+	s.Kill()
+	if s.single != nil {
+		s.single = Start(t, s.args...)
+		return
 	}
 	for _, n := range s.cluster.Nodes {
 		n.Launch(t)

@@ -34,7 +34,7 @@ func TestHistories(t *testing.T) {
 	end := *firstSeed + *count
 	for first := *firstSeed; first < end; first += *batchSize {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {
-			t.Parallel()
+			fastitest.Parallel(t)
 			runBatch(t, oracle, first, min(first+*batchSize, end))
 		})
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // image is what the last stage of the Dockerfile says about running a container.
@@ -144,7 +146,7 @@ var testToken = strings.Repeat("5a", 32)
 
 // TestCompose runs the command lines of the compose file.
 func TestCompose(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	var file struct {
 		Services map[string]struct {
 			Hostname    string
@@ -230,7 +232,7 @@ func (w *workload) pod(name string) containerSpec {
 
 // TestKubernetes runs the command lines and the probes of the Kubernetes manifest.
 func TestKubernetes(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	var nodes []containerSpec
 	var founder containerSpec
 	for decoder := yaml.NewDecoder(strings.NewReader(read(t, deploy+"/kubernetes.yaml"))); ; {

@@ -18,7 +18,7 @@ const unitPath = "/usr/lib/systemd/system/fasti.service"
 
 // TestRelease runs the script of make dist on the test binary, and uses what it builds.
 func TestRelease(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	fastitest.Need(t, "dpkg-deb")
 	dist, unpacked := t.TempDir(), t.TempDir()
 	runIn(t, root, "env", "FASTI_BINARY="+binary(t), "COMPRESSION=1", "bash", "cmd/fasti/deploy/dist.sh", dist, "linux/"+runtime.GOARCH)

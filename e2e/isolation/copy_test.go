@@ -8,11 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // COPY FROM that has waited for a change of its table takes rows for the table as it is then,
 // also when that is another storage: the client sends them but once.
 func TestCopyWaits(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := server(t)
 	var c [2]*pgx.Conn
 	for i := range c {
@@ -47,6 +50,7 @@ func TestCopyWaits(t *testing.T) {
 
 // A session keeps the plan of its last COPY, but each COPY obeys the definitions and settings of its own time.
 func TestRepeatedCopy(t *testing.T) {
+	fastitest.Parallel(t)
 	c, err := pgx.Connect(t.Context(), server(t)())
 	require.NoError(t, err)
 	defer func() { _ = c.Close(context.Background()) }()

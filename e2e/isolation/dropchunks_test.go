@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // TestDropChunksKeepsLaterRows: a writer that has waited for drop_chunks keeps its rows, although
 // their times are in the dropped range.
 func TestDropChunksKeepsLaterRows(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := serverWith(t, "--memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
 	dropper.expect("CREATE TABLE reloaded (ts timestamptz, v int)", "CREATE TABLE")
@@ -32,6 +35,7 @@ func TestDropChunksKeepsLaterRows(t *testing.T) {
 // TestDropChunksOfJoinedTableKeepsLaterRows: the same holds for a table that a continuous aggregate
 // joins, whose lock ends with the commit if the transaction drops chunks of another table too.
 func TestDropChunksOfJoinedTableKeepsLaterRows(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := serverWith(t, "--memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
 	for _, table := range []string{"source", "joined", "unrelated"} {

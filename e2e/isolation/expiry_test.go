@@ -13,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // expiryClient is a connection of the tests of ttl_column. PostgreSQL has no such option, so the
@@ -72,6 +74,7 @@ func (c expiryClient) awaitStored(table string, n int) {
 }
 
 func TestExpiry(t *testing.T) {
+	fastitest.Parallel(t)
 	if *postgresFlag {
 		t.Skip("PostgreSQL has no ttl_column")
 	}
@@ -82,7 +85,7 @@ func TestExpiry(t *testing.T) {
 		"one winner": testExpiryWinner, "removal": testExpiryRemoval,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // most of them wait for the remover
+			fastitest.Parallel(t) // most of them wait for the remover
 			test(t, dsn)
 		})
 	}

@@ -10,11 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // Many connections insert and remove rows that refer to others, and those others, alone and in blocks, at both
 // levels. Whoever is refused hears why, and after each round no row refers to one that is not there.
 func TestNoOrphans(t *testing.T) {
+	fastitest.Parallel(t)
 	const rounds, clients, each, parents = 12, 8, 6, 8
 	dsn := server(t)
 	c, err := pgx.Connect(t.Context(), dsn())

@@ -10,11 +10,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // Workers call a function that claims a job and updates a counter which they all share. No call
 // fails, and neither restarts nor the exception handler repeat or lose an effect.
 func TestQueueInFunction(t *testing.T) {
+	fastitest.Parallel(t)
 	const jobs, clients = 300, 8
 	dsn := serverWith(t, "--memory")
 	c := connectForNotices(t, dsn(), nil)
@@ -75,6 +78,7 @@ func connectForNotices(t *testing.T, dsn string, notices *[]string) *pgx.Conn {
 
 // These are the parts of a call that only a driver sees.
 func TestFunctionsOnTheWire(t *testing.T) {
+	fastitest.Parallel(t)
 	var notices []string
 	ctx := t.Context()
 	c := connectForNotices(t, serverWith(t, "--memory")(), &notices)

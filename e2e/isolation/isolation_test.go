@@ -47,8 +47,11 @@ const stallLimit = time.Minute
 //
 // To record: go test ./e2e/isolation -postgres -rewrite
 func TestIsolation(t *testing.T) {
-	dsn := serverWith(t, "--memory")
+	fastitest.Parallel(t)
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		// The scripts mostly wait, so each file has its own server and the files overlap.
+		fastitest.Parallel(t)
+		dsn := serverWith(t, "--memory")
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			recorded := d.Expected
 			if d.Rewrite {

@@ -9,12 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // Many connections insert the same keys at the same time, alone and in blocks, some of which
 // are rolled back, into a key and into a unique index. Each key has exactly one winner, whose
 // row is there; all others hear of a duplicate.
 func TestOneWinner(t *testing.T) {
+	fastitest.Parallel(t)
 	const clients, keys = 16, 60
 	dsn := server(t)
 	c, err := pgx.Connect(t.Context(), dsn())
@@ -83,6 +86,7 @@ func TestOneWinner(t *testing.T) {
 // Many connections count words by INSERT … ON CONFLICT DO UPDATE, beginning without a row:
 // none of them gets an error, and none of their counts is lost.
 func TestUpserts(t *testing.T) {
+	fastitest.Parallel(t)
 	const clients, each, words = 16, 60, 5
 	dsn := server(t)
 	c, err := pgx.Connect(t.Context(), dsn())

@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // subscriber is a connection that keeps the notifications that it has read.
@@ -56,6 +58,7 @@ func (s *subscriber) exec(t *testing.T, sql string) {
 //
 //	go test ./e2e/isolation -run 'TestNotify$' -postgres -rewrite
 func TestNotify(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := serverWith(t, "--memory")
 	datadriven.RunTest(t, "notify.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
@@ -87,6 +90,7 @@ func TestNotify(t *testing.T) {
 // A statement first makes cursors WITH HOLD read their rows. Its restart must keep their notifications,
 // because the cursors do not run again.
 func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := serverWith(t, "--memory")
 	a, other := newSubscriber(t, dsn()), newExpiryClient(t, dsn)
 	a.exec(t, "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN c")
@@ -112,6 +116,7 @@ func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 // Writers of one row conflict, so their statements are rerun. Only the run that commits may notify.
 // The listener sends statements of its own meanwhile, which race with its wake-ups.
 func TestNotifyUnderContention(t *testing.T) {
+	fastitest.Parallel(t)
 	const writers, rounds = 4, 40
 	dsn := serverWith(t, "--memory")
 	listener := newSubscriber(t, dsn())
@@ -149,6 +154,7 @@ func TestNotifyUnderContention(t *testing.T) {
 
 // Waking a session for a notification must not disable its idle_session_timeout.
 func TestNotifyKeepsIdleTimeout(t *testing.T) {
+	fastitest.Parallel(t)
 	dsn := serverWith(t, "--memory")
 	listener, sender := newSubscriber(t, dsn()), newSubscriber(t, dsn())
 	listener.exec(t, "LISTEN c; SET idle_session_timeout = '300ms'")

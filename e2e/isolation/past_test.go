@@ -33,6 +33,7 @@ func contents(t *testing.T, c *pgx.Conn, query string) string {
 // AS OF SYSTEM TIME shows a table as it was at every moment that is asked for, by scans, by its key and
 // by an index, from versions and from columns, in a statement and in a block, also after a restart.
 func TestPast(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--data", t.TempDir())
 	c := s.Connect(t)
 	exec := func(sql string) {
@@ -81,6 +82,7 @@ func TestPast(t *testing.T) {
 
 // What AS OF SYSTEM TIME cannot do is refused.
 func TestNoPast(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartSuite(t, "--memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE q (k int PRIMARY KEY, v int); CREATE TABLE r (k int)")
 	require.NoError(t, err)

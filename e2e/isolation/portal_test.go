@@ -12,6 +12,7 @@ import (
 
 // A portal that has failed while another statement took its rows does not begin anew.
 func TestFailedPortal(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n; CREATE TABLE u AS TABLE t`)
@@ -25,6 +26,7 @@ func TestFailedPortal(t *testing.T) {
 
 // A block that was planning without a newer index, and has failed, refuses to describe a statement and goes on.
 func TestDescribeInFailedBlock(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n`)
@@ -66,6 +68,7 @@ func send(t *testing.T, c *pgx.Conn, messages ...pgproto3.FrontendMessage) (code
 // A portal with a row limit locks rows and calls functions only for the rows that it has sent. A
 // second connection counts the rows that are still free.
 func TestPortalRunsOnDemand(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 10) n;

@@ -57,6 +57,7 @@ func workers(t *testing.T, dsn func() string, n int, f func(ctx context.Context,
 //
 // With 64 connections and 100,000 jobs: go test ./e2e/isolation -run TestClaims -full -v
 func TestClaims(t *testing.T) {
+	fastitest.Parallel(t)
 	jobs, clients := 5000, 16
 	if *fullFlag {
 		jobs, clients = 100000, 64
@@ -139,6 +140,7 @@ func TestClaims(t *testing.T) {
 // Increments in blocks and alone, of few rows by many connections, are all counted. Who
 // is told of a deadlock tries again.
 func TestIncrements(t *testing.T) {
+	fastitest.Parallel(t)
 	const n, each, rows = 16, 40, 4
 	dsn := server(t)
 	c, err := pgx.Connect(t.Context(), dsn())

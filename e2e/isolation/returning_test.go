@@ -14,6 +14,7 @@ import (
 
 // An UPDATE that has waited for a row begins again, also if its RETURNING has more than the server keeps before it sends.
 func TestLongReturning(t *testing.T) {
+	fastitest.Parallel(t)
 	const update = `UPDATE t SET n = n + 1 RETURNING repeat('x', 1000)`
 	for name, sql := range map[string]string{"alone": update, "in a block": "BEGIN; " + update + "; COMMIT"} {
 		t.Run(name, func(t *testing.T) {
@@ -27,6 +28,7 @@ func TestLongReturning(t *testing.T) {
 
 // So does one that is alone, of whose rows the client wants the first only.
 func TestLimitedReturning(t *testing.T) {
+	fastitest.Parallel(t)
 	afterWait(t, func(c *pgx.Conn) (err error) {
 		f := c.PgConn().Frontend()
 		f.Send(&pgproto3.Parse{Query: `UPDATE t SET n = n + 1 RETURNING n`})

@@ -16,6 +16,7 @@ import (
 
 // TestSerializable runs on one node, and on a cluster where the two sessions use different nodes.
 func TestSerializable(t *testing.T) {
+	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		t.Run("what conflicts", func(t *testing.T) { testReadConflicts(t, dsn) })
 		t.Run("on call", func(t *testing.T) { testOnCall(t, dsn) })

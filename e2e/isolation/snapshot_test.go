@@ -16,6 +16,7 @@ import (
 
 // TestSharedSnapshots covers exported snapshots and pg_current_snapshot, on one node and across nodes.
 func TestSharedSnapshots(t *testing.T) {
+	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		t.Run("export", func(t *testing.T) { testExport(t, dsn) })
 		t.Run("parallel dump", func(t *testing.T) { testParallelDump(t, dsn) })

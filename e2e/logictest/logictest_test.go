@@ -6,7 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,67 +36,37 @@ var configurations = map[string]map[string]string{
 	"spill":   {"fasti.spill": "on"},     // nothing stays in memory that need not
 }
 
-// TestFiles runs every file on a fresh Fasti in every configuration and compares
-// each outcome with the recorded one.
+// TestFiles runs every file in every configuration and compares each outcome with the recorded one.
+// The files share servers, because starting one takes longer than most files do.
 func TestFiles(t *testing.T) {
 	total := 0
-	var shared *fastitest.Suite
-	if fastitest.SuiteNodes() > 0 {
-		// A cluster takes too long to start for each file, so the files share one, as in TestRecord.
-		shared = fastitest.StartSuite(t)
-	}
+	shared := sharedServers{owner: t}
 	for _, file := range files(t) {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		records, err := parse(string(text))
+		require.NoError(t, err, file)
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
-		for configuration, parameters := range configurations {
+		for _, configuration := range slices.Sorted(maps.Keys(configurations)) {
 			if testing.Short() && configuration != "default" {
 				continue // they would triple the time of make test-short
 			}
-			t.Run(name+"/"+configuration, func(t *testing.T) { total += runFile(t, shared, file, parameters) })
+			t.Run(name+"/"+configuration, func(t *testing.T) {
+				var dsn string
+				if needsNewServer.Match(text) {
+					dsn = fastitest.StartSuite(t, "--memory").DSN()
+				} else {
+					dsn = shared.take(t)
+				}
+				total += runRecords(t, dsn, file, records, configurations[configuration])
+			})
 		}
 	}
 	t.Logf("%d records", total)
 }
 
-// clean removes the schemas and roles that an earlier file has left.
-func clean(t *testing.T, c *pgconn.PgConn) {
-	exec := func(sql string) []*pgconn.Result {
-		results, err := c.Exec(t.Context(), sql).ReadAll()
-		require.NoError(t, err, sql)
-		return results
-	}
-	// One statement drops all schemas. Dropping one alone could cascade to a key column of a table in
-	// another, which Fasti does not support.
-	for _, row := range exec(`SELECT 'DROP SCHEMA ' || string_agg(quote_ident(nspname), ', ') || ' CASCADE' FROM pg_namespace
-		WHERE nspname !~ '^(pg_|fasti$|information_schema$|_?timescaledb)' HAVING count(*) > 0`)[0].Rows {
-		exec(string(row[0]))
-	}
-	for _, row := range exec(`SELECT format('DROP OWNED BY %1$I; DROP ROLE %1$I', rolname) FROM pg_roles WHERE rolname !~ '^(pg_|fasti$|postgres$)'`)[0].Rows {
-		exec(string(row[0]))
-	}
-	exec("CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
-}
-
-// firstIDs matches the ids that the first tables of a database get.
-var firstIDs = regexp.MustCompile(`(?m)^\(?16[34]\d\d\b`)
-
-// globalDefaults matches changes of default privileges, which may apply to all schemas and so outlast clean.
-var globalDefaults = regexp.MustCompile(`(?m)^ALTER DEFAULT PRIVILEGES\b`)
-
-// runFile returns how many records it ran. It uses the running servers, unless they are nil or the file
-// expects the ids of a new database or would change the privileges of later files.
-func runFile(t *testing.T, servers *fastitest.Suite, file string, parameters map[string]string) (total int) {
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	records, err := parse(string(text))
-	require.NoError(t, err)
-	fresh := servers == nil || firstIDs.Match(text) || globalDefaults.Match(text)
-	if fresh {
-		servers = fastitest.StartSuite(t, "--memory")
-	}
-	dsn := servers.DSN()
-	if !fresh {
-		clean(t, connect(t, dsn, nil))
-	}
+// runRecords runs the records of a file in one session, and returns how many it ran.
+func runRecords(t *testing.T, dsn, file string, records []record, parameters map[string]string) (total int) {
 	c := connect(t, dsn, parameters)
 	for i := range records {
 		r := &records[i]

@@ -44,7 +44,7 @@ func TestRoundTrips(t *testing.T) {
 			points = points[:min(len(points), *tripPoints)]
 		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".slt"), func(t *testing.T) {
-			t.Parallel()
+			fastitest.Parallel(t)
 			runRoundTrips(t, file, records, points)
 		})
 		if ran++; ran == *tripFiles {

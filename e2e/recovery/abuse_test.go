@@ -32,6 +32,7 @@ func message(typ byte, body string) []byte {
 // connection of its own, and asks after each whether the server still answers. Its
 // memory must stay small.
 func TestAbuse(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	send := func(name string, chunks ...[]byte) {
 		t.Helper()
@@ -92,6 +93,7 @@ func TestAbuse(t *testing.T) {
 // TestVanishDuringCopy drops the connection in the middle of a COPY of many rows:
 // nothing of it stays, and the next client is served.
 func TestVanishDuringCopy(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE m (ts timestamp, k int)")
 	require.NoError(t, err)
@@ -114,6 +116,7 @@ func TestVanishDuringCopy(t *testing.T) {
 // TestMalformedCSV: the error names line and column as PostgreSQL does, and
 // nothing of that COPY stays.
 func TestMalformedCSV(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	conn := s.Connect(t)
 	_, err := conn.Exec(t.Context(), "CREATE TABLE e (ts timestamp NOT NULL, n int, s varchar(3))")

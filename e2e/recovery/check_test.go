@@ -46,6 +46,7 @@ func contents(t *testing.T, dir string) map[string][32]byte {
 // TestCheck verifies a directory as kill -9 leaves it, which stays as it is, and finds a
 // damaged file in it. A query that needs a damaged block gets XX001, others go on.
 func TestCheck(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	s := fastitest.Start(t, "--data", dir)
 	c := s.Connect(t)

@@ -103,6 +103,7 @@ func (w *counter) run(ctx context.Context, s *fastitest.Server, from int64) {
 // is killed, the others go on with all that was acknowledged; it comes back; one alone
 // refuses; two go on, and get a third.
 func TestCluster(t *testing.T) {
+	fastitest.Parallel(t)
 	const groups = 1 + 3*4 // the system group, and four for each data node
 	n := &nodes{t: t}
 	n.start(0)
@@ -187,6 +188,7 @@ func TestCluster(t *testing.T) {
 // A node that is left alone while clients change the catalog stops in order when it is told to, though
 // nobody can tell it what became of their commits.
 func TestStopAlone(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	serving := c.Nodes[c.Manager(t)]
 	_, err := serving.Connect(t).Exec(t.Context(), "CREATE TABLE k (k int8 PRIMARY KEY)")

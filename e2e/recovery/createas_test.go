@@ -12,6 +12,7 @@ import (
 // TestKillDuringCreateTableAs kills the server while CREATE TABLE AS runs, and when it
 // was acknowledged: the table is there with all its rows, or nothing of it is.
 func TestKillDuringCreateTableAs(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	for _, wait := range []time.Duration{300 * time.Millisecond, 800 * time.Millisecond, time.Minute} {

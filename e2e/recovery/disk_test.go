@@ -24,6 +24,7 @@ import (
 // reads goes on, and writes go on by themselves when there is space. When others take the
 // last space the server stops in good order and starts again on its ballast.
 func TestFullDisk(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"); err != nil {
 		t.Skipf("no disk of its own (server/disk tests the same with a simulated one): %v", err)
@@ -118,6 +119,7 @@ func TestFullDisk(t *testing.T) {
 // TestFullDiskOfAnother fills the disk of one node. It pauses its replicas before it has to stop, writes
 // go on without it, and it catches up when it has room again.
 func TestFullDiskOfAnother(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	at := (c.Manager(t) + 1) % len(c.Nodes)
 	n := c.Nodes[at]

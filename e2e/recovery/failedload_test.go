@@ -12,7 +12,7 @@ import (
 // The shards that a failed load has created go away without anybody asking for it, and the rows of
 // the table stay.
 func TestFailedLoadLeavesNoShards(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE daily (ts timestamptz NOT NULL, v int); INSERT INTO daily VALUES ('1900-03-01', 7)`)
 	require.NoError(t, err)

@@ -157,7 +157,7 @@ var ginLayouts = [][2]string{
 
 // A table with gin indexes gives the answers of one without, and its entries pass fasti check.
 func TestGinIndexesChangeNoAnswer(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
 	for i, layout := range ginLayouts {
@@ -171,7 +171,7 @@ func TestGinIndexesChangeNoAnswer(t *testing.T) {
 }
 
 func TestGinIndexesOnCluster(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	cluster := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	g := ginTables{t: t, conn: cluster.Nodes[1].Connect(t), random: rand.New(rand.NewPCG(2, 0))}
 	g.run("PRIMARY KEY", "time_column = 'at'")

@@ -13,6 +13,7 @@ import (
 // What a table's gc_ttl keeps is there after another node has taken over, though all of them have
 // removed what nobody keeps.
 func TestHistoryOutlivesNode(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	conn := c.Connect(t)
 	exec := func(sql string) {

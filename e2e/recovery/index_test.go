@@ -19,6 +19,7 @@ import (
 // TestIndexBesideWriters makes indexes of each kind concurrently, while clients insert, change, move and delete rows,
 // alone and in blocks. None of them fails, and in the end all entries fit their rows.
 func TestIndexBesideWriters(t *testing.T) {
+	fastitest.Parallel(t)
 	const rows, writers = 30000, 4
 	s := startServer(t)
 	c := s.Connect(t)
@@ -77,6 +78,7 @@ func TestIndexBesideWriters(t *testing.T) {
 // TestKillDuringIndex kills the server while an index is being built. The next one goes on with it: it completes one
 // that the rows allow, and drops one that they do not.
 func TestKillDuringIndex(t *testing.T) {
+	fastitest.Parallel(t)
 	const rows = 100000
 	s := startServer(t)
 	_, err := s.Connect(t).Exec(t.Context(), fmt.Sprintf(`CREATE TABLE big (id int PRIMARY KEY, v int, w int);

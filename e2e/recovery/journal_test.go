@@ -13,13 +13,14 @@ import (
 // A queue delivers each message once, in order and with its body, while its journal is evicted,
 // replayed after kill -9, settled and sealed, and while an index comes and goes.
 func TestJournaledQueue(t *testing.T) {
+	fastitest.Parallel(t)
 	for name, table := range map[string]string{
 		"regular":     "due int8, PRIMARY KEY (id))",
 		"by creation": "due int8, created timestamptz DEFAULT now(), PRIMARY KEY (id, created)) WITH (time_column = 'created')",
 		"by due time": "due int8, at timestamptz, PRIMARY KEY (id)) WITH (time_column = 'at')",
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			fastitest.Parallel(t)
 			s := fastitest.StartSuite(t, "--data", t.TempDir(), "--cache", "8MiB")
 			c := s.Connect(t)
 			exec := func(sql string, args ...any) int64 {

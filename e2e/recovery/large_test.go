@@ -17,6 +17,7 @@ import (
 // Messages of up to 16 MiB are stored, changed within a savepoint, and there when the node that
 // took them is lost. Longer ones, and long keys, are refused by name.
 func TestLargeRows(t *testing.T) {
+	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	c := cluster.Connect(t)
 	exec := func(sql string, args ...any) error {
@@ -51,6 +52,7 @@ func TestLargeRows(t *testing.T) {
 
 // With copy_from_atomic = off, the batches fit the smallest limit, whatever the shape of the rows.
 func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory", "--max-txn-bytes", "1MiB").Connect(t)
 	for _, table := range []struct {
 		definition, row string
@@ -78,6 +80,7 @@ func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
 // A COPY of more than a transaction may write is refused whole, and goes in with copy_from_atomic = off. When that
 // fails it tells how many rows are committed.
 func TestCopyInPieces(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory", "--max-txn-bytes", "16MiB")
 	config, err := pgx.ParseConfig(s.DSN())
 	require.NoError(t, err)

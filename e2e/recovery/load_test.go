@@ -48,6 +48,7 @@ func (l loader) requireRows(n int) {
 
 // A COPY into an empty table may exceed --max-txn-bytes, and is still atomic.
 func TestLoadOfEmptyTable(t *testing.T) {
+	fastitest.Parallel(t)
 	flags := []string{"--max-txn-bytes", loadLimit}
 	t.Run("one node", func(t *testing.T) {
 		s := fastitest.Start(t, append(flags, "--memory")...)
@@ -109,6 +110,7 @@ func testLoads(t *testing.T, l, other loader) {
 
 // Readers see none of the rows of an unfinished load, and neither does a restart.
 func TestKillDuringLoad(t *testing.T) {
+	fastitest.Parallel(t)
 	flags := []string{"--data", t.TempDir(), "--max-txn-bytes", loadLimit}
 	s := fastitest.Start(t, flags...)
 	l, reader := loader{t, s.Connect(t)}, loader{t, s.Connect(t)}

@@ -43,6 +43,7 @@ func TestLongStatementsTakeTurns(t *testing.T) {
 
 // Statements that name a few keys read only those rows, by the server's own count of examined rows.
 func TestFewKeysReadFewRows(t *testing.T) {
+	fastitest.Parallel(t)
 	const rows = 5000
 	fill := fmt.Sprintf("INSERT INTO parent SELECT g FROM generate_series(1, %d) g", rows)
 	const queue = "CREATE TABLE parent (id int, created timestamptz DEFAULT now(), PRIMARY KEY (id, created));"

@@ -26,6 +26,7 @@ import (
 // slices and groups was acknowledged: all of it must be there after the restart,
 // and a COPY that was not acknowledged must be there entirely or not at all.
 func TestKillAfterCopy(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	c := s.Connect(t)
@@ -118,6 +119,7 @@ func count(t *testing.T, c *pgx.Conn, query string, args ...any) (n int64) {
 // TestShutdown: SIGTERM lets a running statement finish, tells idle clients why
 // they are dropped, and exits with 0. The data is there afterwards.
 func TestShutdown(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	idle, busy := s.Connect(t), s.Connect(t)
@@ -149,6 +151,7 @@ func TestShutdown(t *testing.T) {
 // TestDirectoryInUse: a second server on the same directory is refused with one
 // sentence and exit code 1, and harms nothing.
 func TestDirectoryInUse(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	_, err := fastitest.TryStart(t, "--data", dir)
@@ -160,6 +163,7 @@ func TestDirectoryInUse(t *testing.T) {
 // TestSecondSignal: a second SIGTERM ends the process at once, although a
 // statement is running.
 func TestSecondSignal(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE n (i int8 PRIMARY KEY); INSERT INTO n SELECT g FROM generate_series(1, 4000) g")

@@ -18,6 +18,7 @@ import (
 // when it was acknowledged: the table is the old one or the new one with all its rows and
 // its index, and no shard of the other is left.
 func TestKillDuringRewrite(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	const rows = 300000
@@ -55,6 +56,7 @@ func TestKillDuringRewrite(t *testing.T) {
 // it and others read. Each acknowledged row is there once in the end, and no statement ever
 // sees fewer rows than one before it, or fails.
 func TestRewriteBesideOthers(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE t (client int, n int, v int, UNIQUE (client, n));

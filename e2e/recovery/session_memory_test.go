@@ -22,6 +22,7 @@ func loopOf(rounds int, body string) string {
 // Each kind of state is refused beyond the session's 128 MiB. One session tries all of them, and
 // must have its memory back after each.
 func TestSessionStateIsBounded(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory", "--cache", "128MiB").Connect(t)
 	for name, sql := range map[string]string{
 		"settings":    loopOf(150, "PERFORM set_config('app.v' || i, mb, false)"),
@@ -50,6 +51,7 @@ func TestSessionStateIsBounded(t *testing.T) {
 // A recursion that holds something large at each level runs out of the statement's memory long
 // before it reaches the limit of its depth. One that holds little does not.
 func TestNestedCallsAreBounded(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory").Connect(t)
 	require.NoError(t, runScript(t, c, `SET max_query_memory = '16MB'; CREATE TABLE t (n int, s text);
 		CREATE FUNCTION again() RETURNS trigger LANGUAGE plpgsql AS
@@ -77,6 +79,7 @@ func TestNestedCallsAreBounded(t *testing.T) {
 // Statements whose plans do not all fit into the session's cache keep their results and their
 // columns. The view puts a long constant into each plan.
 func TestEvictedPlansAreMadeAgain(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory", "--cache", "128MiB").Connect(t)
 	require.NoError(t, runScript(t, c, "CREATE TABLE t AS SELECT 1 AS n; CREATE VIEW v AS SELECT '"+strings.Repeat("x", 400000)+"' AS s"))
 	require.NoError(t, runScript(t, c, loopOf(100, "EXECUTE format('PREPARE p%s AS SELECT length(s || n) + %1$s, t.* FROM v, t', i)")))
@@ -89,6 +92,7 @@ func TestEvictedPlansAreMadeAgain(t *testing.T) {
 
 // Appending does not copy the array. Copies of 10,000 growing arrays would allocate 200 MB.
 func TestAppendingToArraysAllocatesLittle(t *testing.T) {
+	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--memory")
 	c := s.Connect(t)
 	const allocated = "go_memstats_alloc_bytes_total"

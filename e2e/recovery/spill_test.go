@@ -10,6 +10,7 @@ import (
 
 // What does not fit into memory goes to files, whichever limit it meets, and gives the same answer.
 func TestSpills(t *testing.T) {
+	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE SEQUENCE s`)
 	require.NoError(t, err)

@@ -37,8 +37,15 @@ type place interface {
 // inAllPlaces runs a test over one server, which is killed, and over three nodes, of which one
 // at a time is killed, frozen or cut off.
 func inAllPlaces(t *testing.T, f func(t *testing.T, s place)) {
-	t.Run("server", func(t *testing.T) { f(t, startServer(t)) })
-	t.Run("cluster", func(t *testing.T) { f(t, trio{fastitest.StartCluster(t)}) })
+	fastitest.Parallel(t)
+	t.Run("server", func(t *testing.T) {
+		fastitest.Parallel(t)
+		f(t, startServer(t))
+	})
+	t.Run("cluster", func(t *testing.T) {
+		fastitest.Parallel(t)
+		f(t, trio{fastitest.StartCluster(t)})
+	})
 }
 
 // server is one process, and after a strike the next one with its data and address.

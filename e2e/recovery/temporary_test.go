@@ -12,6 +12,7 @@ import (
 // TestTemporaryTables looks from a second session at the temporary tables of a first:
 // it cannot read them, and they are gone when the first ends, by itself or by kill -9.
 func TestTemporaryTables(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	ctx := t.Context()

@@ -55,6 +55,7 @@ var timelines = []timeline{
 // Bucket boundaries are hard to find where clocks change and at the ends of a type's range. For
 // many kinds of bucket, single rows are written and deleted there, between refreshes.
 func TestAwkwardBuckets(t *testing.T) {
+	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--memory")
 	eachSeed(t, 1, func(r *run) {
 		c := r.newClient()

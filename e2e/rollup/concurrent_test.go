@@ -20,6 +20,7 @@ func execAll(t *testing.T, conn *pgx.Conn, statements ...string) {
 // Slices are dropped after a reader has taken its snapshot. The reader gets the whole sum. It may get
 // 40001 instead only if a dropped bucket was stale in its snapshot.
 func TestReadsDuringDrop(t *testing.T) {
+	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)
 	const repeatable = "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE m"
@@ -62,6 +63,7 @@ func TestReadsDuringDrop(t *testing.T) {
 // A table's retention is stuck in the endless query of a continuous aggregate. The run is listed and
 // can be cancelled, other retentions go on, and the continuous aggregate can be dropped.
 func TestEndlessJob(t *testing.T) {
+	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--memory")
 	conn := suite.Connect(t)
 	execAll(t, conn, `CREATE TABLE m AS SELECT timestamptz '2024-01-01' AS ts, 10000000000000 AS n;

@@ -26,6 +26,7 @@ func (r *run) contents(c *client) map[string][]string {
 // random writes: dropping slices changes no view, even with changes that were never refreshed; a
 // refresh changes no view; and a view on another view equals its query of that view.
 func TestViewsOutliveDroppedSlices(t *testing.T) {
+	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--memory")
 	eachSeed(t, 1, func(r *run) {
 		ctx := r.t.Context()

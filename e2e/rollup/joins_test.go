@@ -122,6 +122,7 @@ func (c *client) writeShop(ctx context.Context) error {
 // Every view is compared after each few changes of the joined tables, so that reads build on the
 // patches of earlier reads. Halfway, the server is killed right after such changes.
 func TestJoinedTables(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
 	eachSeed(t, 1, func(r *run) {
@@ -155,6 +156,7 @@ var scanOfPatch = regexp.MustCompile(`Scan on fasti_rollup_patch .*actual.* rows
 // The comparisons would also pass if every change made all buckets stale. So this test counts the groups
 // that a read replaces and the source rows that it takes, also when a restart has emptied the row log.
 func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server, r := fastitest.Start(t, "--data", dir), &run{t: t}
 	c := r.newClient()
@@ -204,6 +206,7 @@ func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
 // A joined row changes before a snapshot, and changes back before its bucket is frozen. The stored rows are
 // then never rewritten, but they are wrong for that snapshot.
 func TestUndoneChangeBeforeDrop(t *testing.T) {
+	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)
 	execAll(t, writer, "CREATE TABLE m AS SELECT timestamptz '2024-01-01Z' AS ts, 1 AS k", "CREATE TABLE d AS SELECT 1 AS k, 1 AS price",

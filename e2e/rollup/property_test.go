@@ -121,6 +121,7 @@ func ignore(err error, states ...string) error {
 // second client writes and refreshes during the first one's transactions. Halfway, the server is
 // killed right after writes that no refresh has seen.
 func TestOneClient(t *testing.T) {
+	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
 	eachSeed(t, 2, func(r *run) {
@@ -217,6 +218,7 @@ func (w *crowd) await(comparisons int64) {
 
 // Four clients write, refresh and compare concurrently, and the server is killed among them.
 func TestConcurrentClients(t *testing.T) {
+	fastitest.Parallel(t)
 	args := []string{"--data", t.TempDir(), "--sql", fastitest.FreeAddress(t)}
 	server := fastitest.Start(t, args...)
 	dsn := server.DSN()
@@ -238,6 +240,7 @@ func TestConcurrentClients(t *testing.T) {
 // Clients work on all three nodes of a cluster while one node is killed and comes back. For odd
 // seeds that is the manager, which runs the background refreshes.
 func TestFailover(t *testing.T) {
+	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	eachSeed(t, 2, func(r *run) {
 		r.source.isShop = r.seed%3 == 2

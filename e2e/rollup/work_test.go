@@ -32,6 +32,7 @@ func (r *run) sourceWork(c *client, view string) (scans, rows int) {
 // from the source: only the buckets of changed rows, and each of them once however many levels of
 // continuous aggregates lie in between.
 func TestReadsComputeOnlyChangedBuckets(t *testing.T) {
+	fastitest.Parallel(t)
 	r := &run{t: t, source: source{width: "7 days"}}
 	c := r.create(fastitest.Start(t, "--memory").DSN())
 	exec := func(sql string) { r.check(c, c.exec(t.Context(), sql)) }

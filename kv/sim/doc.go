@@ -84,7 +84,7 @@
 // Some rules matter only when several faults meet at the right moment, which takes a random world
 // many seeds. TestScenarios arranges those moments in a cluster without other faults, and ends with
 // the same checks. make mutants breaks one rule at a time, and shows that random worlds, the
-// scenarios or a unit test notice it (mutants_test.go).
+// scenarios or a unit test notice it (mutants_test.go). The ordinary test run checks that each mutant compiles.
 //
 // # Limits
 //

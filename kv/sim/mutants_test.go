@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they can be made")
+var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they compile")
 
 var directoryModel = [2]string{"kv/directory", "TestModel"}
 
@@ -424,11 +424,13 @@ var allMutants = []struct {
 	}},
 }
 
-// Every mutant can still be made, and with -mutants the simulation catches it.
+// Every mutant still compiles, and with -mutants the simulation catches it.
 func TestMutants(t *testing.T) {
+	checker := newTypeChecker(t)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
 			changed := apply(t, "../..", m.edits)
+			checker.check(t, changed)
 			if *mutants == 0 {
 				return
 			}

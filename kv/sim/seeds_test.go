@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 0, "how many worlds TestSeeds runs")
+	seeds = flag.Uint64("seeds", 0, "how many worlds TestSeeds runs so that they replay; 0: two that do not")
 	seed  = flag.Uint64("seed", 1, "the first of their seeds")
 )
 
@@ -35,14 +35,27 @@ const (
 )
 
 // TestSeeds runs worlds in which the seed decides everything, each in a process of its own, on all cores.
+//
+// That needs a changed Go runtime, and compiling everything with it takes minutes. Without -seeds, the
+// test therefore runs one world of each kind in this very program, where Go schedules the goroutines.
 func TestSeeds(t *testing.T) {
+	var sum counts
 	if *seeds == 0 {
-		return
+		program, err := os.Executable()
+		require.NoError(t, err)
+		for s := uint64(simWorlds + 1); s <= simWorlds+2; s++ {
+			c, err := runSeed(program, s)
+			require.NoError(t, err, "seed %d", s)
+			sum.add(&c)
+		}
+	} else {
+		var err error
+		sum, err = runSeeds(t, build(t, ".", withTurns(t, map[string]string{})), *seed, *seeds)
+		require.NoError(t, err)
 	}
-	sum, err := runSeeds(t, build(t, ".", withTurns(t, map[string]string{})), *seed, *seeds)
-	require.NoError(t, err)
 	sum.Trace = 0
-	t.Logf("%d worlds: %+v", *seeds, sum)
+	t.Logf("%+v", sum)
+	require.Positive(t, sum.Commits, "the worlds had no history to check")
 }
 
 // runSeeds has a program of this package run n worlds, or until one fails.
@@ -93,7 +106,7 @@ func runSeed(program string, seed uint64) (c counts, err error) {
 func TestWorld(t *testing.T) {
 	text, ok := os.LookupEnv("SIM_SEED")
 	if !ok {
-		return
+		t.Skip("TestSeeds runs it")
 	}
 	s, err := strconv.ParseUint(text, 10, 64)
 	require.NoError(t, err)

@@ -9,10 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// simWorlds is how many seeds TestSim runs.
+const simWorlds = 4
+
 // TestSim runs a few worlds of both kinds with Go's own scheduler: there goroutines run at once, and the race detector
 // has something to look at.
 func TestSim(t *testing.T) {
-	for s := uint64(1); s <= 4 && !t.Failed(); s++ {
+	for s := uint64(1); s <= simWorlds && !t.Failed(); s++ {
 		t.Logf("seed %d", s) // first: a world may end with the process
 		synctest.Test(t, func(t *testing.T) { newWorld(t, s).run() })
 	}

@@ -137,6 +137,7 @@ func TestOracleExpressions(t *testing.T) {
 		}
 	}
 	t.Log(count)
+	require.Greater(t, count["same plan"], 1000, "too few expressions were compared")
 }
 
 // hasOwnSyntax tells whether the text has a call that is written with keywords.
@@ -183,4 +184,5 @@ func TestOracleStatements(t *testing.T) {
 		}
 	}
 	t.Log(count)
+	require.Greater(t, count["same plan"], 100, "too few statements of the corpus were compared")
 }
