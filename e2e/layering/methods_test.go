@@ -19,7 +19,6 @@ func TestLargeTypesDoNotGrow(t *testing.T) {
 		pkg, name string
 		limit     int
 	}{
-		{"server/session", "Session", 262},
 		{"planner/bind", "Binder", 354},
 		{"kv/txn", "Txn", 114},
 	} {

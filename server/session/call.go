@@ -58,15 +58,15 @@ func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []typ
 	}
 	if sig.ChangesTables {
 		switch {
-		case s.tx.caller == nil:
+		case s.tx.frame.caller == nil:
 			return nil, sqlerr.NotSupported("%s within this kind of statement", sig.Name).WithHint("Call it from a query.")
 		case s.outdated():
 			return nil, txn.ErrConflict
 		}
 		// Statements that the call runs are no callers themselves, whatever their defaults contain.
-		caller := s.tx.caller
-		s.tx.caller, s.tx.callerWrites, s.tx.called = nil, caller.Access, true
-		defer func() { s.tx.caller, s.tx.callerWrites = caller, nil }()
+		caller := s.tx.frame.caller
+		s.tx.frame.caller, s.tx.frame.callerWrites, s.tx.frame.hasCalled = nil, caller.Access, true
+		defer func() { s.tx.frame.caller, s.tx.frame.callerWrites = caller, nil }()
 		defer s.holds(q.Memory)
 	}
 	return sessionCallOf(sig.Name)(s, q, c)
@@ -76,10 +76,10 @@ func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []typ
 // a function runs statements in the session's transaction, so p must run on one goroutine.
 // It also acts as the current role, so a query that another role has written must not call it.
 func (s *Session) allowCalls(p *planner.Prepared, q *op.Context) {
-	s.tx.caller = nil
+	s.tx.frame.caller = nil
 	create, isCreate := p.Plan.(*physical.CreateTableAs)
 	if p.Calls && p.RunAs == 0 && (!p.DDL || isCreate && create.Table.Materialized == nil) {
-		s.tx.caller, q.Workers = p, 1
+		s.tx.frame.caller, q.Workers = p, 1
 		s.lockEagerly()
 	}
 }
@@ -137,7 +137,7 @@ func (s *Session) planCall(c *ddl.Call) (*plan, error) {
 // checkNotWrittenByCaller refuses to change a table that the calling statement writes. That
 // statement was planned for the old descriptor, so its rows could go to a storage that is dropped.
 func (s *Session) checkNotWrittenByCaller(c *ddl.Call, storages ...schema.TableID) error {
-	for _, a := range s.tx.callerWrites {
+	for _, a := range s.tx.frame.callerWrites {
 		if t := storedAmong(s.view(), a, storages); t != nil && writesRows(a) {
 			return sqlerr.New(sqlerr.ObjectInUse, "cannot call %s on \"%s\" because it is being written by the same statement", c.Sig.Name, t.Name)
 		}

@@ -99,7 +99,7 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 		if err := (keySession{s}).Run(ctx, statement, func(*vector.Batch) {}); err != nil {
 			return err
 		}
-		s.tx.shown = nil
+		s.tx.frame.shown = nil
 	}
 	return nil
 }

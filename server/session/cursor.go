@@ -91,7 +91,7 @@ func (s *Session) openLasting(ctx context.Context, p *planner.Prepared, params [
 
 // start is open with a profile of what the operators do; nil for none.
 func (s *Session) start(ctx context.Context, p *planner.Prepared, params []vector.Datum, input op.Operator, profile *executor.Profile) (*cursor, error) {
-	defer func() { s.tx.shown = nil }()
+	defer func() { s.tx.frame.shown = nil }()
 	if err := s.permitted(p); err != nil {
 		return nil, err
 	}

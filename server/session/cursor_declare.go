@@ -405,8 +405,8 @@ func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 				return err
 			}
 			// A restart of the statement does not run the cursor again, so its calls of pg_notify stay.
-			if s.tx.notified == before {
-				s.tx.notified = s.notifications.Mark()
+			if s.tx.frame.notified == before {
+				s.tx.frame.notified = s.notifications.Mark()
 			}
 		}
 	}

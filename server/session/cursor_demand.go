@@ -74,7 +74,7 @@ func (d *onDemand) next(c *cursor) (b *vector.Batch, err error) {
 	s := d.s
 	err = s.nested(func() (err error) {
 		d.snapshot.Enter()
-		s.nest.statement.plan = c.plan
+		s.tx.frame.plan = c.plan
 		if b, err = c.root.Next(); s.outdated() {
 			b, err = nil, txn.ErrConflict
 		}

@@ -59,12 +59,12 @@ func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
 func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {
 	s := k.s
 	// A restart of this statement undoes only the functions that it has called itself.
-	outer := s.nest.statement.undo
-	defer func() { s.nest.statement.undo = outer }()
+	outer := s.tx.frame.undo
+	defer func() { s.tx.frame.undo = outer }()
 	events := s.triggers.Mark()
 	for {
 		s.triggers.Undo(events)
-		s.nest.statement.undo = nil
+		s.tx.frame.undo = nil
 		each(nil)
 		view := s.view()
 		sql := statement()
@@ -135,8 +135,8 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 		env.Triggers = nil
 	}
 	if p.Routines {
-		outer := s.nest.statement.plan
-		defer func() { s.nest.statement.plan = outer }()
+		outer := s.tx.frame.plan
+		defer func() { s.tx.frame.plan = outer }()
 		s.allowRoutines(p.Prepared, q)
 		env.Pushdown = nil
 	}

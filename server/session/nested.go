@@ -24,8 +24,6 @@ import (
 
 // nesting is the session's state for the statements that functions run.
 type nesting struct {
-	// statement belongs to the innermost running statement.
-	statement statementState
 	// batchRows, if positive, is the batch size of the next plan that starts.
 	batchRows int
 	// serial keeps the plan that starts next on the session's goroutine.
@@ -46,21 +44,11 @@ type nesting struct {
 	cursors, unnamed int
 }
 
-// statementState is what each running statement has for itself.
-type statementState struct {
-	// plan is set while the operators of a statement that may run other statements are at work.
-	plan *planner.Prepared
-	// undo is the state before the statement first called a function, or nil. A restart returns
-	// to it.
-	undo  *savepoint
-	outer *statementState
-}
-
 // allowRoutines prepares for running p, which may call user-defined functions or fire triggers.
 // They run statements in the session's transaction, so p must run on the session's goroutine.
 func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
 	if p.Routines {
-		s.nest.statement.plan, q.Workers, q.CallsRoutines = p, 1, true
+		s.tx.frame.plan, q.Workers, q.CallsRoutines = p, 1, true
 		s.lockEagerly()
 	} else if s.nest.serial {
 		q.Workers = 1
@@ -69,7 +57,7 @@ func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
 
 // endStatement does the work that follows the last row of any statement.
 func (s *Session) endStatement(ctx context.Context) error {
-	s.nest.statement.plan = nil
+	s.tx.frame.plan = nil
 	if err := s.foreign.Enforce(ctx); err != nil {
 		return err
 	}
@@ -78,57 +66,20 @@ func (s *Session) endStatement(ctx context.Context) error {
 
 // undoCalls takes back what the functions of a restarting statement have done besides writing rows.
 func (s *Session) undoCalls() {
-	if p := s.nest.statement.undo; p != nil {
+	if p := s.tx.frame.undo; p != nil {
 		if s.undoSince(p) {
 			s.tx.txn.ForgetDescriptors()
 		}
 	}
 }
 
-// nested suspends the running statement, calls run, and resumes the statement.
-func (s *Session) nested(run func() error) error {
-	if s.outdated() {
-		return txn.ErrConflict // the outer statement will restart and call the function again
-	}
-	s.tx.alone = false
-	s.tx.ran++
-	if t := s.tx.txn; t != nil { // a SET clause may have changed lock_timeout
-		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
-	}
-	t, err := s.transaction()
-	if err != nil {
-		return err
-	}
-	outer, tx := s.nest.statement, &s.tx
-	caller, callerWrites, called, notified, unconfigured := tx.caller, tx.callerWrites, tx.called, tx.notified, tx.unconfigured
-	expiry := tx.expiry
-	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
-	keys, resumeAdvisory := s.foreign.Suspend(), s.advisory.Nest()
-	s.triggers.Suspend()
-	s.nest.statement, s.nest.serial = statementState{outer: &outer}, false
-	tx.taken, tx.shown, tx.callerWrites = false, nil, nil
-	defer func() {
-		s.nest.statement = outer
-		tx.caller, tx.callerWrites, tx.called, tx.notified, tx.unconfigured = caller, callerWrites, called, notified, unconfigured
-		tx.taken, tx.shown = false, nil
-		if !expiry.IsZero() {
-			tx.expiry = expiry
-		}
-		resumeAdvisory()
-		s.foreign.Resume(keys)
-		s.triggers.Resume()
-		t.Resume(&suspended)
-	}()
-	return run()
-}
-
 // retryNested is retry for a statement inside a function. run reports whether it has passed on
 // rows, after which it cannot be repeated. fresh says that the statement takes its own snapshot.
 func (s *Session) retryNested(ctx context.Context, fresh bool, run func() (delivered bool, err error)) error {
 	before, notices := s.newSavepoint(), len(s.notices)
-	s.nest.statement.undo = &before
+	s.tx.frame.undo = &before
 	for {
-		s.tx.called = false
+		s.tx.frame.hasCalled = false
 		delivered, err := run()
 		switch {
 		case delivered:
@@ -197,7 +148,7 @@ func (f frameRunner) attemptNested(r *nestedRun) (err error) {
 		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
 	} else {
 		r.plan, err = s.ready(ctx, r.statement)
-		s.tx.taken = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(s.view(), r.plan)
+		s.tx.frame.hasSnapshot = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(s.view(), r.plan)
 	}
 	if err != nil {
 		return err
@@ -225,7 +176,7 @@ func (f frameRunner) attemptNested(r *nestedRun) (err error) {
 	if err != nil {
 		return err
 	}
-	s.nest.statement.plan = plan.Prepared
+	s.tx.frame.plan = plan.Prepared
 	if err := f.drainNested(c, r); err != nil {
 		return err
 	}
@@ -267,7 +218,7 @@ func (f frameRunner) mayRunNested(p *plan) error {
 	}
 	// A suspended statement was planned for the old definition of its tables.
 	storages := changes(p.Plan, s.view())
-	for outer := s.nest.statement.outer; outer != nil; outer = outer.outer {
+	for outer := s.tx.frame.outer; outer != nil; outer = outer.outer {
 		if outer.plan == nil {
 			continue
 		}

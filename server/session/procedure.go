@@ -47,7 +47,7 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *plan, last
 	if err != nil {
 		return err
 	}
-	s.nest.statement.plan = nil
+	s.tx.frame.plan = nil
 	row, err := callProcedure(ctx, s, plan.Prepared, inputs, s.mayCommit())
 	if err == nil && last && s.tx.status == txImplicit {
 		err = s.commit(ctx)

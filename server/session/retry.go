@@ -62,18 +62,18 @@ func (s *Session) retry(ctx context.Context, p *portal, w *pgwire.Writer, run fu
 		return s.retryNested(ctx, true, func() (bool, error) { return false, run() })
 	}
 	loop := retryLoop{s: s, portal: p, w: w, autocommit: s.tx.alone}
-	s.tx.again, s.tx.unconfigured = loop.autocommit, nil
+	s.tx.again, s.tx.frame.unconfigured = loop.autocommit, nil
 	s.advisory.Begin()
 	var err error
 	for state := beginAttempt; ; {
 		switch state {
 		case beginAttempt:
-			loop.mark, s.tx.notified = w.Mark(), s.notifications.Mark()
+			loop.mark, s.tx.frame.notified = w.Mark(), s.notifications.Mark()
 			s.tx.ran++
-			s.tx.called = false
+			s.tx.frame.hasCalled = false
 			state = runStatement
 		case runStatement:
-			s.nest.statement = statementState{}
+			s.tx.frame.plan, s.tx.frame.undo = nil, nil
 			err = run()
 			state = loop.next(err)
 		case avoidNewIndexes:
@@ -101,9 +101,9 @@ func (l *retryLoop) next(err error) retryState {
 	s, state := l.s, finished
 	switch {
 	case l.portal.committed: // a second run would repeat what is committed
-	case errors.Is(err, txn.ErrIndexNewer) && !s.tx.called && !s.tx.behind && s.tx.txn.Snapshot() != 0:
+	case errors.Is(err, txn.ErrIndexNewer) && !s.tx.frame.hasCalled && !s.tx.behind && s.tx.txn.Snapshot() != 0:
 		state = avoidNewIndexes
-	case s.outdated() && !s.tx.called:
+	case s.outdated() && !s.tx.frame.hasCalled:
 		state = restartStatement
 	case err != nil && l.autocommit && l.transactionRestarts < maxTransactionRestarts && s.retryable(err):
 		state = restartTransaction
@@ -119,8 +119,8 @@ func (l *retryLoop) undoStatement(ctx context.Context) error {
 	s := l.s
 	l.discardResult()
 	s.undoCalls()
-	s.notifications.RollbackTo(s.tx.notified)
-	if before := s.tx.unconfigured; before != nil {
+	s.notifications.RollbackTo(s.tx.frame.notified)
+	if before := s.tx.frame.unconfigured; before != nil {
 		s.vars.Restore(*before) // the statement has called set_config
 	}
 	return errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx))

@@ -48,11 +48,11 @@ func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, a
 // saveForRestart records the state to which a restart of the statement returns. It must precede
 // any temporary change of the role, or the restart would make that change last.
 func (s *Session) saveForRestart() {
-	if s.nest.statement.undo == nil {
-		s.nest.statement.undo = new(s.newSavepoint())
+	if s.tx.frame.undo == nil {
+		s.tx.frame.undo = new(s.newSavepoint())
 	}
-	if s.tx.unconfigured == nil { // else a restart could return to the settings of a SET clause
-		s.tx.unconfigured = new(s.vars.Save())
+	if s.tx.frame.unconfigured == nil { // else a restart could return to the settings of a SET clause
+		s.tx.frame.unconfigured = new(s.vars.Save())
 	}
 }
 

@@ -323,7 +323,7 @@ func (f frameRunner) declare(st *statement, d *ast.Declare, vars udf.Variables) 
 			if plan.Fields == nil || plan.Procedure != nil || plan.Copy != nil {
 				return false, sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", plan.Tag)
 			}
-			s.tx.taken = !f.Rules().Fresh && s.tx.txn.ReadTS() != 0
+			s.tx.frame.hasSnapshot = !f.Rules().Fresh && s.tx.txn.ReadTS() != 0
 			return false, s.declare(f.Context(), &portal{statement: st}, d)
 		})
 	})

@@ -71,7 +71,7 @@ func (r routineSession) EndTransaction(ctx context.Context, commit, chain bool) 
 		s.rollback()
 	}
 	s.enter()
-	s.tx.statements, s.nest.statement = old.statements, statementState{}
+	s.tx.statements = old.statements
 	if chain {
 		s.tx.isolation, s.tx.readOnly = old.isolation, old.readOnly
 	}

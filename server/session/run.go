@@ -133,15 +133,15 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.enter()
 	s.tx.statements++
 	s.tx.alone = last && s.tx.status == txImplicit && s.tx.statements == 1
-	s.tx.taken, s.tx.shown = false, nil
+	s.tx.frame = frame{}
 	began := s.active(p.statement.text)
 	measured := s.beginExecution(p)
 	ctx, scope := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
 	defer scope.end()
 	defer s.backend.Task.Finish()
 	defer s.sendNotices(w)
-	s.nest.portal, s.nest.writer, s.nest.statement = p, w, statementState{}
-	defer func() { s.nest.portal, s.nest.writer, s.nest.statement = nil, nil, statementState{} }()
+	s.nest.portal, s.nest.writer = p, w
+	defer func() { s.nest.portal, s.nest.writer, s.tx.frame = nil, nil, frame{} }()
 	err := s.because(ctx, s.dispatch(ctx, p, limit, last, w))
 	s.endExecution(p, measured, began, err)
 	if p.done {

@@ -14,8 +14,8 @@ import (
 // system returns the system tables as the next statement reads them.
 func (s *Session) system() *syscat.Reader {
 	view := s.view()
-	if s.tx.catalog == nil && s.tx.shown != nil {
-		view = s.tx.shown
+	if s.tx.catalog == nil && s.tx.frame.shown != nil {
+		view = s.tx.frame.shown
 	}
 	reader := s.engine.System.Reader(view, s)
 	reader.InTransactionBlock = s.tx.status == txBlock || s.several || s.tx.statements > 1
@@ -50,8 +50,8 @@ func (s *Session) Settings() []syscat.Setting {
 func (s *Session) Configure(name string, value *string, local bool) (string, error) {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
-	if s.tx.unconfigured == nil {
-		s.tx.unconfigured = new(s.vars.Save())
+	if s.tx.frame.unconfigured == nil {
+		s.tx.frame.unconfigured = new(s.vars.Save())
 	}
 	scope := settings.Session
 	if local {

@@ -12,8 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/notify"
@@ -38,11 +36,8 @@ type transaction struct {
 	status txStatus
 	// txn is nil until a statement needs data.
 	txn *txn.Txn
-	// taken: the snapshot of the next statement has been taken.
-	taken bool
-	// shown is the catalog of that snapshot until the statement has begun: a newer one may
-	// have changes whose rows the snapshot does not show.
-	shown *catalog.View
+	// frame belongs to the innermost running statement.
+	frame frame
 	// catalog is what the transaction changes there, nil before the first DDL.
 	catalog *catalog.Tx
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
@@ -52,8 +47,6 @@ type transaction struct {
 	asOf time.Time
 	// expiry is when the current snapshot was taken; see expiryTime.
 	expiry time.Time
-	// notified marks the notifications that a restart of the current statement keeps.
-	notified notify.Mark
 	// statements counts what was executed in it, ran what read or wrote data.
 	statements, ran int
 	// wrote: one of them changed rows.
@@ -71,15 +64,7 @@ type transaction struct {
 	readOnly   bool
 	deferrable bool
 	saved      settings.Snapshot // settings at its beginning
-	// unconfigured are the settings before the statement called set_config, nil while it has not.
-	unconfigured *settings.Snapshot
-	points       []savepoint
-	// caller is the running statement if it may call functions that change tables. During such a
-	// call it is nil, and callerWrites has its Access.
-	caller       *planner.Prepared
-	callerWrites []*privilege.Access
-	// called: the running statement has made such a call, which a restart would not undo.
-	called bool
+	points     []savepoint
 	// drops are the slices that the commit will remove.
 	drops []pendingDrop
 	// backup is the snapshot of fasti backup, and restoring is the part of a restore that the
@@ -231,8 +216,8 @@ func (s *Session) transaction() (*txn.Txn, error) {
 // statement.
 func (s *Session) data(ctx context.Context) (*txn.Txn, error) {
 	t, err := s.transaction()
-	if err != nil || s.tx.taken {
-		s.tx.taken = false
+	if err != nil || s.tx.frame.hasSnapshot {
+		s.tx.frame.hasSnapshot = false
 		return t, err
 	}
 	return t, s.nextStatement(ctx, t)
@@ -253,11 +238,11 @@ func (s *Session) take(ctx context.Context, p *plan) (bool, error) {
 		err = s.nextStatement(ctx, t)
 	}
 	view := s.engine.Catalog.View()
-	s.tx.taken = err == nil && view.DefinitionsRev() == p.definitions
-	if s.tx.taken {
-		s.tx.shown = view.In(s.databaseID)
+	s.tx.frame.hasSnapshot = err == nil && view.DefinitionsRev() == p.definitions
+	if s.tx.frame.hasSnapshot {
+		s.tx.frame.shown = view.In(s.databaseID)
 	}
-	return s.tx.taken, err
+	return s.tx.frame.hasSnapshot, err
 }
 
 // Sync ends the implicit transaction.
@@ -359,7 +344,7 @@ func (s *Session) release() {
 	t, c := s.tx.txn, s.tx.catalog
 	s.memory.endTransaction()
 	s.handOverXID(nil)
-	s.tx.txn, s.tx.catalog, s.tx.taken, s.tx.behind = nil, nil, false, false
+	s.tx.txn, s.tx.catalog, s.tx.frame.hasSnapshot, s.tx.behind = nil, nil, false, false
 	if t != nil {
 		ctx, cancel := s.aside(10 * time.Second)
 		defer cancel()
